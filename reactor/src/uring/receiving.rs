@@ -71,21 +71,9 @@ pub(super) struct Receiving {
     is_closed: Cell<bool>,
     is_starved: Cell<bool>,
     is_holder: Cell<bool>,
-}
-
-/// Progress of a `recv_exact`.
-pub(super) struct Exact {
-    left: usize,
-    is_direct: bool,
-}
-
-impl Exact {
-    pub(super) fn new(n: usize) -> Exact {
-        Exact {
-            left: n,
-            is_direct: false,
-        }
-    }
+    /// Receives of known size go directly into the caller's buffer, from a long one until the next `recv`. That includes the
+    /// length of the next frame: a multishot request would bring the whole frame into ring buffers, and cost a copy.
+    is_direct: Cell<bool>,
 }
 
 /// Marks the connection as having a reader, which arriving bytes wake.
@@ -113,6 +101,7 @@ impl Reader<'_> {
     pub(super) fn poll_recv(&self, cx: &mut Context<'_>, buf: &mut BytesMut) -> Poll<io::Result<usize>> {
         ready!(core::poll_proceed(cx));
         let receiving = self.0;
+        receiving.is_direct.set(false);
         let n = receiving.take(buf, RECV_BYTES_MAX, 0);
         if n > 0 {
             return Poll::Ready(Ok(n));
@@ -133,13 +122,16 @@ impl Reader<'_> {
         &self,
         cx: &mut Context<'_>,
         buf: &mut BytesMut,
-        exact: &mut Exact,
+        left: &mut usize,
     ) -> Poll<io::Result<()>> {
         ready!(core::poll_proceed(cx));
         let receiving = self.0;
-        let n = receiving.take(buf, exact.left, exact.left.min(ROOM_BYTES));
-        exact.left -= n;
-        if exact.left == 0 {
+        if *left > DIRECT_BYTES {
+            receiving.is_direct.set(true);
+        }
+        let n = receiving.take(buf, *left, (*left).min(ROOM_BYTES));
+        *left -= n;
+        if *left == 0 {
             return Poll::Ready(Ok(()));
         }
         match receiving.end() {
@@ -147,12 +139,12 @@ impl Reader<'_> {
             Some(End::Error(code)) => return Poll::Ready(Err(io::Error::from_raw_os_error(code))),
             None => {}
         }
-        exact.is_direct |= exact.left > DIRECT_BYTES;
+        let is_direct = receiving.is_direct.get();
         receiving.wait(cx);
         match receiving.armed() {
-            Armed::No if exact.is_direct => receiving.arm_once(buf, exact)?,
+            Armed::No if is_direct => receiving.arm_once(buf, *left)?,
             Armed::No => receiving.arm_many()?,
-            Armed::Many(key) if exact.is_direct => receiving.end_early(key),
+            Armed::Many(key) if is_direct => receiving.end_early(key),
             Armed::Many(_) | Armed::Once(_) | Armed::Ending => {}
         }
         Poll::Pending
@@ -175,6 +167,7 @@ impl Receiving {
             is_closed: Cell::new(false),
             is_starved: Cell::new(false),
             is_holder: Cell::new(false),
+            is_direct: Cell::new(false),
         })
     }
 
@@ -397,16 +390,16 @@ impl Receiving {
         Ok(())
     }
 
-    fn arm_once(self: &Rc<Self>, buf: &mut BytesMut, exact: &Exact) -> io::Result<()> {
+    fn arm_once(self: &Rc<Self>, buf: &mut BytesMut, left: usize) -> io::Result<()> {
         self.check_alive()?;
-        let wanted = ROOM_BYTES.min(exact.left);
+        let wanted = ROOM_BYTES.min(left);
         if buf.capacity() - buf.len() < wanted {
             buf.reserve(wanted);
         }
         // the free end shares the allocation; `take` joins it to the caller's buffer again without a copy
         let mut room = buf.split_off(buf.len());
         let spare = room.spare_capacity_mut();
-        let len = spare.len().min(exact.left).min(ROOM_BYTES);
+        let len = spare.len().min(left).min(ROOM_BYTES);
         let entry = opcode::Recv::new(Fd(self.socket.as_raw_fd()), spare.as_mut_ptr().cast(), len as u32)
             .flags(libc::MSG_WAITALL)
             .build();

@@ -8,7 +8,7 @@ use std::rc::Rc;
 
 use bytes::BytesMut;
 
-use super::receiving::{Exact, Receiving};
+use super::receiving::Receiving;
 use super::{Direction, Driver};
 
 pub(crate) struct Stream {
@@ -38,8 +38,8 @@ impl Stream {
 
     pub(crate) async fn recv_exact(&self, buf: &mut BytesMut, n: usize) -> io::Result<()> {
         let reader = self.receiving.reader();
-        let mut exact = Exact::new(n);
-        poll_fn(|cx| reader.poll_recv_exact(cx, buf, &mut exact)).await
+        let mut left = n;
+        poll_fn(|cx| reader.poll_recv_exact(cx, buf, &mut left)).await
     }
 
     pub(crate) async fn writable(&self) -> io::Result<()> {
