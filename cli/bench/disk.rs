@@ -142,7 +142,7 @@ impl Disk {
                     end = 0;
                 }
                 let begun = reactor::now();
-                direct.write(aligned(&content), end).await.1?;
+                direct.write_whole_blocks(aligned(&content), end).await.1?;
                 file.sync_data().await?;
                 end += APPENDS.bytes as u64;
                 tally

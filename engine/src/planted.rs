@@ -54,6 +54,12 @@ pub enum Bug {
     WrittenBesideDirectWrite,
     /// A direct write begins its first block with zeros instead of the file's bytes.
     LastBlockNotRepeated,
+    /// Two requests of a direct write both write the block that they share, one of them with zeros.
+    SharedBlockWrittenTwice,
+    /// Readers get the repeated bytes at the start of a direct write in place of its batches.
+    RepeatedBlockServed,
+    /// A closed segment keeps the zeros behind its batches, and its length is taken for data.
+    ZerosKeptAtRoll,
     /// Memory drops a newer batch before an older one, and readers skip it.
     NewerBatchDroppedFirst,
     /// A checkpoint frees the journal without syncing segments.
@@ -158,6 +164,9 @@ impl Bug {
         Bug::JournalGapIgnored,
         Bug::WrittenBesideDirectWrite,
         Bug::LastBlockNotRepeated,
+        Bug::SharedBlockWrittenTwice,
+        Bug::RepeatedBlockServed,
+        Bug::ZerosKeptAtRoll,
         Bug::NewerBatchDroppedFirst,
         Bug::CheckpointWithoutSync,
         Bug::ReplayNotSynced,

@@ -6,8 +6,11 @@ use std::collections::VecDeque;
 use std::fmt;
 use std::ops::{Deref, DerefMut};
 use std::ptr::NonNull;
+use std::sync::Arc;
 
 use bytes::Bytes;
+
+use crate::arena::Region;
 
 /// Addresses, offsets and lengths of direct I/O must be multiples of this. Devices require 512 or 4096.
 pub const BLOCK_BYTES: usize = 4096;
@@ -15,7 +18,8 @@ pub const BLOCK_BYTES: usize = 4096;
 /// A buffer of whole blocks, `len <= capacity`. The capacity never changes, and all bytes are always initialised.
 ///
 /// Its memory comes from the thread's pool, and returns to the pool of the thread that drops it. Touched pages are
-/// kept, because the first touch of a page costs more than the disk (0.4-0.8 s per GB, measured).
+/// kept, because the first touch of a page costs more than the disk (0.4-0.8 s per GB, measured). The memory of
+/// a buffer from an [`Arena`](crate::Arena) returns there.
 pub struct AlignedBuf {
     memory: Memory,
     capacity: usize,
@@ -32,6 +36,24 @@ impl AlignedBuf {
             .flatten();
         AlignedBuf {
             memory: pooled.unwrap_or_else(|| Memory::new(capacity)),
+            capacity,
+            len: 0,
+        }
+    }
+
+    /// An empty buffer in a region of an arena.
+    ///
+    /// # Safety
+    /// The `capacity` bytes from `start` on are whole, initialised blocks of `region`. Nobody else accesses them while the
+    /// region lives.
+    pub(crate) unsafe fn in_region(region: Arc<Region>, start: NonNull<u8>, capacity: usize) -> AlignedBuf {
+        let memory = Memory {
+            start,
+            bytes: capacity,
+            region: Some(region),
+        };
+        AlignedBuf {
+            memory,
             capacity,
             len: 0,
         }
@@ -147,10 +169,12 @@ impl Drop for AlignedBuf {
     }
 }
 
-/// `bytes` initialised bytes of the heap, aligned to a block. Empty if `bytes` is 0.
+/// `bytes` initialised bytes, aligned to a block. Empty if `bytes` is 0.
 struct Memory {
     start: NonNull<u8>,
     bytes: usize,
+    /// The owner of the bytes. `None`: they are an allocation of the heap.
+    region: Option<Arc<Region>>,
 }
 
 // SAFETY: it owns its bytes, which are plain data, and is used through `&mut` or `&` only.
@@ -162,6 +186,7 @@ impl Memory {
     const NOTHING: Memory = Memory {
         start: NonNull::dangling(),
         bytes: 0,
+        region: None,
     };
 
     /// `bytes` is a positive multiple of a block.
@@ -172,7 +197,11 @@ impl Memory {
         let Some(start) = NonNull::new(start) else {
             handle_alloc_error(layout)
         };
-        Memory { start, bytes }
+        Memory {
+            start,
+            bytes,
+            region: None,
+        }
     }
 
     fn layout(bytes: usize) -> Layout {
@@ -182,7 +211,7 @@ impl Memory {
 
 impl Drop for Memory {
     fn drop(&mut self) {
-        if self.bytes > 0 {
+        if self.bytes > 0 && self.region.is_none() {
             // SAFETY: `new` allocated it with this layout, and it is freed once.
             unsafe { dealloc(self.start.as_ptr(), Memory::layout(self.bytes)) };
         }
@@ -217,7 +246,7 @@ impl Pool {
 
     /// Returns a buffer to the pool. If the pool is full, frees those that were unused for the longest time.
     fn put(&mut self, memory: Memory) {
-        if memory.bytes == 0 || memory.bytes > POOL_BYTES_MAX {
+        if memory.bytes == 0 || memory.bytes > POOL_BYTES_MAX || memory.region.is_some() {
             return;
         }
         self.bytes += memory.bytes;

@@ -148,6 +148,15 @@ pub async fn background<T: Send + 'static>(f: impl FnOnce() -> T + Send + 'stati
     run_on(Class::Ordinary, f).await
 }
 
+/// Whether a call of [`background`] would begin at once. For optional work that clients wait for.
+pub fn has_free_helper() -> bool {
+    if sim::current_disk().is_some() {
+        return true;
+    }
+    let state = pool(Class::Ordinary).lock();
+    state.idle > state.queue.len() || state.threads < THREADS_MAX
+}
+
 /// Like [`background`], on a thread with low priority for the processor (nice 10), but not for the disk. For long work
 /// such as checkpoints, which no client waits for.
 ///

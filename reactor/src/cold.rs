@@ -1,5 +1,6 @@
 //! Cold reads: reads of file ranges that are not in the page cache. The first read of a range bypasses the cache (see
-//! [`crate::reread`]). So a reader of old data does not evict the data that others read now, and does not make their
+//! [`crate::reread`]), unless other consumers follow ([`crate::readers`]).
+//! So a reader of old data does not evict the data that others read now, and does not make their
 //! thread wait for the disk. A budget of the reactor limits the memory of all cold reads.
 //!
 //! `reservations of started reads and of live chunks <= budget`. Nobody waits for the budget while holding a part of
@@ -158,9 +159,10 @@ fn start(file: OsFile, offset: u64, len: usize, reservation: Reservation) -> Sta
         let _place = place.await;
         let core = core::current();
         let is_again = file.id().is_ok_and(|id| core.reread.note(id, offset, len));
+        let is_shared = is_again || file.readers.is_shared(offset);
         let bytes = match file.direct_file() {
             // read through the ring, not on a helper thread, because acknowledgements wait for helper threads
-            Some(_) if is_again || file.residency_method() == ResidencyMethod::Unknown => {
+            Some(_) if is_shared || file.residency_method() == ResidencyMethod::Unknown => {
                 sys::cache::advise_random(&*file); // only the requested range may enter the cache
                 core.driver.clone().read(file, offset, len).await?
             }

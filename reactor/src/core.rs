@@ -12,6 +12,7 @@ use std::task::{Context, Poll, Waker};
 
 use crate::device::DeviceQueue;
 use crate::driver::Driver;
+use crate::lending::Lender;
 use crate::metrics::Counters;
 use crate::read_ahead::ReadAheads;
 use crate::remote::Remote;
@@ -49,6 +50,7 @@ pub(crate) struct Core {
     pub(crate) read_aheads: ReadAheads,
     pub(crate) reread: Reread,
     pub(crate) device: DeviceQueue,
+    pub(crate) lender: Lender,
     tasks: RefCell<Slab<Slot>>,
     ready: RefCell<VecDeque<Key>>,
     closing: Cell<bool>,
@@ -148,6 +150,7 @@ impl Core {
             read_aheads: ReadAheads::default(),
             reread: Reread::default(),
             device: DeviceQueue::default(),
+            lender: Lender::default(),
             tasks: RefCell::new(Slab::new()),
             ready: RefCell::new(VecDeque::new()),
             closing: Cell::new(false),

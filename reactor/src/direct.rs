@@ -66,18 +66,26 @@ impl DirectFile {
     /// `InvalidInput` if `buf` or `offset` is not in whole blocks. After any other error the content of the blocks is
     /// unknown.
     pub async fn write_synced(&self, buf: AlignedBuf, offset: u64) -> (AlignedBuf, io::Result<()>) {
-        self.write_blocks(buf, offset, Sync::Data).await
-    }
-
-    /// Like [`DirectFile::write_synced`], but the bytes are on stable storage only after a sync of the file.
-    pub async fn write(&self, buf: AlignedBuf, offset: u64) -> (AlignedBuf, io::Result<()>) {
-        self.write_blocks(buf, offset, Sync::No).await
-    }
-
-    async fn write_blocks(&self, buf: AlignedBuf, offset: u64, sync: Sync) -> (AlignedBuf, io::Result<()>) {
         if let Err(e) = check_blocks(buf.len(), offset) {
             return (buf, Err(e));
         }
+        self.write_blocks(buf, offset, Sync::Data).await
+    }
+
+    /// Like [`DirectFile::write_synced`], but the bytes are on stable storage only after a sync of the file. If `buf` ends
+    /// with a partial block, that block is not written.
+    pub async fn write_whole_blocks(&self, buf: AlignedBuf, offset: u64) -> (AlignedBuf, io::Result<()>) {
+        let (len, mut buf) = (buf.len(), buf);
+        buf.truncate(len - len % BLOCK_BYTES);
+        let (mut buf, result) = match check_blocks(buf.len(), offset) {
+            Ok(()) if !buf.is_empty() => self.write_blocks(buf, offset, Sync::No).await,
+            checked => (buf, checked),
+        };
+        buf.set_len(len);
+        (buf, result)
+    }
+
+    async fn write_blocks(&self, buf: AlignedBuf, offset: u64, sync: Sync) -> (AlignedBuf, io::Result<()>) {
         match &self.kind {
             Kind::Os(direct) => direct.write(buf, offset, sync).await,
             Kind::Sim(file) => {

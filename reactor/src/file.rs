@@ -213,6 +213,11 @@ impl File {
         if len == 0 {
             return Ok(Bytes::new());
         }
+        if let Kind::Os(os) = &self.kind
+            && len >= COLD_BYTES_MIN
+        {
+            os.readers.note(offset, len as u64);
+        }
         match &self.kind {
             Kind::Os(os)
                 if len >= COLD_BYTES_MIN && residency::of(os, offset, len as u64) == Residency::Missing =>

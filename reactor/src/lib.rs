@@ -13,6 +13,7 @@
 //! - A panic of a spawned task is caught, logged and counted; see [`Task`].
 
 mod aligned;
+mod arena;
 mod background;
 mod clock;
 mod cold;
@@ -29,6 +30,7 @@ mod file_error;
 mod filesystem;
 pub mod gssapi;
 mod kernel;
+mod lending;
 mod limits;
 mod listener;
 pub mod mailbox;
@@ -38,6 +40,7 @@ mod opened;
 mod process;
 mod quota;
 mod read_ahead;
+mod readers;
 mod remote;
 mod removal;
 mod reread;
@@ -58,7 +61,8 @@ mod uring;
 mod withheld;
 
 pub use aligned::{AlignedBuf, BLOCK_BYTES};
-pub use background::{background, background_idle, background_low_priority};
+pub use arena::Arena;
+pub use background::{background, background_idle, background_low_priority, has_free_helper};
 pub use clock::{Instant, fill_with_random, now, random_bytes, random_u64, wall_ms};
 pub use compute::compute;
 pub use config::{Backend, BackendChoice, Config, allowed_cores};
@@ -69,8 +73,8 @@ pub use limits::{FileUse, file_use, raise_file_limit};
 pub use listener::{DetachedSocket, Listener};
 pub use metrics::{Metrics, metrics};
 pub use oneshot::channel as oneshot;
-pub use process::{ProcessUsage, process_usage};
-pub use quota::{FreeMemory, MemoryPrice, Quota, free_memory, memory_bytes, quota};
+pub use process::{ProcessUsage, process_usage, resident_bytes};
+pub use quota::{FreeMemory, Quota, free_memory, memory_bytes, quota};
 pub use removal::remove_gently;
 pub use resolve::{canonical_name, host_name, resolve};
 pub use run::{Current, Probe, ThreadHandle, current, probe, run, thread};

@@ -37,6 +37,8 @@ pub struct Metrics {
     pub cold_bytes: u64,
     /// Times read bytes were dropped, because their peer did not take them while other readers waited.
     pub cold_given_up: u64,
+    /// Bytes of arenas that sockets got without a copy.
+    pub lent_bytes: u64,
 }
 
 #[derive(Default)]
@@ -49,6 +51,7 @@ pub(crate) struct Counters {
     pub(crate) cold_reads: Cell<u64>,
     pub(crate) cold_bytes: Cell<u64>,
     pub(crate) cold_given_up: Cell<u64>,
+    pub(crate) lent_bytes: Cell<u64>,
 }
 
 impl Counters {
@@ -69,6 +72,7 @@ pub fn metrics() -> Metrics {
             cold_reads: core.counters.cold_reads.get(),
             cold_bytes: core.counters.cold_bytes.get(),
             cold_given_up: core.counters.cold_given_up.get(),
+            lent_bytes: core.counters.lent_bytes.get(),
             tasks_live: core.tasks_live() as u64,
             timers: core.timers.borrow().len() as u64,
             ..Metrics::default()

@@ -9,6 +9,7 @@ use std::sync::{Arc, OnceLock};
 
 use crate::direct::DirectFile;
 use crate::file_error::FileError;
+use crate::readers::Readers;
 use crate::reread::FileId;
 use crate::residency::ResidencyMethod;
 
@@ -26,6 +27,7 @@ pub(crate) struct Opened {
     residency_method: OnceLock<ResidencyMethod>,
     /// Numbers of the pages that were read lately, plus one. Page `n` is at index `n % 8`.
     fetched: [AtomicU64; 8],
+    pub(crate) readers: Readers,
 }
 
 impl Opened {
@@ -37,6 +39,7 @@ impl Opened {
             final_bytes: AtomicU64::new(u64::MAX),
             residency_method: OnceLock::new(),
             fetched: Default::default(),
+            readers: Readers::default(),
         })
     }
 

@@ -31,6 +31,11 @@ pub fn process_usage() -> io::Result<ProcessUsage> {
     })
 }
 
+/// Only the resident bytes of [`process_usage`], which are quick to read.
+pub fn resident_bytes() -> io::Result<u64> {
+    memory().map(|(_, resident)| resident)
+}
+
 fn cpu_time() -> io::Result<Duration> {
     // SAFETY: all zeros is a valid rusage: it has integers only.
     let mut usage: libc::rusage = unsafe { std::mem::zeroed() };

@@ -3,11 +3,9 @@
 //! `/proc/self/cgroup` names the group, `/proc/self/mountinfo` its directory. Each parent group has quotas of its own,
 //! and the lowest one counts.
 
-use std::collections::VecDeque;
 use std::path::{Path, PathBuf};
 
 use crate::sim::current_disk;
-use crate::sys::memory::{Mapping, first_use};
 
 /// Quotas of a process. `None`: unlimited.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -44,33 +42,6 @@ pub struct FreeMemory {
     pub total: u64,
     /// Memory that programs can get without swapping, the page cache included.
     pub available: u64,
-}
-
-/// Finds out what new memory costs. Some virtual machines get their memory from the host page by page, and it costs them
-/// ten times as much as others.
-///
-/// It keeps some of the memory that it has taken. Otherwise it would always get the same pages, which are cheap the second
-/// time.
-#[derive(Debug, Default)]
-pub struct MemoryPrice(VecDeque<Mapping>);
-
-impl MemoryPrice {
-    /// A page costs up to 10 us.
-    const SAMPLE_BYTES: usize = 512 << 10;
-    const KEPT: usize = 64;
-
-    /// How many bytes one second of processor time buys now. Blocks for about a millisecond.
-    pub fn ask(&mut self) -> Option<u64> {
-        if current_disk().is_some() {
-            return None;
-        }
-        let (memory, took) = first_use(Self::SAMPLE_BYTES).ok()?;
-        self.0.push_back(memory);
-        if self.0.len() > Self::KEPT {
-            self.0.pop_front();
-        }
-        Some((Self::SAMPLE_BYTES as f64 / took.as_secs_f64().max(1e-6)) as u64)
-    }
 }
 
 /// `None` if the kernel does not report it, and on the simulated machine. Reads `/proc`.

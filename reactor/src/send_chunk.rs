@@ -13,7 +13,7 @@ use crate::file::File;
 use crate::metrics::Counters;
 use crate::residency::{self, Residency};
 use crate::timers::{Elapsed, timeout};
-use crate::{sys, turn};
+use crate::{lending, sys, turn};
 
 #[derive(Clone, Debug)]
 pub enum SendChunk {
@@ -90,6 +90,13 @@ impl Outgoing {
     pub(crate) fn new(pieces: Vec<SendChunk>) -> Outgoing {
         let mut pieces = VecDeque::from(pieces);
         pieces.retain(|piece| !piece.is_empty());
+        for piece in &pieces {
+            if let SendChunk::File { file, offset, len } = piece
+                && let Ok(os) = file.os()
+            {
+                os.readers.note(*offset, u64::from(*len));
+            }
+        }
         Outgoing {
             pieces,
             gone: 0,
@@ -249,7 +256,7 @@ impl Outgoing {
                 }
             }
         }
-        sys::socket::send(socket, &slices[..count], file_follows)
+        lending::send(socket, &slices[..count], file_follows)
     }
 
     fn advance_bytes(&mut self, n: usize) {

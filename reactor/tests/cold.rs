@@ -418,3 +418,25 @@ fn files_in_memory_are_sent() {
         assert_same(&file.read(0, 4 * MIB).await.expect("read"), &want);
     });
 }
+
+on_both! {
+    /// Breaks in production: the disk reads a history twice for two consumer groups that replay it together.
+    async fn consumers_of_the_same_range_cost_one_read() {
+        let dir = directory();
+        let path = dir.path().join("segment");
+        let content = pattern(32 * MIB);
+        let file = write(&path, &content);
+        if !evict(&path) {
+            return;
+        }
+        for at in (0..32).map(|number| number * MIB) {
+            for _consumer in 0..3 {
+                let (result, received) = sent(vec![slice(&file, at, MIB)]).await;
+                result.expect("sent");
+                assert_same(&received, &content[at..at + MIB]);
+            }
+        }
+        // The first consumer is alone at the start.
+        assert!(metrics().cold_bytes <= 36 * MIB as u64, "{}", metrics().cold_bytes);
+    }
+}

@@ -64,7 +64,7 @@ on_both! {
             let mut seen = vec![0; 12_288];
             assert_eq!(through.read_at(&mut seen, 0).expect("read"), 6000);
             let blocks = [&[1; 6000 - 4096][..], &[2; 12_288 - 6000]].concat();
-            file.write(filled(&blocks), 4096).await.1.expect("write");
+            file.write_whole_blocks(filled(&blocks), 4096).await.1.expect("write");
             through.sync_data().await.expect("sync");
             through.read_exact_at(&mut seen, 0).expect("read");
             assert!(seen[..6000].iter().all(|byte| *byte == 1) && seen[6000..].iter().all(|byte| *byte == 2));

@@ -238,6 +238,12 @@ fn cache(shard: &Shard, out: &mut Snapshot) {
         cache.bytes as f64,
     );
     out.gauge(
+        "cache_memory_bytes",
+        "Memory that is held for recent records.",
+        &label,
+        cache.memory_bytes as f64,
+    );
+    out.gauge(
         "cache_oldest_seconds",
         "Age of the oldest of these records.",
         &label,

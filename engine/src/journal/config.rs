@@ -29,6 +29,9 @@ pub struct JournalConfig {
     /// then wait for the disk, and the disk writes every batch of the journal twice.
     pub direct_behind_bytes: usize,
     pub backlog_bytes: u64,
+    /// If the producers of one log have this many bytes in flight, batches of any size bypass the journal. Smaller: more
+    /// syncs of segments. Larger: the disk gets more bytes twice.
+    pub direct_backlog_bytes: u64,
     /// Size at which a sync of one log writes its batches directly to the segment file. A smaller rest goes through the
     /// page cache. Larger: more copies into the page cache. Smaller: readers that fall behind find less there.
     pub direct_write_bytes: u64,
@@ -60,6 +63,7 @@ impl Default for JournalConfig {
             direct_bytes: 512 << 10,
             direct_behind_bytes: 32 << 10,
             backlog_bytes: 512 << 10,
+            direct_backlog_bytes: 256 << 10,
             direct_write_bytes: 64 << 10,
             checkpoint_bytes: 64 << 20,
             checkpoint_every: Duration::from_secs(5),

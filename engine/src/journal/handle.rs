@@ -17,6 +17,7 @@ use super::shared::{JournalMetrics, Shared};
 use super::{checkpoint, settle, writer};
 use crate::log::RecordCache;
 use crate::log::handle::Inner as LogInner;
+use crate::log::segment_syncs::SegmentSyncs;
 
 /// Maximum bytes that the tail cache of one log keeps after they are written. The file serves older records just as
 /// well.
@@ -25,6 +26,9 @@ const KEPT_BYTES_MAX: u64 = 256 << 10;
 /// With at most this many recently written logs, the larger batches of busy ones bypass the journal. Measured with four;
 /// the number is a guess.
 const SYNCED_ALONE_MAX: usize = 16;
+
+/// Four logs with 76 KiB in flight each are as fast without the journal as with it, and the disk gets half of the bytes.
+const BACKLOG_PART_BESIDE_OTHERS: u64 = 4;
 
 /// How long a journal that closes waits for its last writes. On a full disk, they could wait for room for ever. Nobody
 /// waits for their records any more. A guess.
@@ -158,8 +162,23 @@ impl Journal {
 
     /// Whether a sync writes this many bytes of one log directly to its segment. While the tail caches exceed their
     /// limit, it uses the page cache: that write frees memory at once, and slows producers down.
-    pub(crate) fn writes_directly(&self, unwritten_bytes: u64) -> bool {
-        unwritten_bytes >= self.shared.config.direct_write_bytes && !self.is_over_budget()
+    pub(crate) fn writes_directly(&self, unwritten_bytes: u64, backlog_bytes: u64) -> bool {
+        let is_much = unwritten_bytes >= self.shared.config.direct_write_bytes;
+        (is_much || unwritten_bytes > 0 && self.is_worth_own_syncs(backlog_bytes)) && !self.is_over_budget()
+    }
+
+    /// Whether all batches of a log bypass the journal if its producers have this many bytes in flight. Fewer suffice
+    /// beside a few other busy logs, because the disk then has work while this one waits for its producers.
+    pub(crate) fn is_worth_own_syncs(&self, backlog_bytes: u64) -> bool {
+        let alone = self.shared.config.direct_backlog_bytes;
+        backlog_bytes >= alone
+            || backlog_bytes >= alone / BACKLOG_PART_BESIDE_OTHERS
+                && self.has_few_busy_logs()
+                && self.segment_syncs().overlap()
+    }
+
+    pub(crate) fn segment_syncs(&self) -> &SegmentSyncs {
+        &self.shared.segment_syncs
     }
 
     /// Voids the journal's entries of a truncated log, whose segments must be synced. See [`EntryKind::Reset`].

@@ -26,6 +26,7 @@ use super::files::Files;
 use super::format::{EntryHeader, FRAME_HEADER_BYTES, entry_bytes, frame_bytes};
 use super::group::Group;
 use crate::log::handle::Inner as LogInner;
+use crate::log::segment_syncs::SegmentSyncs;
 use crate::planted::{self, Bug};
 
 pub(crate) struct Shared {
@@ -45,6 +46,7 @@ pub(crate) struct Shared {
     pub(super) unwritten: Notify,
     /// The tail caches hold half of the unwritten bytes that they may hold.
     pub(super) pressure: Notify,
+    pub(super) segment_syncs: SegmentSyncs,
 }
 
 pub(super) struct State {
@@ -168,6 +170,7 @@ impl Shared {
             checkpointed: Notify::new(),
             unwritten: Notify::new(),
             pressure: Notify::new(),
+            segment_syncs: SegmentSyncs::new(),
         }
     }
 

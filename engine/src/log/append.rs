@@ -19,7 +19,6 @@ use crate::batch::{
     Batch, BatchInfo, EndTransactionMarker, Origin, TimestampType, assign, set_log_append_time,
     set_max_timestamp,
 };
-use crate::journal::format::{EntryHeader, EntryKind};
 use crate::planted::{self, Bug};
 use types::{LeaderEpoch, Offset, Timestamp};
 
@@ -379,7 +378,7 @@ impl State {
         let is_write_due = !is_sync_due && self.is_write_due();
         if is_write_due || journal.is_over_budget() {
             match self.settle() {
-                Ok(()) => self.keep_recent(false),
+                Ok(()) => self.keep_recent(),
                 // The batch is in memory. Later batches of producers are rejected until there is room.
                 Err(error) if !is_disk_failure(&error) => self.is_short_of_room = true,
                 Err(error) => return Err(self.fail("write segment", error).into()),
@@ -410,35 +409,7 @@ impl State {
         tail.push(base_offset, next_offset, 0, position, batch);
         tail.note_written(size_bytes);
         self.is_newly_unsettled |= !std::mem::replace(&mut tail.is_queued, true);
-        self.keep_recent(false);
-    }
-
-    /// The header of the batch's entry in the journal. `None` if the batch goes directly to its segment: there
-    /// is no journal, the topic does not use it, or the batch is too large.
-    fn journal_entry(&self, batch: &[u8], base_offset: Offset, gap: i64) -> Option<EntryHeader> {
-        let port = self.journal.as_ref()?;
-        // While the journal lags, only small batches go through it. Larger ones need a sync of their segment. If a
-        // checkpoint is already syncing the segment, that second sync would have to wait, so the usual size limit
-        // applies. After a gap (a batch that only the segment has), every commit waits for the segment, so large
-        // batches go there. Small ones still go through the journal, so that the next sync closes the gap.
-        // The segment of a busy log is written directly in any case. If its larger batches bypass the journal, the disk
-        // gets them only once.
-        let tail = &self.active.tail;
-        let is_syncing_alone = tail.is_being_written() || !self.flush.is_running();
-        let is_busy = tail.is_past_page_cache() && is_syncing_alone && port.journal.has_few_busy_logs();
-        let is_behind =
-            self.flush.has_gap() || is_busy || port.journal.is_behind() && !self.flush.is_running();
-        let is_wanted = self.config.durability == Durability::Journal;
-        if !is_wanted || !port.journal.takes(batch.len(), is_behind) {
-            return None;
-        }
-        Some(EntryHeader {
-            kind: EntryKind::Batch,
-            partition: port.partition,
-            offset: base_offset,
-            body_bytes: u32::try_from(batch.len()).ok()?,
-            gap: u32::try_from(gap).ok()?,
-        })
+        self.keep_recent();
     }
 
     /// Writes at the end of the segment file, which has all earlier batches. On failure, the size of the file does not

@@ -29,6 +29,7 @@ use super::file_name::LEADER_EPOCH_CHECKPOINT;
 use super::flush::{Flush, FlushError};
 use super::flush_state::Taken;
 use super::handle::{Inner, Log};
+use super::segment_syncs::SegmentSyncs;
 use super::state::State;
 use crate::journal::Journal;
 use crate::planted::{self, Bug};
@@ -266,6 +267,7 @@ impl State {
 fn request(inner: &Rc<Inner>, up_to: Offset) {
     let mut state = inner.state.borrow_mut();
     let end_offset = state.end_offset;
+    state.wake_gathering_sync();
     if state.fault.is_none() && state.flush.want(up_to, end_offset) {
         drop(state);
         reactor::spawn(flush_loop(inner.clone())).detach();
@@ -295,7 +297,12 @@ const AIDED_BY_CHECKPOINT_BYTES: u64 = 4 << 20;
 /// Syncs until everything requested is on the disk. It is a task of its own, so that a dropped waiter does not cancel
 /// the sync for the others.
 async fn flush_loop(inner: Rc<Inner>) {
+    let port = inner.state.borrow().journal.clone();
+    let syncs = port.as_ref().map(|port| port.journal.segment_syncs());
     loop {
+        if let Some(syncs) = syncs {
+            syncs.gather(&inner).await;
+        }
         let flush = {
             let mut state = inner.state.borrow_mut();
             let log_bytes = state.size_bytes();
@@ -309,7 +316,12 @@ async fn flush_loop(inner: Rc<Inner>) {
         };
         match flush {
             Ok(flush) => {
-                let (flush, result) = flush.run().await;
+                let cache = inner.state.borrow().record_cache().cloned();
+                let running = syncs.filter(|_| flush.write.is_some()).map(SegmentSyncs::begin);
+                let (flush, result) = flush.run(cache.as_ref()).await;
+                if let Some(running) = running {
+                    running.end();
+                }
                 let is_put_off = inner.is_put_off(flush, result);
                 inner.report_cached();
                 if is_put_off {
@@ -392,7 +404,7 @@ impl Inner {
                         state.note_recovery_aids(aids);
                     }
                     state.finish_flush(flush.target, Ok(()));
-                    state.keep_recent(false);
+                    state.keep_recent();
                 }
             }
             state.end_flush()

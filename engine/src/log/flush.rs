@@ -10,6 +10,7 @@ use reactor::{File, OpenMode};
 
 use super::fault::{copy_of, is_disk_failure, is_shortage};
 use super::flush_state::ClosedSync;
+use super::record_cache::RecordCache;
 use super::segment_write::SegmentWrite;
 use crate::planted::{self, Bug};
 use types::Offset;
@@ -86,7 +87,7 @@ pub(crate) fn failed(operation: &'static str) -> impl Fn(io::Error) -> FlushErro
 
 impl Flush {
     /// Runs the sync without blocking the thread. Returns the `Flush`, so that the caller can try again.
-    pub(crate) async fn run(self) -> (Flush, Result<(), FlushError>) {
+    pub(crate) async fn run(self, cache: Option<&RecordCache>) -> (Flush, Result<(), FlushError>) {
         let has_files = self.epochs.is_some()
             || self.directory.is_some()
             || self.aids.is_some()
@@ -105,7 +106,7 @@ impl Flush {
             }
             flush.forget_files();
         }
-        let synced = flush.sync_segments().await;
+        let synced = flush.sync_segments(cache).await;
         (flush, synced)
     }
 
@@ -118,7 +119,7 @@ impl Flush {
         self.closed.iter_mut().for_each(|closed| closed.derived.clear());
     }
 
-    async fn sync_segments(&mut self) -> Result<(), FlushError> {
+    async fn sync_segments(&mut self, cache: Option<&RecordCache>) -> Result<(), FlushError> {
         for closed in &self.closed {
             if planted::is(Bug::ClosedSegmentNotSynced) {
                 break;
@@ -130,7 +131,10 @@ impl Flush {
                 .map_err(failed("sync closed segment"))?;
         }
         if let Some(write) = &mut self.write {
-            write.run(&self.active).await.map_err(failed("write segment"))?;
+            write
+                .run(&self.active, cache)
+                .await
+                .map_err(failed("write segment"))?;
         }
         self.active.sync_data().await.map_err(failed("sync"))
     }

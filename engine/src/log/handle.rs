@@ -114,7 +114,7 @@ impl Log {
             let unsynced = state.end_offset.0 - state.flush.recovery_point().0;
             let is_flush_due = std::mem::take(&mut state.is_flush_due);
             let is_flush_due = is_flush_due || unsynced >= state.config.flush_messages;
-            (appended, is_flush_due, state.newly_cached > 0)
+            (appended, is_flush_due, state.newly_cached.bytes > 0)
         };
         if is_cached {
             self.inner.report_cached();

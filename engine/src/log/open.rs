@@ -121,7 +121,7 @@ impl Identity {
             is_newly_dirty: false,
             is_newly_unsettled: false,
             is_led: false,
-            newly_cached: 0,
+            newly_cached: Default::default(),
             is_flush_due: false,
             fault: None,
             is_doomed: false,

@@ -1,52 +1,42 @@
 //! Keeps recent records in memory for consumers that are behind: the records that direct writes bring to the segments,
 //! around the page cache.
 //!
-//! The records stay in the buffers that received them, in the tail cache of their log. This file decides how long. All
-//! logs of a shard share one limit. The oldest records go first, whatever log they belong to: consumers that are seconds
-//! or minutes behind need the newer ones, and one that is hours behind does not come here at all.
+//! A direct write copies its batches into a buffer of this cache, and the tail cache of the log keeps slices of it. This
+//! file decides how long. All logs of a shard share one limit. The oldest records go first, whatever log they belong to:
+//! consumers that are seconds or minutes behind need the newer ones, and one that is hours behind does not come here at all.
+//!
+//! The limit covers the arena with its padding, the lists of batches, and batches that stay in the buffers that received
+//! them: those that were written through the page cache, and huge ones.
 
 use std::cell::{Cell, RefCell};
 use std::collections::VecDeque;
 use std::rc::{Rc, Weak};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use reactor::Instant;
+use reactor::{AlignedBuf, Arena, Instant};
 
 use super::handle::Inner as LogInner;
+use super::segment_write::CachedPiece;
 use super::state::State;
+use crate::planted;
 
 /// Older records are dropped even if there is room, so that an idle broker becomes small again. A guess.
 const AGE_MAX: Duration = Duration::from_secs(600);
 /// Interval of looking for records that are too old, and for a lower limit.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
-/// Memory that a shard takes without delay. A guess.
-const FIRST_BYTES: u64 = 64 << 20;
+/// Step in which the memory grows and is reused. Writes of 1 MiB leave 6 % of it unused on average.
+const REGION_BYTES: u64 = 8 << 20;
+const REGION_BYTES_SIMULATED: u64 = 16 << 10;
+/// A smaller cache leaves the batches in the buffers that received them. Partly used regions would take most of its room.
+const REGIONS_MIN: u64 = 4;
+/// Unused memory that returns to the kernel at each look. Gigabytes at once stopped a virtual machine for 0.4 s.
+const RETURNED_BYTES_MAX: u64 = 64 << 20;
+/// Responses that clients do not read keep their regions in use. Even then, records may fill this part of the limit.
+const PART_FOR_RECORDS_MIN: u64 = 4;
 /// Writes whose records are dropped in a row before other tasks get a turn; some 10 us each.
 const CHUNKS_PER_TURN: usize = 16;
-
-/// What the shards may do with memory. May change at any time.
-#[derive(Debug)]
-pub struct CacheLimits {
-    /// Maximum bytes of all shards together.
-    pub bytes: AtomicU64,
-    /// New memory per second and shard, beyond the first 64 MiB. Its first use costs processor time. Without this limit, producers
-    /// of 64 KiB batches had a p99.9 of 240 ms instead of 11 ms while the cache grew, on a machine where a GB costs 2 s.
-    pub growth: AtomicU64,
-    /// Set by a shard that takes new memory.
-    pub is_growing: AtomicBool,
-}
-
-impl CacheLimits {
-    pub fn new(bytes: u64, growth: u64) -> CacheLimits {
-        CacheLimits {
-            bytes: bytes.into(),
-            growth: growth.into(),
-            is_growing: AtomicBool::new(false),
-        }
-    }
-}
 
 /// The recent records of one shard. Cheap to clone; all clones share them.
 #[derive(Clone, Debug)]
@@ -54,13 +44,13 @@ pub struct RecordCache(Rc<Shared>);
 
 #[derive(Debug)]
 struct Shared {
-    limits: Arc<CacheLimits>,
+    /// Maximum bytes of all shards together. May change at any time.
+    limit: Arc<AtomicU64>,
     shard_count: u64,
+    arena: Arena,
     chunks: RefCell<VecDeque<Chunk>>,
-    bytes: Cell<u64>,
-    /// What it may hold now, if the limit for all shards allows as much. Grows while records fill it.
-    grown_to: Cell<u64>,
-    grown_at: Cell<Option<Instant>>,
+    /// Sum of the chunks.
+    kept: Cell<Kept>,
     is_watched: Cell<bool>,
     metrics: Cell<Reads>,
 }
@@ -69,8 +59,32 @@ struct Shared {
 #[derive(Debug)]
 struct Chunk {
     log: Weak<LogInner>,
-    bytes: u64,
+    kept: Kept,
     written: Instant,
+}
+
+/// An amount of cached records.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Kept {
+    pub(crate) bytes: u64,
+    /// Their memory outside of the arena.
+    pub(crate) heap_bytes: u64,
+}
+
+impl Kept {
+    fn with(self, other: Kept) -> Kept {
+        Kept {
+            bytes: self.bytes + other.bytes,
+            heap_bytes: self.heap_bytes + other.heap_bytes,
+        }
+    }
+
+    fn without(self, part: Kept) -> Kept {
+        Kept {
+            bytes: self.bytes - part.bytes,
+            heap_bytes: self.heap_bytes - part.heap_bytes,
+        }
+    }
 }
 
 #[derive(Clone, Copy, Debug, Default)]
@@ -83,6 +97,8 @@ struct Reads {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct CacheMetrics {
     pub bytes: u64,
+    /// Memory that the cache holds for them, or for the next ones.
+    pub memory_bytes: u64,
     /// Age of the oldest records.
     pub oldest: Duration,
     /// Bytes that consumers and followers got from memory, and from segment files.
@@ -93,20 +109,19 @@ pub struct CacheMetrics {
 impl Default for RecordCache {
     /// Keeps nothing.
     fn default() -> Self {
-        RecordCache::new(Arc::new(CacheLimits::new(0, 0)), 1)
+        RecordCache::new(Arc::default(), 1)
     }
 }
 
 impl RecordCache {
-    /// The cache of one of `shard_count` shards, which share the limits.
-    pub fn new(limits: Arc<CacheLimits>, shard_count: usize) -> RecordCache {
+    /// The cache of one of `shard_count` shards, which share a limit in bytes.
+    pub fn new(limit: Arc<AtomicU64>, shard_count: usize) -> RecordCache {
         RecordCache(Rc::new(Shared {
-            limits,
+            limit,
             shard_count: shard_count.max(1) as u64,
+            arena: Arena::new(planted::limit(REGION_BYTES, REGION_BYTES_SIMULATED) as usize),
             chunks: RefCell::default(),
-            bytes: Cell::default(),
-            grown_to: Cell::new(FIRST_BYTES),
-            grown_at: Cell::default(),
+            kept: Cell::default(),
             is_watched: Cell::default(),
             metrics: Cell::default(),
         }))
@@ -116,18 +131,30 @@ impl RecordCache {
         self.0.bytes_max() > 0
     }
 
-    /// Takes over the decision about `bytes` that the tail cache of `log` has newly kept. May drop records of any log,
+    /// Memory for a direct write whose batches the cache will keep. `None` if the limit allows no more.
+    pub(super) fn buffer(&self, bytes: usize) -> Option<AlignedBuf> {
+        if self.0.bytes_max() < REGIONS_MIN * self.0.arena.region_bytes() {
+            return None;
+        }
+        self.start_watching();
+        self.0.arena.take(bytes, self.0.arena_bytes_max())
+    }
+
+    /// Takes over the decision about records that the tail cache of `log` has newly kept. May drop records of any log,
     /// so no log's state may be borrowed.
-    pub(crate) fn add(&self, log: &Rc<LogInner>, bytes: u64) {
+    fn add(&self, log: &Rc<LogInner>, kept: Kept) {
         let chunk = Chunk {
             log: Rc::downgrade(log),
-            bytes,
+            kept,
             written: reactor::now(),
         };
         self.0.chunks.borrow_mut().push_back(chunk);
-        self.0.bytes.set(self.0.bytes.get() + bytes);
-        self.0.grow();
+        self.0.kept.set(self.0.kept.get().with(kept));
         self.0.evict();
+        self.start_watching();
+    }
+
+    fn start_watching(&self) {
         if !self.0.is_watched.replace(true) {
             reactor::spawn(watch(self.0.clone())).detach();
         }
@@ -146,7 +173,8 @@ impl RecordCache {
         let reads = self.0.metrics.get();
         let chunks = self.0.chunks.borrow();
         CacheMetrics {
-            bytes: self.0.bytes.get(),
+            bytes: self.0.kept.get().bytes,
+            memory_bytes: self.0.arena.bytes() + self.0.kept.get().heap_bytes,
             oldest: chunks.front().map_or(Duration::ZERO, |chunk| {
                 reactor::now().saturating_since(chunk.written)
             }),
@@ -158,25 +186,25 @@ impl RecordCache {
 
 impl Shared {
     fn bytes_max(&self) -> u64 {
-        self.limits.bytes.load(Ordering::Relaxed) / self.shard_count
+        self.limit.load(Ordering::Relaxed) / self.shard_count
     }
 
-    /// Allows more memory if the records need it, in proportion to the time since the last call.
-    fn grow(&self) {
-        let now = reactor::now();
-        let before = self.grown_at.replace(Some(now)).unwrap_or(now);
-        if self.bytes.get() > self.grown_to.get() {
-            let passed = now.saturating_since(before).min(LOOK_EVERY);
-            let growth = self.limits.growth.load(Ordering::Relaxed) as f64 * passed.as_secs_f64();
-            self.grown_to.set(self.grown_to.get() + growth as u64);
-            self.limits.is_growing.store(true, Ordering::Relaxed);
-        }
+    fn arena_bytes_max(&self) -> u64 {
+        self.bytes_max().saturating_sub(self.kept.get().heap_bytes)
+    }
+
+    /// Whether old records must make room. The next writes need a free region.
+    fn is_full(&self) -> bool {
+        let (kept, used) = (self.kept.get(), self.arena.used_bytes());
+        let bytes = kept.bytes.max(kept.heap_bytes);
+        let lacks_region = used > 0 && used + self.arena.region_bytes() > self.arena_bytes_max();
+        bytes > self.bytes_max() || lacks_region && bytes > self.bytes_max() / PART_FOR_RECORDS_MIN
     }
 
     /// Drops old records. Returns whether there are more to drop.
     fn evict(&self) -> bool {
         for _ in 0..CHUNKS_PER_TURN {
-            let is_over = self.bytes.get() > self.bytes_max().min(self.grown_to.get());
+            let is_over = self.is_full();
             let chunk = {
                 let mut chunks = self.chunks.borrow_mut();
                 let is_due =
@@ -187,66 +215,75 @@ impl Shared {
                 }
             };
             let Some(chunk) = chunk else { return false };
-            self.bytes.set(self.bytes.get().saturating_sub(chunk.bytes));
+            self.kept.set(self.kept.get().without(chunk.kept));
             if let Some(log) = chunk.log.upgrade() {
-                log.state.borrow_mut().active.tail.drop_cached(chunk.bytes);
+                log.state.borrow_mut().active.tail.drop_cached(chunk.kept.bytes);
             }
         }
         true
     }
 }
 
-/// Runs while there are records.
+/// Runs while the cache has records or memory.
 async fn watch(shared: Rc<Shared>) {
-    while !shared.chunks.borrow().is_empty() {
+    while !shared.chunks.borrow().is_empty() || shared.arena.bytes() > 0 {
         reactor::sleep(LOOK_EVERY).await;
         while shared.evict() {
             reactor::yield_turn().await;
         }
-        // What it has given back is new memory the next time. The small steps in which old records make room are not.
-        let (grown_to, used) = (shared.grown_to.get(), shared.bytes.get().max(FIRST_BYTES));
-        if used < grown_to / 8 * 7 {
-            shared.grown_to.set(used);
-        }
+        let arena = &shared.arena;
+        let bytes = arena
+            .needed_bytes()
+            .max(arena.bytes().saturating_sub(RETURNED_BYTES_MAX));
+        arena.shrink_to(bytes.min(shared.arena_bytes_max())).await;
     }
-    shared.grown_to.set(FIRST_BYTES);
     shared.is_watched.set(false);
 }
 
 impl State {
-    /// Decides which written batches the tail keeps. After a direct write, the page cache lacks them, so the record cache
-    /// takes them over. It does not for followers, which have few readers, nor for compacted logs: readers would get
-    /// records that compaction has removed.
-    pub(super) fn keep_recent(&mut self, is_direct_write: bool) {
-        let Some(port) = &self.journal else {
-            self.active.tail.shrink_to(0);
-            return;
-        };
-        let tail = &mut self.active.tail;
-        let is_wanted =
-            self.is_led && !self.config.cleanup_policy.compact && port.journal.cache().is_enabled();
-        if is_wanted && (is_direct_write || tail.is_cached()) {
-            self.newly_cached += tail.hand_over();
-            return;
+    /// The cache, if it keeps the batches of this log. It does not for followers, which have few readers, nor for compacted
+    /// logs: readers would get records that compaction has removed.
+    pub(super) fn record_cache(&self) -> Option<&RecordCache> {
+        let cache = self.journal.as_ref()?.journal.cache();
+        (self.is_led && !self.config.cleanup_policy.compact && cache.is_enabled()).then_some(cache)
+    }
+
+    /// Lets the record cache take over the batches of a direct write, because the page cache lacks them.
+    pub(super) fn keep_directly_written(&mut self, pieces: &[CachedPiece]) {
+        match self.record_cache() {
+            Some(_) => self.hand_over(pieces),
+            None => self.keep_recent(),
         }
-        if tail.is_cached() {
-            tail.leave_cache().free();
+    }
+
+    /// Decides which written batches the tail keeps: a few, or all while the record cache has earlier ones.
+    pub(super) fn keep_recent(&mut self) {
+        if self.active.tail.is_cached() {
+            if self.record_cache().is_some() {
+                return self.hand_over(&[]);
+            }
+            self.active.tail.leave_cache().free();
         }
-        tail.shrink_to(port.journal.kept_bytes());
+        let kept_bytes = self.journal.as_ref().map_or(0, |port| port.journal.kept_bytes());
+        self.active.tail.shrink_to(kept_bytes);
+    }
+
+    fn hand_over(&mut self, pieces: &[CachedPiece]) {
+        self.newly_cached = self.newly_cached.with(self.active.tail.hand_over(pieces));
     }
 }
 
 impl LogInner {
     /// Reports newly kept batches to the shard's record cache, which may then drop older ones of any log.
     pub(super) fn report_cached(self: &Rc<Self>) {
-        let (cache, bytes) = {
+        let (cache, kept) = {
             let mut state = self.state.borrow_mut();
-            let bytes = std::mem::take(&mut state.newly_cached);
+            let kept = std::mem::take(&mut state.newly_cached);
             match &state.journal {
-                Some(port) if bytes > 0 => (port.journal.cache().clone(), bytes),
+                Some(port) if kept.bytes > 0 => (port.journal.cache().clone(), kept),
                 _ => return,
             }
         };
-        cache.add(self, bytes);
+        cache.add(self, kept);
     }
 }

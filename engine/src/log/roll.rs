@@ -171,7 +171,7 @@ impl State {
         let dir = self.dir.clone();
         let active = &mut self.active;
         let file = active.segment.file(&dir)?;
-        if active.allocated_bytes > active.segment.size_bytes {
+        if active.allocated_bytes > active.segment.size_bytes && !planted::is(Bug::ZerosKeptAtRoll) {
             file.set_len(active.segment.size_bytes)?; // releases preallocated blocks
         }
         active.segment.end_direct_writes();

@@ -1,7 +1,8 @@
 //! Direct writes to the end of the active segment: from the batches in memory to the disk, around the page cache.
 //!
 //! Cost of a byte: one copy into an aligned buffer and one transfer to the disk. The page cache would cost a copy into
-//! pages that the kernel must find first. That copy took half of the broker's processor time with large batches.
+//! pages that the kernel must find first. That copy took half of the broker's processor time with large batches. If the
+//! shard's [`RecordCache`] keeps the batches, the buffer is its memory, and consumers get them from there.
 //!
 //! A direct write consists of whole blocks. So it repeats the file's last block together with the new batches, and pads
 //! its own last block with zeros:
@@ -25,12 +26,15 @@ use std::io;
 use bytes::Bytes;
 use reactor::{AlignedBuf, BLOCK_BYTES, DirectFile, File};
 
+use super::record_cache::RecordCache;
 use super::tail_cache::Unwritten;
 use crate::planted::{self, Bug};
 
 /// Size of one request to the disk. Several are in flight.
 const PIECE_BYTES: u64 = 1 << 20;
 const PIECE_BYTES_SIMULATED: u64 = BLOCK_BYTES as u64;
+/// A batch of up to this many pieces is written with one request. Kafka's default limit for a batch is just above 1 MiB.
+const UNSPLIT_PIECES_MAX: usize = 2;
 
 #[derive(Debug)]
 pub(crate) struct SegmentWrite {
@@ -42,7 +46,15 @@ pub(crate) struct SegmentWrite {
     batches: VecDeque<Bytes>,
     /// End of the batches after the write.
     end: u64,
+    cached: Vec<CachedPiece>,
     is_done: bool,
+}
+
+/// Bytes of a segment in the memory of the record cache.
+#[derive(Debug)]
+pub(crate) struct CachedPiece {
+    pub(crate) position: u64,
+    pub(crate) bytes: Bytes,
 }
 
 /// The end of a file after a direct write.
@@ -62,6 +74,7 @@ impl SegmentWrite {
             last_block: unwritten.last_block,
             batches: unwritten.batches,
             end: unwritten.position + bytes,
+            cached: Vec::new(),
             is_done: false,
         }
     }
@@ -69,6 +82,11 @@ impl SegmentWrite {
     /// Maximum length of the file from the start of the write on.
     pub(crate) fn file_bytes(&self) -> u64 {
         self.end.next_multiple_of(BLOCK_BYTES as u64)
+    }
+
+    /// The copies of the batches that the write has made in the cache's memory.
+    pub(crate) fn take_cached(&mut self) -> Vec<CachedPiece> {
+        std::mem::take(&mut self.cached)
     }
 
     /// `None` if the write failed. The file then has its old batches, and anything after them.
@@ -81,37 +99,51 @@ impl SegmentWrite {
     }
 
     /// Resolves when no request to the disk is in flight. Does not sync the file. `segment` is the same file.
+    /// `cache` will keep the batches.
     ///
     /// `RWF_DSYNC` would spare the later sync, but these writes extend the file. Before Linux 6.7, ext4 then syncs the
     /// old length, and a power cut takes the batches.
-    pub(crate) async fn run(&mut self, segment: &File) -> io::Result<()> {
-        let in_block = self.position % BLOCK_BYTES as u64;
-        let mut start = self.position - in_block;
-        let last_block = match self.last_block.take() {
-            Some(bytes) => bytes,
-            None => segment.read(start, in_block as usize).await?,
-        };
-        if last_block.len() as u64 != in_block {
-            return Err(io::ErrorKind::UnexpectedEof.into()); // the file has become shorter
+    pub(crate) async fn run(&mut self, segment: &File, mut cache: Option<&RecordCache>) -> io::Result<()> {
+        let mut last_block = self.read_last_block(segment).await?;
+        if (self.next_piece_bytes() as u64) < self.end - self.position && reactor::has_free_helper() {
+            // File systems run writes that extend a file one after the other. Within its length, they are 11 % faster.
+            let (segment, file_bytes) = (segment.clone(), self.file_bytes());
+            reactor::background(move || segment.set_len(file_bytes)).await?;
         }
-        self.batches
-            .push_front(match planted::is(Bug::LastBlockNotRepeated) {
-                true => Bytes::from(vec![0; last_block.len()]),
-                false => last_block,
-            });
-        let piece_bytes = planted::limit(PIECE_BYTES, PIECE_BYTES_SIMULATED);
+        let mut position = self.position;
         let mut writes = Vec::new();
-        while start < self.end {
-            let bytes = piece_bytes.min(self.end - start);
-            let mut buf = self.fill(bytes as usize);
-            let in_block = buf.len() % BLOCK_BYTES;
-            self.last_block = Some(Bytes::copy_from_slice(&buf[buf.len() - in_block..]));
-            buf.pad_to_block();
+        while position < self.end {
+            if !writes.is_empty() {
+                reactor::yield_turn().await; // the disk starts while the next piece is copied
+            }
+            let new = last_block.len()..last_block.len() + self.next_piece_bytes();
+            if self.batches.front().is_some_and(|first| first.len() > new.len()) {
+                cache = None; // readers get this batch and the next ones from the buffers that received them
+            }
+            let cached = cache.and_then(|cache| cache.buffer(new.end));
+            let is_cached = cached.is_some();
+            let mut buf = cached.unwrap_or_else(|| AlignedBuf::with_capacity(new.end));
+            buf.extend_from_slice(&last_block);
+            self.fill(&mut buf, new.end);
+            last_block = Bytes::copy_from_slice(&buf[new.end - new.end % BLOCK_BYTES..]);
+            let end = position + new.len() as u64;
+            // The next piece writes the block that both share. Zeros from this one could reach the disk after it.
+            if end == self.end || planted::is(Bug::SharedBlockWrittenTwice) {
+                buf.pad_to_block();
+            }
             let file = self.file.clone();
-            writes.push(reactor::spawn(async move { file.write(buf, start).await.1 }));
-            start += bytes;
-            reactor::yield_now().await; // the disk starts while the next piece is copied
+            writes.push(reactor::spawn(async move {
+                let (buf, result) = file.write_whole_blocks(buf, position - new.start as u64).await;
+                let new = match planted::is(Bug::RepeatedBlockServed) {
+                    true => 0..new.len(),
+                    false => new,
+                };
+                let cached = is_cached.then(|| buf.into_bytes().slice(new));
+                result.map(|()| cached.map(|bytes| CachedPiece { position, bytes }))
+            }));
+            position = end;
         }
+        self.last_block = Some(last_block);
         // After an error, wait for the other requests too: until they end, the disk may change the file.
         let mut result = Ok(());
         for write in writes {
@@ -120,15 +152,46 @@ impl SegmentWrite {
                     "a write to the segment has ended early: {lost}"
                 )))
             };
-            result = result.and(write.outcome().await.unwrap_or_else(lost));
+            let written = write.outcome().await.unwrap_or_else(lost);
+            result = result.and(written.map(|cached| self.cached.extend(cached)));
         }
         self.is_done = result.is_ok();
         result
     }
 
-    /// Copies the next `bytes` of the batches into a buffer whose blocks are aligned like those of the file.
-    fn fill(&mut self, bytes: usize) -> AlignedBuf {
-        let mut buf = AlignedBuf::with_capacity(bytes);
+    /// The bytes of the file that the write repeats. Reads them only if the write before was not a direct one.
+    async fn read_last_block(&mut self, segment: &File) -> io::Result<Bytes> {
+        let in_block = self.position % BLOCK_BYTES as u64;
+        let last_block = match self.last_block.take() {
+            Some(bytes) => bytes,
+            None => segment.read(self.position - in_block, in_block as usize).await?,
+        };
+        if last_block.len() as u64 != in_block {
+            return Err(io::ErrorKind::UnexpectedEof.into()); // the file has become shorter
+        }
+        Ok(match planted::is(Bug::LastBlockNotRepeated) {
+            true => Bytes::from(vec![0; last_block.len()]),
+            false => last_block,
+        })
+    }
+
+    /// A piece has whole batches, because readers get each batch as one slice of memory. Only a huge batch is split.
+    fn next_piece_bytes(&self) -> usize {
+        let piece_bytes = planted::limit(PIECE_BYTES, PIECE_BYTES_SIMULATED) as usize;
+        let mut sizes = self.batches.iter().map(Bytes::len);
+        let mut bytes = sizes.next().unwrap_or(0);
+        if bytes > UNSPLIT_PIECES_MAX * piece_bytes {
+            return piece_bytes;
+        }
+        while let Some(size) = sizes.next().filter(|size| bytes + size <= piece_bytes) {
+            bytes += size;
+        }
+        bytes
+    }
+
+    /// Copies from the batches until `buf` has `bytes`. A direct write needs memory that is aligned like the file, and the
+    /// position of a batch is unknown while it is received.
+    fn fill(&mut self, buf: &mut AlignedBuf, bytes: usize) {
         while let Some(first) = self.batches.front_mut()
             && buf.len() < bytes
         {
@@ -138,6 +201,5 @@ impl SegmentWrite {
                 self.batches.pop_front();
             }
         }
-        buf
     }
 }

@@ -67,7 +67,11 @@ impl State {
     /// Prepares a direct write of everything that the active segment's file lacks. `None`: use the page cache.
     pub(super) fn begin_direct_write(&mut self) -> Option<SegmentWrite> {
         let unwritten = self.active.tail.unwritten_bytes();
-        let is_worth = self.journal.as_ref()?.journal.writes_directly(unwritten);
+        let is_worth = self
+            .journal
+            .as_ref()?
+            .journal
+            .writes_directly(unwritten, self.active.tail.backlog_bytes());
         if !is_worth || !self.is_written_directly() {
             return None;
         }
@@ -81,7 +85,8 @@ impl State {
     }
 
     /// Records the end of a direct write, successful or not.
-    pub(super) fn end_direct_write(&mut self, write: SegmentWrite) {
+    pub(super) fn end_direct_write(&mut self, mut write: SegmentWrite) {
+        let cached = write.take_cached();
         let bytes = self.active.tail.end_direct_write(write.written());
         if bytes == 0 {
             return;
@@ -91,7 +96,8 @@ impl State {
         if let Some(port) = &self.journal {
             port.journal.account_unwritten(0, bytes);
         }
-        self.keep_recent(true);
+        self.active.tail.note_backlog(self.flush.committed());
+        self.keep_directly_written(&cached);
     }
 
     /// Writes the bytes that the file lacks. After a failure, the tail cache still has the rest, so nothing is lost.
@@ -171,7 +177,7 @@ impl Inner {
             if is_idle && state.active.tail.unwritten_bytes() == 0 {
                 state.active.tail.forget_last_write();
                 if state.active.tail.is_cached() {
-                    state.keep_recent(false);
+                    state.keep_recent();
                 } else {
                     state.active.tail.clear_written();
                 }
@@ -184,7 +190,7 @@ impl Inner {
                 false => state.settle(),
             };
             match settled {
-                Ok(()) => state.keep_recent(false),
+                Ok(()) => state.keep_recent(),
                 // The batches stay in memory and in the journal. Meanwhile, the log rejects producers.
                 Err(error) if is_shortage(&error) => state.is_short_of_room = true,
                 Err(error) => {

@@ -1,5 +1,5 @@
-//! The newest batches of a log, in the buffers that received them. They answer followers and consumers near the end of
-//! the log, and include all batches that the segment's file does not have yet.
+//! The newest batches of a log, in the buffers that received them or that brought them to the disk. They answer followers
+//! and consumers near the end of the log, and include all batches that the segment's file does not have yet.
 //!
 //! Invariants: the batches are contiguous, and end where the active segment ends; `written` is the end of the batches in
 //! the file; the cache has every byte of the segment after `written`. It has batches of closed segments if the shard's
@@ -10,7 +10,8 @@ use std::collections::VecDeque;
 use bytes::Bytes;
 
 use super::read::Span;
-use super::segment_write::Written;
+use super::record_cache::Kept;
+use super::segment_write::{CachedPiece, Written};
 use crate::planted::{self, Bug};
 use types::Offset;
 
@@ -48,6 +49,8 @@ pub(crate) struct TailCache {
     in_flight_to: Option<u64>,
     /// The last write to the file, if it was a direct one. The next one begins with its last block.
     last_write: Option<Written>,
+    /// Bytes that waited for a commit when that write ended.
+    backlog_bytes: u64,
     /// Position of the end at the last call of [`TailCache::is_idle`].
     seen: u64,
 }
@@ -175,8 +178,12 @@ impl TailCache {
     }
 
     fn first_unwritten(&self) -> usize {
-        self.batches
-            .partition_point(|batch| batch.position < self.written)
+        self.first_from(self.written)
+    }
+
+    /// Index of the first batch that begins at or after `position`.
+    fn first_from(&self, position: u64) -> usize {
+        self.batches.partition_point(|batch| batch.position < position)
     }
 
     /// The next bytes to write to the file, from at most `count` batches.
@@ -236,6 +243,27 @@ impl TailCache {
         bytes
     }
 
+    /// Records how many bytes wait for a commit at the end of a direct write.
+    pub(crate) fn note_backlog(&mut self, committed: Offset) {
+        let first = self
+            .batches
+            .partition_point(|batch| batch.next_offset <= committed);
+        let waiting = self
+            .batches
+            .get(first)
+            .map(|batch| self.bytes_after(batch.position));
+        self.backlog_bytes = waiting.unwrap_or(0);
+    }
+
+    /// What producers had in flight at the last write. 0 unless the log is written directly.
+    pub(crate) fn backlog_bytes(&self) -> u64 {
+        if self.is_past_page_cache() {
+            self.backlog_bytes
+        } else {
+            0
+        }
+    }
+
     /// After a direct write: the bytes of the file in the block where the next ones begin.
     pub(crate) fn last_block(&self) -> &[u8] {
         self.last_write.as_ref().map_or(&[], |last| &last.last_block[..])
@@ -262,12 +290,32 @@ impl TailCache {
         self.cached_bytes > 0
     }
 
-    /// Hands the written batches over to the shard's record cache. Returns the bytes that are new to it.
-    pub(crate) fn hand_over(&mut self) -> u64 {
+    /// Hands the written batches over to the shard's record cache, and returns those that are new to it. The batches in
+    /// `pieces` leave the buffers that received them.
+    pub(crate) fn hand_over(&mut self, pieces: &[CachedPiece]) -> Kept {
         let written = self.held_bytes - self.unwritten_bytes();
-        let new = written.saturating_sub(self.cached_bytes);
-        self.cached_bytes += new;
-        new
+        let bytes = written.saturating_sub(self.cached_bytes);
+        self.cached_bytes += bytes;
+        let count = self.first_unwritten() - self.first_from(self.written.saturating_sub(bytes));
+        let moved: u64 = pieces.iter().map(|piece| self.move_into(piece)).sum();
+        Kept {
+            bytes,
+            // a queue has up to twice the room that it uses
+            heap_bytes: bytes.saturating_sub(moved) + (2 * count * size_of::<Held>()) as u64,
+        }
+    }
+
+    /// Replaces the bytes of batches by their copy in `piece`. Returns their number.
+    fn move_into(&mut self, piece: &CachedPiece) -> u64 {
+        let end = piece.position + piece.bytes.len() as u64;
+        let batches = self.batches.range_mut(self.first_from(piece.position)..);
+        let mut moved = 0;
+        for batch in batches.take_while(|batch| batch.end() <= end) {
+            let start = (batch.position - piece.position) as usize;
+            batch.bytes = piece.bytes.slice(start..start + batch.bytes.len());
+            moved += batch.bytes.len() as u64;
+        }
+        moved
     }
 
     /// Drops the oldest written batches, at least `bytes` of them if there are so many. Does nothing if the record cache

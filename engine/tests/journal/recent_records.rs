@@ -1,16 +1,18 @@
 //! Records that direct writes brought to the segments stay in memory for consumers that are behind.
 
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use engine::journal::JournalConfig;
-use engine::log::{CacheLimits, Log, LogConfig, RecordCache};
+use engine::log::{Log, LogConfig, RecordCache};
+use reactor::SendChunk;
+use types::Offset;
 
 use super::support::*;
 
 /// A cache of so many bytes, and a journal that leaves large batches to the segments.
-fn with_cache(limits: &Arc<CacheLimits>) -> (RecordCache, JournalConfig) {
-    let cache = RecordCache::new(limits.clone(), 1);
+fn with_cache(limit: &Arc<AtomicU64>) -> (RecordCache, JournalConfig) {
+    let cache = RecordCache::new(limit.clone(), 1);
     let config = JournalConfig {
         direct_bytes: 2_000,
         direct_write_bytes: 1,
@@ -32,8 +34,8 @@ async fn fill(log: &Log, count: usize) {
 fn a_consumer_that_is_behind_reads_from_memory() {
     // Otherwise it reads the disk while producers write to it, and both are slow.
     run(async {
-        let limits = Arc::new(CacheLimits::new(1 << 20, 0));
-        let (cache, journal) = with_cache(&limits);
+        let limit = Arc::new(AtomicU64::new(1 << 20));
+        let (cache, journal) = with_cache(&limit);
         let directory = Directory::new();
         let journal = directory.journal_with(journal).await;
         let log = directory.log("t", config(), &journal).await;
@@ -49,7 +51,7 @@ fn a_consumer_that_is_behind_reads_from_memory() {
         assert_eq!(metrics.bytes, all.len() as u64);
 
         // The oldest records go first, and are read from the files.
-        limits.bytes.store(50_000, Ordering::Relaxed);
+        limit.store(50_000, Ordering::Relaxed);
         fill(&log, 5).await; // each write drops some
         assert!(cache.metrics().bytes <= 50_000);
         assert!(
@@ -66,7 +68,7 @@ fn no_reader_skips_a_record_when_memory_drops_others() {
     // A segment is closed with a batch that the cache has not counted. Then another log needs the memory. If a later batch
     // were dropped before the uncounted one, readers and followers would skip it.
     run(async {
-        let (_, journal) = with_cache(&Arc::new(CacheLimits::new(20_000, 0)));
+        let (_, journal) = with_cache(&Arc::new(AtomicU64::new(20_000)));
         let directory = Directory::new();
         let journal = directory.journal_with(journal).await;
         let (log, other) = (
@@ -91,8 +93,8 @@ fn no_reader_skips_a_record_when_memory_drops_others() {
 fn logs_share_the_memory_and_give_it_back() {
     // A deleted partition must not keep memory that others need.
     run(async {
-        let limits = Arc::new(CacheLimits::new(100_000, 0));
-        let (cache, journal) = with_cache(&limits);
+        let limit = Arc::new(AtomicU64::new(100_000));
+        let (cache, journal) = with_cache(&limit);
         let directory = Directory::new();
         let journal = directory.journal_with(journal).await;
         let (old, new) = (
@@ -118,7 +120,7 @@ fn a_compacted_log_keeps_no_old_records_in_memory() {
     // Compaction removes aborted records together with the list of aborted transactions. Readers of committed records
     // would then get them from memory.
     run(async {
-        let (cache, journal) = with_cache(&Arc::new(CacheLimits::new(1 << 20, 0)));
+        let (cache, journal) = with_cache(&Arc::new(AtomicU64::new(1 << 20)));
         let directory = Directory::new();
         let journal = directory.journal_with(journal).await;
         let compacted = LogConfig {
@@ -131,5 +133,43 @@ fn a_compacted_log_keeps_no_old_records_in_memory() {
         let log = directory.log("t", compacted, &journal).await;
         fill(&log, 30).await;
         assert_eq!(cache.metrics().bytes, 0);
+    });
+}
+
+#[test]
+fn memory_is_reused_within_the_limit_and_a_slow_reader_keeps_its_bytes() {
+    // A response may wait in a connection for minutes, while the cache reuses its memory many times.
+    const LIMIT: u64 = 32 << 20;
+    run(async {
+        let (cache, journal) = with_cache(&Arc::new(AtomicU64::new(LIMIT)));
+        let directory = Directory::new();
+        let journal = directory
+            .journal_with(JournalConfig {
+                unwritten_bytes_max: 64 << 20,
+                ..journal
+            })
+            .await;
+        let log = directory.log("t", LogConfig::default(), &journal).await;
+        fill(&log, 1).await;
+        let first = bytes(&log);
+        let unsent = log.read(Offset(0), 1, Offset(1), true).expect("a read").pieces;
+        for _ in 0..40 {
+            for size in [700_001, 2_003, 900_000, 500_007] {
+                append(&log, batch(1, size, None));
+            }
+            log.commit(log.end_offset()).await.expect("a commit");
+            assert!(cache.metrics().memory_bytes < LIMIT + LIMIT / 4);
+        }
+        assert_eq!(SendChunk::gather(&unsent).await.expect("bytes"), first);
+        log.set_high_watermark(log.end_offset());
+        let all = bytes(&log);
+        assert!(cache.metrics().read_from_memory > LIMIT / 8);
+        log.close().await.expect("closed");
+        let file = std::fs::read(directory.dir("t").join("00000000000000000000.log"));
+        assert!(
+            file.expect("a segment") == all,
+            "the file has other bytes than memory had"
+        );
+        assert_eq!(offsets(&all), (0..161).collect::<Vec<_>>());
     });
 }

@@ -233,6 +233,33 @@ fn direct_writes_and_writes_through_the_page_cache_make_one_file() {
 }
 
 #[test]
+fn small_batches_bypass_the_journal_only_while_many_are_in_flight() {
+    // Otherwise the disk gets every byte of a busy partition twice, or each batch of a quiet one costs a sync.
+    run(async {
+        let directory = Directory::new();
+        let deep = JournalConfig {
+            direct_backlog_bytes: 5_000,
+            ..direct_writes()
+        };
+        let journal = directory.journal_with(deep).await;
+        let log = directory.log("t", LogConfig::default(), &journal).await;
+        let journaled_of = async |count| {
+            let before = journal.metrics().entries;
+            for _ in 0..count {
+                append(&log, batch(1, 500, None));
+            }
+            log.commit(log.end_offset()).await.expect("a commit");
+            journal.metrics().entries - before
+        };
+        produce(&log, batch(1, 9_000, None)).await;
+        assert_eq!((journaled_of(20).await, journaled_of(20).await), (0, 0));
+        assert_eq!(log.recovery_point(), log.end_offset());
+        assert_eq!((journaled_of(1).await, journaled_of(1).await), (0, 1));
+        assert_eq!(directory.crash().replay(&["t"]).ends[&partition("t")], Offset(43));
+    });
+}
+
+#[test]
 fn records_are_found_by_time_while_they_are_written() {
     // If ListOffsets searched only the file, a consumer that starts at a time would skip these records.
     run(async {

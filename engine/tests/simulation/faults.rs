@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use engine::batch::TimestampType;
 use engine::journal::JournalConfig;
-use engine::log::{CacheLimits, CleanupPolicy, Durability, LogConfig, RecordCache};
+use engine::log::{CleanupPolicy, Durability, LogConfig, RecordCache};
 use reactor::sim::{Chance, Faults, Halt, HaltAfter, Latency};
 
 use crate::boot::BootPlan;
@@ -101,10 +101,8 @@ pub fn journal(chance: &mut Chance) -> Option<JournalConfig> {
         direct_bytes: chance.pick(&[300, 1_000, 64 << 10]),
         direct_behind_bytes: chance.pick(&[200, 64 << 10]),
         backlog_bytes: chance.pick(&[0, 2_000]),
-        cache: RecordCache::new(
-            Arc::new(CacheLimits::new(chance.pick(&[0, 5_000, 1 << 20]), 0)),
-            1,
-        ),
+        direct_backlog_bytes: chance.pick(&[500, 256 << 10, 256 << 10]),
+        cache: RecordCache::new(Arc::new(chance.pick(&[0, 5_000, 70_000, 1 << 20]).into()), 1),
         write_interval_us: Arc::new(chance.pick(&[0, 0, 500]).into()),
         direct_write_bytes: chance.pick(&[1, 1_000, 64 << 10]),
         checkpoint_bytes: chance.pick(&[8, 30, 1 << 20]) << 10,

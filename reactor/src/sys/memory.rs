@@ -1,11 +1,12 @@
-//! Memory from the kernel, and what its first use costs.
+//! Memory from the kernel.
 
 use std::io;
 use std::ptr::NonNull;
-use std::time::Duration;
 
 use super::cache::page_bytes;
-use super::check;
+
+/// Memory that [`Mapping::populated`] touches before it lets other threads run.
+const POPULATED_PER_TURN: usize = 64 << 10;
 
 /// An anonymous memory mapping.
 #[derive(Debug)]
@@ -13,6 +14,11 @@ pub(crate) struct Mapping {
     pub(crate) start: NonNull<u8>,
     pub(crate) bytes: usize,
 }
+
+// SAFETY: it owns its memory, which belongs to no thread.
+unsafe impl Send for Mapping {}
+// SAFETY: no method accesses the memory through `&`.
+unsafe impl Sync for Mapping {}
 
 impl Mapping {
     pub(crate) fn new(bytes: usize) -> io::Result<Mapping> {
@@ -34,6 +40,27 @@ impl Mapping {
             NonNull::new(start.cast()).ok_or_else(|| io::Error::other("mmap returned a null address"))?;
         Ok(Mapping { start, bytes })
     }
+
+    /// Asks for huge pages. With small ones, a growing cache took a third more processor time.
+    pub(crate) fn huge(bytes: usize) -> io::Result<Mapping> {
+        let mapping = Mapping::new(bytes)?;
+        // SAFETY: the range is the mapping, and the advice changes none of its bytes.
+        let _only_a_hint =
+            unsafe { libc::madvise(mapping.start.as_ptr().cast(), bytes, libc::MADV_HUGEPAGE) };
+        Ok(mapping)
+    }
+
+    /// Writes a zero to each page, so that later writes cause no page fault. Takes milliseconds: for helper threads.
+    pub(crate) fn populated(self) -> Mapping {
+        for at in (0..self.bytes).step_by(page_bytes() as usize) {
+            // SAFETY: within the mapping, which this function owns.
+            unsafe { self.start.add(at).write_volatile(0) };
+            if at > 0 && at.is_multiple_of(POPULATED_PER_TURN) {
+                std::thread::yield_now();
+            }
+        }
+        self
+    }
 }
 
 impl Drop for Mapping {
@@ -41,28 +68,4 @@ impl Drop for Mapping {
         // SAFETY: `new` mapped it with this length, and all references to it borrow `self`.
         unsafe { libc::munmap(self.start.as_ptr().cast(), self.bytes) };
     }
-}
-
-/// New memory, and the processor time of this thread for the first write to each of its pages.
-pub(crate) fn first_use(bytes: usize) -> io::Result<(Mapping, Duration)> {
-    let before = thread_time()?;
-    let memory = Mapping::new(bytes)?;
-    for at in (0..bytes).step_by(page_bytes() as usize) {
-        // SAFETY: within the mapping, which nobody else uses.
-        unsafe { memory.start.as_ptr().add(at).write_volatile(1) };
-    }
-    Ok((memory, thread_time()?.saturating_sub(before)))
-}
-
-fn thread_time() -> io::Result<Duration> {
-    let mut time = libc::timespec {
-        tv_sec: 0,
-        tv_nsec: 0,
-    };
-    // SAFETY: `time` is writable.
-    check(unsafe { libc::clock_gettime(libc::CLOCK_THREAD_CPUTIME_ID, &mut time) })?;
-    Ok(Duration::new(
-        u64::try_from(time.tv_sec).unwrap_or_default(),
-        u32::try_from(time.tv_nsec).unwrap_or_default(),
-    ))
 }

@@ -5,6 +5,7 @@ pub(crate) mod fd;
 pub(crate) mod file;
 pub(crate) mod memory;
 pub(crate) mod name;
+pub(crate) mod pipe;
 pub(crate) mod socket;
 pub(crate) mod thread;
 

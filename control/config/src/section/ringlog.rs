@@ -196,7 +196,7 @@ pub(super) const SECTION: Section = Section {
             .doc(
                 "Memory for recent records of busy partitions, from which consumers that are behind are \
                  served. It fills with use, and shrinks while memory is short. Each core gets an equal part, at \
-                 least 16 MiB. The buffers around the records can take as much again. -1: half of the \
+                 least 16 MiB. Responses that clients leave unread can add a quarter. -1: 60 % of the \
                  memory that the process may use, after 256 MiB for each core.",
             ),
         long("ringlog.journal.file.bytes")

@@ -1,0 +1,45 @@
+//! Decides how a batch becomes durable: through the journal, or by a sync of its segment.
+//!
+//! One write of the journal serves all logs, but the disk gets its bytes a second time for the segments. A sync of a segment
+//! costs more requests to the disk, so it must cover enough bytes.
+
+use super::config::Durability;
+use super::state::State;
+use crate::journal::Journal;
+use crate::journal::format::{EntryHeader, EntryKind};
+use types::Offset;
+
+impl State {
+    /// The header of the batch's entry in the journal. `None` if the batch goes only to its segment: there is no journal,
+    /// the topic does not use it, producers have many bytes in flight, or the batch is large.
+    pub(super) fn journal_entry(&self, batch: &[u8], base_offset: Offset, gap: i64) -> Option<EntryHeader> {
+        let port = self.journal.as_ref()?;
+        let journal = &port.journal;
+        if self.config.durability != Durability::Journal
+            || journal.is_worth_own_syncs(self.active.tail.backlog_bytes())
+            || !journal.takes(batch.len(), self.journals_only_small_batches(journal))
+        {
+            return None;
+        }
+        Some(EntryHeader {
+            kind: EntryKind::Batch,
+            partition: port.partition,
+            offset: base_offset,
+            body_bytes: u32::try_from(batch.len()).ok()?,
+            gap: u32::try_from(gap).ok()?,
+        })
+    }
+
+    fn journals_only_small_batches(&self, journal: &Journal) -> bool {
+        // The segment of a busy log is written directly in any case. If its larger batches bypass the journal, the disk
+        // gets them only once.
+        let tail = &self.active.tail;
+        let is_syncing_alone = tail.is_being_written() || !self.flush.is_running();
+        let is_busy = tail.is_past_page_cache() && is_syncing_alone && journal.has_few_busy_logs();
+        // Larger batches relieve a journal that lags. If a checkpoint is syncing the segment, their sync would have to wait.
+        let relieves_journal = journal.is_behind() && !self.flush.is_running();
+        // After a gap (a batch that only the segment has), every commit waits for the segment. Small batches still go through
+        // the journal, so that the next sync closes the gap.
+        self.flush.has_gap() || is_busy || relieves_journal
+    }
+}

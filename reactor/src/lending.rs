@@ -1,0 +1,151 @@
+//! Sends memory of an [`Arena`](crate::Arena) without a copy: the socket gets its pages, as `sendfile` gives it those of
+//! the page cache.
+//!
+//! Nobody learns when a socket has finished with a page. Timeline of the damage: a page is lent, its region is reused,
+//! and then a slow consumer reads the records of another topic. So a region that was lent is unmapped, never reused. The
+//! kernel frees each page after its last socket.
+//!
+//! Measured in CPU s/GB: a send with a copy 0.40, without one 0.23, replacing the region 0.17. One reader gains nothing,
+//! so a region is lent only after more than its size has been sent.
+
+use std::cell::{Cell, RefCell};
+use std::collections::BTreeMap;
+use std::io::{self, IoSlice};
+use std::ops::Range;
+use std::os::fd::RawFd;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{PoisonError, RwLock};
+use std::time::Duration;
+
+use crate::clock::{Instant, now};
+use crate::metrics::Counters;
+use crate::sys::memory::Mapping;
+use crate::sys::pipe::Pipe;
+use crate::{core, sys};
+
+/// A copy of fewer bytes costs less than two more system calls. A guess.
+const LENT_BYTES_MIN: usize = 32 << 10;
+/// Sends copy for this time after a pipe has failed: descriptors were short, or a sandbox forbids `vmsplice`.
+const PIPE_RETRY: Duration = Duration::from_secs(10);
+
+/// The regions in use, by address. Shared, because any shard may send the records of another one. Only large sends read
+/// it, and it changes once for each region.
+static REGIONS: RwLock<Regions> = RwLock::new(BTreeMap::new());
+
+type Regions = BTreeMap<usize, Usage>;
+
+struct Usage {
+    bytes: usize,
+    /// Only grows.
+    copied_bytes: AtomicUsize,
+}
+
+impl Usage {
+    fn is_lent(&self) -> bool {
+        self.copied_bytes.load(Ordering::Relaxed) > self.bytes
+    }
+}
+
+/// Allows sends to lend this memory.
+pub(crate) fn offer(mapping: &Mapping) {
+    let usage = Usage {
+        bytes: mapping.bytes,
+        copied_bytes: AtomicUsize::new(0),
+    };
+    let mut regions = REGIONS.write().unwrap_or_else(PoisonError::into_inner);
+    regions.insert(mapping.start.addr().get(), usage);
+}
+
+/// Ends the offer. Returns the memory if it may be written again, and unmaps it otherwise.
+pub(crate) fn withdraw(mapping: Mapping) -> Option<Mapping> {
+    let mut regions = REGIONS.write().unwrap_or_else(PoisonError::into_inner);
+    let usage = regions.remove(&mapping.start.addr().get());
+    drop(regions);
+    usage.is_some_and(|usage| !usage.is_lent()).then_some(mapping)
+}
+
+/// Like [`sys::socket::send`]. The slices must be immutable for the rest of their lives, as those of `Bytes` are.
+pub(crate) fn send(socket: RawFd, slices: &[IoSlice<'_>], more: bool) -> io::Result<usize> {
+    if bytes_of(slices) < LENT_BYTES_MIN {
+        return sys::socket::send(socket, slices, more);
+    }
+    let sent = match first_lent_run(slices) {
+        Some(run) if run.start > 0 => sys::socket::send(socket, &slices[..run.start], true),
+        run => {
+            if let Some(run) = run
+                && let Some(sent) = core::current().lender.send(socket, &slices[run])
+            {
+                return sent;
+            }
+            sys::socket::send(socket, slices, more)
+        }
+    };
+    sent.inspect(|bytes| count_copy(slices, *bytes))
+}
+
+/// A reactor's pipe, through which pages reach sockets. It is empty between two sends.
+#[derive(Default)]
+pub(crate) struct Lender {
+    pipe: RefCell<Option<Pipe>>,
+    failed: Cell<Option<Instant>>,
+}
+
+impl Lender {
+    /// `None`: nothing was sent, and the caller must copy.
+    fn send(&self, socket: RawFd, slices: &[IoSlice<'_>]) -> Option<io::Result<usize>> {
+        if self
+            .failed
+            .get()
+            .is_some_and(|failed| now().saturating_since(failed) < PIPE_RETRY)
+        {
+            return None;
+        }
+        let pipe = self.pipe.take().map_or_else(Pipe::new, Ok);
+        let filled = pipe.and_then(|pipe| Ok((pipe.fill(slices)?, pipe)));
+        self.failed.set(filled.is_err().then(now));
+        let (bytes, pipe) = filled.ok()?;
+        let sent = pipe.send(socket, bytes);
+        // Bytes that stayed in the pipe would reach the next client.
+        let left = bytes - sent.as_ref().map_or(0, |sent| *sent);
+        Counters::add(&core::current().counters.lent_bytes, (bytes - left) as u64);
+        if left == 0 || pipe.discard(left).is_ok_and(|discarded| discarded == left) {
+            self.pipe.replace(Some(pipe));
+        }
+        Some(sent)
+    }
+}
+
+/// The first consecutive slices that are worth lending.
+fn first_lent_run(slices: &[IoSlice<'_>]) -> Option<Range<usize>> {
+    let regions = REGIONS.read().unwrap_or_else(PoisonError::into_inner);
+    let mut start = 0;
+    for run in slices.split(|slice| !usage_of(&regions, slice).is_some_and(Usage::is_lent)) {
+        if bytes_of(run) >= LENT_BYTES_MIN {
+            return Some(start..start + run.len());
+        }
+        start += run.len() + 1;
+    }
+    None
+}
+
+/// Counts the first `bytes` of the slices as copied.
+fn count_copy(slices: &[IoSlice<'_>], mut bytes: usize) {
+    let regions = REGIONS.read().unwrap_or_else(PoisonError::into_inner);
+    for slice in slices {
+        let part = slice.len().min(bytes);
+        bytes -= part;
+        if let Some(usage) = usage_of(&regions, slice).filter(|usage| !usage.is_lent()) {
+            usage.copied_bytes.fetch_add(part, Ordering::Relaxed);
+        }
+    }
+}
+
+fn usage_of<'r>(regions: &'r Regions, slice: &[u8]) -> Option<&'r Usage> {
+    let address = slice.as_ptr().addr();
+    let (start, usage) = regions.range(..=address).next_back()?;
+    (address + slice.len() <= start + usage.bytes).then_some(usage)
+}
+
+fn bytes_of(slices: &[IoSlice<'_>]) -> usize {
+    slices.iter().map(|slice| slice.len()).sum()
+}
