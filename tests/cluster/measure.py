@@ -303,8 +303,8 @@ def bandwidth(session, target, cluster):
     warm(session, target, cluster, words)
     report, cpu = bench(cluster, "measured", words, 3 if session.options.quick else 20)
     what = "RF 3, acks=all, batches of 64 KiB"
-    session.figures.add("bandwidth", what, "MB/s", target, report["mb_per_s"], ">= 2.5x Kafka")
-    session.figures.add("bandwidth", what, "CPU s/GB, all brokers", target, cpu / (report["bytes"] / 1e9), "<= 0.333x Kafka")
+    session.figures.add("bandwidth", what, "MB/s", target, report["mb_per_s"], ">= 3x Kafka")
+    session.figures.add("bandwidth", what, "CPU s/GB, all brokers", target, cpu / (report["bytes"] / 1e9), "<= 0.25x Kafka")
     for key in ["p50", "p99"]:
         session.figures.add("bandwidth", what, f"{key} ms", target, report[f"{key}_us"] / 1e3)
 

@@ -258,14 +258,19 @@ pub fn cold_reads(session: &Session, files: &[PathBuf]) -> Done<f64> {
     start(command)?.finish()?.number("cold_read_mb_per_s")
 }
 
+/// Runs `ringlog bench disk`, with this time for each of its measurements.
+pub fn disk_report(session: &Session, place: &Path, each: Duration) -> Done<Report> {
+    let mut command = pinned(LOAD_CORE);
+    command.arg(&session.binary).args(["bench", "disk", "--json"]);
+    command
+        .args(["--seconds", &each.as_secs_f64().to_string()])
+        .arg(place);
+    start(command)?.finish()
+}
+
 /// Bandwidth and latency of the disk without a broker: name, unit and value of each figure.
 pub fn disk(session: &Session, place: &Path) -> Done<[(&'static str, &'static str, f64); 5]> {
-    let mut command = pinned(LOAD_CORE);
-    command
-        .arg(&session.binary)
-        .args(["bench", "disk", "--json"])
-        .arg(place);
-    let report = start(command)?.finish()?;
+    let report = disk_report(session, place, Duration::from_secs(1))?;
     Ok([
         (
             "the disk alone: synced writes",

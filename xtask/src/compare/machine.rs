@@ -61,6 +61,16 @@ pub fn withheld_seconds() -> f64 {
 
 /// Bytes written to the disk that holds `place`, since the machine started.
 pub fn bytes_written(place: &Path) -> Done<u64> {
+    disk_bytes(place, 6)
+}
+
+/// Bytes read from that disk.
+pub fn bytes_read(place: &Path) -> Done<u64> {
+    disk_bytes(place, 2)
+}
+
+/// A field of the kernel's statistics that counts sectors.
+fn disk_bytes(place: &Path, field: usize) -> Done<u64> {
     const SECTOR_BYTES: u64 = 512;
     let device = shell::output(
         shell::program("findmnt")
@@ -70,7 +80,7 @@ pub fn bytes_written(place: &Path) -> Done<u64> {
     let stat = shell::read(Path::new(&format!("/sys/dev/block/{}/stat", device.trim())))?;
     let sectors = stat
         .split_whitespace()
-        .nth(6)
+        .nth(field)
         .and_then(|field| field.parse::<u64>().ok());
     sectors
         .map(|sectors| sectors * SECTOR_BYTES)

@@ -5,10 +5,11 @@
 //!
 //! [`options`] is the command line, [`row`] lists the measurements, and [`session`] is what they share. [`place`] creates data directories,
 //! [`broker`] and [`kafka`] start brokers there, [`load`] runs the load. [`warming`] decides when a broker is warm. [`machine`] gives every
-//! broker the same memory and disk, with [`caches`] and [`process`]. The measurements are in [`produce`], [`latency`], [`reading`],
+//! broker the same memory and disk, with [`caches`] and [`process`]. The measurements are in [`produce`], [`latency`], [`reading`], [`behind`],
 //! [`partitions`], [`restart`], [`idle`], [`coordinators`] and [`security`], which uses [`encryption`]. [`figures`] compares figures with targets, [`report`] prints tables,
 //! [`profile`] shows where the broker spends its time.
 
+mod behind;
 mod broker;
 mod caches;
 mod coordinators;

@@ -9,7 +9,7 @@ pub const USAGE: &str = "\
 usage: cargo xtask compare [ROW]... [OPTION]...
 
 rows (all of them if none is named):
-  produce batches journal small latency consume cold neighbour partitions restart idle start
+  produce batches journal small latency consume behind cold neighbour partitions restart idle start
   groups transactions tls permissions ceiling
 
   --quick             small data and short runs, to test the command; the figures mean nothing
@@ -59,6 +59,8 @@ pub struct Scale {
     pub memory_settles: Duration,
     /// Amount of data that consumers read.
     pub read_bytes: u64,
+    /// How far the consumer of the row `behind` starts behind the producers.
+    pub lag: Duration,
     /// Sizes of the logs in the restart row.
     pub restart_bytes: [u64; 2],
     pub partitions: u32,
@@ -77,6 +79,7 @@ impl Scale {
             settle: Duration::from_secs(5),
             memory_settles: Duration::from_secs(60),
             read_bytes: 5_000_000_000,
+            lag: Duration::from_secs(60),
             restart_bytes: [1_000_000_000, 10_000_000_000],
             partitions: 1_000,
             idle_partitions: 9_999, // Kafka creates a topic and its partitions with at most 10,000 metadata records
@@ -94,6 +97,7 @@ impl Scale {
             settle: Duration::from_millis(500),
             memory_settles: Duration::ZERO,
             read_bytes: 200_000_000,
+            lag: Duration::from_secs(3),
             restart_bytes: [50_000_000, 200_000_000],
             partitions: 100,
             idle_partitions: 200,

@@ -2,7 +2,7 @@
 
 use super::broker::{Broker, Contender};
 use super::figures::Goal;
-use super::load::{Length, Load, Report};
+use super::load::{self, Length, Load, Report};
 use super::machine;
 use super::row::Row;
 use super::session::{Run, Session};
@@ -15,6 +15,9 @@ const PAGE_CACHE: &str = "ringlog.durability=page-cache";
 const JOURNAL: &str = "ringlog.durability=journal";
 /// Makes Kafka sync every batch before it acknowledges it.
 pub const KAFKA_SYNCED: &str = "flush.messages=1";
+
+const WRITTEN: &str = "bytes written per byte";
+const WRITTEN_ONCE: Goal = Goal::AtMost(1.1);
 
 /// Targets of a load.
 struct Goals {
@@ -30,8 +33,12 @@ const NO_GOALS: Goals = Goals {
 };
 
 fn batches_of(records: u32) -> Load {
+    batches_to(4, records)
+}
+
+fn batches_to(partitions: u32, records: u32) -> Load {
     Load::new(&format!(
-        "produce --record-bytes 1024 --batch-records {records} --partitions 4 --connections 4 --in-flight 5 --acks all"
+        "produce --record-bytes 1024 --batch-records {records} --partitions {partitions} --connections 4 --in-flight 5 --acks all"
     ))
 }
 
@@ -47,7 +54,36 @@ pub fn large(run: &Run<'_>, session: &mut Session) -> Done {
         cpu: Goal::TimesKafkaAtMost(0.4),
         p999: Goal::TimesKafkaAtMost(0.5),
     };
-    bandwidth(run, Row::Produce, session, &broker, 64, &goals)
+    let mut report = bandwidth(run, Row::Produce, session, &broker, 64, &goals)?;
+    let cpu = report.cpu_seconds_per_gb()?;
+    if run.contender == Contender::Ringlog {
+        run.add(session, &name_of(64), "the same CPU s/GB", Goal::AtMost(0.8), cpu);
+        drop(broker);
+        drop(home);
+        report = unsynced(run, session)?;
+    }
+    let goals = Goals {
+        p999: Goal::None,
+        ..goals
+    };
+    tell(
+        run,
+        Row::Produce,
+        session,
+        "the same, both from the page cache",
+        &report,
+        &goals,
+    )
+}
+
+/// ringlog with Kafka's durability, on a broker of its own.
+fn unsynced(run: &Run<'_>, session: &mut Session) -> Done<Report> {
+    session.reset_machine(run.place);
+    let home = run.home(session)?;
+    let broker = home.start()?;
+    let load = batches_of(64).topic_config(PAGE_CACHE);
+    run.warm(session, &broker, &load)?;
+    run.timed(session, &broker, &load, "page-cache")
 }
 
 pub fn batches(run: &Run<'_>, session: &mut Session) -> Done {
@@ -59,6 +95,14 @@ pub fn batches(run: &Run<'_>, session: &mut Session) -> Done {
         p999: Goal::None,
     };
     bandwidth(run, Row::Batches, session, &broker, 15, &goals)?;
+    let factor = written(run, session, &broker, 1, 15)?;
+    run.add(
+        session,
+        "the same to one partition",
+        WRITTEN,
+        WRITTEN_ONCE,
+        factor,
+    );
     drop(broker);
     drop(home);
     let home = run.home(session)?;
@@ -68,7 +112,7 @@ pub fn batches(run: &Run<'_>, session: &mut Session) -> Done {
         cpu: Goal::TimesKafkaAtMost(0.8),
         p999: Goal::TimesKafkaAtMost(0.2),
     };
-    bandwidth(run, Row::Batches, session, &broker, 1000, &goals)
+    bandwidth(run, Row::Batches, session, &broker, 1000, &goals).map(|_| ())
 }
 
 fn bandwidth(
@@ -78,41 +122,51 @@ fn bandwidth(
     broker: &Broker<'_>,
     records: u32,
     goals: &Goals,
-) -> Done {
+) -> Done<Report> {
     let load = batches_of(records);
     run.warm(session, broker, &load)?;
     let report = run.timed(session, broker, &load, &format!("batches-of-{records}"))?;
     tell(run, row, session, &name_of(records), &report, goals)?;
     if run.contender == Contender::Ceiling {
-        return Ok(()); // it writes nothing
+        return Ok(report); // it writes nothing
     }
-    written(run, row, session, broker, records)
+    if run.contender == Contender::Ringlog && records >= 64 {
+        let disk = load::disk_report(session, run.place, session.options.scale.measured / 4)?;
+        for (unit, key, goal) in [
+            (
+                "of the disk's synced writes",
+                "write_mb_per_s",
+                Goal::AtLeast(0.9),
+            ),
+            ("of the disk's synced appends", "append_mb_per_s", Goal::None),
+        ] {
+            let share = report.number("mb_per_s")? / disk.number(key)?;
+            run.add_to(row, session, &name_of(records), unit, goal, share);
+        }
+    }
+    let factor = written(run, session, broker, 4, records)?;
+    run.add_to(row, session, &name_of(records), WRITTEN, WRITTEN_ONCE, factor);
+    Ok(report)
 }
 
 /// Bytes on the disk for each byte produced, after the broker has written everything.
-fn written(run: &Run<'_>, row: Row, session: &mut Session, broker: &Broker<'_>, records: u32) -> Done {
+fn written(
+    run: &Run<'_>,
+    session: &Session,
+    broker: &Broker<'_>,
+    partitions: u32,
+    records: u32,
+) -> Done<f64> {
     let sync = || shell::output(shell::program("sync").arg("-f").arg(run.place));
     sync()?;
     let before = machine::bytes_written(run.place)?;
     let length = Length::Seconds(Duration::ZERO, session.options.scale.measured / 2);
-    let report = batches_of(records).run(session, broker, "counted", length)?;
+    let topic = format!("counted-{partitions}");
+    let report = batches_to(partitions, records).run(session, broker, &topic, length)?;
     std::thread::sleep(session.options.scale.settle);
     sync()?;
     let bytes = machine::bytes_written(run.place)?.saturating_sub(before);
-    let factor = bytes as f64 / report.number("bytes")?;
-    let goal = match records {
-        64.. => Goal::AtMost(1.1),
-        _ => Goal::None,
-    };
-    run.add_to(
-        row,
-        session,
-        &name_of(records),
-        "bytes written per byte",
-        goal,
-        factor,
-    );
-    Ok(())
+    Ok(bytes as f64 / report.number("bytes")?)
 }
 
 fn tell(run: &Run<'_>, row: Row, session: &mut Session, name: &str, report: &Report, goals: &Goals) -> Done {

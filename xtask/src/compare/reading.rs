@@ -15,6 +15,9 @@ pub const TOPIC: &str = "history";
 const WARMED: &str = "warmed";
 /// Its share of the data.
 const WARMED_SHARE: u64 = 5;
+/// Written together with the measured topic, and read without a broker. The host of a virtual machine would answer a second read of the
+/// same files from its memory.
+const TWIN: &str = "twin";
 /// Data is cold if at most this share is in the page cache. Headers and index lookups after the eviction load some pages.
 const RESIDENT_SHARE_MAX: f64 = 0.02;
 /// The stream runs alone for this time before the cold reader starts.
@@ -28,14 +31,18 @@ fn reader() -> Load {
 
 /// Writes the records that consumers read.
 pub fn fill(session: &Session, broker: &Broker<'_>) -> Done {
-    write(session, broker, TOPIC, session.options.scale.read_bytes)
+    write(session, broker, &[TOPIC], session.options.scale.read_bytes)
 }
 
-fn write(session: &Session, broker: &Broker<'_>, topic: &str, bytes: u64) -> Done {
+fn write(session: &Session, broker: &Broker<'_>, topics: &[&str], bytes: u64) -> Done {
     let load =
         Load::new("produce --record-bytes 1024 --batch-records 64 --partitions 4 --connections 4 --acks all");
     let records = Length::Records(bytes / 1024);
-    load.run(session, broker, topic, records).map(|_| ())
+    let running = topics
+        .iter()
+        .map(|topic| load.begin(session, broker, topic, records));
+    let running = running.collect::<Done<Vec<_>>>()?;
+    running.into_iter().try_for_each(|load| load.finish().map(|_| ()))
 }
 
 fn warm(run: &Run<'_>, session: &mut Session, broker: &Broker<'_>, topic: &str) -> Done {
@@ -46,15 +53,15 @@ fn warm(run: &Run<'_>, session: &mut Session, broker: &Broker<'_>, topic: &str) 
 }
 
 /// Writes the records, and warms the broker with others.
-fn fill_unread(run: &Run<'_>, session: &mut Session, broker: &Broker<'_>) -> Done {
+fn fill_unread(run: &Run<'_>, session: &mut Session, broker: &Broker<'_>, topics: &[&str]) -> Done {
     write(
         session,
         broker,
-        WARMED,
+        &[WARMED],
         session.options.scale.read_bytes / WARMED_SHARE,
     )?;
     warm(run, session, broker, WARMED)?;
-    fill(session, broker)
+    write(session, broker, topics, session.options.scale.read_bytes)
 }
 
 pub fn hot(run: &Run<'_>, session: &mut Session) -> Done {
@@ -68,7 +75,7 @@ pub fn hot(run: &Run<'_>, session: &mut Session) -> Done {
         &Load::new("consume --connections 4 --again"),
         TOPIC,
     )?;
-    let name = "consume, hot (page cache)";
+    let name = "consume, hot (in memory)";
     run.add(
         session,
         name,
@@ -97,7 +104,7 @@ pub fn hot(run: &Run<'_>, session: &mut Session) -> Done {
 pub fn cold(run: &Run<'_>, session: &mut Session) -> Done {
     let home = run.home(session)?.without_cache();
     let broker = home.start()?;
-    fill_unread(run, session, &broker)?;
+    fill_unread(run, session, &broker, &[TOPIC, TWIN])?;
     make_cold(&home)?;
     let report = reader().run(session, &broker, TOPIC, Length::All)?;
     let gb = session.options.scale.read_bytes as f64 / 1e9;
@@ -124,11 +131,10 @@ pub fn cold(run: &Run<'_>, session: &mut Session) -> Done {
         report.load_busy() * 100.0,
     );
     run.mark(run.row, session, &name, "MB/s", &report);
-    make_cold(&home)?;
-    let disk = load::cold_reads(session, &caches::segments_of(home.path(), TOPIC))?;
+    let disk = load::cold_reads(session, &caches::segments_of(home.path(), TWIN))?;
     run.add(
         session,
-        "the same files, read without a broker",
+        "files of the same age, read without a broker",
         "MB/s",
         Goal::None,
         disk,
@@ -147,7 +153,7 @@ pub fn cold(run: &Run<'_>, session: &mut Session) -> Done {
 pub fn neighbour(run: &Run<'_>, session: &mut Session) -> Done {
     let home = run.home(session)?.without_cache();
     let broker = home.start()?;
-    fill_unread(run, session, &broker)?;
+    fill_unread(run, session, &broker, &[TOPIC])?;
     let stream = latency::stream();
     run.warm(session, &broker, &stream)?;
     make_cold(&home)?;

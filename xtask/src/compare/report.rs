@@ -117,11 +117,12 @@ pub fn notes(session: &Session) -> String {
 pub fn write(session: &Session) -> Done {
     let path = shell::root().join(DOCUMENT);
     let mut text = shell::read(&path)?;
-    text = filled(&text, "head", &head(session))?;
     for row in &session.options.rows {
         // the ceiling has no section: it is a column in other rows
         if session.figures.lines.iter().any(|figure| figure.row == *row) {
-            text = filled(&text, row.name(), &table(session, |of| of == *row))?;
+            // Each table names its run, because a later run may replace only some.
+            let section = format!("{}\n{}", table(session, |of| of == *row), head(session));
+            text = filled(&text, row.name(), &section)?;
         }
     }
     save(&path, &text)
@@ -163,6 +164,5 @@ mod tests {
         for row in Row::ALL.into_iter().filter(|row| *row != Row::Ceiling) {
             assert!(filled(&text, row.name(), "").is_ok(), "{}", row.name());
         }
-        assert!(filled(&text, "head", "").is_ok());
     }
 }

@@ -8,6 +8,7 @@ pub enum Row {
     Small,
     Latency,
     Consume,
+    Behind,
     Cold,
     Neighbour,
     Partitions,
@@ -22,13 +23,14 @@ pub enum Row {
 }
 
 impl Row {
-    pub const ALL: [Row; 17] = [
+    pub const ALL: [Row; 18] = [
         Row::Produce,
         Row::Batches,
         Row::Journal,
         Row::Small,
         Row::Latency,
         Row::Consume,
+        Row::Behind,
         Row::Cold,
         Row::Neighbour,
         Row::Partitions,
@@ -50,6 +52,7 @@ impl Row {
             Row::Small => "small",
             Row::Latency => "latency",
             Row::Consume => "consume",
+            Row::Behind => "behind",
             Row::Cold => "cold",
             Row::Neighbour => "neighbour",
             Row::Partitions => "partitions",

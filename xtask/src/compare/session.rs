@@ -8,7 +8,8 @@ use super::place::{LoopImage, remove_leftovers};
 use super::row::Row;
 use super::warming::Warming;
 use super::{
-    coordinators, idle, latency, machine, partitions, produce, profile, reading, report, restart, security,
+    behind, coordinators, idle, latency, machine, partitions, produce, profile, reading, report, restart,
+    security,
 };
 use crate::install;
 use crate::shell::{self, Done};
@@ -148,8 +149,10 @@ impl Session {
             return vec![Contender::Ceiling];
         }
         match (row, self.options.targets) {
-            (Row::Journal | Row::Permissions, Targets::Kafka) => vec![],
-            (Row::Journal | Row::Permissions, _) | (_, Targets::Ringlog) => vec![Contender::Ringlog],
+            (Row::Journal | Row::Behind | Row::Permissions, Targets::Kafka) => vec![],
+            (Row::Journal | Row::Behind | Row::Permissions, _) | (_, Targets::Ringlog) => {
+                vec![Contender::Ringlog]
+            }
             (_, Targets::Kafka) => vec![Contender::Kafka],
             (_, Targets::Both) if self.round.is_multiple_of(2) => vec![Contender::Ringlog, Contender::Kafka],
             (_, Targets::Both) => vec![Contender::Kafka, Contender::Ringlog],
@@ -157,7 +160,7 @@ impl Session {
     }
 
     /// Gives the next broker the same memory and disk as the one before.
-    fn reset_machine(&mut self, place: &Path) {
+    pub fn reset_machine(&mut self, place: &Path) {
         self.not_done
             .extend(machine::reset(place, self.options.scale.memory_settles));
         // the program must be in the page cache again, because its start is measured; formatting Kafka's storage reads Kafka's jars
@@ -183,6 +186,7 @@ impl Run<'_> {
             Row::Ceiling => produce::ceiling(self, session),
             Row::Latency => latency::measure(self, session),
             Row::Consume => reading::hot(self, session),
+            Row::Behind => behind::measure(self, session),
             Row::Cold => reading::cold(self, session),
             Row::Neighbour => reading::neighbour(self, session),
             Row::Partitions => partitions::measure(self, session),
