@@ -25,7 +25,7 @@ SUITES = ["lifecycle", "cluster", "administration", "dataset", "adoption", "stor
           "clients/shares", "clients/connect", "exactly_once", "storage/many", "storage/full_disk", "clients/confluent",
           "clients/authentication", "clients/kerberos", "clients/tls", "clients/tokens", "clients/quotas", "clients/racks", "commands",
           "clients/permissions", "clients/listeners", "clients/oauthbearer", "protocol/hostile", "operator", "released", "clients/kcat",
-          "clients/aiokafka", "storage/shortage", "protocol/walk", "clients/unserved"]
+          "clients/aiokafka", "storage/shortage", "storage/recent", "protocol/walk", "clients/unserved"]
 # Suites mostly wait: for elections, sessions, timers and JVMs.
 BESIDE = 3
 
