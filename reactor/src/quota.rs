@@ -7,6 +7,10 @@ use std::path::{Path, PathBuf};
 
 use crate::sim::current_disk;
 
+/// Limits of version 2. Above the first, the kernel kills the process. Above the second, it slows the process down to a
+/// crawl.
+const MEMORY_LIMITS: [&str; 2] = ["memory.max", "memory.high"];
+
 /// Quotas of a process. `None`: unlimited.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Quota {
@@ -92,11 +96,9 @@ fn free_in_groups(read: impl Fn(&Path) -> Option<String>) -> Option<FreeMemory> 
         )
     });
     let second = directories(&groups, &mounts, None);
-    let second = second.iter().filter_map(|dir| {
-        free(
-            dir,
-            ["memory.max", "memory.current", "inactive_file ", "active_file "],
-        )
+    let second = second.iter().flat_map(|dir| {
+        let within = |limit| free(dir, [limit, "memory.current", "inactive_file ", "active_file "]);
+        MEMORY_LIMITS.map(within).into_iter().flatten()
     });
     first.chain(second).min_by_key(|free| free.available)
 }
@@ -140,7 +142,8 @@ impl Quota {
         });
         let memory_second = second
             .iter()
-            .filter_map(|dir| bytes_of(&file(dir, "memory.max")?));
+            .flat_map(|dir| MEMORY_LIMITS.map(|name| file(dir, name)))
+            .filter_map(|limit| bytes_of(&limit?));
         Quota {
             cores: cpu_first.chain(cpu_second).min(),
             memory_bytes: memory_first.chain(memory_second).min(),
@@ -206,11 +209,15 @@ fn bytes_of(text: &str) -> Option<u64> {
 mod tests {
     use super::*;
 
-    fn found(files: &[(&str, &str)]) -> Quota {
-        Quota::find(|path| {
+    fn reader(files: &[(&str, &str)]) -> impl Fn(&Path) -> Option<String> {
+        |path| {
             let file = files.iter().find(|(name, _)| Path::new(name) == path);
             file.map(|(_, text)| (*text).to_owned())
-        })
+        }
+    }
+
+    fn found(files: &[(&str, &str)]) -> Quota {
+        Quota::find(reader(files))
     }
 
     const MOUNT_2: &str =
@@ -237,10 +244,7 @@ mod tests {
                 "anon 1\ninactive_file 200000\nactive_file 200000\n",
             ),
         ];
-        let free = free_in_groups(|path| {
-            let file = files.iter().find(|(name, _)| Path::new(name) == path);
-            file.map(|(_, text)| (*text).to_owned())
-        });
+        let free = free_in_groups(reader(&files));
         assert_eq!(
             free,
             Some(FreeMemory {
@@ -248,6 +252,22 @@ mod tests {
                 available: 400_000
             })
         );
+    }
+
+    /// Breaks in production: the cache of a service with `MemoryHigh` grows beyond it, and the kernel throttles the broker.
+    #[test]
+    fn the_soft_limit_of_memory_counts() {
+        let files = [
+            ("/proc/self/cgroup", "0::/\n"),
+            ("/proc/self/mountinfo", MOUNT_2),
+            ("/sys/fs/cgroup/memory.max", "max\n"),
+            ("/sys/fs/cgroup/memory.high", "2000000\n"),
+            ("/sys/fs/cgroup/memory.current", "1900000\n"),
+            ("/sys/fs/cgroup/memory.stat", "anon 1900000\n"),
+        ];
+        assert_eq!(found(&files).memory_bytes, Some(2_000_000));
+        let free = free_in_groups(reader(&files)).expect("a limit");
+        assert_eq!((free.total, free.available), (2_000_000, 100_000));
     }
 
     /// Breaks in production: a pod with two processors, on a machine with 64, gets 64 threads, journals and budgets.
