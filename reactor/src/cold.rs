@@ -35,6 +35,17 @@ const SHORT_READ_BYTES: usize = READ_BYTES / 2;
 /// trip across a continent.
 pub(crate) const STALL_MAX: Duration = Duration::from_millis(100);
 
+/// Reads ahead of one sequential reader: two fetches of Kafka's default size for a partition.
+const READS_AHEAD: usize = 4;
+
+/// What is known of the reader of a file.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Reader {
+    Unknown,
+    /// It has requested bytes that were read ahead.
+    Sequential,
+}
+
 /// Bytes read, with their part of the budget.
 pub(crate) struct Chunk {
     pub(crate) bytes: Bytes,
@@ -86,23 +97,37 @@ pub(crate) fn try_begin(file: &OsFile, offset: u64, len: usize) -> Option<Starte
     Some(start(file.clone(), offset, len, reserve_evicting(blocks.bytes)?))
 }
 
-/// Starts to read the range that the client will probably request next, from `offset` on, if the budget has room.
-pub(crate) fn read_ahead(file: &OsFile, offset: u64) {
+/// Starts to read the ranges that the client will probably request next, from `offset` on, while the budget has room.
+pub(crate) fn read_ahead(file: &OsFile, offset: u64, reader: Reader) {
     let core = core::current();
+    let reads = match reader {
+        Reader::Sequential if !core.device.is_written_to() => READS_AHEAD,
+        Reader::Sequential | Reader::Unknown => 1,
+    };
+    let (begun, mut offset) = core.read_aheads.renew(file, offset);
     let truncations = file.truncations();
-    let left = file.final_bytes().map_or(0, |len| len.saturating_sub(offset));
-    let len = window(offset, usize::try_from(left).unwrap_or(usize::MAX));
-    if len == 0
-        || !core.read_aheads.wants(file, offset)
-        || residency::of(file, offset, len as u64) != Residency::Missing
-    {
-        return;
+    for count in begun..reads {
+        let left = file.final_bytes().map_or(0, |len| len.saturating_sub(offset));
+        let len = window(offset, usize::try_from(left).unwrap_or(usize::MAX));
+        if len == 0
+            || !core.read_aheads.has_room(count)
+            || residency::of(file, offset, len as u64) != Residency::Missing
+        {
+            return;
+        }
+        let Some(reservation) = core.cold.try_reserve(READ_BYTES) else {
+            return;
+        };
+        let started = ReadAhead::Started(start(file.clone(), offset, len, reservation));
+        let end = offset + len as u64;
+        core.read_aheads.put(file, truncations, offset..end, started);
+        offset = end;
     }
-    if let Some(reservation) = core.cold.try_reserve(READ_BYTES) {
-        let started = start(file.clone(), offset, len, reservation);
-        core.read_aheads
-            .put(file, truncations, offset, ReadAhead::Started(started));
-    }
+}
+
+/// Whether `read_ahead` has begun a read at `offset`.
+pub(crate) fn is_read_ahead(file: &OsFile, offset: u64) -> bool {
+    core::current().read_aheads.has(file, offset)
 }
 
 /// Takes the bytes from `offset` on that `read_ahead` has read: at least one and at most `len`.
@@ -118,8 +143,10 @@ pub(crate) async fn take_read_ahead(file: &OsFile, offset: u64, len: usize) -> O
         return None;
     }
     if let Some(rest) = chunk.split_off(len) {
+        let start = offset + len as u64;
+        let range = start..start + rest.bytes.len() as u64;
         core.read_aheads
-            .put(file, truncations, offset + len as u64, ReadAhead::Read(rest));
+            .put(file, truncations, range, ReadAhead::Read(rest));
     }
     Some(chunk)
 }

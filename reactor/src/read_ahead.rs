@@ -1,11 +1,13 @@
 //! Reads ahead for readers of old data: the range that a reader will probably request next is read while it processes
-//! its last response. Otherwise the disk would be idle between a response and the next request.
+//! its last response. Otherwise the disk would be idle between a response and the next request. A reader that has used
+//! such a range gets several consecutive ones, so that the disk also has work while the reader's bytes are sent.
 //!
 //! The bytes in an entry cannot change, because a log is only appended to. A truncation of the file invalidates its
 //! entries ([`Opened::truncations`]).
 
 use std::cell::RefCell;
 use std::collections::VecDeque;
+use std::ops::Range;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
@@ -13,10 +15,12 @@ use crate::clock::{Instant, now};
 use crate::cold::{Chunk, Started};
 use crate::opened::{Opened, OsFile};
 
-/// With 512 KiB each, half of the default budget. If all entries are in use, nothing is read ahead: evicting bytes that
-/// others will request would only double the reads.
-const ENTRIES_MAX: usize = 16;
-/// Lifetime of an entry. A reader that needs longer reads elsewhere, or is too slow to need read-ahead. A guess.
+/// With 512 KiB each, three quarters of the default budget. If all entries are in use, nothing is read ahead: evicting
+/// bytes that others will request would only double the reads.
+const ENTRIES_MAX: usize = 24;
+/// From this number of entries on, a reader gets only one. So a few fast readers leave entries to the others.
+const ENTRIES_CROWDED: usize = 16;
+/// Lifetime of an entry whose reader reads nothing. A reader that needs longer reads elsewhere, or is too slow to need read-ahead. A guess.
 const KEPT_MAX: Duration = Duration::from_secs(1);
 
 /// The ranges that one reactor has read ahead.
@@ -27,7 +31,7 @@ struct Entry {
     // Weak, so that the file can close. Its memory stays allocated, so no other file can get the same address.
     file: Weak<Opened>,
     truncations: u64,
-    offset: u64,
+    range: Range<u64>,
     since: Instant,
     bytes: ReadAhead,
 }
@@ -39,25 +43,36 @@ pub(crate) enum ReadAhead {
 }
 
 impl ReadAheads {
-    /// Whether there is room for a read at `offset`, and no such entry yet. Removes expired entries.
-    pub(crate) fn wants(&self, file: &OsFile, offset: u64) -> bool {
-        let expired = {
-            let mut entries = self.0.borrow_mut();
-            let old = |entry: &&Entry| now().saturating_since(entry.since) > KEPT_MAX;
-            let count = entries.iter().take_while(old).count();
-            entries.drain(..count).collect::<Vec<_>>()
-        };
-        drop(expired);
-        let entries = self.0.borrow();
-        entries.len() < ENTRIES_MAX && !entries.iter().any(|entry| entry.is_for(file, offset))
+    /// Follows the consecutive entries from `offset` on and renews them. Returns their number and their end. Removes
+    /// expired entries.
+    pub(crate) fn renew(&self, file: &OsFile, offset: u64) -> (usize, u64) {
+        let (mut entries, now) = (self.0.take(), now());
+        let (mut count, mut end) = (0, offset);
+        while let Some(entry) = entries.iter_mut().find(|entry| entry.is_for(file, end)) {
+            entry.since = now;
+            (count, end) = (count + 1, entry.range.end);
+        }
+        entries.retain(|entry| now.saturating_since(entry.since) <= KEPT_MAX);
+        self.0.replace(entries);
+        (count, end)
     }
 
-    /// Stores a read. `truncations` is its value before the read began.
-    pub(crate) fn put(&self, file: &OsFile, truncations: u64, offset: u64, bytes: ReadAhead) {
+    /// Whether a reader that has `count` entries may get another one.
+    pub(crate) fn has_room(&self, count: usize) -> bool {
+        self.0.borrow().len() < if count == 0 { ENTRIES_MAX } else { ENTRIES_CROWDED }
+    }
+
+    pub(crate) fn has(&self, file: &OsFile, offset: u64) -> bool {
+        self.0.borrow().iter().any(|entry| entry.is_for(file, offset))
+    }
+
+    /// Stores a read of a range that is not empty. `truncations` is its value before the read began.
+    pub(crate) fn put(&self, file: &OsFile, truncations: u64, range: Range<u64>, bytes: ReadAhead) {
+        debug_assert!(!range.is_empty());
         let entry = Entry {
             file: Arc::downgrade(file),
             truncations,
-            offset,
+            range,
             since: now(),
             bytes,
         };
@@ -90,6 +105,6 @@ impl ReadAheads {
 
 impl Entry {
     fn is_for(&self, file: &OsFile, offset: u64) -> bool {
-        self.offset == offset && std::ptr::eq(self.file.as_ptr(), Arc::as_ptr(file))
+        self.range.start == offset && std::ptr::eq(self.file.as_ptr(), Arc::as_ptr(file))
     }
 }

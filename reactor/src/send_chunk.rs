@@ -7,7 +7,7 @@ use std::os::fd::RawFd;
 
 use bytes::{Buf, Bytes, BytesMut};
 
-use crate::cold::{self, Chunk, Started};
+use crate::cold::{self, Chunk, Reader, Started};
 use crate::core;
 use crate::file::File;
 use crate::metrics::Counters;
@@ -129,6 +129,7 @@ impl Outgoing {
             None => {
                 if let Some(chunk) = cold::take_read_ahead(os, *offset, window).await {
                     let read = chunk.bytes.len();
+                    cold::read_ahead(os, *offset + read as u64, Reader::Sequential);
                     self.front = Front::Read(chunk);
                     self.read_ahead(read);
                     return Ok(());
@@ -176,7 +177,9 @@ impl Outgoing {
         match (next, end) {
             (Some((at, os, offset, left)), _) => {
                 let window = cold::window(offset, left);
-                if residency::of(os, offset, window as u64) == Residency::Missing {
+                if !cold::is_read_ahead(os, offset)
+                    && residency::of(os, offset, window as u64) == Residency::Missing
+                {
                     self.ahead = cold::try_begin(os, offset, window).map(|reading| Ahead {
                         piece: self.gone + at,
                         offset,
@@ -184,7 +187,7 @@ impl Outgoing {
                     });
                 }
             }
-            (None, Some((os, end))) => cold::read_ahead(os, end),
+            (None, Some((os, end))) => cold::read_ahead(os, end, Reader::Unknown),
             (None, None) => {}
         }
     }

@@ -222,6 +222,27 @@ on_both! {
 }
 
 on_both! {
+    /// Breaks in production: the disk is idle while a consumer of old data gets its response.
+    async fn the_disk_stays_two_fetches_ahead_of_a_sequential_reader() {
+        let dir = directory();
+        let content = pattern(16 * MIB);
+        let file = write(&dir.path().join("segment"), &content);
+        if !evict(&dir.path().join("segment")) {
+            return;
+        }
+        const FETCH: usize = 1_000_000;
+        for at in (0..8).map(|number| number * FETCH) {
+            let (result, got) = sent(vec![slice(&file, at, FETCH)]).await;
+            result.expect("sent");
+            assert_same(&got, &content[at..at + FETCH]);
+        }
+        // A read counts when it begins. What was read ahead expires if the machine stands still, so there may be more.
+        let needed = (8 * FETCH).div_ceil(MIB / 2) as u64;
+        assert!(metrics().cold_reads >= needed + 3, "{} reads", metrics().cold_reads);
+    }
+}
+
+on_both! {
     /// A follower truncates its log and copies other batches from the new leader. No client may get the old batches,
     /// even if they were read ahead.
     async fn truncated_bytes_are_not_sent() {
