@@ -96,8 +96,7 @@ pub(super) async fn retain_partition(partition: &Partition) {
     for _ in 0..RETENTION_CALLS_MAX {
         match partition.log.apply_retention(Timestamp(reactor::wall_ms())) {
             Ok(retained) if retained.is_pending => {
-                // the next call needs the directory synced; it also reports a fault
-                let _ = partition.log.sync().await;
+                let _next_call_reports_it = partition.log.sync_directory().await;
                 reactor::yield_turn().await;
             }
             Ok(_) => return,

@@ -220,6 +220,21 @@ impl Log {
             synced.await;
         }
     }
+
+    /// Waits until [`Log::apply_retention`] can continue: the directory is synced, and a direct write has ended. Unlike
+    /// [`Log::sync`], this also ends on a full disk, and while producers keep the log busy.
+    pub async fn sync_directory(&self) -> Result<(), DiskFault> {
+        self.request_flush();
+        let mut is_due = self.inner.state.borrow().flush.is_running();
+        while is_due {
+            self.inner.synced.notified().await;
+            let state = self.inner.state.borrow();
+            state.check_online()?;
+            is_due =
+                state.flush.is_directory_dirty() && state.flush.is_running() && !state.flush.is_truncating();
+        }
+        Ok(())
+    }
 }
 
 impl State {
@@ -332,6 +347,8 @@ async fn flush_loop(inner: Rc<Inner>) {
             }
             Err(NotBegun::Offline) => {}
             Err(NotBegun::NoRoom) => {
+                inner.sync_directory_alone().await;
+                inner.synced.notify_waiters();
                 reactor::sleep(ROOM_RETRY).await;
                 continue;
             }
@@ -353,6 +370,26 @@ impl State {
 }
 
 impl Inner {
+    /// For a disk that is too full for the segment. Retention makes room, but only after a sync of the directory.
+    async fn sync_directory_alone(&self) {
+        let dir = {
+            let mut state = self.state.borrow_mut();
+            if !state.flush.begin_directory_sync() {
+                return;
+            }
+            state.dir.clone()
+        };
+        let synced = reactor::background(move || reactor::disk::sync_dir(&dir)).await;
+        let mut state = self.state.borrow_mut();
+        state.flush.end_directory_sync();
+        if let Err(error) = synced {
+            state.flush.directory_changed();
+            if !is_shortage(&error) {
+                state.fail("sync directory", error);
+            }
+        }
+    }
+
     /// Records the result of a sync. `true`: a resource was short for the moment, and the same sync must run again.
     fn is_put_off(&self, mut flush: Flush, result: Result<(), FlushError>) -> bool {
         let mut state = self.state.borrow_mut();

@@ -185,6 +185,16 @@ impl FlushState {
         self.is_directory_dirty || self.is_directory_syncing
     }
 
+    /// Begins a sync of the directory alone. Returns false if none is needed.
+    pub(crate) fn begin_directory_sync(&mut self) -> bool {
+        self.is_directory_syncing = std::mem::take(&mut self.is_directory_dirty);
+        self.is_directory_syncing
+    }
+
+    pub(crate) fn end_directory_sync(&mut self) {
+        self.is_directory_syncing = false;
+    }
+
     pub(crate) fn derived_written(&mut self, path: PathBuf) {
         self.derived.push(path);
     }

@@ -305,8 +305,8 @@ impl Log {
         Ok(state.log_start)
     }
 
-    /// Removes segments that lie before log start, exceed the size limit or are too old. Call again soon if
-    /// `is_pending`.
+    /// Removes segments that lie before log start, exceed the size limit or are too old. If `is_pending`, call again
+    /// after [`Log::sync_directory`].
     pub fn apply_retention(&self, now: Timestamp) -> Result<Retained, ReadError> {
         let (retained, paths, delay_ms) = {
             let mut state = self.inner.state.borrow_mut();

@@ -13,6 +13,7 @@
 //! assigned twice: all segments expire, a new one is created, and the old ones are removed. Power fails, and only the
 //! removals are on the disk. The log starts again at offset 0.
 
+use super::fault::is_shortage;
 use super::state::State;
 use super::window::ScanError;
 use crate::planted::{self, Bug};
@@ -50,9 +51,17 @@ impl State {
             // have removed theirs.
             return Ok((Retained::default(), Vec::new()));
         }
-        let expired = self.expired(now)?;
+        let mut expired = self.expired(now)?;
         if expired.is_active && self.active.segment.size_bytes > 0 {
-            self.roll_unless_written(now)?; // during a direct write, the next call removes the segment
+            // During a direct write, the next call removes the segment.
+            match self.roll_unless_written(now) {
+                // The removal of the closed segments makes room for the roll.
+                Err(error) if is_shortage(&error) && !expired.base_offsets.is_empty() => {
+                    expired.is_active = false
+                }
+                Err(error) => return Err(error.into()),
+                Ok(_) => {}
+            }
         }
         let mut retained = Retained::default();
         if self.flush.is_directory_dirty() && !planted::is(Bug::RetentionBeforeDirectorySync) {

@@ -3,9 +3,10 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use engine::journal::Journal;
-use engine::log::{Log, OpenState, partition_metadata};
+use engine::log::{Log, LogConfig, OpenState, partition_metadata};
 use reactor::disk;
 use reactor::sim::{Outcome, SimConfig, SimDisk};
+use types::Timestamp;
 
 use super::support::*;
 
@@ -103,6 +104,45 @@ async fn open_simulated() -> (Journal, Log) {
         .unwrap();
     let opened = Log::open(dir, Rc::new(config()), OpenState::default(), Some(&journal)).await;
     (journal, opened.unwrap().0)
+}
+
+#[test]
+fn retention_makes_room_on_a_full_disk() {
+    // Retention waited for a sync of the segment, which waited for the room that only retention could make. It also gave up
+    // if it could not close an active segment that had expired.
+    for is_active_expired in [false, true] {
+        let machine = SimDisk::new();
+        let full = machine.clone();
+        let outcome = reactor::sim::run(&machine, SimConfig::new(3), async move {
+            let (_journal, log) = open_simulated().await;
+            produce(&log, batch(1, 5000, None)).await;
+            log.sync().await.unwrap();
+            let next_year = Timestamp(reactor::wall_ms() + 365 * 24 * 3_600_000);
+            assert!(log.roll_if_due(next_year).unwrap());
+            produce(&log, batch(1, 5000, None)).await;
+            full.set_limit(Some(full.used_bytes()));
+            log.set_config(Rc::new(LogConfig {
+                retention_bytes: if is_active_expired { 0 } else { 1000 },
+                ..config()
+            }));
+            assert!(log.apply_retention(NOW).unwrap().is_pending);
+            let synced = reactor::timeout(Duration::from_secs(60), log.sync_directory()).await;
+            synced.expect("the sync of the directory needs no room").unwrap();
+            assert_eq!(log.apply_retention(NOW).unwrap().segments_removed, 1);
+            reactor::sleep(Duration::from_secs(1)).await;
+            let names = full.names(Path::new("/data/t-0"));
+            assert!(
+                !names
+                    .iter()
+                    .any(|name| name.starts_with("00000000000000000000.log")),
+                "{names:?}"
+            );
+            full.set_limit(None);
+            log.sync().await.unwrap();
+            assert_eq!(offsets(&bytes(&log)), [1]);
+        });
+        assert!(matches!(outcome, Ok(Outcome::Done(()))), "{outcome:?}");
+    }
 }
 
 #[test]

@@ -157,7 +157,6 @@ fn a_log_that_is_being_truncated_can_be_closed() {
                 async move { log.truncate(Offset(2)).await.is_ok() }
             });
             reactor::sleep(Duration::from_micros(delay * 5)).await;
-            // retention waits for such a sync in a running broker
             let syncing = reactor::spawn({
                 let log = log.clone();
                 async move { log.sync().await }
