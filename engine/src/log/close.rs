@@ -147,7 +147,7 @@ impl State {
         if let Some(port) = self.journal.take() {
             port.journal.account_unwritten(0, unwritten);
         }
-        self.active.tail.leave_cache().free();
+        self.leave_cache();
         self.active.tail = TailCache::new(self.active.segment.size_bytes);
         self.flush.note_gone();
     }

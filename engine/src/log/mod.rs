@@ -31,6 +31,7 @@ pub mod producer_snapshot;
 pub mod producer_state;
 pub mod read;
 mod read_from;
+mod recent;
 mod record_cache;
 pub mod recovery;
 mod recovery_aids;

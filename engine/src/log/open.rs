@@ -122,6 +122,7 @@ impl Identity {
             is_newly_unsettled: false,
             is_led: false,
             newly_cached: Default::default(),
+            cache_share: None,
             is_flush_due: false,
             fault: None,
             is_doomed: false,

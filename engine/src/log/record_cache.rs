@@ -2,14 +2,15 @@
 //! around the page cache.
 //!
 //! A direct write copies its batches into a buffer of this cache, and the tail cache of the log keeps slices of it. This
-//! file decides how long. All logs of a shard share one limit. The oldest records go first, whatever log they belong to:
-//! consumers that are seconds or minutes behind need the newer ones, and one that is hours behind does not come here at all.
+//! file decides how long. All logs of a shard share one limit. Records that retention has deleted go first. Then the oldest
+//! ones go, whatever log they belong to: consumers that are seconds or minutes behind need the newer ones, and one that is
+//! hours behind does not come here at all.
 //!
-//! The limit covers the arena with its padding, the lists of batches, and batches that stay in the buffers that received
-//! them: those that were written through the page cache, and huge ones.
+//! The limit covers the arena with its padding, the lists of batches, and batches outside of the arena: those that were
+//! written through the page cache, and huge ones.
 
 use std::cell::{Cell, RefCell};
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::rc::{Rc, Weak};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -18,13 +19,12 @@ use std::time::Duration;
 use reactor::{AlignedBuf, Arena, Instant};
 
 use super::handle::Inner as LogInner;
-use super::segment_write::CachedPiece;
-use super::state::State;
 use crate::planted;
+use types::Offset;
 
 /// Older records are dropped even if there is room, so that an idle broker becomes small again. A guess.
 const AGE_MAX: Duration = Duration::from_secs(600);
-/// Interval of looking for records that are too old, and for a lower limit.
+/// Interval of looking for records that are deleted or too old, and for a lower limit.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
 /// Step in which the memory grows and is reused. Writes of 1 MiB leave 6 % of it unused on average.
 const REGION_BYTES: u64 = 8 << 20;
@@ -48,19 +48,39 @@ struct Shared {
     limit: Arc<AtomicU64>,
     shard_count: u64,
     arena: Arena,
-    chunks: RefCell<VecDeque<Chunk>>,
-    /// Sum of the chunks.
+    /// The logs that have chunks, by the number of their oldest one.
+    logs: RefCell<BTreeMap<u64, Listed>>,
+    chunks_added: Cell<u64>,
+    /// Sum of the chunks of all logs.
     kept: Cell<Kept>,
     is_watched: Cell<bool>,
     metrics: Cell<Reads>,
 }
 
+#[derive(Clone, Debug)]
+struct Listed {
+    log: Weak<LogInner>,
+    /// Time of its oldest chunk.
+    written: Instant,
+}
+
 /// The records that one write has brought to a segment.
 #[derive(Debug)]
 struct Chunk {
-    log: Weak<LogInner>,
+    /// Order among the chunks of all logs.
+    number: u64,
     kept: Kept,
+    /// All of its records are below this offset.
+    end_offset: Offset,
     written: Instant,
+}
+
+/// The part of one log in the cache. The cache has room for others as soon as this is dropped.
+#[derive(Debug)]
+pub(crate) struct CacheShare {
+    cache: RecordCache,
+    log: Weak<LogInner>,
+    chunks: VecDeque<Chunk>,
 }
 
 /// An amount of cached records.
@@ -72,7 +92,7 @@ pub(crate) struct Kept {
 }
 
 impl Kept {
-    fn with(self, other: Kept) -> Kept {
+    pub(super) fn with(self, other: Kept) -> Kept {
         Kept {
             bytes: self.bytes + other.bytes,
             heap_bytes: self.heap_bytes + other.heap_bytes,
@@ -120,14 +140,15 @@ impl RecordCache {
             limit,
             shard_count: shard_count.max(1) as u64,
             arena: Arena::new(planted::limit(REGION_BYTES, REGION_BYTES_SIMULATED) as usize),
-            chunks: RefCell::default(),
+            logs: RefCell::default(),
+            chunks_added: Cell::default(),
             kept: Cell::default(),
             is_watched: Cell::default(),
             metrics: Cell::default(),
         }))
     }
 
-    fn is_enabled(&self) -> bool {
+    pub(super) fn is_enabled(&self) -> bool {
         self.0.bytes_max() > 0
     }
 
@@ -140,16 +161,17 @@ impl RecordCache {
         self.0.arena.take(bytes, self.0.arena_bytes_max())
     }
 
-    /// Takes over the decision about records that the tail cache of `log` has newly kept. May drop records of any log,
-    /// so no log's state may be borrowed.
-    fn add(&self, log: &Rc<LogInner>, kept: Kept) {
-        let chunk = Chunk {
+    /// The empty share of a log.
+    pub(super) fn share(&self, log: &Rc<LogInner>) -> CacheShare {
+        CacheShare {
+            cache: self.clone(),
             log: Rc::downgrade(log),
-            kept,
-            written: reactor::now(),
-        };
-        self.0.chunks.borrow_mut().push_back(chunk);
-        self.0.kept.set(self.0.kept.get().with(kept));
+            chunks: VecDeque::new(),
+        }
+    }
+
+    /// Makes room after a share has grown. May drop records of any log, so no log's state may be borrowed.
+    pub(super) fn make_room(&self) {
         self.0.evict();
         self.start_watching();
     }
@@ -171,20 +193,90 @@ impl RecordCache {
 
     pub fn metrics(&self) -> CacheMetrics {
         let reads = self.0.metrics.get();
-        let chunks = self.0.chunks.borrow();
         CacheMetrics {
             bytes: self.0.kept.get().bytes,
             memory_bytes: self.0.arena.bytes() + self.0.kept.get().heap_bytes,
-            oldest: chunks.front().map_or(Duration::ZERO, |chunk| {
-                reactor::now().saturating_since(chunk.written)
-            }),
+            oldest: self.0.oldest().map_or(Duration::ZERO, |oldest| oldest.age()),
             read_from_memory: reads.from_memory,
             read_from_files: reads.from_files,
         }
     }
 }
 
+impl CacheShare {
+    /// Takes over the decision about records below `end_offset` that the tail cache of the log has newly kept.
+    pub(super) fn push(&mut self, kept: Kept, end_offset: Offset) {
+        let shared = &self.cache.0;
+        shared.kept.set(shared.kept.get().with(kept));
+        self.chunks.push_back(Chunk {
+            number: shared.chunks_added.replace(shared.chunks_added.get() + 1),
+            kept,
+            end_offset,
+            written: reactor::now(),
+        });
+        if self.chunks.len() == 1 {
+            self.list();
+        }
+    }
+
+    /// Whether all records of the oldest chunk are below this offset.
+    pub(super) fn has_chunk_below(&self, offset: Offset) -> bool {
+        self.chunks
+            .front()
+            .is_some_and(|oldest| oldest.end_offset <= offset)
+    }
+
+    /// Removes the oldest chunk. Returns the bytes that the tail cache must drop.
+    pub(super) fn pop(&mut self) -> u64 {
+        let Some(oldest) = self.chunks.pop_front() else {
+            return 0;
+        };
+        let shared = &self.cache.0;
+        shared.logs.borrow_mut().remove(&oldest.number);
+        shared.kept.set(shared.kept.get().without(oldest.kept));
+        self.list();
+        oldest.kept.bytes
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.chunks.is_empty()
+    }
+
+    fn list(&self) {
+        if let Some(oldest) = self.chunks.front() {
+            let listed = Listed {
+                log: self.log.clone(),
+                written: oldest.written,
+            };
+            self.cache.0.logs.borrow_mut().insert(oldest.number, listed);
+        }
+    }
+}
+
+impl Drop for CacheShare {
+    fn drop(&mut self) {
+        let shared = &self.cache.0;
+        if let Some(oldest) = self.chunks.front() {
+            shared.logs.borrow_mut().remove(&oldest.number);
+        }
+        let chunks = self.chunks.iter();
+        shared
+            .kept
+            .set(chunks.fold(shared.kept.get(), |all, chunk| all.without(chunk.kept)));
+    }
+}
+
+impl Listed {
+    fn age(&self) -> Duration {
+        reactor::now().saturating_since(self.written)
+    }
+}
+
 impl Shared {
+    fn oldest(&self) -> Option<Listed> {
+        self.logs.borrow().values().next().cloned()
+    }
+
     fn bytes_max(&self) -> u64 {
         self.limit.load(Ordering::Relaxed) / self.shard_count
     }
@@ -204,86 +296,46 @@ impl Shared {
     /// Drops old records. Returns whether there are more to drop.
     fn evict(&self) -> bool {
         for _ in 0..CHUNKS_PER_TURN {
-            let is_over = self.is_full();
-            let chunk = {
-                let mut chunks = self.chunks.borrow_mut();
-                let is_due =
-                    |chunk: &Chunk| is_over || reactor::now().saturating_since(chunk.written) > AGE_MAX;
-                match chunks.front() {
-                    Some(oldest) if is_due(oldest) => chunks.pop_front(),
-                    _ => None,
-                }
+            let due = self
+                .oldest()
+                .filter(|oldest| self.is_full() || oldest.age() > AGE_MAX);
+            let Some(log) = due.and_then(|oldest| oldest.log.upgrade()) else {
+                return false;
             };
-            let Some(chunk) = chunk else { return false };
-            self.kept.set(self.kept.get().without(chunk.kept));
-            if let Some(log) = chunk.log.upgrade() {
-                log.state.borrow_mut().active.tail.drop_cached(chunk.kept.bytes);
-            }
+            log.state.borrow_mut().drop_oldest_chunk();
         }
         true
+    }
+
+    /// Drops the records that are before the start of their log. No reader can get them.
+    async fn evict_deleted(&self) {
+        let logs: Vec<Listed> = self.logs.borrow().values().cloned().collect();
+        let drop_one = |log: Rc<LogInner>| log.state.borrow_mut().drop_deleted_chunk();
+        let mut dropped = 0usize;
+        for listed in logs {
+            while listed.log.upgrade().is_some_and(drop_one) {
+                dropped += 1;
+                if dropped.is_multiple_of(CHUNKS_PER_TURN) {
+                    reactor::yield_turn().await;
+                }
+            }
+        }
     }
 }
 
 /// Runs while the cache has records or memory.
 async fn watch(shared: Rc<Shared>) {
-    while !shared.chunks.borrow().is_empty() || shared.arena.bytes() > 0 {
+    while !shared.logs.borrow().is_empty() || shared.arena.bytes() > 0 {
         reactor::sleep(LOOK_EVERY).await;
+        let arena = &shared.arena;
+        // Before the eviction: a busy log will fill the regions again that become free now.
+        let needed_bytes = arena.needed_bytes();
+        shared.evict_deleted().await;
         while shared.evict() {
             reactor::yield_turn().await;
         }
-        let arena = &shared.arena;
-        let bytes = arena
-            .needed_bytes()
-            .max(arena.bytes().saturating_sub(RETURNED_BYTES_MAX));
+        let bytes = needed_bytes.max(arena.bytes().saturating_sub(RETURNED_BYTES_MAX));
         arena.shrink_to(bytes.min(shared.arena_bytes_max())).await;
     }
     shared.is_watched.set(false);
-}
-
-impl State {
-    /// The cache, if it keeps the batches of this log. It does not for followers, which have few readers, nor for compacted
-    /// logs: readers would get records that compaction has removed.
-    pub(super) fn record_cache(&self) -> Option<&RecordCache> {
-        let cache = self.journal.as_ref()?.journal.cache();
-        (self.is_led && !self.config.cleanup_policy.compact && cache.is_enabled()).then_some(cache)
-    }
-
-    /// Lets the record cache take over the batches of a direct write, because the page cache lacks them.
-    pub(super) fn keep_directly_written(&mut self, pieces: &[CachedPiece]) {
-        match self.record_cache() {
-            Some(_) => self.hand_over(pieces),
-            None => self.keep_recent(),
-        }
-    }
-
-    /// Decides which written batches the tail keeps: a few, or all while the record cache has earlier ones.
-    pub(super) fn keep_recent(&mut self) {
-        if self.active.tail.is_cached() {
-            if self.record_cache().is_some() {
-                return self.hand_over(&[]);
-            }
-            self.active.tail.leave_cache().free();
-        }
-        let kept_bytes = self.journal.as_ref().map_or(0, |port| port.journal.kept_bytes());
-        self.active.tail.shrink_to(kept_bytes);
-    }
-
-    fn hand_over(&mut self, pieces: &[CachedPiece]) {
-        self.newly_cached = self.newly_cached.with(self.active.tail.hand_over(pieces));
-    }
-}
-
-impl LogInner {
-    /// Reports newly kept batches to the shard's record cache, which may then drop older ones of any log.
-    pub(super) fn report_cached(self: &Rc<Self>) {
-        let (cache, kept) = {
-            let mut state = self.state.borrow_mut();
-            let kept = std::mem::take(&mut state.newly_cached);
-            match &state.journal {
-                Some(port) if kept.bytes > 0 => (port.journal.cache().clone(), kept),
-                _ => return,
-            }
-        };
-        cache.add(self, kept);
-    }
 }

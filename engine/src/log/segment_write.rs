@@ -57,6 +57,14 @@ pub(crate) struct CachedPiece {
     pub(crate) bytes: Bytes,
 }
 
+impl CachedPiece {
+    /// The bytes of the segment from `position` on, if this piece has all of them.
+    pub(crate) fn part(&self, position: u64, bytes: usize) -> Option<Bytes> {
+        let start = usize::try_from(position.checked_sub(self.position)?).ok()?;
+        (start + bytes <= self.bytes.len()).then(|| self.bytes.slice(start..start + bytes))
+    }
+}
+
 /// The end of a file after a direct write.
 #[derive(Debug)]
 pub(crate) struct Written {

@@ -16,7 +16,7 @@ use super::fault::{DiskFault, FaultScope, is_disk_failure};
 use super::flush_state::FlushState;
 use super::producer_state::ProducerStates;
 use super::read::ReadMemos;
-use super::record_cache::Kept;
+use super::record_cache::{CacheShare, Kept};
 use super::scrub::Quarantine;
 use super::segment::Segment;
 use super::segment_index::SegmentIndex;
@@ -106,6 +106,8 @@ pub(crate) struct State {
     pub(crate) is_led: bool,
     /// Batches of the tail that the shard's record cache does not know of yet.
     pub(crate) newly_cached: Kept,
+    /// The others.
+    pub(crate) cache_share: Option<CacheShare>,
     /// The tail has enough bytes for a direct write, which a sync runs.
     pub(crate) is_flush_due: bool,
     pub(crate) memos: ReadMemos,

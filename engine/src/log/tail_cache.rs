@@ -29,7 +29,24 @@ impl Held {
     fn end(&self) -> u64 {
         self.position + self.bytes.len() as u64
     }
+
+    /// Replaces the bytes by their copy in one of `pieces`, or by a new copy. Returns how many are outside of `pieces`.
+    fn leave_request(&mut self, pieces: &[CachedPiece]) -> u64 {
+        let size = self.bytes.len();
+        if let Some(copy) = pieces.iter().find_map(|piece| piece.part(self.position, size)) {
+            self.bytes = copy;
+            return 0;
+        }
+        // Without a copy, the batch would keep its whole request for minutes: up to 16 times what the cache counts.
+        if size <= COPIED_BYTES_MAX {
+            self.bytes = Bytes::copy_from_slice(&self.bytes);
+        }
+        size as u64
+    }
 }
+
+/// A larger batch stays in the buffer that received it: its copy would delay the shard's other requests.
+const COPIED_BYTES_MAX: usize = 2 << 20;
 
 /// The tail of the active segment.
 #[derive(Debug, Default)]
@@ -290,36 +307,27 @@ impl TailCache {
         self.cached_bytes > 0
     }
 
-    /// Hands the written batches over to the shard's record cache, and returns those that are new to it. The batches in
-    /// `pieces` leave the buffers that received them.
+    /// Hands the written batches over to the shard's record cache, and returns those that are new to it. They leave the
+    /// buffers that received them, most of them for their copy in `pieces`.
     pub(crate) fn hand_over(&mut self, pieces: &[CachedPiece]) -> Kept {
         let written = self.held_bytes - self.unwritten_bytes();
         let bytes = written.saturating_sub(self.cached_bytes);
         self.cached_bytes += bytes;
-        let count = self.first_unwritten() - self.first_from(self.written.saturating_sub(bytes));
-        let moved: u64 = pieces.iter().map(|piece| self.move_into(piece)).sum();
-        Kept {
-            bytes,
+        let of_active = self.batches.range_mut(..self.first_unwritten());
+        let of_closed = self.closed.iter_mut().flatten().map(|batch| (batch, &[][..]));
+        let mut kept = Kept::default();
+        for (batch, pieces) in of_closed.chain(of_active.map(|batch| (batch, pieces))).rev() {
+            if kept.bytes >= bytes {
+                break;
+            }
+            kept.bytes += batch.bytes.len() as u64;
             // a queue has up to twice the room that it uses
-            heap_bytes: bytes.saturating_sub(moved) + (2 * count * size_of::<Held>()) as u64,
+            kept.heap_bytes += batch.leave_request(pieces) + 2 * size_of::<Held>() as u64;
         }
+        kept
     }
 
-    /// Replaces the bytes of batches by their copy in `piece`. Returns their number.
-    fn move_into(&mut self, piece: &CachedPiece) -> u64 {
-        let end = piece.position + piece.bytes.len() as u64;
-        let batches = self.batches.range_mut(self.first_from(piece.position)..);
-        let mut moved = 0;
-        for batch in batches.take_while(|batch| batch.end() <= end) {
-            let start = (batch.position - piece.position) as usize;
-            batch.bytes = piece.bytes.slice(start..start + batch.bytes.len());
-            moved += batch.bytes.len() as u64;
-        }
-        moved
-    }
-
-    /// Drops the oldest written batches, at least `bytes` of them if there are so many. Does nothing if the record cache
-    /// does not decide about this log any more.
+    /// Drops the oldest written batches, which have `bytes` bytes and which the record cache has counted.
     pub(crate) fn drop_cached(&mut self, bytes: u64) {
         let mut dropped = 0;
         while dropped < bytes.min(self.cached_bytes)
@@ -329,6 +337,10 @@ impl TailCache {
         }
         self.held_bytes -= dropped;
         self.cached_bytes = self.cached_bytes.saturating_sub(dropped);
+        // Nobody else shrinks the queue of a log that has become idle.
+        if self.batches.len() < self.batches.capacity() / 4 {
+            self.batches.shrink_to(2 * self.batches.len());
+        }
     }
 
     /// Takes the log away from the record cache. Returns all written batches, which take time to free.
@@ -474,6 +486,28 @@ mod tests {
                 .bytes,
             0
         );
+    }
+
+    #[test]
+    fn cached_batches_keep_no_more_memory_than_is_counted() {
+        // A batch kept its whole request, and the queue of an idle log kept its largest size.
+        let request = Bytes::from(vec![7; 10_000]);
+        let mut tail = TailCache::new(0);
+        for number in 0..1000 {
+            let (offset, at) = (Offset(number as i64), number * 10);
+            tail.push(offset, offset.next(), 0, at as u64, request.slice(at..at + 10));
+        }
+        tail.note_written(10_000);
+        let piece = CachedPiece {
+            position: 5000,
+            bytes: Bytes::from(vec![7; 5000]),
+        };
+        let kept = tail.hand_over(&[piece]);
+        let queue_bytes = 2000 * size_of::<Held>() as u64;
+        assert_eq!((kept.bytes, kept.heap_bytes), (10_000, 5000 + queue_bytes));
+        assert!(request.is_unique());
+        tail.drop_cached(kept.bytes);
+        assert_eq!(tail.batches.capacity(), 0);
     }
 
     #[test]

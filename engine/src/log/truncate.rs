@@ -206,7 +206,7 @@ impl State {
         after.flush.note_cut_from(&self.flush);
         after.flush.begin_truncation();
         after.active.tail.is_queued = self.active.tail.is_queued;
-        self.active.tail.leave_cache().free();
+        self.leave_cache();
         *self = after;
         self.assert_invariants();
         self.reset_entry()

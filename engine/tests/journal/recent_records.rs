@@ -109,9 +109,58 @@ fn logs_share_the_memory_and_give_it_back() {
         assert_eq!(cache.metrics().read_from_memory - before.read_from_memory, read);
         old.delete().await.expect("deleted");
         new.delete().await.expect("deleted");
+        assert_eq!(cache.metrics().bytes, 0);
         let other = directory.log("other", config(), &journal).await;
         fill(&other, 50).await;
         assert!(cache.metrics().bytes <= 100_000);
+    });
+}
+
+#[test]
+fn a_log_that_leads_again_gets_all_of_the_memory() {
+    // The cache still counted the records from before the truncation, and dropped new ones in their place.
+    run(async {
+        let (cache, journal) = with_cache(&Arc::new(AtomicU64::new(100_000)));
+        let directory = Directory::new();
+        let journal = directory.journal_with(journal).await;
+        let log = directory.log("t", config(), &journal).await;
+        fill(&log, 30).await;
+        log.truncate(Offset(0)).await.expect("a truncation");
+        fill(&log, 30).await;
+        let read = bytes(&log).len() as u64;
+        let metrics = cache.metrics();
+        assert_eq!((metrics.bytes, metrics.read_from_memory), (read, read));
+    });
+}
+
+#[test]
+fn deleted_records_leave_the_memory_before_older_ones() {
+    // A busy topic with a short retention filled the memory with records that nobody could read.
+    run(async {
+        let (cache, journal) = with_cache(&Arc::new(AtomicU64::new(1 << 20)));
+        let directory = Directory::new();
+        let journal = directory.journal_with(journal).await;
+        let (older, short) = (
+            directory.log("older", config(), &journal).await,
+            directory.log("short", config(), &journal).await,
+        );
+        fill(&older, 10).await;
+        fill(&short, 40).await;
+        short.delete_records_before(Offset(35)).expect("a new start");
+        let readable = (bytes(&older).len() + bytes(&short).len()) as u64;
+        let shrunk = async {
+            while cache.metrics().bytes > readable {
+                reactor::sleep(std::time::Duration::from_millis(10)).await;
+            }
+        };
+        let patience = std::time::Duration::from_secs(150);
+        reactor::timeout(patience, shrunk)
+            .await
+            .expect("the deleted records leave");
+        assert_eq!(offsets(&bytes(&older)), (0..10).collect::<Vec<_>>());
+        assert_eq!(offsets(&bytes(&short)), (35..40).collect::<Vec<_>>());
+        let metrics = cache.metrics();
+        assert_eq!((metrics.bytes, metrics.read_from_files), (readable, 0));
     });
 }
 

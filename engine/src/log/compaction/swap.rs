@@ -46,7 +46,7 @@ impl State {
             return Ok(None);
         }
         // Memory still has the records that compaction has removed.
-        self.active.tail.leave_cache().free();
+        self.leave_cache();
         let mut discarded = Vec::new();
         for source in &group.sources {
             if let Some(segment) = self.closed.remove(&source.base_offset) {
