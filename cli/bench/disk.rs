@@ -13,6 +13,7 @@ use serde_json::json;
 
 use super::load::Text;
 use super::tally::{Result as Figures, Tally};
+use super::usage::own_seconds;
 use crate::output::number;
 use crate::target::on_reactor;
 use crate::{CliError, output};
@@ -76,6 +77,9 @@ struct Report {
     reads: Figures,
     small_writes: Figures,
     appends: Figures,
+    /// Processor time of this process for all small writes, and for all appends.
+    small_writes_cpu_s: f64,
+    appends_cpu_s: f64,
     /// Of existing files.
     cold_reads: Option<Figures>,
     is_direct: bool,
@@ -109,14 +113,17 @@ impl Disk {
         let read = async |offset, bytes| file.read(offset, bytes).await.map(|_| ());
         let writes = self.repeat(WRITES, write).await?;
         let reads = self.repeat(READS, read).await?;
-        let small_writes = self.repeat(SMALL_WRITES, write).await?;
+        let (small_writes, small_writes_cpu_s) = with_cpu_seconds(self.repeat(SMALL_WRITES, write)).await?;
         let is_direct = file.is_direct();
         drop(file);
+        let (appends, appends_cpu_s) = with_cpu_seconds(self.append(&text)).await?;
         Ok(Report {
             writes,
             reads,
             small_writes,
-            appends: self.append(&text).await?,
+            appends,
+            small_writes_cpu_s,
+            appends_cpu_s,
             cold_reads: match self.read_files.is_empty() {
                 true => None,
                 false => Some(read_once(&self.read_files).await?),
@@ -182,6 +189,12 @@ impl Disk {
     }
 }
 
+/// Runs a measurement, and adds the processor time that this process has spent on it.
+async fn with_cpu_seconds(measure: impl Future<Output = io::Result<Figures>>) -> io::Result<(Figures, f64)> {
+    let before = own_seconds();
+    Ok((measure.await?, own_seconds() - before))
+}
+
 /// Reads all files to their ends, with as many reads at a time as the broker has.
 async fn read_once(paths: &[PathBuf]) -> io::Result<Figures> {
     let mut parts = Vec::new();
@@ -237,13 +250,23 @@ fn aligned(bytes: &[u8]) -> AlignedBuf {
 }
 
 impl Report {
+    fn small_write_cpu_us(&self) -> f64 {
+        self.small_writes_cpu_s * 1e6 / self.small_writes.records.max(1) as f64
+    }
+
+    fn append_cpu_s_per_gb(&self) -> f64 {
+        self.appends_cpu_s * 1e9 / self.appends.bytes.max(1) as f64
+    }
+
     fn to_json(&self) -> serde_json::Value {
         json!({
             "write_mb_per_s": self.writes.mb_per_s,
             "read_mb_per_s": self.reads.mb_per_s,
             "small_write_p50_us": self.small_writes.p50_us,
             "small_write_p99_us": self.small_writes.p99_us,
+            "small_write_cpu_us": self.small_write_cpu_us(),
             "append_mb_per_s": self.appends.mb_per_s,
+            "append_cpu_s_per_gb": self.append_cpu_s_per_gb(),
             "cold_read_mb_per_s": self.cold_reads.as_ref().map(|reads| reads.mb_per_s),
             "direct": self.is_direct,
         })
@@ -259,12 +282,14 @@ impl Report {
             format!(", reads of the files {:.0} MB/s", reads.mb_per_s)
         });
         format!(
-            "synced writes {:.0} MB/s, synced appends {:.0} MB/s, reads {:.0} MB/s{files}\nsynced write of 4 KiB: p50 {}  p99 {}{cached}",
+            "synced writes {:.0} MB/s, synced appends {:.0} MB/s, reads {:.0} MB/s{files}\nsynced write of 4 KiB: p50 {}  p99 {}\nprocessor: {:.2} s per GB of appends, {:.0} us per write of 4 KiB{cached}",
             self.writes.mb_per_s,
             self.appends.mb_per_s,
             self.reads.mb_per_s,
             number::micros(self.small_writes.p50_us),
             number::micros(self.small_writes.p99_us),
+            self.append_cpu_s_per_gb(),
+            self.small_write_cpu_us(),
         )
     }
 }
@@ -295,6 +320,10 @@ mod tests {
             "cold_read_mb_per_s",
         ] {
             assert!(report[key].as_f64().unwrap() > 0.0, "{key}: {report}");
+        }
+        // The kernel counts processor time in steps of 10 ms, so a short run may have none.
+        for key in ["small_write_cpu_us", "append_cpu_s_per_gb"] {
+            assert!(report[key].as_f64().unwrap() >= 0.0, "{key}: {report}");
         }
         assert_eq!(dir.path().read_dir().unwrap().count(), 0);
     }

@@ -106,27 +106,17 @@ impl FetchLane {
     /// One whole frame into the buffer, length included. What was read before is over.
     async fn receive(&mut self) -> Result<(), LaneError> {
         self.buffer.clear();
-        let frame_bytes = loop {
-            if let Some(length) = self.buffer.first_chunk::<4>() {
-                let length = i32::from_be_bytes(*length);
-                match usize::try_from(length) {
-                    Ok(length) if length <= ANSWER_BYTES_MAX => break length + 4,
-                    Ok(announced) => {
-                        let max = ANSWER_BYTES_MAX;
-                        return Err(net::frame::FrameError::TooLarge { announced, max }.into());
-                    }
-                    Err(_) => return Err(net::frame::FrameError::Negative { announced: length }.into()),
-                }
-            }
-            if self.transport.recv(&mut self.buffer).await? == 0 {
-                return Err(LaneError::Closed);
-            }
-        };
-        let missing = frame_bytes.saturating_sub(self.buffer.len());
-        if missing > 0 {
-            self.transport.recv_exact(&mut self.buffer, missing).await?;
+        // Only the length: more would pass through the ring's buffers, and the load would copy those bytes twice.
+        self.receive_exactly(4).await?;
+        let rest = net::frame::missing_bytes(&self.buffer, ANSWER_BYTES_MAX)?;
+        self.receive_exactly(rest.unwrap_or(0)).await
+    }
+
+    async fn receive_exactly(&mut self, bytes: usize) -> Result<(), LaneError> {
+        match self.transport.recv_exact(&mut self.buffer, bytes).await {
+            Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => Err(LaneError::Closed),
+            received => Ok(received?),
         }
-        Ok(())
     }
 }
 

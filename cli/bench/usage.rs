@@ -38,6 +38,11 @@ impl Times {
     }
 }
 
+/// Processor time of this process so far, its kernel workers included.
+pub fn own_seconds() -> f64 {
+    Times::read(None).load
+}
+
 /// User and system time: fields 14 and 15 of `/proc/PID/stat`, counted after the name in brackets.
 fn process_seconds(stat: &str) -> Option<f64> {
     let fields: Vec<&str> = stat.rsplit(')').next()?.split_whitespace().collect();
