@@ -38,6 +38,10 @@ PARTITIONS = 9
 INTERVALS_US = {"java": 5_000, "librdkafka": 10_000}
 LOADS = ["java", "librdkafka"]
 SETTLE_S = 2
+WARM_S = 70
+# Brokers at full speed delete as much as they write, as in xtask/src/compare/produce.rs.
+RETENTION = "--topic-config retention.bytes=134217728 --topic-config segment.bytes=67108864 --topic-config file.delete.delay.ms=100"
+SETTINGS = {"bandwidth": {"log.retention.check.interval.ms": "1000"}}
 IMPATIENT = {"java": {"producer.request.timeout.ms": 500}, "librdkafka": {"producer.socket.timeout.ms": 500}}
 
 
@@ -103,7 +107,7 @@ class Session:
                 for target in self.options.targets:
                     print(f"== round {number + 1} of {self.options.rounds}: {row}, {target}", file=sys.stderr, flush=True)
                     try:
-                        with self.cluster(target) as cluster:
+                        with self.cluster(target, SETTINGS.get(row)) as cluster:
                             MEASURES[row](self, target, cluster)
                     except Exception as problem:  # one failed measurement must not discard the figures of an hour
                         note = f"{row}, {target}: {type(problem).__name__}: {' '.join(str(problem).split())[:600]}"
@@ -292,16 +296,15 @@ def bench(cluster, topic, words, seconds):
     return report, used
 
 
-def warm(session, target, cluster, words):
-    """Warms the brokers: a minute for a JVM, which compiles code that runs often, and less for ringlog."""
-    full = 60 if target == "kafka" else 10
-    bench(cluster, "warm", words, 3 if session.options.quick else full)
+def steady(session, cluster, words):
+    """Warms the brokers for as long as a JVM needs, and measures on the same topic."""
+    bench(cluster, "measured", words, 3 if session.options.quick else WARM_S)
+    return bench(cluster, "measured", words, 3 if session.options.quick else 20)
 
 
 def bandwidth(session, target, cluster):
     words = "--record-bytes 1024 --batch-records 64 --partitions 6 --connections 2 --in-flight 5"
-    warm(session, target, cluster, words)
-    report, cpu = bench(cluster, "measured", words, 3 if session.options.quick else 20)
+    report, cpu = steady(session, cluster, f"{words} {RETENTION}")
     what = "RF 3, acks=all, batches of 64 KiB"
     session.figures.add("bandwidth", what, "MB/s", target, report["mb_per_s"], ">= 3x Kafka")
     session.figures.add("bandwidth", what, "CPU s/GB, all brokers", target, cpu / (report["bytes"] / 1e9), "<= 0.25x Kafka")
@@ -311,8 +314,7 @@ def bandwidth(session, target, cluster):
 
 def small(session, target, cluster):
     words = "--record-bytes 1024 --batch-records 1 --partitions 6 --connections 4 --in-flight 1"
-    warm(session, target, cluster, words)
-    report, cpu = bench(cluster, "measured", words, 3 if session.options.quick else 20)
+    report, cpu = steady(session, cluster, words)
     what = "RF 3, acks=all, one record of 1 KiB a batch, 12 connections, one in flight"
     session.figures.add("small", what, "CPU us/record, all brokers", target, cpu * 1e6 / report["records"], "<= 0.2x Kafka")
     session.figures.add("small", what, "p50 ms", target, report["p50_us"] / 1e3, "<= 0.5x Kafka")

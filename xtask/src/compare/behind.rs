@@ -2,7 +2,7 @@
 
 use super::figures::Goal;
 use super::load::{Length, Load};
-use super::machine;
+use super::process;
 use super::session::{Run, Session};
 use crate::shell::Done;
 use std::time::Duration;
@@ -11,7 +11,7 @@ const TOPIC: &str = "stream";
 /// 200 MB/s in records of 1 KiB with their headers.
 const RATE: u32 = 193_500;
 
-/// The broker is new, so its cache has to grow as fast as the stream. The scrubber is off: the disk's counter cannot tell
+/// The broker is new, so its cache has to grow as fast as the stream. The scrubber is off: the kernel's counter cannot tell
 /// its reads from the consumer's.
 pub fn measure(run: &Run<'_>, session: &mut Session) -> Done {
     let home = run.home(session)?.with_settings(&["ringlog.scrub.interval.ms=0"]);
@@ -27,9 +27,9 @@ pub fn measure(run: &Run<'_>, session: &mut Session) -> Done {
         Length::Seconds(Duration::ZERO, lag * 4 / 3),
     )?;
     std::thread::sleep(lag);
-    let before = machine::bytes_read(run.place)?;
+    let before = process::bytes_read(broker.pid())?;
     let consumed = Load::new("consume --connections 4").run(session, &broker, TOPIC, Length::All)?;
-    let from_disk = machine::bytes_read(run.place)?.saturating_sub(before);
+    let from_disk = process::bytes_read(broker.pid())?.saturating_sub(before);
     let produced = running.finish()?;
     run.add(
         session,
@@ -37,6 +37,13 @@ pub fn measure(run: &Run<'_>, session: &mut Session) -> Done {
         "MB/s",
         Goal::None,
         produced.number("mb_per_s")?,
+    );
+    run.add(
+        session,
+        "the stream",
+        "broker CPU s/GB",
+        Goal::None,
+        produced.cpu_seconds_per_gb()?,
     );
     let name = format!("a consumer {} s behind", lag.as_secs());
     let bytes = consumed.number("bytes")?;

@@ -1,6 +1,5 @@
 //! A broker process on core 0, with its own data directory.
 
-use super::caches::files;
 use super::encryption::TlsListener;
 use super::kafka;
 use super::place::Folder;
@@ -83,6 +82,16 @@ impl Home {
         self.settings
             .extend(settings.iter().map(|setting| (*setting).to_owned()));
         self
+    }
+
+    /// Both brokers apply retention every second, not every five minutes.
+    pub fn with_prompt_retention(mut self) -> Done<Home> {
+        let property = "log.retention.check.interval.ms=1000";
+        match self.contender {
+            Contender::Kafka => kafka::add_properties(self.path(), property)?,
+            _ => self.settings.push(property.to_owned()),
+        }
+        Ok(self)
     }
 
     /// Adds a listener with TLS.
@@ -201,22 +210,6 @@ impl Broker<'_> {
         let port = self.home.port;
         TcpStream::connect(("127.0.0.1", port)).map_err(|why| format!("port {port}: {why}"))?;
         Ok(self)
-    }
-
-    /// Waits until the files of all topics whose name begins with `prefix` are deleted; false if they are still there after `longest`.
-    pub fn has_deleted(&self, prefix: &str, longest: Duration) -> bool {
-        let is_left = |file: &PathBuf| {
-            let folder = file.parent().and_then(Path::file_name);
-            folder.is_some_and(|name| name.to_string_lossy().starts_with(prefix))
-        };
-        let began = Instant::now();
-        while files(self.home.path()).iter().any(is_left) {
-            if began.elapsed() > longest {
-                return false;
-            }
-            std::thread::sleep(POLL * 5);
-        }
-        true
     }
 
     /// The last lines that the broker printed.

@@ -46,16 +46,21 @@ pub fn prepare(jars: &Path, home: &Path, port: u16, controller: u16) -> Done {
     shell::output(format.arg(&properties)).map(|_| ())
 }
 
-/// Adds a listener with TLS to the properties. Of two lines for one property, the last one counts.
+/// Adds a listener with TLS to the properties.
 pub fn add_tls(home: &Path, tls: &TlsListener, port: u16, controller: u16) -> Done {
-    let path = home.join("server.properties");
     let others = format!("PLAINTEXT://127.0.0.1:{port},CONTROLLER://127.0.0.1:{controller}");
-    let text = format!(
-        "{}listeners={}\nlistener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,SSL:SSL\n{}\n",
-        shell::read(&path)?,
+    let lines = format!(
+        "listeners={}\nlistener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,SSL:SSL\n{}",
         tls.beside(&others),
         tls.properties().join("\n")
     );
+    add_properties(home, &lines)
+}
+
+/// Of two lines for one property, the last one counts.
+pub fn add_properties(home: &Path, lines: &str) -> Done {
+    let path = home.join("server.properties");
+    let text = format!("{}{lines}\n", shell::read(&path)?);
     fs::write(&path, text).map_err(|why| format!("{}: {why}", path.display()))
 }
 

@@ -269,7 +269,7 @@ pub fn disk_report(session: &Session, place: &Path, each: Duration) -> Done<Repo
 }
 
 /// Bandwidth and latency of the disk without a broker: name, unit and value of each figure.
-pub fn disk(session: &Session, place: &Path) -> Done<[(&'static str, &'static str, f64); 5]> {
+pub fn disk(session: &Session, place: &Path) -> Done<[(&'static str, &'static str, f64); 7]> {
     let report = disk_report(session, place, Duration::from_secs(1))?;
     Ok([
         (
@@ -282,6 +282,11 @@ pub fn disk(session: &Session, place: &Path) -> Done<[(&'static str, &'static st
             "MB/s",
             report.number("append_mb_per_s")?,
         ),
+        (
+            "the disk alone: synced appends to four files",
+            "CPU s/GB",
+            report.number("append_cpu_s_per_gb")?,
+        ),
         ("the disk alone: reads", "MB/s", report.number("read_mb_per_s")?),
         (
             "the disk alone: synced write of 4 KiB",
@@ -292,6 +297,11 @@ pub fn disk(session: &Session, place: &Path) -> Done<[(&'static str, &'static st
             "the disk alone: synced write of 4 KiB",
             "p99 ms",
             report.milliseconds("small_write_p99_us")?,
+        ),
+        (
+            "the disk alone: synced write of 4 KiB",
+            "CPU us",
+            report.number("small_write_cpu_us")?,
         ),
     ])
 }

@@ -61,17 +61,8 @@ pub fn withheld_seconds() -> f64 {
 
 /// Bytes written to the disk that holds `place`, since the machine started.
 pub fn bytes_written(place: &Path) -> Done<u64> {
-    disk_bytes(place, 6)
-}
-
-/// Bytes read from that disk.
-pub fn bytes_read(place: &Path) -> Done<u64> {
-    disk_bytes(place, 2)
-}
-
-/// A field of the kernel's statistics that counts sectors.
-fn disk_bytes(place: &Path, field: usize) -> Done<u64> {
     const SECTOR_BYTES: u64 = 512;
+    const SECTORS_WRITTEN: usize = 6;
     let device = shell::output(
         shell::program("findmnt")
             .args(["-n", "-o", "MAJ:MIN", "-T"])
@@ -80,7 +71,7 @@ fn disk_bytes(place: &Path, field: usize) -> Done<u64> {
     let stat = shell::read(Path::new(&format!("/sys/dev/block/{}/stat", device.trim())))?;
     let sectors = stat
         .split_whitespace()
-        .nth(field)
+        .nth(SECTORS_WRITTEN)
         .and_then(|field| field.parse::<u64>().ok());
     sectors
         .map(|sectors| sectors * SECTOR_BYTES)

@@ -7,11 +7,20 @@ use std::path::Path;
 
 /// Resident memory in KiB.
 pub fn rss_kib(pid: u32) -> Done<f64> {
-    let path = format!("/proc/{pid}/status");
+    figure(pid, "status", "VmRSS:").map(|kib| kib as f64)
+}
+
+/// Bytes that disks have read for the process. The counter of a disk would include those for other programs.
+pub fn bytes_read(pid: u32) -> Done<u64> {
+    figure(pid, "io", "read_bytes:")
+}
+
+fn figure(pid: u32, file: &str, name: &str) -> Done<u64> {
+    let path = format!("/proc/{pid}/{file}");
     let text = shell::read(Path::new(&path))?;
-    let line = text.lines().find_map(|line| line.strip_prefix("VmRSS:"));
+    let line = text.lines().find_map(|line| line.strip_prefix(name));
     line.and_then(|line| line.split_whitespace().next()?.parse().ok())
-        .ok_or_else(|| format!("{path} has no VmRSS"))
+        .ok_or_else(|| format!("{path} has no {name}"))
 }
 
 /// Number of open file descriptors.

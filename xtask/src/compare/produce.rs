@@ -1,6 +1,6 @@
 //! Produces as fast as the broker accepts records.
 
-use super::broker::{Broker, Contender};
+use super::broker::{Broker, Contender, Home};
 use super::figures::Goal;
 use super::load::{self, Length, Load, Report};
 use super::machine;
@@ -15,6 +15,14 @@ const PAGE_CACHE: &str = "ringlog.durability=page-cache";
 const JOURNAL: &str = "ringlog.durability=journal";
 /// Makes Kafka sync every batch before it acknowledges it.
 pub const KAFKA_SYNCED: &str = "flush.messages=1";
+
+/// Topics at full speed stay at some 3 GB, and their brokers delete as much as they write, as they do in production. Without a limit,
+/// the warm-up would write 50 GB. A virtual disk then falls to the speed of its host's storage, whichever broker uses it.
+const RETENTION: [&str; 3] = [
+    "retention.bytes=536870912",
+    "segment.bytes=268435456",
+    "file.delete.delay.ms=100",
+];
 
 const WRITTEN: &str = "bytes written per byte";
 const WRITTEN_ONCE: Goal = Goal::AtMost(1.1);
@@ -33,7 +41,13 @@ const NO_GOALS: Goals = Goals {
 };
 
 fn batches_of(records: u32) -> Load {
-    batches_to(4, records)
+    RETENTION
+        .into_iter()
+        .fold(batches_to(4, records), Load::topic_config)
+}
+
+fn home_with_retention(run: &Run<'_>, session: &mut Session) -> Done<Home> {
+    run.home(session)?.with_prompt_retention()
 }
 
 fn batches_to(partitions: u32, records: u32) -> Load {
@@ -47,7 +61,7 @@ fn name_of(records: u32) -> String {
 }
 
 pub fn large(run: &Run<'_>, session: &mut Session) -> Done {
-    let home = run.home(session)?;
+    let home = home_with_retention(run, session)?;
     let broker = home.start()?;
     let goals = Goals {
         mb_per_s: Goal::TimesKafkaAtLeast(1.5),
@@ -79,15 +93,26 @@ pub fn large(run: &Run<'_>, session: &mut Session) -> Done {
 /// ringlog with Kafka's durability, on a broker of its own.
 fn unsynced(run: &Run<'_>, session: &mut Session) -> Done<Report> {
     session.reset_machine(run.place);
-    let home = run.home(session)?;
+    let home = home_with_retention(run, session)?;
     let broker = home.start()?;
     let load = batches_of(64).topic_config(PAGE_CACHE);
-    run.warm(session, &broker, &load)?;
-    run.timed(session, &broker, &load, "page-cache")
+    steady(run, session, &broker, &load, "page-cache")
+}
+
+/// Measures on the topic of the warm-up. A new one would need new memory from either broker until its retention begins.
+fn steady(
+    run: &Run<'_>,
+    session: &mut Session,
+    broker: &Broker<'_>,
+    load: &Load,
+    topic: &str,
+) -> Done<Report> {
+    run.warm_on(session, broker, load, topic)?;
+    run.timed(session, broker, load, topic)
 }
 
 pub fn batches(run: &Run<'_>, session: &mut Session) -> Done {
-    let home = run.home(session)?;
+    let home = home_with_retention(run, session)?;
     let broker = home.start()?;
     let goals = Goals {
         mb_per_s: Goal::TimesKafkaAtLeast(3.0),
@@ -105,7 +130,7 @@ pub fn batches(run: &Run<'_>, session: &mut Session) -> Done {
     );
     drop(broker);
     drop(home);
-    let home = run.home(session)?;
+    let home = home_with_retention(run, session)?;
     let broker = home.start()?;
     let goals = Goals {
         mb_per_s: Goal::TimesKafkaAtLeast(1.5),
@@ -123,9 +148,13 @@ fn bandwidth(
     records: u32,
     goals: &Goals,
 ) -> Done<Report> {
-    let load = batches_of(records);
-    run.warm(session, broker, &load)?;
-    let report = run.timed(session, broker, &load, &format!("batches-of-{records}"))?;
+    let report = steady(
+        run,
+        session,
+        broker,
+        &batches_of(records),
+        &format!("batches-of-{records}"),
+    )?;
     tell(run, row, session, &name_of(records), &report, goals)?;
     if run.contender == Contender::Ceiling {
         return Ok(report); // it writes nothing
@@ -161,6 +190,7 @@ fn written(
     sync()?;
     let before = machine::bytes_written(run.place)?;
     let length = Length::Seconds(Duration::ZERO, session.options.scale.measured / 2);
+    // without retention: Kafka would not write what it deletes in time
     let topic = format!("counted-{partitions}");
     let report = batches_to(partitions, records).run(session, broker, &topic, length)?;
     std::thread::sleep(session.options.scale.settle);
@@ -183,19 +213,26 @@ fn tell(run: &Run<'_>, row: Row, session: &mut Session, name: &str, report: &Rep
 
 /// The two policies alternate on one broker, so that both use the same disk.
 pub fn journal(run: &Run<'_>, session: &mut Session) -> Done {
-    let home = run.home(session)?;
+    let home = home_with_retention(run, session)?;
     let broker = home.start()?;
-    run.warm(session, &broker, &batches_of(64))?;
+    let topic_of = |policy: &str| policy.replace('=', "-");
+    for policy in [JOURNAL, PAGE_CACHE] {
+        run.warm_on(
+            session,
+            &broker,
+            &batches_of(64).topic_config(policy),
+            &topic_of(policy),
+        )?;
+    }
     let (mut on, mut off) = (0.0, 0.0);
     let seconds = Length::Seconds(
         Duration::from_secs(1),
         session.options.scale.measured / JOURNAL_TURNS,
     );
-    for turn in 0..JOURNAL_TURNS {
+    for _ in 0..JOURNAL_TURNS {
         for (policy, sum) in [(JOURNAL, &mut on), (PAGE_CACHE, &mut off)] {
             let load = batches_of(64).topic_config(policy);
-            let topic = format!("{}-{turn}", policy.replace('=', "-"));
-            let report = load.run(session, &broker, &topic, seconds)?;
+            let report = load.run(session, &broker, &topic_of(policy), seconds)?;
             let name = format!("{}, {policy}", name_of(64));
             tell(run, Row::Journal, session, &name, &report, &NO_GOALS)?;
             *sum += report.number("mb_per_s")?;

@@ -46,10 +46,12 @@ fn write(session: &Session, broker: &Broker<'_>, topics: &[&str], bytes: u64) ->
 }
 
 fn warm(run: &Run<'_>, session: &mut Session, broker: &Broker<'_>, topic: &str) -> Done {
-    let load = Load::new("consume --connections 4 --again");
-    run.warm_by(session, |session, length| {
-        load.warmth(&load.run(session, broker, topic, length)?)
-    })
+    run.warm_on(
+        session,
+        broker,
+        &Load::new("consume --connections 4 --again"),
+        topic,
+    )
 }
 
 /// Writes the records, and warms the broker with others.

@@ -22,9 +22,7 @@ pub fn tls(run: &Run<'_>, session: &mut Session) -> Done {
     let broker = home.start()?;
     fill(session, &broker)?;
     let reader = Load::new("consume --connections 4 --again").encrypted();
-    run.warm_by(session, |session, length| {
-        reader.warmth(&reader.run(session, &broker, TOPIC, length)?)
-    })?;
+    run.warm_on(session, &broker, &reader, TOPIC)?;
     let report = run.timed(session, &broker, &reader, TOPIC)?;
     let name = "consume through TLS 1.3, hot";
     let mut add = |unit, goal, value| run.add(session, name, unit, goal, value);

@@ -19,13 +19,7 @@ use std::time::{Duration, Instant};
 
 /// Load on the measured topic before the measurement, to create its first files and connections.
 const SHORT_WARM_UP: Duration = Duration::from_secs(2);
-/// Prefix of the warm-up's topics.
 const WARM_UP: &str = "warm-up";
-const DELETE_AT_ONCE: &str = "file.delete.delay.ms=100";
-/// A longer warm-up continues on another topic, or it would fill the disk.
-const WARM_UP_BYTES_MAX: f64 = 25e9;
-/// The longest wait for the deletion of the first one's files.
-const DELETED_WITHIN: Duration = Duration::from_secs(60);
 
 pub struct Session {
     pub options: Options,
@@ -273,34 +267,19 @@ impl Run<'_> {
         }
     }
 
-    /// Warms the broker with the load, on topics of their own. The last one stays: its deletion would also free the memory that the
-    /// broker has warmed, and spare it the writes that are still to be done.
+    /// Warms the broker with the load, on a topic of its own. That stays: its deletion would also free the memory that the broker has
+    /// warmed, and spare it the writes that are still to be done.
     pub fn warm(&self, session: &mut Session, broker: &Broker<'_>, load: &Load) -> Done {
-        let warming = load.clone().topic_config(DELETE_AT_ONCE);
-        let delete = |session: &Session, topic: &str| -> Done {
-            if self.contender != Contender::Ceiling {
-                let mut delete = shell::program(&session.binary);
-                delete.args(["topic", "delete", topic, "--bootstrap", &broker.bootstrap()]);
-                shell::output(&mut delete)?;
-            }
-            Ok(())
-        };
-        let (mut number, mut bytes) = (0, 0.0);
-        self.warm_by(session, |session, length| {
-            if bytes > WARM_UP_BYTES_MAX {
-                delete(session, &format!("{WARM_UP}-{number}"))?;
-                (number, bytes) = (number + 1, 0.0);
-            }
-            let report = warming.run(session, broker, &format!("{WARM_UP}-{number}"), length)?;
-            bytes += report.number("bytes")?;
-            load.warmth(&report)
-        })?;
-        if !(0..number).all(|old| broker.has_deleted(&format!("{WARM_UP}-{old}-"), DELETED_WITHIN)) {
-            let what = format!("{} still had files of the warm-up", self.contender.name());
-            session.not_done.insert(what);
-        }
+        self.warm_on(session, broker, load, WARM_UP)?;
         std::thread::sleep(session.options.scale.settle);
         Ok(())
+    }
+
+    /// Warms the broker on the topic of the measurement.
+    pub fn warm_on(&self, session: &mut Session, broker: &Broker<'_>, load: &Load, topic: &str) -> Done {
+        self.warm_by(session, |session, length| {
+            load.warmth(&load.run(session, broker, topic, length)?)
+        })
     }
 
     /// Repeats a window of load until its figure no longer changes, or until the longest warm-up is over.
