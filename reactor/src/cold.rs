@@ -101,7 +101,7 @@ pub(crate) fn try_begin(file: &OsFile, offset: u64, len: usize) -> Option<Starte
 pub(crate) fn read_ahead(file: &OsFile, offset: u64, reader: Reader) {
     let core = core::current();
     let reads = match reader {
-        Reader::Sequential if !core.device.is_written_to() => READS_AHEAD,
+        Reader::Sequential if core.device.is_quiet() => READS_AHEAD,
         Reader::Sequential | Reader::Unknown => 1,
     };
     let (begun, mut offset) = core.read_aheads.renew(file, offset);
@@ -182,9 +182,8 @@ pub(crate) fn window(offset: u64, len: usize) -> usize {
 fn start(file: OsFile, offset: u64, len: usize, reservation: Reservation) -> Started {
     core::with(|core| Counters::add(&core.counters.cold_reads, 1));
     Started(spawn(async move {
-        let place = core::current().device.place();
-        let _place = place.await;
         let core = core::current();
+        let _place = core.device.place().await;
         let is_again = file.id().is_ok_and(|id| core.reread.note(id, offset, len));
         let is_shared = is_again || file.readers.is_shared(offset);
         let bytes = match file.direct_file() {

@@ -8,7 +8,6 @@
 //! longer beside reads than alone.
 
 use std::cell::Cell;
-use std::rc::Rc;
 use std::time::Duration;
 
 use crate::clock::{Instant, now};
@@ -19,6 +18,8 @@ use crate::timers::sleep;
 const READS_MAX: usize = 4;
 /// After a synced write, another one is expected for this time. A guess.
 const WRITING_FOR: Duration = Duration::from_millis(20);
+/// Without a synced write for this time, nobody produces. A guess.
+const QUIET_AFTER: Duration = Duration::from_secs(1);
 /// Beside reads, a write counts as slow if it takes more than this many times its duration alone, and more than
 /// `SLOW_MIN`. A guess.
 const SLOWER_MAX: u32 = 4;
@@ -34,8 +35,8 @@ pub(crate) struct DeviceQueue {
     written: Cell<Option<Instant>>,
     /// Smoothed duration of a synced write without parallel reads.
     alone: Cell<Option<Duration>>,
-    /// Pause before the next read. Shared with the reads that wait for their turn.
-    pause: Rc<Cell<Duration>>,
+    /// Pause before the next read.
+    pause: Cell<Duration>,
 }
 
 impl Default for DeviceQueue {
@@ -44,7 +45,7 @@ impl Default for DeviceQueue {
             places: Budget::new(READS_MAX),
             written: Cell::new(None),
             alone: Cell::new(None),
-            pause: Rc::default(),
+            pause: Cell::default(),
         }
     }
 }
@@ -96,22 +97,34 @@ impl DeviceQueue {
 
     /// Whether there are synced writes, which wait behind reads.
     pub(crate) fn is_written_to(&self) -> bool {
+        self.was_written_within(WRITING_FOR)
+    }
+
+    /// Whether not even occasional writes would wait behind a full queue.
+    pub(crate) fn is_quiet(&self) -> bool {
+        !self.was_written_within(QUIET_AFTER)
+    }
+
+    fn was_written_within(&self, time: Duration) -> bool {
         self.written
             .get()
-            .is_some_and(|at| now().saturating_since(at) < WRITING_FOR)
+            .is_some_and(|at| now().saturating_since(at) < time)
     }
 
     /// Waits until a read may start.
-    pub(crate) fn place(&self) -> impl Future<Output = Reservation> + use<> {
-        let (places, pause) = (self.places.clone(), self.pause.clone());
-        let is_written_to = self.is_written_to();
-        async move {
-            let place = places.reserve(if is_written_to { READS_MAX } else { 1 }).await;
-            if is_written_to && !pause.get().is_zero() {
-                sleep(pause.get()).await;
+    pub(crate) async fn place(&self) -> Reservation {
+        if !self.is_written_to() {
+            let place = self.places.reserve(1).await;
+            // Writes may have begun during the wait.
+            if !self.is_written_to() {
+                return place;
             }
-            place
         }
+        let all = self.places.reserve(READS_MAX).await;
+        if !self.pause.get().is_zero() {
+            sleep(self.pause.get()).await;
+        }
+        all
     }
 }
 

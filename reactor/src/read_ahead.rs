@@ -91,10 +91,19 @@ impl ReadAheads {
         is_valid.then_some((entry.truncations, entry.bytes))
     }
 
-    /// Drops the oldest entry to free its part of the budget. Returns false if there is none.
+    /// Drops an entry to free its part of the budget: the last one of a reader that has several, or else the oldest.
+    /// Returns false if there is none.
     pub(crate) fn evict(&self) -> bool {
-        let oldest = self.0.borrow_mut().pop_front();
-        oldest.is_some()
+        let mut entries = self.0.take();
+        let follows_another = |entry: &Entry| {
+            let precedes =
+                |other: &Entry| other.range.end == entry.range.start && other.file.ptr_eq(&entry.file);
+            entries.iter().any(precedes)
+        };
+        let at = entries.iter().rposition(follows_another).unwrap_or(0);
+        let evicted = entries.remove(at);
+        self.0.replace(entries);
+        evicted.is_some()
     }
 
     /// Drops all entries. Called when the reactor ends, because entries hold its tasks and memory.

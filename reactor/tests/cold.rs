@@ -222,7 +222,7 @@ on_both! {
 }
 
 on_both! {
-    /// Breaks in production: the disk is idle while a consumer of old data gets its response.
+    /// Breaks in production: the disk is idle while a consumer of old data gets its response, or it reads ranges twice.
     async fn the_disk_stays_two_fetches_ahead_of_a_sequential_reader() {
         let dir = directory();
         let content = pattern(16 * MIB);
@@ -236,9 +236,10 @@ on_both! {
             result.expect("sent");
             assert_same(&got, &content[at..at + FETCH]);
         }
-        // A read counts when it begins. What was read ahead expires if the machine stands still, so there may be more.
-        let needed = (8 * FETCH).div_ceil(MIB / 2) as u64;
-        assert!(metrics().cold_reads >= needed + 3, "{} reads", metrics().cold_reads);
+        // A read is counted when it begins, its bytes when it ends.
+        let (metrics, needed) = (metrics(), (8 * FETCH).div_ceil(MIB / 2) as u64);
+        assert!((needed + 3..=needed + 4).contains(&metrics.cold_reads), "{} reads", metrics.cold_reads);
+        assert!(metrics.cold_bytes <= (8 * FETCH + 2 * MIB) as u64, "{} bytes", metrics.cold_bytes);
     }
 }
 
