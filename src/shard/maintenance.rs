@@ -96,7 +96,8 @@ pub(super) async fn retain_partition(partition: &Partition) {
     for _ in 0..RETENTION_CALLS_MAX {
         match partition.log.apply_retention(Timestamp(reactor::wall_ms())) {
             Ok(retained) if retained.is_pending => {
-                let _next_call_reports_it = partition.log.sync_directory().await;
+                // the next call needs the directory synced; it also reports a fault
+                partition.log.next_sync().await;
                 reactor::yield_turn().await;
             }
             Ok(_) => return,

@@ -23,6 +23,8 @@ use std::io;
 use std::rc::Rc;
 use std::sync::Arc;
 
+use reactor::File;
+
 use super::config::Durability;
 use super::fault::{DiskFault, FaultScope, is_shortage};
 use super::file_name::LEADER_EPOCH_CHECKPOINT;
@@ -30,6 +32,7 @@ use super::flush::{Flush, FlushError};
 use super::flush_state::Taken;
 use super::handle::{Inner, Log};
 use super::segment_syncs::SegmentSyncs;
+use super::segment_write::SegmentWrite;
 use super::state::State;
 use crate::journal::Journal;
 use crate::planted::{self, Bug};
@@ -72,9 +75,13 @@ impl State {
             Ok(file) => file,
             Err(error) => return Err(self.settle_failed(error)),
         };
+        Ok(self.take_flush(active, write))
+    }
+
+    fn take_flush(&mut self, active: File, write: Option<SegmentWrite>) -> Flush {
         let taken = self.flush.begin();
         let epochs = || (self.dir.join(LEADER_EPOCH_CHECKPOINT), self.epochs.encode());
-        Ok(Flush {
+        Flush {
             target: self.end_offset,
             active,
             write,
@@ -84,7 +91,7 @@ impl State {
             epochs: taken.are_epochs_dirty.then(epochs),
             aids: None,
             failure: None,
-        })
+        }
     }
 
     fn settle_failed(&mut self, error: io::Error) -> NotBegun {
@@ -221,19 +228,16 @@ impl Log {
         }
     }
 
-    /// Waits until [`Log::apply_retention`] can continue: the directory is synced, and a direct write has ended. Unlike
-    /// [`Log::sync`], this also ends on a full disk, and while producers keep the log busy.
-    pub async fn sync_directory(&self) -> Result<(), DiskFault> {
-        self.request_flush();
-        let mut is_due = self.inner.state.borrow().flush.is_running();
-        while is_due {
+    /// Waits for the end of the running sync, if there is one. Unlike [`Log::sync`], this also ends on a full disk, and
+    /// while producers keep the log busy.
+    pub async fn next_sync(&self) {
+        let is_syncing = {
+            let flush = &self.inner.state.borrow().flush;
+            flush.is_running() && !flush.is_truncating()
+        };
+        if is_syncing {
             self.inner.synced.notified().await;
-            let state = self.inner.state.borrow();
-            state.check_online()?;
-            is_due =
-                state.flush.is_directory_dirty() && state.flush.is_running() && !state.flush.is_truncating();
         }
-        Ok(())
     }
 }
 
@@ -347,7 +351,7 @@ async fn flush_loop(inner: Rc<Inner>) {
             }
             Err(NotBegun::Offline) => {}
             Err(NotBegun::NoRoom) => {
-                inner.sync_directory_alone().await;
+                inner.sync_files_alone().await;
                 inner.synced.notify_waiters();
                 reactor::sleep(ROOM_RETRY).await;
                 continue;
@@ -370,23 +374,24 @@ impl State {
 }
 
 impl Inner {
-    /// For a disk that is too full for the segment. Retention makes room, but only after a sync of the directory.
-    async fn sync_directory_alone(&self) {
-        let dir = {
-            let mut state = self.state.borrow_mut();
-            if !state.flush.begin_directory_sync() {
+    /// For a disk that is too full for the segment. Retention makes room, but only after the directory and the files of
+    /// the last roll are synced.
+    async fn sync_files_alone(&self) {
+        let flush = {
+            let state = &mut *self.state.borrow_mut();
+            if !state.flush.is_directory_dirty() {
                 return;
             }
-            state.dir.clone()
+            let Ok(active) = state.active.segment.file(&state.dir) else {
+                return;
+            };
+            state.take_flush(active, None)
         };
-        let synced = reactor::background(move || reactor::disk::sync_dir(&dir)).await;
+        let (flush, result) = flush.run_files().await;
         let mut state = self.state.borrow_mut();
-        state.flush.end_directory_sync();
-        if let Err(error) = synced {
-            state.flush.directory_changed();
-            if !is_shortage(&error) {
-                state.fail("sync directory", error);
-            }
+        match result {
+            Err(error) if !error.passes() => state.finish_flush(flush.target, Err(error)),
+            Ok(()) | Err(_) => state.give_back(flush),
         }
     }
 

@@ -88,26 +88,28 @@ pub(crate) fn failed(operation: &'static str) -> impl Fn(io::Error) -> FlushErro
 impl Flush {
     /// Runs the sync without blocking the thread. Returns the `Flush`, so that the caller can try again.
     pub(crate) async fn run(self, cache: Option<&RecordCache>) -> (Flush, Result<(), FlushError>) {
+        let (mut flush, mut synced) = self.run_files().await;
+        if synced.is_ok() {
+            synced = flush.sync_segments(cache).await;
+        }
+        (flush, synced)
+    }
+
+    /// Runs the first part of the sync: everything besides the segments.
+    pub(crate) async fn run_files(mut self) -> (Flush, Result<(), FlushError>) {
         let has_files = self.epochs.is_some()
             || self.directory.is_some()
             || self.aids.is_some()
             || !self.derived().is_empty();
-        let mut flush = self;
-        if has_files {
-            let with_files = move || {
-                flush.write_aids();
-                let synced = flush.sync_files();
-                (flush, synced)
-            };
-            let synced;
-            (flush, synced) = reactor::background(with_files).await;
-            if synced.is_err() {
-                return (flush, synced);
-            }
-            flush.forget_files();
+        if !has_files {
+            return (self, Ok(()));
         }
-        let synced = flush.sync_segments(cache).await;
-        (flush, synced)
+        reactor::background(move || {
+            self.write_aids();
+            let synced = self.sync_files().map(|()| self.forget_files());
+            (self, synced)
+        })
+        .await
     }
 
     /// The files besides the segments are on stable storage. If the disk is too full for the segments, the next sync must

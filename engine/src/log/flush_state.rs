@@ -180,19 +180,15 @@ impl FlushState {
         self.is_directory_dirty = true;
     }
 
+    /// Whether the segment that begins here has its directory entry on the disk. A busy log with small segments rolls
+    /// during every sync, so its directory is never clean.
+    pub(crate) fn is_named(&self, base_offset: Offset) -> bool {
+        !self.is_directory_dirty() || base_offset < self.recovery_point
+    }
+
     /// Whether some directory entries may not be on the disk yet.
     pub(crate) fn is_directory_dirty(&self) -> bool {
         self.is_directory_dirty || self.is_directory_syncing
-    }
-
-    /// Begins a sync of the directory alone. Returns false if none is needed.
-    pub(crate) fn begin_directory_sync(&mut self) -> bool {
-        self.is_directory_syncing = std::mem::take(&mut self.is_directory_dirty);
-        self.is_directory_syncing
-    }
-
-    pub(crate) fn end_directory_sync(&mut self) {
-        self.is_directory_syncing = false;
     }
 
     pub(crate) fn derived_written(&mut self, path: PathBuf) {

@@ -306,7 +306,7 @@ impl Log {
     }
 
     /// Removes segments that lie before log start, exceed the size limit or are too old. If `is_pending`, call again
-    /// after [`Log::sync_directory`].
+    /// after [`Log::next_sync`].
     pub fn apply_retention(&self, now: Timestamp) -> Result<Retained, ReadError> {
         let (retained, paths, delay_ms) = {
             let mut state = self.inner.state.borrow_mut();

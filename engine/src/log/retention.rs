@@ -63,15 +63,17 @@ impl State {
                 Ok(_) => {}
             }
         }
-        let mut retained = Retained::default();
-        if self.flush.is_directory_dirty() && !planted::is(Bug::RetentionBeforeDirectorySync) {
-            retained.is_pending = !expired.base_offsets.is_empty() || expired.is_active;
-            return Ok((retained, Vec::new()));
-        }
+        let mut retained = Retained {
+            is_pending: expired.is_active || expired.base_offsets.len() > REMOVE_MAX,
+            ..Retained::default()
+        };
         let mut removed = Vec::new();
-        retained.is_pending = expired.is_active || expired.base_offsets.len() > REMOVE_MAX;
         for base_offset in expired.base_offsets.into_iter().take(REMOVE_MAX) {
             let end = self.end_of_closed(base_offset);
+            if !self.flush.is_named(end) && !planted::is(Bug::RetentionBeforeDirectorySync) {
+                retained.is_pending = true;
+                break;
+            }
             if let Some(segment) = self.closed.remove(&base_offset) {
                 retained.segments_removed += 1;
                 retained.bytes_removed += segment.size_bytes;

@@ -126,8 +126,8 @@ fn retention_makes_room_on_a_full_disk() {
                 ..config()
             }));
             assert!(log.apply_retention(NOW).unwrap().is_pending);
-            let synced = reactor::timeout(Duration::from_secs(60), log.sync_directory()).await;
-            synced.expect("the sync of the directory needs no room").unwrap();
+            let synced = reactor::timeout(Duration::from_secs(60), log.next_sync()).await;
+            synced.expect("the sync of the directory needs no room");
             assert_eq!(log.apply_retention(NOW).unwrap().segments_removed, 1);
             reactor::sleep(Duration::from_secs(1)).await;
             let names = full.names(Path::new("/data/t-0"));

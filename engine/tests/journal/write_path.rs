@@ -7,6 +7,30 @@ use types::{Offset, Timestamp};
 use super::support::*;
 
 #[test]
+fn retention_removes_segments_of_a_log_that_never_stops_rolling() {
+    // With small segments, each sync of a busy log ends after the next roll. Retention waited for a clean directory, and
+    // the disk filled up.
+    run(async {
+        let directory = Directory::new();
+        let journal = directory.journal_with(lazy_journal()).await;
+        let log = directory.log("t", config(), &journal).await;
+        for _ in 0..3 {
+            produce(&log, batch(1, 100, None)).await;
+            log.sync().await.unwrap();
+            log.roll(NOW).await.unwrap();
+        }
+        produce(&log, batch(1, 100, None)).await;
+        log.sync().await.unwrap();
+        log.delete_records_before(Offset(4)).unwrap();
+        let next_year = types::Timestamp(reactor::wall_ms() + 365 * 24 * 3_600_000);
+        assert!(log.roll_if_due(next_year).unwrap());
+        // The last one stays until the entry of the new segment is on the disk.
+        let retained = log.apply_retention(NOW).unwrap();
+        assert_eq!((retained.segments_removed, retained.is_pending), (3, true));
+    });
+}
+
+#[test]
 fn readers_get_the_same_bytes_from_the_tail_and_from_the_file() {
     // Otherwise a consumer at the end would see other bytes than a consumer that reads from the start.
     run(async {
