@@ -9,7 +9,7 @@ pub const USAGE: &str = "\
 usage: cargo xtask compare [ROW]... [OPTION]...
 
 rows (all of them if none is named):
-  produce batches journal small latency consume behind cold neighbour partitions restart idle start
+  produce batches small latency consume behind cold neighbour partitions restart idle start
   groups transactions tls permissions ceiling
 
   --quick             small data and short runs, to test the command; the figures mean nothing

@@ -9,10 +9,7 @@ use super::session::{Run, Session};
 use crate::shell::{self, Done};
 use std::time::Duration;
 
-/// Each of the two policies in the journal row runs this many times on one broker.
-const JOURNAL_TURNS: u32 = 2;
 const PAGE_CACHE: &str = "ringlog.durability=page-cache";
-const JOURNAL: &str = "ringlog.durability=journal";
 /// Makes Kafka sync every batch before it acknowledges it.
 pub const KAFKA_SYNCED: &str = "flush.messages=1";
 
@@ -208,43 +205,6 @@ fn tell(run: &Run<'_>, row: Row, session: &mut Session, name: &str, report: &Rep
     add("p99.9 ms", goals.p999, report.milliseconds("p999_us")?);
     add("load's core busy %", Goal::None, report.load_busy() * 100.0);
     run.mark(row, session, name, "MB/s", report);
-    Ok(())
-}
-
-/// The two policies alternate on one broker, so that both use the same disk.
-pub fn journal(run: &Run<'_>, session: &mut Session) -> Done {
-    let home = home_with_retention(run, session)?;
-    let broker = home.start()?;
-    let topic_of = |policy: &str| policy.replace('=', "-");
-    for policy in [JOURNAL, PAGE_CACHE] {
-        run.warm_on(
-            session,
-            &broker,
-            &batches_of(64).topic_config(policy),
-            &topic_of(policy),
-        )?;
-    }
-    let (mut on, mut off) = (0.0, 0.0);
-    let seconds = Length::Seconds(
-        Duration::from_secs(1),
-        session.options.scale.measured / JOURNAL_TURNS,
-    );
-    for _ in 0..JOURNAL_TURNS {
-        for (policy, sum) in [(JOURNAL, &mut on), (PAGE_CACHE, &mut off)] {
-            let load = batches_of(64).topic_config(policy);
-            let report = load.run(session, &broker, &topic_of(policy), seconds)?;
-            let name = format!("{}, {policy}", name_of(64));
-            tell(run, Row::Journal, session, &name, &report, &NO_GOALS)?;
-            *sum += report.number("mb_per_s")?;
-        }
-    }
-    run.add(
-        session,
-        "journal on against off",
-        "times",
-        Goal::AtLeast(0.9),
-        on / off,
-    );
     Ok(())
 }
 

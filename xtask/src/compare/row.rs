@@ -4,7 +4,6 @@
 pub enum Row {
     Produce,
     Batches,
-    Journal,
     Small,
     Latency,
     Consume,
@@ -23,10 +22,9 @@ pub enum Row {
 }
 
 impl Row {
-    pub const ALL: [Row; 18] = [
+    pub const ALL: [Row; 17] = [
         Row::Produce,
         Row::Batches,
-        Row::Journal,
         Row::Small,
         Row::Latency,
         Row::Consume,
@@ -48,7 +46,6 @@ impl Row {
         match self {
             Row::Produce => "produce",
             Row::Batches => "batches",
-            Row::Journal => "journal",
             Row::Small => "small",
             Row::Latency => "latency",
             Row::Consume => "consume",

@@ -143,8 +143,8 @@ impl Session {
             return vec![Contender::Ceiling];
         }
         match (row, self.options.targets) {
-            (Row::Journal | Row::Behind | Row::Permissions, Targets::Kafka) => vec![],
-            (Row::Journal | Row::Behind | Row::Permissions, _) | (_, Targets::Ringlog) => {
+            (Row::Behind | Row::Permissions, Targets::Kafka) => vec![],
+            (Row::Behind | Row::Permissions, _) | (_, Targets::Ringlog) => {
                 vec![Contender::Ringlog]
             }
             (_, Targets::Kafka) => vec![Contender::Kafka],
@@ -175,7 +175,6 @@ impl Run<'_> {
         match self.row {
             Row::Produce => produce::large(self, session),
             Row::Batches => produce::batches(self, session),
-            Row::Journal => produce::journal(self, session),
             Row::Small => produce::small(self, session),
             Row::Ceiling => produce::ceiling(self, session),
             Row::Latency => latency::measure(self, session),
