@@ -117,9 +117,18 @@ pub(crate) fn cached_prefix(file: &OsFile, offset: u64, len: usize) -> usize {
     usize::try_from(end.saturating_sub(offset)).map_or(len, |cached| cached.min(len))
 }
 
-/// Probes single bytes. Their position within a section changes from call to call: a kernel may start to read a missing
-/// page that was probed, and the next call must not take that page for its whole section.
+/// Whether a sample of the range's pages was in the cache before this call.
+///
+/// The kernel starts to read a missing page that is probed. If the thread loses its processor meanwhile, that read ends
+/// first, and the probe succeeds. On a busy virtual machine this happens eight times in a row.
 fn probe(file: &OsFile, offset: u64, len: u64) -> bool {
+    let before = sys::thread::sectors_read();
+    has_sample(file, offset, len) && sys::thread::sectors_read() == before
+}
+
+/// Probes single bytes. Their position within a section changes from call to call, so that a call does not take a page
+/// that the last one has loaded for its whole section.
+fn has_sample(file: &OsFile, offset: u64, len: u64) -> bool {
     static CALLS: AtomicU64 = AtomicU64::new(0);
     let Some(last) = len.checked_sub(1) else {
         return true;

@@ -1,4 +1,4 @@
-//! CPU affinity and priority of the calling thread.
+//! CPU affinity, priority and counters of the calling thread.
 
 use std::io;
 
@@ -56,6 +56,16 @@ pub(crate) fn set_nice(nice: i32) -> io::Result<()> {
     // SAFETY: no pointers. On Linux 0 names the calling thread.
     check(unsafe { libc::setpriority(libc::PRIO_PROCESS, 0, nice) })?;
     Ok(())
+}
+
+/// The sectors that the calling thread has requested from disks. Stays 0 on a kernel that does not count them.
+pub(crate) fn sectors_read() -> libc::c_long {
+    // SAFETY: rusage is plain numbers, for which zero is valid; the kernel writes at most its size.
+    unsafe {
+        let mut usage: libc::rusage = std::mem::zeroed();
+        libc::getrusage(libc::RUSAGE_THREAD, &mut usage);
+        usage.ru_inblock
+    }
 }
 
 #[cfg(test)]
