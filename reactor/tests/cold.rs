@@ -3,11 +3,11 @@
 mod common;
 
 use std::io::ErrorKind;
-use std::os::fd::AsRawFd;
 use std::path::Path;
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
+use common::page_cache::evict;
 use common::{assert_same, drain, pair, pattern, piece};
 use reactor::{BackendChoice, Config, File, OpenMode, SendChunk, metrics, sleep, spawn, timeout, yield_now};
 
@@ -16,22 +16,6 @@ const MIB: usize = 1 << 20;
 /// A directory beside the build, on a real disk. Temporary directories are often in memory.
 fn directory() -> tempfile::TempDir {
     tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).expect("a directory")
-}
-
-/// Evicts a file from the page cache. Returns false if the file system does not allow that.
-fn evict(path: &Path) -> bool {
-    let file = std::fs::File::open(path).expect("open");
-    file.sync_all().expect("sync");
-    // SAFETY: no pointers.
-    let advised = unsafe { libc::posix_fadvise(file.as_raw_fd(), 0, 0, libc::POSIX_FADV_DONTNEED) };
-    assert_eq!(advised, 0);
-    let file = File::open(path, OpenMode::Read).expect("open");
-    let len = file.len().expect("len");
-    let evicted = pages_cached(&file, 0, len) == 0;
-    if !evicted {
-        eprintln!("skipped: this file system does not let go of its pages");
-    }
-    evicted
 }
 
 fn pages_cached(file: &File, offset: u64, len: u64) -> usize {
@@ -80,9 +64,7 @@ on_both! {
         let dir = directory();
         let content = pattern(5 * MIB + 1234);
         let file = write(&dir.path().join("segment"), &content);
-        if !evict(&dir.path().join("segment")) {
-            return;
-        }
+        evict(&dir.path().join("segment"));
         let text = Bytes::from_static(b"between");
         let pieces = vec![
             SendChunk::Bytes(text.clone()),
@@ -136,9 +118,7 @@ on_both! {
         let dir = directory();
         let mut content = pattern(4 * MIB).to_vec();
         let file = write(&dir.path().join("segment"), &content);
-        if !evict(&dir.path().join("segment")) {
-            return;
-        }
+        evict(&dir.path().join("segment"));
         for at in [0, 300_000, 2 * MIB - 10, 3 * MIB] {
             content[at..at + 50_000].fill(0xee);
             file.write_all_at(&content[at..at + 50_000], at as u64).expect("write");
@@ -156,10 +136,10 @@ on_both! {
     async fn a_slice_past_the_end_is_an_error() {
         let dir = directory();
         let content = pattern(2 * MIB + 100);
-        let file = write(&dir.path().join("segment"), &content);
-        for is_cold in [false, true] {
-            if is_cold && !evict(&dir.path().join("segment")) {
-                return;
+        for name in ["hot", "cold"] {
+            let file = write(&dir.path().join(name), &content);
+            if name == "cold" {
+                evict(&dir.path().join(name));
             }
             for (offset, len) in [(0, 2 * MIB + 101), (2 * MIB, 5000), (2 * MIB + 100, 1), (8 * MIB, MIB)] {
                 let (result, got) = sent(vec![slice(&file, offset, len), SendChunk::Bytes(content.clone())]).await;
@@ -178,9 +158,7 @@ on_both! {
         let dir = directory();
         let content = pattern(3 * MIB + 100);
         let file = write(&dir.path().join("segment"), &content);
-        if !evict(&dir.path().join("segment")) {
-            return;
-        }
+        evict(&dir.path().join("segment"));
         assert_same(&file.read(10, 2 * MIB).await.expect("read"), &content[10..10 + 2 * MIB]);
         assert_same(&file.read(2 * MIB as u64, 8 * MIB).await.expect("read"), &content[2 * MIB..]);
         assert!(file.read(64 * MIB as u64, MIB).await.expect("read").is_empty());
@@ -196,9 +174,7 @@ on_both! {
         let dir = directory();
         let content = pattern(4 * MIB);
         let file = write(&dir.path().join("segment"), &content);
-        if !evict(&dir.path().join("segment")) {
-            return;
-        }
+        evict(&dir.path().join("segment"));
         let mut got = BytesMut::new();
         let mut longest = Duration::ZERO;
         for part in (0..content.len()).step_by(50_000) {
@@ -227,9 +203,7 @@ on_both! {
         let dir = directory();
         let content = pattern(16 * MIB);
         let file = write(&dir.path().join("segment"), &content);
-        if !evict(&dir.path().join("segment")) {
-            return;
-        }
+        evict(&dir.path().join("segment"));
         const FETCH: usize = 1_000_000;
         for at in (0..8).map(|number| number * FETCH) {
             let (result, got) = sent(vec![slice(&file, at, FETCH)]).await;
@@ -251,14 +225,12 @@ on_both! {
         let mut content = pattern(2 * MIB).to_vec();
         let file = write(&dir.path().join("segment"), &content);
         for (i, cut) in [MIB, MIB + 100_000].into_iter().enumerate() {
-            if !evict(&dir.path().join("segment")) {
-                return;
-            }
+            evict(&dir.path().join("segment"));
             sent(vec![slice(&file, 0, cut)]).await.0.expect("sent");
             file.set_len(cut as u64).expect("set_len");
             content[cut..].fill(i as u8);
             file.write_all_at(&content[cut..], cut as u64).expect("write");
-            assert!(evict(&dir.path().join("segment")));
+            evict(&dir.path().join("segment"));
             let (result, got) = sent(vec![slice(&file, cut, 2 * MIB - cut)]).await;
             result.expect("sent");
             assert_same(&got, &content[cut..]);
@@ -276,13 +248,11 @@ on_both! {
         content[MIB + 100..].fill(0);
         let file = write(&path, &content);
         file.set_final_bytes(MIB as u64 + 100);
-        if !evict(&path) {
-            return;
-        }
+        evict(&path);
         sent(vec![slice(&file, 0, MIB + 100)]).await.0.expect("sent");
         content[MIB + 100..].fill(7);
         file.write_all_at(&content[MIB + 100..], MIB as u64 + 100).expect("write");
-        assert!(evict(&path));
+        evict(&path);
         let (result, got) = sent(vec![slice(&file, MIB + 100, MIB - 100)]).await;
         result.expect("sent");
         assert_same(&got, &content[MIB + 100..]);
@@ -296,9 +266,7 @@ on_both! {
         let dir = directory();
         let content = pattern(8 * MIB);
         let file = write(&dir.path().join("segment"), &content);
-        if !evict(&dir.path().join("segment")) {
-            return;
-        }
+        evict(&dir.path().join("segment"));
         for at in (0..60).map(|i| i * 100_000) {
             let (result, got) = sent(vec![slice(&file, at, 10_000)]).await;
             result.expect("sent");
@@ -322,9 +290,7 @@ fn readers_share_the_budget() {
             let dir = directory();
             let content = pattern(4 * MIB);
             let file = write(&dir.path().join("segment"), &content);
-            if !evict(&dir.path().join("segment")) {
-                return;
-            }
+            evict(&dir.path().join("segment"));
             let readers: Vec<_> = (0..4)
                 .map(|i| {
                     let file = file.clone();
@@ -351,9 +317,7 @@ fn a_peer_that_does_not_read_returns_its_budget() {
         let content = pattern(24 * MIB);
         let file = write(&dir.path().join("segment"), &content);
         let hot = write(&dir.path().join("hot"), &content[..MIB]);
-        if !evict(&dir.path().join("segment")) {
-            return;
-        }
+        evict(&dir.path().join("segment"));
         let (lazy, server) = pair().await;
         let sending = spawn({
             let file = file.clone();
@@ -390,9 +354,7 @@ fn dropped_readers_return_their_budget() {
         let dir = directory();
         let content = pattern(4 * MIB);
         let file = write(&dir.path().join("segment"), &content);
-        if !evict(&dir.path().join("segment")) {
-            return;
-        }
+        evict(&dir.path().join("segment"));
         for i in 0..100u64 {
             let others: Vec<_> = (0..3)
                 .map(|_| {
@@ -448,9 +410,7 @@ on_both! {
         let path = dir.path().join("segment");
         let content = pattern(32 * MIB);
         let file = write(&path, &content);
-        if !evict(&path) {
-            return;
-        }
+        evict(&path);
         for at in (0..32).map(|number| number * MIB) {
             for _consumer in 0..3 {
                 let (result, received) = sent(vec![slice(&file, at, MIB)]).await;

@@ -1,6 +1,8 @@
 //! Runs every test over both drivers. Without io_uring, that half is skipped with a message.
 #![allow(dead_code)] // why: each test binary uses its part
 
+pub mod page_cache;
+
 use std::future::Future;
 use std::net::SocketAddr;
 use std::time::Duration;
