@@ -8,15 +8,22 @@ use std::cell::{Cell, RefCell};
 use std::ptr::NonNull;
 use std::rc::Rc;
 use std::sync::{Arc, mpsc};
+use std::time::Duration;
 
 use crate::aligned::{AlignedBuf, BLOCK_BYTES};
 use crate::background::background_low_priority;
+use crate::clock::{Instant, now};
 use crate::lending;
-use crate::sys::memory::Mapping;
+use crate::sys::memory::{Mapping, PageSize};
 use crate::task::spawn;
 
 /// Free regions that a helper thread prepares while the arena grows, so that requests wait for no page fault.
 const SPARE_REGIONS: usize = 2;
+/// New regions get huge pages while a region fills within this time, which is 84 MB/s with regions of 8 MiB.
+///
+/// Huge pages save a fast stream a tenth of its processor time. But the kernel may clear one without a pause, which stops
+/// the core for 4 ms and more on a virtual machine. That doubled the p99.9 of a slow stream, which has little to save.
+const FAST_FILL: Duration = Duration::from_millis(100);
 
 /// The regions of one reactor. Cheap to clone; all clones share them. Any thread may drop a buffer.
 #[derive(Clone, Debug)]
@@ -35,6 +42,9 @@ struct Shared {
     home: mpsc::Sender<Option<Mapping>>,
     /// A helper thread has one more region.
     is_preparing: Cell<bool>,
+    last_opened: Cell<Option<Instant>>,
+    /// For new regions, see [`FAST_FILL`].
+    page_size: Cell<PageSize>,
 }
 
 /// Memory that several buffers share. It returns to its arena with the last of them.
@@ -57,6 +67,8 @@ impl Arena {
             returned,
             home,
             is_preparing: Cell::default(),
+            last_opened: Cell::default(),
+            page_size: Cell::new(PageSize::Small),
         }))
     }
 
@@ -132,10 +144,11 @@ impl Arena {
 
     fn open_region(&self, bytes_max: u64) -> Option<Arc<Region>> {
         self.collect();
+        self.choose_page_size(now());
         let free = self.0.free.borrow_mut().pop();
         let mapping = match free {
             Some(mapping) => mapping,
-            None if self.may_grow(bytes_max) => Mapping::huge(self.0.region_bytes).ok()?,
+            None if self.may_grow(bytes_max) => self.new_mapping().ok()?,
             None => return None,
         };
         self.0.used_count.set(self.0.used_count.get() + 1);
@@ -146,13 +159,24 @@ impl Arena {
         }))
     }
 
+    fn choose_page_size(&self, opened: Instant) {
+        let before = self.0.last_opened.replace(Some(opened));
+        let is_fast = before.is_some_and(|before| opened.saturating_since(before) < FAST_FILL);
+        let size = if is_fast { PageSize::Huge } else { PageSize::Small };
+        self.0.page_size.set(size);
+    }
+
+    fn new_mapping(&self) -> std::io::Result<Mapping> {
+        Mapping::with_pages(self.0.region_bytes, self.0.page_size.get())
+    }
+
     fn lacks_spare(&self, bytes_max: u64) -> bool {
         !self.0.is_preparing.get() && self.0.free.borrow().len() < SPARE_REGIONS && self.may_grow(bytes_max)
     }
 
     async fn prepare_spares(self, bytes_max: u64) {
         while self.lacks_spare(bytes_max) {
-            let Ok(mapping) = Mapping::huge(self.0.region_bytes) else {
+            let Ok(mapping) = self.new_mapping() else {
                 return; // `take` reports the shortage
             };
             self.0.is_preparing.set(true);
@@ -200,6 +224,19 @@ mod tests {
             assert_eq!(filled(3).expect("room").as_ptr(), address);
             assert!(arena.take(REGION + 1, u64::MAX).is_none());
             assert!(arena.take(usize::MAX, u64::MAX).is_none());
+        });
+    }
+
+    /// Breaks in production: single records wait for the kernel to clear huge pages, or a fast stream pays for small ones.
+    #[test]
+    fn only_a_fast_stream_gets_huge_pages() {
+        use PageSize::{Huge, Small};
+        with_arena(async |arena| {
+            let start = now();
+            for (ms, size) in [(0, Small), (200, Small), (210, Huge), (250, Huge), (5000, Small)] {
+                arena.choose_page_size(start + Duration::from_millis(ms));
+                assert_eq!(arena.0.page_size.get(), size, "after {ms} ms");
+            }
         });
     }
 

@@ -8,6 +8,13 @@ use super::cache::page_bytes;
 /// Memory that [`Mapping::populated`] touches before it lets other threads run.
 const POPULATED_PER_TURN: usize = 64 << 10;
 
+/// The size of a mapping's pages, as a wish to the kernel.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum PageSize {
+    Small,
+    Huge,
+}
+
 /// An anonymous memory mapping.
 #[derive(Debug)]
 pub(crate) struct Mapping {
@@ -41,12 +48,14 @@ impl Mapping {
         Ok(Mapping { start, bytes })
     }
 
-    /// Asks for huge pages. With small ones, a growing cache took a third more processor time.
-    pub(crate) fn huge(bytes: usize) -> io::Result<Mapping> {
+    pub(crate) fn with_pages(bytes: usize, size: PageSize) -> io::Result<Mapping> {
         let mapping = Mapping::new(bytes)?;
+        let advice = match size {
+            PageSize::Small => libc::MADV_NOHUGEPAGE,
+            PageSize::Huge => libc::MADV_HUGEPAGE,
+        };
         // SAFETY: the range is the mapping, and the advice changes none of its bytes.
-        let _only_a_hint =
-            unsafe { libc::madvise(mapping.start.as_ptr().cast(), bytes, libc::MADV_HUGEPAGE) };
+        let _only_a_hint = unsafe { libc::madvise(mapping.start.as_ptr().cast(), bytes, advice) };
         Ok(mapping)
     }
 
