@@ -144,6 +144,18 @@ mod tests {
     }
 
     #[test]
+    fn only_the_proof_of_membership_passes_without_a_table() {
+        // The fuzz target `request_decode` needs a case and a seed for each such key, or it finds one only by chance.
+        let passes = |key: &i16| {
+            let mut frame = BytesMut::new();
+            header(*key, 0).write(Encoding::Flexible, &mut frame);
+            RequestHeader::split_from(&mut frame).is_ok()
+        };
+        let without_table = (i16::MIN..=i16::MAX).filter(|key| shape::api(*key).is_none());
+        assert_eq!(without_table.filter(passes).collect::<Vec<_>>(), [MEMBER_PROOF]);
+    }
+
+    #[test]
     fn answers_to_api_versions_never_have_tagged_fields() {
         assert_eq!(response_encoding(18, 3), Encoding::Classic);
         assert_eq!(response_encoding(18, 99), Encoding::Classic);

@@ -19,6 +19,7 @@ use metadata::quorum::{ElectionState, ReplicaKey};
 use metadata::store::kraft::encode_election_state;
 use metadata::store::shared::Position;
 use net::header::RequestHeader;
+use net::member_proof::MEMBER_PROOF;
 use net::shape::{self, Api, Field, Kind};
 use net::wire::Encoding;
 use types::{BrokerId, ControllerEpoch, DirectoryId};
@@ -360,7 +361,22 @@ fn requests() -> io::Result<()> {
             write("request_decode", &format!("{}-{version}", api.name), &bytes)?;
         }
     }
-    Ok(())
+    // the only key that a header may have beside those of the tables
+    let mut nonce = request_header(MEMBER_PROOF, 0, Encoding::Classic);
+    nonce.put_bytes(1, 32);
+    write("request_decode", "MemberProof-0", &nonce)
+}
+
+fn request_header(api_key: i16, api_version: i16, encoding: Encoding) -> BytesMut {
+    let header = RequestHeader {
+        api_key,
+        api_version,
+        correlation_id: 7,
+        client_id: "seed".into(),
+    };
+    let mut out = BytesMut::new();
+    header.write(encoding, &mut out);
+    out
 }
 
 fn request(api: &Api, version: i16) -> BytesMut {
@@ -369,14 +385,7 @@ fn request(api: &Api, version: i16) -> BytesMut {
     } else {
         Encoding::Classic
     };
-    let header = RequestHeader {
-        api_key: api.key,
-        api_version: version,
-        correlation_id: 7,
-        client_id: "seed".into(),
-    };
-    let mut out = BytesMut::new();
-    header.write(encoding, &mut out);
+    let mut out = request_header(api.key, version, encoding);
     let header_bytes = out.len();
     put_struct(api.fields, version, encoding.is_flexible(), &mut out);
     let checked = shape::check(api.key, version, &out[header_bytes..]);
