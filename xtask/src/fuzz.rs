@@ -3,6 +3,7 @@
 use crate::shell::{self, Done};
 use std::fs;
 use std::io::{self, Write};
+use std::iter;
 use std::sync::{Mutex, PoisonError};
 use std::thread;
 
@@ -32,28 +33,31 @@ pub fn smoke(arguments: &[String]) -> Done {
         shell::run(shell::cargo().args(["install", "cargo-fuzz", "--locked", "--quiet"]))?;
     }
     shell::step("building the fuzz targets");
-    shell::run(fuzz().arg("build"))?;
+    shell::run(&mut fuzz("build"))?;
+    // a new API or format without a seed would be tried only by chance
+    shell::step("writing the seeds");
+    shell::run(fuzz("run").arg("seeds"))?;
     let targets = Mutex::new(targets()?);
     // each target runs on one thread
     let lanes = thread::available_parallelism().map_or(1, usize::from);
-    let one_lane = || {
-        while let Some(target) = next(&targets) {
-            smoke_one(&target, seconds)?;
-        }
-        Ok(())
+    // run all targets, so that one finding does not hide another
+    let one_lane = || -> Vec<String> {
+        iter::from_fn(|| next(&targets))
+            .filter_map(|target| smoke_one(&target, seconds).err())
+            .collect()
     };
-    thread::scope(|scope| {
+    let failures: Vec<String> = thread::scope(|scope| {
         let running: Vec<_> = (0..lanes).map(|_| scope.spawn(one_lane)).collect();
-        let ended = running
+        let panicked = |_| vec!["a thread has panicked".to_owned()];
+        running
             .into_iter()
-            .map(|lane| lane.join().map_err(|_| "a thread has panicked".to_owned())?);
-        // run all targets, so that one finding does not hide another
-        let failures: Vec<String> = ended.filter_map(Done::err).collect();
-        if failures.is_empty() {
-            return Ok(());
-        }
-        Err(failures.join("\n"))
-    })
+            .flat_map(|lane| lane.join().unwrap_or_else(panicked))
+            .collect()
+    });
+    if failures.is_empty() {
+        return Ok(());
+    }
+    Err(failures.join("\n"))
 }
 
 fn next(targets: &Mutex<Vec<String>>) -> Option<String> {
@@ -65,8 +69,8 @@ fn smoke_one(target: &str, seconds: u32) -> Done {
     let seconds = if is_small { seconds.div_ceil(3) } else { seconds };
     let corpus = format!("fuzz/corpus/{target}");
     fs::create_dir_all(shell::root().join(&corpus)).map_err(|why| format!("{corpus}: {why}"))?;
-    let mut command = fuzz();
-    command.args(["run", target, &corpus]);
+    let mut command = fuzz("run");
+    command.args([target, &corpus]);
     let seeds = format!("fuzz/seeds/{target}");
     if shell::root().join(&seeds).exists() {
         command.arg(seeds);
@@ -94,9 +98,12 @@ fn targets() -> Done<Vec<String>> {
     Ok(names)
 }
 
-/// cargo-fuzz needs unstable compiler flags; this variable makes the stable toolchain accept them.
-fn fuzz() -> std::process::Command {
+fn fuzz(subcommand: &str) -> std::process::Command {
     let mut command = shell::cargo();
-    command.env("RUSTC_BOOTSTRAP", "1").arg("fuzz");
+    // cargo-fuzz needs unstable compiler flags; this variable makes the stable toolchain accept them
+    command.env("RUSTC_BOOTSTRAP", "1");
+    // The build takes much longer than the runs. Its crates wait for each other, and by default each uses one core.
+    command.env("CARGO_PROFILE_RELEASE_OPT_LEVEL", "1");
+    command.args(["fuzz", subcommand, "--codegen-units=16"]);
     command
 }
