@@ -10,6 +10,8 @@
 //! - A batch with a smaller epoch than the last one seen is rejected.
 //! - A new epoch starts at sequence 0. Within an epoch, sequences have no gap.
 //! - An unknown producer may start at any sequence: its state expired, or retention removed its records.
+//! - A follower or a recovery may still know such a producer. A batch that does not continue the sequence replaces the
+//!   known ones. Otherwise a later batch could pass for a duplicate of one of them, and would not be stored.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -373,6 +375,9 @@ impl ProducerStates {
             }
             None => {
                 entry.move_to_epoch(producer.epoch);
+                if producer.base_sequence != entry.last_sequence().advance(1) {
+                    entry.batch_count = 0;
+                }
                 entry.push(WrittenBatch {
                     last_sequence: producer.last_sequence,
                     last_offset: batch.last_offset,
@@ -499,6 +504,28 @@ mod tests {
         assert_eq!(states.len(), 1);
         states.expire(Timestamp(2000), 1000);
         assert_eq!(write(&mut states, batch(0, 900, 1)), Ok(Verdict::Append));
+    }
+
+    /// Breaks in production: after a failover or a restart, records are acknowledged but not stored.
+    #[test]
+    fn a_producer_that_the_leader_had_forgotten_loses_its_earlier_batches() {
+        let mut states = ProducerStates::new(Offset(0));
+        assert_eq!(write(&mut states, batch(0, 0, 4)), Ok(Verdict::Append));
+        assert_eq!(write(&mut states, batch(0, 4, 4)), Ok(Verdict::Append));
+        states.record(&Appended {
+            producer: batch(0, 0, 4),
+            base_offset: Offset(8),
+            last_offset: Offset(11),
+            max_timestamp: Timestamp(1000),
+            now: Timestamp(1000),
+            is_transactional: false,
+            marker: None,
+        });
+        let Ok(Verdict::Duplicate(retried)) = write(&mut states, batch(0, 0, 4)) else {
+            panic!("a retry is a duplicate");
+        };
+        assert_eq!(retried.first_offset(), Offset(8));
+        assert_eq!(write(&mut states, batch(0, 4, 4)), Ok(Verdict::Append));
     }
 
     #[test]
