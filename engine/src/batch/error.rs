@@ -43,6 +43,11 @@ pub enum BatchError {
     Crc { stored: u32, computed: u32 },
     #[error("base offset {found}, expected 0 in a producer's batch")]
     BaseOffset { found: Offset },
+    #[error("base offset {base_offset} and last offset delta {last_offset_delta} leave no next offset")]
+    OffsetOverflow {
+        base_offset: Offset,
+        last_offset_delta: i32,
+    },
     #[error("invalid record count {count}")]
     RecordCount { count: i32 },
     #[error("record count {count}, but the last offset delta is {last_offset_delta}")]
@@ -97,6 +102,7 @@ impl BatchError {
             | BatchError::Truncated { .. }
             | BatchError::MoreThanOne { .. }
             | BatchError::BaseOffset { .. }
+            | BatchError::OffsetOverflow { .. }
             | BatchError::RecordCount { .. }
             | BatchError::CountMismatch { .. }
             | BatchError::TooManyRecords { .. }

@@ -103,6 +103,18 @@ fn check_header(header: &BatchHeader, limits: &Limits) -> Result<(), BatchError>
             if i64::from(count) > i64::from(last_offset_delta) + 1 {
                 return Err(mismatch);
             }
+            // the CRC does not cover the base offset
+            let base_offset = header.base_offset();
+            if base_offset
+                .0
+                .checked_add(i64::from(last_offset_delta) + 1)
+                .is_none()
+            {
+                return Err(BatchError::OffsetOverflow {
+                    base_offset,
+                    last_offset_delta,
+                });
+            }
         }
     }
     if count > limits.max_records {

@@ -277,6 +277,22 @@ fn clients_write_no_control_batches_and_begin_at_zero() {
 }
 
 #[test]
+fn a_replicated_batch_must_leave_a_next_offset() {
+    // Its last records would share one offset.
+    let at = |base_offset: i64| [&base_offset.to_be_bytes(), &three_records(Codec::None)[8..]].concat();
+    assert!(validate(&at(i64::MAX - 3), &replication()).is_ok());
+    for base_offset in [i64::MAX - 2, i64::MAX] {
+        assert_eq!(
+            refusal(&at(base_offset), &replication()),
+            BatchError::OffsetOverflow {
+                base_offset: Offset(base_offset),
+                last_offset_delta: 2
+            }
+        );
+    }
+}
+
+#[test]
 fn an_idempotent_batch_needs_a_sequence() {
     let batch = |sequence| {
         let mut builder = BatchBuilder::new(Offset::ZERO).producer(ProducerId(5), ProducerEpoch(0), sequence);
