@@ -26,10 +26,15 @@ impl Role {
 /// Longest id of a subtopology. Kafka Streams uses small numbers.
 pub const SUBTOPOLOGY_BYTES_MAX: usize = 15;
 
-/// The key of a subtopology whose id has at most [`SUBTOPOLOGY_BYTES_MAX`] bytes.
+/// The key of a subtopology. Heartbeats cannot bring a topology whose ids are too long or contain NUL. If a log has such
+/// an id, it is cut so that [`parts`] gives a name with the same key.
 pub fn key(role: Role, subtopology: &str) -> Uuid {
     let mut bytes = [0; 16];
-    let named = std::iter::once(role as u8).chain(subtopology.bytes());
+    let fitting = (0..=SUBTOPOLOGY_BYTES_MAX)
+        .rev()
+        .find_map(|end| subtopology.get(..end))
+        .unwrap_or_default();
+    let named = std::iter::once(role as u8).chain(fitting.bytes().take_while(|byte| *byte != 0));
     for (byte, value) in bytes.iter_mut().zip(named) {
         *byte = value;
     }
@@ -77,6 +82,14 @@ mod tests {
             for name in ["0", "17", "subtopology-123"] {
                 assert_eq!(parts(&key(role, name)), (role, name.to_owned()));
             }
+        }
+    }
+
+    #[test]
+    fn an_illegal_id_has_the_key_of_its_legal_part() {
+        // Otherwise two keys are written under one name, and the next coordinator reads other tasks.
+        for (id, legal) in [("\0a", ""), ("7\0a", "7"), ("subtopology-12é", "subtopology-12")] {
+            assert_eq!(key(Role::Active, id), key(Role::Active, legal), "{id:?}");
         }
     }
 }
