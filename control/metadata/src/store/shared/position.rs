@@ -55,6 +55,7 @@ impl Position {
         let mut field = |name: &'static str| {
             let line = lines.next().and_then(|line| line.strip_prefix(name));
             let value = line.and_then(|line| line.strip_prefix('='));
+            let value = value.filter(|value| !value.contains(char::is_control));
             value.map(str::to_owned).ok_or(ValueError::Field(name))
         };
         let id = |name, text: String| Uuid::parse_str(&text).map_err(|_| ValueError::Field(name));
@@ -190,6 +191,11 @@ mod tests {
         for cut in 0..text.len() - 3 {
             assert!(Position::decode(&text.as_bytes()[..cut]).is_err(), "cut at {cut}");
         }
+        let other_store = text.replace("etcd\n", "etcd\r\r\n");
+        assert_eq!(
+            Position::decode(other_store.as_bytes()),
+            Err(ValueError::Field("store"))
+        );
     }
 
     #[test]
