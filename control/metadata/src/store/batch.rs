@@ -8,7 +8,7 @@ use super::plan::BATCH_BYTES_MAX;
 use crate::record::{DecodeError, Reader, Record, Writer};
 
 /// ringlog writes nothing compressed or this large; Kafka's controllers write up to 8 MiB.
-const DECOMPRESSED_BYTES_MAX: usize = 64 << 20;
+const DECOMPRESSED_BYTES_MAX: usize = 32 << 20;
 const DIRECTORY_ID_BYTES: usize = 16;
 
 /// One batch of the metadata log. Control records have offsets, too.
