@@ -135,7 +135,7 @@ fn pieces(format: &str, components: usize) -> Option<Vec<Piece>> {
 
 impl Format {
     fn apply(&self, parts: &[&str]) -> Option<String> {
-        if parts.len() != self.components + 1 {
+        if parts.len() != self.components.saturating_add(1) {
             return None;
         }
         let pieces = self.pieces.iter().map(|piece| match piece {
@@ -207,6 +207,7 @@ mod tests {
             ("DEFAULT", r"admin\/x@REALM.COM", None),
             ("DEFAULT", "a/b/c@REALM.COM", None),
             ("DEFAULT", "alice", None),
+            ("RULE:[18446744073709551615:x]", "alice@REALM.COM", None),
         ] {
             let mapped = parse(rules).expect(rules).apply(principal);
             assert_eq!(mapped.as_deref(), name, "{rules} {principal}");
