@@ -41,6 +41,8 @@ fuzz_target!(|data: &[u8]| {
         TimestampType::CreateTime
     };
     let limits = Limits {
+        // the batch is also validated without its compression
+        max_batch_bytes: HEADER_BYTES + 2 * MAX_DECOMPRESSED_BYTES,
         max_decompressed_bytes: MAX_DECOMPRESSED_BYTES,
         require_keys: switches & KEYS != 0,
         origin: if switches & REPLICATION != 0 {

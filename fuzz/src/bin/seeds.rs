@@ -33,6 +33,7 @@ fn main() -> io::Result<()> {
     damage()?;
     metadata_records()?;
     group_records()?;
+    transaction_records()?;
     logins()?;
     requests()
 }
@@ -331,20 +332,40 @@ fn metadata_records() -> io::Result<()> {
 /// Kafka's own records: each value with its key, alone, and again after a transaction.
 fn group_records() -> io::Result<()> {
     let records = goldens("control/coordinator/src/group/record/golden/kafka-4.3.1.txt")?;
-    let key = |name: &str| {
-        records
-            .iter()
-            .find(|(found, _)| found == name)
-            .map(|(_, bytes)| bytes)
-    };
-    let (offset, group) = (key("offset_commit_key_v1"), key("group_metadata_key_v2"));
-    for (name, value) in records.iter().filter(|(name, _)| name.contains("_value")) {
-        let key = if name.starts_with("offset") { offset } else { group };
-        let record = [part(key.map_or(&[], Vec::as_slice)), part(value)].concat();
+    for (name, value) in &records {
+        let Some((kind, _variant)) = name.split_once("_value") else {
+            continue;
+        };
+        let key_name = format!("{kind}_key");
+        let newest_key = records.iter().rfind(|(found, _)| found.starts_with(&key_name));
+        let (_, key) = newest_key.ok_or_else(|| io::Error::other(format!("{name} has no key")))?;
+        let record = [part(key), part(value)].concat();
         write("group_records", name, &[&[0], record.as_slice()].concat())?;
         // in a committed transaction, then as a tombstone
         let story = [&[0x12], record.as_slice(), &[0x14, 0x01], &record].concat();
         write("group_records", &format!("{name}-and-back"), &story)?;
+    }
+    Ok(())
+}
+
+/// A transaction with two partitions, in each state.
+fn transaction_records() -> io::Result<()> {
+    for state in 0..=7 {
+        let mut value = BytesMut::new();
+        value.put_i16(0); // version
+        value.put_i64(1000); // producer id
+        value.put_i16(3); // its epoch
+        value.put_i32(60_000); // timeout
+        value.put_u8(state);
+        value.put_i32(1); // topics
+        value.put_slice(&part(b"orders"));
+        value.put_i32(2); // partitions
+        value.put_i32(0);
+        value.put_i32(2);
+        value.put_i64(7000); // last update
+        value.put_i64(5000); // start
+        let record = [&[0], part(b"\0\0\0\x04tx-1").as_slice(), &part(&value)].concat();
+        write("transaction_records", &format!("state-{state}"), &record)?;
     }
     Ok(())
 }
