@@ -3,7 +3,7 @@
 //! | method | used on | cost for 64 KiB | for 512 KiB |
 //! |---|---|---|---|
 //! | `cachestat` | Linux 6.5 and later | 1 us | 5 us |
-//! | reads of single bytes with `RWF_NOWAIT` | earlier kernels | 2 us | 9 us |
+//! | reads of single bytes with `RWF_NOWAIT` | earlier kernels | 2 us and two `getrusage` | 9 us and the same |
 //! | `mincore` of a mapping that is never accessed | overlayfs, whose pages belong to the file below; file systems without `RWF_NOWAIT` | 11 us | 20 us |
 //! | none | ZFS, which has a cache of its own | | |
 
