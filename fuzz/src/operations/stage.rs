@@ -358,7 +358,6 @@ impl Stage {
         self.model.truncate(end);
         assert_eq!(self.model.end(), end, "half a batch stayed");
         self.model.durable = end;
-        self.forget_lost_sequences();
         self.after_open();
     }
 
@@ -395,7 +394,8 @@ impl Stage {
         std::fs::write(&path, bytes).expect("written");
     }
 
-    /// A producer sends lost batches again, so its next sequence follows the last batch in the log.
+    /// A producer sends lost batches again, so its next sequence follows the last batch in the log. If its batches are
+    /// deleted, any start may forget it, or find it again in a snapshot.
     fn forget_lost_sequences(&mut self) {
         for (producer, next) in self.sequences.iter_mut().enumerate() {
             let last = self
@@ -422,6 +422,7 @@ impl Stage {
     }
 
     fn after_open(&mut self) {
+        self.forget_lost_sequences();
         self.log.set_high_watermark(self.log.end_offset());
         self.epoch = self.epoch.max(self.log.latest_epoch().map_or(0, |epoch| epoch.0));
         self.read_all(Offset::ZERO);
