@@ -296,16 +296,14 @@ impl Writer {
 /// client id that is too long for the classic group record. A truncated client id is better than an
 /// unreadable record.
 fn clipped(value: &str, form: Form) -> &str {
-    let most = match form {
-        Form::Classic => i16::MAX as usize,
-        Form::Flexible => return value,
-    };
-    if value.len() <= most {
-        return value;
+    match form {
+        Form::Classic => prefix(value, i16::MAX as usize),
+        Form::Flexible => value,
     }
-    let end = (0..=most)
-        .rev()
-        .find(|&at| value.is_char_boundary(at))
-        .unwrap_or(0);
-    &value[..end]
+}
+
+/// The longest start of `text` that has at most `bytes_max` bytes and splits no character.
+pub(crate) fn prefix(text: &str, bytes_max: usize) -> &str {
+    let mut ends = (0..=bytes_max.min(text.len())).rev();
+    ends.find_map(|end| text.get(..end)).unwrap_or_default()
 }

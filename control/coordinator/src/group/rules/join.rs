@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
+use crate::codec::prefix;
 use crate::group::appends::{NextStep, StaticReplacement};
 use crate::group::coordinator::GroupCoordinator;
 use crate::group::group::{Group, GroupState};
@@ -186,12 +187,8 @@ fn join_without_member_id(
 
 pub(in crate::group) fn new_member_id(context: &RequestContext, request: &JoinGroupRequest) -> Arc<str> {
     let name = request.group_instance_id.as_deref().unwrap_or(&context.client_id);
-    let most = name.len().min(CLIENT_ID_BYTES_IN_MEMBER_ID);
-    let end = (0..=most)
-        .rev()
-        .find(|&at| name.is_char_boundary(at))
-        .unwrap_or(0);
-    format!("{}-{}", &name[..end], request.member_uuid).into()
+    let name = prefix(name, CLIENT_ID_BYTES_IN_MEMBER_ID);
+    format!("{name}-{}", request.member_uuid).into()
 }
 
 fn join_with_member_id(

@@ -6,6 +6,7 @@
 
 use uuid::Uuid;
 
+use crate::codec::prefix;
 use crate::group::consumer::group::ConsumerGroup;
 use crate::group::record::ConsumerMember;
 
@@ -30,10 +31,7 @@ pub const SUBTOPOLOGY_BYTES_MAX: usize = 15;
 /// an id, it is cut so that [`parts`] gives a name with the same key.
 pub fn key(role: Role, subtopology: &str) -> Uuid {
     let mut bytes = [0; 16];
-    let fitting = (0..=SUBTOPOLOGY_BYTES_MAX)
-        .rev()
-        .find_map(|end| subtopology.get(..end))
-        .unwrap_or_default();
+    let fitting = prefix(subtopology, SUBTOPOLOGY_BYTES_MAX);
     let named = std::iter::once(role as u8).chain(fitting.bytes().take_while(|byte| *byte != 0));
     for (byte, value) in bytes.iter_mut().zip(named) {
         *byte = value;
