@@ -24,14 +24,9 @@ mod shares;
 mod tls;
 pub mod watchdog;
 
-// for commands that ask a running cluster
+// for `cluster rebuild-quorum`, which asks the other voters
 pub use cluster::connector::Connector;
-pub use cluster::control_state;
 pub use cluster::quorum_wire::peers as quorum_peers;
 pub use cluster::store::cluster_secret;
-// for commands that log in with a token
-pub use issuers::{WebError, ask};
-// for commands that connect with TLS
-pub use tls::{ClientTlsError, client_tls};
-// for commands that use the log directories of a stopped broker
+// for `cluster rebuild-quorum`, which uses the log directories of a stopped broker
 pub use log_dirs::{DirectoryError, Locked, adopt_node_id, has_metadata};

@@ -9,6 +9,7 @@
 //! | [`shape`] | rejects requests that a decoder must not see |
 //! | [`produce`], [`fetch`], [`share_fetch`] | the same without copying records |
 //! | [`versions_beyond_crate`] | versions that kafka-protocol lacks |
+//! | [`control_state`] | ringlog's own tagged field in DescribeCluster |
 //! | [`sasl`], [`jwt`] | how clients log in, also with tokens of others |
 //! | [`transport`], [`listener`] | the bytes of a connection, and accepting connections |
 //! | [`tls`] | encrypted connections, and the certificates of both sides |
@@ -19,6 +20,7 @@
 
 pub mod client;
 pub mod connection;
+pub mod control_state;
 pub mod fetch;
 pub mod frame;
 pub mod frame_receiver;

@@ -4,11 +4,12 @@ use std::rc::Rc;
 
 use kafka_protocol::messages::describe_cluster_response::DescribeClusterBroker;
 use kafka_protocol::messages::{BrokerId, DescribeClusterRequest, DescribeClusterResponse};
+use metadata::service::ControlMetrics;
+use net::control_state::{self, ControlState};
 use types::ErrorCode;
 
 use super::Api;
 use super::reply::text;
-use crate::cluster::control_state::{self, ControlState};
 use crate::request::{Call, Outcome};
 use crate::shard::{Endpoint, Shard};
 
@@ -55,7 +56,7 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
     };
     let mut response = DescribeClusterResponse::default();
     if request.unknown_tagged_fields.contains_key(&control_state::TAG) {
-        let state = ControlState::of(&shard.node.control).encode();
+        let state = known_state(&shard.node.control).encode();
         response = response.with_unknown_tagged_field(control_state::TAG, state);
     }
     call.reply(
@@ -90,4 +91,16 @@ pub fn controller(live: &[Endpoint], own: types::BrokerId) -> BrokerId {
     let own = live.iter().find(|broker| broker.id == own.0);
     own.or(live.first())
         .map_or(NO_CONTROLLER, |broker| BrokerId(broker.id))
+}
+
+/// The controller and the state of the metadata log, as far as this broker knows them.
+fn known_state(metrics: &ControlMetrics) -> ControlState {
+    let now = reactor::now();
+    ControlState {
+        controller: metrics.controller().map(|id| id.0),
+        refusal: metrics
+            .log_writes()
+            .refusal()
+            .map(|refusal| (refusal.reason, now.saturating_since(refusal.since))),
+    }
 }

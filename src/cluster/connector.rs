@@ -6,10 +6,11 @@ use std::net::SocketAddr;
 use config::{BrokerConfig, Endpoint};
 use metadata::store::ClusterSecret;
 use net::member_proof;
+use net::tls::ClientTlsError;
 use net::transport::Transport;
 
 use crate::machine::address;
-use crate::tls::{BrokerTls, ClientTlsError};
+use crate::tls::BrokerTls;
 
 /// How this broker connects to other members of its cluster. All connections between brokers and between control threads
 /// begin here.

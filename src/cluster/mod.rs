@@ -4,6 +4,5 @@
 pub mod connection_pool;
 pub mod connector;
 pub mod control_channel;
-pub mod control_state;
 pub mod quorum_wire;
 pub mod store;

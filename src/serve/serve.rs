@@ -17,6 +17,7 @@ use metadata::service::{
 };
 use metadata::store::{ClusterSecret, Member, StoreConfig};
 use net::listener::Listener;
+use net::tls::ClientTlsError;
 use reactor::{BackendChoice, Task, oneshot};
 use types::{BrokerEpoch, BrokerId, Principal, UuidText};
 
@@ -45,7 +46,7 @@ use crate::machine::memory::CacheLimit;
 use crate::machine::withheld_cpu::WithheldCpu;
 use crate::shard::topic_config;
 use crate::shard::{self, Mesh, Node, Router, Setup, Shard, ShardId};
-use crate::tls::{self, Certificates, ClientTlsError, ListenerTlsError};
+use crate::tls::{self, Certificates, ListenerTlsError};
 use crate::watchdog::Guard;
 
 /// Why the broker did not start, or did not stop cleanly. Each message says what to check.

@@ -3,10 +3,7 @@
 use std::sync::{Arc, Mutex, PoisonError};
 
 use config::{BrokerConfig, ControlTls, ListenerTls, StoreUrl};
-use net::tls::{HostNameCheck, TlsClient};
-
-use super::client::{ClientTlsError, client_with};
-use super::load::Files;
+use net::tls::{ClientTlsError, Files, HostNameCheck, TlsClient, client_with};
 
 /// The current TLS client. Clones share it.
 #[derive(Clone, Debug)]

@@ -6,12 +6,13 @@ use std::time::Duration;
 
 use config::{ClientAuth, ClientListeners, ControlTls, ListenerTls};
 use net::listener::Listener;
-use net::tls::{self, CertificateDer, PrincipalRules, PrincipalRulesError, TlsConfigError, TlsServer};
+use net::tls::{
+    self, CertificateDer, ClientTlsError, Files, LoadError, Loaded, PrincipalRules, PrincipalRulesError,
+    TlsConfigError, TlsServer, load,
+};
 use reactor::Task;
 
 use super::between_brokers::BrokerTls;
-use super::client::ClientTlsError;
-use super::load::{Files, LoadError, Loaded, load};
 use crate::metrics::Snapshot;
 
 /// How often the files are read. A guess: a new certificate is in use long before the old one expires.

@@ -1,10 +1,7 @@
 //! Keys and certificates: where the configuration says they are, and again when they change.
 
 mod between_brokers;
-mod client;
 mod listeners;
-mod load;
 
 pub use between_brokers::BrokerTls;
-pub use client::{ClientTlsError, client_tls};
 pub use listeners::{Certificates, ListenerTlsError, OfferedTls, check, offer, secure_control};

@@ -5,20 +5,35 @@ use crate::shell::{self, Done};
 use serde_json::Value;
 
 /// Packages of the workspace, and the project's crates that each may use. Benches may use more: nobody ships them.
-const ARROWS: [(&str, &[&str]); 10] = [
+const ARROWS: [(&str, &[&str]); 13] = [
     ("types", &[]),
     ("reactor", &[]),
     ("engine", &["reactor", "types"]),
-    ("net", &["reactor", "types"]),
+    ("net", &["config", "reactor", "types"]),
     ("config", &["types"]),
     ("coordinator", &["metadata", "types"]),
     ("metadata", &["config", "engine", "reactor", "types"]),
+    ("client", &["config", "engine", "net", "reactor", "types"]),
+    (
+        "cli",
+        &[
+            "client",
+            "config",
+            "coordinator",
+            "engine",
+            "metadata",
+            "net",
+            "reactor",
+            "types",
+        ],
+    ),
+    ("load", &["cli", "client", "engine", "net", "reactor", "types"]),
     ("ringlog", ALL),
     ("ringlog-benches", ALL),
     ("xtask", &[]),
 ];
 
-/// The broker uses all crates, and benches measure them.
+/// The program uses all crates, and benches measure them. Only the commands use `client`.
 const ALL: &[&str] = &[
     "types",
     "reactor",
@@ -27,6 +42,8 @@ const ALL: &[&str] = &[
     "config",
     "coordinator",
     "metadata",
+    "cli",
+    "load",
 ];
 
 pub fn check() -> Done {

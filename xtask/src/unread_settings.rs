@@ -21,7 +21,9 @@ pub fn check() -> Done {
     let (views, mut readers): (Vec<_>, Vec<_>) = sources(&root.join("control"))?
         .into_iter()
         .partition(|(path, _)| path.starts_with(root.join(VIEWS)));
-    readers.extend(sources(&root.join("src"))?);
+    for folder in ["src", "net/src/tls", "net/src/http"] {
+        readers.extend(sources(&root.join(folder))?);
+    }
     let views = views.into_iter().filter(|(_, text)| text.contains(PARSING));
     let mut unread = unread(&texts(views), &texts(readers));
     let log = shell::read(&root.join(LOG_CONFIG))?;

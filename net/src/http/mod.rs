@@ -2,6 +2,8 @@
 
 mod request;
 mod response;
+mod web_server;
 
 pub use request::{HttpError, Request, ask};
 pub use response::{InvalidResponse, Response};
+pub use web_server::{WebError, ask_url};

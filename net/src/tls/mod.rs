@@ -8,11 +8,14 @@
 //! | `verifier.rs` | which certificates are trusted |
 //! | `offer.rs`, `provider.rs` | versions and cipher suites; cryptography, with time and chance of the reactor |
 //! | `store.rs`, `jks.rs` | keys and certificates from PEM and from Java's keystores |
+//! | `load.rs`, `client_settings.rs` | keys, trust and a client from the `ssl.*` properties |
 //! | `subject.rs`, `principal_rules.rs` | from a client's certificate to its principal |
 
 mod client;
+mod client_settings;
 mod handshake;
 mod jks;
+mod load;
 mod offer;
 mod principal_rules;
 mod provider;
@@ -25,7 +28,9 @@ mod tests;
 mod verifier;
 
 pub use client::{HostNameCheck, TlsClient};
+pub use client_settings::{ClientTlsError, client_tls, client_with};
 pub use handshake::HandshakeError;
+pub use load::{Files, LoadError, Loaded, load};
 pub use offer::{Offer, OfferError};
 pub use principal_rules::{PrincipalRules, PrincipalRulesError};
 pub use provider::{Identity, TlsConfigError};

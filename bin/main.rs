@@ -1,0 +1,110 @@
+//! `ringlog`: one binary, the broker and its tools.
+//!
+//! This folder has the list of commands, and those that need the broker's code. The others are in the crates `cli` and `load`.
+
+use std::io::Write;
+use std::process::ExitCode;
+
+use clap::{Parser, Subcommand};
+use cli::{CliError, output};
+
+mod cluster;
+mod error;
+mod other_voters;
+mod rebuild_quorum;
+mod serve;
+mod watchdog;
+
+use error::CommandError;
+
+/// Why not the C library's allocator: a broker allocates and frees requests of 64 KiB and more a thousand
+/// times a second. The C library would return their pages to the kernel, get them back zeroed, and search
+/// free lists in between (14 % of the processor time of small requests).
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
+/// A Kafka-wire-compatible event streaming broker, and its tools.
+#[derive(Debug, Parser)]
+#[command(name = "ringlog", version, about, propagate_version = true)]
+struct Cli {
+    #[command(subcommand)]
+    command: Command,
+}
+
+#[derive(Debug, Subcommand)]
+enum Command {
+    /// Run the broker.
+    Serve(serve::Serve),
+    Produce(cli::Produce),
+    Consume(cli::Consume),
+    Topic(cli::Topic),
+    Config(cli::Config),
+    Acl(cli::Acl),
+    Group(cli::Group),
+    Quota(cli::Quota),
+    Cluster(cluster::Cluster),
+    Reassign(cli::Reassign),
+    User(cli::User),
+    Log(cli::Log),
+    Bench(Box<load::Bench>),
+    #[command(hide = true)]
+    Watchdog(watchdog::Watchdog),
+}
+
+/// Runs the command. A failure is one line on standard error and exit code 1.
+fn main() -> ExitCode {
+    let command = match Cli::try_parse() {
+        Ok(cli) => cli.command,
+        Err(answer) => return print_parser_output(&answer),
+    };
+    match run(command) {
+        Ok(()) => ExitCode::SUCCESS,
+        Err(CommandError::Logged) => ExitCode::FAILURE,
+        Err(CommandError::Cli(error)) => output::end(&error),
+        Err(error) => output::fail(&error),
+    }
+}
+
+fn run(command: Command) -> Result<(), CommandError> {
+    match command {
+        Command::Serve(command) => command.run()?,
+        Command::Produce(command) => command.run()?,
+        Command::Consume(command) => command.run()?,
+        Command::Topic(command) => command.run()?,
+        Command::Config(command) => command.run()?,
+        Command::Acl(command) => command.run()?,
+        Command::Group(command) => command.run()?,
+        Command::Quota(command) => command.run()?,
+        Command::Cluster(command) => command.run()?,
+        Command::Reassign(command) => command.run()?,
+        Command::User(command) => command.run()?,
+        Command::Log(command) => command.run()?,
+        Command::Bench(command) => command.run()?,
+        Command::Watchdog(command) => command.run()?,
+    }
+    // report the command's own error first, and only then an error of standard output
+    Ok(output::result()?)
+}
+
+/// Prints the parser's output: help and version on standard output, errors on standard error.
+fn print_parser_output(answer: &clap::Error) -> ExitCode {
+    let printed = answer.print().and_then(|()| std::io::stdout().flush());
+    match printed {
+        Err(error) if !answer.use_stderr() => output::end(&CliError::Output(error)),
+        _ => u8::try_from(answer.exit_code()).map_or(ExitCode::FAILURE, ExitCode::from),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use clap::CommandFactory;
+
+    use super::*;
+
+    #[test]
+    fn the_command_line_is_consistent() {
+        // Without this check, clap finds conflicting flags and invalid defaults only when somebody runs the
+        // command.
+        Cli::command().debug_assert();
+    }
+}

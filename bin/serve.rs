@@ -1,0 +1,92 @@
+//! `ringlog serve`: the broker.
+
+use std::path::PathBuf;
+
+use clap::Args;
+use cli::CliError;
+use config::{BrokerConfig, Settings};
+use ringlog::logging::{Console, Log, Stream};
+
+use crate::error::CommandError;
+
+/// Each flag sets a property. Flags override `--config`, and `--set` overrides flags.
+#[derive(Debug, Args)]
+pub struct Serve {
+    /// A Kafka `server.properties` file.
+    #[arg(long, value_name = "FILE")]
+    config: Option<PathBuf>,
+    /// A property, by Kafka's name; can be repeated. See docs/CONFIG.md.
+    #[arg(long = "set", value_name = "KEY=VALUE")]
+    set: Vec<String>,
+    /// The data directory (log.dirs) [default: ./data].
+    #[arg(long, value_name = "DIR")]
+    data_dir: Option<PathBuf>,
+    /// The address for clients (listeners); :9092 listens on every interface [default: 127.0.0.1:9092].
+    #[arg(long, value_name = "HOST:PORT")]
+    listen: Option<String>,
+    /// The address that clients connect to (advertised.listeners) [default: that of --listen].
+    #[arg(long, value_name = "HOST:PORT")]
+    advertise: Option<String>,
+    /// This broker's id (node.id) [default: 1].
+    #[arg(long, value_name = "N")]
+    node_id: Option<i32>,
+    /// The cores to run on, e.g. 0-3,6 (ringlog.cores) [default: all].
+    #[arg(long, value_name = "LIST")]
+    cores: Option<String>,
+    /// The consensus store (ringlog.store) [default: embedded].
+    #[arg(long, value_name = "STORE")]
+    store: Option<String>,
+    /// The address for /metrics, /health and /ready (ringlog.admin.listener) [default: 127.0.0.1:9644].
+    #[arg(long, value_name = "HOST:PORT")]
+    admin: Option<String>,
+}
+
+impl Serve {
+    pub fn run(self) -> Result<(), CommandError> {
+        let log = Log::start().map_err(CommandError::Log)?;
+        self.serve().map_err(|error| {
+            log.end(&error);
+            CommandError::Logged
+        })
+    }
+
+    fn serve(self) -> Result<(), CommandError> {
+        let mut settings = Settings::default();
+        if let Some(path) = &self.config {
+            let content = std::fs::read(path).map_err(|source| CliError::File {
+                path: path.clone(),
+                source,
+            })?;
+            settings
+                .add_file(&content)
+                .map_err(|error| CliError::Usage(format!("{}: {error}", path.display())))?;
+        }
+        let data_dir = self.data_dir.map(|path| path.display().to_string());
+        let node_id = self.node_id.map(|id| id.to_string());
+        let flags = [
+            ("--data-dir", data_dir),
+            ("--listen", self.listen),
+            ("--advertise", self.advertise),
+            ("--node-id", node_id),
+            ("--cores", self.cores),
+            ("--store", self.store),
+            ("--admin", self.admin),
+        ];
+        for (flag, value) in flags {
+            if let Some(value) = value {
+                settings.add_flag(flag, &value)?;
+            }
+        }
+        for pair in &self.set {
+            settings.add_pair(pair)?;
+        }
+        let (config, warnings) = BrokerConfig::from_settings(settings)?;
+        for warning in warnings {
+            tracing::warn!("{warning}");
+        }
+        // The only line on standard output. Scripts wait for it.
+        let out = Console::start("ready", Stream(std::io::stdout()), |_| {}).map_err(CommandError::Log)?;
+        ringlog::serve::serve(config, |ready| out.lines().push(ready))?;
+        Ok(())
+    }
+}

@@ -1,0 +1,31 @@
+//! `ringlog watchdog`: a second process that a broker in a cluster starts.
+
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use clap::Args;
+use ringlog::logging::Log;
+
+use crate::error::CommandError;
+
+/// Closes the client connections of a broker that hangs. `serve` starts it; do not run it yourself.
+#[derive(Debug, Args)]
+pub struct Watchdog {
+    /// How long the broker may be silent, in milliseconds.
+    #[arg(long, value_name = "MS", value_parser = clap::value_parser!(u64).range(1..))]
+    patience_ms: u64,
+    /// An address that the broker's clients connect to; can be repeated.
+    #[arg(long = "listener", value_name = "IP:PORT")]
+    listeners: Vec<SocketAddr>,
+}
+
+impl Watchdog {
+    pub fn run(self) -> Result<(), CommandError> {
+        let log = Log::start().map_err(CommandError::Log)?;
+        let ended = ringlog::watchdog::run(Duration::from_millis(self.patience_ms), self.listeners);
+        ended.map_err(|error| {
+            log.end(&error);
+            CommandError::Logged
+        })
+    }
+}

@@ -1,0 +1,152 @@
+//! `ringlog acl add` and `remove`.
+
+use clap::Args;
+use client::{AskError, Cluster, refused, retry, text};
+use kafka_protocol::messages::create_acls_request::AclCreation;
+use kafka_protocol::messages::delete_acls_request::DeleteAclsFilter;
+use kafka_protocol::messages::{CreateAclsRequest, DeleteAclsRequest};
+use metadata::acl::{ANY, AclBinding};
+use types::{PatternType, ResourceType};
+
+use super::resources::table;
+use super::rights::Rights;
+use crate::CliError;
+use crate::output;
+use crate::target::Target;
+
+#[derive(Debug, Args)]
+pub struct Add {
+    #[command(flatten)]
+    rights: Rights,
+    #[command(flatten)]
+    target: Target,
+}
+
+#[derive(Debug, Args)]
+pub struct Remove {
+    #[command(flatten)]
+    rights: Rights,
+    /// Remove all entries of the named resources, whoever they are for.
+    #[arg(long, conflicts_with_all = ["allow_principal", "deny_principal", "operation", "producer", "consumer"])]
+    all: bool,
+    #[command(flatten)]
+    target: Target,
+}
+
+impl Add {
+    pub fn run(self) -> Result<(), CliError> {
+        let entries = self.rights.entries().map_err(CliError::Usage)?;
+        self.target
+            .run(async |cluster| Ok(create(&cluster, &entries).await?))?;
+        let table = table(entries);
+        output::emit(self.target.json, || table.to_json(), || table.to_string());
+        Ok(())
+    }
+}
+
+impl Remove {
+    pub fn run(self) -> Result<(), CliError> {
+        let filters: Vec<DeleteAclsFilter> = if self.all {
+            let pattern: PatternType = self.rights.resource_pattern_type.into();
+            let resources = self.rights.resources.all().into_iter();
+            resources.map(|(of, name)| all_of(of, &name, pattern)).collect()
+        } else {
+            let entries = self.rights.entries().map_err(CliError::Usage)?;
+            entries.iter().map(exactly).collect()
+        };
+        if filters.is_empty() {
+            let missing = "name a resource: --topic, --group, --cluster or --transactional-id";
+            return Err(CliError::Usage(missing.to_owned()));
+        }
+        let removed = self
+            .target
+            .run(async |cluster| Ok(delete(&cluster, filters).await?))?;
+        let table = table(removed);
+        let text = || match table.is_empty() {
+            true => "there were no such entries".to_owned(),
+            false => format!("removed:\n{table}"),
+        };
+        output::emit(self.target.json, || table.to_json(), text);
+        Ok(())
+    }
+}
+
+fn exactly(entry: &AclBinding) -> DeleteAclsFilter {
+    DeleteAclsFilter::default()
+        .with_resource_type_filter(entry.resource_type)
+        .with_resource_name_filter(Some(text(&entry.resource_name)))
+        .with_pattern_type_filter(entry.pattern_type)
+        .with_principal_filter(Some(text(&entry.principal)))
+        .with_host_filter(Some(text(&entry.host)))
+        .with_operation(entry.operation)
+        .with_permission_type(entry.permission_type)
+}
+
+fn all_of(of: ResourceType, name: &str, pattern: PatternType) -> DeleteAclsFilter {
+    let pattern = match of {
+        ResourceType::Cluster => PatternType::Literal,
+        _ => pattern,
+    };
+    DeleteAclsFilter::default()
+        .with_resource_type_filter(of.code())
+        .with_resource_name_filter(Some(text(name)))
+        .with_pattern_type_filter(pattern.code())
+        .with_principal_filter(None)
+        .with_host_filter(None)
+        .with_operation(ANY)
+        .with_permission_type(ANY)
+}
+
+async fn create(cluster: &Cluster, entries: &[AclBinding]) -> Result<(), AskError> {
+    let creations = entries.iter().map(|entry| {
+        AclCreation::default()
+            .with_resource_type(entry.resource_type)
+            .with_resource_name(text(&entry.resource_name))
+            .with_resource_pattern_type(entry.pattern_type)
+            .with_principal(text(&entry.principal))
+            .with_host(text(&entry.host))
+            .with_operation(entry.operation)
+            .with_permission_type(entry.permission_type)
+    });
+    let request = CreateAclsRequest::default().with_creations(creations.collect());
+    retry(cluster.timeout(), async || {
+        let answer = cluster.ask_controller(&request).await?;
+        entries
+            .iter()
+            .zip(&answer.results)
+            .try_for_each(|(entry, result)| {
+                refused(
+                    entry.to_string(),
+                    result.error_code,
+                    result.error_message.as_ref(),
+                )
+            })
+    })
+    .await
+}
+
+async fn delete(cluster: &Cluster, filters: Vec<DeleteAclsFilter>) -> Result<Vec<AclBinding>, AskError> {
+    let request = DeleteAclsRequest::default().with_filters(filters);
+    retry(cluster.timeout(), async || {
+        let answer = cluster.ask_controller(&request).await?;
+        let mut removed = Vec::new();
+        for result in &answer.filter_results {
+            refused(
+                "access control entries",
+                result.error_code,
+                result.error_message.as_ref(),
+            )?;
+            removed.extend(result.matching_acls.iter().map(|acl| AclBinding {
+                resource_type: acl.resource_type,
+                resource_name: acl.resource_name.to_string(),
+                pattern_type: acl.pattern_type,
+                principal: acl.principal.to_string(),
+                host: acl.host.to_string(),
+                operation: acl.operation,
+                permission_type: acl.permission_type,
+            }));
+        }
+        Ok(removed)
+    })
+    .await
+}

@@ -1,0 +1,53 @@
+//! `ringlog cluster`: the actions that ask a running cluster, one file each.
+
+mod brokers;
+mod elect_leaders;
+mod features;
+mod info;
+mod log_dirs;
+mod quorum;
+mod unregister;
+mod voter;
+
+use clap::Subcommand;
+
+use super::CliError;
+
+#[derive(Debug, Subcommand)]
+pub enum ClusterAction {
+    /// Show the cluster id, the controller, and the numbers of brokers, topics and partitions.
+    #[command(alias = "describe")]
+    Info(info::Info),
+    /// List brokers, with the number of partitions that they lead.
+    Brokers(brokers::Brokers),
+    /// Show log directories, with their space and the size of their partitions.
+    LogDirs(log_dirs::LogDirs),
+    /// Show features and API versions of a broker, or change feature levels.
+    Features(features::Features),
+    /// Elect the preferred leaders, or any live replica if no replica is in sync.
+    ElectLeaders(elect_leaders::ElectLeaders),
+    /// Unregister a broker that will not return.
+    Unregister(unregister::Unregister),
+    /// Show voters and observers of the metadata log, if the brokers store it themselves.
+    Quorum(quorum::Quorum),
+    /// Add a broker to the voters of the metadata quorum.
+    AddVoter(voter::AddVoter),
+    /// Remove a voter from the metadata quorum.
+    RemoveVoter(voter::RemoveVoter),
+}
+
+impl ClusterAction {
+    pub fn run(self) -> Result<(), CliError> {
+        match self {
+            Self::Info(action) => action.run(),
+            Self::Brokers(action) => action.run(),
+            Self::LogDirs(action) => action.run(),
+            Self::Features(action) => action.run(),
+            Self::ElectLeaders(action) => action.run(),
+            Self::Unregister(action) => action.run(),
+            Self::Quorum(action) => action.run(),
+            Self::AddVoter(action) => action.run(),
+            Self::RemoveVoter(action) => action.run(),
+        }
+    }
+}

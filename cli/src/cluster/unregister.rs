@@ -1,0 +1,40 @@
+//! `ringlog cluster unregister`.
+
+use clap::Args;
+use client::{change, refused};
+use kafka_protocol::messages::{BrokerId, UnregisterBrokerRequest};
+use serde_json::json;
+use types::ErrorCode;
+
+use crate::target::Target;
+use crate::{CliError, output};
+
+#[derive(Debug, Args)]
+pub struct Unregister {
+    /// The broker to unregister. Its replicas stay assigned to it: `ringlog reassign --drain` moves them.
+    #[arg(value_name = "BROKER")]
+    broker: i32,
+    #[command(flatten)]
+    target: Target,
+}
+
+impl Unregister {
+    pub fn run(self) -> Result<(), CliError> {
+        self.target.run(async |cluster| {
+            let request = UnregisterBrokerRequest::default().with_broker_id(BrokerId(self.broker));
+            let unregistered = change(cluster.timeout(), ErrorCode::BrokerIdNotRegistered, async || {
+                let answer = cluster.ask_controller(&request).await?;
+                let what = format!("broker {}", self.broker);
+                refused(what, answer.error_code, answer.error_message.as_ref())
+            });
+            unregistered.await?;
+            Ok(())
+        })?;
+        output::emit(
+            self.target.json,
+            || json!({"broker": self.broker, "unregistered": true}),
+            || format!("broker {} is unregistered", self.broker),
+        );
+        Ok(())
+    }
+}

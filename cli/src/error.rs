@@ -1,0 +1,40 @@
+//! The error of a failed command, as one line of text.
+
+use std::path::PathBuf;
+
+#[derive(Debug, thiserror::Error)]
+pub enum CliError {
+    #[error("cannot read {path}: {source}")]
+    File { path: PathBuf, source: std::io::Error },
+    #[error("cannot write {path}: {source}")]
+    Write { path: PathBuf, source: std::io::Error },
+    #[error("cannot start the reactor: {0}")]
+    Reactor(std::io::Error),
+    #[error("cannot connect: {0}")]
+    Connection(std::io::Error),
+    #[error("{0}")]
+    Ask(#[from] client::AskError),
+    #[error("{0}")]
+    Security(#[from] client::SecurityError),
+    #[error("cannot build a batch: {0}")]
+    Build(#[from] engine::batch::BuildError),
+    #[error("cannot read standard input: {0}")]
+    Input(std::io::Error),
+    #[error("cannot write to standard output: {0}")]
+    Output(std::io::Error),
+    #[error(
+        "group {group}: its coordinator did not commit the last offsets in time; the next member may print some records again"
+    )]
+    Uncommitted { group: String },
+    #[error("{0}")]
+    Usage(String),
+    /// Each failure has been printed already.
+    #[error("{failed} of {total} {what} failed")]
+    Some {
+        failed: usize,
+        total: usize,
+        what: &'static str,
+    },
+    #[error("{findings} problems in {files} files")]
+    Damaged { findings: usize, files: usize },
+}

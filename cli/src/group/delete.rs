@@ -1,0 +1,69 @@
+//! `ringlog group delete`.
+
+use clap::Args;
+use client::{AskError, change, refused, text};
+use kafka_protocol::messages::{DeleteGroupsRequest, GroupId};
+use serde_json::json;
+use types::ErrorCode;
+
+use super::application::Obsolete;
+use super::described::described_group;
+use super::list::State;
+use super::selection::Selection;
+use crate::target::Target;
+use crate::{CliError, output};
+
+#[derive(Debug, Args)]
+pub struct Delete {
+    #[command(flatten)]
+    selection: Selection,
+    /// Also delete the internal topics of applications of Kafka Streams.
+    #[arg(long)]
+    delete_all_internal_topics: bool,
+    #[command(flatten)]
+    target: Target,
+}
+
+impl Delete {
+    pub fn run(self) -> Result<(), CliError> {
+        let (deleted, topics) = self.target.run(async |cluster| {
+            // --all leaves groups with members out
+            let groups = self.selection.names(&cluster, &[State::Empty]).await?;
+            let mut topics = Vec::new();
+            for group in &groups {
+                let obsolete = match self.delete_all_internal_topics {
+                    true => {
+                        let found = described_group(&cluster, group).await?;
+                        Some(Obsolete::find(Some(&found), group, true, &[])?)
+                    }
+                    false => None,
+                };
+                let request = DeleteGroupsRequest::default().with_groups_names(vec![GroupId(text(group))]);
+                change(cluster.timeout(), ErrorCode::GroupIdNotFound, async || {
+                    let answer = cluster.ask_coordinator(group, &request).await?;
+                    let Some(found) = answer.results.first() else {
+                        return Err(AskError::Incomplete {
+                            what: "DeleteGroups",
+                            lacks: group.clone(),
+                        });
+                    };
+                    refused(format!("group {group}"), found.error_code, None)
+                })
+                .await?;
+                if !self.target.json {
+                    output::line(&format!("deleted group {group}"));
+                }
+                if let Some(obsolete) = obsolete {
+                    topics.extend(obsolete.delete(&cluster, self.target.json).await?);
+                }
+            }
+            Ok((groups, topics))
+        })?;
+        let to_json = || match self.delete_all_internal_topics {
+            true => json!({"deleted": deleted, "deleted_topics": topics}),
+            false => json!({"deleted": deleted}),
+        };
+        output::emit(self.target.json, to_json, String::new);
+        Ok(())
+    }
+}

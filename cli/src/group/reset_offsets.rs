@@ -1,0 +1,330 @@
+//! `ringlog group reset-offsets`.
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+
+use clap::Args;
+use client::{AskError, Cluster, OffsetSpec, commit_topics, list_offsets, refused, retry, text};
+use kafka_protocol::messages::{GroupId, OffsetCommitRequest};
+use serde_json::json;
+use types::ErrorCode;
+
+use super::application::Obsolete;
+use super::committed::offsets_of;
+use super::described::{FoundGroup, described_group};
+use super::list::Type;
+use super::new_offset::{PartitionOffsets, To};
+use super::offsets_file::{self, Offsets, OffsetsFile};
+use super::selection::Selection;
+use super::share_offsets;
+use crate::CliError;
+use crate::arguments::{TopicPartitions, parse_topic_partitions};
+use crate::output::{self, Table, time};
+use crate::target::Target;
+use crate::topic::parse_time;
+
+#[derive(Debug, Args)]
+pub struct ResetOffsets {
+    #[command(flatten)]
+    selection: Selection,
+    /// Topics, or some of their partitions. By default, all for which the group has offsets; of an application of Kafka
+    /// Streams, its inputs.
+    #[arg(long = "topic", value_name = "TOPIC[:PARTITION,..]", value_parser = parse_topic_partitions)]
+    topics: Vec<TopicPartitions>,
+    #[command(flatten)]
+    to: ToArgs,
+    /// A group that does not exist becomes a share group, not a group of consumers.
+    #[arg(long)]
+    share: bool,
+    /// Also delete the internal topics of an application of Kafka Streams. It then starts without state.
+    #[arg(long, conflicts_with = "dry_run")]
+    delete_all_internal_topics: bool,
+    /// Also delete this internal topic; can be repeated.
+    #[arg(long, value_name = "TOPIC", conflicts_with_all = ["dry_run", "delete_all_internal_topics"])]
+    delete_internal_topic: Vec<String>,
+    /// Show the new offsets without committing them.
+    #[arg(long)]
+    dry_run: bool,
+    /// Print the new offsets as CSV for --from-file. Commits them only with --execute.
+    #[arg(long, conflicts_with = "json")]
+    export: bool,
+    /// Commit the new offsets. This is the default, except with --export.
+    #[arg(long, conflicts_with = "dry_run")]
+    execute: bool,
+    #[command(flatten)]
+    target: Target,
+}
+
+/// Exactly one of these.
+#[derive(Debug, Args)]
+#[group(required = true, multiple = false)]
+struct ToArgs {
+    /// To the first record of the partition.
+    #[arg(long)]
+    to_earliest: bool,
+    /// To the end, so that the group reads only new records.
+    #[arg(long)]
+    to_latest: bool,
+    /// To this offset.
+    #[arg(long, value_name = "OFFSET", value_parser = clap::value_parser!(i64).range(0..))]
+    to_offset: Option<i64>,
+    /// To the first record at or after a time (ISO 8601, or ms since the epoch).
+    #[arg(long, value_name = "TIME", value_parser = parse_time)]
+    to_datetime: Option<i64>,
+    /// To the first record of the last days, hours, minutes and seconds (ISO 8601, e.g. P1DT6H or PT30M).
+    #[arg(long, value_name = "DURATION", value_parser = parse_duration)]
+    by_duration: Option<i64>,
+    /// Forward by a number of records, or back if it is negative.
+    #[arg(long, value_name = "RECORDS", allow_hyphen_values = true)]
+    shift_by: Option<i64>,
+    /// Keep committed offsets within the partition. Partitions without one get their end.
+    #[arg(long)]
+    to_current: bool,
+    /// To the offsets in a CSV file from --export, or from Kafka's tool.
+    #[arg(long, value_name = "FILE", conflicts_with = "topics")]
+    from_file: Option<PathBuf>,
+}
+
+fn parse_duration(text: &str) -> Result<i64, String> {
+    time::parse_duration(text).ok_or_else(|| "expected a duration like P1DT6H or PT30M".to_owned())
+}
+
+impl ToArgs {
+    /// Not for `--from-file`, which has an offset for each partition.
+    fn to(&self) -> To {
+        match (self.to_offset, self.to_datetime, self.by_duration, self.shift_by) {
+            (Some(offset), ..) => To::Offset(offset),
+            (_, Some(time), ..) => To::Time(time),
+            (_, _, Some(ms), _) => To::Time(reactor::wall_ms().saturating_sub(ms).max(0)),
+            (.., Some(records)) => To::Shift(records),
+            _ if self.to_earliest => To::Earliest,
+            _ if self.to_current => To::Current,
+            // clap requires one of them
+            _ => To::Latest,
+        }
+    }
+}
+
+/// The new offsets of one group.
+struct Plan {
+    group: String,
+    kind: Type,
+    obsolete: Obsolete,
+    before: Offsets,
+    after: Offsets,
+}
+
+impl ResetOffsets {
+    pub fn run(self) -> Result<(), CliError> {
+        let file = self.to.from_file.as_deref().map(OffsetsFile::read).transpose()?;
+        let is_executed = self.execute || !(self.dry_run || self.export);
+        let plans = self.target.run(async |cluster| {
+            let groups = match &file {
+                Some(file) if self.selection.is_all() => file.groups(),
+                _ => self.selection.names(&cluster, &[]).await?,
+            };
+            let mut plans = Vec::new();
+            for group in groups {
+                plans.push(self.plan(&cluster, group, file.as_ref()).await?);
+            }
+            if is_executed {
+                // First all checks: otherwise an active group would leave the ones before it changed.
+                for plan in &plans {
+                    check_inactive(&cluster, &plan.group).await?;
+                }
+                for plan in &mut plans {
+                    match plan.kind {
+                        _ if plan.after.is_empty() => {}
+                        Type::Share => share_offsets::set(&cluster, &plan.group, &plan.after).await?,
+                        _ => commit(&cluster, &plan.group, &plan.after).await?,
+                    }
+                    let is_silent = self.target.json || self.export;
+                    let obsolete = std::mem::take(&mut plan.obsolete);
+                    obsolete.delete(&cluster, is_silent).await?;
+                }
+            }
+            Ok(plans)
+        })?;
+        let is_single = self.selection.single().is_some();
+        if self.export {
+            let lines = plans.iter().map(|plan| {
+                let group = (!is_single).then_some(&*plan.group);
+                offsets_file::write(group, &plan.after)
+            });
+            output::emit(false, || json!(null), || lines.collect::<Vec<_>>().join("\n"));
+            return Ok(());
+        }
+        let table = table(&plans, is_single);
+        output::emit(self.target.json, || table.to_json(), || table.to_string());
+        Ok(())
+    }
+
+    async fn plan(
+        &self,
+        cluster: &Cluster,
+        group: String,
+        file: Option<&OffsetsFile>,
+    ) -> Result<Plan, CliError> {
+        let found = match described_group(cluster, &group).await {
+            Ok(found) => Some(found),
+            // a group without offsets is created by the first commit
+            Err(error) if error.code() == Some(ErrorCode::GroupIdNotFound) => None,
+            Err(error) => return Err(error.into()),
+        };
+        let kind = match &found {
+            Some(found) => found.kind,
+            None if self.share => Type::Share,
+            None => Type::Classic,
+        };
+        let names = &self.delete_internal_topic;
+        let obsolete = Obsolete::find(found.as_ref(), &group, self.delete_all_internal_topics, names)?;
+        let before = match &found {
+            Some(_) => offsets_of(cluster, &group, kind).await?,
+            None => Offsets::new(),
+        };
+        let listed = match file {
+            None => None,
+            Some(file) => {
+                let listed = file.offsets_of(&group, self.selection.single().is_some());
+                let missing = || CliError::Usage(format!("the file has no offsets of group {group}"));
+                Some(listed.ok_or_else(missing)?)
+            }
+        };
+        let to = self.to.to();
+        let partitions = match listed {
+            Some(listed) => by_topic(listed.keys()),
+            None => self.partitions(cluster, found.as_ref(), &before).await?,
+        };
+        let is_named = listed.is_some() || !self.topics.is_empty();
+        let mut after = Offsets::new();
+        for (topic, partitions) in partitions {
+            let first = match list_offsets(cluster, &topic, &partitions, OffsetSpec::Earliest).await {
+                // offsets outlive their topic for a while
+                Err(error) if !is_named && error.code() == Some(ErrorCode::UnknownTopicOrPartition) => {
+                    continue;
+                }
+                first => first?,
+            };
+            let end = list_offsets(cluster, &topic, &partitions, OffsetSpec::Latest).await?;
+            let at_time = match to {
+                To::Time(time) => {
+                    list_offsets(cluster, &topic, &partitions, OffsetSpec::AtTimestamp(time)).await?
+                }
+                _ => BTreeMap::new(),
+            };
+            for (partition, end) in end {
+                let key = (topic.clone(), partition);
+                let offsets = PartitionOffsets {
+                    first: first.get(&partition).copied().unwrap_or(0),
+                    end,
+                    before: before.get(&key).copied(),
+                    at_time: at_time.get(&partition).copied(),
+                };
+                let to = match listed.and_then(|listed| listed.get(&key)) {
+                    Some(offset) => To::Offset(*offset),
+                    None => to,
+                };
+                let Some(target) = offsets.target(to) else {
+                    let text = format!("group {group}: {topic}-{partition} has no committed offset to shift");
+                    return Err(CliError::Usage(text));
+                };
+                after.insert(key, target);
+            }
+        }
+        // with --all, groups without offsets stay as they are
+        if after.is_empty() && !self.selection.is_all() {
+            let text = format!("group {group} has no committed offsets; name topics with --topic");
+            return Err(CliError::Usage(text));
+        }
+        Ok(Plan {
+            group,
+            kind,
+            obsolete,
+            before,
+            after,
+        })
+    }
+
+    async fn partitions(
+        &self,
+        cluster: &Cluster,
+        found: Option<&FoundGroup>,
+        committed: &Offsets,
+    ) -> Result<BTreeMap<String, Vec<i32>>, AskError> {
+        if self.topics.is_empty() {
+            let is_input = |topic: &str| found.is_none_or(|found| found.is_input(topic));
+            return Ok(by_topic(committed.keys().filter(|(topic, _)| is_input(topic))));
+        }
+        let mut partitions: BTreeMap<String, Vec<i32>> = BTreeMap::new();
+        for asked in &self.topics {
+            let topic = cluster.topic(&asked.topic).await?;
+            let all = || topic.partitions.iter().map(|partition| partition.index).collect();
+            let chosen: Vec<i32> = asked.partitions.clone().unwrap_or_else(all);
+            partitions.entry(asked.topic.clone()).or_default().extend(chosen);
+        }
+        Ok(partitions)
+    }
+}
+
+fn by_topic<'a>(partitions: impl Iterator<Item = &'a (String, i32)>) -> BTreeMap<String, Vec<i32>> {
+    let mut by_topic: BTreeMap<String, Vec<i32>> = BTreeMap::new();
+    for (topic, partition) in partitions {
+        by_topic.entry(topic.clone()).or_default().push(*partition);
+    }
+    by_topic
+}
+
+fn table(plans: &[Plan], is_single: bool) -> Table {
+    let mut columns = vec!["TOPIC", "PARTITION", "BEFORE", "AFTER"];
+    if !is_single {
+        columns.insert(0, "GROUP");
+    }
+    let mut table = Table::new(columns);
+    for plan in plans {
+        for (key, after) in &plan.after {
+            let before = plan.before.get(key);
+            let mut row = vec![json!(key.0), json!(key.1), json!(before), json!(after)];
+            if !is_single {
+                row.insert(0, json!(plan.group));
+            }
+            table.row(row);
+        }
+    }
+    table
+}
+
+async fn check_inactive(cluster: &Cluster, group: &str) -> Result<(), AskError> {
+    match described_group(cluster, group).await {
+        Ok(found) if !found.group.members.is_empty() => {
+            refused(format!("group {group}"), ErrorCode::NonEmptyGroup.code(), None)
+        }
+        Ok(_) => Ok(()),
+        Err(error) if error.code() == Some(ErrorCode::GroupIdNotFound) => Ok(()),
+        Err(error) => Err(error),
+    }
+}
+
+/// Commits offsets for a group without members.
+async fn commit(cluster: &Cluster, group: &str, offsets: &Offsets) -> Result<(), AskError> {
+    let request = OffsetCommitRequest::default()
+        .with_group_id(GroupId(text(group)))
+        .with_generation_id_or_member_epoch(-1)
+        .with_retention_time_ms(-1)
+        .with_topics(commit_topics(offsets));
+    retry(cluster.timeout(), async || {
+        let answer = cluster.ask_coordinator(group, &request).await?;
+        for topic in &answer.topics {
+            for partition in &topic.partitions {
+                let index = partition.partition_index;
+                if ErrorCode::from_code(partition.error_code) == ErrorCode::UnknownMemberId {
+                    // brokers return this code if the group has members
+                    refused(format!("group {group}"), ErrorCode::NonEmptyGroup.code(), None)?;
+                }
+                let what = format!("group {group}, {}-{index}", &*topic.name.0);
+                refused(what, partition.error_code, None)?;
+            }
+        }
+        Ok(())
+    })
+    .await
+}

@@ -1,0 +1,119 @@
+//! Offsets of share groups (KIP-932): where the records begin that the group has not finished.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use client::{AskError, Cluster, refused, retry, text};
+use kafka_protocol::messages::alter_share_group_offsets_request::{
+    AlterShareGroupOffsetsRequestPartition, AlterShareGroupOffsetsRequestTopic,
+};
+use kafka_protocol::messages::delete_share_group_offsets_request::DeleteShareGroupOffsetsRequestTopic;
+use kafka_protocol::messages::describe_share_group_offsets_request::{
+    DescribeShareGroupOffsetsRequest as CrateRequest, DescribeShareGroupOffsetsRequestGroup,
+};
+use kafka_protocol::messages::{
+    AlterShareGroupOffsetsRequest, DeleteShareGroupOffsetsRequest, GroupId, TopicName,
+};
+use net::versions_beyond_crate::DescribeShareGroupOffsetsRequest;
+
+use super::committed::Committed;
+use super::offsets_file::Offsets;
+
+/// The start offsets of a share group, by topic and partition. Partitions that the group has not begun have none.
+pub async fn start_offsets(
+    cluster: &Cluster,
+    group: &str,
+) -> Result<BTreeMap<(String, i32), Committed>, AskError> {
+    let asked = DescribeShareGroupOffsetsRequestGroup::default()
+        .with_group_id(GroupId(text(group)))
+        .with_topics(None);
+    let request = DescribeShareGroupOffsetsRequest(CrateRequest::default().with_groups(vec![asked]));
+    retry(cluster.timeout(), async || {
+        let answer = cluster.ask_coordinator(group, &request).await?;
+        let mut offsets = BTreeMap::new();
+        for found in answer.groups {
+            refused(
+                format!("group {group}"),
+                found.error_code,
+                found.error_message.as_ref(),
+            )?;
+            for topic in found.topics {
+                for partition in topic.partitions {
+                    let index = partition.partition_index;
+                    let what = format!("group {group}, {}-{index}", &*topic.topic_name);
+                    refused(what, partition.error_code, partition.error_message.as_ref())?;
+                    if partition.start_offset >= 0 {
+                        let committed = Committed {
+                            offset: partition.start_offset,
+                            leader_epoch: Some(partition.leader_epoch),
+                            metadata: String::new(),
+                            lag: Some(partition.lag).filter(|lag| *lag >= 0),
+                        };
+                        offsets.insert((topic.topic_name.to_string(), index), committed);
+                    }
+                }
+            }
+        }
+        Ok(offsets)
+    })
+    .await
+}
+
+/// Sets start offsets. Creates the group if it does not exist.
+pub async fn set(cluster: &Cluster, group: &str, offsets: &Offsets) -> Result<(), AskError> {
+    let mut topics: BTreeMap<&str, Vec<AlterShareGroupOffsetsRequestPartition>> = BTreeMap::new();
+    for ((topic, partition), offset) in offsets {
+        let partition = AlterShareGroupOffsetsRequestPartition::default()
+            .with_partition_index(*partition)
+            .with_start_offset(*offset);
+        topics.entry(topic).or_default().push(partition);
+    }
+    let topics = topics.into_iter().map(|(topic, partitions)| {
+        AlterShareGroupOffsetsRequestTopic::default()
+            .with_topic_name(TopicName(text(topic)))
+            .with_partitions(partitions)
+    });
+    let request = AlterShareGroupOffsetsRequest::default()
+        .with_group_id(GroupId(text(group)))
+        .with_topics(topics.collect());
+    retry(cluster.timeout(), async || {
+        let answer = cluster.ask_coordinator(group, &request).await?;
+        refused(
+            format!("group {group}"),
+            answer.error_code,
+            answer.error_message.as_ref(),
+        )?;
+        for topic in &answer.responses {
+            for partition in &topic.partitions {
+                let index = partition.partition_index;
+                let what = format!("group {group}, {}-{index}", &*topic.topic_name.0);
+                refused(what, partition.error_code, partition.error_message.as_ref())?;
+            }
+        }
+        Ok(())
+    })
+    .await
+}
+
+/// Deletes the offsets of whole topics.
+pub async fn delete(cluster: &Cluster, group: &str, topics: &BTreeSet<String>) -> Result<(), AskError> {
+    let topics = topics
+        .iter()
+        .map(|topic| DeleteShareGroupOffsetsRequestTopic::default().with_topic_name(TopicName(text(topic))));
+    let request = DeleteShareGroupOffsetsRequest::default()
+        .with_group_id(GroupId(text(group)))
+        .with_topics(topics.collect());
+    retry(cluster.timeout(), async || {
+        let answer = cluster.ask_coordinator(group, &request).await?;
+        refused(
+            format!("group {group}"),
+            answer.error_code,
+            answer.error_message.as_ref(),
+        )?;
+        for topic in &answer.responses {
+            let what = format!("group {group}, topic {}", &*topic.topic_name.0);
+            refused(what, topic.error_code, topic.error_message.as_ref())?;
+        }
+        Ok(())
+    })
+    .await
+}

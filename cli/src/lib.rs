@@ -1,0 +1,36 @@
+//! The commands of `ringlog` that do not need the broker's code. One file or folder per command, parsed by clap.
+//!
+//! A command parses its flags, asks the crate `client`, and prints. [`target`] and [`arguments`] have flags that several
+//! commands share, and [`output`] prints results.
+//!
+//! Each command's `run` is neither generic nor async, so its code is generated here and not again in the program.
+
+mod acl;
+pub mod arguments;
+mod cluster;
+mod config;
+mod consume;
+mod error;
+mod group;
+mod json_record;
+mod log;
+pub mod output;
+mod produce;
+mod quota;
+mod reassign;
+pub mod target;
+mod topic;
+mod user;
+
+pub use self::config::Config;
+pub use acl::Acl;
+pub use cluster::ClusterAction;
+pub use consume::Consume;
+pub use error::CliError;
+pub use group::Group;
+pub use log::Log;
+pub use produce::Produce;
+pub use quota::Quota;
+pub use reassign::Reassign;
+pub use topic::Topic;
+pub use user::User;

@@ -1,0 +1,67 @@
+//! Standard output and standard error. Commands print only through this module.
+//!
+//! If a result cannot be written, the command fails: otherwise a script that redirects it to a full disk
+//! would get a truncated file without an error. Errors of standard error are ignored, because no program
+//! depends on it.
+
+use std::io::{Error, ErrorKind, Write};
+use std::process::ExitCode;
+use std::sync::{Mutex, PoisonError};
+
+use crate::CliError;
+
+/// The first error of standard output. Nothing is printed after it.
+static FAILURE: Mutex<Option<Error>> = Mutex::new(None);
+
+/// Prints a line of the result. An error does not stop the command, because its changes to the cluster must
+/// not depend on its reader. [`result`] returns the error afterwards.
+pub fn line(text: &str) {
+    let mut failure = FAILURE.lock().unwrap_or_else(PoisonError::into_inner);
+    if failure.is_none() {
+        *failure = write_line(text).err();
+    }
+}
+
+/// Prints a line for a command that only prints. An error ends the command.
+pub fn try_line(text: &str) -> Result<(), CliError> {
+    write_line(text).map_err(CliError::Output)
+}
+
+fn write_line(text: &str) -> Result<(), Error> {
+    let mut out = std::io::stdout().lock();
+    writeln!(out, "{text}").and_then(|()| out.flush())
+}
+
+/// The first error of standard output, if any. It is returned only once.
+pub fn result() -> Result<(), CliError> {
+    let mut failure = FAILURE.lock().unwrap_or_else(PoisonError::into_inner);
+    failure
+        .take()
+        .map_or(Ok(()), |error| Err(CliError::Output(error)))
+}
+
+/// Prints the error of a command and returns the exit code. A closed pipe (`ringlog ... | head`) is no error:
+/// its reader has all that it wants.
+pub fn end(error: &CliError) -> ExitCode {
+    match error {
+        CliError::Output(error) if error.kind() == ErrorKind::BrokenPipe => ExitCode::SUCCESS,
+        error => fail(error),
+    }
+}
+
+/// Prints an error as one line, and returns the exit code of a failure.
+pub fn fail(error: &dyn std::error::Error) -> ExitCode {
+    note(&format!("ringlog: {error}"));
+    ExitCode::FAILURE
+}
+
+/// Prints a line to standard error.
+pub fn note(text: &str) {
+    let _ = writeln!(std::io::stderr(), "{text}");
+}
+
+/// Replaces the last line on the terminal. An empty text clears it.
+pub fn status(text: &str) {
+    let mut terminal = std::io::stderr();
+    let _ = write!(terminal, "\r\x1b[K{text}").and_then(|()| terminal.flush());
+}

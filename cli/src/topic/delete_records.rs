@@ -1,0 +1,102 @@
+//! `ringlog topic delete-records`.
+
+use std::collections::BTreeMap;
+
+use clap::Args;
+use client::{AskError, Cluster, OffsetSpec, list_offsets, refused, retry, text};
+use kafka_protocol::messages::delete_records_request::{DeleteRecordsPartition, DeleteRecordsTopic};
+use kafka_protocol::messages::{DeleteRecordsRequest, TopicName};
+use serde_json::json;
+
+use crate::CliError;
+use crate::arguments::{TopicPartitions, parse_topic_partitions};
+use crate::output::{self, Table};
+use crate::target::Target;
+
+/// `--before` for all records.
+const ALL: i64 = -1;
+
+#[derive(Debug, Args)]
+pub struct DeleteRecords {
+    /// All partitions of a topic, or some of them.
+    #[arg(value_name = "TOPIC[:PARTITION,..]", value_parser = parse_topic_partitions)]
+    topic: TopicPartitions,
+    /// Delete the records before this offset. -1: all current records.
+    #[arg(long, value_name = "OFFSET", allow_hyphen_values = true, value_parser = clap::value_parser!(i64).range(-1..))]
+    before: i64,
+    #[command(flatten)]
+    target: Target,
+}
+
+impl DeleteRecords {
+    pub fn run(self) -> Result<(), CliError> {
+        let low_watermarks = self.target.run(async |cluster| {
+            let before = self.offsets(&cluster).await?;
+            let deleted = retry(cluster.timeout(), async || {
+                delete(&cluster, &self.topic.topic, &before).await
+            });
+            Ok(deleted.await?)
+        })?;
+        let mut table = Table::new(["PARTITION", "FIRST OFFSET"]);
+        for (partition, offset) in low_watermarks {
+            table.row([json!(partition), json!(offset)]);
+        }
+        output::emit(self.target.json, || table.to_json(), || table.to_string());
+        Ok(())
+    }
+
+    /// The offset of each partition before which records are deleted. "All records" also gets a fixed offset:
+    /// with -1, the broker would use the new end of the log at each retry, and delete records that were
+    /// produced after a lost response.
+    async fn offsets(&self, cluster: &Cluster) -> Result<BTreeMap<i32, i64>, AskError> {
+        let topic = cluster.topic(&self.topic.topic).await?;
+        let all = || topic.partitions.iter().map(|partition| partition.index).collect();
+        let partitions: Vec<i32> = self.topic.partitions.clone().unwrap_or_else(all);
+        match self.before {
+            ALL => list_offsets(cluster, &topic.name, &partitions, OffsetSpec::Latest).await,
+            offset => Ok(partitions
+                .into_iter()
+                .map(|partition| (partition, offset))
+                .collect()),
+        }
+    }
+}
+
+/// Deletes the records of each partition before its offset. Returns the first remaining offsets.
+async fn delete(
+    cluster: &Cluster,
+    topic: &str,
+    before: &BTreeMap<i32, i64>,
+) -> Result<BTreeMap<i32, i64>, AskError> {
+    let topic = cluster.topic(topic).await?;
+    let mut by_leader: BTreeMap<i32, Vec<DeleteRecordsPartition>> = BTreeMap::new();
+    for (index, offset) in before {
+        let partition = topic.partition(*index)?;
+        if partition.leader < 0 {
+            return Err(AskError::NoLeader {
+                topic: topic.name.clone(),
+                partition: *index,
+            });
+        }
+        let asked = DeleteRecordsPartition::default()
+            .with_partition_index(*index)
+            .with_offset(*offset);
+        by_leader.entry(partition.leader).or_default().push(asked);
+    }
+    let mut low_watermarks = BTreeMap::new();
+    for (leader, partitions) in by_leader {
+        let asked = DeleteRecordsTopic::default()
+            .with_name(TopicName(text(&topic.name)))
+            .with_partitions(partitions);
+        let request = DeleteRecordsRequest::default()
+            .with_topics(vec![asked])
+            .with_timeout_ms(cluster.timeout().as_millis() as i32);
+        let answer = cluster.ask_broker(leader, &request).await?;
+        for partition in answer.topics.into_iter().flat_map(|topic| topic.partitions) {
+            let index = partition.partition_index;
+            refused(format!("{}-{index}", topic.name), partition.error_code, None)?;
+            low_watermarks.insert(index, partition.low_watermark);
+        }
+    }
+    Ok(low_watermarks)
+}

@@ -1,0 +1,236 @@
+//! `ringlog topic describe`.
+
+use clap::Args;
+use serde_json::{Value, json};
+
+use crate::CliError;
+use crate::config::{Resource, describe_configs};
+use crate::output::{self, Table};
+use crate::target::Target;
+
+#[derive(Debug, Args)]
+pub struct Describe {
+    /// Topics to describe. By default, all topics.
+    #[arg(value_name = "TOPIC")]
+    topics: Vec<String>,
+    #[command(flatten)]
+    filter: Filter,
+    #[command(flatten)]
+    target: Target,
+}
+
+/// Selects unhealthy partitions instead of topics. A partition is shown if it matches any of the flags.
+#[derive(Debug, Clone, Copy, Args)]
+struct Filter {
+    /// Only partitions with replicas that are out of sync.
+    #[arg(long)]
+    under_replicated_partitions: bool,
+    /// Only partitions without a leader, or whose leader cannot be reached.
+    #[arg(long)]
+    unavailable_partitions: bool,
+    /// Only partitions with exactly min.insync.replicas replicas in sync.
+    #[arg(long)]
+    at_min_isr_partitions: bool,
+    /// Only partitions with fewer than min.insync.replicas replicas in sync.
+    #[arg(long)]
+    under_min_isr_partitions: bool,
+}
+
+impl Filter {
+    fn is_any(self) -> bool {
+        self.under_replicated_partitions
+            || self.unavailable_partitions
+            || self.at_min_isr_partitions
+            || self.under_min_isr_partitions
+    }
+
+    fn matches(self, partition: &client::Partition, min_insync_replicas: usize) -> bool {
+        let in_sync = partition.isr.len();
+        (self.under_replicated_partitions && in_sync < partition.replicas.len())
+            || (self.unavailable_partitions && partition.leader < 0)
+            || (self.at_min_isr_partitions && in_sync == min_insync_replicas)
+            || (self.under_min_isr_partitions && in_sync < min_insync_replicas)
+    }
+}
+
+/// A topic, with the configs that are set on it.
+struct Described {
+    topic: client::Topic,
+    configs: Vec<(String, String)>,
+    min_insync_replicas: usize,
+}
+
+impl Describe {
+    pub fn run(self) -> Result<(), CliError> {
+        let described = self.target.run(async |cluster| {
+            let names: Vec<&str> = self.topics.iter().map(String::as_str).collect();
+            let topics = cluster.topics((!names.is_empty()).then_some(&names[..])).await?;
+            let mut described = Vec::new();
+            for topic in topics {
+                let configs = describe_configs(&cluster, &Resource::Topic(topic.name.clone())).await?;
+                let min_insync_replicas = configs
+                    .iter()
+                    .find(|config| config.name == "min.insync.replicas")
+                    .and_then(|config| config.value.as_ref()?.parse().ok())
+                    .unwrap_or(1);
+                let configs = configs
+                    .into_iter()
+                    .filter(|config| config.is_of_resource())
+                    .map(|config| (config.name, config.value.unwrap_or_default()))
+                    .collect();
+                described.push(Described {
+                    topic,
+                    configs,
+                    min_insync_replicas,
+                });
+            }
+            Ok(described)
+        })?;
+        if self.filter.is_any() {
+            let table = unhealthy_partitions(&described, self.filter);
+            let text = || match table.is_empty() {
+                true => String::new(),
+                false => table.to_string(),
+            };
+            output::emit(self.target.json, || table.to_json(), text);
+            return Ok(());
+        }
+        let json = || Value::Array(described.iter().map(Described::to_json).collect());
+        let text = || {
+            described
+                .iter()
+                .map(Described::to_text)
+                .collect::<Vec<_>>()
+                .join("\n\n")
+        };
+        output::emit(self.target.json, json, text);
+        Ok(())
+    }
+}
+
+impl Described {
+    fn to_json(&self) -> Value {
+        let configs = self
+            .configs
+            .iter()
+            .map(|(name, value)| (name.clone(), json!(value)))
+            .collect();
+        json!({
+            "topic": self.topic.name,
+            "id": engine::log::partition_metadata::to_base64(self.topic.id),
+            "internal": self.topic.is_internal,
+            "configs": Value::Object(configs),
+            "partitions": self.partitions().to_json(),
+        })
+    }
+
+    fn to_text(&self) -> String {
+        let mut text = format!(
+            "topic {}  id {}  partitions {}",
+            self.topic.name,
+            engine::log::partition_metadata::to_base64(self.topic.id),
+            self.topic.partitions.len()
+        );
+        for (name, value) in &self.configs {
+            text.push_str(&format!("\n  {name}={value}"));
+        }
+        format!("{text}\n{}", self.partitions())
+    }
+
+    fn partitions(&self) -> Table {
+        let mut table = Table::new(COLUMNS);
+        self.topic
+            .partitions
+            .iter()
+            .for_each(|partition| table.row(cells(partition)));
+        table
+    }
+}
+
+const COLUMNS: [&str; 6] = ["PARTITION", "LEADER", "EPOCH", "REPLICAS", "ISR", "OFFLINE"];
+
+fn cells(partition: &client::Partition) -> [Value; 6] {
+    [
+        json!(partition.index),
+        match partition.leader {
+            ..0 => json!("none"),
+            leader => json!(leader),
+        },
+        json!(partition.leader_epoch),
+        json!(partition.replicas),
+        json!(partition.isr),
+        json!(partition.offline),
+    ]
+}
+
+/// The selected partitions of all topics.
+fn unhealthy_partitions(described: &[Described], filter: Filter) -> Table {
+    let mut columns = vec!["TOPIC"];
+    columns.extend(COLUMNS);
+    let mut table = Table::new(columns);
+    for Described {
+        topic,
+        min_insync_replicas,
+        ..
+    } in described
+    {
+        let partitions = topic.partitions.iter();
+        for partition in partitions.filter(|partition| filter.matches(partition, *min_insync_replicas)) {
+            let mut row = vec![json!(topic.name)];
+            row.extend(cells(partition));
+            table.row(row);
+        }
+    }
+    table
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn unhealthy_partitions_are_selected_by_kind() {
+        // After a failure, an operator looks for these partitions. If the command missed one, a user would
+        // find it.
+        let none = Filter {
+            under_replicated_partitions: false,
+            unavailable_partitions: false,
+            at_min_isr_partitions: false,
+            under_min_isr_partitions: false,
+        };
+        let kinds = |leader, isr: &[i32]| {
+            let partition = client::Partition {
+                index: 0,
+                leader,
+                leader_epoch: 0,
+                replicas: vec![1, 2, 3],
+                isr: isr.to_vec(),
+                offline: Vec::new(),
+            };
+            let filter = [
+                Filter {
+                    under_replicated_partitions: true,
+                    ..none
+                },
+                Filter {
+                    unavailable_partitions: true,
+                    ..none
+                },
+                Filter {
+                    at_min_isr_partitions: true,
+                    ..none
+                },
+                Filter {
+                    under_min_isr_partitions: true,
+                    ..none
+                },
+            ];
+            filter.map(|filter| filter.matches(&partition, 2))
+        };
+        assert_eq!(kinds(1, &[1, 2, 3]), [false, false, false, false]);
+        assert_eq!(kinds(1, &[1, 2]), [true, false, true, false]);
+        assert_eq!(kinds(1, &[1]), [true, false, false, true]);
+        assert_eq!(kinds(-1, &[1]), [true, true, false, true]);
+        assert!(!none.is_any());
+    }
+}

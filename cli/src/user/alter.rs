@@ -1,0 +1,145 @@
+//! `ringlog user create` and `delete`.
+
+use std::io::Read;
+use std::num::NonZeroU32;
+use std::path::PathBuf;
+
+use clap::Args;
+use client::{AskError, Cluster, refused, retry, text};
+use kafka_protocol::messages::AlterUserScramCredentialsRequest;
+use kafka_protocol::messages::alter_user_scram_credentials_request::{
+    ScramCredentialDeletion, ScramCredentialUpsertion,
+};
+use net::sasl::{ITERATIONS_MAX, ITERATIONS_MIN, new_salt, salted_password};
+use serde_json::json;
+use types::{ErrorCode, ScramHash};
+
+use super::Mechanism;
+use super::list::credentials;
+use crate::target::Target;
+use crate::{CliError, output};
+
+#[derive(Debug, Args)]
+pub struct Create {
+    #[arg(value_name = "USER")]
+    user: String,
+    /// The file with the password, in its first line [default: standard input].
+    #[arg(long, value_name = "FILE")]
+    password_file: Option<PathBuf>,
+    /// The mechanisms with which the user can log in [default: all].
+    #[arg(
+        long = "mechanism",
+        value_name = "NAME",
+        value_delimiter = ',',
+        ignore_case = true
+    )]
+    mechanisms: Vec<Mechanism>,
+    /// More iterations make it harder to guess the password from a stolen copy of the metadata.
+    #[arg(long, default_value_t = ITERATIONS_MIN, value_parser = clap::value_parser!(u32).range(i64::from(ITERATIONS_MIN)..=i64::from(ITERATIONS_MAX)))]
+    iterations: u32,
+    #[command(flatten)]
+    target: Target,
+}
+
+#[derive(Debug, Args)]
+pub struct Delete {
+    #[arg(value_name = "USER", required = true)]
+    users: Vec<String>,
+    #[command(flatten)]
+    target: Target,
+}
+
+impl Create {
+    pub fn run(self) -> Result<(), CliError> {
+        let password = self.password()?;
+        let hashes: Vec<ScramHash> = match self.mechanisms.is_empty() {
+            true => ScramHash::ALL.to_vec(),
+            false => self.mechanisms.iter().map(|mechanism| mechanism.hash()).collect(),
+        };
+        let iterations = NonZeroU32::new(self.iterations).unwrap_or(NonZeroU32::MIN);
+        let upsertions = hashes.iter().map(|hash| {
+            let salt = new_salt();
+            ScramCredentialUpsertion::default()
+                .with_name(text(&self.user))
+                .with_mechanism(hash.code())
+                .with_iterations(iterations.get() as i32)
+                .with_salted_password(salted_password(*hash, &password, &salt, iterations).into())
+                .with_salt(salt)
+        });
+        let request = AlterUserScramCredentialsRequest::default().with_upsertions(upsertions.collect());
+        self.target
+            .run(async |cluster| Ok(alter(&cluster, &request).await?))?;
+        output::emit(
+            self.target.json,
+            || json!({"user": self.user}),
+            || format!("{} can log in", self.user),
+        );
+        Ok(())
+    }
+
+    /// An argument would be visible to every user of this machine.
+    fn password(&self) -> Result<String, CliError> {
+        let mut text = String::new();
+        match &self.password_file {
+            Some(path) => {
+                text = std::fs::read_to_string(path).map_err(|source| CliError::File {
+                    path: path.clone(),
+                    source,
+                })?;
+            }
+            None => {
+                std::io::stdin()
+                    .lock()
+                    .read_to_string(&mut text)
+                    .map_err(CliError::Input)?;
+            }
+        }
+        match text.lines().next() {
+            Some(password) if !password.is_empty() => Ok(password.to_owned()),
+            _ => Err(CliError::Usage("the password is empty".to_owned())),
+        }
+    }
+}
+
+impl Delete {
+    pub fn run(self) -> Result<(), CliError> {
+        self.target.run(async |cluster| {
+            for user in &self.users {
+                let known = credentials(&cluster, Some(user)).await?;
+                let mechanisms = known.into_iter().flat_map(|(_, mechanisms)| mechanisms);
+                let deletions = mechanisms.map(|info| {
+                    ScramCredentialDeletion::default()
+                        .with_name(text(user))
+                        .with_mechanism(info.mechanism)
+                });
+                let request = AlterUserScramCredentialsRequest::default().with_deletions(deletions.collect());
+                match alter(&cluster, &request).await {
+                    // An earlier try has deleted it, and its answer was lost.
+                    Err(error) if error.code() == Some(ErrorCode::ResourceNotFound) => {}
+                    result => result?,
+                }
+                if !self.target.json {
+                    output::line(&format!("deleted user {user}"));
+                }
+            }
+            Ok(())
+        })?;
+        output::emit(self.target.json, || json!({"deleted": self.users}), String::new);
+        Ok(())
+    }
+}
+
+async fn alter(cluster: &Cluster, request: &AlterUserScramCredentialsRequest) -> Result<(), AskError> {
+    retry(cluster.timeout(), async || {
+        let answer = cluster.ask_controller(request).await?;
+        for result in &answer.results {
+            refused(
+                format!("user {}", &*result.user),
+                result.error_code,
+                result.error_message.as_ref(),
+            )?;
+        }
+        Ok(())
+    })
+    .await
+}

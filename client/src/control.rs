@@ -1,0 +1,43 @@
+//! The cluster's controller, and whether the metadata log takes writes.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use kafka_protocol::messages::{DescribeClusterRequest, DescribeClusterResponse};
+use net::client::ClientError;
+use net::control_state::{ControlState, TAG};
+
+use super::{AskError, Cluster};
+
+/// For the controller, which may be the one that does not answer: what another broker knows is told then.
+const CONTROLLER_PATIENCE: Duration = Duration::from_secs(3);
+
+impl Cluster {
+    /// What the controller itself says, else what the asked broker knows. `None`: the cluster is none of ringlog, or of an earlier
+    /// version.
+    pub async fn control_state(&self) -> Result<Option<ControlState>, AskError> {
+        let request = DescribeClusterRequest::default()
+            .with_endpoint_type(1)
+            .with_unknown_tagged_field(TAG, Bytes::new());
+        let known = match self.ask_any(&request).await {
+            Err(AskError::Connection(ClientError::NotServed { .. })) => None,
+            answer => state(&answer?),
+        };
+        let Some(known) = known else {
+            return Ok(None);
+        };
+        let Some(controller) = known
+            .controller
+            .filter(|controller| self.brokers().contains_key(controller))
+        else {
+            return Ok(Some(known));
+        };
+        let asked = reactor::timeout(CONTROLLER_PATIENCE, self.ask_broker(controller, &request)).await;
+        let own = asked.ok().and_then(Result::ok).and_then(|answer| state(&answer));
+        Ok(own.or(Some(known)))
+    }
+}
+
+fn state(answer: &DescribeClusterResponse) -> Option<ControlState> {
+    ControlState::decode(answer.unknown_tagged_fields.get(&TAG)?)
+}

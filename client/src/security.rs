@@ -1,0 +1,156 @@
+//! How commands protect their connections: `--command-config`, with the properties of Kafka's tools.
+
+use std::fmt;
+use std::io;
+use std::net::SocketAddr;
+use std::path::{Path, PathBuf};
+
+use config::{ClientLogin, ConfigError, PropertiesError, SecurityProtocol, SettingsError, TlsSettings};
+use net::sasl::log_in;
+use net::tls::{ClientTlsError, HostNameCheck, TlsClient, client_tls};
+use net::transport::Transport;
+use types::{Login, base64};
+
+use super::token::Tokens;
+
+#[derive(Debug, Clone, Default)]
+pub struct Security {
+    tls: Option<TlsClient>,
+    login: Option<LogIn>,
+    /// For the brokers' admin ports.
+    admin_tls: Option<TlsClient>,
+    admin_user: Option<AdminUser>,
+}
+
+#[derive(Debug, Clone)]
+enum LogIn {
+    Password(Login),
+    Token(Tokens),
+}
+
+/// The header `Authorization`. Never shown.
+#[derive(Clone)]
+struct AdminUser(String);
+
+impl fmt::Debug for AdminUser {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("AdminUser")
+    }
+}
+
+#[derive(Debug, thiserror::Error)]
+pub enum SecurityError {
+    #[error("cannot read {}: {source}", path.display())]
+    File { path: PathBuf, source: io::Error },
+    #[error("{}: {source}", path.display())]
+    Properties { path: PathBuf, source: PropertiesError },
+    #[error("{0}")]
+    Config(#[from] ConfigError),
+    #[error("{}: {source}", path.display())]
+    Login { path: PathBuf, source: SettingsError },
+    #[error("ssl.endpoint.identification.algorithm is {0}: expected https, or nothing for no check")]
+    HostNameCheck(String),
+    #[error("{0}")]
+    Tls(#[from] ClientTlsError),
+}
+
+impl Security {
+    pub fn read(path: &Path) -> Result<Security, SecurityError> {
+        let bytes = reactor::disk::read(path).map_err(|source| SecurityError::File {
+            path: path.to_owned(),
+            source,
+        })?;
+        let entries = config::parse_properties(&bytes).map_err(|source| SecurityError::Properties {
+            path: path.to_owned(),
+            source,
+        })?;
+        let set = |name: &str| {
+            let found = entries.iter().rev().find(|entry| entry.name == name);
+            found.map(|entry| entry.value.trim().to_owned())
+        };
+        let get = |name: &'static str| set(name).filter(|value| !value.is_empty());
+        // Rejects unknown protocols.
+        let login = config::client_login(&bytes).map_err(|source| SecurityError::Login {
+            path: path.to_owned(),
+            source,
+        })?;
+        let protocol = get("security.protocol").and_then(|name| SecurityProtocol::parse(&name));
+        let tls = || -> Result<TlsClient, SecurityError> {
+            let check = match set("ssl.endpoint.identification.algorithm").as_deref() {
+                None => HostNameCheck::Https,
+                Some("") => HostNameCheck::None,
+                Some(name) if name.eq_ignore_ascii_case("https") => HostNameCheck::Https,
+                Some(name) => return Err(SecurityError::HostNameCheck(name.to_owned())),
+            };
+            Ok(client_tls(&TlsSettings::read(&get)?, check)?)
+        };
+        let has_trust = entries
+            .iter()
+            .any(|entry| entry.name.starts_with("ssl.truststore."));
+        let (tls, admin_tls) = match protocol {
+            Some(protocol) if protocol.has_tls() => {
+                let tls = tls()?;
+                (Some(tls.clone()), Some(tls))
+            }
+            // The listener has no TLS, but the admin port may have it.
+            _ if has_trust => (None, Some(tls()?)),
+            _ => (None, None),
+        };
+        let admin_user = get("ringlog.admin.user").zip(get("ringlog.admin.password"));
+        let admin_user = admin_user.map(|(user, password)| {
+            let credentials = base64::encode(format!("{user}:{password}").as_bytes());
+            AdminUser(format!("Basic {credentials}"))
+        });
+        let login = login.map(|login| match login {
+            ClientLogin::Password(login) => LogIn::Password(login),
+            ClientLogin::Token(source) => LogIn::Token(Tokens::new(source)),
+        });
+        Ok(Security {
+            tls,
+            login,
+            admin_tls,
+            admin_user,
+        })
+    }
+
+    /// `host`: the name that the user or the cluster gave this address.
+    pub async fn connect(&self, address: SocketAddr, host: &str) -> io::Result<Transport> {
+        let transport = open(self.tls.as_ref(), address, host).await?;
+        match &self.login {
+            None => {}
+            Some(LogIn::Password(login)) => log_in(&transport, login).await?,
+            Some(LogIn::Token(tokens)) => log_in(&transport, &tokens.login().await?).await?,
+        }
+        Ok(transport)
+    }
+
+    /// Connects to the admin port of a broker. Returns the header `Authorization`, if there is a user for it. A password
+    /// does not cross the network without TLS.
+    ///
+    /// # Errors
+    /// Also if the port has TLS, and the file has no trusted certificates.
+    pub async fn connect_to_admin_port(
+        &self,
+        address: SocketAddr,
+        host: &str,
+        has_tls: bool,
+    ) -> io::Result<(Transport, Option<&str>)> {
+        let tls = self.admin_tls.as_ref().filter(|_| has_tls);
+        if has_tls && tls.is_none() {
+            return Err(io::ErrorKind::Unsupported.into());
+        }
+        let user = self.admin_user.as_ref().map(|user| user.0.as_str());
+        let user = user.filter(|_| has_tls || address.ip().is_loopback());
+        Ok((open(tls, address, host).await?, user))
+    }
+}
+
+async fn open(tls: Option<&TlsClient>, address: SocketAddr, host: &str) -> io::Result<Transport> {
+    match tls {
+        None => Transport::connect(address).await,
+        Some(tls) => {
+            let host = host.trim_matches(['[', ']']); // around IPv6 addresses
+            Transport::connect_tls(address, host, tls).await
+        }
+    }
+}

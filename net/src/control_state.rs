@@ -1,0 +1,73 @@
+//! The real controller, and whether the metadata log accepts writes. Only ringlog's command line asks for these.
+//!
+//! Clients see the broker that they ask as the controller, because it forwards their requests. ringlog's command line
+//! asks for the real controller with a tagged field in DescribeCluster. Only the answer to such a request has the
+//! field, and other programs skip it.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use serde_json::{Value, json};
+
+/// Kafka numbers its tags from 0. This one leaves room for them.
+pub const TAG: i32 = 10_000;
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ControlState {
+    /// `None` if there is no controller.
+    pub controller: Option<i32>,
+    /// Why the metadata log accepts no writes, and for how long.
+    pub refusal: Option<(String, Duration)>,
+}
+
+impl ControlState {
+    pub fn encode(&self) -> Bytes {
+        let refusal = self
+            .refusal
+            .as_ref()
+            .map(|(reason, since)| json!({"reason": reason, "for_ms": since.as_millis()}));
+        Bytes::from(json!({"controller": self.controller, "refusal": refusal}).to_string())
+    }
+
+    /// `None` if the bytes come from another program.
+    pub fn decode(bytes: &[u8]) -> Option<ControlState> {
+        let value: Value = serde_json::from_slice(bytes).ok()?;
+        let refusal = match value.get("refusal")? {
+            Value::Null => None,
+            refusal => Some((
+                refusal.get("reason")?.as_str()?.to_owned(),
+                Duration::from_millis(refusal.get("for_ms")?.as_u64()?),
+            )),
+        };
+        let controller = match value.get("controller")? {
+            Value::Null => None,
+            id => Some(i32::try_from(id.as_i64()?).ok()?),
+        };
+        Some(ControlState { controller, refusal })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_state_reads_back_and_other_bytes_are_none() {
+        // `cluster info` would name a controller that is none.
+        for state in [
+            ControlState {
+                controller: Some(3),
+                refusal: None,
+            },
+            ControlState {
+                controller: None,
+                refusal: Some(("no \"majority\"".to_owned(), Duration::from_millis(12))),
+            },
+        ] {
+            assert_eq!(ControlState::decode(&state.encode()), Some(state));
+        }
+        for bytes in ["", "{}", "7", "{\"controller\":\"3\",\"refusal\":null}"] {
+            assert_eq!(ControlState::decode(bytes.as_bytes()), None, "{bytes}");
+        }
+    }
+}

@@ -1,0 +1,53 @@
+//! TLS for connections that this process opens.
+
+use std::path::Path;
+
+use config::TlsSettings;
+
+use super::load::{Files, LoadError, load};
+use super::{CertificateDer, HostNameCheck, StoreError, TlsClient, TlsConfigError, pem_certificates};
+
+/// Why a client cannot use TLS.
+#[derive(Debug, thiserror::Error)]
+pub enum ClientTlsError {
+    #[error("{0}")]
+    Load(#[from] LoadError),
+    #[error("{0}")]
+    Config(#[from] TlsConfigError),
+    #[error("this system has no public certificates: set ssl.truststore.location")]
+    NoTrust,
+}
+
+/// The public authorities that a system trusts: Debian and Alpine, Red Hat, SUSE.
+const SYSTEM_TRUST: [&str; 3] = [
+    "/etc/ssl/certs/ca-certificates.crt",
+    "/etc/pki/tls/certs/ca-bundle.crt",
+    "/etc/ssl/ca-bundle.pem",
+];
+
+/// Without a truststore, the public authorities of the system are trusted, as Java does with its own list.
+pub fn client_tls(settings: &TlsSettings, check: HostNameCheck) -> Result<TlsClient, ClientTlsError> {
+    client_with(settings, &Files::read(settings)?, check)
+}
+
+/// Like [`client_tls`], with files that have been read already.
+pub fn client_with(
+    settings: &TlsSettings,
+    files: &Files,
+    check: HostNameCheck,
+) -> Result<TlsClient, ClientTlsError> {
+    let loaded = load(settings, files)?;
+    let trusted = match loaded.trusted {
+        Some(trusted) => trusted,
+        None => SYSTEM_TRUST
+            .iter()
+            .find_map(|path| system_trust(Path::new(path)).ok())
+            .ok_or(ClientTlsError::NoTrust)?,
+    };
+    Ok(TlsClient::new(&trusted, loaded.identity, check, &loaded.offer)?)
+}
+
+fn system_trust(path: &Path) -> Result<Vec<CertificateDer<'static>>, StoreError> {
+    let text = reactor::disk::read(path).map_err(|error| StoreError::Pem(error.to_string()))?;
+    pem_certificates(&String::from_utf8_lossy(&text))
+}

@@ -1,0 +1,101 @@
+//! Makes keys and trust from the `ssl.*` properties.
+
+use std::io;
+use std::path::{Path, PathBuf};
+
+use config::{KeyStore, Secret, TlsSettings, TrustStore};
+
+use super::{
+    CertificateDer, Identity, Offer, OfferError, StoreError, keystore_identity, pem_certificates,
+    pem_identity, truststore_certificates,
+};
+
+/// Why the `ssl.*` properties cannot be used. Names the file or the property.
+#[derive(Debug, thiserror::Error)]
+pub enum LoadError {
+    #[error("cannot read {}: {source}", path.display())]
+    Read { path: PathBuf, source: io::Error },
+    #[error("{place}: {source}")]
+    Store { place: String, source: StoreError },
+    #[error("{0}")]
+    Offer(#[from] OfferError),
+}
+
+/// The content of the files that the properties name. A change of a file shows here.
+#[derive(Clone, Default, PartialEq, Eq)]
+pub struct Files {
+    keystore: Vec<u8>,
+    truststore: Vec<u8>,
+}
+
+impl Files {
+    /// Blocks the thread until the files are read.
+    pub fn read(settings: &TlsSettings) -> Result<Files, LoadError> {
+        let keystore = match &settings.keystore {
+            Some(KeyStore::PemFile(path) | KeyStore::Java { path, .. }) => read(path)?,
+            Some(KeyStore::Pem { .. }) | None => Vec::new(),
+        };
+        let truststore = match &settings.truststore {
+            Some(TrustStore::PemFile(path) | TrustStore::Java { path, .. }) => read(path)?,
+            Some(TrustStore::Pem(_)) | None => Vec::new(),
+        };
+        Ok(Files { keystore, truststore })
+    }
+}
+
+fn read(path: &Path) -> Result<Vec<u8>, LoadError> {
+    reactor::disk::read(path).map_err(|source| LoadError::Read {
+        path: path.to_owned(),
+        source,
+    })
+}
+
+pub struct Loaded {
+    pub identity: Option<Identity>,
+    pub trusted: Option<Vec<CertificateDer<'static>>>,
+    pub offer: Offer,
+}
+
+pub fn load(settings: &TlsSettings, files: &Files) -> Result<Loaded, LoadError> {
+    let key_password = settings.key_password.as_ref().map(Secret::reveal);
+    let identity = settings.keystore.as_ref().map(|store| match store {
+        KeyStore::Pem { key, chain } => pem_identity(key.reveal(), chain.reveal(), key_password)
+            .map_err(in_property("ssl.keystore.key and ssl.keystore.certificate.chain")),
+        KeyStore::PemFile(path) => {
+            let text = String::from_utf8_lossy(&files.keystore);
+            pem_identity(&text, &text, key_password).map_err(in_file(path))
+        }
+        KeyStore::Java { path, password } => {
+            keystore_identity(&files.keystore, password.reveal(), key_password).map_err(in_file(path))
+        }
+    });
+    let trusted = settings.truststore.as_ref().map(|store| match store {
+        TrustStore::Pem(text) => {
+            pem_certificates(text.reveal()).map_err(in_property("ssl.truststore.certificates"))
+        }
+        TrustStore::PemFile(path) => {
+            pem_certificates(&String::from_utf8_lossy(&files.truststore)).map_err(in_file(path))
+        }
+        TrustStore::Java { path, password } => {
+            truststore_certificates(&files.truststore, password.as_ref().map(Secret::reveal))
+                .map_err(in_file(path))
+        }
+    });
+    Ok(Loaded {
+        identity: identity.transpose()?,
+        trusted: trusted.transpose()?,
+        offer: Offer::of_names(&settings.protocols, &settings.cipher_suites)?,
+    })
+}
+
+fn in_property(name: &str) -> impl Fn(StoreError) -> LoadError + use<> {
+    let place = name.to_owned();
+    move |source| LoadError::Store {
+        place: place.clone(),
+        source,
+    }
+}
+
+fn in_file(path: &Path) -> impl Fn(StoreError) -> LoadError + use<> {
+    in_property(&path.display().to_string())
+}
