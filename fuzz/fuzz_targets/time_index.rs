@@ -1,20 +1,3 @@
-//! A time index: parsed or rejected. A parsed index encodes to the same bytes, and finds its entries.
+#![cfg_attr(fuzzing, no_main)]
 
-#![no_main]
-
-use engine::log::time_index::TimeIndex;
-use libfuzzer_sys::fuzz_target;
-use types::Timestamp;
-
-fuzz_target!(|bytes: &[u8]| {
-    let Ok(index) = TimeIndex::parse(bytes) else {
-        return;
-    };
-    assert_eq!(index.encode(), bytes, "an index has one form only");
-    for timestamp in [i64::MIN, 0, 1 << 40, i64::MAX] {
-        if let Some(entry) = index.floor(Timestamp(timestamp)) {
-            assert!(entry.timestamp.0 <= timestamp);
-        }
-    }
-    assert_eq!(index.floor(Timestamp(i64::MAX)), index.last());
-});
+ringlog_fuzz::program!(time_index);

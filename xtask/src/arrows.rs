@@ -5,7 +5,7 @@ use crate::shell::{self, Done};
 use serde_json::Value;
 
 /// Packages of the workspace, and the project's crates that each may use. Benches may use more: nobody ships them.
-const ARROWS: [(&str, &[&str]); 13] = [
+const ARROWS: [(&str, &[&str]); 14] = [
     ("types", &[]),
     ("reactor", &[]),
     ("engine", &["reactor", "types"]),
@@ -30,6 +30,7 @@ const ARROWS: [(&str, &[&str]); 13] = [
     ("load", &["cli", "client", "engine", "net", "reactor", "types"]),
     ("ringlog", ALL),
     ("ringlog-benches", ALL),
+    ("ringlog-fuzz", ALL),
     ("xtask", &[]),
 ];
 

@@ -1,0 +1,50 @@
+//! One request without its length field: the header, the shape check, and then the decoder of its API, for every API
+//! and version in the tables of `net::shape`; or a broker's proof of membership, which has no table. None may panic,
+//! or allocate by an unchecked length field (run with `-malloc_limit_mb=64`).
+
+use bytes::{Bytes, BytesMut};
+use net::fetch::FetchRequest;
+use net::header::RequestHeader;
+use net::member_proof::{Judged, MEMBER_PROOF, ProofServer, secret_of};
+use net::message::decode_request;
+use net::produce::ProduceRequest;
+use net::shape;
+
+pub fn run(data: &[u8]) {
+    let mut frame = BytesMut::from(data);
+    let Ok(header) = RequestHeader::split_from(&mut frame) else {
+        return;
+    };
+    if header.api_key == MEMBER_PROOF {
+        return prove_without_secret(header.correlation_id, &frame);
+    }
+    let version = header.api_version;
+    let checked = shape::check(header.api_key, version, &frame);
+    let body: Bytes = frame.clone().freeze();
+    macro_rules! is_decoded {
+        ($request:ty,) => {
+            decode_request::<$request>(version, body).map(drop).is_ok()
+        };
+    }
+    let decoded = match header.api_key {
+        0 => ProduceRequest::parse(version, frame).map(drop).is_ok(),
+        1 => FetchRequest::parse(version, &body).map(drop).is_ok(),
+        key => net::with_request_type!(key, is_decoded!(), panic!("API {key} has no type")),
+    };
+    assert!(
+        !decoded || checked.is_ok(),
+        "nothing is decoded that the shape check refuses"
+    );
+}
+
+/// Sends `body` as the client's nonce, and then as its proof.
+fn prove_without_secret(correlation_id: i32, body: &[u8]) {
+    let (server, secret) = (ProofServer::default(), secret_of("not in any input"));
+    for _ in 0..2 {
+        let judged = server.judge(Some(&secret), correlation_id, body, [7; 32]);
+        assert!(
+            !matches!(judged, Judged::Proven(_)),
+            "nobody becomes a member without the secret"
+        );
+    }
+}
