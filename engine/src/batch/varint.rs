@@ -99,10 +99,13 @@ pub(super) fn varint_bytes(value: i64) -> usize {
 #[cfg(test)]
 mod tests {
     use proptest::prelude::*;
+    use proptest::test_runner::RngSeed;
 
     use super::*;
 
     proptest! {
+        #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(0), failure_persistence: None, ..ProptestConfig::default() })]
+
         #[test]
         fn varints_round_trip_with_the_computed_length(value: i64) {
             let mut bytes = Vec::new();

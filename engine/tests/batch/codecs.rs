@@ -25,7 +25,7 @@ fn text(count: usize) -> Vec<u8> {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 64, failure_persistence: None, ..ProptestConfig::default() })]
+    #![proptest_config(crate::support::repeatable_cases())]
 
     #[test]
     fn everything_survives(input in proptest::collection::vec(any::<u8>(), 0..5000), times in 1..60_usize) {

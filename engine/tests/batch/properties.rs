@@ -53,7 +53,7 @@ fn build(codec: Codec, records: &mut [OwnedRecord]) -> Vec<u8> {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 64, failure_persistence: None, ..ProptestConfig::default() })]
+    #![proptest_config(crate::support::repeatable_cases())]
 
     #[test]
     fn what_is_built_is_valid_and_read_back(codec in any_codec(), mut records in vec(any_record(), 1..40)) {

@@ -117,3 +117,13 @@ pub fn within(before_max_ms: i64, after_max_ms: i64) -> Limits {
 pub fn refusal(bytes: &[u8], limits: &Limits) -> BatchError {
     validate(bytes, limits).expect_err("the batch should be refused")
 }
+
+/// The same cases in every run. The soak chooses others with `PROPTEST_RNG_SEED`.
+pub fn repeatable_cases() -> proptest::test_runner::Config {
+    proptest::test_runner::Config {
+        cases: 64,
+        failure_persistence: None,
+        rng_seed: proptest::test_runner::RngSeed::Fixed(0),
+        ..Default::default()
+    }
+}
