@@ -12,6 +12,7 @@ import subprocess
 import tempfile
 from pathlib import Path
 
+import evidence
 from broker import RINGLOG, ROOT
 from cluster import Metadata
 from suite import PATIENCE_SECONDS, wait_until
@@ -59,6 +60,7 @@ class Shell:
         except ProcessLookupError:
             pass
         self.process.wait()
+        evidence.set_aside(self.folder)
         shutil.rmtree(self.folder, ignore_errors=True)
 
 

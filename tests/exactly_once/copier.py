@@ -6,7 +6,11 @@ usage: copier.py HOST:PORT PARTITIONS
 import os
 import sys
 import threading
+from pathlib import Path
 
+sys.path.append(str(Path(__file__).resolve().parents[1] / "harness"))
+
+import stall
 from confluent_kafka import OFFSET_BEGINNING, Consumer, KafkaException, Producer, TopicPartition
 
 BOOTSTRAP, PARTITIONS = sys.argv[1], int(sys.argv[2])
@@ -23,7 +27,7 @@ HANGS_SECONDS = 3 * CALL_SECONDS
 
 class Watch:
     """Starts the program again if the block takes too long. librdkafka 2.16 waits forever for a coordinator that has left the cluster,
-    and its calls may time out again and again (confluentinc/librdkafka#5511)."""
+    and its calls may time out again and again (confluentinc/librdkafka#5511). If the coordinators are the cause, the program fails."""
 
     def __init__(self, what):
         self.timer = threading.Timer(HANGS_SECONDS, start_again, [what])
@@ -36,6 +40,9 @@ class Watch:
 
 
 def start_again(what):
+    if stalled := stall.found(BOOTSTRAP, NAME):
+        print(f"{what} has no result, and {stalled}", file=sys.stderr, flush=True)
+        os._exit(1)
     print(f"starts again: {what} has no result", file=sys.stderr, flush=True)
     os.execv(sys.executable, [sys.executable, *sys.argv])
 

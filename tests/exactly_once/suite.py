@@ -5,14 +5,18 @@ both copies must be there, once and in order: for a reader during the faults, an
 """
 
 import random
+import sys
 import time
 from contextlib import contextmanager
 from pathlib import Path
 
+sys.path.append(str(Path(__file__).resolve().parent))  # after the harness, which also has a suite.py
+
 import history
+import stall
 from application import Application, Client
 from cluster import Cluster
-from suite import CACHE, TARGET, wait_until
+from suite import CACHE, SEED, TARGET, wait_until
 
 HERE = Path(__file__).resolve().parent
 PARTITIONS = 8
@@ -39,6 +43,8 @@ def run(t):
     try:
         with t.case(f"{records} records are copied exactly once, while the coordinators' broker is killed"):
             copy(t, cluster.start(), records // PARTITIONS, rate, kills)
+        with t.case("the coordinators of librdkafka's copier do not stall"):
+            assert not (found := stall.found(cluster.bootstrap, "librdkafka-copier")), found
         with t.case("the replicas' files are equal"):
             cluster.await_in_sync(*COPIES, *COORDINATORS)
             codes = cluster.stop_all()
@@ -62,6 +68,7 @@ def copy(t, cluster, records, rate, kills):
             t.note(f"{kills} kills in {time.monotonic() - began:.0f} s")
             wait_until(lambda: min(progress(live)) >= PARTITIONS * records, "all copies")
             feed.await_end(0)
+        t.note(f"librdkafka's copier started again {second.err.read_text(errors='replace').count('starts again:')} times")
         for client in [first, second, live]:
             client.close()
     with reader(cluster, "reader-afterwards", records) as afterwards:
@@ -102,7 +109,7 @@ def streams(cluster):
 
 def kill_coordinators(cluster, live, records, most):
     """Goes on until the reader has seen all copies, or for so many kills. Returns their number."""
-    chance, kills = random.Random(1), 0
+    chance, kills = random.Random(SEED), 0
     seen = wait_until(lambda: advanced(progress(live), [0, 0], records), "both copiers to begin")
     while min(seen) < records and kills < most:
         kills += 1

@@ -18,10 +18,13 @@ import time
 import urllib.request
 from pathlib import Path
 
-ROOT = Path(__file__).resolve().parents[2]
-CACHE = Path(os.environ.get("RINGLOG_TEST_CACHE", ROOT / ".cache"))
+import evidence
+from checkout import CACHE, ROOT
+
 TARGET = os.environ.get("RINGLOG_TEST_TARGET", "ringlog")
-RINGLOG = Path(os.environ.get("RINGLOG_TEST_BINARY", ROOT / "target/release/ringlog"))
+RINGLOG = Path(os.environ.get("RINGLOG_TEST_BINARY", ROOT / "target/debug/ringlog"))
+# For suites that choose by chance. The soak sets other values.
+SEED = int(os.environ.get("RINGLOG_TEST_SEED", "1"))
 
 # Limit for events that must happen at some time. It is not an expected duration: a shared machine may be several times slower than ours,
 # and stop for seconds.
@@ -132,6 +135,7 @@ class Broker:
                 return self
             time.sleep(0.01)
         said = self.tail(self._seen)
+        evidence.keep_stacks(f"the start of {self.name}")
         self.kill()
         raise StartFailed(f"{self.name} not ready after {READY_SECONDS} s:\n{said}")
 
@@ -186,6 +190,7 @@ class Broker:
         try:
             return self.process.wait(STOP_SECONDS)
         except subprocess.TimeoutExpired:
+            evidence.keep_stacks(f"the stop of {self.name}")
             self.kill()
             raise AssertionError(f"{self.name} still runs {STOP_SECONDS} s after SIGTERM:\n{self.tail()}") from None
 
@@ -202,6 +207,7 @@ class Broker:
     def remove(self):
         self.removed = True
         self.kill()
+        evidence.set_aside(self.home)
         if os.environ.get("RINGLOG_TEST_KEEP"):
             print(f"# kept {self.home}", file=sys.stderr)
         else:

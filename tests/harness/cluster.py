@@ -341,7 +341,7 @@ class Cluster:
         """Waits for complete ISRs and returns the time that it took."""
         began = time.monotonic()
         try:
-            wait_until(lambda: self.in_sync(*topics, replicas=replicas), "", seconds)
+            wait_until(lambda: self.in_sync(*topics, replicas=replicas), "complete ISRs", seconds)
         except AssertionError:
             told = []
             for node in self.nodes:

@@ -1,12 +1,12 @@
-"""Runs the suites, each in its own process and some side by side.
+"""Runs the suites, each in its own process and some side by side. `cargo xtask test` calls this after installing the clients.
 
 Prints the output of a suite when it ends. The last line is `N passed, N failed`.
-
-usage: run.py [--thorough | --long] [--only NAME]... [--beside N]   (cargo xtask test calls this after installing the clients)
 """
 
 import argparse
 import json
+import random
+import shutil
 import subprocess
 import sys
 import tempfile
@@ -16,37 +16,84 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import broker
+import evidence
 
 HERE = Path(__file__).resolve().parent
-# The cheapest and most basic suite is first: its failure explains the others. Then the longest come first, so that no long suite runs alone
-# at the end.
-SUITES = ["lifecycle", "cluster", "administration", "dataset", "adoption", "storage/directories", "clients/kafkajs", "storage/cleaning",
-          "clients/java", "recovery", "clients/go", "clients/transactions", "clients/streams", "clients/groups", "clients/flink",
-          "clients/shares", "clients/connect", "exactly_once", "storage/many", "storage/full_disk", "clients/confluent",
-          "clients/authentication", "clients/kerberos", "clients/tls", "clients/tokens", "clients/quotas", "clients/racks", "commands",
-          "clients/permissions", "clients/listeners", "clients/oauthbearer", "protocol/hostile", "operator", "released", "clients/kcat",
-          "clients/aiokafka", "storage/shortage", "storage/recent", "protocol/walk", "clients/unserved"]
+# In each list the longest suites come first, so that none of them runs alone at the end.
+#
+# These suites have clusters with the default sessions of one second. A broker that waits so long for a core is fenced, so no compiler and
+# no simulation may run beside them.
+SENSITIVE = ["cluster", "exactly_once", "clients/shares", "clients/tls", "storage/directories", "released", "operator", "lifecycle"]
+STEADY = ["administration", "dataset", "adoption", "clients/kafkajs", "storage/cleaning", "clients/java", "recovery", "clients/go",
+          "clients/transactions", "clients/streams", "clients/groups", "clients/flink", "clients/connect", "storage/many",
+          "storage/full_disk", "clients/confluent", "clients/authentication", "clients/kerberos", "clients/tokens", "clients/quotas",
+          "clients/racks", "commands", "clients/permissions", "clients/listeners", "clients/oauthbearer", "protocol/hostile", "clients/kcat",
+          "clients/aiokafka", "storage/shortage", "storage/recent", "protocol/walk", "clients/unserved", "gate"]
+GROUPS = {"sensitive": SENSITIVE, "steady": STEADY}
 # Suites mostly wait: for elections, sessions, timers and JVMs.
 BESIDE = 3
+# A suite that takes longer hangs. Several of its cases may each have used up their patience before.
+SUITE_SECONDS = {"quick": 1500, "thorough": 3 * 3600, "long": 9 * 3600}
 
 said = threading.Lock()
 
 
 def run(path, pace, is_alone):
-    """Runs a suite. Returns the result that run_suite.py writes, and the time it took."""
+    """Runs a suite. Returns the result that run_suite.py writes, with its name and the time that it took."""
     began = time.monotonic()
-    with tempfile.NamedTemporaryFile(prefix="ringlog-test-result-") as result:
-        done = subprocess.run([sys.executable, HERE / "run_suite.py", path, pace, result.name], stdin=subprocess.DEVNULL,
-                              stdout=None if is_alone else subprocess.PIPE, stderr=None if is_alone else subprocess.STDOUT)
-        text = result.read()
-    seconds = time.monotonic() - began
-    if not is_alone:
-        with said:
-            print(f"== {path}, {seconds:.0f} s\n{done.stdout.decode(errors='replace')}", flush=True)
+    with tempfile.NamedTemporaryFile(prefix="ringlog-test-result-") as written, tempfile.TemporaryFile() as output:
+        streams = {} if is_alone else {"stdout": output, "stderr": subprocess.STDOUT}
+        code, kept = evidence.run(path, [sys.executable, HERE / "run_suite.py", path, pace, written.name], SUITE_SECONDS[pace], **streams)
+        text = written.read()
+        output.seek(0)
+        lines = output.read().decode(errors="replace")
     result = json.loads(text) if text else {"passed": 0, "skipped": 0, "failures": []}
-    if done.returncode != 0 or not text:
-        result["failures"].append([path, f"its process ended with {done.returncode}"])
-    return result, seconds
+    result |= {"suite": path, "seconds": time.monotonic() - began}
+    if code is None:
+        result["failures"].append([path, f"still running after {SUITE_SECONDS[pace]} s"])
+    elif code != 0 or not text:
+        result["failures"].append([path, f"its process ended with {code}"])
+    elif not result["passed"] + result["skipped"] + len(result["failures"]):
+        result["failures"].append([path, "it ran no case"])
+    if result["failures"]:
+        (kept / "suite.txt").write_text(lines)
+        lines += f"logs of {path}: {kept}\n"
+    else:
+        shutil.rmtree(kept)
+    with said:
+        print(lines if is_alone else f"== {path}, {result['seconds']:.0f} s\n{lines}", flush=True)
+    return result
+
+
+def run_all(paths, pace, beside, end=None):
+    """Runs suites side by side. None begins after the time `end`."""
+    is_alone = len(paths) == 1 or beside == 1
+
+    def in_time(path):
+        return None if end and time.monotonic() > end else run(path, pace, is_alone)
+
+    with ThreadPoolExecutor(beside) as pool:
+        return [result for result in pool.map(in_time, paths) if result]
+
+
+def soak(paths, pace, beside, seconds):
+    """Runs the suites in the order of the seed, again and again. So short soaks with different seeds try different suites."""
+    end, chance, results = time.monotonic() + seconds, random.Random(broker.SEED), []
+    while time.monotonic() < end:
+        results += run_all(chance.sample(paths, len(paths)), pace, beside, end)
+    return results
+
+
+def report(results, heading):
+    print(f"\n{heading}:")
+    for result in results:
+        print(f"  {result['suite']:22} {result['seconds']:6.1f} s   {result['passed']:3} passed, {len(result['failures'])} failed")
+    failures = [failure for result in results for failure in result["failures"]]
+    for name, why in failures:
+        print(f"FAILED {name}: {why}")
+    skipped = sum(result["skipped"] for result in results)
+    print(f"{sum(result['passed'] for result in results)} passed, {len(failures)} failed" + (f", {skipped} skipped" if skipped else ""))
+    return 1 if failures else 0
 
 
 def main():
@@ -54,38 +101,29 @@ def main():
     options.add_argument("--quick", action="store_true", help="the default")
     options.add_argument("--thorough", action="store_true", help="also what takes minutes, or network namespaces")
     options.add_argument("--long", action="store_true", help="the same, several times")
-    options.add_argument("--only", action="append", default=[])
+    options.add_argument("--only", action="append", default=[], help="only the suites whose names contain this text")
+    options.add_argument("--group", choices=GROUPS, help="only the suites with sessions of one second, or only the others")
     options.add_argument("--beside", type=int, default=BESIDE, help="how many suites run side by side")
+    options.add_argument("--seconds", type=int, help="repeat the suites in a random order for so long")
     options.add_argument("--list", action="store_true")
     chosen = options.parse_args()
     pace = "long" if chosen.long else "thorough" if chosen.thorough else "quick"
+    suites = GROUPS.get(chosen.group, [*SENSITIVE, *STEADY])
     if chosen.list:
-        print("\n".join(SUITES))
+        print("\n".join(suites))
         return 0
 
-    wanted = [path for path in SUITES if not chosen.only or any(word in path for word in chosen.only)]
+    wanted = [path for path in suites if not chosen.only or any(word in path for word in chosen.only)]
     if not wanted:
-        print(f"no suite is called {' or '.join(chosen.only)}; there are: {', '.join(SUITES)}")
+        print(f"no suite is called {' or '.join(chosen.only)}; there are: {', '.join(suites)}")
         return 2
     if broker.TARGET == "ringlog" and not broker.RINGLOG.exists():
-        print(f"{broker.RINGLOG} is not built: cargo build --release")
+        print(f"{broker.RINGLOG} is not built: use cargo xtask test")
         return 2
 
     began = time.monotonic()
-    is_alone = len(wanted) == 1 or chosen.beside == 1
-    with ThreadPoolExecutor(chosen.beside) as pool:
-        done = list(pool.map(lambda path: run(path, pace, is_alone), wanted))
-
-    print(f"\nsuites against {broker.TARGET} ({pace}), {time.monotonic() - began:.0f} s:")
-    for path, (result, seconds) in zip(wanted, done, strict=True):
-        print(f"  {path:22} {seconds:6.1f} s   {result['passed']:3} passed, {len(result['failures'])} failed")
-    results = [result for result, _ in done]
-    failures = [failure for result in results for failure in result["failures"]]
-    for name, why in failures:
-        print(f"FAILED {name}: {why}")
-    skipped = sum(result["skipped"] for result in results)
-    print(f"{sum(result['passed'] for result in results)} passed, {len(failures)} failed" + (f", {skipped} skipped" if skipped else ""))
-    return 1 if failures else 0
+    results = soak(wanted, pace, chosen.beside, chosen.seconds) if chosen.seconds else run_all(wanted, pace, chosen.beside)
+    return report(results, f"suites against {broker.TARGET} ({pace}), {time.monotonic() - began:.0f} s")
 
 
 if __name__ == "__main__":

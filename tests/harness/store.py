@@ -15,6 +15,7 @@ import urllib.error
 import urllib.request
 from pathlib import Path
 
+import evidence
 from broker import PATIENCE_SECONDS, free_port, suspend
 from suite import wait_until
 
@@ -126,6 +127,7 @@ class Store:
 
     def remove(self):
         self.kill()
+        evidence.set_aside(self.home)
         if not os.environ.get("RINGLOG_TEST_KEEP"):
             shutil.rmtree(self.home, ignore_errors=True)
 

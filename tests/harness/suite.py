@@ -4,12 +4,14 @@ A foreign program (Go, Java, JavaScript, Python) gets the broker's address as it
 or `not ok NAME -- why`. Its other output is shown if it fails.
 """
 
+import os
 import subprocess
 import time
 import traceback
 from contextlib import contextmanager
 
-from broker import CACHE, PATIENCE_SECONDS, ROOT, TARGET, Broker
+import evidence
+from broker import CACHE, PATIENCE_SECONDS, ROOT, SEED, TARGET, Broker
 
 
 class Suite:
@@ -31,9 +33,14 @@ class Suite:
         try:
             yield
         except Skip as reason:
-            self.skipped += 1
-            self._say(f"skip {name}: {reason}")
+            if os.environ.get("CI") == "true" and TARGET == "ringlog":
+                self._fail(name, f"skipped in CI: {reason}")
+            else:
+                self.skipped += 1
+                self._say(f"skip {name}: {reason}")
         except Exception as problem:  # every exception of a test is a finding
+            if isinstance(problem, TimeoutError | subprocess.TimeoutExpired):
+                evidence.keep_stacks(name)
             where = traceback.extract_tb(problem.__traceback__)[-1]
             text = f"{type(problem).__name__}: {problem}" if not isinstance(problem, AssertionError) else str(problem)
             self._fail(name, f"{text or where.line} ({where.filename.rsplit('/', 1)[-1]}:{where.lineno})")
@@ -78,12 +85,7 @@ class Suite:
         """Runs a client program and adopts its cases. `expect` lists cases that it must report. So a program that ends early or does
         nothing fails."""
         prefix = f"{label} " if label else ""
-        try:
-            done = subprocess.run(list(map(str, command)), stdin=subprocess.DEVNULL, capture_output=True, timeout=timeout, env=env,
-                                  cwd=self.folder)
-            out, err, code = done.stdout.decode(errors="replace"), done.stderr.decode(errors="replace"), done.returncode
-        except subprocess.TimeoutExpired as late:
-            out, err, code = (late.stdout or b"").decode(errors="replace"), (late.stderr or b"").decode(errors="replace"), None
+        code, out, err = _finished(command, timeout, env=env, cwd=self.folder)
         seen, failed = set(), False
         for line in out.splitlines():
             if line.startswith("ok "):
@@ -111,7 +113,7 @@ class Suite:
 
 
 class Skip(Exception):
-    """Raised by a case that cannot run here. The reason is printed."""
+    """Raised by a case that cannot run here. The reason is printed. With `CI=true` the case fails, because nobody reads that."""
 
 
 def wait_until(condition, what, seconds=PATIENCE_SECONDS, every=0.05):
@@ -122,18 +124,33 @@ def wait_until(condition, what, seconds=PATIENCE_SECONDS, every=0.05):
         if value:
             return value
         if time.monotonic() > end:
+            evidence.keep_stacks(what)
             raise AssertionError(f"waited {seconds} s for {what}")
         time.sleep(every)
 
 
 def command(line, *, input=None, timeout=2 * PATIENCE_SECONDS, check=True):
     """Runs a command. Returns exit code, stdout and stderr as text."""
-    done = subprocess.run(list(map(str, line)), input=input, capture_output=True, timeout=timeout,
-                          stdin=None if input is not None else subprocess.DEVNULL)
-    out, err = done.stdout.decode(errors="replace"), done.stderr.decode(errors="replace")
-    if check and done.returncode != 0:
-        raise AssertionError(f"{' '.join(map(str, line))} -> {done.returncode}: {(err or out).strip()[-800:]}")
-    return done.returncode, out, err
+    code, out, err = _finished(line, timeout, input=input)
+    if code is None or (check and code != 0):
+        result = f"still running after {timeout} s" if code is None else code
+        raise AssertionError(f"{' '.join(map(str, line))} -> {result}: {(err or out).strip()[-800:]}")
+    return code, out, err
+
+
+def _finished(line, timeout, input=None, **options):
+    """Returns exit code, stdout and stderr. At the timeout the stacks are kept before the process is killed, and the code is None."""
+    stdin = subprocess.DEVNULL if input is None else subprocess.PIPE
+    with subprocess.Popen(list(map(str, line)), stdin=stdin, stdout=subprocess.PIPE, stderr=subprocess.PIPE, **options) as process:
+        try:
+            out, err = process.communicate(input, timeout)
+            code = process.returncode
+        except subprocess.TimeoutExpired as late:
+            evidence.keep_stacks(f"{line[0]} to end")
+            code, out, err = None, late.stdout or b"", late.stderr or b""
+        finally:
+            process.kill()
+    return code, out.decode(errors="replace"), err.decode(errors="replace")
 
 
 def closed_pipe():
@@ -143,4 +160,4 @@ def closed_pipe():
     return reader.stdin
 
 
-__all__ = ["CACHE", "PATIENCE_SECONDS", "ROOT", "TARGET", "Skip", "Suite", "closed_pipe", "command", "wait_until"]
+__all__ = ["CACHE", "PATIENCE_SECONDS", "ROOT", "SEED", "TARGET", "Skip", "Suite", "closed_pipe", "command", "wait_until"]

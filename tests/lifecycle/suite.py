@@ -10,6 +10,7 @@ from pathlib import Path
 
 sys.path.append(str(Path(__file__).resolve().parent))  # after the harness, which also has a suite.py
 
+import evidence
 import exposition
 import probes
 from broker import READY, ROOT, free_port
@@ -35,6 +36,7 @@ def consume_as_group(broker, topic, group, count):
     try:
         out, err = member.communicate(timeout=PATIENCE_SECONDS)
     except subprocess.TimeoutExpired:
+        evidence.keep_stacks(f"group {group}")
         member.kill()
         out, err = member.communicate()
         raise AssertionError(f"group {group} got {len(out.splitlines())} of {count} records: {err.decode()[-300:]}") from None

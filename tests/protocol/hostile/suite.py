@@ -15,7 +15,7 @@ from contextlib import contextmanager
 
 import wire
 from broker import MemoryWatch
-from suite import PATIENCE_SECONDS, TARGET, Skip, wait_until
+from suite import PATIENCE_SECONDS, SEED, TARGET, Skip, wait_until
 from wire import Closed, Wire, batch, batches, int8, int16, int32, record, request, string, uncompressed_values
 
 # Limit for the growth of resident memory in one test, from our reliability targets. A JVM's heap does not show the cost of a request, so
@@ -160,7 +160,7 @@ def run(t):
 
 def framing(h):
     with h.case("random bytes"):
-        chance = random.Random(1)
+        chance = random.Random(SEED)
         for size in [1, 3, 4, 5, 8, 64, 1000, 70_000] * 8:
             h.closes(chance.randbytes(size), f"{size} random bytes", shut=True)
         for _ in range(100):  # a complete frame with random content
