@@ -18,15 +18,11 @@ impl Background {
         shell::step(&format!("{what}, in the background"));
         let running = thread::spawn(move || {
             let mut said = Vec::new();
-            let failures: Vec<String> = commands
-                .iter()
-                .filter_map(|command| shell::run_kept(&mut yielding(command), &mut said).err())
-                .collect();
-            let done = if failures.is_empty() {
-                Ok(())
-            } else {
-                Err(failures.join("\n"))
-            };
+            let done = shell::all_of(
+                commands
+                    .iter()
+                    .map(|command| shell::run_kept(&mut yielding(command), &mut said)),
+            );
             (said, done)
         });
         Background { what, running }
@@ -47,20 +43,7 @@ impl Background {
 
 /// The same command with the lowest priority.
 fn yielding(command: &Command) -> Command {
-    let mut nice = Command::new("nice");
-    nice.args(["-n", "19"])
-        .arg(command.get_program())
-        .args(command.get_args());
-    if let Some(folder) = command.get_current_dir() {
-        nice.current_dir(folder);
-    }
-    for (name, value) in command.get_envs() {
-        match value {
-            Some(value) => nice.env(name, value),
-            None => nice.env_remove(name),
-        };
-    }
-    nice
+    shell::wrapped(&["nice", "-n", "19"], command)
 }
 
 #[cfg(test)]

@@ -3,7 +3,7 @@
 //! tests/cluster/measure.py measures. It shares clusters, stores and clients with the drills of tests/cluster, so one load measures the
 //! interruption and proves that no record was lost.
 
-use crate::compare::release_broker;
+use crate::build;
 use crate::install;
 use crate::shell::{self, Done};
 use std::path::PathBuf;
@@ -17,7 +17,7 @@ rows (all of them if none is named):
   --rounds N      interleaved rounds, of which the table has the median (default 3)
   --target LIST   of etcd, quorum, zookeeper, kafka (default: all of them)
   --quick         short runs and one round, to test the command; the figures mean nothing
-  --binary FILE   the ringlog to measure (default: build the release)
+  --binary FILE   the ringlog to measure (default: build the profile dist)
   --write         write the tables into docs/PERFORMANCE.md";
 
 pub fn run(arguments: &[String]) -> Done {
@@ -48,7 +48,7 @@ pub fn run(arguments: &[String]) -> Done {
         Some(binary) => binary
             .canonicalize()
             .map_err(|why| format!("{}: {why}", binary.display()))?,
-        None => release_broker()?,
+        None => build::dist_broker()?,
     };
     shell::step("measuring clusters");
     shell::run(

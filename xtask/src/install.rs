@@ -2,12 +2,13 @@
 //!
 //! Each step stores its manifests in a stamp file. If a manifest changes, the step runs again.
 
+use crate::dataset;
 use crate::shell::{self, Done};
 use std::fs;
 use std::path::{Path, PathBuf};
 
 /// Program and its Debian package.
-const PROGRAMS: [(&str, &str); 12] = [
+const PROGRAMS: [(&str, &str); 13] = [
     ("kcat", "kafkacat"),
     ("python3", "python3"),
     ("node", "nodejs"),
@@ -20,6 +21,7 @@ const PROGRAMS: [(&str, &str); 12] = [
     ("openssl", "openssl"),
     ("nft", "nftables"),
     ("ip", "iproute2"),
+    ("gdb", "gdb"), // for the stacks after a timeout
 ];
 
 /// Debian's ZooKeeper has no program in PATH.
@@ -39,7 +41,8 @@ pub fn all() -> Done {
     go()?;
     java()?;
     java_applications()?;
-    kerberos()
+    kerberos()?;
+    dataset::run().map(drop)
 }
 
 /// Installs Kafka's broker and tools, for `compare`.

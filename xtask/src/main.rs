@@ -3,6 +3,7 @@
 mod arrows;
 mod background;
 mod broker_folders;
+mod build;
 mod cluster;
 mod compare;
 mod dataset;
@@ -14,6 +15,9 @@ mod installation;
 mod powercut;
 mod python;
 mod shell;
+mod soak;
+mod stages;
+mod suites;
 mod test;
 mod unread_settings;
 mod verify;
@@ -23,10 +27,11 @@ use std::process::ExitCode;
 const USAGE: &str = "\
 usage: cargo xtask COMMAND
 
-  test [--only NAME]...                      install foreign clients into .cache/, run every test (`test help`)
+  test [--only NAME]...                      install foreign clients into .cache/, run every test with fixed seeds (`test help`)
+  soak MINUTES                               search for faults with new seeds, libFuzzer and the release build (`soak help`)
   verify                                     check the sources as CI does; writes nothing
   fix                                        format, apply clippy's suggestions, generate documents
-  fuzz-smoke [SECONDS]                       run each fuzz target for a short time (default 15 s)
+  fuzz-smoke [SECONDS]                       run each fuzz target under libFuzzer for a short time (default 15 s)
   compare [ROW]... [--quick]                 measure ringlog and Apache Kafka (`compare help`)
   cluster [ROW]... [--quick]                 measure three brokers and three-node Kafka (`cluster help`)
   powercut [--rounds N]                      cut the power of a real ext4 under load: no acknowledged record may be lost
@@ -41,6 +46,7 @@ fn main() -> ExitCode {
     };
     let done = match command.as_str() {
         "test" => test::run(rest),
+        "soak" => soak::run(rest),
         "verify" => verify::run(),
         "fix" => fix::run(),
         "fuzz-smoke" => fuzz::smoke(rest),

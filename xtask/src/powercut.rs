@@ -10,7 +10,8 @@
 //! ```
 //! The load (`powercut.py`) uses librdkafka's idempotent producers. They keep running through all rounds.
 
-use crate::compare::{LoopImage, free_port, release_broker, remove_leftovers};
+use crate::build;
+use crate::compare::{LoopImage, free_port, remove_leftovers};
 use crate::install;
 use crate::shell::{self, Done};
 use serde_json::Value;
@@ -88,7 +89,7 @@ pub fn run(arguments: &[String]) -> Done {
         Some(binary) => binary
             .canonicalize()
             .map_err(|why| format!("{}: {why}", binary.display()))?,
-        None => release_broker()?,
+        None => build::release_broker()?,
     };
     // kept outside of the image, to investigate a loss
     let kept = shell::root().join("target/powercut");

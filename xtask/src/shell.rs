@@ -1,8 +1,9 @@
 //! Runs other programs, and finds the project's folders.
 
 use std::ffi::OsStr;
+use std::io::{BufRead, BufReader, Write};
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
+use std::process::{Command, ExitStatus, Stdio};
 
 /// Result of a command. The error is a sentence for the user.
 pub type Done<T = ()> = Result<T, String>;
@@ -45,6 +46,34 @@ pub fn program(name: impl AsRef<OsStr>) -> Command {
     command
 }
 
+/// The same command behind another program that starts it, such as `nice`.
+pub fn wrapped(wrapper: &[&str], command: &Command) -> Command {
+    let mut outer = program(wrapper[0]);
+    outer
+        .args(&wrapper[1..])
+        .arg(command.get_program())
+        .args(command.get_args());
+    if let Some(folder) = command.get_current_dir() {
+        outer.current_dir(folder);
+    }
+    for (name, value) in command.get_envs() {
+        match value {
+            Some(value) => outer.env(name, value),
+            None => outer.env_remove(name),
+        };
+    }
+    outer
+}
+
+/// Fails with every failure of these results, one a line.
+pub fn all_of(results: impl IntoIterator<Item = Done>) -> Done {
+    let failures: Vec<String> = results.into_iter().filter_map(Done::err).collect();
+    if failures.is_empty() {
+        return Ok(());
+    }
+    Err(failures.join("\n"))
+}
+
 /// The command as the user would type it, for messages.
 pub fn line(command: &Command) -> String {
     let mut words = vec![command.get_program().to_string_lossy().into_owned()];
@@ -58,11 +87,33 @@ pub fn run(command: &mut Command) -> Done {
         .stdin(Stdio::null())
         .status()
         .map_err(|why| format!("{}: {why}", line(command)))?;
-    if status.success() {
-        Ok(())
-    } else {
-        Err(format!("{} ended with {status}", line(command)))
+    verdict(command, status)
+}
+
+/// Runs a command like [`run`], and shows each line of its stdout to `look`, too.
+pub fn run_by_line(command: &mut Command, mut look: impl FnMut(&str)) -> Done {
+    let name = line(command);
+    let failed = |why: std::io::Error| format!("{name}: {why}");
+    let mut running = command
+        .stdin(Stdio::null())
+        .stdout(Stdio::piped())
+        .spawn()
+        .map_err(failed)?;
+    if let Some(output) = running.stdout.take() {
+        for bytes in BufReader::new(output).split(b'\n') {
+            let text = String::from_utf8_lossy(&bytes.map_err(failed)?).into_owned();
+            let _ = writeln!(std::io::stdout(), "{text}"); // the reader may have closed the pipe
+            look(&text);
+        }
     }
+    verdict(command, running.wait().map_err(failed)?)
+}
+
+fn verdict(command: &Command, status: ExitStatus) -> Done {
+    if status.success() {
+        return Ok(());
+    }
+    Err(format!("{} ended with {status}", line(command)))
 }
 
 /// Runs a command and appends its output, stdout before stderr. The error names the command.
@@ -73,11 +124,7 @@ pub fn run_kept(command: &mut Command, said: &mut Vec<u8>) -> Done {
         .map_err(|why| format!("{}: {why}", line(command)))?;
     said.extend(done.stdout);
     said.extend(done.stderr);
-    if done.status.success() {
-        Ok(())
-    } else {
-        Err(format!("{} ended with {}", line(command), done.status))
-    }
+    verdict(command, done.status)
 }
 
 /// Runs a command and returns its stdout. The error contains its stderr.

@@ -1,62 +1,39 @@
-//! `cargo xtask verify`: the checks of the sources that CI requires. Writes only into cargo's target folder.
+//! `cargo xtask verify`: the checks of the sources that CI requires. Writes only into cargo's target folder and `.cache/`.
 
 use crate::shell::{self, Done};
-use crate::{arrows, documents, installation, python, unread_settings};
+use crate::stages::Stages;
+use crate::{arrows, build, documents, installation, python, unread_settings};
 
 pub fn run() -> Done {
-    let mut failures = Vec::new();
-    let mut check = |what: &str, done: Done| {
-        if let Err(why) = done {
-            eprintln!("{what}: {why}");
-            failures.push(what.to_string());
-        }
-    };
-    shell::step("formatting");
-    check(
-        "formatting (cargo xtask fix)",
-        shell::run(shell::cargo().args(["fmt", "--all", "--check"])),
-    );
-    shell::step("dependency arrows");
-    check("dependency arrows", arrows::check());
-    check("installation", installation::check());
-    shell::step("clippy");
-    check(
-        "clippy",
-        shell::run(shell::cargo().args([
-            "clippy",
-            "--workspace",
-            "--all-targets",
-            "--quiet",
-            "--",
-            "-D",
-            "warnings",
-        ])),
-    );
-    // `test = false` excludes it from all targets
-    check(
-        "clippy of the cluster simulation",
-        shell::run(shell::cargo().args([
-            "clippy",
-            "--quiet",
-            "--no-default-features",
-            "--features",
-            "planted-bugs",
-            "--test",
-            "cluster_simulation",
-            "--",
-            "-D",
-            "warnings",
-        ])),
-    );
-    shell::step("unread settings");
-    check("settings", unread_settings::check());
-    shell::step("Python");
-    check("Python", python::check());
-    shell::step("documents");
-    check("documents", documents::check());
-    if failures.is_empty() {
-        eprintln!("verified");
-        return Ok(());
-    }
-    Err(format!("{} failed: {}", failures.len(), failures.join(", ")))
+    let mut stages = Stages::default();
+    stages.run("formatting (cargo xtask fix)", || {
+        shell::run(shell::cargo().args(["fmt", "--all", "--check"]))
+    });
+    stages.run("dependency arrows", arrows::check);
+    stages.run("installation", installation::check);
+    // `test = false` excludes the simulation of clusters from all targets; the second command checks nothing else again
+    stages.run("clippy", || {
+        clippy(&["--all-targets"]).and_then(|()| clippy(&["--test", "cluster_simulation"]))
+    });
+    stages.run("rustdoc", rustdoc);
+    stages.run("unread settings", unread_settings::check);
+    stages.run("Python", python::check);
+    stages.run("documents", documents::check);
+    stages.finish()
+}
+
+fn clippy(targets: &[&str]) -> Done {
+    let mut clippy = shell::cargo();
+    clippy
+        .args(["clippy", "--quiet"])
+        .args(build::WORKSPACE)
+        .args(targets);
+    shell::run(clippy.args(["--", "-D", "warnings"]))
+}
+
+fn rustdoc() -> Done {
+    let mut doc = shell::cargo();
+    doc.args(["doc", "--quiet", "--no-deps", "--keep-going"])
+        .args(build::WORKSPACE);
+    shell::run(doc.env("RUSTDOCFLAGS", "-D warnings"))
 }

@@ -36,7 +36,6 @@ mod warming;
 
 pub use place::{LoopImage, remove_leftovers};
 pub use process::free_port;
-pub use session::release_broker;
 
 use crate::shell::Done;
 

@@ -17,7 +17,7 @@ rows (all of them if none is named):
   --target BROKER     ringlog, kafka or both (default both)
   --data-dir DIR      data directories of the brokers (default: the folder for temporary files)
   --loop-image SIZE   measure each row also on a default ext4 of that size (e.g. 40G) in a file, loop-mounted (root)
-  --binary FILE       the ringlog for broker and load (default: build the release)
+  --binary FILE       the ringlog for broker and load (default: build the profile dist)
   --perf              profile the broker during the measurement, and count its system calls afterwards
   --write             write the tables into docs/PERFORMANCE.md, each into the section of its row";
 

@@ -11,6 +11,7 @@ use super::{
     behind, coordinators, idle, latency, machine, partitions, produce, profile, reading, report, restart,
     security,
 };
+use crate::build;
 use crate::install;
 use crate::shell::{self, Done};
 use std::collections::BTreeSet;
@@ -49,7 +50,7 @@ impl Session {
             Some(binary) => binary
                 .canonicalize()
                 .map_err(|why| format!("{}: {why}", binary.display()))?,
-            None => release_broker()?,
+            None => build::dist_broker()?,
         };
         remove_leftovers(&options.data_dir);
         let mut places = vec![(options.data_dir.clone(), "")];
@@ -334,12 +335,4 @@ impl Run<'_> {
         eprintln!("{}", counted?);
         Ok(report)
     }
-}
-
-/// Builds the release broker and returns its path.
-pub fn release_broker() -> Done<PathBuf> {
-    shell::step("building the release broker");
-    shell::run(shell::cargo().args(["build", "--release", "--quiet", "--bin", "ringlog"]))?;
-    let target = std::env::var_os("CARGO_TARGET_DIR").map_or_else(|| PathBuf::from("target"), PathBuf::from);
-    Ok(shell::root().join(target).join("release/ringlog"))
 }

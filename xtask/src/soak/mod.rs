@@ -1,0 +1,202 @@
+//! `cargo xtask soak MINUTES`: searches for faults with everything that depends on chance or takes long. The gate only replays.
+
+mod simulations;
+
+use std::hash::{BuildHasher, RandomState};
+use std::path::Path;
+use std::time::{Duration, Instant};
+
+use crate::shell::{self, Done};
+use crate::stages::Stages;
+use crate::suites::{self, Group};
+use crate::{build, fuzz, install};
+
+const USAGE: &str = "\
+usage: cargo xtask soak MINUTES [OPTION]...
+
+The minutes begin after the builds. A hunt or a suite that has begun runs to its end.
+
+  --only PART   run only this part, and give it all the time; may be repeated
+                  hunts        the simulations must find each planted bug
+                  suites       the suites in a random order, against the release build
+                  fuzz         libFuzzer with the address sanitizer, and new cases of the property tests
+                  simulations  new seeds of the storage engine, the quorum and whole clusters
+  --seed N      repeat the choices of an earlier soak (default: a new seed)";
+
+#[derive(Clone, Copy, Debug, PartialEq)]
+enum Part {
+    Hunts,
+    Suites,
+    Fuzz,
+    Simulations,
+}
+
+/// The parts in their order, with names and shares of the time. Those that cannot stop in the middle come first, so that the others can
+/// make up for them. The hunts have no share: they take as long as the bugs hide.
+const PARTS: [(Part, &str, u32); 4] = [
+    (Part::Hunts, "hunts", 0),
+    (Part::Suites, "suites", 2),
+    (Part::Fuzz, "fuzz", 1),
+    (Part::Simulations, "simulations", 1),
+];
+
+/// Seeds of a soak lie above those of the gate, and leave room to count upwards.
+const SEED_MIN: u64 = 1_000_000;
+const SEED_MAX: u64 = 1 << 48;
+
+/// Cases of each property test, instead of the gate's few.
+const PROPERTY_CASES: &str = "2000";
+
+#[derive(Debug, PartialEq)]
+struct Options {
+    time: Duration,
+    parts: Vec<(Part, &'static str, u32)>,
+    seed: u64,
+}
+
+pub fn run(arguments: &[String]) -> Done {
+    let options = Options::parse(arguments).map_err(|why| format!("{why}\n\n{USAGE}"))?;
+    let Options { time, parts, seed } = &options;
+    shell::step(&format!("soak with --seed {seed}"));
+    let mut stages = Stages::default();
+    if stages.run("builds", || options.prepare()).is_some() {
+        let end = Instant::now() + *time;
+        for (at, &(part, name, share)) in parts.iter().enumerate() {
+            let shares_left: u32 = parts[at..].iter().map(|(_, _, share)| share).sum();
+            let time = end.saturating_duration_since(Instant::now()) * share / shares_left.max(1);
+            stages.run(name, || match part {
+                Part::Hunts => simulations::hunt(),
+                Part::Suites => run_suites(&build::release_broker()?, time, *seed),
+                Part::Fuzz => shell::all_of([properties(*seed), fuzz::search_for(time, *seed)]),
+                Part::Simulations => simulations::search(time, *seed),
+            });
+        }
+    }
+    stages.finish()
+}
+
+impl Options {
+    fn parse(arguments: &[String]) -> Done<Options> {
+        let mut words = arguments.iter();
+        let minutes = words.next().and_then(|text| text.parse::<u16>().ok());
+        let minutes = minutes
+            .filter(|minutes| *minutes > 0)
+            .ok_or("expected a number of minutes")?;
+        let mut seed = SEED_MIN + RandomState::new().hash_one(0) % (SEED_MAX - SEED_MIN);
+        let mut only = Vec::new();
+        while let Some(word) = words.next() {
+            let mut value = || words.next().ok_or_else(|| format!("{word} needs a value"));
+            match word.as_str() {
+                "--only" => only.push(value()?.as_str()),
+                "--seed" => {
+                    let number = value()?.parse().ok().filter(|seed| *seed < SEED_MAX);
+                    seed = number.ok_or_else(|| format!("--seed needs a number below {SEED_MAX}"))?;
+                }
+                other => return Err(format!("{other}: no such option")),
+            }
+        }
+        if let Some(unknown) = only
+            .iter()
+            .find(|word| PARTS.iter().all(|(_, name, _)| name != *word))
+        {
+            return Err(format!("{unknown}: no such part"));
+        }
+        let parts = PARTS
+            .into_iter()
+            .filter(|(_, name, _)| only.is_empty() || only.contains(name));
+        Ok(Options {
+            time: Duration::from_secs(60) * minutes.into(),
+            parts: parts.collect(),
+            seed,
+        })
+    }
+
+    /// Builds everything first, so that no compiler runs beside a suite.
+    fn prepare(&self) -> Done {
+        for (part, ..) in &self.parts {
+            match part {
+                Part::Hunts | Part::Simulations => simulations::prepare()?,
+                Part::Fuzz => fuzz::prepare().and_then(|()| shell::run(build::tests().arg("--no-run")))?,
+                Part::Suites => {
+                    install::all()?;
+                    build::release_broker()?;
+                    without_stores()?;
+                }
+            }
+        }
+        Ok(())
+    }
+}
+
+/// The gate's one build has the clients of etcd and ZooKeeper, and the planted bugs. The broker must also compile without them.
+fn without_stores() -> Done {
+    shell::step("clippy without the optional features");
+    shell::run(shell::cargo().args([
+        "clippy",
+        "--quiet",
+        "--no-default-features",
+        "--",
+        "-D",
+        "warnings",
+    ]))
+}
+
+fn run_suites(broker: &Path, time: Duration, seed: u64) -> Done {
+    let seconds = (time.as_secs() / 2).max(1).to_string();
+    shell::all_of([Group::Steady, Group::Sensitive].map(|group| {
+        let mut suites = suites::command(broker);
+        suites.args(group.arguments()).args(["--seconds", &seconds]);
+        shell::run(suites.env("RINGLOG_TEST_SEED", seed.to_string()))
+    }))
+}
+
+fn properties(seed: u64) -> Done {
+    let mut tests = build::tests();
+    tests.args([
+        "--lib",
+        "--test",
+        "batch",
+        "--",
+        "varint::",
+        "codecs::",
+        "properties::",
+    ]);
+    tests.env("PROPTEST_RNG_SEED", seed.to_string());
+    shell::run(tests.env("PROPTEST_CASES", PROPERTY_CASES))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn parse(line: &str) -> Done<Options> {
+        Options::parse(&line.split_whitespace().map(str::to_owned).collect::<Vec<_>>())
+    }
+
+    /// A misspelled part must not give a soak that searches nothing and passes.
+    #[test]
+    fn options_select_parts_or_are_refused() {
+        let options = parse("30 --only simulations --seed 7 --only fuzz").expect("valid");
+        assert_eq!((options.time.as_secs(), options.seed), (1800, 7));
+        assert_eq!(options.parts, PARTS[2..]);
+        assert_eq!(parse("1").expect("valid").parts, PARTS);
+        for wrong in [
+            "",
+            "0",
+            "soon",
+            "5 --only fuz",
+            "5 --seed",
+            "5 --seed -1",
+            "5 more",
+        ] {
+            assert!(parse(wrong).is_err(), "{wrong}");
+        }
+    }
+
+    /// Otherwise every soak would repeat the one before.
+    #[test]
+    fn each_soak_has_a_new_seed() {
+        let seed = || parse("1").expect("valid").seed;
+        assert_ne!(seed(), seed());
+    }
+}

@@ -1,0 +1,124 @@
+//! The simulations in a soak: new seeds, and the hunts for planted bugs.
+
+use std::fs::OpenOptions;
+use std::io::Write;
+use std::path::Path;
+use std::process::Command;
+use std::time::{Duration, Instant};
+
+use crate::shell::{self, Done};
+use crate::{build, suites};
+
+/// The gate replays the seeds of this file.
+const FOUND_SEEDS: &str = "tests/found-seeds.txt";
+/// A simulation prints this before the name and the number of a failed seed.
+const FINDING: &str = "finding: ";
+
+/// The simulation of the storage engine must find each planted bug within this number of seeds.
+const ENGINE_HUNT_SEEDS: &str = "3000";
+
+/// Each simulation with its seeds in one round, which take some seconds.
+const ROUND: [(&str, u64); 11] = [
+    ("engine", 500),
+    ("quorum", 1000),
+    ("faults", 200),
+    ("transactions", 20),
+    ("groups", 20),
+    ("shares", 20),
+    ("isolation", 10),
+    ("suspension", 10),
+    ("takeover", 10),
+    ("restarts", 5),
+    ("full-store", 10),
+];
+
+pub fn prepare() -> Done {
+    shell::run(build::tests().arg("--no-run"))?;
+    shell::run(build::tests().args(["--no-run", "--test", "cluster_simulation"]))
+}
+
+/// Each planted bug must be found, or the simulations prove less than they claim.
+pub fn hunt() -> Done {
+    let mut engine = build::test_target("simulation", &["planted"]);
+    engine.env("SEEDS", ENGINE_HUNT_SEEDS);
+    let clusters = build::test_target("cluster_simulation", &["planted"]);
+    shell::all_of([run("engine-hunt", &engine), run("cluster-hunt", &clusters)])
+}
+
+/// Runs rounds of new seeds until the time is over, and at least one.
+pub fn search(time: Duration, first_seed: u64) -> Done {
+    let began = Instant::now();
+    let mut results = Vec::new();
+    for round in 0.. {
+        for (name, count) in ROUND {
+            if round > 0 && began.elapsed() > time {
+                return shell::all_of(results);
+            }
+            let first = first_seed + round * count;
+            shell::step(&format!("{name}: FIRST_SEED={first} SEEDS={count}"));
+            let mut seeds = simulation(name);
+            seeds.env("FIRST_SEED", first.to_string());
+            seeds.env("SEEDS", count.to_string());
+            results.push(
+                run(name, &seeds).map_err(|_| format!("{name} fails with FIRST_SEED={first} SEEDS={count}")),
+            );
+        }
+    }
+    shell::all_of(results)
+}
+
+fn simulation(name: &str) -> Command {
+    match name {
+        "engine" => build::test_target("simulation", &[]),
+        "quorum" => {
+            let mut test = build::tests();
+            test.args(["--lib", "--", "--nocapture", "quorum::sim::QUORUM_TEST"]);
+            test
+        }
+        scenario => build::test_target("cluster_simulation", &[scenario]),
+    }
+}
+
+fn run(name: &str, simulation: &Command) -> Done {
+    let mut findings = Vec::new();
+    let done = shell::run_by_line(&mut suites::watched(name, simulation), |line| {
+        findings.extend(line.strip_prefix(FINDING).map(str::to_owned));
+    });
+    keep(&findings, &shell::root().join(FOUND_SEEDS))?;
+    done
+}
+
+/// Appends the findings that the file does not have yet.
+fn keep(findings: &[String], path: &Path) -> Done {
+    for finding in findings {
+        if shell::read(path)?
+            .lines()
+            .any(|line| line.split('#').next().map(str::trim) == Some(finding))
+        {
+            continue;
+        }
+        let file = OpenOptions::new().append(true).open(path);
+        file.and_then(|mut file| writeln!(file, "{finding}"))
+            .map_err(|why| format!("{}: {why}", path.display()))?;
+        shell::step(&format!(
+            "added `{finding}` to {FOUND_SEEDS}: the gate fails until it is mended"
+        ));
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// A finding that is not kept is lost with the log of its soak.
+    #[test]
+    fn a_finding_is_appended_once() {
+        let file = tempfile::NamedTempFile::new().expect("a file");
+        std::fs::write(file.path(), "# findings\nengine 7 # a torn tail\n").expect("written");
+        let findings = ["engine 7", "shares 70", "shares 70", "shares 7"].map(str::to_owned);
+        keep(&findings, file.path()).expect("kept");
+        let expected = "# findings\nengine 7 # a torn tail\nshares 70\nshares 7\n";
+        assert_eq!(shell::read(file.path()).as_deref(), Ok(expected));
+    }
+}
