@@ -2,18 +2,42 @@
 
 use std::fmt::Write;
 
-use super::property::{Applies, Owner, Property, Section, Update};
+use super::property::{Applies, Owner, Property, Update};
 use super::scope::Scope;
 use super::table;
 
 /// The whole page. It is committed; update it with `cargo run -p config --example config_doc >
 /// docs/CONFIG.md`.
 pub fn markdown() -> String {
-    let mut page = String::from(INTRO);
+    let mut contents = Vec::new();
+    let (mut effective, mut without_effect) = (String::new(), String::new());
     for section in table::sections() {
-        section_table(&mut page, section);
+        let documented = section.rows.iter().filter(|row| !row.internal);
+        let (ignored, used): (Vec<&Property>, Vec<&Property>) =
+            documented.partition(|row| matches!(row.applies, Applies::AcceptedNoEffect(_)));
+        let (title, intro) = (section.title, section.intro);
+        // Writing to a String cannot fail.
+        if !used.is_empty() {
+            contents.push(link(title));
+            let _ = write!(
+                effective,
+                "\n## {title}\n\n{intro}\n\n{}",
+                rows(section.owner, &used)
+            );
+        }
+        if !ignored.is_empty() {
+            let _ = write!(without_effect, "\n### {title}\n\n");
+            if used.is_empty() {
+                let _ = write!(without_effect, "{intro}\n\n");
+            }
+            without_effect.push_str(&rows(section.owner, &ignored));
+        }
     }
-    page
+    contents.push(link(WITHOUT_EFFECT));
+    let contents = contents.join(",\n");
+    format!(
+        "{INTRO}\nContents:\n{contents}.\n{effective}\n## {WITHOUT_EFFECT}\n\n{WITHOUT_EFFECT_INTRO}{without_effect}"
+    )
 }
 
 const INTRO: &str = "\
@@ -25,30 +49,40 @@ const INTRO: &str = "\
 and the flags named below override it. ringlog's own properties begin with `ringlog.`. The broker warns about unknown names and
 ignores them. If a property has an invalid value, the broker does not start, and lists all such values with their lines.
 
-`kafka-configs` and `ringlog config` can change some properties while the broker runs: those marked *broker* for single brokers, and
+`ringlog config` and `kafka-configs.sh` can change some properties while the broker runs: those marked *broker* for single brokers, and
 those marked *all brokers* also as the default of all. Topic and group properties can be changed for each topic and group. Order of
 precedence: topic or group, broker, all brokers, file, default.
 
 Some properties can be set for one listener, as `listener.name.<listener>.<property>`, or for one SASL mechanism of it, as
 `listener.name.<listener>.<mechanism>.<property>`, with both names in lower case. Such a value has precedence over that of all listeners.
 
-*No effect* means that the property is accepted, so that existing files and tools work, but does nothing, for the given reason.
-*Rejected* means that only the default is accepted, because the feature does not exist.
+*Rejected* means that only the default is accepted, because the feature does not exist. Kafka's properties that ringlog accepts and
+ignores are listed [at the end](#properties-without-effect).
 ";
 
-fn section_table(page: &mut String, section: &Section) {
-    // Writing to a String cannot fail.
-    let _ = write!(page, "\n## {}\n\n{}\n\n", section.title, section.intro);
-    let changes = if section.owner == Owner::Broker {
-        "Change"
-    } else {
-        "Inherits from"
+const WITHOUT_EFFECT: &str = "Properties without effect";
+
+const WITHOUT_EFFECT_INTRO: &str = "\
+These properties are accepted, so that existing files and tools work, but they do nothing. Each row gives the reason, then the meaning in
+Kafka. Their values must still be valid. At its start, the broker warns about each one that its configuration sets to another value than
+the default.
+";
+
+/// A link to a heading of this page.
+fn link(title: &str) -> String {
+    let anchor = title.to_lowercase().replace(['(', ')'], "").replace(' ', "-");
+    format!("[{title}](#{anchor})")
+}
+
+/// One table. The lists of released properties are made from the rows that begin with a name in backticks.
+fn rows(owner: Owner, properties: &[&Property]) -> String {
+    let changes = match owner {
+        Owner::Broker => "Change",
+        Owner::Topic | Owner::Group => "Inherits from",
     };
-    let _ = writeln!(
-        page,
-        "| Property | Type | Default | Allowed | {changes} | Meaning |\n|---|---|---|---|---|---|"
-    );
-    for row in section.rows.iter().filter(|row| !row.internal) {
+    let mut text =
+        format!("| Property | Type | Default | Allowed | {changes} | Meaning |\n|---|---|---|---|---|---|\n");
+    for row in properties {
         let unit = row.unit.name();
         let kind = row.kind.name().to_ascii_lowercase();
         let kind = if unit.is_empty() {
@@ -56,12 +90,12 @@ fn section_table(page: &mut String, section: &Section) {
         } else {
             format!("{kind}, {unit}")
         };
-        let change = match section.owner {
+        let change = match owner {
             Owner::Broker => change(row).to_owned(),
             Owner::Topic | Owner::Group => row.synonyms.first().map_or_else(String::new, |s| code(s.name)),
         };
         let _ = writeln!(
-            page,
+            text,
             "| {} | {kind} | {} | {} | {change} | {} |",
             code(row.name),
             default(row),
@@ -69,6 +103,7 @@ fn section_table(page: &mut String, section: &Section) {
             meaning(row)
         );
     }
+    text
 }
 
 fn change(row: &Property) -> &'static str {
@@ -137,5 +172,25 @@ mod tests {
             checked_in == markdown(),
             "renew it: cargo run -p config --example config_doc > docs/CONFIG.md"
         );
+    }
+
+    /// An operator who finds a property in the first part must be able to rely on it. None may vanish from the page.
+    #[test]
+    fn each_property_is_listed_once_and_in_the_part_of_its_effect() {
+        let page = markdown();
+        let (first, last) = page.split_once("\n## Properties without effect\n").unwrap();
+        for (part, is_ignored) in [(first, false), (last, true)] {
+            let listed = part
+                .lines()
+                .filter_map(|line| line.strip_prefix("| `")?.split('`').next());
+            let expected = table::sections()
+                .iter()
+                .flat_map(|section| section.rows)
+                .filter(|row| {
+                    !row.internal && matches!(row.applies, Applies::AcceptedNoEffect(_)) == is_ignored
+                })
+                .map(|row| row.name);
+            assert_eq!(Vec::from_iter(listed), Vec::from_iter(expected));
+        }
     }
 }

@@ -15,7 +15,7 @@ use super::read::Reader;
 use super::rules;
 use super::scope::{self, Scope, ScopedName};
 use super::section::reason;
-use super::security::SecurityProtocol;
+use super::security::{ControlTls, SecurityProtocol};
 use super::table;
 
 /// Origin of a setting.
@@ -193,10 +193,18 @@ impl Settings {
                     Some(_) => "it can only be set for all SASL mechanisms together",
                 })
             }
+            Applies::Yes | Applies::RefusedUnlessDefault(_) if self.is_of_control_tls(name) => None,
             Applies::Yes | Applies::RefusedUnlessDefault(_) => (!self.serves(name.listener)).then_some(
                 "clients have no listener with this name (in this place, names are in lower case)",
             ),
         }
+    }
+
+    /// Whether the property belongs to the TLS of the control listener, which serves no clients.
+    fn is_of_control_tls(&self, name: &ScopedName<'_>) -> bool {
+        let control = ControlTls::read(&Reader::broker(Layers::started_with(&self.values)));
+        name.row.name.starts_with("ssl.")
+            && matches!(control, Ok(Some(control)) if control.listener.to_ascii_lowercase() == name.listener)
     }
 
     /// Whether there is a listener for clients whose properties have this name in their prefix.
@@ -255,7 +263,7 @@ const NEEDS_MECHANISM: &str =
 /// Families of Kafka properties without rows, because their features are not supported.
 const FAMILIES: [(&str, &str); 10] = [
     ("sasl.kerberos.", reason::NO_TICKET),
-    ("sasl.", reason::NO_SASL),
+    ("sasl.", reason::NO_OWN_LOGIN),
     ("ssl.", reason::JVM),
     ("remote.", reason::NO_TIERED),
     ("rsm.config.", reason::NO_TIERED),
@@ -433,5 +441,26 @@ mod tests {
                 "foo.bar (line 8): set twice; this value is used",
             ]
         );
+    }
+
+    /// An operator who is told that these settings have no effect removes them, and changes the TLS between brokers.
+    #[test]
+    fn tls_between_brokers_causes_no_warning() {
+        let warned = |tls: &str| -> Vec<String> {
+            let mut settings = Settings::default();
+            let file = format!(
+                "ringlog.store=quorum://1@a:9192\nringlog.control.tls={tls}\nssl.endpoint.identification.algorithm=\n\
+                 ssl.keystore.type=PEM\nlistener.name.controller.ssl.keystore.location=k\n\
+                 listener.name.controller.max.connections=5"
+            );
+            settings.add_file(file.as_bytes()).unwrap();
+            let name = |warning| match warning {
+                Warning::NoEffect { name, .. } => name.replace("listener.name.controller.", ""),
+                other => panic!("{other}"),
+            };
+            settings.warnings().into_iter().map(name).collect()
+        };
+        assert_eq!(warned("required"), ["max.connections"]);
+        assert_eq!(warned("none"), ["max.connections", "ssl.keystore.location"]);
     }
 }

@@ -13,7 +13,7 @@ pub(super) const SECTION: Section = Section {
             .high()
             .kafka_default(
                 "PLAINTEXT://:9092",
-                "without authentication, ports are opened to the network only on request",
+                "by default clients need no login, so only this machine reaches the broker",
             )
             .per_broker()
             .flag("--listen")
@@ -33,11 +33,12 @@ pub(super) const SECTION: Section = Section {
             .per_broker()
             .doc("Which security protocol each listener name uses, as NAME:PROTOCOL."),
         string("inter.broker.listener.name")
-            .doc("Name of the listener used between brokers; unset: the first of listeners."),
+            .doc("Name of the listener through which brokers replicate, with TLS if its protocol is SSL or SASL_SSL; \
+             unset: the first of listeners."),
         string("security.inter.broker.protocol")
             .default("PLAINTEXT")
             .one_of(&["PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"])
-            .no_effect(reason::TLS_TO_CLIENTS)
+            .no_effect(reason::BROKER_LISTENER)
             .doc("Security protocol used between brokers."),
         list("early.start.listeners")
             .high()

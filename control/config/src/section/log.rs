@@ -96,8 +96,8 @@ pub(super) const SECTION: Section = Section {
             .high()
             .cluster_wide()
             .doc(
-                "Number of records after which a partition's segment is synced. Regardless of it, records \
-                 are synced before they are acknowledged.",
+                "Number of records after which a partition's segment is synced. With ringlog.durability=journal, \
+                 all records are synced before they are acknowledged.",
             ),
         long("log.flush.interval.ms")
             .ms()

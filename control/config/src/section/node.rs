@@ -73,7 +73,8 @@ pub(super) const SECTION: Section = Section {
             .doc(
                 "Names of listeners for the controller quorum. They are accepted, but not opened: the \
                  controller runs inside this process. The first one, or CONTROLLER, is the name of the control \
-                 listener in other properties.",
+                 listener in other properties. Its entry in listener.security.protocol.map is not used: \
+                 ringlog.control.tls encrypts the control listener.",
             ),
         list("controller.quorum.bootstrap.servers")
             .default("")

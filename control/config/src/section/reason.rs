@@ -10,8 +10,7 @@ pub(crate) const PATIENT_START: &str = "a broker waits for its store and its con
 pub(crate) const ALWAYS_CONTROLLED: &str = "a stopping broker always moves its leaderships first";
 pub(crate) const VOTERS_IN_STORE: &str = "ringlog.store=quorum://ID@HOST:PORT,... names the voters";
 pub(crate) const ZOOKEEPER_IN_STORE: &str = "ringlog.store=zookeeper://HOST:PORT,... names the servers";
-pub(crate) const VOTERS_BY_HAND: &str =
-    "voters are added by AddRaftVoter (kafka-metadata-quorum add-controller)";
+pub(crate) const VOTERS_BY_HAND: &str = "ringlog cluster add-voter adds voters";
 pub(crate) const ELECTION_LOTS: &str = "the pause is random, within the election timeout";
 pub(crate) const APPENDED_TOGETHER: &str = "records that wait during an append share the next one";
 pub(crate) const NO_SAMPLES: &str = "throttles count bytes, not samples";
@@ -22,7 +21,7 @@ pub(crate) const REQUEST_BUDGET: &str =
     "ringlog.memory.request.bytes and ringlog.connection.max.inflight limit the requests in flight";
 pub(crate) const KERNEL_BUFFERS: &str = "the kernel sizes socket buffers";
 pub(crate) const BACKLOG: &str = "the queue always holds 1024 connections";
-pub(crate) const CORDON: &str = "directories cannot be cordoned yet";
+pub(crate) const CORDON: &str = "directories cannot be cordoned";
 pub(crate) const CLEANER_SHARDS: &str = "each core compacts its own partitions in the background";
 pub(crate) const PURGATORY: &str = "a finished request leaves the purgatory at once";
 pub(crate) const OFFSETS_PLAIN: &str = "offsets are stored uncompressed";
@@ -31,13 +30,14 @@ pub(crate) const OFFSETS_BATCHING: &str = "commits that arrive together share a 
 pub(crate) const PROTOCOLS_BY_FEATURE: &str =
     "features of the cluster, such as group.version, enable the protocols";
 pub(crate) const ALWAYS_VERIFIED: &str = "leaders always check it";
-pub(crate) const NO_TWO_PHASE_COMMIT: &str = "two-phase commit is not supported yet";
+pub(crate) const NO_TWO_PHASE_COMMIT: &str = "two-phase commit is not supported";
 pub(crate) const FIXED_SAMPLES: &str = "client quotas always count eleven samples of one second";
-pub(crate) const NO_TIERED: &str = "tiered storage is not supported yet";
+pub(crate) const NO_TIERED: &str = "tiered storage is not supported";
 pub(crate) const TLS_VERSIONS: &str = "ssl.enabled.protocols names the versions";
-pub(crate) const TLS_TO_CLIENTS: &str = "brokers do not connect to each other over TLS yet";
+pub(crate) const BROKER_LISTENER: &str =
+    "brokers replicate over TLS if the listener in inter.broker.listener.name has it";
 pub(crate) const ANY_CERTIFICATE: &str = "a changed certificate may have any names";
-pub(crate) const NO_SASL: &str = "this part of SASL is not supported yet";
+pub(crate) const NO_OWN_LOGIN: &str = "brokers recognise each other by the cluster's secret, without a login";
 pub(crate) const NO_TICKET: &str = "a broker needs its keytab only, and no ticket";
 pub(crate) const NO_OWN_TOKEN: &str = "brokers recognise each other without tokens";
 pub(crate) const METADATA_FIRST: &str = "a broker reads all permissions before it accepts clients";
@@ -45,7 +45,7 @@ pub(crate) const NO_PROVIDERS: &str = "values are used literally";
 pub(crate) const JAVA_RULES: &str = "Java classes cannot run here, so the rules would not be enforced";
 pub(crate) const JVM: &str = "there is no JVM";
 pub(crate) const PROMETHEUS: &str = "metrics are Prometheus metrics";
-pub(crate) const NO_TELEMETRY: &str = "client telemetry is not supported yet";
+pub(crate) const NO_TELEMETRY: &str = "client telemetry is not supported";
 pub(crate) const TEST_ONLY: &str = "it exists for tests";
 pub(crate) const DECOMPRESSED: &str = "ringlog.max.decompressed.batch.bytes limits whole batches instead";
 pub(crate) const WARMUP_TASKS: &str = "like Kafka 4.4, the broker assigns no warm-up tasks";

@@ -87,8 +87,8 @@ pub(super) const SECTION: Section = Section {
             .default("none")
             .endpoint_or_none()
             .doc(
-                "HOST:PORT for connections between the brokers' control threads; none: any port on the \
-                 first listener's interface. A quorum uses its voters' addresses instead.",
+                "HOST:PORT for connections between the brokers' control threads; none: this node's address \
+                 among the voters in ringlog.store, otherwise any port on the first listener's interface.",
             ),
         string("ringlog.control.tls")
             .default("none")
@@ -196,7 +196,7 @@ pub(super) const SECTION: Section = Section {
             .doc(
                 "Memory for recent records of busy partitions, from which consumers that are behind are \
                  served. It fills with use, and shrinks while memory is short. Each core gets an equal part, at \
-                 least 16 MiB. Responses that clients leave unread can add a quarter. -1: 60 % of the \
+                 least 16 MiB. Responses that clients leave unread come on top. -1: 60 % of the \
                  memory that the process may use, after 256 MiB for each core.",
             ),
         long("ringlog.journal.file.bytes")

@@ -7,7 +7,7 @@ use crate::property::{Owner, Section, boolean, class, int, list, long, password,
 pub(super) const SECTION: Section = Section {
     title: "Security",
     intro: "How clients log in, what they may do, and how connections are encrypted: [SECURITY.md](SECURITY.md). \
-     Settings that would suggest a protection that does not exist are rejected at start. While the broker runs, an open listener takes \
+     While the broker runs, an open listener takes \
      another keystore and truststore, with its prefix. All other properties of listeners can be changed together with a new one.",
     owner: Owner::Broker,
     rows: &[
@@ -58,16 +58,16 @@ pub(super) const SECTION: Section = Section {
         string("sasl.mechanism.inter.broker.protocol")
             .default("GSSAPI")
             .per_broker()
-            .no_effect(reason::NO_SASL)
+            .no_effect(reason::NO_OWN_LOGIN)
             .doc("SASL mechanism between brokers."),
         string("sasl.mechanism.controller.protocol")
             .default("GSSAPI")
             .high()
-            .no_effect(reason::NO_SASL)
+            .no_effect(reason::NO_OWN_LOGIN)
             .doc("SASL mechanism for connections to controllers."),
         class("sasl.server.callback.handler.class")
             .per_mechanism()
-            .doc("Java class that checks SASL credentials. Kafka's two for OAUTHBEARER choose between signed tokens (the default) and unsigned ones."),
+            .doc("Java class that checks SASL credentials. Kafka's two for OAUTHBEARER choose between signed tokens (the default) and unsigned ones. Other classes never run: OAUTHBEARER rejects them, and the other mechanisms only warn."),
         int("sasl.server.max.receive.size")
             .default("524288")
             .bytes()
@@ -104,8 +104,7 @@ pub(super) const SECTION: Section = Section {
             .low()
             .per_broker()
             .per_listener()
-            .no_effect(reason::TLS_TO_CLIENTS)
-            .doc("How host names are checked against certificates."),
+            .doc("Empty: the certificates of other brokers need not name their hosts. With any other value they must."),
         string("ssl.principal.mapping.rules")
             .default("DEFAULT")
             .low()
@@ -144,7 +143,7 @@ pub(super) const SECTION: Section = Section {
         string("ssl.truststore.location")
             .per_broker()
             .per_listener()
-            .doc("File with the certificates that issue those of clients. It is read again when it changes."),
+            .doc("File with the certificates that issue those of clients and of other brokers. It is read again when it changes."),
         password("ssl.truststore.password")
             .per_broker()
             .per_listener()

@@ -5,7 +5,7 @@ use crate::property::{Owner, Section, boolean, int, long, string};
 
 pub(super) const SECTION: Section = Section {
     title: "Tiered storage",
-    intro: "Segments in remote storage are not supported yet.",
+    intro: "Segments in remote storage are not supported.",
     owner: Owner::Broker,
     rows: &[
         boolean("remote.log.storage.system.enable")

@@ -61,8 +61,8 @@ pub(super) const SECTION: Section = Section {
             .at_least(1)
             .synonyms(&[same("log.flush.interval.messages")])
             .doc(
-                "Number of records after which a partition's segment is synced. Regardless of it, records \
-                 are synced before they are acknowledged.",
+                "Number of records after which a partition's segment is synced. With ringlog.durability=journal, \
+                 all records are synced before they are acknowledged.",
             ),
         long("flush.ms")
             .default("9223372036854775807")
