@@ -11,6 +11,7 @@ use net::connection::{ConnectionContext, Request};
 use types::{AclOperation, CLUSTER_NAME, ErrorCode, Principal, ResourceType};
 
 use super::permissions::Permissions;
+use crate::audit::Requester;
 
 /// The permissions that the requests of an API need.
 #[derive(Clone, Copy, Debug)]
@@ -28,8 +29,8 @@ pub struct RequestContext {
     /// The connection, with the listener, address and software of the client.
     pub connection: Rc<ConnectionContext>,
     pub api_version: i16,
-    pub(super) needs: Needs,
-    pub(super) permissions: Rc<Permissions>,
+    needs: Needs,
+    permissions: Rc<Permissions>,
     throttle_time: Cell<Duration>,
     /// Set if the client has a quota for the time that its requests take.
     pub work: Option<Rc<dyn WorkQuota>>,
@@ -77,11 +78,11 @@ impl RequestContext {
         match self.lacking(resource_type, name) {
             None => {
                 if let Some(operation) = self.needed_on(resource_type).next() {
-                    self.allowed(operation, resource_type, name);
+                    self.requester().allowed(operation, resource_type, name);
                 }
                 Ok(())
             }
-            Some(operation) => Err(self.denied(operation, resource_type, name)),
+            Some(operation) => Err(self.requester().denied(operation, resource_type, name)),
         }
     }
 
@@ -121,10 +122,10 @@ impl RequestContext {
     ) -> Result<(), ErrorCode> {
         match self.allows(operation, resource_type, name) {
             true => {
-                self.allowed(operation, resource_type, name);
+                self.requester().allowed(operation, resource_type, name);
                 Ok(())
             }
-            false => Err(self.denied(operation, resource_type, name)),
+            false => Err(self.requester().denied(operation, resource_type, name)),
         }
     }
 
@@ -143,7 +144,8 @@ impl RequestContext {
     pub fn authorize_creation(&self, topic: &str) -> Result<(), ErrorCode> {
         match self.allows(AclOperation::Create, ResourceType::Cluster, CLUSTER_NAME) {
             true => {
-                self.allowed(AclOperation::Create, ResourceType::Topic, topic);
+                self.requester()
+                    .allowed(AclOperation::Create, ResourceType::Topic, topic);
                 Ok(())
             }
             false => self.require(AclOperation::Create, ResourceType::Topic, topic),
@@ -158,6 +160,16 @@ impl RequestContext {
         {
             true => Ok(()),
             false => self.require_on_cluster(AclOperation::IdempotentWrite),
+        }
+    }
+
+    /// The client, for the audit trail.
+    pub fn requester(&self) -> Requester<'_> {
+        Requester {
+            audit: &self.permissions.audit,
+            principal: &self.principal,
+            connection: &self.connection,
+            api: self.needs.api,
         }
     }
 

@@ -8,7 +8,7 @@ use coordinator::VisibleTopics;
 use metadata::acl::{AclEntries, Authorizer, Client};
 use types::{AclOperation, Principal, ResourceType};
 
-use super::audit::Audit;
+use crate::audit::Audit;
 
 /// Follows the cluster's entries, so a change reaches connections that are open.
 pub struct Permissions {

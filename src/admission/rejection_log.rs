@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use reactor::Instant;
 
-use crate::access::shortened;
+use crate::audit::shortened;
 
 /// Lines per [`WINDOW`], for all shards together. A guess: enough to see every host of a small cluster.
 const LINES_MAX: u32 = 10;

@@ -8,9 +8,10 @@ use kafka_protocol::messages::{AddOffsetsToTxnRequest, AddOffsetsToTxnResponse};
 use metadata::controller::InternalTopic;
 use types::{AclOperation, ErrorCode, ProducerEpoch, ProducerId, ResourceType};
 
+use super::Api;
 use super::end_txn::for_client;
-use super::{Api, auto_create};
 use crate::coordinators::transactions;
+use crate::handling::auto_create;
 use crate::request::{Call, Outcome};
 use crate::shard::Shard;
 

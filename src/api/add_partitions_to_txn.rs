@@ -15,11 +15,12 @@ use kafka_protocol::messages::{AddPartitionsToTxnRequest, AddPartitionsToTxnResp
 use metadata::image::ClusterImage;
 use types::{AclOperation, ErrorCode, ProducerEpoch, ProducerId, ResourceType};
 
+use super::Api;
 use super::end_txn::for_client;
-use super::reply::topic_name;
-use super::{Api, locate};
 use crate::access::RequestContext;
 use crate::coordinators::transactions;
+use crate::handling::locate;
+use crate::handling::reply::topic_name;
 use crate::request::{Call, Outcome};
 use crate::shard::Shard;
 

@@ -10,7 +10,7 @@ use metadata::controller::{AlterClientQuotas, ApiError, QuotaAlteration, Request
 use types::{AclOperation, ErrorCode, ResourceType};
 
 use super::Api;
-use super::control_error::code_and_message;
+use crate::handling::control_error::code_and_message;
 use crate::request::{Call, Hangup, Outcome};
 use crate::shard::Shard;
 

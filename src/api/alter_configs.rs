@@ -8,7 +8,8 @@ use kafka_protocol::messages::alter_configs_response::AlterConfigsResourceRespon
 use kafka_protocol::messages::{AlterConfigsRequest, AlterConfigsResponse};
 use metadata::controller::{AlterConfigs, AlterConfigsResource, Request, Response};
 
-use super::{Api, altered, changed_listeners};
+use super::Api;
+use crate::handling::{altered, changed_listeners};
 use crate::request::{Call, Hangup, Outcome};
 use crate::shard::Shard;
 

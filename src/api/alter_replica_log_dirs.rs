@@ -10,7 +10,8 @@ use kafka_protocol::messages::alter_replica_log_dirs_response::{
 use kafka_protocol::messages::{AlterReplicaLogDirsRequest, AlterReplicaLogDirsResponse, TopicName};
 use types::{AclOperation, ErrorCode, ResourceType, TopicIdPartition};
 
-use super::{Api, by_partition};
+use super::Api;
+use crate::handling::by_partition;
 use crate::log_dirs::DirIndex;
 use crate::request::{Call, Outcome};
 use crate::shard::{Shard, alter_directory};

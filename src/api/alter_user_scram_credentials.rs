@@ -9,8 +9,8 @@ use net::sasl::ScramKeys;
 use types::{AclOperation, ResourceType, ScramHash};
 
 use super::Api;
-use super::control_error::code_and_message;
-use super::reply::text;
+use crate::handling::control_error::code_and_message;
+use crate::handling::reply::text;
 use crate::request::{Call, Hangup, Outcome};
 use crate::shard::Shard;
 

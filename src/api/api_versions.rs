@@ -11,8 +11,8 @@ use net::message;
 use net::versions_beyond_crate::{ApiVersionsRequest, ApiVersionsResponse};
 use types::ErrorCode;
 
-use super::reply::text;
 use super::{Api, TABLE};
+use crate::handling::reply::text;
 use crate::request::{Call, Outcome};
 use crate::shard::Shard;
 

@@ -14,8 +14,8 @@ use types::{AclOperation, ErrorCode, ResourceType};
 
 use super::Api;
 use super::describe_groups::authorized_operations;
-use super::reply::{optional, text, topic_name};
 use crate::coordinators::groups;
+use crate::handling::reply::{optional, text, topic_name};
 use crate::request::{Call, Hangup, Outcome};
 use crate::shard::Shard;
 

@@ -10,8 +10,9 @@ use metadata::controller::serves_consumer_groups;
 use types::{AclOperation, ErrorCode, ResourceType};
 use uuid::Uuid;
 
-use super::{Api, assigned_member};
+use super::Api;
 use crate::coordinators::groups;
+use crate::handling::assigned_member;
 use crate::request::{Call, Hangup, Outcome};
 use crate::shard::Shard;
 

@@ -10,8 +10,8 @@ use metadata::controller::{CreateAcls, Request, Response};
 use types::{AclOperation, ResourceType};
 
 use super::Api;
-use super::changed_acls::change;
-use super::control_error::code_and_message;
+use crate::handling::changed_acls::change;
+use crate::handling::control_error::code_and_message;
 use crate::request::{Call, Outcome};
 use crate::shard::Shard;
 

@@ -7,8 +7,8 @@ use metadata::controller::{CreateDelegationToken, DelegationTokenState, Request}
 use types::{AclOperation, ErrorCode, Principal, ResourceType};
 
 use super::Api;
-use super::reply::text;
-use super::token_requests::{NO_TIME, REQUESTER_SINCE, change_token, check_login, token_key};
+use crate::handling::reply::text;
+use crate::handling::token_requests::{NO_TIME, REQUESTER_SINCE, change_token, check_login, token_key};
 use crate::request::{Call, Hangup, Outcome};
 use crate::shard::Shard;
 

@@ -9,8 +9,8 @@ use metadata::controller::{ApiError, CreatePartitions, NewPartitions, Request, R
 use types::{AclOperation, BrokerId, ErrorCode, ResourceType};
 
 use super::Api;
-use super::control_error::code_and_message;
-use super::reply::topic_name;
+use crate::handling::control_error::code_and_message;
+use crate::handling::reply::topic_name;
 use crate::request::{Call, Hangup, Outcome};
 use crate::shard::Shard;
 

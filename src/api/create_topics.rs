@@ -10,8 +10,8 @@ use metadata::controller::{ApiError, CreateTopics, CreatedTopic, NamedResult, Ne
 use types::{AclOperation, BrokerId, ErrorCode, PartitionId, ResourceType};
 
 use super::Api;
-use super::control_error::code_and_message;
-use super::reply::{optional, text, topic_name};
+use crate::handling::control_error::code_and_message;
+use crate::handling::reply::{optional, text, topic_name};
 use crate::request::{Call, Hangup, Outcome};
 use crate::shard::Shard;
 use crate::shard::topic_config::view;

@@ -10,10 +10,10 @@ use metadata::controller::{DeleteAcls, Request, Response};
 use types::{AclOperation, ResourceType};
 
 use super::Api;
-use super::changed_acls::change;
-use super::control_error::code_and_message;
 use super::describe_acls::string;
-use super::reply::text;
+use crate::handling::changed_acls::change;
+use crate::handling::control_error::code_and_message;
+use crate::handling::reply::text;
 use crate::request::{Call, Outcome};
 use crate::shard::Shard;
 

@@ -6,10 +6,10 @@ use types::{AclOperation, ResourceType};
 use coordinator::group::{DeletableGroupResult as Deleted, DeleteGroupsRequest as Delete, Request, Response};
 use net::versions_beyond_crate::{DeletableGroupResult, DeleteGroupsRequest, DeleteGroupsResponse};
 
-use super::reply::{optional, text};
 use super::{Api, share_group_offsets};
+use crate::audit::Change;
 use crate::coordinators::groups;
-use crate::request::Change;
+use crate::handling::reply::{optional, text};
 use crate::request::{Call, Hangup, Outcome};
 use crate::shard::Shard;
 

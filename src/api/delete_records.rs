@@ -13,8 +13,9 @@ use metadata::controller::InternalTopic;
 use types::{AclOperation, Offset, ResourceType};
 use types::{ErrorCode, TopicIdPartition};
 
-use super::{Api, by_partition};
-use crate::request::Change;
+use super::Api;
+use crate::audit::Change;
+use crate::handling::by_partition;
 use crate::request::{Call, Outcome};
 use crate::shard::Shard;
 

@@ -10,8 +10,8 @@ use metadata::image::ClusterImage;
 use uuid::Uuid;
 
 use super::Api;
-use super::control_error::code_and_message;
-use super::reply::topic_name;
+use crate::handling::control_error::code_and_message;
+use crate::handling::reply::topic_name;
 use crate::request::{Call, Hangup, Outcome};
 use crate::shard::Shard;
 

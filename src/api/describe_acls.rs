@@ -10,7 +10,8 @@ use metadata::acl::AclFilter;
 use types::{AclOperation, ErrorCode, ResourceType};
 
 use super::Api;
-use super::reply::text;
+use crate::handling::changed_acls::NO_AUTHORIZER;
+use crate::handling::reply::text;
 use crate::request::{Call, Outcome};
 use crate::shard::Shard;
 
@@ -18,9 +19,6 @@ pub static API: Api = Api::new(29, "DescribeAcls", (1, 3), |shard, call| {
     Box::pin(answer(shard, call))
 })
 .needs(&[(AclOperation::Describe, ResourceType::Cluster)]);
-
-/// Kafka's message.
-pub(super) const NO_AUTHORIZER: &str = "No Authorizer is configured.";
 
 async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
     let request: DescribeAclsRequest = call.decode()?;

@@ -9,7 +9,7 @@ use net::control_state::{self, ControlState};
 use types::ErrorCode;
 
 use super::Api;
-use super::reply::text;
+use crate::handling::reply::text;
 use crate::request::{Call, Outcome};
 use crate::shard::{Endpoint, Shard};
 

@@ -11,8 +11,9 @@ use kafka_protocol::messages::{DescribeConfigsRequest, DescribeConfigsResponse};
 use metadata::image::{ClusterImage, ConfigResource, ResourceKind};
 use types::{AclOperation, ErrorCode, ResourceType};
 
-use super::reply::{optional, text};
-use super::{Api, broker_loggers, config_permission};
+use super::Api;
+use crate::handling::reply::{optional, text};
+use crate::handling::{broker_loggers, config_permission};
 use crate::request::{Call, Outcome};
 use crate::shard::Shard;
 use crate::shard::topic_config::{overrides, view};

@@ -13,9 +13,9 @@ use metadata::record::DelegationTokenRecord;
 use types::{AclOperation, ErrorCode, ResourceType};
 
 use super::Api;
-use super::reply::text;
-use super::token_requests::{REQUESTER_SINCE, check_login, token_key};
 use crate::access::RequestContext;
+use crate::handling::reply::text;
+use crate::handling::token_requests::{REQUESTER_SINCE, check_login, token_key};
 use crate::request::{Call, Outcome};
 use crate::shard::Shard;
 

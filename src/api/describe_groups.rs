@@ -9,8 +9,8 @@ use kafka_protocol::messages::{DescribeGroupsRequest, DescribeGroupsResponse, Gr
 
 use super::Api;
 use super::describe_cluster::OPERATIONS_NOT_ASKED;
-use super::reply::{optional, text};
 use crate::coordinators::groups;
+use crate::handling::reply::{optional, text};
 use crate::request::{Call, Hangup, Outcome};
 use crate::shard::Shard;
 

@@ -12,7 +12,7 @@ use net::versions_beyond_crate::{
 use types::{AclOperation, ErrorCode, ResourceType};
 
 use super::Api;
-use super::reply::text;
+use crate::handling::reply::text;
 use crate::log_dirs::{DirIndex, LogDir};
 use crate::request::{Call, Outcome};
 use crate::shard::Shard;

@@ -8,7 +8,8 @@ use kafka_protocol::messages::describe_producers_response::{
 use kafka_protocol::messages::{DescribeProducersRequest, DescribeProducersResponse};
 use types::{AclOperation, ErrorCode, ResourceType, TopicIdPartition};
 
-use super::{Api, by_partition};
+use super::Api;
+use crate::handling::by_partition;
 use crate::request::{Call, Outcome};
 use crate::shard::Shard;
 

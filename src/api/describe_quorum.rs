@@ -11,10 +11,11 @@ use kafka_protocol::messages::{BrokerId, DescribeQuorumRequest, DescribeQuorumRe
 use metadata::quorum::{Description, ReplicaKey, ReplicaState, VoterSet};
 use types::{AclOperation, DirectoryId, ErrorCode, ResourceType};
 
-use super::reply::text;
-use super::{Api, Keeper, quorum};
+use super::{Api, Keeper};
 use crate::cluster::connection_pool::QUORUM_TIMEOUT;
 use crate::cluster::quorum_wire::{describe, describe_at_version, describe_refused};
+use crate::handling::quorum;
+use crate::handling::reply::text;
 use crate::log_dirs::DirIndex;
 use crate::request::{Call, Outcome};
 use crate::shard::Shard;

@@ -11,8 +11,8 @@ use types::{AclOperation, ErrorCode, ResourceType};
 
 use super::Api;
 use super::metadata::NO_LEADER;
-use super::reachable_brokers::ReachableBrokers;
-use super::reply::{broker_ids, topic_name};
+use crate::handling::reachable_brokers::ReachableBrokers;
+use crate::handling::reply::{broker_ids, topic_name};
 use crate::request::{Call, Outcome};
 use crate::shard::Shard;
 

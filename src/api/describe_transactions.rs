@@ -8,9 +8,9 @@ use kafka_protocol::messages::{DescribeTransactionsRequest, DescribeTransactions
 use types::{AclOperation, ErrorCode, ResourceType};
 
 use super::Api;
-use super::reply::{text, topic_name};
 use crate::access::RequestContext;
 use crate::coordinators::transactions;
+use crate::handling::reply::{text, topic_name};
 use crate::request::{Call, Hangup, Outcome};
 use crate::shard::Shard;
 

@@ -8,9 +8,9 @@ use metadata::controller::{ApiError, ElectLeaders, ElectedPartition, ElectionTyp
 use types::{AclOperation, ErrorCode, PartitionId, ResourceType};
 
 use super::Api;
-use super::by_topic::by_topic;
-use super::control_error::code_and_message;
-use super::reply::topic_name;
+use crate::handling::by_topic::by_topic;
+use crate::handling::control_error::code_and_message;
+use crate::handling::reply::topic_name;
 use crate::request::{Call, Hangup, Outcome};
 use crate::shard::Shard;
 

@@ -7,7 +7,7 @@ use metadata::controller::{ExpireDelegationToken, Request};
 use metadata::delegation_token::TokenDigest;
 
 use super::Api;
-use super::token_requests::{change_token, code_and_expiry};
+use crate::handling::token_requests::{change_token, code_and_expiry};
 use crate::request::{Call, Outcome};
 use crate::shard::Shard;
 

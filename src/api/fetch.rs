@@ -15,13 +15,14 @@ use net::fetch::{
 use types::{AclOperation, ErrorCode, ResourceType, TopicIdPartition};
 use uuid::Uuid;
 
-use super::read_partitions::{self, Target};
-use super::{Api, locate};
+use super::Api;
 use crate::access::RequestContext;
 use crate::fetch::read::{FetchBounds, PartitionRead};
 use crate::fetch::session::{
     FetchKey, FetchSpec, LastSent, Plan, PlanKind, SessionError, SessionRequest, TopicRef,
 };
+use crate::handling::locate;
+use crate::handling::read_partitions::{self, Target};
 use crate::quotas::delivery::Delivery;
 use crate::replication::{self, FollowerCall};
 use crate::request::{Call, Outcome, bytes_at_once};

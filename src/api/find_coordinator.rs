@@ -8,8 +8,9 @@ use kafka_protocol::messages::find_coordinator_response::Coordinator;
 use kafka_protocol::messages::{BrokerId, FindCoordinatorRequest, FindCoordinatorResponse};
 use types::{AclOperation, CLUSTER_NAME, ErrorCode, ResourceType};
 
-use super::reply::text;
-use super::{Api, auto_create, locate};
+use super::Api;
+use crate::handling::reply::text;
+use crate::handling::{auto_create, locate};
 use crate::request::{Call, Outcome};
 use crate::shard::{Endpoint, Shard};
 use metadata::controller::{InternalTopic, all_serve_transactions};

@@ -10,7 +10,8 @@ use metadata::controller::{
     IncrementalAlterConfigs, IncrementalAlterConfigsResource, IncrementalOperation, Request, Response,
 };
 
-use super::{Api, altered, changed_listeners};
+use super::Api;
+use crate::handling::{altered, changed_listeners};
 use crate::request::{Call, Hangup, Outcome};
 use crate::shard::Shard;
 

@@ -12,8 +12,8 @@ use kafka_protocol::messages::{JoinGroupRequest, JoinGroupResponse};
 use uuid::Uuid;
 
 use super::Api;
-use super::reply::{optional, text};
 use crate::coordinators::groups;
+use crate::handling::reply::{optional, text};
 use crate::request::{Call, Hangup, Outcome};
 use crate::shard::Shard;
 

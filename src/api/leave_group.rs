@@ -10,8 +10,8 @@ use kafka_protocol::messages::leave_group_response::MemberResponse;
 use kafka_protocol::messages::{LeaveGroupRequest, LeaveGroupResponse};
 
 use super::Api;
-use super::reply::{optional, text};
 use crate::coordinators::groups;
+use crate::handling::reply::{optional, text};
 use crate::request::{Call, Hangup, Outcome};
 use crate::shard::Shard;
 

@@ -8,7 +8,7 @@ use metadata::image::ResourceKind;
 use types::{AclOperation, ErrorCode, ResourceType};
 
 use super::Api;
-use super::reply::text;
+use crate::handling::reply::text;
 use crate::request::{Call, Outcome};
 use crate::shard::Shard;
 

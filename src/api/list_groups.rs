@@ -8,8 +8,8 @@ use kafka_protocol::messages::list_groups_response::ListedGroup;
 use kafka_protocol::messages::{GroupId, ListGroupsRequest, ListGroupsResponse};
 
 use super::Api;
-use super::reply::text;
 use crate::coordinators::groups;
+use crate::handling::reply::text;
 use crate::request::{Call, Hangup, Outcome};
 use crate::shard::Shard;
 

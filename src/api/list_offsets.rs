@@ -10,7 +10,8 @@ use net::versions_beyond_crate::{ListOffsetsRequest, ListOffsetsResponse};
 use types::{AclOperation, ResourceType, Timestamp};
 use types::{ErrorCode, TopicIdPartition};
 
-use super::{Api, by_partition};
+use super::Api;
+use crate::handling::by_partition;
 use crate::partition::check_leader_epoch;
 use crate::request::{Call, Outcome};
 use crate::shard::Shard;

@@ -10,7 +10,7 @@ use metadata::image::{ClusterImage, PartitionImage, TopicImage};
 use types::{AclOperation, PartitionId, ResourceType};
 
 use super::Api;
-use super::reply::{broker_ids, topic_name};
+use crate::handling::reply::{broker_ids, topic_name};
 use crate::request::{Call, Outcome};
 use crate::shard::Shard;
 
@@ -81,7 +81,7 @@ mod tests {
     use uuid::Uuid;
 
     use super::*;
-    use crate::api::reply::text;
+    use crate::handling::reply::text;
 
     /// Topic `still` has a partition at rest. Topic `moving` has one at rest, one that adds broker 3, and one
     /// that removes broker 2.

@@ -11,8 +11,8 @@ use net::versions_beyond_crate::{ListTransactionsRequest, ListTransactionsRespon
 use types::{AclOperation, ErrorCode, ResourceType};
 
 use super::Api;
-use super::reply::text;
 use crate::coordinators::transactions;
+use crate::handling::reply::text;
 use crate::request::{Call, Outcome};
 use crate::shard::Shard;
 

@@ -12,10 +12,11 @@ use types::PartitionId;
 use types::{AclOperation, ErrorCode, ResourceType};
 use uuid::Uuid;
 
+use super::Api;
 use super::describe_cluster::{OPERATIONS_NOT_ASKED, controller};
-use super::reachable_brokers::ReachableBrokers;
-use super::reply::{broker_ids, text, topic_name};
-use super::{Api, auto_create};
+use crate::handling::auto_create;
+use crate::handling::reachable_brokers::ReachableBrokers;
+use crate::handling::reply::{broker_ids, text, topic_name};
 use crate::request::{Call, Outcome};
 use crate::shard::Shard;
 

@@ -7,8 +7,8 @@ use net::versions_beyond_crate::{OffsetCommitRequest, OffsetCommitResponse};
 use types::{AclOperation, ResourceType};
 
 use super::Api;
-use super::committed_offsets::CommittedOffsets;
 use crate::coordinators::groups;
+use crate::handling::committed_offsets::CommittedOffsets;
 use crate::request::{Call, Hangup, Outcome};
 use crate::shard::Shard;
 

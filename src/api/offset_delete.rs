@@ -12,9 +12,10 @@ use kafka_protocol::messages::{OffsetDeleteRequest, OffsetDeleteResponse};
 use metadata::image::ClusterImage;
 use types::{AclOperation, ErrorCode, ResourceType};
 
-use super::reply::topic_name;
-use super::{Api, locate};
+use super::Api;
 use crate::coordinators::groups;
+use crate::handling::locate;
+use crate::handling::reply::topic_name;
 use crate::request::{Call, Hangup, Outcome};
 use crate::shard::Shard;
 

@@ -9,9 +9,10 @@ use net::versions_beyond_crate::{
 };
 use types::{AclOperation, ErrorCode, ResourceType};
 
-use super::reply::text;
-use super::{Api, locate};
+use super::Api;
 use crate::coordinators::groups;
+use crate::handling::locate;
+use crate::handling::reply::text;
 use crate::request::{Call, Hangup, Outcome};
 use crate::shard::Shard;
 

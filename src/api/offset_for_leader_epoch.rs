@@ -11,7 +11,8 @@ use kafka_protocol::messages::{OffsetForLeaderEpochRequest, OffsetForLeaderEpoch
 use types::{AclOperation, LeaderEpoch, ResourceType};
 use types::{ErrorCode, TopicIdPartition};
 
-use super::{Api, by_partition};
+use super::Api;
+use crate::handling::by_partition;
 use crate::partition::check_leader_epoch;
 use crate::request::{Call, Outcome};
 use crate::shard::Shard;

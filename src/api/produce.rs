@@ -21,9 +21,10 @@ use net::produce::{
 };
 use types::{AclOperation, ErrorCode, Offset, ResourceType};
 
-use super::{Api, locate};
+use super::Api;
 use crate::access::RequestContext;
 use crate::coordinators::confirmation::{self, Claim, Since};
+use crate::handling::locate;
 use crate::partition::ProduceError;
 use crate::partition::{Origin, Partition};
 use crate::request::{Call, Outcome};

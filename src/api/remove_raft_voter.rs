@@ -3,7 +3,8 @@
 use kafka_protocol::messages::RemoveRaftVoterRequest;
 use types::{AclOperation, ResourceType};
 
-use super::{Api, quorum};
+use super::Api;
+use crate::handling::quorum;
 
 pub static API: Api = Api::of_quorum(81, "RemoveRaftVoter", (0, 0), |shard, call| {
     Box::pin(quorum::change::<RemoveRaftVoterRequest>(shard, call))

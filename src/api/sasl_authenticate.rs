@@ -1,5 +1,5 @@
 //! SaslAuthenticate on an open connection: the client renews its login (KIP-368). Before the first login,
-//! [`login`](super::login) answers it.
+//! `dispatch::login` answers it.
 
 use std::rc::Rc;
 use std::time::Duration;
@@ -11,9 +11,9 @@ use net::sasl::{Denied, Progress, ServerLogin, Session};
 use types::ErrorCode;
 
 use super::Api;
-use super::known_users::KnownUsers;
-use super::login::{accepted, failed, lifetime, prepare};
-use super::reply::text;
+use crate::handling::known_users::KnownUsers;
+use crate::handling::reply::text;
+use crate::handling::sasl_token::{accepted, failed, lifetime, prepare};
 use crate::request::{Call, Outcome};
 use crate::shard::Shard;
 

@@ -1,5 +1,5 @@
 //! SaslHandshake on an open connection: the client renews its login (KIP-368). Before the first login,
-//! [`login`](super::login) answers it.
+//! `dispatch::login` answers it.
 
 use std::rc::Rc;
 
@@ -8,7 +8,7 @@ use net::sasl::{Handshake, IllegalState, new_nonce};
 use types::ErrorCode;
 
 use super::Api;
-use super::reply::text;
+use crate::handling::reply::text;
 use crate::request::{Call, Outcome};
 use crate::shard::Shard;
 

@@ -8,8 +8,9 @@ use net::versions_beyond_crate::{
 };
 use types::{AclOperation, ErrorCode, ResourceType};
 
-use super::{Api, share_acknowledgements};
+use super::Api;
 use crate::coordinators::groups;
+use crate::handling::share_acknowledgements;
 use crate::request::{Call, Outcome};
 use crate::shard::Shard;
 use crate::shares::connections;

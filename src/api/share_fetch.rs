@@ -13,8 +13,9 @@ use reactor::SendChunk;
 use types::{AclOperation, ErrorCode, PartitionId, ResourceType, TopicIdPartition};
 use uuid::Uuid;
 
-use super::{Api, locate, share_acknowledgements};
+use super::Api;
 use crate::coordinators::groups;
+use crate::handling::{locate, share_acknowledgements};
 use crate::request::{Call, Outcome};
 use crate::shard::Shard;
 use crate::shares::connections;

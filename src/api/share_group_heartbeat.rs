@@ -9,8 +9,9 @@ use kafka_protocol::messages::ShareGroupHeartbeatRequest;
 use metadata::controller::serves_share_groups;
 use types::{AclOperation, ErrorCode, ResourceType};
 
-use super::{Api, assigned_member};
+use super::Api;
 use crate::coordinators::{groups, share_states};
+use crate::handling::assigned_member;
 use crate::request::{Call, Hangup, Outcome};
 use crate::shard::Shard;
 

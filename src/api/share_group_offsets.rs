@@ -23,9 +23,10 @@ use net::versions_beyond_crate::{
 use types::{AclOperation, ErrorCode, PartitionId, ResourceType, TopicIdPartition};
 use uuid::Uuid;
 
-use super::reply::text;
-use super::{Api, locate};
+use super::Api;
 use crate::coordinators::{groups, share_states};
+use crate::handling::locate;
+use crate::handling::reply::text;
 use crate::request::{Call, Hangup, Outcome};
 use crate::shard::Shard;
 use crate::shares;

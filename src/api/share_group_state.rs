@@ -57,7 +57,7 @@ async fn ask(shard: &Rc<Shard>, call: &Call, request: Request) -> Result<Option<
     let topic = image
         .topic(key.topic_id)
         .ok_or(ErrorCode::UnknownTopicOrPartition)?;
-    if super::locate::partition(topic, key.partition).is_none() {
+    if crate::handling::locate::partition(topic, key.partition).is_none() {
         return Err(ErrorCode::UnknownTopicOrPartition);
     }
     share_states::ask_here(shard, &key.to_string(), request).await

@@ -15,9 +15,9 @@ use types::{AclOperation, ErrorCode, ResourceType};
 
 use super::Api;
 use super::describe_groups::authorized_operations;
-use super::reply::{optional, text};
 use super::streams_group_heartbeat::listed;
 use crate::coordinators::groups;
+use crate::handling::reply::{optional, text};
 use crate::request::{Call, Hangup, Outcome};
 use crate::shard::Shard;
 

@@ -17,8 +17,8 @@ use net::versions_beyond_crate::{
 use types::{AclOperation, ErrorCode, ResourceType};
 
 use super::Api;
-use super::reply::{optional, text};
 use crate::coordinators::groups;
+use crate::handling::reply::{optional, text};
 use crate::request::{Call, Hangup, Outcome};
 use crate::shard::Shard;
 

@@ -11,8 +11,8 @@ use coordinator::group::{
 use kafka_protocol::messages::{SyncGroupRequest, SyncGroupResponse};
 
 use super::Api;
-use super::reply::optional;
 use crate::coordinators::groups;
+use crate::handling::reply::optional;
 use crate::request::{Call, Hangup, Outcome};
 use crate::shard::Shard;
 

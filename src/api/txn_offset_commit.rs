@@ -7,9 +7,9 @@ use net::versions_beyond_crate::{TxnOffsetCommitRequest, TxnOffsetCommitResponse
 use types::{AclOperation, ProducerEpoch, ProducerId, ResourceType};
 
 use super::Api;
-use super::committed_offsets::CommittedOffsets;
 use crate::coordinators::confirmation::{Claim, Since};
 use crate::coordinators::groups;
+use crate::handling::committed_offsets::CommittedOffsets;
 use crate::request::{Call, Hangup, Outcome};
 use crate::shard::Shard;
 

@@ -7,7 +7,7 @@ use metadata::controller::{Request, Response, UnregisterBroker};
 use types::{AclOperation, BrokerId, ResourceType};
 
 use super::Api;
-use super::control_error::code_and_message;
+use crate::handling::control_error::code_and_message;
 use crate::request::{Call, Hangup, Outcome};
 use crate::shard::Shard;
 

@@ -9,8 +9,8 @@ use kafka_protocol::messages::{UpdateFeaturesRequest, UpdateFeaturesResponse};
 use metadata::controller::{ApiError, FeatureUpdate, NamedResult, Request, Response, UpdateFeatures};
 
 use super::Api;
-use super::control_error::code_and_message;
-use super::reply::text;
+use crate::handling::control_error::code_and_message;
+use crate::handling::reply::text;
 use crate::request::{Call, Hangup, Outcome};
 use crate::shard::Shard;
 

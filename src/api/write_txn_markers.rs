@@ -13,8 +13,8 @@ use net::versions_beyond_crate::{WriteTxnMarkersRequest, WriteTxnMarkersResponse
 use types::{AclOperation, ErrorCode, ProducerEpoch, ProducerId, ResourceType};
 
 use super::Api;
-use super::reply::topic_name;
 use crate::coordinators::markers;
+use crate::handling::reply::topic_name;
 use crate::partition::Marker;
 use crate::request::{Call, Outcome};
 use crate::shard::Shard;

@@ -4,7 +4,7 @@ use bytes::BytesMut;
 use engine::batch::{BatchBuilder, BuildError};
 use types::Offset;
 
-use crate::access::AuditRecord;
+use super::trail::AuditRecord;
 
 /// More than the lengths and deltas of a record need.
 const RECORD_OVERHEAD_BYTES: usize = 40;

@@ -1,133 +1,18 @@
-//! Writes events to the audit topic, `__ringlog_audit`. Each shard has a task for its own ones. Clients never wait for it.
+//! The audit trail: who changed the cluster, and what was allowed or denied. It goes to the log and to the topic `__ringlog_audit`.
+//!
+//! A request reports through its [`Requester`]. The [`Audit`] of its shard merges equal events and queues them, and `writer` appends them.
 
+mod asked;
 mod batch;
+mod change;
+mod events;
+mod repetitions;
+mod requester;
+mod trail;
+mod writer;
 
-use std::rc::Rc;
-use std::time::Duration;
-
-use metadata::controller::{ApiError, AutoCreateTopics, InternalTopic, Request, Response, all_know_audit};
-use metadata::image::TopicImage;
-use types::{ErrorCode, TopicIdPartition};
-
-use crate::cluster::connection_pool::Purpose;
-use crate::replication::Destination;
-use crate::shard::{Shard, topic_config};
-use batch::Built;
-
-/// Events that arrive within this time share a batch.
-const LINGER: Duration = Duration::from_millis(100);
-/// Pause after a failed attempt. There are always some while the topic gets its first leaders.
-const RETRY_AFTER: Duration = Duration::from_secs(1);
-/// The same while the broker stops.
-const RETRY_SOON: Duration = Duration::from_millis(50);
-/// Failed attempts before the log says so, and between its lines.
-const ATTEMPTS_PER_LINE: usize = 30;
-/// How long a broker that stops waits for the topic.
-const LAST_PATIENCE: Duration = Duration::from_secs(3);
-
-#[derive(Debug, thiserror::Error)]
-enum WriteError {
-    #[error("a broker of an earlier version does not know the topic")]
-    Upgrading,
-    #[error("the topic cannot be created: {0}")]
-    NotCreated(ApiError),
-    #[error("no partition has a leader")]
-    NoLeader,
-    #[error("partition {partition} does not take them: {code}")]
-    Refused { partition: i32, code: ErrorCode },
-    #[error("the events do not fit a batch: {0}")]
-    Build(#[from] engine::batch::BuildError),
-}
-
-/// Starts to write the events of this shard. Ends with it.
-pub async fn start(shard: Rc<Shard>) {
-    reactor::spawn(write(shard)).detach();
-}
-
-/// Writes what waits. A broker that stops does it before it gives up its partitions.
-pub async fn flush(shard: Rc<Shard>) {
-    let audit = &shard.permissions.audit;
-    audit.end_windows();
-    let _others_may_take_them = reactor::timeout(LAST_PATIENCE, audit.trail().end()).await;
-}
-
-/// Writes the last events, after the last request. Other brokers may lead the topic now.
-pub async fn finish(shard: Rc<Shard>) {
-    flush(shard.clone()).await;
-    let events = shard.permissions.audit.trail().waiting_count();
-    if events > 0 {
-        let topic = InternalTopic::AUDIT;
-        tracing::error!(events, topic, "events are lost: the topic does not take them");
-    }
-}
-
-async fn write(shard: Rc<Shard>) {
-    let trail = shard.permissions.audit.trail().clone();
-    let mut failures = 0;
-    loop {
-        trail.arrival().await;
-        trail.pause(LINGER).await;
-        let Err(error) = write_batch(&shard, failures).await else {
-            failures = 0;
-            continue;
-        };
-        failures += 1;
-        if failures % ATTEMPTS_PER_LINE == 0 {
-            let events = trail.waiting_count();
-            tracing::warn!(reason = %error, events, "events for the audit topic wait");
-        }
-        reactor::sleep(RETRY_SOON).await;
-        trail.pause(RETRY_AFTER).await;
-    }
-}
-
-/// Writes the oldest events. After `failures`, it tries another partition.
-async fn write_batch(shard: &Rc<Shard>, failures: usize) -> Result<(), WriteError> {
-    let image = match shard.image().topic_by_name(InternalTopic::AUDIT) {
-        Some(_) => shard.image(),
-        None if !all_know_audit(&shard.image()) => return Err(WriteError::Upgrading),
-        None => {
-            create(shard).await?;
-            shard.image()
-        }
-    };
-    let topic = image.topic_by_name(InternalTopic::AUDIT);
-    let to = topic.and_then(|topic| destination(shard, topic, failures));
-    let to = to.ok_or(WriteError::NoLeader)?;
-    let max_bytes = topic_config::resolve(shard, &image, InternalTopic::AUDIT).max_message_bytes;
-    let trail = shard.permissions.audit.trail();
-    let Built { records, count } = trail.peek(|events| batch::build(events, max_bytes as usize))?;
-    to.append(shard, Purpose::Audit, records)
-        .await
-        .map_err(|code| WriteError::Refused {
-            partition: to.partition.partition.0,
-            code,
-        })?;
-    trail.written(count);
-    Ok(())
-}
-
-/// Prefers partitions that this broker leads: it does not need the others for them.
-fn destination(shard: &Shard, topic: &TopicImage, failures: usize) -> Option<Destination> {
-    let led = topic.partitions.iter();
-    let led = led.filter_map(|(index, partition)| Some((partition.leader?, *index)));
-    let (mut here, elsewhere): (Vec<_>, Vec<_>) = led.partition(|(leader, _)| *leader == shard.node.id);
-    here.extend(elsewhere);
-    let (leader, index) = *here.get(failures % here.len().max(1))?;
-    Some(Destination {
-        topic: topic.name.clone(),
-        partition: TopicIdPartition::new(topic.id, index),
-        leader,
-    })
-}
-
-async fn create(shard: &Rc<Shard>) -> Result<(), WriteError> {
-    let names = vec![InternalTopic::AUDIT.to_owned()];
-    let create = Request::AutoCreateTopics(AutoCreateTopics { names });
-    let answer = shard.call_controller(create).await;
-    let refused = match answer.map_err(WriteError::NotCreated)? {
-        Response::AutoCreateTopics(results) => results.into_iter().find_map(|topic| topic.result.err()),
-        _ => None,
-    };
-    refused.map_or(Ok(()), |error| Err(WriteError::NotCreated(error)))
-}
+pub use asked::Asked;
+pub use change::Change;
+pub use events::{Audit, shortened};
+pub use requester::Requester;
+pub use writer::{Broker, finish, flush, start};

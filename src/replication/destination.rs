@@ -7,13 +7,16 @@ use std::time::Duration;
 use bytes::BytesMut;
 use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use kafka_protocol::messages::{ProduceRequest, TopicName};
+use metadata::controller::{ApiError, InternalTopic, Request, Response};
+use metadata::image::ClusterImage;
 use net::text;
 use types::{BrokerId, ErrorCode, TopicIdPartition};
 
+use crate::audit::{self, Audit};
 use crate::cluster::connection_pool::Purpose;
 use crate::coordinators::share_states;
 use crate::partition::Origin;
-use crate::shard::{Shard, scatter};
+use crate::shard::{Shard, scatter, topic_config};
 
 /// Kafka's default of `request.timeout.ms`.
 const TIMEOUT: Duration = Duration::from_secs(30);
@@ -94,4 +97,41 @@ async fn append_here(shard: Rc<Shard>, key: TopicIdPartition, records: BytesMut)
     let appended = appended.inspect_err(|_| shard.disk_failed(&partition));
     let end = appended.map_err(|error| error.code())?.commit_offset();
     shard.replicated(&partition, end).await
+}
+
+impl audit::Broker for Shard {
+    fn id(&self) -> BrokerId {
+        self.node.id
+    }
+
+    fn audit(&self) -> &Audit {
+        &self.permissions.audit
+    }
+
+    fn image(&self) -> Arc<ClusterImage> {
+        Shard::image(self)
+    }
+
+    fn max_message_bytes(&self, image: &ClusterImage) -> usize {
+        topic_config::resolve(self, image, InternalTopic::AUDIT).max_message_bytes as usize
+    }
+
+    async fn call_controller(&self, request: Request) -> Result<Response, ApiError> {
+        Shard::call_controller(self, request).await
+    }
+
+    async fn append(
+        self: &Rc<Self>,
+        partition: TopicIdPartition,
+        leader: BrokerId,
+        records: BytesMut,
+    ) -> Result<(), ErrorCode> {
+        let topic = InternalTopic::AUDIT.into();
+        let destination = Destination {
+            topic,
+            partition,
+            leader,
+        };
+        destination.append(self, Purpose::Audit, records).await
+    }
 }

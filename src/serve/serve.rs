@@ -30,12 +30,12 @@ use crate::access::first_user;
 use crate::admin::{self, Life, Running, Stage};
 use crate::admission;
 use crate::admission::RejectionLog;
-use crate::api;
 use crate::audit;
 use crate::cluster::connector::Connector;
 use crate::cluster::control_channel::{self, Protection};
 use crate::cluster::quorum_wire::{Meeting, QuorumApis};
 use crate::cluster::store::{self, StoreConfigError};
+use crate::dispatch;
 use crate::listeners::{Listeners, OpenError};
 use crate::log_dirs::{self, Checkpoint, Directories, FoundPartitions, Locked, ReplayProgress};
 use crate::machine::address::{self, ListenError};
@@ -241,7 +241,7 @@ pub async fn run<G>(
         ports,
         controller,
         image: started.image.clone(),
-        connect_clients: api::connect_clients,
+        connect_clients: dispatch::connect_clients,
     });
     let mut shards = Shards::start(setups, &cores, backend, last_run).await?;
     let checkpoints = start_upkeep(&node, &directories, &main);

@@ -8,15 +8,18 @@ use std::path::Path;
 use crate::shell::{self, Done};
 
 /// Layers from the bottom up. A folder may use the layers below its own.
-const LAYERS: [&[&str]; 11] = [
+const LAYERS: [&[&str]; 14] = [
+    &["audit"],
     &["machine", "logging", "watchdog", "metrics", "access"],
     &["tls"],
     &["admission", "cluster", "issuers", "log_dirs", "quotas"],
     &["listeners", "partition"],
     &["fetch"],
     CIRCLE,
-    &["audit", "request"],
+    &["request"],
+    &["handling"],
     &["api"],
+    &["dispatch"],
     &["admin"],
     &["serve"],
     &["lib"],

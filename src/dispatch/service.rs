@@ -17,9 +17,10 @@ use net::transport::Transport;
 use reactor::Instant;
 use reactor::sync::Budget;
 
-use super::{Answer, Api, TABLE, api_versions, find, login, sasl_authenticate, sasl_handshake};
+use super::login;
 use crate::access::{RequestContext, WorkQuota, answer_proof};
 use crate::admission::Rejected;
+use crate::api::{Answer, Api, TABLE, api_versions, find, sasl_authenticate, sasl_handshake};
 use crate::request::{Call, ChargedWork, Hangup};
 use crate::shard::{Clients, Shard};
 

@@ -1,163 +1,18 @@
-//! Audit log: the broker that handles a client's request logs each change that it made to the cluster.
+//! Finds the changes that a request to the controller has made.
 
 use std::collections::BTreeSet;
 use std::fmt::Write;
 
 use config::{self, Owner};
 use metadata::acl::AclBinding;
-use metadata::controller::{ApiError, IncrementalOperation, Request, Response};
+use metadata::controller::{IncrementalOperation, Request, Response};
 use metadata::image::{ClusterImage, ResourceKind};
-use types::{AclOperation, ErrorCode};
 
-use crate::access::{AUDIT, ChangeRecord, shortened};
-use crate::request::Call;
-use crate::shard::Shard;
-
-/// One logged change.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Change {
-    TopicCreated {
-        topic: String,
-        partitions: usize,
-        replicas: usize,
-    },
-    TopicDeleted {
-        topic: String,
-    },
-    PartitionsAdded {
-        topic: String,
-        /// The new total.
-        partitions: i32,
-    },
-    ConfigsChanged {
-        /// `topic`, for example.
-        kind: String,
-        name: String,
-        changes: String,
-    },
-    QuotasChanged {
-        entity: String,
-        changes: String,
-    },
-    BrokerUnregistered {
-        broker: i32,
-    },
-    CredentialsChanged {
-        user: String,
-    },
-    TokenCreated {
-        token: String,
-        owner: String,
-    },
-    /// Renewed, shortened or removed.
-    TokenChanged {
-        token: String,
-        owner: String,
-        /// In ms since 1970.
-        expires: i64,
-    },
-    RecordsDeleted {
-        topic: String,
-        /// The new log start offset of each partition.
-        starts: String,
-    },
-    GroupDeleted {
-        group: String,
-    },
-    AclCreated {
-        acl: String,
-    },
-    AclDeleted {
-        acl: String,
-    },
-}
-
-impl Call {
-    /// Sends a client's request to the controller, and logs the changes.
-    pub async fn control(&self, shard: &Shard, request: Request) -> Result<Response, ApiError> {
-        self.context.authorize_for_cluster().map_err(ApiError::of)?;
-        let asked = Asked::of(&request, &shard.image());
-        let response = match self.ask_controller(shard, request).await {
-            Err(error) if error.code == ErrorCode::RequestTimedOut && !matches!(asked, Asked::Nothing) => {
-                self.context.changed(&ChangeRecord {
-                    operation: AclOperation::Alter,
-                    resource_type: "CLUSTER",
-                    resource: types::CLUSTER_NAME,
-                    details: "the controller has not answered: the change may have been made".to_owned(),
-                });
-                return Err(error);
-            }
-            answered => answered?,
-        };
-        for change in asked.changes(&response) {
-            self.log(&change);
-        }
-        Ok(response)
-    }
-
-    /// Logs a change that this client made, and records it in the audit topic.
-    pub fn log(&self, change: &Change) {
-        self.context.changed(&change.record());
-        let client = self.request.connection.peer;
-        let client_id = shortened(&self.request.header.client_id);
-        let principal = self.context.principal.to_string();
-        let principal = shortened(&principal);
-        // Strings are logged as escaped fields, because clients choose the names.
-        match change {
-            Change::TopicCreated {
-                topic,
-                partitions,
-                replicas,
-            } => {
-                tracing::info!(target: AUDIT, topic, partitions, replicas, %client, client_id, principal, "topic created")
-            }
-            Change::TopicDeleted { topic } => {
-                tracing::info!(target: AUDIT, topic, %client, client_id, principal, "topic deleted")
-            }
-            Change::PartitionsAdded { topic, partitions } => {
-                tracing::info!(target: AUDIT, topic, partitions, %client, client_id, principal, "partitions added");
-            }
-            Change::ConfigsChanged { kind, name, changes } => {
-                let resource = format!("{kind} {name}");
-                tracing::info!(target: AUDIT, resource, changes, %client, client_id, principal, "configs changed");
-            }
-            Change::QuotasChanged { entity, changes } => {
-                tracing::info!(target: AUDIT, entity, changes, %client, client_id, principal, "quotas changed");
-            }
-            Change::BrokerUnregistered { broker } => {
-                tracing::info!(target: AUDIT, broker, %client, client_id, principal, "broker unregistered");
-            }
-            Change::RecordsDeleted { topic, starts } => {
-                tracing::info!(target: AUDIT, topic, starts, %client, client_id, principal, "records deleted");
-            }
-            Change::CredentialsChanged { user } => {
-                tracing::info!(target: AUDIT, user, %client, client_id, principal, "credentials changed")
-            }
-            Change::TokenCreated { token, owner } => {
-                tracing::info!(target: AUDIT, token, owner, principal, %client, client_id, "delegation token created");
-            }
-            Change::TokenChanged {
-                token,
-                owner,
-                expires,
-            } => {
-                tracing::info!(target: AUDIT, token, owner, expires, principal, %client, client_id, "expiry of a delegation token changed");
-            }
-            Change::GroupDeleted { group } => {
-                tracing::info!(target: AUDIT, group, %client, client_id, principal, "group deleted")
-            }
-            Change::AclCreated { acl } => {
-                tracing::info!(target: AUDIT, acl, %client, client_id, principal, "access control entry created");
-            }
-            Change::AclDeleted { acl } => {
-                tracing::info!(target: AUDIT, acl, %client, client_id, principal, "access control entry deleted");
-            }
-        }
-    }
-}
+use super::change::Change;
+use super::events::shortened;
 
 /// The parts of a request that are needed for the log and missing in the controller's response.
-enum Asked {
+pub enum Asked {
     /// The request changes nothing, or only validates.
     Nothing,
     Topics,
@@ -178,7 +33,7 @@ enum Asked {
 }
 
 impl Asked {
-    fn of(request: &Request, image: &ClusterImage) -> Asked {
+    pub fn of(request: &Request, image: &ClusterImage) -> Asked {
         match request {
             Request::CreateTopics(create) if !create.validate_only => Asked::Topics,
             Request::DeleteTopics(_) => Asked::Topics,
@@ -243,7 +98,7 @@ impl Asked {
         }
     }
 
-    fn changes(&self, response: &Response) -> Vec<Change> {
+    pub fn changes(&self, response: &Response) -> Vec<Change> {
         match (self, response) {
             (Asked::Topics, Response::CreateTopics(results))
             | (Asked::MissingTopics(_), Response::AutoCreateTopics(results)) => results

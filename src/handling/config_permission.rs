@@ -6,7 +6,7 @@ use types::{CLUSTER_NAME, ErrorCode, ResourceType};
 use crate::request::Call;
 
 /// Checks that the client may perform the API's operation on the configs of a resource.
-pub(super) fn authorize(call: &Call, resource_type: i8, name: &str) -> Result<(), ErrorCode> {
+pub fn authorize(call: &Call, resource_type: i8, name: &str) -> Result<(), ErrorCode> {
     match ResourceKind::from_id(resource_type) {
         Some(ResourceKind::Topic) => call.context.authorize(ResourceType::Topic, name),
         Some(ResourceKind::Group) => call.context.authorize(ResourceType::Group, name),

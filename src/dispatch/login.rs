@@ -4,10 +4,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use bytes::{BufMut, Bytes, BytesMut};
-use config::SaslSettings;
-use kafka_protocol::messages::{
-    SaslAuthenticateRequest, SaslAuthenticateResponse, SaslHandshakeRequest, SaslHandshakeResponse,
-};
+use kafka_protocol::messages::{SaslAuthenticateRequest, SaslHandshakeRequest, SaslHandshakeResponse};
 use kafka_protocol::protocol::{Encodable, HeaderVersion};
 use net::connection::{CloseReason, ConnectionContext, Reply, Request};
 use net::frame_receiver::{LostConnection, receive_single};
@@ -15,7 +12,7 @@ use net::header::RequestHeader;
 use net::member_proof::is_member_proof;
 use net::message::{self, DecodeError, EncodeError};
 use net::sasl::{
-    Denied, Framing, Handshake, Identity, Progress, ServerLogin, Session, Unexpected, bearer_token, new_nonce,
+    Denied, Framing, Handshake, Identity, Progress, ServerLogin, Session, Unexpected, new_nonce,
 };
 use net::transport::Transport;
 use net::versions_beyond_crate::ApiVersionsRequest;
@@ -23,10 +20,11 @@ use reactor::SendChunk;
 use reactor::sync::Budget;
 use types::{ErrorCode, Principal, SaslMechanism};
 
-use super::known_users::KnownUsers;
-use super::reply::text;
-use super::{api_versions, find, sasl_authenticate, sasl_handshake};
 use crate::access::answer_proof;
+use crate::api::{api_versions, find, sasl_authenticate, sasl_handshake};
+use crate::handling::known_users::KnownUsers;
+use crate::handling::reply::text;
+use crate::handling::sasl_token::{accepted, failed, lifetime, prepare};
 use crate::listeners::{ClosedListener, Logins};
 use crate::shard::Shard;
 
@@ -112,31 +110,6 @@ enum Failure {
 struct Answer {
     chunks: Vec<SendChunk>,
     session: Option<Session>,
-}
-
-/// How long a login with this mechanism is valid, unless its credential ends earlier. `None`: as long as its
-/// connection.
-pub(super) fn lifetime(sasl: &SaslSettings, mechanism: SaslMechanism) -> Option<Duration> {
-    sasl.session_ms
-        .get(&mechanism)
-        .copied()
-        .map(Duration::from_millis)
-}
-
-/// Lets the broker read the key that a token of OAUTHBEARER needs. Call it before the token is checked.
-pub(super) async fn prepare(
-    logins: &Logins,
-    mechanism: Option<SaslMechanism>,
-    token: &[u8],
-) -> Result<(), Denied> {
-    if mechanism == Some(SaslMechanism::OAuthBearer)
-        && let (Some(tokens), Some(token)) = (&logins.tokens, bearer_token(token))
-    {
-        let prepared = tokens.prepare(token).await;
-        // Java's client gives up after a refusal, and its token may be valid.
-        return prepared.map_err(|why| Denied::Transient(why.to_string()));
-    }
-    Ok(())
 }
 
 impl Login<'_> {
@@ -326,22 +299,6 @@ impl Login<'_> {
             logins: self.logins,
         }
     }
-}
-
-/// The answer to a token. The client learns how long its login is valid.
-pub(super) fn accepted(token: Bytes, lifetime: Option<Duration>) -> SaslAuthenticateResponse {
-    let lifetime_ms = lifetime.map_or(0, |lifetime| {
-        i64::try_from(lifetime.as_millis()).unwrap_or(i64::MAX)
-    });
-    SaslAuthenticateResponse::default()
-        .with_auth_bytes(token)
-        .with_session_lifetime_ms(lifetime_ms)
-}
-
-pub(super) fn failed(message: Option<String>) -> SaslAuthenticateResponse {
-    SaslAuthenticateResponse::default()
-        .with_error_code(ErrorCode::SaslAuthenticationFailed.code())
-        .with_error_message(message.map(text))
 }
 
 fn encode<T: Encodable + HeaderVersion>(

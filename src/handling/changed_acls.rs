@@ -3,14 +3,16 @@
 use metadata::controller::{ApiError, Request, Response};
 use types::ErrorCode;
 
-use super::describe_acls::NO_AUTHORIZER;
 use crate::request::{Call, Hangup};
 use crate::shard::Shard;
+
+/// Kafka's message.
+pub const NO_AUTHORIZER: &str = "No Authorizer is configured.";
 
 type Results<T> = Vec<Result<T, ApiError>>;
 
 /// The controller's results for the `count` parts of a request. `results` returns other responses as the error.
-pub(super) async fn change<T: Clone>(
+pub async fn change<T: Clone>(
     shard: &Shard,
     call: &Call,
     request: Request,

@@ -14,7 +14,7 @@ use crate::request::{Call, Outcome};
 use crate::shard::Shard;
 
 /// The answer of the quorum's leader, through the first voter that responds. `None` if none does.
-pub(super) async fn ask<T: kafka_protocol::protocol::Request>(
+pub async fn ask<T: kafka_protocol::protocol::Request>(
     shard: &Shard,
     timeout: Duration,
     request: &T,
@@ -38,7 +38,7 @@ pub(super) async fn ask<T: kafka_protocol::protocol::Request>(
 const CHANGE_TIMEOUT: Duration = Duration::from_secs(8);
 
 /// Forwards a change of the voters.
-pub(super) async fn change<T: RaftVoterRequest>(shard: Rc<Shard>, mut call: Call) -> Outcome
+pub async fn change<T: RaftVoterRequest>(shard: Rc<Shard>, mut call: Call) -> Outcome
 where
     T::Response: Encodable + HeaderVersion + Throttled,
 {

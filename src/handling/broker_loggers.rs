@@ -44,7 +44,7 @@ fn levels() -> [(&'static str, &'static str); 6] {
 }
 
 /// The loggers of the broker with this id, which must be this broker. `names` selects some of them.
-pub(super) fn describe(
+pub fn describe(
     shard: &Shard,
     broker: &str,
     names: Option<&[&str]>,

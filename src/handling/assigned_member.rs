@@ -10,7 +10,7 @@ use super::reply::optional;
 use crate::request::{Call, Outcome};
 
 /// Topics to which a member subscribes by name. It needs permission for each, and first for the group.
-pub(super) fn subscribed(
+pub fn subscribed(
     call: &Call,
     group_id: &str,
     names: Option<Vec<TopicName>>,
@@ -23,7 +23,7 @@ pub(super) fn subscribed(
 }
 
 /// ShareGroupHeartbeat has another response type, with the same fields and bytes.
-pub(super) fn reply(call: &Call, answer: Answer) -> Outcome {
+pub fn reply(call: &Call, answer: Answer) -> Outcome {
     let assignment = answer.assignment.map(|partitions| {
         let topics = partitions.into_iter().map(|(topic_id, partitions)| {
             TopicPartitions::default()

@@ -11,7 +11,7 @@ use super::repetitions::Repetitions;
 use super::trail::{AuditEvent, AuditTrail, Outcome, limited};
 
 /// The target of all audit lines, for `RUST_LOG`. It stays the same if modules get other names.
-pub const AUDIT: &str = "ringlog::audit";
+pub(super) const AUDIT: &str = "ringlog::audit";
 
 /// Different denials, and different failed logins, that a shard remembers. A guess: more than one misconfigured
 /// application causes.
@@ -79,7 +79,7 @@ pub struct Audit {
 }
 
 impl Audit {
-    pub(super) fn new(broker: i32) -> Audit {
+    pub fn new(broker: i32) -> Audit {
         let trail = Rc::new(AuditTrail::new(broker));
         let selected = Rc::new(Cell::new(AuditedEvents::default()));
         let denied = {
@@ -219,8 +219,8 @@ pub fn shortened(text: &str) -> &str {
 
 #[cfg(test)]
 mod tests {
-    use super::super::tests::run;
     use super::*;
+    use crate::access::tests::run;
 
     fn outcomes(audit: &Audit) -> Vec<(String, u64)> {
         audit.trail().peek(|records| {

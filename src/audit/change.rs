@@ -1,0 +1,206 @@
+//! Changes of the cluster, as lines of the log and as records of the audit topic.
+
+use std::net::SocketAddr;
+
+use types::AclOperation;
+
+use super::events::AUDIT;
+
+/// One logged change.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Change {
+    TopicCreated {
+        topic: String,
+        partitions: usize,
+        replicas: usize,
+    },
+    TopicDeleted {
+        topic: String,
+    },
+    PartitionsAdded {
+        topic: String,
+        /// The new total.
+        partitions: i32,
+    },
+    ConfigsChanged {
+        /// `topic`, for example.
+        kind: String,
+        name: String,
+        changes: String,
+    },
+    QuotasChanged {
+        entity: String,
+        changes: String,
+    },
+    BrokerUnregistered {
+        broker: i32,
+    },
+    CredentialsChanged {
+        user: String,
+    },
+    TokenCreated {
+        token: String,
+        owner: String,
+    },
+    /// Renewed, shortened or removed.
+    TokenChanged {
+        token: String,
+        owner: String,
+        /// In ms since 1970.
+        expires: i64,
+    },
+    RecordsDeleted {
+        topic: String,
+        /// The new log start offset of each partition.
+        starts: String,
+    },
+    GroupDeleted {
+        group: String,
+    },
+    AclCreated {
+        acl: String,
+    },
+    AclDeleted {
+        acl: String,
+    },
+}
+
+/// A change of the cluster, for the audit topic.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct ChangeRecord<'a> {
+    pub(super) operation: AclOperation,
+    pub(super) resource_type: &'static str,
+    pub(super) resource: &'a str,
+    pub(super) details: String,
+}
+
+impl Change {
+    pub(super) fn record(&self) -> ChangeRecord<'_> {
+        let none = String::new();
+        let (operation, resource_type, resource, details) = match self {
+            Change::TopicCreated {
+                topic,
+                partitions,
+                replicas,
+            } => {
+                let details = format!("partitions={partitions}, replicas={replicas}");
+                (AclOperation::Create, TOPIC, topic.as_str(), details)
+            }
+            Change::TopicDeleted { topic } => (AclOperation::Delete, TOPIC, topic.as_str(), none),
+            Change::PartitionsAdded { topic, partitions } => {
+                let details = format!("partitions={partitions}");
+                (AclOperation::Alter, TOPIC, topic.as_str(), details)
+            }
+            Change::ConfigsChanged { kind, name, changes } => {
+                let resource_type = match kind.as_str() {
+                    "topic" => TOPIC,
+                    "broker" => BROKER,
+                    "group" => GROUP,
+                    _ => "CONFIG",
+                };
+                (
+                    AclOperation::AlterConfigs,
+                    resource_type,
+                    name.as_str(),
+                    changes.clone(),
+                )
+            }
+            Change::QuotasChanged { entity, changes } => (
+                AclOperation::AlterConfigs,
+                "QUOTA",
+                entity.as_str(),
+                changes.clone(),
+            ),
+            Change::BrokerUnregistered { broker } => {
+                let details = format!("broker={broker}");
+                (AclOperation::Alter, "CLUSTER", types::CLUSTER_NAME, details)
+            }
+            Change::CredentialsChanged { user } => (AclOperation::Alter, "USER", user.as_str(), none),
+            Change::TokenCreated { token, owner } => {
+                let details = format!("owner={owner}");
+                (AclOperation::Create, TOKEN, token.as_str(), details)
+            }
+            Change::TokenChanged {
+                token,
+                owner,
+                expires,
+            } => {
+                let details = format!("owner={owner}, expires={expires}");
+                (AclOperation::Alter, TOKEN, token.as_str(), details)
+            }
+            Change::RecordsDeleted { topic, starts } => {
+                let details = format!("records before the offsets {starts}");
+                (AclOperation::Delete, TOPIC, topic.as_str(), details)
+            }
+            Change::GroupDeleted { group } => (AclOperation::Delete, GROUP, group.as_str(), none),
+            Change::AclCreated { acl } => (AclOperation::Create, ACL, acl.as_str(), none),
+            Change::AclDeleted { acl } => (AclOperation::Delete, ACL, acl.as_str(), none),
+        };
+        ChangeRecord {
+            operation,
+            resource_type,
+            resource,
+            details,
+        }
+    }
+
+    pub(super) fn log(&self, client: SocketAddr, client_id: &str, principal: &str) {
+        // Strings are logged as escaped fields, because clients choose the names.
+        match self {
+            Change::TopicCreated {
+                topic,
+                partitions,
+                replicas,
+            } => {
+                tracing::info!(target: AUDIT, topic, partitions, replicas, %client, client_id, principal, "topic created")
+            }
+            Change::TopicDeleted { topic } => {
+                tracing::info!(target: AUDIT, topic, %client, client_id, principal, "topic deleted")
+            }
+            Change::PartitionsAdded { topic, partitions } => {
+                tracing::info!(target: AUDIT, topic, partitions, %client, client_id, principal, "partitions added");
+            }
+            Change::ConfigsChanged { kind, name, changes } => {
+                let resource = format!("{kind} {name}");
+                tracing::info!(target: AUDIT, resource, changes, %client, client_id, principal, "configs changed");
+            }
+            Change::QuotasChanged { entity, changes } => {
+                tracing::info!(target: AUDIT, entity, changes, %client, client_id, principal, "quotas changed");
+            }
+            Change::BrokerUnregistered { broker } => {
+                tracing::info!(target: AUDIT, broker, %client, client_id, principal, "broker unregistered");
+            }
+            Change::RecordsDeleted { topic, starts } => {
+                tracing::info!(target: AUDIT, topic, starts, %client, client_id, principal, "records deleted");
+            }
+            Change::CredentialsChanged { user } => {
+                tracing::info!(target: AUDIT, user, %client, client_id, principal, "credentials changed")
+            }
+            Change::TokenCreated { token, owner } => {
+                tracing::info!(target: AUDIT, token, owner, principal, %client, client_id, "delegation token created");
+            }
+            Change::TokenChanged {
+                token,
+                owner,
+                expires,
+            } => {
+                tracing::info!(target: AUDIT, token, owner, expires, principal, %client, client_id, "expiry of a delegation token changed");
+            }
+            Change::GroupDeleted { group } => {
+                tracing::info!(target: AUDIT, group, %client, client_id, principal, "group deleted")
+            }
+            Change::AclCreated { acl } => {
+                tracing::info!(target: AUDIT, acl, %client, client_id, principal, "access control entry created");
+            }
+            Change::AclDeleted { acl } => {
+                tracing::info!(target: AUDIT, acl, %client, client_id, principal, "access control entry deleted");
+            }
+        }
+    }
+}
+
+const TOPIC: &str = "TOPIC";
+const BROKER: &str = "BROKER";
+const GROUP: &str = "GROUP";
+const ACL: &str = "ACL";
+const TOKEN: &str = "DELEGATION_TOKEN";
