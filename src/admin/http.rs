@@ -187,20 +187,13 @@ fn path_of(target: &str) -> &str {
 
 /// The text of one segment of a path. `None` if it is not UTF-8, or a `%` has no two digits after it.
 pub fn decode_percent(segment: &str) -> Option<String> {
-    let mut bytes = Vec::with_capacity(segment.len());
-    let mut rest = segment.as_bytes();
-    while let Some((first, tail)) = rest.split_first() {
-        rest = tail;
-        if *first != b'%' {
-            bytes.push(*first);
-            continue;
-        }
-        let (digits, tail) = rest.split_first_chunk::<2>()?;
-        let digit = |byte: u8| char::from(byte).to_digit(16);
-        bytes.push((digit(digits[0])? * 16 + digit(digits[1])?) as u8);
-        rest = tail;
+    // The library would pass such a `%` on unchanged.
+    let is_escape = |rest: &str| rest.bytes().take(2).filter(u8::is_ascii_hexdigit).count() == 2;
+    if !segment.split('%').skip(1).all(is_escape) {
+        return None;
     }
-    String::from_utf8(bytes).ok()
+    let text = percent_encoding::percent_decode_str(segment).decode_utf8();
+    Some(text.ok()?.into_owned())
 }
 
 #[cfg(test)]

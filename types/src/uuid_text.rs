@@ -4,7 +4,7 @@ use std::fmt;
 
 use uuid::Uuid;
 
-use crate::DirectoryId;
+use crate::{DirectoryId, base64};
 
 /// A UUID as Kafka writes it: 22 characters of URL-safe base64 without padding.
 ///
@@ -16,7 +16,6 @@ use crate::DirectoryId;
 #[derive(Copy, Clone, Debug, PartialEq, Eq)]
 pub struct UuidText(pub Uuid);
 
-const ALPHABET: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
 /// 128 bits with 6 bits per character, rounded up.
 const TEXT_CHARS: usize = 22;
 
@@ -26,18 +25,7 @@ impl UuidText {
         if text.len() != TEXT_CHARS {
             return None;
         }
-        let mut bits: u128 = 0;
-        for (position, character) in text.bytes().enumerate() {
-            let digit = ALPHABET.iter().position(|letter| *letter == character)? as u128;
-            if position + 1 < TEXT_CHARS {
-                bits = bits << 6 | digit;
-            } else if digit & 0b1111 == 0 {
-                bits = bits << 2 | digit >> 4;
-            } else {
-                return None;
-            }
-        }
-        Some(Uuid::from_u128(bits))
+        Uuid::from_slice(&base64::decode_url(text)?).ok()
     }
 
     /// A new id for a cluster, topic, directory or process. Only ids that Kafka could create too.
@@ -61,14 +49,7 @@ impl UuidText {
 
 impl fmt::Display for UuidText {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let bits = self.0.as_u128();
-        let mut text = [0u8; TEXT_CHARS];
-        for (position, character) in text.iter_mut().enumerate() {
-            let shift = 122 - 6 * position as i32;
-            let digit = if shift >= 0 { bits >> shift } else { bits << -shift };
-            *character = ALPHABET[(digit & 63) as usize];
-        }
-        f.pad(std::str::from_utf8(&text).unwrap_or_default())
+        f.pad(&base64::encode_url(self.0.as_bytes()))
     }
 }
 

@@ -6,20 +6,19 @@ use crate::shell::{self, Done};
 pub fn check() -> Done {
     let read = |file: &str| shell::read(&shell::root().join(file));
     only_aliases(&read(".cargo/config.toml")?)?;
-    let lock = read("Cargo.lock")?;
-    let etcd_client = package(&lock, "etcd-client").ok_or("Cargo.lock has no etcd-client")?;
-    if package(&lock, "tonic-prost-build").is_none_or(|found| found.contains("source = ")) {
-        return Err(
-            "etcd-client would run protoc: Cargo.lock does not use tools/tonic-prost-build".to_owned(),
-        );
-    }
-    let version = etcd_client.split('"').nth(1).unwrap_or_default();
-    let code = format!("tools/tonic-prost-build/generated/etcd-client-{version}");
-    match shell::root().join(&code).exists() {
-        true => Ok(()),
-        false => Err(format!(
-            "{code} is missing: tools/tonic-prost-build/src/lib.rs describes how to create it"
-        )),
+    needs_no_protoc(&read("Cargo.lock")?)
+}
+
+/// After an update of etcd-client, cargo only warns if the patch no longer applies.
+fn needs_no_protoc(lock: &str) -> Done {
+    let mut generators = lock
+        .split("\n\n")
+        .filter(|package| package.contains("\nname = \"tonic-prost-build\"\n"));
+    match generators.any(|package| package.contains("\nsource = ")) {
+        true => Err(
+            "etcd-client would run protoc: give tools/tonic-prost-build a version that it accepts".to_owned(),
+        ),
+        false => Ok(()),
     }
 }
 
@@ -33,12 +32,6 @@ fn only_aliases(config: &str) -> Done {
     }
 }
 
-/// The lock file's entry of a package, from its version on.
-fn package<'a>(lock: &'a str, name: &str) -> Option<&'a str> {
-    let (_, found) = lock.split_once(&format!("\nname = \"{name}\"\n"))?;
-    found.split("\n\n").next()
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -47,9 +40,15 @@ mod tests {
     fn settings_that_an_installation_lacks_are_reported() {
         assert!(only_aliases("[alias]\nxtask = \"run\"\n").is_ok());
         assert!(only_aliases("[alias]\n\n[env]\nPROTOC = \"protoc\"\n").is_err());
-        let lock =
-            "[[package]]\nname = \"a\"\nversion = \"1\"\n\n[[package]]\nname = \"b\"\nversion = \"2\"\n";
-        assert_eq!(package(lock, "a"), Some("version = \"1\""));
-        assert_eq!(package(lock, "c"), None);
+    }
+
+    #[test]
+    fn a_generator_from_a_registry_is_reported() {
+        let ours = "[[package]]\nname = \"tonic-prost-build\"\nversion = \"0.14.999\"\n\n";
+        let other = "[[package]]\nname = \"tower\"\nversion = \"1\"\nsource = \"registry\"\n\n";
+        let lock = format!("{ours}{other}");
+        assert!(needs_no_protoc(&lock).is_ok());
+        let real = other.replace("tower", "tonic-prost-build");
+        assert!(needs_no_protoc(&format!("{lock}{real}")).is_err());
     }
 }

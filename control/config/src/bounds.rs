@@ -140,66 +140,15 @@ fn throttled_replicas(elements: &[String]) -> bool {
 
 fn offset_reset(text: &str) -> bool {
     match text.split_once(':') {
-        Some(("by_duration", duration)) => iso_duration(duration),
+        Some(("by_duration", duration)) => crate::iso_duration::parse_ms(duration).is_some(),
         Some(_) => false,
         None => text == "latest" || text == "earliest",
     }
 }
 
-/// Days, hours, minutes and seconds in ISO 8601, such as `P1DT2H3M4.5S`. At least one part; not negative.
-fn iso_duration(text: &str) -> bool {
-    let Some(rest) = text.strip_prefix(['P', 'p']) else {
-        return false;
-    };
-    let (days, time) = match rest.split_once(['T', 't']) {
-        Some((days, time)) => (days, Some(time)),
-        None => (rest, None),
-    };
-    let day_parts = parts(days, &['D']);
-    let time_parts = time.map(|time| parts(time, &['H', 'M', 'S']).filter(|count| *count > 0));
-    match (day_parts, time_parts) {
-        (Some(days), None) => days > 0,
-        (Some(_), Some(Some(_))) => true,
-        _ => false,
-    }
-}
-
-/// Counts `<number><unit>` pairs with units in the given order. Only seconds may have a fraction.
-fn parts(text: &str, units: &[char]) -> Option<usize> {
-    let mut units = units.iter();
-    let mut number = String::new();
-    let mut count = 0;
-    for character in text.chars() {
-        if character.is_ascii_digit() || (character == '.' && !number.is_empty() && !number.contains('.')) {
-            number.push(character);
-            continue;
-        }
-        let unit = character.to_ascii_uppercase();
-        if number.is_empty() || number.ends_with('.') || (number.contains('.') && unit != 'S') {
-            return None;
-        }
-        units.find(|known| **known == unit)?;
-        number.clear();
-        count += 1;
-    }
-    number.is_empty().then_some(count)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn durations_are_iso_8601() {
-        for good in ["PT1H", "P1D", "P1DT2H3M4.5S", "PT0.5S"] {
-            assert!(iso_duration(good), "{good}");
-        }
-        for bad in [
-            "", "P", "PT", "1H", "PT1", "PT1M1H", "PT1.5H", "P1DT", "-PT1H", "PT.5S",
-        ] {
-            assert!(!iso_duration(bad), "{bad}");
-        }
-    }
 
     #[test]
     fn throttled_replicas_are_pairs_of_numbers_or_a_star() {

@@ -89,34 +89,12 @@ impl OffsetReset {
     fn read(text: &str) -> OffsetReset {
         match text.split_once(':') {
             Some((_, duration)) => OffsetReset::ByDuration {
-                ms: iso_duration_ms(duration),
+                ms: crate::iso_duration::parse_ms(duration).unwrap_or_default(),
             },
             None if text == "earliest" => OffsetReset::Earliest,
             None => OffsetReset::Latest,
         }
     }
-}
-
-/// Days, hours, minutes and seconds in ISO 8601, such as `P1DT2H3M4.5S`.
-fn iso_duration_ms(text: &str) -> u64 {
-    let mut number = String::new();
-    let mut total_ms = 0.0;
-    for character in text.chars() {
-        let unit_ms = match character.to_ascii_uppercase() {
-            'D' => 86_400_000.0,
-            'H' => 3_600_000.0,
-            'M' => 60_000.0,
-            'S' => 1_000.0,
-            'P' | 'T' => continue,
-            _ => {
-                number.push(character);
-                continue;
-            }
-        };
-        total_ms += unit_ms * number.parse::<f64>().unwrap_or(0.0);
-        number.clear();
-    }
-    total_ms as u64
 }
 
 #[cfg(test)]

@@ -32,6 +32,7 @@ mod error;
 mod group;
 mod help;
 mod host_counts;
+mod iso_duration;
 mod jaas;
 mod kerberos;
 mod layers;

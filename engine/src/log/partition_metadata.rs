@@ -7,6 +7,7 @@
 //! The id distinguishes a topic from a later one with the same name. Their records must never be mixed.
 
 use thiserror::Error;
+use types::UuidText;
 use uuid::Uuid;
 
 /// Why bytes are not a valid partition metadata file.
@@ -40,41 +41,14 @@ pub fn parse(bytes: &[u8]) -> Result<Uuid, PartitionMetadataError> {
     from_base64(&topic_id).ok_or(PartitionMetadataError::TopicId(topic_id))
 }
 
-const ALPHABET: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
-
 /// A uuid as Kafka writes it: URL-safe base64 without padding, 22 characters.
 pub fn to_base64(id: Uuid) -> String {
-    // 128 bits and four zero bits make 22 groups of six, from the most significant on.
-    let bits = id.as_u128();
-    (0..22)
-        .map(|group| {
-            let six = if group == 21 {
-                (bits << 4) & 63
-            } else {
-                (bits >> (122 - group * 6)) & 63
-            };
-            char::from(ALPHABET[six as usize])
-        })
-        .collect()
+    UuidText(id).to_string()
 }
 
 /// The inverse of [`to_base64`]; `None` for anything else.
 pub fn from_base64(text: &str) -> Option<Uuid> {
-    if text.len() != 22 {
-        return None;
-    }
-    let mut bits: u128 = 0;
-    for (group, byte) in text.bytes().enumerate() {
-        let six = ALPHABET.iter().position(|letter| *letter == byte)? as u128;
-        if group < 21 {
-            bits = bits << 6 | six;
-        } else if six & 15 == 0 {
-            bits = bits << 2 | six >> 4;
-        } else {
-            return None;
-        }
-    }
-    Some(Uuid::from_u128(bits))
+    UuidText::parse(text)
 }
 
 #[cfg(test)]

@@ -20,19 +20,14 @@ const PS256_TOKEN: &str = "eyJhbGciOiAiUFMyNTYiLCAia2lkIjogInIifQ.eyJzdWIiOiAiYW
     AT4-Hd5ixfbm1HUgtgZdSX8t--cbIHwTliFTthygRaXLrLaDi8senWCs6KnvnUS3z_AHpUALOvd1wB7l2_UUPL2zoIsHNspG\
     Vxlb1dIY8avMfnS4xnlg";
 
-fn encode(bytes: &[u8]) -> String {
-    let text = base64::encode(bytes);
-    text.trim_end_matches('=').replace('+', "-").replace('/', "_")
-}
-
 fn token(header: &Value, sign: impl FnOnce(&[u8]) -> Vec<u8>) -> String {
     let message = format!(
         "{}.{}",
-        encode(header.to_string().as_bytes()),
-        encode(json!({"sub": "alice"}).to_string().as_bytes())
+        base64::encode_url(header.to_string().as_bytes()),
+        base64::encode_url(json!({"sub": "alice"}).to_string().as_bytes())
     );
     let signature = sign(message.as_bytes());
-    format!("{message}.{}", encode(&signature))
+    format!("{message}.{}", base64::encode_url(&signature))
 }
 
 struct P256(EcdsaKeyPair);
@@ -46,7 +41,7 @@ impl P256 {
 
     fn jwk(&self, id: &str) -> Value {
         let (x, y) = self.0.public_key().as_ref()[1..].split_at(32);
-        json!({"kty": "EC", "crv": "P-256", "kid": id, "x": encode(x), "y": encode(y)})
+        json!({"kty": "EC", "crv": "P-256", "kid": id, "x": base64::encode_url(x), "y": base64::encode_url(y)})
     }
 
     fn sign(&self, header: &Value) -> String {
@@ -77,14 +72,14 @@ fn accepts(keys: &VerificationKeys, token: &str) -> bool {
 fn signatures_of_all_kinds_are_verified() {
     let rsa = |modulus: &str| json!({"kty": "RSA", "kid": "r", "use": "sig", "n": modulus, "e": "AQAB"});
     let with_zero = [&[0], &base64::decode_url(RSA_MODULUS).unwrap()[..]].concat();
-    for rsa in [rsa(RSA_MODULUS), rsa(&encode(&with_zero))] {
+    for rsa in [rsa(RSA_MODULUS), rsa(&base64::encode_url(&with_zero))] {
         let keys = keys(&[rsa]);
         assert!(accepts(&keys, RS256_TOKEN) && accepts(&keys, PS256_TOKEN));
     }
     let ec = P256::new();
     let made = Ed25519KeyPair::generate_pkcs8(&SystemRandom::new()).unwrap();
     let ed = Ed25519KeyPair::from_pkcs8(made.as_ref()).unwrap();
-    let ed_jwk = json!({"kty": "OKP", "crv": "Ed25519", "x": encode(ed.public_key().as_ref())});
+    let ed_jwk = json!({"kty": "OKP", "crv": "Ed25519", "x": base64::encode_url(ed.public_key().as_ref())});
     let keys = keys(&[ec.jwk("e"), ed_jwk]);
     assert!(accepts(&keys, &ec.sign(&json!({"alg": "ES256", "kid": "e"}))));
     let signed = token(&json!({"alg": "EdDSA"}), |message| {
@@ -103,7 +98,7 @@ fn forged_tokens_are_refused() {
     let good = ours.sign(&header);
     let (message, signature) = good.rsplit_once('.').unwrap();
     let (head, _) = message.split_once('.').unwrap();
-    let changed = format!("{head}.{}.{signature}", encode(br#"{"sub":"admin"}"#));
+    let changed = format!("{head}.{}.{signature}", base64::encode_url(br#"{"sub":"admin"}"#));
     assert_eq!(subject(&keys, &changed), Err(TokenError::Signature));
     assert_eq!(subject(&keys, &format!("{message}.")), Err(TokenError::Signature));
     assert_eq!(subject(&keys, message), Err(TokenError::Parts));

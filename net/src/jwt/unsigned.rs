@@ -82,8 +82,7 @@ mod tests {
     const NOW_MS: i64 = 1_000_000;
 
     fn encode(part: &Value) -> String {
-        let text = base64::encode(part.to_string().as_bytes());
-        text.trim_end_matches('=').replace('+', "-").replace('/', "_")
+        base64::encode_url(part.to_string().as_bytes())
     }
 
     fn token(claims: &Value) -> String {

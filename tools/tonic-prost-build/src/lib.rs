@@ -1,28 +1,16 @@
-//! What etcd-client's build script calls: instead of running protoc and a generator it gets the code that these have made.
+//! What the build script of etcd-client calls to generate its gRPC client. The real tonic-prost-build runs protoc; this one reads the
+//! `.proto` files with protox.
 //!
-//! A new version of etcd-client needs new code. On a machine with protoc, in an empty directory:
-//! `cargo init && cargo add etcd-client@VERSION && cargo build`, then copy `target/debug/build/etcd-client-*/out/*.rs`.
+//! It cannot wrap the real crate, because cargo allows only one 0.14 of that name in a build. So it calls the same two generators:
+//! prost-build for messages, and tonic-build for services.
 
 use std::io;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
-/// Made by tonic-prost-build 0.14.9 from the .proto files of etcd-client 0.21.1, which are etcd's (Apache-2.0).
-const GENERATED: [(&str, &str); 5] = [
-    ("authpb.rs", include_str!("../generated/etcd-client-0.21.1/authpb.rs")),
-    (
-        "etcdserverpb.rs",
-        include_str!("../generated/etcd-client-0.21.1/etcdserverpb.rs"),
-    ),
-    ("mvccpb.rs", include_str!("../generated/etcd-client-0.21.1/mvccpb.rs")),
-    (
-        "v3electionpb.rs",
-        include_str!("../generated/etcd-client-0.21.1/v3electionpb.rs"),
-    ),
-    ("v3lockpb.rs", include_str!("../generated/etcd-client-0.21.1/v3lockpb.rs")),
-];
+use tonic_build::{CodeGenBuilder, manual};
 
 pub fn configure() -> Builder {
-    Builder { has_server: false }
+    Builder { has_server: true }
 }
 
 pub struct Builder {
@@ -34,30 +22,75 @@ impl Builder {
         Builder { has_server: enable }
     }
 
-    /// Writes the code to the folder of the build script.
+    /// Writes one file of Rust for each package of `protos` to the folder of the build script.
     pub fn compile_protos(
         self,
         protos: &[impl AsRef<Path>],
-        _includes: &[impl AsRef<Path>],
+        includes: &[impl AsRef<Path>],
     ) -> io::Result<()> {
-        let is_known = |proto: &Path| {
-            let package = proto.parent().and_then(Path::file_name);
-            let package = package.and_then(|name| name.to_str()).unwrap_or_default();
-            GENERATED
-                .iter()
-                .any(|(name, _)| name.strip_suffix(".rs") == Some(package))
-        };
-        if self.has_server || !protos.iter().all(|proto| is_known(proto.as_ref())) {
-            return Err(io::Error::other(
-                "tools/tonic-prost-build knows the client's side of etcd only",
-            ));
-        }
-        let out_dir = std::env::var_os("OUT_DIR").map(PathBuf::from);
-        let out_dir =
-            out_dir.ok_or_else(|| io::Error::other("OUT_DIR is not set: not called by a build script"))?;
-        for (name, code) in GENERATED {
-            std::fs::write(out_dir.join(name), code)?;
-        }
-        Ok(())
+        let descriptors = protox::compile(protos, includes).map_err(io::Error::other)?;
+        prost_build::Config::new()
+            .service_generator(Box::new(self))
+            .compile_fds(descriptors)
     }
+}
+
+impl prost_build::ServiceGenerator for Builder {
+    fn generate(&mut self, declared: prost_build::Service, code: &mut String) {
+        let methods = declared.methods.iter().map(method).collect();
+        let service = Service { declared, methods };
+        let generator = CodeGenBuilder::new();
+        code.push_str(&generator.generate_client(&service, "").to_string());
+        if self.has_server {
+            code.push_str(&generator.generate_server(&service, "").to_string());
+        }
+    }
+}
+
+/// Not `manual::Service`, which has one name for Rust (`Kv`) and for the wire (`KV`).
+struct Service {
+    declared: prost_build::Service,
+    methods: Vec<manual::Method>,
+}
+
+impl tonic_build::Service for Service {
+    type Comment = String;
+    type Method = manual::Method;
+
+    fn name(&self) -> &str {
+        &self.declared.name
+    }
+
+    fn package(&self) -> &str {
+        &self.declared.package
+    }
+
+    fn identifier(&self) -> &str {
+        &self.declared.proto_name
+    }
+
+    fn methods(&self) -> &[manual::Method] {
+        &self.methods
+    }
+
+    fn comment(&self) -> &[String] {
+        &[]
+    }
+}
+
+fn method(declared: &prost_build::Method) -> manual::Method {
+    // A client is generated into a module below that of the messages.
+    let mut method = manual::Method::builder()
+        .name(&declared.name)
+        .route_name(&declared.proto_name)
+        .input_type(format!("super::{}", declared.input_type))
+        .output_type(format!("super::{}", declared.output_type))
+        .codec_path("tonic_prost::ProstCodec");
+    if declared.client_streaming {
+        method = method.client_streaming();
+    }
+    if declared.server_streaming {
+        method = method.server_streaming();
+    }
+    method.build()
 }
