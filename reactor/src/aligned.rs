@@ -1,5 +1,7 @@
 //! Buffers for O_DIRECT: aligned to blocks, and reused through a pool.
 
+#![allow(unsafe_code, reason = "allocates aligned memory")]
+
 use std::alloc::{Layout, alloc_zeroed, dealloc, handle_alloc_error};
 use std::cell::RefCell;
 use std::collections::VecDeque;

@@ -4,6 +4,8 @@
 //! general allocator would return such memory to the kernel and ask for it again. A new GB costs up to 2 s of processor
 //! time on a virtual machine, and a copy into a used one 0.16 s.
 
+#![allow(unsafe_code, reason = "cuts buffers from mapped memory")]
+
 use std::cell::{Cell, RefCell};
 use std::ptr::NonNull;
 use std::rc::Rc;

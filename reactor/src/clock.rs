@@ -1,5 +1,7 @@
 //! Time and randomness from the reactor's driver.
 
+#![allow(unsafe_code, reason = "system calls")]
+
 use std::cell::RefCell;
 use std::ops::{Add, AddAssign};
 use std::time::Duration;

@@ -1,5 +1,7 @@
 //! Limits of this process.
 
+#![allow(unsafe_code, reason = "system calls")]
+
 use std::fs;
 use std::io;
 

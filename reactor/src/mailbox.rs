@@ -1,5 +1,7 @@
 //! A bounded queue from one thread to one reactor. Sending wakes the receiver's reactor only if it sleeps.
 
+#![allow(unsafe_code, reason = "two threads share the slots without a lock")]
+
 use std::cell::UnsafeCell;
 use std::fmt;
 use std::future::poll_fn;

@@ -1,5 +1,7 @@
 //! Resources that this process uses, as the kernel counts them.
 
+#![allow(unsafe_code, reason = "system calls")]
+
 use std::io;
 use std::sync::OnceLock;
 use std::time::Duration;

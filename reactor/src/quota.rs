@@ -3,6 +3,8 @@
 //! `/proc/self/cgroup` names the group, `/proc/self/mountinfo` its directory. Each parent group has quotas of its own,
 //! and the lowest one counts.
 
+#![allow(unsafe_code, reason = "asks libc for the size of memory")]
+
 use std::path::{Path, PathBuf};
 
 use crate::sim::current_disk;

@@ -3,6 +3,8 @@
 //! Uses a signal handler and an eventfd instead of a signalfd. A signalfd works only if every thread blocks the
 //! signals, also threads of libraries and threads that started earlier. Otherwise the signal kills the process.
 
+#![allow(unsafe_code, reason = "installs a signal handler")]
+
 use std::future::Future;
 use std::os::fd::{AsRawFd, OwnedFd};
 use std::rc::Rc;

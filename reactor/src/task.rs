@@ -1,5 +1,7 @@
 //! A spawned future: its waker, its result, and the handle of the task that spawned it.
 
+#![allow(unsafe_code, reason = "projects a pin")]
+
 use std::cell::RefCell;
 use std::fmt;
 use std::future::Future;

@@ -1,5 +1,7 @@
 //! Tests without free descriptors. In a process of their own, because the limit applies to the process.
 
+#![allow(unsafe_code, reason = "lowers the limit of descriptors")]
+
 mod common;
 
 use std::time::Duration;

@@ -1,6 +1,8 @@
 //! Forbids io_uring, like the default seccomp profile of containers. In a process of its own, because the filter cannot
 //! be removed.
 
+#![allow(unsafe_code, reason = "installs a seccomp filter")]
+
 mod common;
 
 use reactor::{Backend, BackendChoice, probe};

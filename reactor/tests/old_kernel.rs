@@ -1,6 +1,8 @@
 //! Machines without `cachestat`: kernels before 6.5, containers whose profile lacks the call, and overlayfs, which also
 //! lacks reads with `RWF_NOWAIT`.
 
+#![allow(unsafe_code, reason = "installs a seccomp filter")]
+
 mod common;
 
 use std::io::ErrorKind;

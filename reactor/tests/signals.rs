@@ -1,5 +1,7 @@
 //! Signals. In a process of its own, because signals apply to the whole process.
 
+#![allow(unsafe_code, reason = "sends signals")]
+
 mod common;
 
 use std::time::Duration;

@@ -1,5 +1,7 @@
 //! Replaces the system's randomness: in every run of a seed, hash maps of the standard library must iterate in the same order.
 
+#![allow(unsafe_code, reason = "replaces a function of libc")]
+
 use std::cell::Cell;
 
 thread_local! {

@@ -2,6 +2,8 @@
 //! instead of timed. A cost that grows with the number of partitions would be paid for each partition of a
 //! broker that leaves, on every other control thread.
 
+#![allow(unsafe_code, reason = "an allocator that counts")]
+
 use std::alloc::{GlobalAlloc, Layout, System};
 use std::cell::Cell;
 use std::sync::Arc;

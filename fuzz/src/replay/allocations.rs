@@ -2,6 +2,8 @@
 
 #![allow(unsafe_code)] // why: an allocator cannot be written without it
 
+#![allow(unsafe_code, reason = "an allocator that measures")]
+
 use std::alloc::{GlobalAlloc, Layout, System};
 use std::cell::Cell;
 

@@ -1,6 +1,8 @@
 //! The tables against kafka-protocol: messages made from the tables are read by the decoder and written again by the
 //! encoder to the same bytes, every API at every version. And hostile variants of them cost no more than they may.
 
+#![allow(unsafe_code, reason = "an allocator that counts")]
+
 use std::alloc::{GlobalAlloc, Layout, System};
 use std::cell::Cell;
 

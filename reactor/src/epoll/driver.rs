@@ -1,5 +1,7 @@
 //! The epoll set, and the tasks that wait for its descriptors.
 
+#![allow(unsafe_code, reason = "system calls")]
+
 use std::cell::{Cell, RefCell};
 use std::io;
 use std::os::fd::{AsRawFd, OwnedFd};

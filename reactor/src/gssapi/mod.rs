@@ -3,6 +3,8 @@
 //! The library is loaded when a [`ServiceKey`] is needed, so the program also starts on machines without it. Its calls may
 //! wait for files and name servers. They run on helper threads of their own: syncs of the disk never wait behind them.
 
+#![allow(unsafe_code, reason = "calls a library in C")]
+
 mod context;
 mod error;
 mod library;

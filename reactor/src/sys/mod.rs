@@ -1,5 +1,7 @@
 //! Wrappers of system calls, each with its safety proof.
 
+#![allow(unsafe_code, reason = "system calls")]
+
 pub(crate) mod cache;
 pub(crate) mod fd;
 pub(crate) mod file;

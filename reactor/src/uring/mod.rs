@@ -4,6 +4,8 @@
 //! the request is pushed until its last completion. Futures only refer to it. A dropped future leaves an orphaned
 //! entry.
 
+#![allow(unsafe_code, reason = "shares memory with the kernel")]
+
 mod buffers;
 mod direct;
 mod driver;

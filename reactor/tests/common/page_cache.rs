@@ -1,5 +1,7 @@
 //! Takes files out of the page cache.
 
+#![allow(unsafe_code, reason = "system calls")]
+
 use std::os::fd::AsRawFd;
 use std::path::Path;
 use std::time::Duration;

@@ -1,5 +1,7 @@
 //! Real servers that the tests start, stop and kill, all on loopback.
 
+#![allow(unsafe_code, reason = "sends signals")]
+
 use std::fs::File;
 use std::io;
 use std::net::{Shutdown, TcpListener, TcpStream};
