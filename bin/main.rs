@@ -25,7 +25,7 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 /// A Kafka-wire-compatible event streaming broker, and its tools.
 #[derive(Debug, Parser)]
-#[command(name = "ringlog", version, about, propagate_version = true)]
+#[command(name = "ringlog", version = commit::version!(), about, propagate_version = true)]
 struct Cli {
     #[command(subcommand)]
     command: Command,
@@ -106,5 +106,24 @@ mod tests {
         // Without this check, clap finds conflicting flags and invalid defaults only when somebody runs the
         // command.
         Cli::command().debug_assert();
+    }
+
+    /// Breaks in production: a bug report names a version, and nobody knows which code ran.
+    #[test]
+    fn the_version_names_the_commit_of_a_checkout() {
+        let mut git = std::process::Command::new("git");
+        git.current_dir(env!("CARGO_MANIFEST_DIR"));
+        let head = git.args(["--git-dir=.git", "rev-parse", "HEAD"]).output();
+        let shown = Cli::try_parse_from(["ringlog", "--version"])
+            .unwrap_err()
+            .to_string();
+        let release = concat!("ringlog ", env!("CARGO_PKG_VERSION"));
+        match head.ok().filter(|head| head.status.success()) {
+            Some(head) => {
+                let commit = String::from_utf8_lossy(&head.stdout[..8]);
+                assert_eq!(shown, format!("{release} ({commit})\n"));
+            }
+            None => assert!(shown.starts_with(release), "{shown}"),
+        }
     }
 }

@@ -5,7 +5,7 @@ use crate::shell::{self, Done};
 use serde_json::Value;
 
 /// Packages of the workspace, and the project's crates that each may use. Benches may use more: nobody ships them.
-const ARROWS: [(&str, &[&str]); 14] = [
+const ARROWS: [(&str, &[&str]); 15] = [
     ("types", &[]),
     ("reactor", &[]),
     ("engine", &["reactor", "types"]),
@@ -32,6 +32,7 @@ const ARROWS: [(&str, &[&str]); 14] = [
     ("ringlog-benches", ALL),
     ("ringlog-fuzz", ALL),
     ("xtask", &[]),
+    ("commit", &[]),
 ];
 
 /// The program uses all crates, and benches measure them. Only the commands use `client`.
@@ -45,6 +46,7 @@ const ALL: &[&str] = &[
     "metadata",
     "cli",
     "load",
+    "commit",
 ];
 
 pub fn check() -> Done {

@@ -1,7 +1,5 @@
 //! Measures the largest allocation of a thread. Linux grants gigabytes that nobody touches, so an unchecked length would not fail by itself.
 
-#![allow(unsafe_code)] // why: an allocator cannot be written without it
-
 #![allow(unsafe_code, reason = "an allocator that measures")]
 
 use std::alloc::{GlobalAlloc, Layout, System};
