@@ -15,7 +15,7 @@ const CONTROLLER_PATIENCE: Duration = Duration::from_secs(3);
 impl Cluster {
     /// What the controller itself says, else what the asked broker knows. `None`: the cluster is none of ringlog, or of an earlier
     /// version.
-    pub async fn control_state(&self) -> Result<Option<ControlState>, AskError> {
+    pub(crate) async fn control_state(&self) -> Result<Option<ControlState>, AskError> {
         let request = DescribeClusterRequest::default()
             .with_endpoint_type(1)
             .with_unknown_tagged_field(TAG, Bytes::new());

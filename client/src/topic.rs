@@ -1,6 +1,7 @@
 //! A topic as metadata tells of it.
 
-use kafka_protocol::messages::metadata_response::MetadataResponseTopic;
+use kafka_protocol::messages::BrokerId;
+use kafka_protocol::messages::metadata_response::{MetadataResponsePartition, MetadataResponseTopic};
 use types::ErrorCode;
 use uuid::Uuid;
 
@@ -33,20 +34,7 @@ impl Topic {
             return Err(AskError::NoTopic { topic: name });
         }
         refused(format!("topic {name}"), topic.error_code, None)?;
-        let ids =
-            |brokers: Vec<kafka_protocol::messages::BrokerId>| brokers.into_iter().map(|id| id.0).collect();
-        let mut partitions: Vec<Partition> = topic
-            .partitions
-            .into_iter()
-            .map(|partition| Partition {
-                index: partition.partition_index,
-                leader: partition.leader_id.0,
-                leader_epoch: partition.leader_epoch,
-                replicas: ids(partition.replica_nodes),
-                isr: ids(partition.isr_nodes),
-                offline: ids(partition.offline_replicas),
-            })
-            .collect();
+        let mut partitions: Vec<Partition> = topic.partitions.iter().map(Partition::from_metadata).collect();
         partitions.sort_by_key(|partition| partition.index);
         Ok(Topic {
             name,
@@ -54,6 +42,14 @@ impl Topic {
             is_internal: topic.is_internal,
             partitions,
         })
+    }
+
+    /// The most replicas that a partition has. `None` without partitions.
+    pub fn replication_factor(&self) -> Option<usize> {
+        self.partitions
+            .iter()
+            .map(|partition| partition.replicas.len())
+            .max()
     }
 
     pub fn partition(&self, index: i32) -> Result<&Partition, AskError> {
@@ -64,5 +60,27 @@ impl Topic {
                 topic: self.name.clone(),
                 partition: index,
             })
+    }
+}
+
+impl Partition {
+    pub(super) fn from_metadata(partition: &MetadataResponsePartition) -> Partition {
+        let ids = |brokers: &[BrokerId]| brokers.iter().map(|id| id.0).collect();
+        Partition {
+            index: partition.partition_index,
+            leader: partition.leader_id.0,
+            leader_epoch: partition.leader_epoch,
+            replicas: ids(&partition.replica_nodes),
+            isr: ids(&partition.isr_nodes),
+            offline: ids(&partition.offline_replicas),
+        }
+    }
+
+    pub fn has_leader(&self) -> bool {
+        self.leader >= 0
+    }
+
+    pub fn is_under_replicated(&self) -> bool {
+        self.isr.len() < self.replicas.len()
     }
 }

@@ -1,12 +1,12 @@
 //! `ringlog config set` and `unset`: change configs of one resource.
 
 use clap::Args;
-use client::{AskError, Cluster, refused, retry, text};
+use client::{AskError, Cluster, Resource, refused, retry, text};
 use kafka_protocol::messages::IncrementalAlterConfigsRequest;
 use kafka_protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
 use serde_json::json;
 
-use super::resource::{Resource, ResourceArgs};
+use super::resource::ResourceArgs;
 use crate::arguments::parse_pair;
 use crate::target::Target;
 use crate::{CliError, output};

@@ -8,9 +8,6 @@ use clap::{Args, Subcommand};
 
 use super::CliError;
 
-pub use describe::describe_configs;
-pub use resource::Resource;
-
 /// Show and change the configs of topics, brokers and groups.
 #[derive(Debug, Args)]
 pub struct Config {

@@ -1,17 +1,7 @@
 //! The resource whose configs a command shows or changes.
 
-use std::fmt;
-
 use clap::Args;
-
-/// A resource with configs.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Resource {
-    Topic(String),
-    /// `None`: the default of all brokers.
-    Broker(Option<i32>),
-    Group(String),
-}
+use client::Resource;
 
 /// Exactly one of the three.
 #[derive(Debug, Args)]
@@ -46,44 +36,6 @@ impl ResourceArgs {
             (_, Some(broker), _) => Resource::Broker(broker.0),
             // clap requires one of the three
             (_, _, group) => Resource::Group(group.clone().unwrap_or_default()),
-        }
-    }
-}
-
-impl Resource {
-    /// Kafka's code of the resource type.
-    pub fn type_code(&self) -> i8 {
-        match self {
-            Resource::Topic(_) => 2,
-            Resource::Broker(_) => 4,
-            Resource::Group(_) => 32,
-        }
-    }
-
-    pub fn name(&self) -> String {
-        match self {
-            Resource::Topic(name) | Resource::Group(name) => name.clone(),
-            Resource::Broker(Some(id)) => id.to_string(),
-            Resource::Broker(None) => String::new(),
-        }
-    }
-
-    /// The broker that must get the request: only it knows its static configs.
-    pub fn broker(&self) -> Option<i32> {
-        match self {
-            Resource::Broker(id) => *id,
-            Resource::Topic(_) | Resource::Group(_) => None,
-        }
-    }
-}
-
-impl fmt::Display for Resource {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Resource::Topic(name) => write!(f, "topic {name}"),
-            Resource::Broker(Some(id)) => write!(f, "broker {id}"),
-            Resource::Broker(None) => f.write_str("all brokers"),
-            Resource::Group(name) => write!(f, "group {name}"),
         }
     }
 }

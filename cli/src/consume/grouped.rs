@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::pin::pin;
 use std::time::Duration;
 
-use client::{AskError, Cluster, Membership, MembershipConfig, Tries};
+use client::{AskError, Cluster, GroupType, Membership, MembershipConfig, Tries};
 use futures_util::future::{Either, select};
 use reactor::Instant;
 
@@ -13,7 +13,6 @@ use super::Consume;
 use super::printer::Printer;
 use super::shutdown::{self, Countdown};
 use super::standalone::Reader;
-use crate::group::committed_offsets;
 use crate::{CliError, output};
 
 /// Kafka's consumer defaults: `session.timeout.ms`, `heartbeat.interval.ms`, `auto.commit.interval.ms`.
@@ -119,7 +118,10 @@ impl Member<'_> {
     /// Starts at the committed offsets, and at `--from` for partitions without one.
     async fn reader(&self, partitions: &[i32]) -> Result<Reader, AskError> {
         let topic = self.cluster.led_topic(&self.command.topic).await?;
-        let committed = committed_offsets(self.cluster, self.group).await?;
+        let committed = self
+            .cluster
+            .committed_offsets(self.group, GroupType::Classic)
+            .await?;
         let of = |partition: &i32| committed.get(&(topic.name.clone(), *partition)).copied();
         let uncommitted: Vec<i32> = partitions
             .iter()

@@ -1,14 +1,10 @@
 //! `ringlog group delete`.
 
 use clap::Args;
-use client::{AskError, change, refused, text};
-use kafka_protocol::messages::{DeleteGroupsRequest, GroupId};
 use serde_json::json;
-use types::ErrorCode;
 
-use super::application::Obsolete;
-use super::described::described_group;
 use super::list::State;
+use super::obsolete::Obsolete;
 use super::selection::Selection;
 use crate::target::Target;
 use crate::{CliError, output};
@@ -33,23 +29,12 @@ impl Delete {
             for group in &groups {
                 let obsolete = match self.delete_all_internal_topics {
                     true => {
-                        let found = described_group(&cluster, group).await?;
+                        let found = cluster.group(group).await?;
                         Some(Obsolete::find(Some(&found), group, true, &[])?)
                     }
                     false => None,
                 };
-                let request = DeleteGroupsRequest::default().with_groups_names(vec![GroupId(text(group))]);
-                change(cluster.timeout(), ErrorCode::GroupIdNotFound, async || {
-                    let answer = cluster.ask_coordinator(group, &request).await?;
-                    let Some(found) = answer.results.first() else {
-                        return Err(AskError::Incomplete {
-                            what: "DeleteGroups",
-                            lacks: group.clone(),
-                        });
-                    };
-                    refused(format!("group {group}"), found.error_code, None)
-                })
-                .await?;
+                cluster.delete_group(group).await?;
                 if !self.target.json {
                     output::line(&format!("deleted group {group}"));
                 }

@@ -3,18 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use clap::Args;
-use client::{AskError, Cluster, refused, retry, text};
-use kafka_protocol::messages::offset_delete_request::{
-    OffsetDeleteRequestPartition, OffsetDeleteRequestTopic,
-};
-use kafka_protocol::messages::{GroupId, OffsetDeleteRequest, TopicName};
+use client::{Cluster, GroupType, Offsets};
 use serde_json::json;
 
-use super::committed::offsets_of;
-use super::described::described_group;
-use super::list::Type;
-use super::offsets_file::Offsets;
-use super::share_offsets;
 use crate::CliError;
 use crate::arguments::{TopicPartitions, parse_topic_partitions};
 use crate::output::{self, Table};
@@ -42,8 +33,8 @@ impl DeleteOffsets {
     }
 
     async fn delete(&self, cluster: &Cluster) -> Result<Table, CliError> {
-        let found = described_group(cluster, &self.group).await?;
-        let committed = offsets_of(cluster, &self.group, found.kind).await?;
+        let found = cluster.group(&self.group).await?;
+        let committed = cluster.committed_offsets(&self.group, found.kind).await?;
         let partitions = match self.all_topics {
             true => {
                 let keys = committed.keys().filter(|(topic, _)| found.is_input(topic));
@@ -51,8 +42,14 @@ impl DeleteOffsets {
             }
             false => self.named(&committed),
         };
-        if found.kind != Type::Share {
-            self.delete_committed(cluster, &partitions).await?;
+        if found.kind != GroupType::Share {
+            // A topic without offsets is asked for, too: the broker says whether it exists.
+            let named = self.topics.iter().map(|asked| (asked.topic.clone(), Vec::new()));
+            let mut topics: BTreeMap<String, Vec<i32>> = named.collect();
+            for (topic, partition) in &partitions {
+                topics.entry(topic.clone()).or_default().push(*partition);
+            }
+            cluster.delete_offsets(&self.group, &topics).await?;
         } else if self.topics.iter().any(|topic| topic.partitions.is_some()) {
             let text = format!("group {} is a share group: name whole topics", self.group);
             return Err(CliError::Usage(text));
@@ -60,7 +57,7 @@ impl DeleteOffsets {
             let named = self.topics.iter().map(|topic| topic.topic.clone());
             let known = partitions.iter().map(|(topic, _)| topic.clone());
             let topics: BTreeSet<String> = named.chain(known).collect();
-            share_offsets::delete(cluster, &self.group, &topics).await?;
+            cluster.delete_share_offsets(&self.group, &topics).await?;
         }
         let mut table = Table::new(["TOPIC", "PARTITION", "OFFSET BEFORE"]);
         for key in partitions {
@@ -82,41 +79,5 @@ impl DeleteOffsets {
                 .map(move |partition| (topic.clone(), partition))
         });
         named.collect()
-    }
-
-    async fn delete_committed(
-        &self,
-        cluster: &Cluster,
-        partitions: &BTreeSet<(String, i32)>,
-    ) -> Result<(), AskError> {
-        // A topic without offsets is asked for, too: the broker says whether it exists.
-        let mut topics: BTreeMap<&str, Vec<OffsetDeleteRequestPartition>> = BTreeMap::new();
-        for asked in &self.topics {
-            topics.entry(&asked.topic).or_default();
-        }
-        for (topic, partition) in partitions {
-            let partition = OffsetDeleteRequestPartition::default().with_partition_index(*partition);
-            topics.entry(topic).or_default().push(partition);
-        }
-        let topics = topics.into_iter().map(|(topic, partitions)| {
-            OffsetDeleteRequestTopic::default()
-                .with_name(TopicName(text(topic)))
-                .with_partitions(partitions)
-        });
-        let request = OffsetDeleteRequest::default()
-            .with_group_id(GroupId(text(&self.group)))
-            .with_topics(topics.collect());
-        retry(cluster.timeout(), async || {
-            let answer = cluster.ask_coordinator(&self.group, &request).await?;
-            refused(format!("group {}", self.group), answer.error_code, None)?;
-            for topic in &answer.topics {
-                for partition in &topic.partitions {
-                    let what = format!("offset of {}-{}", &*topic.name.0, partition.partition_index);
-                    refused(what, partition.error_code, None)?;
-                }
-            }
-            Ok(())
-        })
-        .await
     }
 }

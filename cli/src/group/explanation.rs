@@ -1,100 +1,64 @@
-//! Why a group rebalanced: a page of its coordinator's admin port, because Kafka's protocol has no field for it.
-//!
-//! The coordinator tells the address as its property `ringlog.admin.listener`. Other brokers have no such property.
+//! The last rebalances of a group as text.
 
-use client::{AdminPort, Cluster, encode_segment, text};
-use config::Endpoint;
-use kafka_protocol::messages::DescribeConfigsRequest;
-use kafka_protocol::messages::describe_configs_request::DescribeConfigsResource;
+use client::Explanation;
 use serde_json::{Value, json};
 
-use crate::config::Resource;
 use crate::output::{Table, time};
 
-const ADDRESS_PROPERTY: &str = "ringlog.admin.listener";
-/// Earlier versions of brokers have no such property, and no TLS on this port.
-const PROTOCOL_PROPERTY: &str = "ringlog.admin.security.protocol";
-
-/// The page, as the broker wrote it.
-#[derive(Debug)]
-pub struct Explanation(Value);
-
-impl Explanation {
-    /// `None`: the coordinator has no such page, or this machine cannot reach it.
-    pub async fn fetch(cluster: &Cluster, coordinator: i32, group: &str) -> Option<Explanation> {
-        let port = admin_port(cluster, coordinator).await?;
-        let path = format!("/groups/{}", encode_segment(group));
-        let body = port.get_page(cluster.security(), &path).await?;
-        let page: Value = serde_json::from_slice(&body).ok()?;
-        // The address may be a loopback address, and another broker may have it on this machine.
-        let cluster_id = cluster.metadata(Some(&[])).await.ok()?.cluster_id?;
-        let is_meant = page.get("broker")? == coordinator && page.get("cluster_id")? == &*cluster_id;
-        is_meant.then_some(Explanation(page))
-    }
-
-    pub fn rebalances(&self) -> &Value {
-        &self.0["rebalances"]
-    }
-
-    pub fn waits_for(&self) -> &Value {
-        &self.0["waits_for"]
-    }
-
-    pub fn to_text(&self) -> String {
-        let mut table = Table::new([
-            "REBALANCED AT",
-            "SECONDS",
-            "CAUSE",
-            "RESULT",
-            "MEMBER",
-            "CLIENT",
-            "HOST",
-            "REASON",
+pub fn to_text(page: &Explanation) -> String {
+    let mut table = Table::new([
+        "REBALANCED AT",
+        "SECONDS",
+        "CAUSE",
+        "RESULT",
+        "MEMBER",
+        "CLIENT",
+        "HOST",
+        "REASON",
+    ]);
+    for rebalance in page.rebalances().as_array().into_iter().flatten() {
+        let member = &rebalance["member"];
+        table.row([
+            json!(rebalance["began_ms"].as_i64().map(time::format)),
+            json!(rebalance["took_ms"].as_u64().map(|ms| ms as f64 / 1000.0)),
+            json!(rebalance["cause"].as_str().map(|cause| cause.replace('_', " "))),
+            json!(result(rebalance)),
+            text_or_null(&member["member"]),
+            text_or_null(&member["client"]),
+            text_or_null(&member["host"]),
+            text_or_null(&rebalance["reason"]),
         ]);
-        for rebalance in self.rebalances().as_array().into_iter().flatten() {
-            let member = &rebalance["member"];
-            table.row([
-                json!(rebalance["began_ms"].as_i64().map(time::format)),
-                json!(rebalance["took_ms"].as_u64().map(|ms| ms as f64 / 1000.0)),
-                json!(rebalance["cause"].as_str().map(|cause| cause.replace('_', " "))),
-                json!(result(rebalance)),
-                text_or_null(&member["member"]),
-                text_or_null(&member["client"]),
-                text_or_null(&member["host"]),
-                text_or_null(&rebalance["reason"]),
-            ]);
-        }
-        if table.is_empty() {
-            return "no rebalance since the coordinator was loaded".to_owned();
-        }
-        match self.waits_for_text() {
-            Some(waits_for) => format!("{table}\n\n{waits_for}"),
-            None => table.to_string(),
-        }
     }
+    if table.is_empty() {
+        return "no rebalance since the coordinator was loaded".to_owned();
+    }
+    match waits_for_text(page) {
+        Some(waits_for) => format!("{table}\n\n{waits_for}"),
+        None => table.to_string(),
+    }
+}
 
-    /// The next step of a running rebalance, with the members that it needs.
-    fn waits_for_text(&self) -> Option<String> {
-        let text = match self.waits_for()["step"].as_str()? {
-            "initial_delay" => "waits for more members, up to group.initial.rebalance.delay.ms",
-            "joins" => "waits until these members join again or expire:",
-            "assignment" => "waits for the assignment from the leader:",
-            "replication" => "waits until the assignment is replicated",
-            "assignment_interval" => "waits for further changes before the next assignment",
-            "revocations" => "waits until these members give up partitions or expire:",
-            "heartbeats" => "waits until these members fetch their new partitions:",
-            // of a later version
-            step => return Some(format!("waits for: {step}")),
-        };
-        let mut table = Table::new(["MEMBER", "INSTANCE", "CLIENT", "HOST"]);
-        for member in self.waits_for()["members"].as_array().into_iter().flatten() {
-            table.row(["member", "instance", "client", "host"].map(|key| text_or_null(&member[key])));
-        }
-        Some(match table.is_empty() {
-            true => text.to_owned(),
-            false => format!("{text}\n{table}"),
-        })
+/// The next step of a running rebalance, with the members that it needs.
+fn waits_for_text(page: &Explanation) -> Option<String> {
+    let text = match page.waits_for()["step"].as_str()? {
+        "initial_delay" => "waits for more members, up to group.initial.rebalance.delay.ms",
+        "joins" => "waits until these members join again or expire:",
+        "assignment" => "waits for the assignment from the leader:",
+        "replication" => "waits until the assignment is replicated",
+        "assignment_interval" => "waits for further changes before the next assignment",
+        "revocations" => "waits until these members give up partitions or expire:",
+        "heartbeats" => "waits until these members fetch their new partitions:",
+        // of a later version
+        step => return Some(format!("waits for: {step}")),
+    };
+    let mut table = Table::new(["MEMBER", "INSTANCE", "CLIENT", "HOST"]);
+    for member in page.waits_for()["members"].as_array().into_iter().flatten() {
+        table.row(["member", "instance", "client", "host"].map(|key| text_or_null(&member[key])));
     }
+    Some(match table.is_empty() {
+        true => text.to_owned(),
+        false => format!("{text}\n{table}"),
+    })
 }
 
 fn result(rebalance: &Value) -> String {
@@ -108,38 +72,6 @@ fn result(rebalance: &Value) -> String {
 /// `null` for an empty text: a pending member id has no client yet.
 fn text_or_null(text: &Value) -> Value {
     json!(text.as_str().filter(|text| !text.is_empty()))
-}
-
-async fn admin_port(cluster: &Cluster, broker: i32) -> Option<AdminPort> {
-    let resource = Resource::Broker(Some(broker));
-    let names = [ADDRESS_PROPERTY, PROTOCOL_PROPERTY];
-    let asked = DescribeConfigsResource::default()
-        .with_resource_type(resource.type_code())
-        .with_resource_name(text(&resource.name()))
-        .with_configuration_keys(Some(names.map(text).to_vec()));
-    let request = DescribeConfigsRequest::default().with_resources(vec![asked]);
-    let answer = cluster.ask_broker(broker, &request).await.ok()?;
-    let configs: Vec<_> = answer
-        .results
-        .into_iter()
-        .flat_map(|result| result.configs)
-        .collect();
-    let value = |name: &str| {
-        let found = configs.iter().find(|config| &*config.name == name);
-        found.and_then(|config| config.value.as_deref())
-    };
-    let endpoint = Endpoint::parse(value(ADDRESS_PROPERTY)?).ok()?;
-    let address = if endpoint.host.is_empty() || endpoint.is_wildcard() {
-        let for_clients = cluster.brokers().remove(&broker)?;
-        let (host, _) = for_clients.rsplit_once(':')?;
-        format!("{host}:{}", endpoint.port)
-    } else {
-        endpoint.to_string()
-    };
-    Some(AdminPort {
-        address,
-        has_tls: value(PROTOCOL_PROPERTY) == Some("SSL"),
-    })
 }
 
 #[cfg(test)]
@@ -167,16 +99,16 @@ REBALANCED AT             SECONDS  CAUSE            RESULT             MEMBER  C
 waits until these members join again or expire:
 MEMBER  INSTANCE  CLIENT  HOST
 b-1     -         b       /10.0.0.2";
-        assert_eq!(Explanation(page).to_text(), expected);
+        assert_eq!(to_text(&Explanation(page)), expected);
     }
 
     #[test]
     fn a_page_of_a_later_version_does_not_fail() {
         assert_eq!(
-            Explanation(json!({"rebalances": []})).to_text(),
+            to_text(&Explanation(json!({"rebalances": []}))),
             "no rebalance since the coordinator was loaded"
         );
         let page = json!({"rebalances": [{}], "waits_for": {"step": "sunrise"}});
-        assert!(Explanation(page).to_text().ends_with("waits for: sunrise"));
+        assert!(to_text(&Explanation(page)).ends_with("waits for: sunrise"));
     }
 }

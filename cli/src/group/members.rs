@@ -1,66 +1,68 @@
 //! The members of a group as a table.
 
-use client::{TopicPartitions, decode_assignment, decode_subscription};
-use kafka_protocol::messages::describe_groups_response::DescribedGroupMember;
+use client::{Group, Member, TopicPartitions};
 use serde_json::{Value, json};
 
-use super::application::Instance;
-use super::described::FoundGroup;
 use crate::output::Table;
 
-pub fn members(found: &FoundGroup, is_verbose: bool) -> Table {
+pub fn members(group: &Group, is_verbose: bool) -> Table {
     let mut columns = vec!["MEMBER", "INSTANCE", "CLIENT", "HOST", "ASSIGNED"];
-    if found.application().is_some() {
+    if group.application.is_some() {
         columns.extend(["TASKS", "STANDBY TASKS", "WARMUP TASKS"]);
     }
     if is_verbose {
         columns.push("SUBSCRIBED");
-        if found.assigned.is_some() {
+        if group.epochs.is_some() {
             columns.extend(["EPOCH", "PROTOCOL", "TARGET"]);
         }
-        if found.application().is_some() {
+        if group.application.is_some() {
             columns.extend(["TARGET TASKS", "PROCESS", "TOPOLOGY EPOCH"]);
         }
     }
     let mut table = Table::new(columns);
-    for member in &found.group.members {
-        table.row(row(found, member, is_verbose));
+    for member in &group.members {
+        table.row(row(group, member, is_verbose));
     }
     table
 }
 
-fn row(found: &FoundGroup, member: &DescribedGroupMember, is_verbose: bool) -> Vec<Value> {
-    let assigned = decode_assignment(&member.member_assignment).unwrap_or_default();
+fn row(group: &Group, member: &Member, is_verbose: bool) -> Vec<Value> {
     let mut row = vec![
-        json!(&*member.member_id),
-        json!(member.group_instance_id.as_ref().map(|id| id.to_string())),
-        json!(&*member.client_id),
-        json!(&*member.client_host),
-        json!(names(&assigned)),
+        json!(member.id),
+        json!(member.instance_id),
+        json!(member.client_id),
+        json!(member.client_host),
+        json!(names(&member.assigned)),
     ];
-    let instance = |of: fn(&Instance) -> Value| {
-        let instance = found.application()?.instance(&member.member_id);
-        Some(instance.map(of).unwrap_or_default())
-    };
-    row.extend(instance(|instance| json!(instance.active)));
-    row.extend(instance(|instance| json!(instance.standby)));
-    row.extend(instance(|instance| json!(instance.warmup)));
+    if let Some(instance) = &member.instance {
+        row.extend([
+            json!(instance.active),
+            json!(instance.standby),
+            json!(instance.warmup),
+        ]);
+    }
     if !is_verbose {
         return row;
     }
-    row.push(json!(subscribed(member)));
-    if let Some(assigned) = &found.assigned {
-        let details = assigned.members.get(&*member.member_id);
-        row.push(json!(details.map(|details| details.epoch)));
-        row.push(json!(details.map(|details| match details.is_classic {
+    row.push(json!(member.subscribed));
+    if let Some(target) = &member.target {
+        let protocol = match target.is_classic {
             true => "classic",
-            false => &*found.group.protocol_type,
-        })));
-        row.push(json!(details.map(|details| names(&details.target))));
+            false => &group.protocol_type,
+        };
+        row.extend([
+            json!(target.member_epoch),
+            json!(protocol),
+            json!(names(&target.partitions)),
+        ]);
     }
-    row.extend(instance(|instance| json!(instance.target)));
-    row.extend(instance(|instance| json!(instance.process)));
-    row.extend(instance(|instance| json!(instance.topology_epoch)));
+    if let Some(instance) = &member.instance {
+        row.extend([
+            json!(instance.target),
+            json!(instance.process),
+            json!(instance.topology_epoch),
+        ]);
+    }
     row
 }
 
@@ -69,10 +71,4 @@ fn names(partitions: &TopicPartitions) -> Vec<String> {
     topics
         .flat_map(|(topic, partitions)| partitions.iter().map(move |index| format!("{topic}-{index}")))
         .collect()
-}
-
-/// `None`: the group is not stable, or its members are no consumers.
-fn subscribed(member: &DescribedGroupMember) -> Option<Vec<String>> {
-    let metadata = Some(&member.member_metadata).filter(|metadata| !metadata.is_empty());
-    decode_subscription(metadata?).ok()
 }

@@ -1,26 +1,21 @@
 //! `ringlog group`: one file per action.
 
-mod application;
-mod committed;
 mod delete;
 mod delete_offsets;
 mod describe;
-mod described;
 mod explanation;
 mod list;
 mod members;
 mod new_offset;
+mod obsolete;
 mod offsets_file;
 mod remove_members;
 mod reset_offsets;
 mod selection;
-mod share_offsets;
 
 use clap::{Args, Subcommand};
 
 use super::CliError;
-
-pub use committed::committed_offsets;
 
 /// List, describe and change groups: of consumers, share groups and applications of Kafka Streams.
 #[derive(Debug, Args)]

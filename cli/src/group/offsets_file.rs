@@ -4,10 +4,9 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use crate::CliError;
+use client::Offsets;
 
-/// Offsets by topic and partition.
-pub type Offsets = BTreeMap<(String, i32), i64>;
+use crate::CliError;
 
 /// The offsets in a file, by group. The group is `None` in lines that do not name one.
 #[derive(Debug, Default, PartialEq, Eq)]

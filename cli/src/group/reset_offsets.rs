@@ -4,19 +4,14 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use clap::Args;
-use client::{AskError, Cluster, OffsetSpec, commit_topics, list_offsets, refused, retry, text};
-use kafka_protocol::messages::{GroupId, OffsetCommitRequest};
+use client::{AskError, Cluster, Group, GroupType, OffsetSpec, Offsets, list_offsets, refused};
 use serde_json::json;
 use types::ErrorCode;
 
-use super::application::Obsolete;
-use super::committed::offsets_of;
-use super::described::{FoundGroup, described_group};
-use super::list::Type;
 use super::new_offset::{PartitionOffsets, To};
-use super::offsets_file::{self, Offsets, OffsetsFile};
+use super::obsolete::Obsolete;
+use super::offsets_file::{self, OffsetsFile};
 use super::selection::Selection;
-use super::share_offsets;
 use crate::CliError;
 use crate::arguments::{TopicPartitions, parse_topic_partitions};
 use crate::output::{self, Table, time};
@@ -108,7 +103,7 @@ impl ToArgs {
 /// The new offsets of one group.
 struct Plan {
     group: String,
-    kind: Type,
+    kind: GroupType,
     obsolete: Obsolete,
     before: Offsets,
     after: Offsets,
@@ -133,10 +128,8 @@ impl ResetOffsets {
                     check_inactive(&cluster, &plan.group).await?;
                 }
                 for plan in &mut plans {
-                    match plan.kind {
-                        _ if plan.after.is_empty() => {}
-                        Type::Share => share_offsets::set(&cluster, &plan.group, &plan.after).await?,
-                        _ => commit(&cluster, &plan.group, &plan.after).await?,
+                    if !plan.after.is_empty() {
+                        cluster.set_offsets(&plan.group, plan.kind, &plan.after).await?;
                     }
                     let is_silent = self.target.json || self.export;
                     let obsolete = std::mem::take(&mut plan.obsolete);
@@ -165,7 +158,7 @@ impl ResetOffsets {
         group: String,
         file: Option<&OffsetsFile>,
     ) -> Result<Plan, CliError> {
-        let found = match described_group(cluster, &group).await {
+        let found = match cluster.group(&group).await {
             Ok(found) => Some(found),
             // a group without offsets is created by the first commit
             Err(error) if error.code() == Some(ErrorCode::GroupIdNotFound) => None,
@@ -173,13 +166,13 @@ impl ResetOffsets {
         };
         let kind = match &found {
             Some(found) => found.kind,
-            None if self.share => Type::Share,
-            None => Type::Classic,
+            None if self.share => GroupType::Share,
+            None => GroupType::Classic,
         };
         let names = &self.delete_internal_topic;
         let obsolete = Obsolete::find(found.as_ref(), &group, self.delete_all_internal_topics, names)?;
         let before = match &found {
-            Some(_) => offsets_of(cluster, &group, kind).await?,
+            Some(_) => cluster.committed_offsets(&group, kind).await?,
             None => Offsets::new(),
         };
         let listed = match file {
@@ -248,7 +241,7 @@ impl ResetOffsets {
     async fn partitions(
         &self,
         cluster: &Cluster,
-        found: Option<&FoundGroup>,
+        found: Option<&Group>,
         committed: &Offsets,
     ) -> Result<BTreeMap<String, Vec<i32>>, AskError> {
         if self.topics.is_empty() {
@@ -294,37 +287,12 @@ fn table(plans: &[Plan], is_single: bool) -> Table {
 }
 
 async fn check_inactive(cluster: &Cluster, group: &str) -> Result<(), AskError> {
-    match described_group(cluster, group).await {
-        Ok(found) if !found.group.members.is_empty() => {
+    match cluster.group(group).await {
+        Ok(found) if !found.members.is_empty() => {
             refused(format!("group {group}"), ErrorCode::NonEmptyGroup.code(), None)
         }
         Ok(_) => Ok(()),
         Err(error) if error.code() == Some(ErrorCode::GroupIdNotFound) => Ok(()),
         Err(error) => Err(error),
     }
-}
-
-/// Commits offsets for a group without members.
-async fn commit(cluster: &Cluster, group: &str, offsets: &Offsets) -> Result<(), AskError> {
-    let request = OffsetCommitRequest::default()
-        .with_group_id(GroupId(text(group)))
-        .with_generation_id_or_member_epoch(-1)
-        .with_retention_time_ms(-1)
-        .with_topics(commit_topics(offsets));
-    retry(cluster.timeout(), async || {
-        let answer = cluster.ask_coordinator(group, &request).await?;
-        for topic in &answer.topics {
-            for partition in &topic.partitions {
-                let index = partition.partition_index;
-                if ErrorCode::from_code(partition.error_code) == ErrorCode::UnknownMemberId {
-                    // brokers return this code if the group has members
-                    refused(format!("group {group}"), ErrorCode::NonEmptyGroup.code(), None)?;
-                }
-                let what = format!("group {group}, {}-{index}", &*topic.name.0);
-                refused(what, partition.error_code, None)?;
-            }
-        }
-        Ok(())
-    })
-    .await
 }

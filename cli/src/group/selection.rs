@@ -3,7 +3,7 @@
 use clap::Args;
 use client::{AskError, Cluster};
 
-use super::list::{State, Type, list_groups, name};
+use super::list::{State, Type, names};
 
 /// Named groups, or all.
 #[derive(Debug, Args)]
@@ -42,18 +42,17 @@ impl Selection {
         if !self.all {
             return Ok(self.groups.clone());
         }
-        let types: Vec<String> = self.types.iter().map(name).collect();
-        let groups = list_groups(cluster, states, &types).await?.into_iter();
-        let mut names: Vec<String> = groups
+        let groups = cluster
+            .groups(&names(states), &names(&self.types))
+            .await?
+            .into_iter();
+        let selected = groups
             // Kafka Connect and others use groups for their own protocols. Without a type, a group has only offsets.
-            .filter(|(_, group)| match &*group.protocol_type {
+            .filter(|group| match &*group.protocol_type {
                 "consumer" | "" => true,
-                "share" | "streams" => !types.is_empty(),
+                "share" | "streams" => !self.types.is_empty(),
                 _ => false,
-            })
-            .map(|(_, group)| group.group_id.0.to_string())
-            .collect();
-        names.sort();
-        Ok(names)
+            });
+        Ok(selected.map(|group| group.id).collect())
     }
 }

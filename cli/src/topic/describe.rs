@@ -1,10 +1,10 @@
 //! `ringlog topic describe`.
 
 use clap::Args;
+use client::{DescribedTopic, Partition};
 use serde_json::{Value, json};
 
 use crate::CliError;
-use crate::config::{Resource, describe_configs};
 use crate::output::{self, Table};
 use crate::target::Target;
 
@@ -44,47 +44,22 @@ impl Filter {
             || self.under_min_isr_partitions
     }
 
-    fn matches(self, partition: &client::Partition, min_insync_replicas: usize) -> bool {
+    fn matches(self, partition: &Partition, min_insync_replicas: usize) -> bool {
         let in_sync = partition.isr.len();
-        (self.under_replicated_partitions && in_sync < partition.replicas.len())
-            || (self.unavailable_partitions && partition.leader < 0)
+        (self.under_replicated_partitions && partition.is_under_replicated())
+            || (self.unavailable_partitions && !partition.has_leader())
             || (self.at_min_isr_partitions && in_sync == min_insync_replicas)
             || (self.under_min_isr_partitions && in_sync < min_insync_replicas)
     }
-}
-
-/// A topic, with the configs that are set on it.
-struct Described {
-    topic: client::Topic,
-    configs: Vec<(String, String)>,
-    min_insync_replicas: usize,
 }
 
 impl Describe {
     pub fn run(self) -> Result<(), CliError> {
         let described = self.target.run(async |cluster| {
             let names: Vec<&str> = self.topics.iter().map(String::as_str).collect();
-            let topics = cluster.topics((!names.is_empty()).then_some(&names[..])).await?;
-            let mut described = Vec::new();
-            for topic in topics {
-                let configs = describe_configs(&cluster, &Resource::Topic(topic.name.clone())).await?;
-                let min_insync_replicas = configs
-                    .iter()
-                    .find(|config| config.name == "min.insync.replicas")
-                    .and_then(|config| config.value.as_ref()?.parse().ok())
-                    .unwrap_or(1);
-                let configs = configs
-                    .into_iter()
-                    .filter(|config| config.is_of_resource())
-                    .map(|config| (config.name, config.value.unwrap_or_default()))
-                    .collect();
-                described.push(Described {
-                    topic,
-                    configs,
-                    min_insync_replicas,
-                });
-            }
-            Ok(described)
+            Ok(cluster
+                .describe_topics((!names.is_empty()).then_some(&names[..]))
+                .await?)
         })?;
         if self.filter.is_any() {
             let table = unhealthy_partitions(&described, self.filter);
@@ -95,61 +70,54 @@ impl Describe {
             output::emit(self.target.json, || table.to_json(), text);
             return Ok(());
         }
-        let json = || Value::Array(described.iter().map(Described::to_json).collect());
-        let text = || {
-            described
-                .iter()
-                .map(Described::to_text)
-                .collect::<Vec<_>>()
-                .join("\n\n")
-        };
+        let json = || Value::Array(described.iter().map(to_json).collect());
+        let text = || described.iter().map(to_text).collect::<Vec<_>>().join("\n\n");
         output::emit(self.target.json, json, text);
         Ok(())
     }
 }
 
-impl Described {
-    fn to_json(&self) -> Value {
-        let configs = self
-            .configs
-            .iter()
-            .map(|(name, value)| (name.clone(), json!(value)))
-            .collect();
-        json!({
-            "topic": self.topic.name,
-            "id": engine::log::partition_metadata::to_base64(self.topic.id),
-            "internal": self.topic.is_internal,
-            "configs": Value::Object(configs),
-            "partitions": self.partitions().to_json(),
-        })
-    }
+fn to_json(described: &DescribedTopic) -> Value {
+    let configs = described
+        .configs
+        .iter()
+        .map(|(name, value)| (name.clone(), json!(value)))
+        .collect();
+    json!({
+        "topic": described.topic.name,
+        "id": engine::log::partition_metadata::to_base64(described.topic.id),
+        "internal": described.topic.is_internal,
+        "configs": Value::Object(configs),
+        "partitions": partitions(described).to_json(),
+    })
+}
 
-    fn to_text(&self) -> String {
-        let mut text = format!(
-            "topic {}  id {}  partitions {}",
-            self.topic.name,
-            engine::log::partition_metadata::to_base64(self.topic.id),
-            self.topic.partitions.len()
-        );
-        for (name, value) in &self.configs {
-            text.push_str(&format!("\n  {name}={value}"));
-        }
-        format!("{text}\n{}", self.partitions())
+fn to_text(described: &DescribedTopic) -> String {
+    let mut text = format!(
+        "topic {}  id {}  partitions {}",
+        described.topic.name,
+        engine::log::partition_metadata::to_base64(described.topic.id),
+        described.topic.partitions.len()
+    );
+    for (name, value) in &described.configs {
+        text.push_str(&format!("\n  {name}={value}"));
     }
+    format!("{text}\n{}", partitions(described))
+}
 
-    fn partitions(&self) -> Table {
-        let mut table = Table::new(COLUMNS);
-        self.topic
-            .partitions
-            .iter()
-            .for_each(|partition| table.row(cells(partition)));
-        table
-    }
+fn partitions(described: &DescribedTopic) -> Table {
+    let mut table = Table::new(COLUMNS);
+    described
+        .topic
+        .partitions
+        .iter()
+        .for_each(|partition| table.row(cells(partition)));
+    table
 }
 
 const COLUMNS: [&str; 6] = ["PARTITION", "LEADER", "EPOCH", "REPLICAS", "ISR", "OFFLINE"];
 
-fn cells(partition: &client::Partition) -> [Value; 6] {
+fn cells(partition: &Partition) -> [Value; 6] {
     [
         json!(partition.index),
         match partition.leader {
@@ -164,11 +132,11 @@ fn cells(partition: &client::Partition) -> [Value; 6] {
 }
 
 /// The selected partitions of all topics.
-fn unhealthy_partitions(described: &[Described], filter: Filter) -> Table {
+fn unhealthy_partitions(described: &[DescribedTopic], filter: Filter) -> Table {
     let mut columns = vec!["TOPIC"];
     columns.extend(COLUMNS);
     let mut table = Table::new(columns);
-    for Described {
+    for DescribedTopic {
         topic,
         min_insync_replicas,
         ..
@@ -199,7 +167,7 @@ mod tests {
             under_min_isr_partitions: false,
         };
         let kinds = |leader, isr: &[i32]| {
-            let partition = client::Partition {
+            let partition = Partition {
                 index: 0,
                 leader,
                 leader_epoch: 0,

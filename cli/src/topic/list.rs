@@ -21,16 +21,11 @@ impl List {
         let topics = self.target.run(async |cluster| Ok(cluster.topics(None).await?))?;
         let mut table = Table::new(["TOPIC", "PARTITIONS", "REPLICAS", "ID"]);
         for topic in topics.iter().filter(|topic| self.internal || !topic.is_internal) {
-            let replicas = topic
-                .partitions
-                .iter()
-                .map(|partition| partition.replicas.len())
-                .max();
             let id = engine::log::partition_metadata::to_base64(topic.id);
             table.row([
                 json!(topic.name),
                 json!(topic.partitions.len()),
-                json!(replicas),
+                json!(topic.replication_factor()),
                 json!(id),
             ]);
         }

@@ -12,7 +12,6 @@ use clap::{Args, Subcommand};
 
 use super::CliError;
 
-pub use delete::delete_topic;
 pub use offsets::parse_time;
 
 /// List, create, describe and change topics.

@@ -2,7 +2,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use client::{AskError, Cluster, refused, retry, text};
 use kafka_protocol::messages::alter_share_group_offsets_request::{
     AlterShareGroupOffsetsRequestPartition, AlterShareGroupOffsetsRequestTopic,
 };
@@ -15,14 +14,11 @@ use kafka_protocol::messages::{
 };
 use net::versions_beyond_crate::DescribeShareGroupOffsetsRequest;
 
-use super::committed::Committed;
-use super::offsets_file::Offsets;
+use super::committed::{Commits, Committed, Offsets};
+use crate::{AskError, Cluster, refused, retry, text};
 
 /// The start offsets of a share group, by topic and partition. Partitions that the group has not begun have none.
-pub async fn start_offsets(
-    cluster: &Cluster,
-    group: &str,
-) -> Result<BTreeMap<(String, i32), Committed>, AskError> {
+pub async fn start_offsets(cluster: &Cluster, group: &str) -> Result<Commits, AskError> {
     let asked = DescribeShareGroupOffsetsRequestGroup::default()
         .with_group_id(GroupId(text(group)))
         .with_topics(None);
@@ -94,26 +90,28 @@ pub async fn set(cluster: &Cluster, group: &str, offsets: &Offsets) -> Result<()
     .await
 }
 
-/// Deletes the offsets of whole topics.
-pub async fn delete(cluster: &Cluster, group: &str, topics: &BTreeSet<String>) -> Result<(), AskError> {
-    let topics = topics
-        .iter()
-        .map(|topic| DeleteShareGroupOffsetsRequestTopic::default().with_topic_name(TopicName(text(topic))));
-    let request = DeleteShareGroupOffsetsRequest::default()
-        .with_group_id(GroupId(text(group)))
-        .with_topics(topics.collect());
-    retry(cluster.timeout(), async || {
-        let answer = cluster.ask_coordinator(group, &request).await?;
-        refused(
-            format!("group {group}"),
-            answer.error_code,
-            answer.error_message.as_ref(),
-        )?;
-        for topic in &answer.responses {
-            let what = format!("group {group}, topic {}", &*topic.topic_name.0);
-            refused(what, topic.error_code, topic.error_message.as_ref())?;
-        }
-        Ok(())
-    })
-    .await
+impl Cluster {
+    /// Deletes the offsets of a share group, which has them for whole topics.
+    pub async fn delete_share_offsets(&self, group: &str, topics: &BTreeSet<String>) -> Result<(), AskError> {
+        let topics = topics.iter().map(|topic| {
+            DeleteShareGroupOffsetsRequestTopic::default().with_topic_name(TopicName(text(topic)))
+        });
+        let request = DeleteShareGroupOffsetsRequest::default()
+            .with_group_id(GroupId(text(group)))
+            .with_topics(topics.collect());
+        retry(self.timeout(), async || {
+            let answer = self.ask_coordinator(group, &request).await?;
+            refused(
+                format!("group {group}"),
+                answer.error_code,
+                answer.error_message.as_ref(),
+            )?;
+            for topic in &answer.responses {
+                let what = format!("group {group}, topic {}", &*topic.topic_name.0);
+                refused(what, topic.error_code, topic.error_message.as_ref())?;
+            }
+            Ok(())
+        })
+        .await
+    }
 }

@@ -2,17 +2,21 @@
 
 use std::collections::BTreeMap;
 
-use client::{AskError, Cluster, refused, retry, text};
 use kafka_protocol::messages::offset_fetch_request::OffsetFetchRequestGroup;
 use kafka_protocol::messages::{GroupId, OffsetFetchRequest};
 use kafka_protocol::protocol::StrBytes;
 
-use super::list::Type;
-use super::offsets_file::Offsets;
-use super::share_offsets;
+use super::{GroupType, share_offsets};
+use crate::{AskError, Cluster, refused, retry, text};
 
 /// The last version with topic names in the response.
 const VERSION_BY_NAME_MAX: i16 = 9;
+
+/// Offsets by topic and partition.
+pub type Offsets = BTreeMap<(String, i32), i64>;
+
+/// Commits by topic and partition.
+pub(super) type Commits = BTreeMap<(String, i32), Committed>;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Committed {
@@ -22,39 +26,27 @@ pub struct Committed {
     /// The consumer's own text.
     pub metadata: String,
     /// As the broker computed it. `None`: the distance to the end of the partition.
-    pub lag: Option<i64>,
+    pub(super) lag: Option<i64>,
 }
 
-/// All commits of a group, by topic and partition.
-async fn commits(cluster: &Cluster, group: &str) -> Result<BTreeMap<(String, i32), Committed>, AskError> {
-    retry(cluster.timeout(), async || commits_now(cluster, group).await).await
-}
+impl Cluster {
+    /// All committed offsets of a group. Those of a share group are its start offsets.
+    pub async fn committed_offsets(&self, group: &str, kind: GroupType) -> Result<Offsets, AskError> {
+        let commits = self.commits(group, kind).await?.into_iter();
+        Ok(commits
+            .map(|(partition, committed)| (partition, committed.offset))
+            .collect())
+    }
 
-/// All committed offsets of a group, by topic and partition.
-pub async fn committed_offsets(cluster: &Cluster, group: &str) -> Result<Offsets, AskError> {
-    offsets_of(cluster, group, Type::Classic).await
-}
-
-/// The offsets of a group of any kind. Those of a share group are its start offsets.
-pub async fn commits_of(
-    cluster: &Cluster,
-    group: &str,
-    kind: Type,
-) -> Result<BTreeMap<(String, i32), Committed>, AskError> {
-    match kind {
-        Type::Share => share_offsets::start_offsets(cluster, group).await,
-        _ => commits(cluster, group).await,
+    pub(super) async fn commits(&self, group: &str, kind: GroupType) -> Result<Commits, AskError> {
+        match kind {
+            GroupType::Share => share_offsets::start_offsets(self, group).await,
+            _ => retry(self.timeout(), async || commits_now(self, group).await).await,
+        }
     }
 }
 
-pub async fn offsets_of(cluster: &Cluster, group: &str, kind: Type) -> Result<Offsets, AskError> {
-    let commits = commits_of(cluster, group, kind).await?.into_iter();
-    Ok(commits
-        .map(|(partition, committed)| (partition, committed.offset))
-        .collect())
-}
-
-async fn commits_now(cluster: &Cluster, group: &str) -> Result<BTreeMap<(String, i32), Committed>, AskError> {
+async fn commits_now(cluster: &Cluster, group: &str) -> Result<Commits, AskError> {
     let coordinator = cluster.coordinator(group).await?;
     let version = cluster
         .broker(coordinator)

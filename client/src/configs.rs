@@ -1,0 +1,122 @@
+//! The configs of a resource, and where their values come from.
+
+use kafka_protocol::messages::DescribeConfigsRequest;
+use kafka_protocol::messages::describe_configs_request::DescribeConfigsResource;
+use kafka_protocol::messages::describe_configs_response::DescribeConfigsResourceResult;
+
+use crate::{AskError, Cluster, Resource, refused, retry, text};
+
+/// One config of a resource.
+#[derive(Debug, Clone)]
+pub struct ConfigEntry {
+    pub name: String,
+    /// `None`: a password, or a config without a value.
+    pub value: Option<String>,
+    pub source: ConfigSource,
+    pub is_read_only: bool,
+    pub is_sensitive: bool,
+}
+
+/// The source of a value.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum ConfigSource {
+    Topic,
+    DynamicBroker,
+    DynamicDefaultBroker,
+    StaticBroker,
+    Default,
+    DynamicBrokerLogger,
+    ClientMetrics,
+    Group,
+    Unknown,
+}
+
+impl ConfigSource {
+    fn from_code(code: i8) -> ConfigSource {
+        match code {
+            1 => ConfigSource::Topic,
+            2 => ConfigSource::DynamicBroker,
+            3 => ConfigSource::DynamicDefaultBroker,
+            4 => ConfigSource::StaticBroker,
+            5 => ConfigSource::Default,
+            6 => ConfigSource::DynamicBrokerLogger,
+            7 => ConfigSource::ClientMetrics,
+            8 => ConfigSource::Group,
+            _ => ConfigSource::Unknown,
+        }
+    }
+
+    pub fn name(self) -> &'static str {
+        match self {
+            ConfigSource::Topic => "topic",
+            ConfigSource::DynamicBroker => "dynamic broker",
+            ConfigSource::DynamicDefaultBroker => "dynamic default broker",
+            ConfigSource::StaticBroker => "static broker",
+            ConfigSource::Default => "default",
+            ConfigSource::DynamicBrokerLogger => "broker logger",
+            ConfigSource::ClientMetrics => "client metrics",
+            ConfigSource::Group => "group",
+            ConfigSource::Unknown => "unknown",
+        }
+    }
+}
+
+impl ConfigEntry {
+    fn from_answer(config: DescribeConfigsResourceResult) -> ConfigEntry {
+        ConfigEntry {
+            name: config.name.to_string(),
+            value: config.value.map(|value| value.to_string()),
+            source: ConfigSource::from_code(config.config_source),
+            is_read_only: config.read_only,
+            is_sensitive: config.is_sensitive,
+        }
+    }
+
+    /// Whether the value is set on the resource itself, not by a default or by all brokers.
+    pub fn is_of_resource(&self) -> bool {
+        matches!(
+            self.source,
+            ConfigSource::Topic | ConfigSource::Group | ConfigSource::DynamicBroker
+        )
+    }
+
+    /// Whether the value is no default.
+    pub fn is_set(&self) -> bool {
+        !matches!(self.source, ConfigSource::Default | ConfigSource::Unknown)
+    }
+}
+
+impl Cluster {
+    /// All configs of a resource, by name.
+    pub async fn configs(&self, resource: &Resource) -> Result<Vec<ConfigEntry>, AskError> {
+        let asked = DescribeConfigsResource::default()
+            .with_resource_type(resource.type_code())
+            .with_resource_name(text(&resource.name()))
+            .with_configuration_keys(None);
+        let request = DescribeConfigsRequest::default().with_resources(vec![asked]);
+        let result = retry(self.timeout(), async || {
+            let answer = match resource.broker() {
+                Some(broker) => self.ask_broker(broker, &request).await?,
+                None => self.ask_any(&request).await?,
+            };
+            answer
+                .results
+                .into_iter()
+                .next()
+                .ok_or_else(|| AskError::Incomplete {
+                    what: "DescribeConfigs",
+                    lacks: resource.to_string(),
+                })
+        })
+        .await?;
+        refused(
+            resource.to_string(),
+            result.error_code,
+            result.error_message.as_ref(),
+        )?;
+        let mut configs: Vec<ConfigEntry> =
+            result.configs.into_iter().map(ConfigEntry::from_answer).collect();
+        configs.sort_by(|a, b| a.name.cmp(&b.name));
+        Ok(configs)
+    }
+}

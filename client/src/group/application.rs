@@ -1,0 +1,198 @@
+//! Applications of Kafka Streams (KIP-1071): their topics and tasks.
+
+use std::collections::BTreeSet;
+
+use kafka_protocol::protocol::StrBytes;
+use net::versions_beyond_crate::{
+    DescribedSubtopology, StreamsAssignment, StreamsGroupDescribeRequest, StreamsTaskIds, StreamsTopicInfo,
+};
+
+use super::{Epochs, Group, GroupType, Member, TargetAssignment};
+use crate::{Cluster, TopicPartitions, text};
+
+/// Ends of the names of internal topics. Kafka Streams makes them of the application's id and one of these.
+const INTERNAL_ENDS: [&str; 4] = [
+    "-changelog",
+    "-repartition",
+    "-subscription-registration-topic",
+    "-subscription-response-topic",
+];
+/// Joins by foreign keys have a number in front of the end.
+const INTERNAL_JOINS: [&str; 2] = [
+    "-KTABLE-FK-JOIN-SUBSCRIPTION-REGISTRATION-",
+    "-KTABLE-FK-JOIN-SUBSCRIPTION-RESPONSE-",
+];
+
+#[derive(Debug, Clone)]
+pub struct Application {
+    pub subtopologies: Vec<Subtopology>,
+}
+
+#[derive(Debug, Clone, Default)]
+pub struct Subtopology {
+    pub id: String,
+    /// Topics that others write.
+    pub inputs: Vec<String>,
+    /// Topics that the subtopology reads and another one writes.
+    pub repartition_topics: Vec<String>,
+    pub changelogs: Vec<String>,
+}
+
+/// The process and the tasks of a member. Tasks are named like `0_2`: subtopology and partition.
+#[derive(Debug, Clone)]
+pub struct Instance {
+    pub process: String,
+    pub topology_epoch: i32,
+    pub active: Vec<String>,
+    pub standby: Vec<String>,
+    pub warmup: Vec<String>,
+    pub target: Vec<String>,
+}
+
+/// The group, if it is an application of Kafka Streams. The inputs of its active tasks stand for the tasks.
+pub async fn streams_group(cluster: &Cluster, coordinator: i32, group: &str) -> Option<Group> {
+    let request = StreamsGroupDescribeRequest {
+        group_ids: vec![text(group)],
+        ..StreamsGroupDescribeRequest::default()
+    };
+    let answer = cluster.ask_broker(coordinator, &request).await.ok()?;
+    let found = answer.groups.into_iter().find(|found| found.error_code == 0)?;
+    let subtopologies = found.topology.and_then(|topology| topology.subtopologies);
+    let application = Application {
+        subtopologies: subtopologies.iter().flatten().map(subtopology).collect(),
+    };
+    let members = found.members.into_iter().map(|member| Member {
+        id: member.member_id.to_string(),
+        instance_id: member.instance_id.map(|id| id.to_string()),
+        client_id: member.client_id.to_string(),
+        client_host: member.client_host.to_string(),
+        assigned: application.inputs_of(&member.assignment),
+        subscribed: None,
+        target: Some(TargetAssignment {
+            member_epoch: member.member_epoch,
+            partitions: application.inputs_of(&member.target_assignment),
+            is_classic: member.is_classic,
+        }),
+        instance: Some(Instance {
+            process: member.process_id.to_string(),
+            topology_epoch: member.topology_epoch,
+            active: names(&member.assignment.active_tasks),
+            standby: names(&member.assignment.standby_tasks),
+            warmup: names(&member.assignment.warmup_tasks),
+            target: names(&member.target_assignment.active_tasks),
+        }),
+    });
+    Some(Group {
+        id: found.group_id.to_string(),
+        kind: GroupType::Streams,
+        state: found.group_state.to_string(),
+        protocol_type: "streams".to_owned(),
+        assignor: found.assignor_name.unwrap_or_default().to_string(),
+        coordinator,
+        members: members.collect(),
+        epochs: Some(Epochs {
+            group: found.group_epoch,
+            assignment: found.assignment_epoch,
+        }),
+        application: Some(application),
+    })
+}
+
+fn subtopology(found: &DescribedSubtopology) -> Subtopology {
+    let names = |topics: &[StreamsTopicInfo]| topics.iter().map(|topic| topic.name.to_string()).collect();
+    Subtopology {
+        id: found.subtopology_id.to_string(),
+        inputs: found.source_topics.iter().map(StrBytes::to_string).collect(),
+        repartition_topics: names(&found.repartition_source_topics),
+        changelogs: names(&found.state_changelog_topics),
+    }
+}
+
+fn names(tasks: &[StreamsTaskIds]) -> Vec<String> {
+    let tasks = tasks.iter();
+    tasks
+        .flat_map(|tasks| {
+            let subtopology = &tasks.subtopology_id;
+            let partitions = tasks.partitions.iter();
+            partitions.map(move |partition| format!("{}_{partition}", &**subtopology))
+        })
+        .collect()
+}
+
+impl Application {
+    /// The partitions that the active tasks read.
+    fn inputs_of(&self, assignment: &StreamsAssignment) -> TopicPartitions {
+        let mut inputs = TopicPartitions::new();
+        for tasks in &assignment.active_tasks {
+            let of_tasks = self
+                .subtopologies
+                .iter()
+                .find(|found| found.id == *tasks.subtopology_id);
+            if let Some(subtopology) = of_tasks {
+                for topic in subtopology.inputs.iter().chain(&subtopology.repartition_topics) {
+                    inputs.insert(topic.clone(), tasks.partitions.clone());
+                }
+            }
+        }
+        inputs
+    }
+
+    /// Whether the application reads the topic, and others write it.
+    pub(super) fn is_input(&self, topic: &str) -> bool {
+        let mut inputs = self.subtopologies.iter().flat_map(|found| &found.inputs);
+        inputs.any(|input| input == topic)
+    }
+
+    /// Topics that only this application uses.
+    pub fn internal_topics(&self, group: &str) -> BTreeSet<String> {
+        let subtopologies = self.subtopologies.iter();
+        subtopologies
+            .flat_map(|found| found.changelogs.iter().chain(&found.repartition_topics))
+            // The changelog of a table can be its input.
+            .filter(|topic| is_internal(group, topic) && !self.is_input(topic))
+            .cloned()
+            .collect()
+    }
+}
+
+fn is_internal(group: &str, topic: &str) -> bool {
+    let Some(name) = topic.strip_prefix(group).filter(|name| name.starts_with('-')) else {
+        return false;
+    };
+    INTERNAL_ENDS.iter().any(|end| name.ends_with(end))
+        || name.ends_with("-topic") && INTERNAL_JOINS.iter().any(|join| name.contains(join))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Breaks in production: a command deletes records that another application needs.
+    #[test]
+    fn only_topics_of_the_application_are_internal() {
+        for (topic, expected) in [
+            ("shop-counts-changelog", true),
+            ("shop-by-word-repartition", true),
+            ("shop-KTABLE-FK-JOIN-SUBSCRIPTION-RESPONSE-0000000012-topic", true),
+            ("shop-orders", false),
+            ("shops-counts-changelog", false),
+            ("orders-changelog", false),
+        ] {
+            assert_eq!(is_internal("shop", topic), expected, "{topic}");
+        }
+        let subtopology = Subtopology {
+            inputs: vec!["shop-input-changelog".to_owned()],
+            changelogs: ["shop-input-changelog", "shop-counts-changelog"]
+                .map(str::to_owned)
+                .into(),
+            ..Subtopology::default()
+        };
+        let application = Application {
+            subtopologies: vec![subtopology],
+        };
+        assert_eq!(
+            application.internal_topics("shop"),
+            ["shop-counts-changelog".to_owned()].into()
+        );
+    }
+}

@@ -1,0 +1,73 @@
+//! Why a group rebalanced: a page of its coordinator's admin port, because Kafka's protocol has no field for it.
+//!
+//! The coordinator tells the address as its property `ringlog.admin.listener`. Other brokers have no such property.
+
+use config::Endpoint;
+use kafka_protocol::messages::DescribeConfigsRequest;
+use kafka_protocol::messages::describe_configs_request::DescribeConfigsResource;
+use serde_json::Value;
+
+use crate::http::{AdminPort, encode_segment};
+use crate::{Cluster, Resource, text};
+
+const ADDRESS_PROPERTY: &str = "ringlog.admin.listener";
+/// Earlier versions of brokers have no such property, and no TLS on this port.
+const PROTOCOL_PROPERTY: &str = "ringlog.admin.security.protocol";
+
+/// The page, as the broker wrote it. It stays JSON, so that the fields of a later broker reach scripts unchanged.
+#[derive(Debug)]
+pub struct Explanation(pub Value);
+
+impl Explanation {
+    /// `None`: the coordinator has no such page, or this machine cannot reach it.
+    pub async fn fetch(cluster: &Cluster, coordinator: i32, group: &str) -> Option<Explanation> {
+        let port = admin_port(cluster, coordinator).await?;
+        let path = format!("/groups/{}", encode_segment(group));
+        let body = port.get_page(cluster.security(), &path).await?;
+        let page: Value = serde_json::from_slice(&body).ok()?;
+        // The address may be a loopback address, and another broker may have it on this machine.
+        let cluster_id = cluster.metadata(Some(&[])).await.ok()?.cluster_id?;
+        let is_meant = page.get("broker")? == coordinator && page.get("cluster_id")? == &*cluster_id;
+        is_meant.then_some(Explanation(page))
+    }
+
+    pub fn rebalances(&self) -> &Value {
+        &self.0["rebalances"]
+    }
+
+    pub fn waits_for(&self) -> &Value {
+        &self.0["waits_for"]
+    }
+}
+
+async fn admin_port(cluster: &Cluster, broker: i32) -> Option<AdminPort> {
+    let resource = Resource::Broker(Some(broker));
+    let names = [ADDRESS_PROPERTY, PROTOCOL_PROPERTY];
+    let asked = DescribeConfigsResource::default()
+        .with_resource_type(resource.type_code())
+        .with_resource_name(text(&resource.name()))
+        .with_configuration_keys(Some(names.map(text).to_vec()));
+    let request = DescribeConfigsRequest::default().with_resources(vec![asked]);
+    let answer = cluster.ask_broker(broker, &request).await.ok()?;
+    let configs: Vec<_> = answer
+        .results
+        .into_iter()
+        .flat_map(|result| result.configs)
+        .collect();
+    let value = |name: &str| {
+        let found = configs.iter().find(|config| &*config.name == name);
+        found.and_then(|config| config.value.as_deref())
+    };
+    let endpoint = Endpoint::parse(value(ADDRESS_PROPERTY)?).ok()?;
+    let address = if endpoint.host.is_empty() || endpoint.is_wildcard() {
+        let for_clients = cluster.brokers().remove(&broker)?;
+        let (host, _) = for_clients.rsplit_once(':')?;
+        format!("{host}:{}", endpoint.port)
+    } else {
+        endpoint.to_string()
+    };
+    Some(AdminPort {
+        address,
+        has_tls: value(PROTOCOL_PROPERTY) == Some("SSL"),
+    })
+}

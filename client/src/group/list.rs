@@ -1,0 +1,45 @@
+//! Lists the groups of all brokers.
+
+use kafka_protocol::messages::ListGroupsRequest;
+
+use crate::{AskError, Cluster, refused, retry, text};
+
+/// Type and state are the broker's words, because a later broker may know more of them.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ListedGroup {
+    pub id: String,
+    /// Empty if the broker is too old to tell.
+    pub kind: String,
+    /// Empty for a group that has only offsets.
+    pub protocol_type: String,
+    pub state: String,
+    pub coordinator: i32,
+}
+
+impl Cluster {
+    /// Groups in the order of their ids. The filters have Kafka's spelling, and an empty one selects all.
+    pub async fn groups(&self, states: &[String], types: &[String]) -> Result<Vec<ListedGroup>, AskError> {
+        let request = ListGroupsRequest::default()
+            .with_states_filter(states.iter().map(|state| text(state)).collect())
+            .with_types_filter(types.iter().map(|kind| text(kind)).collect());
+        // each broker knows only the groups that it coordinates
+        let mut groups = Vec::new();
+        for broker in self.brokers().into_keys() {
+            let found = retry(self.timeout(), async || {
+                let answer = self.ask_broker(broker, &request).await?;
+                refused(format!("groups of broker {broker}"), answer.error_code, None)?;
+                Ok(answer.groups)
+            })
+            .await?;
+            groups.extend(found.into_iter().map(|group| ListedGroup {
+                id: group.group_id.to_string(),
+                kind: group.group_type.to_string(),
+                protocol_type: group.protocol_type.to_string(),
+                state: group.group_state.to_string(),
+                coordinator: broker,
+            }));
+        }
+        groups.sort_by(|a, b| a.id.cmp(&b.id));
+        Ok(groups)
+    }
+}

@@ -1,0 +1,19 @@
+//! Groups of every type, as an administrator sees and changes them. A member's side is in `membership.rs`.
+
+mod application;
+mod changes;
+mod committed;
+mod described;
+mod explanation;
+mod lag;
+mod list;
+mod removal;
+mod share_offsets;
+
+pub use application::{Application, Instance, Subtopology};
+pub use committed::{Committed, Offsets};
+pub use described::{Epochs, Group, GroupType, Member, TargetAssignment};
+pub use explanation::Explanation;
+pub use lag::PartitionLag;
+pub use list::ListedGroup;
+pub use removal::MemberName;

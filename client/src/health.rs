@@ -1,0 +1,192 @@
+//! The health of a cluster: its controller, its brokers, and the partitions that lack a leader or replicas.
+
+use std::time::Duration;
+
+use config::host_and_port;
+use kafka_protocol::messages::{DescribeClusterRequest, DescribeClusterResponse, MetadataResponse};
+use net::control_state::ControlState;
+
+use crate::{AskError, Cluster, Partition, refused, retry};
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Health {
+    pub cluster_id: Option<String>,
+    pub controller: Option<i32>,
+    pub metadata_log: MetadataLog,
+    /// Without fenced brokers.
+    pub broker_count: usize,
+    pub topic_count: usize,
+    pub partition_count: usize,
+    pub leaderless_partition_count: usize,
+    pub under_replicated_partition_count: usize,
+}
+
+/// Whether the metadata log takes writes.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum MetadataLog {
+    /// The brokers do not tell: they are no ringlog, or an earlier version.
+    Unknown,
+    Writable,
+    Refusing {
+        reason: String,
+        since: Duration,
+    },
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Broker {
+    pub id: i32,
+    /// `HOST:PORT`
+    pub address: String,
+    pub rack: Option<String>,
+    /// Partitions that the broker leads.
+    pub leader_count: usize,
+    /// Partitions with a replica on the broker.
+    pub replica_count: usize,
+    pub is_fenced: bool,
+    pub is_controller: bool,
+}
+
+impl Cluster {
+    pub async fn health(&self) -> Result<Health, AskError> {
+        let metadata = self.metadata(None).await?;
+        Ok(health(&metadata, self.control_state().await?))
+    }
+
+    /// All registered brokers. Older clusters leave the fenced ones out.
+    pub async fn describe_brokers(&self) -> Result<Vec<Broker>, AskError> {
+        // the flag for fenced brokers exists from v2 of the request
+        let version = self.any().await?.version_of::<DescribeClusterRequest>()?;
+        let request = DescribeClusterRequest::default()
+            .with_endpoint_type(1)
+            .with_include_fenced_brokers(version >= 2);
+        let answer = retry(self.timeout(), async || {
+            let answer = self.ask_any(&request).await?;
+            refused("cluster", answer.error_code, answer.error_message.as_ref())?;
+            Ok(answer)
+        })
+        .await?;
+        let control = self.control_state().await?;
+        Ok(brokers(&answer, &self.metadata(None).await?, control.as_ref()))
+    }
+}
+
+fn health(metadata: &MetadataResponse, control: Option<ControlState>) -> Health {
+    let partitions = partitions(metadata);
+    Health {
+        cluster_id: metadata.cluster_id.as_ref().map(|id| id.to_string()),
+        controller: controller(control.as_ref(), metadata.controller_id.0),
+        metadata_log: match control.map(|control| control.refusal) {
+            None => MetadataLog::Unknown,
+            Some(None) => MetadataLog::Writable,
+            Some(Some((reason, since))) => MetadataLog::Refusing { reason, since },
+        },
+        broker_count: metadata.brokers.len(),
+        topic_count: metadata.topics.len(),
+        partition_count: partitions.len(),
+        leaderless_partition_count: count(&partitions, |partition| !partition.has_leader()),
+        under_replicated_partition_count: count(&partitions, Partition::is_under_replicated),
+    }
+}
+
+fn brokers(
+    answer: &DescribeClusterResponse,
+    metadata: &MetadataResponse,
+    control: Option<&ControlState>,
+) -> Vec<Broker> {
+    let partitions = partitions(metadata);
+    let controller = controller(control, answer.controller_id.0);
+    let brokers = answer.brokers.iter().map(|broker| {
+        let id = broker.broker_id.0;
+        Broker {
+            id,
+            address: host_and_port(&broker.host, broker.port),
+            rack: broker.rack.as_ref().map(|rack| rack.to_string()),
+            leader_count: count(&partitions, |partition| partition.leader == id),
+            replica_count: count(&partitions, |partition| partition.replicas.contains(&id)),
+            is_fenced: broker.is_fenced,
+            is_controller: controller == Some(id),
+        }
+    });
+    brokers.collect()
+}
+
+/// Prefers the control state. A response names the broker that sent it, so that clients send their requests there.
+fn controller(control: Option<&ControlState>, named: i32) -> Option<i32> {
+    control.map_or((named >= 0).then_some(named), |control| control.controller)
+}
+
+/// The partitions of all topics. An error of one topic does not hide the others.
+fn partitions(metadata: &MetadataResponse) -> Vec<Partition> {
+    let partitions = metadata.topics.iter().flat_map(|topic| &topic.partitions);
+    partitions.map(Partition::from_metadata).collect()
+}
+
+fn count(partitions: &[Partition], is_counted: impl Fn(&Partition) -> bool) -> usize {
+    partitions
+        .iter()
+        .filter(|partition| is_counted(partition))
+        .count()
+}
+
+#[cfg(test)]
+mod tests {
+    use kafka_protocol::messages::BrokerId;
+    use kafka_protocol::messages::describe_cluster_response::DescribeClusterBroker;
+    use kafka_protocol::messages::metadata_response::{MetadataResponsePartition, MetadataResponseTopic};
+
+    use super::*;
+
+    /// Broker 1 answers. Broker 2 has failed, and had the only replica of one partition.
+    fn after_a_failure() -> MetadataResponse {
+        let ids = |ids: &[i32]| ids.iter().copied().map(BrokerId).collect();
+        let partition = |leader, replicas: &[i32], isr: &[i32]| {
+            MetadataResponsePartition::default()
+                .with_leader_id(BrokerId(leader))
+                .with_replica_nodes(ids(replicas))
+                .with_isr_nodes(ids(isr))
+        };
+        let partitions = vec![
+            partition(1, &[1], &[1]),
+            partition(1, &[2, 1], &[1]),
+            partition(1, &[1, 2], &[1]),
+            partition(-1, &[2], &[2]),
+        ];
+        MetadataResponse::default()
+            .with_controller_id(BrokerId(1))
+            .with_topics(vec![MetadataResponseTopic::default().with_partitions(partitions)])
+    }
+
+    /// Breaks in production: an operator takes a damaged cluster for a healthy one.
+    #[test]
+    fn partitions_without_leader_or_replicas_are_counted() {
+        let found = health(&after_a_failure(), None);
+        assert_eq!(found.partition_count, 4);
+        assert_eq!(found.leaderless_partition_count, 1);
+        assert_eq!(found.under_replicated_partition_count, 2);
+
+        let listed = [1, 2].map(|id| DescribeClusterBroker::default().with_broker_id(BrokerId(id)));
+        let answer = DescribeClusterResponse::default().with_brokers(listed.into());
+        let found = brokers(&answer, &after_a_failure(), None);
+        let loads: Vec<_> = found
+            .iter()
+            .map(|broker| (broker.leader_count, broker.replica_count))
+            .collect();
+        assert_eq!(loads, [(3, 3), (0, 3)]);
+    }
+
+    /// Breaks in production: a cluster without a controller seems to have one.
+    #[test]
+    fn the_control_state_overrules_the_named_controller() {
+        let of = |control| {
+            let found = health(&after_a_failure(), control);
+            (found.controller, found.metadata_log)
+        };
+        let state = |controller, refusal| Some(ControlState { controller, refusal });
+        assert_eq!(of(None), (Some(1), MetadataLog::Unknown));
+        assert_eq!(of(state(Some(3), None)), (Some(3), MetadataLog::Writable));
+        let (reason, since) = ("no majority".to_owned(), Duration::from_secs(2));
+        let found = of(state(None, Some((reason.clone(), since))));
+        assert_eq!(found, (None, MetadataLog::Refusing { reason, since }));
+    }
+}
