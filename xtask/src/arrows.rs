@@ -1,7 +1,7 @@
 //! Checks that the crates depend on each other only as drawn in `docs/ARCHITECTURE.md`. The source is `cargo metadata`.
 
-use crate::broker_folders;
 use crate::shell::{self, Done};
+use crate::{broker_folders, shard_circle};
 use serde_json::Value;
 
 /// Packages of the workspace, and the project's crates that each may use. Benches may use more: nobody ships them.
@@ -54,6 +54,7 @@ pub fn check() -> Done {
         shell::output(shell::cargo().args(["metadata", "--format-version", "1", "--no-deps", "--offline"]))?;
     let metadata: Value = serde_json::from_str(&text).map_err(|why| format!("cargo metadata: {why}"))?;
     broker_folders::check()?;
+    shard_circle::check()?;
     let wrong = violations(&metadata);
     if wrong.is_empty() {
         Ok(())

@@ -26,7 +26,10 @@ const LAYERS: [&[&str]; 14] = [
 ];
 
 /// These folders may use each other: a shard owns the state of the others, and they work on its partitions.
-const CIRCLE: &[&str] = &["coordinators", "replication", "shard", "shares"];
+pub const CIRCLE: &[&str] = &["coordinators", "replication", "shard", "shares"];
+
+/// Stands for the crates of the commands. Cargo offers them to the broker, because `bin/` belongs to the same package.
+const COMMANDS: &str = "the commands";
 
 pub fn check() -> Done {
     let src = shell::root().join("src");
@@ -57,6 +60,11 @@ fn violations(folder: &str, used: &BTreeSet<String>) -> Vec<String> {
             "src/{folder} has no layer in xtask/src/broker_folders.rs"
         )];
     };
+    if used.contains(COMMANDS) {
+        return vec![format!(
+            "src/{folder} uses the crate cli or load, which are only for bin/"
+        )];
+    }
     let is_allowed = |other: &str| match layer(other) {
         Some(below) => below < own || (CIRCLE.contains(&folder) && CIRCLE.contains(&other)),
         None => true, // an item that lib.rs re-exports
@@ -81,6 +89,9 @@ fn uses(path: &Path, found: &mut BTreeSet<String>) -> Done {
     }
     let text = shell::read(path)?;
     let code = text.split("#[cfg(test)]\nmod tests").next().unwrap_or_default();
+    if uses_commands(code) {
+        found.insert(COMMANDS.to_owned());
+    }
     for import in code.split("crate::").skip(1) {
         match import.strip_prefix('{') {
             Some(list) => found.extend(list.split([',', '}']).map(|item| first_word(item.trim()))),
@@ -88,6 +99,12 @@ fn uses(path: &Path, found: &mut BTreeSet<String>) -> Done {
         }
     }
     Ok(())
+}
+
+/// The broker has modules named `load`, and the crate of that name exports only `Bench`.
+fn uses_commands(code: &str) -> bool {
+    let mut paths = code.split(|character: char| !character.is_alphanumeric() && !"_:".contains(character));
+    paths.any(|path| path.starts_with("cli::") || path.starts_with("load::Bench"))
 }
 
 fn first_word(text: &str) -> String {
@@ -116,5 +133,12 @@ mod tests {
         assert_eq!(found.len(), 1);
         assert!(found[0].starts_with("src/partition uses src/shard"), "{found:?}");
         assert!(violations("attic", &used(&[]))[0].starts_with("src/attic has no layer"));
+    }
+
+    #[test]
+    fn uses_of_the_commands_are_reported() {
+        assert!(uses_commands("use cli::output;") && uses_commands("fn run(bench: load::Bench)"));
+        assert!(!uses_commands("use super::load::load; // cli"));
+        assert_eq!(violations("serve", &[COMMANDS.to_owned()].into()).len(), 1);
     }
 }

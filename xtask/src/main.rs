@@ -14,6 +14,7 @@ mod install;
 mod installation;
 mod powercut;
 mod python;
+mod shard_circle;
 mod shell;
 mod soak;
 mod stages;
