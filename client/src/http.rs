@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use net::http::{self, Request, Response};
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 
 use super::cluster::resolve;
 use super::security::Security;
@@ -12,6 +13,12 @@ use super::security::Security;
 const PATIENCE: Duration = Duration::from_secs(3);
 /// Longest response. A page about ten thousand members has two megabytes.
 const RESPONSE_BYTES_MAX: usize = 16 << 20;
+/// All but the unreserved characters of RFC 3986.
+const RESERVED: &AsciiSet = &NON_ALPHANUMERIC
+    .remove(b'-')
+    .remove(b'_')
+    .remove(b'~')
+    .remove(b'.');
 
 /// The admin port of a broker.
 #[derive(Debug)]
@@ -46,16 +53,7 @@ impl AdminPort {
 
 /// A name as a segment of a path, or as a value in a form.
 pub fn encode_segment(name: &str) -> String {
-    let mut segment = String::with_capacity(name.len());
-    for byte in name.bytes() {
-        match byte {
-            b'A'..=b'Z' | b'a'..=b'z' | b'0'..=b'9' | b'-' | b'_' | b'~' | b'.' => {
-                segment.push(char::from(byte))
-            }
-            byte => segment.push_str(&format!("%{byte:02X}")),
-        }
-    }
-    segment
+    utf8_percent_encode(name, RESERVED).to_string()
 }
 
 #[cfg(test)]

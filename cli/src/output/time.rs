@@ -1,88 +1,55 @@
 //! Converts timestamps in UTC: milliseconds since the epoch <-> `2026-01-31T12:00:00.000Z`. Reads durations.
 
-use types::utc::{civil, days_since_epoch};
+use jiff::SpanRelativeTo;
+use jiff::civil::{Date, Time, date};
+use jiff::fmt::temporal::SpanParser;
 
 pub use types::utc::format;
 
-const MS_PER_DAY: i64 = 86_400_000;
+const EPOCH: Date = date(1970, 1, 1);
 
 /// Parses a date (`2026-01-31`), optionally with a time (`T12:00`, `T12:00:00`, `T12:00:00.000`). The time is
 /// in UTC, with or without `Z`, or has an offset (`+02:00`, `-0730`).
 pub fn parse(text: &str) -> Option<i64> {
-    let (date, time) = match text.split_once(['T', 't', ' ']) {
-        Some((date, time)) => (date, Some(time)),
-        None => (text, None),
+    let (date, time) = text.split_once(['T', 't', ' ']).unwrap_or((text, "00:00"));
+    let (clock, shift_ms) = match time.find(['Z', 'z', '+', '-']) {
+        None => (time, 0),
+        Some(at) => (&time[..at], zone_ms(&time[at..])?),
     };
-    let mut parts = date.splitn(3, '-');
-    let year = digits(parts.next()?, 4, 4)?;
-    let month = digits(parts.next()?, 2, 2)?;
-    let day = digits(parts.next()?, 2, 2)?;
-    let days = days_since_epoch(year, month, day);
-    if civil(days) != (year, month, day) {
+    // jiff also takes `20260131`, which callers read as milliseconds, a lone hour, and a leap second.
+    if !has_form(date, "0000-00-00")
+        || !has_form(clock, "00:00:00.000000000")
+        || clock.len() < 5
+        || clock.contains(":60")
+    {
         return None;
     }
-    let ms = time.map_or(Some(0), time_of_day_ms)?;
-    Some(days * MS_PER_DAY + ms)
+    let days = EPOCH.duration_until(date.parse().ok()?);
+    let of_day = Time::midnight().duration_until(clock.parse().ok()?);
+    Some((days.as_millis() + of_day.as_millis()) as i64 - shift_ms)
+}
+
+/// Whether the text begins like the form, in which `0` stands for any digit, and is no longer.
+fn has_form(text: &str, form: &str) -> bool {
+    form.starts_with(&text.replace(|character: char| character.is_ascii_digit(), "0"))
 }
 
 /// Parses an ISO 8601 duration of days, hours, minutes and seconds (`P1DT2H30M`, `PT0.5S`), as Kafka's tools take it.
 /// Returns milliseconds.
 pub fn parse_duration(text: &str) -> Option<i64> {
     let text = text.to_ascii_uppercase();
-    let amounts = text.strip_prefix('P')?;
-    match amounts.split_once('T') {
-        None => sum_ms(amounts, &[('D', MS_PER_DAY)]),
-        Some(("", time)) => sum_ms(time, &[('H', 3_600_000), ('M', 60_000), ('S', 1000)]),
-        Some((days, time)) => {
-            let time = sum_ms(time, &[('H', 3_600_000), ('M', 60_000), ('S', 1000)])?;
-            sum_ms(days, &[('D', MS_PER_DAY)])?.checked_add(time)
-        }
-    }
-}
-
-/// Adds up amounts like `2H30M`. Each unit may occur once, in this order.
-fn sum_ms(mut amounts: &str, units: &[(char, i64)]) -> Option<i64> {
-    if amounts.is_empty() {
+    // jiff also takes signs, years, months, weeks, and fractions of hours and minutes.
+    let (days, time) = text.split_once('T').unwrap_or((&text, ""));
+    let has_only = |part: &str, others: &str| {
+        part.chars()
+            .all(|found| found.is_ascii_digit() || others.contains(found))
+    };
+    if !has_only(days, "PD") || !has_only(time, if time.ends_with('S') { "HMS." } else { "HM" }) {
         return None;
     }
-    let mut sum = 0i64;
-    for (unit, unit_ms) in units {
-        let Some((amount, rest)) = amounts.split_once(*unit) else {
-            continue;
-        };
-        let (whole, fraction) = amount.split_once('.').unwrap_or((amount, "0"));
-        if *unit != 'S' && whole != amount {
-            return None;
-        }
-        let fraction_ms = digits(fraction, 1, 9)? * 1000 / 10i64.pow(fraction.len() as u32);
-        sum = sum.checked_add(digits(whole, 1, 12)?.checked_mul(*unit_ms)?)?;
-        sum = sum.checked_add(fraction_ms)?;
-        amounts = rest;
-    }
-    amounts.is_empty().then_some(sum)
-}
-
-fn time_of_day_ms(text: &str) -> Option<i64> {
-    let (clock, shift_ms) = match text.find(['Z', 'z', '+', '-']) {
-        None => (text, 0),
-        Some(at) => {
-            let (clock, zone) = text.split_at(at);
-            (clock, zone_ms(zone)?)
-        }
-    };
-    let mut parts = clock.splitn(3, ':');
-    let hour = digits(parts.next()?, 2, 2).filter(|hour| *hour < 24)?;
-    let minute = digits(parts.next()?, 2, 2).filter(|minute| *minute < 60)?;
-    let (second, ms) = match parts.next() {
-        None => (0, 0),
-        Some(seconds) => {
-            let (whole, fraction) = seconds.split_once('.').unwrap_or((seconds, "0"));
-            let fraction_digits = fraction.len() as u32;
-            let ms = digits(fraction, 1, 9)? * 1000 / 10i64.pow(fraction_digits);
-            (digits(whole, 2, 2).filter(|second| *second < 60)?, ms)
-        }
-    };
-    Some((hour * 3600 + minute * 60 + second) * 1000 + ms - shift_ms)
+    let span = SpanParser::new().parse_span(&text).ok()?;
+    let duration = span.to_duration(SpanRelativeTo::days_are_24_hours()).ok()?;
+    duration.as_millis().try_into().ok()
 }
 
 fn zone_ms(zone: &str) -> Option<i64> {
@@ -96,16 +63,15 @@ fn zone_ms(zone: &str) -> Option<i64> {
     };
     let rest = rest.replace(':', "");
     let minutes = match rest.len() {
-        2 => digits(&rest, 2, 2)? * 60,
-        4 => digits(rest.get(..2)?, 2, 2)? * 60 + digits(rest.get(2..)?, 2, 2)?,
+        2 => two_digits(&rest)? * 60,
+        4 => two_digits(rest.get(..2)?)? * 60 + two_digits(rest.get(2..)?)?,
         _ => return None,
     };
     Some(sign * minutes * 60_000)
 }
 
-fn digits(text: &str, min: usize, max: usize) -> Option<i64> {
-    let fits = (min..=max).contains(&text.len()) && text.bytes().all(|byte| byte.is_ascii_digit());
-    fits.then(|| text.parse().ok()).flatten()
+fn two_digits(text: &str) -> Option<i64> {
+    text.parse().ok().filter(|_| has_form(text, "00"))
 }
 
 #[cfg(test)]
@@ -153,6 +119,10 @@ mod tests {
             "PT-1S",
             "P1D2H",
             "PT1S1S",
+            "P1W",
+            "P0M",
+            "-P1D",
+            "PT1,5S",
             "P999999999999D",
         ] {
             assert_eq!(parse_duration(wrong), None, "{wrong}");
@@ -174,6 +144,8 @@ mod tests {
             "2023-11-14T24:00",
             "2023-11-14T10:00+1",
             "20231114",
+            "2023-11-14T10",
+            "2023-11-14T23:59:60",
             "2023-11-14T10:00:00.",
             "2023-11-1é",
         ] {
