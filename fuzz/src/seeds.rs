@@ -478,29 +478,9 @@ fn put(field: &Field, version: i16, flexible: bool, out: &mut BytesMut) {
             }
             put_struct(fields, version, flexible, out);
         }
-        Kind::Strings => {
+        Kind::Array(element) => {
             put_count(flexible, out);
-            put_string(flexible, out);
-        }
-        Kind::I8s => {
-            put_count(flexible, out);
-            out.put_i8(1);
-        }
-        Kind::I16s => {
-            put_count(flexible, out);
-            out.put_i16(1);
-        }
-        Kind::I32s => {
-            put_count(flexible, out);
-            out.put_i32(1);
-        }
-        Kind::I64s => {
-            put_count(flexible, out);
-            out.put_i64(1);
-        }
-        Kind::Structs(fields) => {
-            put_count(flexible, out);
-            put_struct(fields, version, flexible, out);
+            put(&Field::new("", *element), version, flexible, out);
         }
     }
 }

@@ -18,11 +18,11 @@ use reactor::SendChunk;
 use crate::frame_receiver::LostConnection;
 use crate::header::RequestHeader;
 use crate::message::encode_request;
+use crate::messages::{ApiVersionsRequest, ApiVersionsResponse};
 use crate::pipeline::{Answer, Pipeline, Turn};
 use crate::produce::ProduceRequest;
 use crate::sasl::LoginError;
 use crate::transport::Transport;
-use crate::versions_beyond_crate::{ApiVersionsRequest, ApiVersionsResponse};
 use crate::wire::{Encoding, Reader};
 use types::ErrorCode;
 

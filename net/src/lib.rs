@@ -6,10 +6,9 @@
 //! | module | content |
 //! |---|---|
 //! | [`header`], [`message`] | frames to messages and back |
-//! | [`shape`] | rejects requests that a decoder must not see |
 //! | [`produce`], [`fetch`], [`share_fetch`] | the same without copying records |
-//! | [`versions_beyond_crate`] | versions that kafka-protocol lacks |
 //! | [`control_state`] | ringlog's own tagged field in DescribeCluster |
+//! | [`wire`], [`messages`], [`shape`] | the encoding, the declared messages and the check of requests, from the crate `wire` |
 //! | [`sasl`], [`jwt`] | how clients log in, also with tokens of others |
 //! | [`transport`], [`listener`] | the bytes of a connection, and accepting connections |
 //! | [`tls`] | encrypted connections, and the certificates of both sides |
@@ -18,12 +17,16 @@
 //! | [`connection`] | the server's side: requests in, responses out, in order |
 //! | [`pipeline`], [`client`] | the client's side: many requests at a time, as frames and as Kafka's messages |
 
+#[cfg(test)]
+mod agreement_tests;
 pub mod client;
 pub mod connection;
 pub mod control_state;
 pub mod fetch;
 pub mod frame;
 pub mod frame_receiver;
+#[cfg(test)]
+mod golden_tests;
 pub mod header;
 pub mod http;
 pub mod jwt;
@@ -32,15 +35,12 @@ pub mod member_proof;
 pub mod message;
 pub mod pipeline;
 pub mod produce;
-mod request_types;
 pub mod sasl;
-pub mod shape;
 pub mod share_fetch;
 mod substitution;
 mod text;
 pub mod tls;
 pub mod transport;
-pub mod versions_beyond_crate;
-pub mod wire;
 
 pub use text::text;
+pub use wire::{self, messages, shape};

@@ -1,5 +1,5 @@
 //! Decoding and encoding of whole messages, for all APIs but Produce and Fetch: a shape check, then kafka-protocol
-//! (or a codec of `versions_beyond_crate`).
+//! (or a declaration of `wire::messages`).
 
 use bytes::Bytes;
 use kafka_protocol::protocol::{Encodable, HeaderVersion, Request};

@@ -70,7 +70,7 @@ impl ShareFetchResponse {
             }
             out.end_struct();
         }
-        out.array_of(&self.node_endpoints, |out, endpoint| endpoint.write(out));
+        out.value(&self.node_endpoints, 0);
         out.end_struct();
         interleave(out.into_inner(), cuts)
     }
@@ -83,7 +83,7 @@ impl ShareFetchPartitionResponse {
         out.nullable_string(None);
         out.i16(self.acknowledge_error.code());
         out.nullable_string(None);
-        LeaderIdAndEpoch::write_field(self.current_leader, out);
+        out.value(&self.current_leader.unwrap_or_default(), 0);
         out.length(Some(self.records.iter().map(SendChunk::len).sum()));
     }
 }

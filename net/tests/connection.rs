@@ -16,13 +16,13 @@ use net::connection::{Conduct, Connections, Drained, Limits, Order, Reply, Reque
 use net::fetch::{FetchPartitionResponse, FetchResponse, FetchTopicResponse};
 use net::listener::Listener;
 use net::message::{decode_request, encode_response};
+use net::messages::{ApiVersionsRequest, ApiVersionsResponse};
 use net::produce::{
     ProducePartition, ProducePartitionResponse, ProduceRequest, ProduceResponse, ProduceTopic,
     ProduceTopicResponse,
 };
 use net::shape;
 use net::transport::Transport;
-use net::versions_beyond_crate::{ApiVersionsRequest, ApiVersionsResponse};
 use reactor::sync::{Budget, Notify};
 use reactor::{BackendChoice, Config, SendChunk};
 use types::ErrorCode;

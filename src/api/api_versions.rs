@@ -8,7 +8,7 @@ use metadata::controller::{FEATURE_RANGES, SERVED_FEATURES};
 use metadata::image::ClusterImage;
 use net::connection::{Reply, Request};
 use net::message;
-use net::versions_beyond_crate::{ApiVersionsRequest, ApiVersionsResponse};
+use net::messages::{ApiVersionsRequest, ApiVersionsResponse};
 use types::ErrorCode;
 
 use super::{Api, TABLE};

@@ -4,7 +4,7 @@ use std::rc::Rc;
 use types::{AclOperation, ResourceType};
 
 use coordinator::group::{DeletableGroupResult as Deleted, DeleteGroupsRequest as Delete, Request, Response};
-use net::versions_beyond_crate::{DeletableGroupResult, DeleteGroupsRequest, DeleteGroupsResponse};
+use net::messages::{DeletableGroupResult, DeleteGroupsRequest, DeleteGroupsResponse};
 
 use super::{Api, share_group_offsets};
 use crate::audit::Change;

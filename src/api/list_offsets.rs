@@ -6,7 +6,7 @@ use kafka_protocol::messages::list_offsets_request::ListOffsetsPartition;
 use kafka_protocol::messages::list_offsets_response::{
     ListOffsetsPartitionResponse, ListOffsetsTopicResponse,
 };
-use net::versions_beyond_crate::{ListOffsetsRequest, ListOffsetsResponse};
+use net::messages::{ListOffsetsRequest, ListOffsetsResponse};
 use types::{AclOperation, ResourceType, Timestamp};
 use types::{ErrorCode, TopicIdPartition};
 

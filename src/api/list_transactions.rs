@@ -7,7 +7,7 @@ use coordinator::NamePattern;
 use coordinator::transaction::{Transaction, TransactionState as State};
 use kafka_protocol::messages::list_transactions_response::TransactionState;
 use kafka_protocol::messages::{ListTransactionsResponse as Answer, TransactionalId};
-use net::versions_beyond_crate::{ListTransactionsRequest, ListTransactionsResponse};
+use net::messages::{ListTransactionsRequest, ListTransactionsResponse};
 use types::{AclOperation, ErrorCode, ResourceType};
 
 use super::Api;

@@ -3,7 +3,7 @@
 use std::rc::Rc;
 
 use coordinator::group::{OffsetCommitRequest as Commit, OffsetCommitResponse as Answer, Request, Response};
-use net::versions_beyond_crate::{OffsetCommitRequest, OffsetCommitResponse};
+use net::messages::{OffsetCommitRequest, OffsetCommitResponse};
 use types::{AclOperation, ResourceType};
 
 use super::Api;

@@ -3,7 +3,7 @@
 use std::rc::Rc;
 
 use coordinator::group::{OffsetFetchRequest as Fetch, OffsetFetchTopic, Request, Response};
-use net::versions_beyond_crate::{
+use net::messages::{
     OffsetFetchGroup, OffsetFetchGroupResponse, OffsetFetchPartitionResponse, OffsetFetchRequest,
     OffsetFetchResponse, OffsetFetchTopicResponse,
 };

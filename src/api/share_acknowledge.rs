@@ -2,7 +2,7 @@
 
 use std::rc::Rc;
 
-use net::versions_beyond_crate::{
+use net::messages::{
     ShareAcknowledgePartitionResponse, ShareAcknowledgeRequest, ShareAcknowledgeResponse,
     ShareAcknowledgeTopicResponse,
 };

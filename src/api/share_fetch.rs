@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use metadata::client_quota::QuotaKey;
 use net::connection::{Reply, Wait};
+use net::messages::ShareFetchRequest;
 use net::share_fetch::{ShareFetchPartitionResponse, ShareFetchResponse, ShareFetchTopicResponse};
-use net::versions_beyond_crate::ShareFetchRequest;
 use reactor::SendChunk;
 use types::{AclOperation, ErrorCode, PartitionId, ResourceType, TopicIdPartition};
 use uuid::Uuid;

@@ -16,7 +16,7 @@ use kafka_protocol::messages::{
     AlterShareGroupOffsetsRequest, AlterShareGroupOffsetsResponse, DeleteShareGroupOffsetsRequest,
     DeleteShareGroupOffsetsResponse,
 };
-use net::versions_beyond_crate::{
+use net::messages::{
     DescribeShareGroupOffsetsRequest, DescribeShareGroupOffsetsResponse, DescribedShareGroupOffsets,
     DescribedSharePartition, DescribedShareTopic,
 };

@@ -2,14 +2,14 @@
 
 use std::rc::Rc;
 
-use coordinator::share::{Progress, Request, ShareKey, StateBatch, StateWrite};
+use coordinator::share::{Progress, Request, ShareKey, StateWrite};
 use kafka_protocol::messages::{
     DeleteShareGroupStateRequest, DeleteShareGroupStateResponse, InitializeShareGroupStateRequest,
     InitializeShareGroupStateResponse, ReadShareGroupStateRequest, ReadShareGroupStateResponse,
     WriteShareGroupStateResponse as WriteResponse, delete_share_group_state_response,
     initialize_share_group_state_response, read_share_group_state_response, write_share_group_state_response,
 };
-use net::versions_beyond_crate::{
+use net::messages::{
     ReadShareGroupStateSummaryRequest, ReadShareGroupStateSummaryResponse, ShareStateSummaryPartition,
     ShareStateSummaryTopic, WriteShareGroupStateRequest, WriteShareGroupStateResponse,
 };
@@ -148,12 +148,6 @@ async fn write(shard: Rc<Shard>, mut call: Call) -> Outcome {
     for topic in &request.topics {
         let mut partitions = Vec::with_capacity(topic.partitions.len());
         for partition in &topic.partitions {
-            let batches = partition.state_batches.iter().map(|batch| StateBatch {
-                first_offset: batch.first_offset,
-                last_offset: batch.last_offset,
-                delivery_state: batch.delivery_state,
-                delivery_count: batch.delivery_count,
-            });
             let asked = Request::Write {
                 key: key(&request.group_id, topic.topic_id, partition.partition),
                 write: StateWrite {
@@ -161,7 +155,7 @@ async fn write(shard: Rc<Shard>, mut call: Call) -> Outcome {
                     leader_epoch: partition.leader_epoch,
                     start_offset: partition.start_offset,
                     delivery_complete_count: partition.delivery_complete_count,
-                    batches: batches.collect(),
+                    batches: partition.state_batches.clone(),
                 },
             };
             let result = ask(&shard, &call, asked).await;

@@ -3,7 +3,7 @@
 use std::rc::Rc;
 
 use coordinator::group::{OffsetCommitResponse as Answer, Response, TxnOffsetCommitRequest as Commit};
-use net::versions_beyond_crate::{TxnOffsetCommitRequest, TxnOffsetCommitResponse};
+use net::messages::{TxnOffsetCommitRequest, TxnOffsetCommitResponse};
 use types::{AclOperation, ProducerEpoch, ProducerId, ResourceType};
 
 use super::Api;

@@ -9,7 +9,7 @@ use kafka_protocol::messages::WriteTxnMarkersResponse as Response;
 use kafka_protocol::messages::write_txn_markers_response::{
     WritableTxnMarkerPartitionResult, WritableTxnMarkerResult, WritableTxnMarkerTopicResult,
 };
-use net::versions_beyond_crate::{WriteTxnMarkersRequest, WriteTxnMarkersResponse};
+use net::messages::{WriteTxnMarkersRequest, WriteTxnMarkersResponse};
 use types::{AclOperation, ErrorCode, ProducerEpoch, ProducerId, ResourceType};
 
 use super::Api;

@@ -10,7 +10,7 @@ use engine::planted::{self, Bug};
 use futures_util::future::join_all;
 use kafka_protocol::protocol::StrBytes;
 use metadata::image::ClusterImage;
-use net::versions_beyond_crate::{WritableTxnMarker, WritableTxnMarkerTopic, WriteTxnMarkersRequest};
+use net::messages::{WritableTxnMarker, WritableTxnMarkerTopic, WriteTxnMarkersRequest};
 use types::{BrokerId, ErrorCode, PartitionId, TopicIdPartition};
 
 use crate::cluster::connection_pool::Purpose;

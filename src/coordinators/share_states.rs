@@ -14,9 +14,9 @@ use kafka_protocol::messages::{
 };
 use kafka_protocol::protocol::{self, StrBytes};
 use metadata::controller::{AutoCreateTopics, InternalTopic, Request as ControllerRequest};
-use net::versions_beyond_crate::{
-    ReadShareGroupStateSummaryRequest, ShareStateBatch, WriteShareGroupStatePartition,
-    WriteShareGroupStateRequest, WriteShareGroupStateTopic,
+use net::messages::{
+    ReadShareGroupStateSummaryRequest, WriteShareGroupStatePartition, WriteShareGroupStateRequest,
+    WriteShareGroupStateTopic,
 };
 use types::{BrokerId, ErrorCode, ResourceType};
 
@@ -195,19 +195,13 @@ async fn ask_there(
             }))
         }
         Request::Write { key, write } => {
-            let batches = write.batches.iter().map(|batch| ShareStateBatch {
-                first_offset: batch.first_offset,
-                last_offset: batch.last_offset,
-                delivery_state: batch.delivery_state,
-                delivery_count: batch.delivery_count,
-            });
             let partition = WriteShareGroupStatePartition {
                 partition: key.partition,
                 state_epoch: write.state_epoch,
                 leader_epoch: write.leader_epoch,
                 start_offset: write.start_offset,
                 delivery_complete_count: write.delivery_complete_count,
-                state_batches: batches.collect(),
+                state_batches: write.batches,
             };
             let message = WriteShareGroupStateRequest {
                 group_id: group(&key),

@@ -11,11 +11,11 @@ use net::frame_receiver::{LostConnection, receive_single};
 use net::header::RequestHeader;
 use net::member_proof::is_member_proof;
 use net::message::{self, DecodeError, EncodeError};
+use net::messages::ApiVersionsRequest;
 use net::sasl::{
     Denied, Framing, Handshake, Identity, Progress, ServerLogin, Session, Unexpected, new_nonce,
 };
 use net::transport::Transport;
-use net::versions_beyond_crate::ApiVersionsRequest;
 use reactor::SendChunk;
 use reactor::sync::Budget;
 use types::{ErrorCode, Principal, SaslMechanism};

@@ -2,7 +2,7 @@
 
 use coordinator::group::{OffsetCommitPartition, OffsetCommitResponse, OffsetCommitTopic};
 use metadata::image::ClusterImage;
-use net::versions_beyond_crate::{
+use net::messages::{
     OffsetCommitPartition as AskedPartition, OffsetCommitPartitionResponse, OffsetCommitTopic as AskedTopic,
     OffsetCommitTopicResponse,
 };

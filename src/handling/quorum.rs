@@ -5,11 +5,11 @@ use std::time::Duration;
 
 use config::StoreUrl;
 use kafka_protocol::protocol::{Encodable, HeaderVersion};
+use net::messages::Throttled;
 use types::ErrorCode;
 
 use crate::cluster::connection_pool::ask_voter;
 use crate::cluster::quorum_wire::RaftVoterRequest;
-use crate::request::Throttled;
 use crate::request::{Call, Outcome};
 use crate::shard::Shard;
 

@@ -5,7 +5,7 @@ use std::rc::Rc;
 
 use coordinator::share::{Acknowledgement, AcknowledgementBatch};
 use net::fetch::LeaderIdAndEpoch;
-use net::versions_beyond_crate::{ShareAcknowledgementBatch, ShareTopic};
+use net::messages::{ShareAcknowledgementBatch, ShareTopic};
 use types::{ErrorCode, PartitionId, TopicIdPartition};
 use uuid::Uuid;
 

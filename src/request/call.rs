@@ -5,8 +5,8 @@ use bytes::BytesMut;
 use kafka_protocol::protocol::{Encodable, HeaderVersion, Request as Message};
 use net::connection::{Reply, Request};
 use net::message;
+use net::messages::Throttled;
 
-use super::throttled::Throttled;
 use crate::access::RequestContext;
 use crate::shard::ShardGone;
 

@@ -3,8 +3,6 @@
 mod call;
 mod control;
 mod quota;
-mod throttled;
 
 pub use call::{Call, Hangup, Outcome};
 pub use quota::{ChargedWork, bytes_at_once};
-pub use throttled::Throttled;

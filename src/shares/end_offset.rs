@@ -5,8 +5,8 @@ use std::rc::Rc;
 
 use kafka_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
 use kafka_protocol::messages::{ListOffsetsRequest as CrateRequest, TopicName};
+use net::messages::ListOffsetsRequest;
 use net::text;
-use net::versions_beyond_crate::ListOffsetsRequest;
 use types::{BrokerId, TopicIdPartition};
 
 use crate::coordinators::share_states;

@@ -13,7 +13,7 @@ use kafka_protocol::messages::{
     ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse, GroupId, TopicName,
 };
 use kafka_protocol::protocol::{Request, StrBytes};
-use net::versions_beyond_crate::{
+use net::messages::{
     OffsetCommitPartition, OffsetCommitRequest, OffsetCommitTopic, OffsetFetchGroup, OffsetFetchRequest,
     OffsetFetchTopic,
 };

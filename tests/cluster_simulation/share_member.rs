@@ -10,7 +10,7 @@ use kafka_protocol::messages::{
     DescribeShareGroupOffsetsRequest as DescribeOffsets, GroupId, ShareGroupHeartbeatRequest, TopicName,
 };
 use kafka_protocol::protocol::StrBytes;
-use net::versions_beyond_crate::DescribeShareGroupOffsetsRequest;
+use net::messages::DescribeShareGroupOffsetsRequest;
 use types::ErrorCode;
 
 use crate::access::{Access, Coordinated, Leaders, TOPIC, pause};

@@ -10,7 +10,7 @@ use kafka_protocol::messages::share_fetch_response::PartitionData;
 use kafka_protocol::messages::{ListOffsetsRequest as ListOffsets, TopicName};
 use kafka_protocol::protocol::StrBytes;
 use net::client::Client;
-use net::versions_beyond_crate::{
+use net::messages::{
     ForgottenShareTopic, ListOffsetsRequest, ShareAcknowledgeRequest, ShareAcknowledgementBatch,
     ShareFetchRequest, ShareTopic, ShareTopicPartition,
 };

@@ -7,12 +7,13 @@ use serde_json::Value;
 /// Packages of the workspace, and the project's crates that each may use. Benches may use more: nobody ships them.
 const ARROWS: [(&str, &[&str]); 15] = [
     ("types", &[]),
+    ("wire", &["types"]),
     ("reactor", &[]),
     ("engine", &["reactor", "types"]),
-    ("net", &["config", "reactor", "types"]),
+    ("net", &["config", "reactor", "types", "wire"]),
     ("config", &["types"]),
-    ("coordinator", &["metadata", "types"]),
-    ("metadata", &["config", "engine", "reactor", "types"]),
+    ("coordinator", &["metadata", "types", "wire"]),
+    ("metadata", &["config", "engine", "reactor", "types", "wire"]),
     ("client", &["config", "engine", "net", "reactor", "types"]),
     (
         "cli",
@@ -38,6 +39,7 @@ const ARROWS: [(&str, &[&str]); 15] = [
 /// The program uses all crates, and benches measure them. Only the commands use `client`.
 const ALL: &[&str] = &[
     "types",
+    "wire",
     "reactor",
     "engine",
     "net",

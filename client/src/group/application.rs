@@ -2,13 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use kafka_protocol::protocol::StrBytes;
-use net::versions_beyond_crate::{
-    DescribedSubtopology, StreamsAssignment, StreamsGroupDescribeRequest, StreamsTaskIds, StreamsTopicInfo,
-};
+use net::messages::{self, StreamsAssignment, StreamsGroupDescribeRequest, StreamsTopic, TaskIds};
 
 use super::{Epochs, Group, GroupType, Member, TargetAssignment};
-use crate::{Cluster, TopicPartitions, text};
+use crate::{Cluster, TopicPartitions};
 
 /// Ends of the names of internal topics. Kafka Streams makes them of the application's id and one of these.
 const INTERNAL_ENDS: [&str; 4] = [
@@ -52,20 +49,20 @@ pub struct Instance {
 /// The group, if it is an application of Kafka Streams. The inputs of its active tasks stand for the tasks.
 pub async fn streams_group(cluster: &Cluster, coordinator: i32, group: &str) -> Option<Group> {
     let request = StreamsGroupDescribeRequest {
-        group_ids: vec![text(group)],
+        group_ids: vec![group.to_owned()],
         ..StreamsGroupDescribeRequest::default()
     };
     let answer = cluster.ask_broker(coordinator, &request).await.ok()?;
-    let found = answer.groups.into_iter().find(|found| found.error_code == 0)?;
-    let subtopologies = found.topology.and_then(|topology| topology.subtopologies);
+    let found = answer.groups.into_iter().find(|found| found.error_code.is_ok())?;
+    let subtopologies = found.topology.map(|topology| topology.subtopologies);
     let application = Application {
         subtopologies: subtopologies.iter().flatten().map(subtopology).collect(),
     };
     let members = found.members.into_iter().map(|member| Member {
-        id: member.member_id.to_string(),
-        instance_id: member.instance_id.map(|id| id.to_string()),
-        client_id: member.client_id.to_string(),
-        client_host: member.client_host.to_string(),
+        id: member.member_id,
+        instance_id: member.instance_id,
+        client_id: member.client_id,
+        client_host: member.client_host,
         assigned: application.inputs_of(&member.assignment),
         subscribed: None,
         target: Some(TargetAssignment {
@@ -74,7 +71,7 @@ pub async fn streams_group(cluster: &Cluster, coordinator: i32, group: &str) -> 
             is_classic: member.is_classic,
         }),
         instance: Some(Instance {
-            process: member.process_id.to_string(),
+            process: member.process_id,
             topology_epoch: member.topology_epoch,
             active: names(&member.assignment.active_tasks),
             standby: names(&member.assignment.standby_tasks),
@@ -83,11 +80,11 @@ pub async fn streams_group(cluster: &Cluster, coordinator: i32, group: &str) -> 
         }),
     });
     Some(Group {
-        id: found.group_id.to_string(),
+        id: found.group_id,
         kind: GroupType::Streams,
-        state: found.group_state.to_string(),
+        state: found.group_state,
         protocol_type: "streams".to_owned(),
-        assignor: found.assignor_name.unwrap_or_default().to_string(),
+        assignor: found.assignor_name.unwrap_or_default(),
         coordinator,
         members: members.collect(),
         epochs: Some(Epochs {
@@ -98,23 +95,22 @@ pub async fn streams_group(cluster: &Cluster, coordinator: i32, group: &str) -> 
     })
 }
 
-fn subtopology(found: &DescribedSubtopology) -> Subtopology {
-    let names = |topics: &[StreamsTopicInfo]| topics.iter().map(|topic| topic.name.to_string()).collect();
+fn subtopology(found: &messages::Subtopology) -> Subtopology {
+    let names = |topics: &[StreamsTopic]| topics.iter().map(|topic| topic.name.clone()).collect();
     Subtopology {
-        id: found.subtopology_id.to_string(),
-        inputs: found.source_topics.iter().map(StrBytes::to_string).collect(),
+        id: found.id.clone(),
+        inputs: found.source_topics.clone(),
         repartition_topics: names(&found.repartition_source_topics),
         changelogs: names(&found.state_changelog_topics),
     }
 }
 
-fn names(tasks: &[StreamsTaskIds]) -> Vec<String> {
+fn names(tasks: &TaskIds) -> Vec<String> {
     let tasks = tasks.iter();
     tasks
-        .flat_map(|tasks| {
-            let subtopology = &tasks.subtopology_id;
-            let partitions = tasks.partitions.iter();
-            partitions.map(move |partition| format!("{}_{partition}", &**subtopology))
+        .flat_map(|(subtopology, partitions)| {
+            let partitions = partitions.iter();
+            partitions.map(move |partition| format!("{subtopology}_{partition}"))
         })
         .collect()
 }
@@ -123,15 +119,13 @@ impl Application {
     /// The partitions that the active tasks read.
     fn inputs_of(&self, assignment: &StreamsAssignment) -> TopicPartitions {
         let mut inputs = TopicPartitions::new();
-        for tasks in &assignment.active_tasks {
-            let of_tasks = self
-                .subtopologies
-                .iter()
-                .find(|found| found.id == *tasks.subtopology_id);
-            if let Some(subtopology) = of_tasks {
-                for topic in subtopology.inputs.iter().chain(&subtopology.repartition_topics) {
-                    inputs.insert(topic.clone(), tasks.partitions.clone());
-                }
+        for (id, partitions) in &assignment.active_tasks {
+            let subtopology = self.subtopologies.iter().find(|found| found.id == *id);
+            let topics = subtopology
+                .into_iter()
+                .flat_map(|found| found.inputs.iter().chain(&found.repartition_topics));
+            for topic in topics {
+                inputs.insert(topic.clone(), partitions.clone());
             }
         }
         inputs

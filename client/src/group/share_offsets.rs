@@ -12,7 +12,7 @@ use kafka_protocol::messages::describe_share_group_offsets_request::{
 use kafka_protocol::messages::{
     AlterShareGroupOffsetsRequest, DeleteShareGroupOffsetsRequest, GroupId, TopicName,
 };
-use net::versions_beyond_crate::DescribeShareGroupOffsetsRequest;
+use net::messages::DescribeShareGroupOffsetsRequest;
 
 use super::committed::{Commits, Committed, Offsets};
 use crate::{AskError, Cluster, refused, retry, text};

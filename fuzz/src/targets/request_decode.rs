@@ -3,10 +3,12 @@
 //! or allocate by an unchecked length field (run with `-malloc_limit_mb=64`).
 
 use bytes::{Bytes, BytesMut};
+use kafka_protocol::protocol::Request;
 use net::fetch::FetchRequest;
 use net::header::RequestHeader;
 use net::member_proof::{Judged, MEMBER_PROOF, ProofServer, secret_of};
 use net::message::decode_request;
+use net::messages::{WithRequest, with_request_type};
 use net::produce::ProduceRequest;
 use net::shape;
 
@@ -21,20 +23,26 @@ pub fn run(data: &[u8]) {
     let version = header.api_version;
     let checked = shape::check(header.api_key, version, &frame);
     let body: Bytes = frame.clone().freeze();
-    macro_rules! is_decoded {
-        ($request:ty,) => {
-            decode_request::<$request>(version, body).map(drop).is_ok()
-        };
-    }
     let decoded = match header.api_key {
         0 => ProduceRequest::parse(version, frame).map(drop).is_ok(),
         1 => FetchRequest::parse(version, &body).map(drop).is_ok(),
-        key => net::with_request_type!(key, is_decoded!(), panic!("API {key} has no type")),
+        key => with_request_type(key, &IsDecoded(version, body)).expect("a header has a known key"),
     };
     assert!(
         !decoded || checked.is_ok(),
         "nothing is decoded that the shape check refuses"
     );
+}
+
+/// Decodes a body of this version.
+struct IsDecoded(i16, Bytes);
+
+impl WithRequest for IsDecoded {
+    type Output = bool;
+
+    fn with<R: Request>(&self) -> bool {
+        decode_request::<R>(self.0, self.1.clone()).is_ok()
+    }
 }
 
 /// Sends `body` as the client's nonce, and then as its proof.

@@ -6,7 +6,7 @@ use uuid::Uuid;
 
 use super::{FLEXIBLE_SINCE, TOPIC_ID_SINCE};
 use crate::shape::ShapeError;
-use crate::wire::{Encoding, FrameReader, Tag, WireError};
+use crate::wire::{Encoding, Reader, Tag, WireError};
 
 /// All versions. A field that a version lacks has Kafka's default.
 #[derive(Debug, Clone, PartialEq)]
@@ -73,7 +73,7 @@ impl FetchRequest {
                 version,
             });
         }
-        let mut reader = FrameReader::new(body, Encoding::of(version, FLEXIBLE_SINCE));
+        let mut reader = Reader::of_frame(body, Encoding::of(version, FLEXIBLE_SINCE));
         read(version, &mut reader).map_err(|source| ShapeError::Malformed {
             api: "Fetch",
             version,
@@ -83,7 +83,7 @@ impl FetchRequest {
     }
 }
 
-fn read(version: i16, reader: &mut FrameReader<'_>) -> Result<FetchRequest, WireError> {
+fn read(version: i16, reader: &mut Reader<'_>) -> Result<FetchRequest, WireError> {
     let mut request = FetchRequest {
         cluster_id: None,
         replica_id: if version <= 14 { reader.i32()? } else { -1 },
@@ -134,7 +134,7 @@ fn read(version: i16, reader: &mut FrameReader<'_>) -> Result<FetchRequest, Wire
     Ok(request)
 }
 
-fn read_topic_name(version: i16, reader: &mut FrameReader<'_>) -> Result<(StrBytes, Uuid), WireError> {
+fn read_topic_name(version: i16, reader: &mut Reader<'_>) -> Result<(StrBytes, Uuid), WireError> {
     if version >= TOPIC_ID_SINCE {
         Ok((StrBytes::new(), reader.uuid()?))
     } else {
@@ -142,7 +142,7 @@ fn read_topic_name(version: i16, reader: &mut FrameReader<'_>) -> Result<(StrByt
     }
 }
 
-fn read_topic(version: i16, reader: &mut FrameReader<'_>) -> Result<FetchTopic, WireError> {
+fn read_topic(version: i16, reader: &mut Reader<'_>) -> Result<FetchTopic, WireError> {
     let (name, topic_id) = read_topic_name(version, reader)?;
     let partitions = reader.array_of(16, |reader| {
         let mut partition = FetchPartition {

@@ -124,8 +124,10 @@ impl FetchResponse {
             }
             out.end_struct();
         }
-        match NodeEndpoint::to_tagged(&self.node_endpoints) {
-            Some(endpoints) if version >= 16 => out.tagged_fields(&[(0, endpoints)]),
+        match &self.node_endpoints {
+            endpoints if version >= 16 && !endpoints.is_empty() => {
+                out.tagged_fields(&[(0, wire::to_tagged(endpoints, version))])
+            }
             _ => out.end_struct(),
         }
         interleave(out.into_inner(), cuts)
@@ -174,7 +176,7 @@ impl FetchPartitionResponse {
             fields.push((0, out.into_inner()));
         }
         if let Some(leader) = self.current_leader {
-            fields.push((1, leader.to_tagged()));
+            fields.push((1, wire::to_tagged(&leader, 0)));
         }
         if let Some(snapshot) = self.snapshot_id {
             let mut out = Writer::new(Vec::with_capacity(13), encoding);

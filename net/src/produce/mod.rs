@@ -4,9 +4,8 @@ mod request;
 mod response;
 
 pub use request::{ProducePartition, ProduceRequest, ProduceTopic};
-pub use response::{
-    BatchIndexError, LeaderIdAndEpoch, ProducePartitionResponse, ProduceResponse, ProduceTopicResponse,
-};
+pub use response::{BatchIndexError, ProducePartitionResponse, ProduceResponse, ProduceTopicResponse};
+pub use wire::messages::LeaderIdAndEpoch;
 
 /// The first flexible version.
 pub(crate) const FLEXIBLE_SINCE: i16 = 9;

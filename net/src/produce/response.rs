@@ -1,15 +1,15 @@
 //! ProduceResponse v0 to v13. Versions 0 to 2 are advertised, because old librdkafka looks for them, but no client
 //! uses them.
 
-use bytes::{BufMut, Bytes, BytesMut};
+use bytes::{Bytes, BytesMut};
 use kafka_protocol::protocol::StrBytes;
 use uuid::Uuid;
 
 use super::{FLEXIBLE_SINCE, TOPIC_ID_SINCE};
-use crate::fetch::NodeEndpoint;
+use crate::fetch::{LeaderIdAndEpoch, NodeEndpoint};
 use crate::frame::{finish_frame, start_frame};
 use crate::header::write_response_header;
-use crate::wire::{Encoding, Reader, WireError, Writer};
+use crate::wire::{Encoding, Writer};
 use types::ErrorCode;
 
 #[derive(Debug, Clone, Default)]
@@ -52,39 +52,6 @@ pub struct BatchIndexError {
     pub message: Option<String>,
 }
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct LeaderIdAndEpoch {
-    pub leader_id: i32,
-    pub leader_epoch: i32,
-}
-
-impl LeaderIdAndEpoch {
-    /// Encodes it as the value of a tagged field.
-    pub(crate) fn to_tagged(self) -> Vec<u8> {
-        let mut out = Writer::new(Vec::with_capacity(9), Encoding::Flexible);
-        out.i32(self.leader_id);
-        out.i32(self.leader_epoch);
-        out.end_struct();
-        out.into_inner()
-    }
-
-    /// Encodes it as a field that cannot be left out: -1 stands for an unknown leader.
-    pub(crate) fn write_field<B: BufMut>(leader: Option<LeaderIdAndEpoch>, out: &mut Writer<B>) {
-        out.i32(leader.map_or(-1, |leader| leader.leader_id));
-        out.i32(leader.map_or(-1, |leader| leader.leader_epoch));
-        out.end_struct();
-    }
-
-    pub(crate) fn read_field(reader: &mut Reader<'_>) -> Result<Option<LeaderIdAndEpoch>, WireError> {
-        let leader = LeaderIdAndEpoch {
-            leader_id: reader.i32()?,
-            leader_epoch: reader.i32()?,
-        };
-        reader.end_struct()?;
-        Ok((leader.leader_id >= 0).then_some(leader))
-    }
-}
-
 impl ProducePartitionResponse {
     pub fn appended(index: i32, base_offset: i64, log_append_time_ms: i64, log_start_offset: i64) -> Self {
         ProducePartitionResponse {
@@ -118,8 +85,10 @@ impl ProduceResponse {
         if version >= 1 {
             out.i32(self.throttle_time_ms);
         }
-        match NodeEndpoint::to_tagged(&self.node_endpoints) {
-            Some(endpoints) if version >= 10 => out.tagged_fields(&[(0, endpoints)]),
+        match &self.node_endpoints {
+            endpoints if version >= 10 && !endpoints.is_empty() => {
+                out.tagged_fields(&[(0, wire::to_tagged(endpoints, version))])
+            }
             _ => out.end_struct(),
         }
         finish_frame(out.into_inner())
@@ -158,7 +127,7 @@ impl ProducePartitionResponse {
             out.nullable_string(self.error_message.as_deref());
         }
         match self.current_leader {
-            Some(leader) if version >= 10 => out.tagged_fields(&[(0, leader.to_tagged())]),
+            Some(leader) if version >= 10 => out.tagged_fields(&[(0, wire::to_tagged(&leader, version))]),
             _ => out.end_struct(),
         }
     }

@@ -9,7 +9,7 @@ use net::frame_receiver::FrameReceiver;
 use net::header::RequestHeader;
 use net::listener::Listener;
 use net::message::encode_response;
-use net::versions_beyond_crate::{ApiVersionsRequest, ApiVersionsResponse};
+use net::messages::{ApiVersionsRequest, ApiVersionsResponse};
 use reactor::SendChunk;
 use reactor::sim::{HostId, World, WorldConfig};
 

@@ -14,7 +14,7 @@ use kafka_protocol::protocol::{Encodable, HeaderVersion, Request as Message, Str
 use metadata::quorum::{Request, Response};
 use net::header::RequestHeader;
 use net::message::{decode_request, encode_response};
-use net::versions_beyond_crate::{ApiVersionsRequest, ApiVersionsResponse};
+use net::messages::{ApiVersionsRequest, ApiVersionsResponse};
 use types::ErrorCode;
 
 use super::voter_changes::{RaftVoterRequest, answered};

@@ -36,7 +36,7 @@ impl GroupCoordinator {
             ),
             Request::ShareGroupHeartbeat(r) => (&r.group_id, [&r.member_id, ""]),
             Request::SharePartitions(r) => (&r.group_id, ["", ""]),
-            Request::StreamsGroupHeartbeat(r) => (
+            Request::StreamsGroupHeartbeat(r, _) => (
                 &r.group_id,
                 [&r.member_id, r.instance_id.as_deref().unwrap_or_default()],
             ),

@@ -288,7 +288,9 @@ impl GroupCoordinator {
             Request::ShareGroupHeartbeat(request) => share::heartbeat(self, token, context, request),
             Request::ShareGroupDescribe { group_id } => share::describe(self, token, group_id),
             Request::SharePartitions(request) => share::partitions(self, token, request),
-            Request::StreamsGroupHeartbeat(request) => streams::heartbeat(self, token, context, *request),
+            Request::StreamsGroupHeartbeat(request, settings) => {
+                streams::heartbeat(self, token, context, &request, &settings)
+            }
             Request::StreamsGroupDescribe { group_id } => streams::describe(self, token, group_id),
         }
     }

@@ -63,7 +63,7 @@ pub fn request(request: &Request, error_code: ErrorCode) -> Response {
             Response::ShareGroupHeartbeat(ConsumerGroupHeartbeatResponse::refused(error_code, None))
         }
         Request::SharePartitions(_) => Response::SharePartitions(Err(error_code)),
-        Request::StreamsGroupHeartbeat(_) => streams_heartbeat(error_code),
+        Request::StreamsGroupHeartbeat(..) => streams_heartbeat(error_code),
         Request::StreamsGroupDescribe { group_id } => {
             Response::StreamsGroupDescribe(Box::new(DescribedStreamsGroup {
                 error_code,
@@ -93,7 +93,10 @@ pub fn request(request: &Request, error_code: ErrorCode) -> Response {
 }
 
 fn streams_heartbeat(error_code: ErrorCode) -> Response {
-    Response::StreamsGroupHeartbeat(Box::new(StreamsGroupHeartbeatResponse::refused(error_code, None)))
+    Response::StreamsGroupHeartbeat(
+        Box::new(StreamsGroupHeartbeatResponse::refused(error_code, None)),
+        Vec::new(),
+    )
 }
 
 /// An OffsetCommit or TxnOffsetCommit response with the same error for every partition.
@@ -166,7 +169,7 @@ pub fn response(response: Response, error_code: ErrorCode) -> Response {
             Response::ShareGroupHeartbeat(ConsumerGroupHeartbeatResponse::refused(error_code, None))
         }
         Response::SharePartitions(_) => Response::SharePartitions(Err(error_code)),
-        Response::StreamsGroupHeartbeat(_) => streams_heartbeat(error_code),
+        Response::StreamsGroupHeartbeat(..) => streams_heartbeat(error_code),
         Response::StreamsGroupDescribe(mut described) => {
             described.error_code = error_code;
             Response::StreamsGroupDescribe(described)

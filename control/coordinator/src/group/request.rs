@@ -12,7 +12,7 @@ use uuid::Uuid;
 use std::collections::BTreeSet;
 
 use super::record::TopicPartitions;
-use super::streams::StreamsGroupHeartbeatRequest;
+use super::streams::{StreamsGroupHeartbeatRequest, StreamsGroupSettings};
 
 #[derive(Clone, Debug)]
 pub enum Request {
@@ -33,7 +33,7 @@ pub enum Request {
     ShareGroupDescribe {
         group_id: String,
     },
-    StreamsGroupHeartbeat(Box<StreamsGroupHeartbeatRequest>),
+    StreamsGroupHeartbeat(Box<StreamsGroupHeartbeatRequest>, StreamsGroupSettings),
     StreamsGroupDescribe {
         group_id: String,
     },
@@ -59,7 +59,7 @@ impl Request {
             Request::ShareGroupDescribe { group_id } | Request::StreamsGroupDescribe { group_id } => {
                 Some(group_id)
             }
-            Request::StreamsGroupHeartbeat(request) => Some(&request.group_id),
+            Request::StreamsGroupHeartbeat(request, _) => Some(&request.group_id),
             Request::SharePartitions(request) => Some(&request.group_id),
             Request::DescribeGroups(_) | Request::ListGroups(_) | Request::DeleteGroups(_) => None,
         }
@@ -85,10 +85,12 @@ pub struct JoinGroupRequest {
     pub member_uuid: Uuid,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct JoinGroupProtocol {
-    pub name: String,
-    pub metadata: Bytes,
+wire::structures! {
+    #[derive(Eq)]
+    pub struct JoinGroupProtocol {
+        name: String,
+        metadata: Bytes,
+    }
 }
 
 #[derive(Clone, Debug)]

@@ -4,6 +4,7 @@ use bytes::Bytes;
 use types::{ErrorCode, LeaderEpoch, Offset};
 use uuid::Uuid;
 
+use super::record::StreamsTopic;
 use super::record::{SharePartitions, TopicPartitions};
 use super::streams::{DescribedStreamsGroup, StreamsGroupHeartbeatResponse};
 
@@ -25,7 +26,8 @@ pub enum Response {
     ShareGroupHeartbeat(ConsumerGroupHeartbeatResponse),
     ShareGroupDescribe(ConsumerGroupDescribeResponse),
     SharePartitions(Result<SharePartitionsResponse, ErrorCode>),
-    StreamsGroupHeartbeat(Box<StreamsGroupHeartbeatResponse>),
+    /// With the topics that the broker has to create for the application.
+    StreamsGroupHeartbeat(Box<StreamsGroupHeartbeatResponse>, Vec<StreamsTopic>),
     StreamsGroupDescribe(Box<DescribedStreamsGroup>),
 }
 

@@ -5,13 +5,16 @@ use std::sync::Arc;
 
 use types::{ErrorCode, UuidText};
 use uuid::Uuid;
+pub use wire::messages::StateBatch;
 
-/// A group's progress on a partition is one key.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct ShareKey {
-    pub group: Arc<str>,
-    pub topic_id: Uuid,
-    pub partition: i32,
+wire::structures! {
+    /// A group's progress on a partition is one key.
+    #[derive(Eq, PartialOrd, Ord, Hash)]
+    pub struct ShareKey {
+        group: Arc<str>,
+        topic_id: Uuid,
+        partition: i32,
+    }
 }
 
 /// The text whose hash chooses the partition of `__share_group_state`.
@@ -19,16 +22,6 @@ impl fmt::Display for ShareKey {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}:{}:{}", self.group, UuidText(self.topic_id), self.partition)
     }
-}
-
-/// Consecutive records with the same state.
-#[derive(Copy, Clone, Debug, PartialEq, Eq)]
-pub struct StateBatch {
-    pub first_offset: i64,
-    pub last_offset: i64,
-    /// Kafka's code: 0 available, 2 acknowledged, 3 archiving, 4 archived.
-    pub delivery_state: i8,
-    pub delivery_count: i16,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -7,172 +7,104 @@
 //! Version 1 has tagged fields. Like Kafka, we write it only for what version 0 cannot hold.
 
 use bytes::Bytes;
-use types::{ProducerEpoch, ProducerId, Timestamp};
+use wire::shape::Kind;
+use wire::{Plain, Reader, Value, WireError, Writer};
 
 use super::state::{Partitions, Transaction, TransactionState, TransactionVersion};
-use crate::RecordError;
-use crate::codec::{Form, Reader, Writer};
+use crate::codec::{self, RecordError, Versions};
 use crate::coordinator::EncodedRecord;
 
 const KEY: i16 = 0;
-const VERSION_WITH_TAGS: i16 = 1;
-
-const PREVIOUS_PRODUCER_ID: u32 = 0;
-const NEXT_PRODUCER_ID: u32 = 1;
-const CLIENT_TRANSACTION_VERSION: u32 = 2;
-
-/// Lower bound for the bytes of a topic: two compact lengths.
-const TOPIC_BYTES_MIN: usize = 2;
+const VERSIONS: Versions = Versions {
+    record: "TransactionLogValue",
+    newest: 1,
+    flexible_since: 1,
+};
 
 /// The transactional id of a key. `None`: a kind of key from a later version of Kafka.
 pub(super) fn decode_key(key: &[u8]) -> Result<Option<String>, RecordError> {
-    let mut reader = Reader::new(key);
-    match reader.int16("key kind")? {
-        KEY => reader.string("transactional id").map(Some),
+    match codec::open(key)? {
+        (KEY, mut key) => codec::read(&mut key, "transactional id", 0).map(Some),
         _ => Ok(None),
     }
 }
 
 /// The record of a transactional id. Without a transaction, it is a tombstone.
 pub(super) fn encode(transactional_id: &str, transaction: Option<&Transaction>) -> EncodedRecord {
-    let mut key = Writer::new();
-    key.int16(KEY);
-    key.string(transactional_id);
     EncodedRecord {
-        key: key.finish(),
+        key: codec::classic(KEY, |out| out.string(transactional_id)),
         value: transaction.map(Transaction::encode),
     }
 }
 
 impl Transaction {
     pub(super) fn decode(value: &[u8]) -> Result<Transaction, RecordError> {
-        let mut reader = Reader::new(value);
-        let version = reader.int16("version")?;
-        let form = match version {
-            0 => Form::Classic,
-            VERSION_WITH_TAGS => Form::Flexible,
-            _ => return Err(unknown("TransactionLogValue", version)),
-        };
-        let producer_id = ProducerId(reader.int64("producer id")?);
-        let producer_epoch = ProducerEpoch(reader.int16("producer epoch")?);
-        let timeout_ms = reader.int32("timeout")?;
-        let state = reader.int8("status")?;
-        let state =
-            TransactionState::from_id(state).ok_or(unknown("TransactionLogValue's status", state.into()))?;
-        let partitions = read_partitions(&mut reader, form)?;
-        let last_update = Timestamp(reader.int64("last update")?);
-        let start = Timestamp(reader.int64("start")?);
-        let mut transaction = Transaction {
-            producer_id,
-            producer_epoch,
-            previous_producer_id: ProducerId::NONE,
-            next_producer_id: ProducerId::NONE,
-            timeout_ms,
-            state,
-            partitions,
-            last_update,
-            start,
-            version: TransactionVersion::V1,
-        };
-        if form == Form::Flexible {
-            reader.tags(|tag, value| {
-                match tag {
-                    PREVIOUS_PRODUCER_ID => {
-                        transaction.previous_producer_id = ProducerId(value.int64("previous producer id")?);
-                    }
-                    NEXT_PRODUCER_ID => {
-                        transaction.next_producer_id = ProducerId(value.int64("next producer id")?);
-                    }
-                    CLIENT_TRANSACTION_VERSION if value.int16("client transaction version")? >= 2 => {
-                        transaction.version = TransactionVersion::V2;
-                    }
-                    _ => {}
-                }
-                Ok(())
-            })?;
-        }
-        Ok(transaction)
+        VERSIONS.decode::<Plain, _>(value)
     }
 
     fn encode(&self) -> Bytes {
-        let tags = self.tags();
-        let (version, form) = match tags.is_empty() {
-            true => (0, Form::Classic),
-            false => (VERSION_WITH_TAGS, Form::Flexible),
-        };
-        let mut writer = Writer::new();
-        writer.int16(version);
-        writer.int64(self.producer_id.0);
-        writer.int16(self.producer_epoch.0);
-        writer.int32(self.timeout_ms);
-        writer.int8(self.state.id());
-        if self.state == TransactionState::Empty {
-            writer.null_array_in(form);
-        } else {
-            writer.count_in(self.partitions.len(), form);
+        let version = Value::<Plain>::least_version(self);
+        match self.state {
+            TransactionState::Empty => VERSIONS.encode::<NotBegun, _>(self, version),
+            _ => VERSIONS.encode::<Plain, _>(self, version),
         }
-        for (topic, partitions) in &self.partitions {
-            writer.string_in(topic, form);
-            writer.count_in(partitions.len(), form);
-            for partition in partitions {
-                writer.int32(*partition);
-            }
-            if form == Form::Flexible {
-                writer.no_tags();
-            }
-        }
-        writer.int64(self.last_update.0);
-        writer.int64(self.start.0);
-        if form == Form::Flexible {
-            writer.tags(&tags);
-        }
-        writer.finish()
-    }
-
-    /// The tagged fields that differ from their defaults.
-    fn tags(&self) -> Vec<(u32, Bytes)> {
-        let mut tags = Vec::new();
-        for (tag, id) in [
-            (PREVIOUS_PRODUCER_ID, self.previous_producer_id),
-            (NEXT_PRODUCER_ID, self.next_producer_id),
-        ] {
-            if id != ProducerId::NONE {
-                tags.push((tag, Bytes::copy_from_slice(&id.0.to_be_bytes())));
-            }
-        }
-        if self.version == TransactionVersion::V2 {
-            tags.push((
-                CLIENT_TRANSACTION_VERSION,
-                Bytes::copy_from_slice(&2i16.to_be_bytes()),
-            ));
-        }
-        tags
     }
 }
 
-fn unknown(record: &'static str, version: i16) -> RecordError {
-    RecordError::Version { record, version }
+/// The layout of a transaction in the state `Empty`, for which Kafka writes null in place of the partitions.
+struct NotBegun;
+
+wire::layouts! {
+    impl<NotBegun> for Transaction {
+        producer_id, producer_epoch, timeout_ms, state, partitions as NotBegun, last_update, start
+    }
+    tagged { 0 previous_producer_id, 1 next_producer_id, 2 version }
 }
 
-fn read_partitions(reader: &mut Reader<'_>, form: Form) -> Result<Partitions, RecordError> {
-    let mut partitions = Partitions::new();
-    let topics = reader.nullable_count_in("partitions", form, TOPIC_BYTES_MIN)?;
-    for _ in 0..topics.unwrap_or(0) {
-        let topic = reader.string_in("topic", form)?;
-        let count = reader.count_in("partition ids", form, size_of::<i32>())?;
-        let ids = partitions.entry(topic).or_default();
-        for _ in 0..count {
-            ids.insert(reader.int32("partition id")?);
-        }
-        if form == Form::Flexible {
-            reader.skip_tags()?;
-        }
+wire::convert! {
+    impl NotBegun for Partitions as Option<Partitions> { read: Option::unwrap_or_default, write: |_| None }
+    impl Plain for TransactionVersion as i16 {
+        read: |level| if level >= 2 { TransactionVersion::V2 } else { TransactionVersion::V1 },
+        write: |version| if *version == TransactionVersion::V2 { 2 } else { 0 },
     }
-    Ok(partitions)
+}
+
+/// The layout of partitions in all other states. Null is read as none.
+pub(super) struct NullAsEmpty;
+
+impl Value<NullAsEmpty> for Partitions {
+    const KIND: Kind = <Self as Value>::KIND;
+    const IS_NULLABLE: bool = true;
+
+    fn read(reader: &mut Reader<'_>, version: i16) -> Result<Self, WireError> {
+        reader.value(version).map(Option::unwrap_or_default)
+    }
+
+    fn write(&self, out: &mut Writer, version: i16) {
+        out.value(self, version);
+    }
+}
+
+impl Value for TransactionState {
+    const KIND: Kind = Kind::I8;
+
+    fn read(reader: &mut Reader<'_>, _: i16) -> Result<Self, WireError> {
+        let id = reader.i8()?;
+        TransactionState::from_id(id).ok_or(WireError::Unknown {
+            what: "status",
+            value: id.into(),
+        })
+    }
+
+    fn write(&self, out: &mut Writer, _: i16) {
+        out.i8(self.id());
+    }
 }
 
 #[cfg(test)]
 mod tests {
+    use types::{ProducerEpoch, ProducerId, Timestamp};
+
     use super::*;
 
     fn bytes(hex: &str) -> Vec<u8> {

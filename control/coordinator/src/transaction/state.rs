@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use types::{ProducerEpoch, ProducerId, Timestamp};
 
+use super::record::NullAsEmpty;
 use crate::TransactionResult;
 
 /// Partitions by the name of their topic.
@@ -94,23 +95,27 @@ pub enum TransactionVersion {
     V2,
 }
 
-/// The last transaction of a transactional id.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Transaction {
-    pub producer_id: ProducerId,
-    pub producer_epoch: ProducerEpoch,
-    /// The producer id that this one replaced because its epochs were used up.
-    pub previous_producer_id: ProducerId,
-    /// The producer id from the end of this transaction on. The epochs of the current one are used up.
-    pub next_producer_id: ProducerId,
-    pub timeout_ms: i32,
-    pub state: TransactionState,
-    /// Empty unless the transaction is ongoing or its markers are on their way.
-    pub partitions: Partitions,
-    pub last_update: Timestamp,
-    /// When the first partition was added.
-    pub start: Timestamp,
-    pub version: TransactionVersion,
+wire::structures! {
+    /// The last transaction of a transactional id, which is the value of its record.
+    #[derive(Eq)]
+    pub struct Transaction {
+        producer_id: ProducerId,
+        producer_epoch: ProducerEpoch,
+        timeout_ms: i32,
+        state: TransactionState = TransactionState::Empty,
+        /// Empty unless the transaction is ongoing or its markers are on their way.
+        partitions: Partitions as NullAsEmpty,
+        last_update: Timestamp,
+        /// When the first partition was added.
+        start: Timestamp,
+    }
+    tagged {
+        /// The producer id that this one replaced because its epochs were used up.
+        0 previous_producer_id: ProducerId [since 1] = ProducerId::NONE,
+        /// The producer id from the end of this transaction on. The epochs of the current one are used up.
+        1 next_producer_id: ProducerId [since 1] = ProducerId::NONE,
+        2 version: TransactionVersion [since 1] = TransactionVersion::V1,
+    }
 }
 
 /// The last epoch that clients get. The one after it is only used to fence them, and for the last marker.

@@ -2,71 +2,51 @@
 
 use types::{BrokerEpoch, BrokerId, ProducerId};
 
-use super::schema::message;
+use super::record::messages;
 
-message! {
+messages! {
     /// One config of one resource; a null value removes it.
-    ConfigRecord writes 0 highest 0 {
+    pub struct ConfigRecord {
         /// Values of `ConfigResource.Type`: 2 topic, 4 broker, 16 client metrics, 32 group.
-        resource_type: i8 = 0, since 0;
-        resource_name: String = String::new(), since 0;
-        name: String = String::new(), since 0;
-        value: Option<String> = None, since 0;
+        resource_type: i8,
+        resource_name: String,
+        name: String,
+        value: Option<String>,
     }
-    tagged {}
-}
 
-message! {
     /// The cluster's level of a feature; 0 removes the feature.
-    FeatureLevelRecord writes 0 highest 0 {
-        name: String = String::new(), since 0;
-        feature_level: i16 = 0, since 0;
+    pub struct FeatureLevelRecord {
+        name: String,
+        feature_level: i16,
     }
-    tagged {}
-}
 
-message! {
     /// Every producer id below `next_producer_id` is allocated to a broker.
-    ProducerIdsRecord writes 0 highest 0 {
-        broker_id: BrokerId = BrokerId(0), since 0;
-        broker_epoch: BrokerEpoch = BrokerEpoch(-1), since 0;
-        next_producer_id: ProducerId = ProducerId(0), since 0;
+    pub struct ProducerIdsRecord {
+        broker_id: BrokerId,
+        broker_epoch: BrokerEpoch = BrokerEpoch(-1),
+        next_producer_id: ProducerId,
     }
-    tagged {}
-}
 
-message! {
     /// Changes nothing; only advances the end of the log (KIP-835).
-    NoOpRecord writes 0 highest 0 {}
-    tagged {}
-}
+    pub struct NoOpRecord {}
 
-message! {
     /// The following records, up to the end record, take effect together or not at all (KIP-868).
-    BeginTransactionRecord writes 0 highest 0 {}
+    pub struct BeginTransactionRecord {}
     tagged {
-        0 name: Option<String> = None, since 0;
+        0 name: Option<String>,
     }
-}
 
-message! {
     /// The records since the begin record take effect now.
-    EndTransactionRecord writes 0 highest 0 {}
-    tagged {}
-}
+    pub struct EndTransactionRecord {}
 
-message! {
     /// The records since the begin record never take effect.
-    AbortTransactionRecord writes 0 highest 0 {}
+    pub struct AbortTransactionRecord {}
     tagged {
-        0 reason: Option<String> = None, since 0;
+        0 reason: Option<String>,
     }
-}
 
-message! {
     /// Found in logs of clusters that were migrated from ZooKeeper; has no effect.
-    ZkMigrationStateRecord writes 0 highest 0 {
-        zk_migration_state: i8 = 0, since 0;
+    pub struct ZkMigrationStateRecord {
+        zk_migration_state: i8,
     }
-    tagged {}
 }

@@ -421,10 +421,10 @@ fn kafkas_records_round_trip() {
         assert_eq!(Record::decode(&bytes), Ok(expected.clone()), "{name}");
         // Older versions are only read. Writing at that version must still give Kafka's bytes.
         let version = bytes[2].into();
-        let mut writer = Writer::new();
-        writer.put(&bytes[..3]);
+        let mut writer = Writer::stored(BytesMut::new(), Encoding::Flexible);
+        writer.raw(&bytes[..3]);
         expected.write_body(&mut writer, version);
-        assert_eq!(writer.into_bytes(), bytes, "{name}");
+        assert_eq!(writer.into_inner(), bytes, "{name}");
         assert_eq!(Record::decode(&expected.encode()), Ok(expected), "{name}");
     }
 }
@@ -455,7 +455,7 @@ fn damaged_records_are_errors() {
         longer.push(0);
         assert_eq!(
             Record::decode(&longer),
-            Err(DecodeError::Trailing { bytes: 1 }),
+            Err(WireError::Trailing { bytes: 1 }),
             "{name}"
         );
         for bit in 0..bytes.len() * 8 {

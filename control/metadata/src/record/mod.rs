@@ -6,10 +6,8 @@
 
 mod broker;
 mod cluster;
-mod codec;
 #[allow(clippy::module_inception)] // the file of the noun this folder is named after
 mod record;
-mod schema;
 mod security;
 mod topic;
 
@@ -21,9 +19,7 @@ pub use cluster::{
     AbortTransactionRecord, BeginTransactionRecord, ConfigRecord, EndTransactionRecord, FeatureLevelRecord,
     NoOpRecord, ProducerIdsRecord, ZkMigrationStateRecord,
 };
-pub use codec::{DecodeError, Reader, Writer};
 pub use record::{OpaqueRecord, Record};
-pub use schema::{Message, UnknownTags};
 pub use security::{
     AccessControlEntryRecord, ClientQuotaRecord, DelegationTokenRecord, QuotaEntity,
     RemoveAccessControlEntryRecord, RemoveDelegationTokenRecord, RemoveUserScramCredentialRecord,
@@ -33,3 +29,4 @@ pub use topic::{
     ClearElrRecord, LEADER_UNCHANGED, NO_LEADER, PartitionChangeRecord, PartitionRecord,
     RECOVERY_STATE_UNCHANGED, RemoveTopicRecord, TopicRecord,
 };
+pub use wire::WireError as DecodeError;

@@ -5,7 +5,8 @@ use types::{BrokerId, ControllerEpoch, LeaderEpoch, Offset, Timestamp};
 
 use super::error::{AppendError, DecodeBatchError};
 use super::plan::BATCH_BYTES_MAX;
-use crate::record::{DecodeError, Reader, Record, Writer};
+use crate::record::{DecodeError, Record};
+use wire::{Encoding, Reader, Writer};
 
 /// ringlog writes nothing compressed or this large; Kafka's controllers write up to 8 MiB.
 const DECOMPRESSED_BYTES_MAX: usize = 32 << 20;
@@ -91,45 +92,43 @@ pub(super) enum Control {
 impl Control {
     fn encode(&self) -> (ControlRecordType, Vec<u8>) {
         // Version 0 of each message, without tagged fields: `version i16`, fields, `tags varint`.
-        let mut writer = Writer::new();
-        writer.put(&0i16.to_be_bytes());
+        let mut writer = Writer::stored(Vec::new(), Encoding::Flexible);
+        writer.i16(0);
         let kind = match self {
             Control::LeaderChange { leader, voters } => {
-                writer.put(&leader.0.to_be_bytes());
-                // the voters, and those that voted for the leader: each with its own tagged fields
+                writer.i32(leader.0);
+                // the voters, and those that voted for the leader
                 for list in [voters.as_slice(), &[*leader]] {
-                    writer.compact_length(Some(list.len()));
-                    for voter in list {
-                        writer.put(&voter.0.to_be_bytes());
-                        writer.unsigned_varint(0);
-                    }
+                    writer.array_of(list, |writer, voter| {
+                        writer.i32(voter.0);
+                        writer.end_struct();
+                    });
                 }
                 ControlRecordType::LeaderChange
             }
             Control::SnapshotHeader {
                 last_contained_timestamp,
             } => {
-                writer.put(&last_contained_timestamp.0.to_be_bytes());
+                writer.i64(last_contained_timestamp.0);
                 ControlRecordType::SnapshotHeader
             }
             Control::SnapshotFooter => ControlRecordType::SnapshotFooter,
             Control::KraftVersion(value) => return (ControlRecordType::KraftVersion, value.to_vec()),
             Control::KraftVoters(value) => return (ControlRecordType::KraftVoters, value.to_vec()),
         };
-        writer.unsigned_varint(0);
-        (kind, writer.into_bytes())
+        writer.end_struct();
+        (kind, writer.into_inner())
     }
 
     fn decode(offset: Offset, key: &[u8], value: &[u8]) -> Result<Self, DecodeBatchError> {
         let control = |what| DecodeBatchError::Control { offset, what };
-        let mut reader = Reader::new(value);
+        let mut reader = Reader::stored(value, Encoding::Flexible);
         match ControlRecordType::parse(key)? {
             ControlRecordType::LeaderChange => Control::decode_leader_change(&mut reader).map_err(control),
             ControlRecordType::SnapshotHeader => {
-                reader.array::<2>().map_err(control)?;
-                let timestamp = reader.array().map_err(control)?;
+                reader.i16().map_err(control)?;
                 Ok(Control::SnapshotHeader {
-                    last_contained_timestamp: Timestamp(i64::from_be_bytes(timestamp)),
+                    last_contained_timestamp: reader.value(0).map_err(control)?,
                 })
             }
             ControlRecordType::SnapshotFooter => Ok(Control::SnapshotFooter),
@@ -145,21 +144,15 @@ impl Control {
     }
 
     fn decode_leader_change(reader: &mut Reader<'_>) -> Result<Control, DecodeError> {
-        let version = i16::from_be_bytes(reader.array()?);
-        let leader = BrokerId(i32::from_be_bytes(reader.array()?));
-        let mut voters = Vec::new();
-        // in this encoding a count is one higher; a count that is too large ends with the bytes
-        for _ in 1..reader.unsigned_varint()? {
-            voters.push(BrokerId(i32::from_be_bytes(reader.array()?)));
+        let version = reader.i16()?;
+        let leader = reader.value(version)?;
+        let voters = reader.array_of(5, |reader| {
+            let voter = reader.value(version)?;
             if version >= 1 {
-                reader.array::<DIRECTORY_ID_BYTES>()?;
+                reader.take(DIRECTORY_ID_BYTES)?;
             }
-            for _ in 0..reader.unsigned_varint()? {
-                reader.unsigned_varint()?;
-                let bytes = reader.unsigned_varint()?;
-                reader.take(bytes as usize)?;
-            }
-        }
+            reader.end_struct().map(|()| voter)
+        })?;
         Ok(Control::LeaderChange { leader, voters })
     }
 }

@@ -22,11 +22,18 @@ pub use group_metadata::{GroupMetadataValue, MemberMetadata};
 pub use offset_commit::{OffsetCommitKey, OffsetCommitValue};
 pub use partitions::{AssignedPartitions, TopicPartitions};
 pub use share_group::SharePartitions;
-pub use streams_group::{CopartitionGroup, StreamsMember, StreamsTopic, Subtopology, Topology};
+pub use streams_group::StreamsMember;
+pub use wire::messages::{CopartitionGroup, StreamsTopic, Subtopology, Topology};
 
 use std::sync::Arc;
 
-use crate::codec::{Reader, RecordError, Writer};
+use types::Timestamp;
+use wire::{Plain, Reader};
+
+use self::consumer_group::Consumer;
+use self::share_group::Share;
+use self::streams_group::Streams;
+use crate::codec::{self, RecordError, Versions};
 use crate::coordinator::EncodedRecord;
 
 const OFFSET_COMMIT_KEY_LEGACY: i16 = 0;
@@ -59,46 +66,17 @@ pub enum Record {
 impl Record {
     /// Decodes a record of the log. Fails if the record is damaged or newer than this version.
     pub fn decode(key: &[u8], value: Option<&[u8]>) -> Result<Record, RecordError> {
-        let mut reader = Reader::new(key);
-        match reader.int16("key kind")? {
+        let (kind, mut key) = codec::open(key)?;
+        match kind {
             OFFSET_COMMIT_KEY_LEGACY | OFFSET_COMMIT_KEY => Ok(Record::OffsetCommit {
-                key: OffsetCommitKey::read(&mut reader)?,
+                key: codec::read(&mut key, "key", 0)?,
                 value: value.map(OffsetCommitValue::decode).transpose()?,
             }),
             GROUP_METADATA_KEY => Ok(Record::GroupMetadata {
-                group: reader.string("group")?,
+                group: codec::read(&mut key, "group", 0)?,
                 value: value.map(GroupMetadataValue::decode).transpose()?,
             }),
-            kind @ (consumer_group::GROUP_KEY
-            | consumer_group::MEMBER_KEY..=consumer_group::CURRENT_MEMBER_KEY
-            | consumer_group::PATTERN_KEY) => {
-                let group: Arc<str> = reader.string("group")?.into();
-                let record = ConsumerGroupRecord::decode(kind, &mut reader, value)?;
-                Ok(
-                    record.map_or(Record::Unknown { kind }, |record| Record::ConsumerGroup {
-                        kind: GroupKind::Consumer,
-                        group,
-                        record,
-                    }),
-                )
-            }
-            kind @ share_group::MEMBER_KEY..=share_group::PARTITIONS_KEY => Ok(Record::ConsumerGroup {
-                kind: GroupKind::Share,
-                group: reader.string("group")?.into(),
-                record: share_group::decode(kind, &mut reader, value)?,
-            }),
-            kind @ (streams_group::GROUP_KEY | streams_group::MEMBER_KEY..=streams_group::TOPOLOGY_KEY) => {
-                let group: Arc<str> = reader.string("group")?.into();
-                let record = streams_group::decode(kind, &mut reader, value)?;
-                Ok(
-                    record.map_or(Record::Unknown { kind }, |record| Record::ConsumerGroup {
-                        kind: GroupKind::Streams,
-                        group,
-                        record,
-                    }),
-                )
-            }
-            kind => Ok(Record::Unknown { kind }),
+            _ => decode_assigned(kind, &mut key, value),
         }
     }
 
@@ -106,27 +84,85 @@ impl Record {
     pub fn encode(&self) -> Option<EncodedRecord> {
         match self {
             Record::OffsetCommit { key, value } => Some(EncodedRecord {
-                key: key.encode(OFFSET_COMMIT_KEY),
+                key: codec::classic(OFFSET_COMMIT_KEY, |out| out.value(key, 0)),
                 value: value.as_ref().map(|v| v.encode(v.written_version())),
             }),
-            Record::GroupMetadata { group, value } => {
-                let mut writer = Writer::new();
-                writer.int16(GROUP_METADATA_KEY);
-                writer.string(group);
-                Some(EncodedRecord {
-                    key: writer.finish(),
-                    value: value
-                        .as_ref()
-                        .map(|v| v.encode(GroupMetadataValue::WRITTEN_VERSION)),
-                })
-            }
-            Record::ConsumerGroup { kind, group, record } => match kind {
-                GroupKind::Consumer => record.encode(group),
-                GroupKind::Share => share_group::encode(record, group),
-                GroupKind::Streams => streams_group::encode(record, group),
-            },
+            Record::GroupMetadata { group, value } => Some(EncodedRecord {
+                key: codec::classic(GROUP_METADATA_KEY, |out| out.string(group)),
+                value: value
+                    .as_ref()
+                    .map(|v| v.encode(GroupMetadataValue::WRITTEN_VERSION)),
+            }),
+            Record::ConsumerGroup { kind, group, record } => encode_assigned(*kind, group, record),
             Record::Unknown { .. } => None,
         }
+    }
+}
+
+/// The records of groups whose members the coordinator assigns. A row has the kind of the key, the kind of group, the
+/// record with the part of its key after the group, and the layout of its value.
+macro_rules! assigned {
+    ($($kind:literal $group:ident $record:ident $(($part:ident))? as $layout:ident,)*) => {
+        const ASSIGNED: Versions = Versions::first("consumer group");
+
+        fn decode_assigned(kind: i16, key: &mut Reader<'_>, value: Option<&[u8]>) -> Result<Record, RecordError> {
+            Ok(match kind {
+                $($kind => Record::ConsumerGroup {
+                    kind: GroupKind::$group,
+                    group: codec::read(key, "group", 0)?,
+                    record: ConsumerGroupRecord::$record(
+                        $(codec::read(key, stringify!($part), 0)?,)?
+                        value.map(|bytes| ASSIGNED.decode::<$layout, _>(bytes)).transpose()?,
+                    ),
+                },)*
+                _ => Record::Unknown { kind },
+            })
+        }
+
+        /// `None`: this kind of group has no such record.
+        fn encode_assigned(kind: GroupKind, group: &str, record: &ConsumerGroupRecord) -> Option<EncodedRecord> {
+            match (kind, record) {
+                $((GroupKind::$group, ConsumerGroupRecord::$record($($part,)? value)) => Some(EncodedRecord {
+                    key: codec::classic($kind, |out| {
+                        out.string(group);
+                        $(out.string($part);)?
+                    }),
+                    value: value.as_ref().map(|value| ASSIGNED.encode::<$layout, _>(value, 0)),
+                }),)*
+                _ => None,
+            }
+        }
+    };
+}
+
+assigned! {
+    3 Consumer Group as Consumer,
+    5 Consumer Member(member_id) as Consumer,
+    6 Consumer TargetEpoch as Plain,
+    7 Consumer Target(member_id) as Consumer,
+    8 Consumer Current(member_id) as Consumer,
+    10 Share Member(member_id) as Share,
+    11 Share Group as Share,
+    12 Share TargetEpoch as Plain,
+    13 Share Target(member_id) as Consumer,
+    14 Share Current(member_id) as Share,
+    15 Share SharePartitions as Share,
+    16 Consumer Pattern(pattern) as Plain,
+    17 Streams Group as Streams,
+    19 Streams Member(member_id) as Streams,
+    20 Streams TargetEpoch as Plain,
+    21 Streams Target(member_id) as Streams,
+    22 Streams Current(member_id) as Streams,
+    23 Streams Topology as Plain,
+}
+
+/// The layout of an optional value that cannot be null: -1 stands for no time, and zeros for no id.
+struct OrNone;
+
+wire::convert! {
+    impl OrNone for Option<Timestamp> as Timestamp {
+        read: |at| Some(at).filter(|at| *at != Timestamp::NONE),
+        write: |at| at.unwrap_or(Timestamp::NONE),
     }
 }
 

@@ -388,3 +388,78 @@ fn records_of_streams_groups_have_kafkas_bytes() {
         assert_eq!(Record::decode(&encoded.key, Some(&value)), Ok(record));
     }
 }
+
+/// Breaks in production: share groups lose their members and partitions when a newer broker loads the log. The bytes
+/// are those that released versions of ringlog write.
+#[test]
+fn records_of_share_groups_keep_their_bytes() {
+    const TOPIC: &str = "00000000000000000000000000000009";
+    let (topic, member) = (Uuid::from_u128(9), Arc::<str>::from("m"));
+    let consumer = ConsumerMember {
+        client_id: "c".into(),
+        client_host: "h".into(),
+        subscribed_topic_names: ["t".to_owned()].into(),
+        ..ConsumerMember::default()
+    };
+    let epoch = GroupEpoch {
+        epoch: 7,
+        metadata_hash: 5,
+        ..GroupEpoch::default()
+    };
+    let target_epoch = TargetEpoch {
+        epoch: 7,
+        computed_at: Timestamp(3),
+    };
+    let current = CurrentAssignment {
+        epoch: 7,
+        previous_epoch: 6,
+        assigned: [(topic, [(2, 7)].into())].into(),
+        ..CurrentAssignment::default()
+    };
+    let (target, begun) = ([(topic, [2].into())], [(topic, ("t".to_owned(), [2].into()))]);
+    let hex = |bytes: &[u8]| bytes.iter().map(|byte| format!("{byte:02x}")).collect::<String>();
+    for (record, key, value) in [
+        (
+            ConsumerGroupRecord::Member(member.clone(), Some(consumer)),
+            "000a00016700016d",
+            "0000000263026802027400".to_owned(),
+        ),
+        (
+            ConsumerGroupRecord::Group(Some(epoch)),
+            "000b000167",
+            "000000000007000000000000000500".to_owned(),
+        ),
+        (
+            ConsumerGroupRecord::TargetEpoch(Some(target_epoch)),
+            "000c000167",
+            "0000000000070100080000000000000003".to_owned(),
+        ),
+        (
+            ConsumerGroupRecord::Target(member.clone(), Some(target.into())),
+            "000d00016700016d",
+            format!("000002{TOPIC}02000000020000"),
+        ),
+        (
+            ConsumerGroupRecord::Current(member, Some(current)),
+            "000e00016700016d",
+            format!("000000000007000000060002{TOPIC}02000000020000"),
+        ),
+        (
+            ConsumerGroupRecord::SharePartitions(Some(begun.into())),
+            "000f000167",
+            format!("00000102{TOPIC}02740200000002000100"),
+        ),
+    ] {
+        let record = Record::ConsumerGroup {
+            kind: GroupKind::Share,
+            group: "g".into(),
+            record,
+        };
+        let encoded = record.encode().unwrap();
+        assert_eq!(
+            (hex(&encoded.key), encoded.value.as_deref().map(hex)),
+            (key.to_owned(), Some(value))
+        );
+        assert_eq!(Record::decode(&encoded.key, encoded.value.as_deref()), Ok(record));
+    }
+}

@@ -5,7 +5,6 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use crate::codec::prefix;
 use crate::group::appends::{NextStep, StaticReplacement};
 use crate::group::coordinator::GroupCoordinator;
 use crate::group::group::{Group, GroupState};
@@ -19,6 +18,7 @@ use crate::group::response::{JoinGroupResponse, Response, SyncGroupResponse};
 use crate::group::subscription::add_subscribed_topics;
 use crate::{RequestContext, Token};
 use types::ErrorCode;
+use wire::prefix;
 
 use super::rebalance::{self, ToLeader};
 

@@ -2,16 +2,16 @@
 
 use metadata::image::ClusterImage;
 use types::ErrorCode;
+use wire::messages::{DescribedStreamsGroup, DescribedStreamsMember, StreamsAssignment};
 
-use super::heartbeat::by_role;
-use super::messages::{DescribedStreamsGroup, DescribedStreamsMember};
+use super::task::by_role;
 use super::topology::{Plan, plan};
 use crate::Token;
 use crate::group::consumer::describe::described;
 use crate::group::consumer::group::ConsumerGroup;
 use crate::group::consumer::heartbeat::names;
 use crate::group::coordinator::GroupCoordinator;
-use crate::group::record::GroupKind;
+use crate::group::record::{GroupKind, TopicPartitions};
 use crate::group::response::Response;
 
 /// The state of a group by Kafka's names. An application that waits for its topics is not ready.
@@ -32,25 +32,36 @@ pub(in crate::group) fn describe(coordinator: &mut GroupCoordinator, token: Toke
             let common = described(coordinator, &group.state);
             let members = common.members.into_iter().map(|consumer| {
                 let member = group.state.member(&consumer.member_id);
+                let streams = *member
+                    .and_then(|(_, member)| member.streams.clone())
+                    .unwrap_or_default();
+                let (task_offsets, task_end_offsets) = group.streams.progress.described(&consumer.member_id);
                 DescribedStreamsMember {
-                    streams: *member
-                        .and_then(|(_, member)| member.streams.clone())
-                        .unwrap_or_default(),
-                    tasks: by_role(&names(&group.state.current(&consumer.member_id))),
-                    target_tasks: by_role(group.state.target(&consumer.member_id)),
-                    progress: group.streams.progress.described(&consumer.member_id),
-                    consumer,
+                    assignment: assignment(&names(&group.state.current(&consumer.member_id))),
+                    target_assignment: assignment(group.state.target(&consumer.member_id)),
+                    member_id: consumer.member_id,
+                    member_epoch: consumer.member_epoch,
+                    instance_id: consumer.instance_id,
+                    rack_id: consumer.rack_id,
+                    client_id: consumer.client_id,
+                    client_host: consumer.client_host,
+                    topology_epoch: streams.topology_epoch,
+                    process_id: streams.process_id,
+                    user_endpoint: streams.user_endpoint,
+                    client_tags: streams.client_tags,
+                    task_offsets,
+                    task_end_offsets,
+                    is_classic: false,
                 }
             });
             DescribedStreamsGroup {
-                error_code: ErrorCode::None,
-                error_message: None,
                 group_id,
                 group_state: state_name(&group.state, &coordinator.cluster.image).to_owned(),
                 group_epoch: common.group_epoch,
                 assignment_epoch: common.assignment_epoch,
                 topology: group.state.topology().cloned(),
                 members: members.collect(),
+                ..DescribedStreamsGroup::default()
             }
         }
         None => DescribedStreamsGroup {
@@ -62,4 +73,13 @@ pub(in crate::group) fn describe(coordinator: &mut GroupCoordinator, token: Toke
     };
     let answer = Response::StreamsGroupDescribe(Box::new(group));
     coordinator.out.respond(token, answer);
+}
+
+fn assignment(tasks: &TopicPartitions) -> StreamsAssignment {
+    let [active_tasks, standby_tasks, warmup_tasks] = by_role(tasks);
+    StreamsAssignment {
+        active_tasks,
+        standby_tasks,
+        warmup_tasks,
+    }
 }

@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{DefaultHasher, Hash, Hasher};
 
 use metadata::image::ClusterImage;
+use wire::messages::EndpointPartitions;
 
-use super::messages::EndpointPartitions;
 use super::task::{self, Role};
 use crate::group::consumer::group::ConsumerGroup;
 use crate::group::consumer::subscription::partition_count;

@@ -6,15 +6,15 @@ use std::sync::Arc;
 use metadata::controller::InternalTopic;
 use types::ErrorCode;
 use uuid::Uuid;
+use wire::messages::{
+    StreamsGroupHeartbeatRequest, StreamsGroupHeartbeatResponse, StreamsStatus, StreamsTopic, TaskOffset,
+};
 
 use super::assignor::{self, Worker};
 use super::endpoints;
-use super::messages::{
-    StreamsGroupHeartbeatRequest, StreamsGroupHeartbeatResponse, StreamsGroupSettings, StreamsStatus,
-    TaskIds, TaskOffset,
-};
 use super::progress::{Progress, TaskOffsets};
-use super::task::{self, Role};
+use super::settings::StreamsGroupSettings;
+use super::task;
 use super::topology::{Plan, plan};
 use crate::group::cluster::Cluster;
 use crate::group::consumer::group::{ConsumerGroup, LEFT_FOR_A_WHILE};
@@ -42,21 +42,28 @@ const STARTING_HEARTBEAT_MS: i32 = 500;
 /// A guess: many times those of the largest applications.
 const SUBTOPOLOGIES_MAX: usize = 1_000;
 
+/// A response, and the topics that the broker has to create.
+type Answer = (StreamsGroupHeartbeatResponse, Vec<StreamsTopic>);
+
 pub(in crate::group) fn heartbeat(
     coordinator: &mut GroupCoordinator,
     token: Token,
     context: &RequestContext,
-    request: StreamsGroupHeartbeatRequest,
+    request: &StreamsGroupHeartbeatRequest,
+    settings: &StreamsGroupSettings,
 ) {
-    match answer(coordinator, context, &request) {
-        Ok(response) => {
+    match answer(coordinator, context, request, settings) {
+        Ok((response, missing_topics)) => {
             coordinator.with_modern(&request.group_id, |group, _, _| {
-                group.answer(token, Response::StreamsGroupHeartbeat(Box::new(response)));
+                group.answer(
+                    token,
+                    Response::StreamsGroupHeartbeat(Box::new(response), missing_topics),
+                );
             });
         }
         Err(refusal) => {
             let refused = StreamsGroupHeartbeatResponse::refused(refusal.code, Some(refusal.message));
-            let refused = Response::StreamsGroupHeartbeat(Box::new(refused));
+            let refused = Response::StreamsGroupHeartbeat(Box::new(refused), Vec::new());
             coordinator.out.respond(token, refused);
         }
     }
@@ -66,8 +73,9 @@ fn answer(
     coordinator: &mut GroupCoordinator,
     context: &RequestContext,
     request: &StreamsGroupHeartbeatRequest,
-) -> Result<StreamsGroupHeartbeatResponse, Refusal> {
-    let identity = identity(request)?;
+    settings: &StreamsGroupSettings,
+) -> Result<Answer, Refusal> {
+    let identity = identity(request, settings)?;
     if request.member_epoch == JOINS {
         open_for_join(coordinator, &request.group_id)?;
     }
@@ -87,13 +95,14 @@ fn answer(
                     group.streams.shutdown_by = Some(request.member_id.clone());
                 }
                 let left = leave::leave(group, out, cluster, &identity)?;
-                Ok(StreamsGroupHeartbeatResponse {
+                let response = StreamsGroupHeartbeatResponse {
                     member_id: left.member_id.unwrap_or_default(),
                     member_epoch: left.member_epoch,
                     ..StreamsGroupHeartbeatResponse::default()
-                })
+                };
+                Ok((response, Vec::new()))
             }
-            _ => advance(group, out, cluster, context, request, &identity),
+            _ => advance(group, out, cluster, context, request, settings, &identity),
         }
     });
     answered.unwrap_or_else(|| {
@@ -105,7 +114,10 @@ fn answer(
 }
 
 /// Checks the fields. Returns those that a consumer sends, too.
-fn identity(request: &StreamsGroupHeartbeatRequest) -> Result<ConsumerGroupHeartbeatRequest, Refusal> {
+fn identity(
+    request: &StreamsGroupHeartbeatRequest,
+    settings: &StreamsGroupSettings,
+) -> Result<ConsumerGroupHeartbeatRequest, Refusal> {
     let invalid = |message: &str| refuse(ErrorCode::InvalidRequest, message);
     let is_blank = |text: &Option<String>| text.as_deref().is_some_and(|text| text.trim().is_empty());
     if request.member_id.trim().is_empty() {
@@ -117,17 +129,15 @@ fn identity(request: &StreamsGroupHeartbeatRequest) -> Result<ConsumerGroupHeart
     if is_blank(&request.rack_id) {
         return invalid("RackId can't be empty.");
     }
-    let owned = match &request.owned {
+    let owned = match [
+        &request.active_tasks,
+        &request.standby_tasks,
+        &request.warmup_tasks,
+    ] {
         [None, None, None] => None,
         [Some(active), Some(standby), Some(warmup)] => {
-            let mut owned = TopicPartitions::new();
-            for (role, tasks) in Role::ALL.into_iter().zip([active, standby, warmup]) {
-                for (subtopology, partitions) in tasks.iter().filter(|(_, partitions)| !partitions.is_empty())
-                {
-                    let tasks = owned.entry(task::key(role, subtopology)).or_default();
-                    tasks.extend(partitions);
-                }
-            }
+            let mut owned = task::by_key([active, standby, warmup]);
+            owned.retain(|_, partitions| !partitions.is_empty());
             Some(owned)
         }
         _ => return invalid("ActiveTasks, StandbyTasks and WarmupTasks must all be null or all be set."),
@@ -164,9 +174,9 @@ fn identity(request: &StreamsGroupHeartbeatRequest) -> Result<ConsumerGroupHeart
         server_assignor: None,
         topic_partitions: owned,
         settings: ConsumerGroupSettings {
-            session_timeout_ms: request.settings.session_timeout_ms,
-            heartbeat_interval_ms: request.settings.heartbeat_interval_ms,
-            assignment_interval_ms: request.settings.assignment_interval_ms,
+            session_timeout_ms: settings.session_timeout_ms,
+            heartbeat_interval_ms: settings.heartbeat_interval_ms,
+            assignment_interval_ms: settings.assignment_interval_ms,
         },
         member_uuid: Uuid::nil(),
     })
@@ -241,8 +251,9 @@ fn advance(
     cluster: &Cluster,
     context: &RequestContext,
     request: &StreamsGroupHeartbeatRequest,
+    settings: &StreamsGroupSettings,
     identity: &ConsumerGroupHeartbeatRequest,
-) -> Result<StreamsGroupHeartbeatResponse, Refusal> {
+) -> Result<Answer, Refusal> {
     let is_first = group.state.members().is_empty();
     let new_topology = new_topology(&group.state, request)?;
     let topology = new_topology
@@ -255,7 +266,7 @@ fn advance(
     let offsets = task_offsets(request.task_offsets.as_ref())?;
     let end_offsets = task_offsets(request.task_end_offsets.as_ref())?;
     if is_first {
-        let delay_ms = i64::from(request.settings.initial_rebalance_delay_ms);
+        let delay_ms = i64::from(settings.initial_rebalance_delay_ms);
         group.streams = super::Memory {
             first_assignment_at: (delay_ms > 0).then(|| out.deadline(delay_ms)),
             ..super::Memory::default()
@@ -267,7 +278,7 @@ fn advance(
     }
     let former = group.state.member(&id).map(|(_, member)| member.clone());
     let member = updated(former.as_ref(), context, request);
-    let assignment_configs = assignment_configs(&request.settings);
+    let assignment_configs = assignment_configs(settings);
     let has_other_settings = group.state.epoch.assignment_configs != assignment_configs;
     if has_other_settings {
         let epoch = group.state.epoch.clone();
@@ -293,25 +304,21 @@ fn advance(
     target::follow_changes(group, out.now, &cluster.image, trigger);
     let first_at = group.streams.first_assignment_at;
     let is_delayed = first_at.is_some_and(|at| out.now.monotonic < at);
-    let interval_ms = i64::from(request.settings.assignment_interval_ms);
+    let interval_ms = i64::from(settings.assignment_interval_ms);
     if !is_delayed && target::is_due(group, out.now, interval_ms) {
         let (state, progress) = (&group.state, &mut group.streams.progress);
         progress.retain(|id| state.member(id).is_some());
-        let targets = assign(state, progress, &topology, &plan, request.settings.standby_count);
+        let targets = assign(state, progress, &topology, &plan, settings.standby_count);
         target::set(group, out.now, targets);
     }
     if request.shutdown_application {
         group.streams.shutdown_by = Some(id.to_string());
     }
     let (current, next) = reconcile(group, out, cluster, &id, identity.topic_partitions.as_ref())?;
-    out.start_session(
-        group.state.id(),
-        &id,
-        i64::from(request.settings.session_timeout_ms),
-    );
+    out.start_session(group.state.id(), &id, i64::from(settings.session_timeout_ms));
 
     let mut status = status(group, &member, &topology, &plan, is_delayed);
-    status.extend(missing_tags(&member, &request.settings.rack_aware_tags));
+    status.extend(missing_tags(&member, &settings.rack_aware_tags));
     let missing_topics = match plan {
         Plan::Blocked(blocked) if !blocked.missing.is_empty() => {
             match group.streams.topics.begin(out.now.monotonic) {
@@ -338,20 +345,27 @@ fn advance(
         .is_some_and(|owned| *owned != tasks);
     let has_news = request.member_epoch == JOINS || has_others || tasks != names(&current);
     let (endpoint_epoch, endpoints) = endpoints::of(&group.state, &topology, &cluster.image);
-    Ok(StreamsGroupHeartbeatResponse {
-        error_code: ErrorCode::None,
-        error_message: None,
+    let [active_tasks, standby_tasks, warmup_tasks] = match has_news {
+        true => task::by_role(&tasks).map(Some),
+        false => [None, None, None],
+    };
+    let response = StreamsGroupHeartbeatResponse {
         member_id: id.to_string(),
         member_epoch: next.epoch,
         heartbeat_interval_ms: interval_ms,
-        task_offset_interval_ms: request.settings.task_offset_interval_ms,
-        acceptable_recovery_lag: request.settings.acceptable_recovery_lag,
-        status,
-        tasks: has_news.then(|| by_role(&tasks)),
-        endpoint_epoch,
-        endpoints: (endpoint_epoch != request.endpoint_epoch).then_some(endpoints),
-        missing_topics,
-    })
+        task_offset_interval_ms: settings.task_offset_interval_ms,
+        acceptable_recovery_lag: settings.acceptable_recovery_lag,
+        acceptable_recovery_lag_legacy: i32::try_from(settings.acceptable_recovery_lag).unwrap_or(i32::MAX),
+        status: Some(status),
+        active_tasks,
+        standby_tasks,
+        warmup_tasks,
+        endpoint_information_epoch: endpoint_epoch,
+        partitions_by_user_endpoint: (endpoint_epoch != request.endpoint_information_epoch)
+            .then_some(endpoints),
+        ..StreamsGroupHeartbeatResponse::default()
+    };
+    Ok((response, missing_topics))
 }
 
 /// The topology that the request brings, if the group has to change to it.
@@ -549,18 +563,5 @@ fn missing_tags(member: &ConsumerMember, wanted: &[String]) -> Option<(StreamsSt
             missing.join(", ")
         );
         (StreamsStatus::MissingClientTags, detail)
-    })
-}
-
-/// Tasks as responses list them.
-pub(super) fn by_role(tasks: &TopicPartitions) -> [TaskIds; 3] {
-    Role::ALL.map(|wanted| {
-        let named = tasks
-            .iter()
-            .map(|(key, partitions)| (task::parts(key), partitions));
-        named
-            .filter(|((role, _), _)| *role == wanted)
-            .map(|((_, subtopology), partitions)| (subtopology, partitions.iter().copied().collect()))
-            .collect()
     })
 }

@@ -8,17 +8,18 @@ mod assignor;
 mod describe;
 mod endpoints;
 mod heartbeat;
-mod messages;
 pub(super) mod offsets;
 mod progress;
+mod settings;
 pub(super) mod task;
 pub(super) mod topology;
 
 use crate::MonotonicMs;
 
-pub use messages::{
-    DescribedStreamsGroup, DescribedStreamsMember, EndpointPartitions, StreamsGroupHeartbeatRequest,
-    StreamsGroupHeartbeatResponse, StreamsGroupSettings, StreamsStatus, TaskIds, TaskOffset, TaskProgress,
+pub use settings::StreamsGroupSettings;
+pub use wire::messages::{
+    DescribedStreamsGroup, StreamsGroupHeartbeatRequest, StreamsGroupHeartbeatResponse, StreamsStatus,
+    TaskIds,
 };
 
 pub(super) use describe::{describe, state_name};

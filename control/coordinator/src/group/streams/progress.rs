@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use super::messages::{TaskOffset, TaskProgress};
+use wire::messages::TaskOffset;
 
 /// Sums of the offsets of the changelog partitions of each task, by subtopology and partition.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -84,13 +84,11 @@ impl Progress {
             .unwrap_or_default()
     }
 
-    pub(super) fn described(&self, member: &str) -> TaskProgress {
-        let Some(reported) = self.0.get(member) else {
-            return TaskProgress::default();
-        };
-        TaskProgress {
-            offsets: reported.offsets.listed(),
-            end_offsets: reported.end_offsets.listed(),
-        }
+    /// The offsets and the end offsets that a member has last reported.
+    pub(super) fn described(&self, member: &str) -> (Vec<TaskOffset>, Vec<TaskOffset>) {
+        let reported = self.0.get(member);
+        reported
+            .map(|reported| (reported.offsets.listed(), reported.end_offsets.listed()))
+            .unwrap_or_default()
     }
 }

@@ -5,10 +5,11 @@
 //! where a consumer group has the id of a topic.
 
 use uuid::Uuid;
+use wire::messages::TaskIds;
+use wire::prefix;
 
-use crate::codec::prefix;
 use crate::group::consumer::group::ConsumerGroup;
-use crate::group::record::ConsumerMember;
+use crate::group::record::{ConsumerMember, TopicPartitions};
 
 #[derive(Copy, Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Role {
@@ -49,6 +50,31 @@ pub fn parts(key: &Uuid) -> (Role, String) {
     };
     let id: Vec<u8> = id.iter().copied().take_while(|byte| *byte != 0).collect();
     (role, String::from_utf8_lossy(&id).into_owned())
+}
+
+/// Tasks as messages and records list them: active, standby and warm-up ones.
+pub(in crate::group) fn by_role(tasks: &TopicPartitions) -> [TaskIds; 3] {
+    Role::ALL.map(|wanted| {
+        let named = tasks.iter().map(|(key, partitions)| (parts(key), partitions));
+        named
+            .filter(|((role, _), _)| *role == wanted)
+            .map(|((_, subtopology), partitions)| (subtopology, partitions.iter().copied().collect()))
+            .collect()
+    })
+}
+
+/// The reverse of [`by_role`].
+pub(in crate::group) fn by_key(by_role: [&TaskIds; 3]) -> TopicPartitions {
+    let mut tasks = TopicPartitions::new();
+    for (role, listed) in Role::ALL.into_iter().zip(by_role) {
+        for (subtopology, partitions) in listed {
+            tasks
+                .entry(key(role, subtopology))
+                .or_default()
+                .extend(partitions);
+        }
+    }
+    tasks
 }
 
 /// Whether a member has to wait for a task, because another member still processes it, or because another member of the

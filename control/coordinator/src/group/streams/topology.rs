@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use metadata::image::ClusterImage;
+use wire::messages::StreamsStatus;
 
-use super::messages::StreamsStatus;
 use crate::group::consumer::subscription::partition_count;
 use crate::group::record::{StreamsTopic, Subtopology, Topology};
 
@@ -36,49 +36,21 @@ fn blocked<T>(status: StreamsStatus, why: String) -> Result<T, Blocked> {
     })
 }
 
-impl Topology {
-    /// All topics that the application reads or writes.
-    pub fn topics(&self) -> impl Iterator<Item = &str> {
-        self.subtopologies.iter().flat_map(|subtopology| {
-            let changelogs = subtopology.state_changelog_topics.iter();
-            subtopology
-                .inputs()
-                .chain(changelogs.map(|topic| topic.name.as_str()))
-        })
-    }
-
-    fn internal_topics(&self) -> impl Iterator<Item = &StreamsTopic> {
-        self.subtopologies.iter().flat_map(|subtopology| {
-            let changelogs = &subtopology.state_changelog_topics;
-            subtopology.repartition_source_topics.iter().chain(changelogs)
-        })
-    }
-}
-
-impl Subtopology {
-    /// Topics whose partitions are the tasks.
-    pub(in crate::group) fn inputs(&self) -> impl Iterator<Item = &str> {
-        let repartitioned = self.repartition_source_topics.iter();
-        let sources = self.source_topics.iter().map(String::as_str);
-        sources.chain(repartitioned.map(|topic| topic.name.as_str()))
-    }
-
-    /// The topics of each group that needs the same number of partitions.
-    fn copartitioned(&self) -> impl Iterator<Item = BTreeSet<&str>> {
-        self.copartition_groups.iter().map(|group| {
-            let at = |position: &i16| usize::try_from(*position).unwrap_or(usize::MAX);
-            let sources = group
-                .source_topics
-                .iter()
-                .filter_map(|position| self.source_topics.get(at(position)));
-            let repartitioned = group
-                .repartition_source_topics
-                .iter()
-                .filter_map(|position| self.repartition_source_topics.get(at(position)));
-            let repartitioned = repartitioned.map(|topic| topic.name.as_str());
-            sources.map(String::as_str).chain(repartitioned).collect()
-        })
-    }
+/// The topics of each group that needs the same number of partitions.
+fn copartitioned(subtopology: &Subtopology) -> impl Iterator<Item = BTreeSet<&str>> {
+    subtopology.copartition_groups.iter().map(|group| {
+        let at = |position: &i16| usize::try_from(*position).unwrap_or(usize::MAX);
+        let sources = group
+            .source_topics
+            .iter()
+            .filter_map(|position| subtopology.source_topics.get(at(position)));
+        let repartitioned = group
+            .repartition_source_topics
+            .iter()
+            .filter_map(|position| subtopology.repartition_source_topics.get(at(position)));
+        let repartitioned = repartitioned.map(|topic| topic.name.as_str());
+        sources.map(String::as_str).chain(repartitioned).collect()
+    })
 }
 
 pub(in crate::group) fn plan(topology: &Topology, image: &ClusterImage) -> Plan {
@@ -104,7 +76,7 @@ impl<'a> Counts<'a> {
         };
         counts.derive(topology);
         for subtopology in &topology.subtopologies {
-            for group in subtopology.copartitioned() {
+            for group in copartitioned(subtopology) {
                 counts.copartition(&group)?;
             }
         }
@@ -273,7 +245,7 @@ mod tests {
         };
         counts.derive(topology);
         for subtopology in &topology.subtopologies {
-            for group in subtopology.copartitioned() {
+            for group in copartitioned(subtopology) {
                 counts.copartition(&group)?;
             }
         }

@@ -34,6 +34,28 @@ fn word_count() -> Topology {
     }
 }
 
+fn settings() -> StreamsGroupSettings {
+    StreamsGroupSettings {
+        session_timeout_ms: 45_000,
+        heartbeat_interval_ms: 5_000,
+        assignment_interval_ms: 0,
+        initial_rebalance_delay_ms: 0,
+        standby_count: 0,
+        rack_aware_tags: Vec::new(),
+        task_offset_interval_ms: 60_000,
+        acceptable_recovery_lag: 10_000,
+    }
+}
+
+/// Active, standby and warm-up tasks. `None`: unchanged.
+fn tasks(answer: &StreamsGroupHeartbeatResponse) -> Option<[TaskIds; 3]> {
+    match [&answer.active_tasks, &answer.standby_tasks, &answer.warmup_tasks].map(Clone::clone) {
+        [Some(active), Some(standby), Some(warmup)] => Some([active, standby, warmup]),
+        [None, None, None] => None,
+        some => panic!("{some:?}"),
+    }
+}
+
 /// An instance of the application, as the client library keeps it.
 struct Instance {
     id: &'static str,
@@ -54,32 +76,33 @@ impl Instance {
 
     fn request(&self) -> StreamsGroupHeartbeatRequest {
         let joins = self.epoch == JOINS;
+        let [active_tasks, standby_tasks, warmup_tasks] = self.tasks.clone().map(Some);
         StreamsGroupHeartbeatRequest {
             group_id: "g".into(),
             member_id: self.id.into(),
             member_epoch: self.epoch,
-            endpoint_epoch: -1,
+            endpoint_information_epoch: -1,
             instance_id: None,
             rack_id: None,
             rebalance_timeout_ms: 60_000,
             topology: joins.then(word_count),
-            owned: self.tasks.clone().map(Some),
+            active_tasks,
+            standby_tasks,
+            warmup_tasks,
             task_offsets: None,
             task_end_offsets: None,
             process_id: Some(self.process.into()),
             user_endpoint: Some((self.id.into(), 80)),
             client_tags: None,
             shutdown_application: false,
-            settings: StreamsGroupSettings {
-                session_timeout_ms: 45_000,
-                heartbeat_interval_ms: 5_000,
-                assignment_interval_ms: 0,
-                initial_rebalance_delay_ms: 0,
-                standby_count: 0,
-                rack_aware_tags: Vec::new(),
-                task_offset_interval_ms: 60_000,
-                acceptable_recovery_lag: 10_000,
-            },
+        }
+    }
+
+    fn follow(&mut self, answer: &StreamsGroupHeartbeatResponse) {
+        assert_eq!(answer.error_code, ErrorCode::None, "{answer:?}");
+        self.epoch = answer.member_epoch;
+        if let Some(tasks) = tasks(answer) {
+            self.tasks = tasks;
         }
     }
 
@@ -95,9 +118,18 @@ impl Instance {
 
 impl TestHost {
     fn streams_heartbeat(&mut self, request: StreamsGroupHeartbeatRequest) -> StreamsGroupHeartbeatResponse {
-        let token = self.ask(Request::StreamsGroupHeartbeat(Box::new(request)));
+        self.streams_heartbeat_with(request, settings()).0
+    }
+
+    /// Also returns the topics that the broker has to create.
+    fn streams_heartbeat_with(
+        &mut self,
+        request: StreamsGroupHeartbeatRequest,
+        settings: StreamsGroupSettings,
+    ) -> (StreamsGroupHeartbeatResponse, Vec<StreamsTopic>) {
+        let token = self.ask(Request::StreamsGroupHeartbeat(Box::new(request), settings));
         match self.answer(token) {
-            Some(Response::StreamsGroupHeartbeat(answer)) => (**answer).clone(),
+            Some(Response::StreamsGroupHeartbeat(answer, missing)) => ((**answer).clone(), missing.clone()),
             other => panic!("{other:?}"),
         }
     }
@@ -105,11 +137,7 @@ impl TestHost {
     /// Sends a heartbeat, and does what the response says.
     fn run(&mut self, instance: &mut Instance) -> StreamsGroupHeartbeatResponse {
         let answer = self.streams_heartbeat(instance.request());
-        assert_eq!(answer.error_code, ErrorCode::None, "{answer:?}");
-        instance.epoch = answer.member_epoch;
-        if let Some(tasks) = answer.tasks.clone() {
-            instance.tasks = tasks;
-        }
+        instance.follow(&answer);
         answer
     }
 
@@ -130,7 +158,12 @@ impl TestHost {
 }
 
 fn statuses(answer: &StreamsGroupHeartbeatResponse) -> Vec<StreamsStatus> {
-    answer.status.iter().map(|(status, _)| *status).collect()
+    answer
+        .status
+        .iter()
+        .flatten()
+        .map(|(status, _)| *status)
+        .collect()
 }
 
 /// Breaks in production: an application never starts, because nobody creates its topics.
@@ -142,10 +175,11 @@ fn topics_are_created_with_the_partitions_that_the_application_needs() {
     assert_eq!(host.described_application().group_state, "NotReady");
 
     host.create_topic("orders", 3);
-    let answer = host.run(&mut a);
+    let (answer, missing) = host.streams_heartbeat_with(a.request(), settings());
+    a.follow(&answer);
     assert_eq!(statuses(&answer), [StreamsStatus::MissingInternalTopics]);
-    let missing = answer.missing_topics.iter();
     let missing: Vec<(&str, i32)> = missing
+        .iter()
         .map(|topic| (topic.name.as_str(), topic.partition_count))
         .collect();
     assert_eq!(missing, [("by-word", 3), ("counts", 3)]);
@@ -195,17 +229,16 @@ fn a_task_moves_after_its_owner_has_given_it_up() {
 #[test]
 fn the_first_assignment_waits_for_more_members() {
     let mut host = TestHost::with_application(2);
-    let delayed = |instance: &Instance| {
-        let mut request = instance.request();
-        request.settings.initial_rebalance_delay_ms = 3_000;
-        request
+    let delayed = StreamsGroupSettings {
+        initial_rebalance_delay_ms: 3_000,
+        ..settings()
     };
     let (mut a, b) = (Instance::new("a"), Instance::new("b"));
-    let answer = host.streams_heartbeat(delayed(&a));
+    let (answer, _) = host.streams_heartbeat_with(a.request(), delayed.clone());
     assert_eq!(statuses(&answer), [StreamsStatus::AssignmentDelayed]);
     assert!(answer.heartbeat_interval_ms <= 500, "{answer:?}");
     a.epoch = answer.member_epoch;
-    host.streams_heartbeat(delayed(&b));
+    host.streams_heartbeat_with(b.request(), delayed);
     host.advance(3_000);
     host.run(&mut a);
     assert_eq!(a.active().len(), 2);
@@ -251,13 +284,13 @@ fn bad_requests_are_rejected() {
     for change in [
         (|request| request.topology = None) as fn(&mut StreamsGroupHeartbeatRequest),
         |request| request.member_id.clear(),
-        |request| request.owned[1] = None,
-        |request| request.owned[0] = Some(vec![("0".into(), vec![1])]),
+        |request| request.standby_tasks = None,
+        |request| request.active_tasks = Some(vec![("0".into(), vec![1])]),
     ] {
         assert_eq!(code(&mut host, change, &joining), ErrorCode::InvalidRequest);
     }
     let unknown_task = |request: &mut StreamsGroupHeartbeatRequest| {
-        request.owned[0] = Some(vec![("0".into(), vec![7])]);
+        request.active_tasks = Some(vec![("0".into(), vec![7])]);
     };
     assert_eq!(code(&mut host, unknown_task, &a), ErrorCode::InvalidRequest);
     assert_eq!(
@@ -285,7 +318,7 @@ fn a_lost_response_is_repeated() {
     assert!(a.active().is_empty());
     host.run(&mut a);
     assert_eq!(a.active().len(), 4);
-    assert_eq!(host.run(&mut a).tasks, None);
+    assert_eq!(tasks(&host.run(&mut a)), None);
 }
 
 /// Breaks in production: an instance with a `group.instance.id` cannot restart for 45 seconds.
@@ -301,7 +334,7 @@ fn a_static_member_returns_under_another_id() {
     let mut answer = host.streams_heartbeat(fixed(&again));
     for _ in 0..3 {
         again.epoch = answer.member_epoch;
-        again.tasks = answer.tasks.unwrap_or(again.tasks);
+        again.tasks = tasks(&answer).unwrap_or(again.tasks);
         answer = host.streams_heartbeat(fixed(&again));
     }
     assert_eq!(again.active().len(), 4);
@@ -322,9 +355,11 @@ fn a_new_coordinator_knows_the_settings_of_the_assignment() {
     host.restart();
     assert_eq!(host.run(&mut a).member_epoch, a.epoch);
     let epoch = host.described_application().group_epoch;
-    let mut changed = a.request();
-    changed.settings.standby_count = 1;
-    host.streams_heartbeat(changed);
+    let changed = StreamsGroupSettings {
+        standby_count: 1,
+        ..settings()
+    };
+    host.streams_heartbeat_with(a.request(), changed);
     assert_eq!(host.described_application().group_epoch, epoch + 1);
 }
 
@@ -339,7 +374,7 @@ fn members_report_how_much_of_their_state_they_have() {
     assert_eq!(host.streams_heartbeat(report.clone()).error_code, ErrorCode::None);
     host.run(&mut a); // without news
     let described = host.described_application();
-    assert_eq!(described.members[0].progress.offsets, offsets);
+    assert_eq!(described.members[0].task_offsets, offsets);
     report.task_offsets = Some(vec![("1".to_owned(), 0, 40), ("1".to_owned(), 0, 41)]);
     assert_eq!(
         host.streams_heartbeat(report).error_code,
@@ -351,11 +386,17 @@ fn members_report_how_much_of_their_state_they_have() {
 fn a_member_learns_which_client_tags_are_missing() {
     let mut host = TestHost::with_application(1);
     let mut request = Instance::new("a").request();
-    request.settings.rack_aware_tags = vec!["zone".into(), "rack".into()];
+    let tagged = StreamsGroupSettings {
+        rack_aware_tags: vec!["zone".into(), "rack".into()],
+        ..settings()
+    };
     request.client_tags = Some(vec![("zone".into(), "a".into())]);
-    let answer = host.streams_heartbeat(request.clone());
+    let (answer, _) = host.streams_heartbeat_with(request, tagged);
     assert_eq!(statuses(&answer), [StreamsStatus::MissingClientTags]);
-    assert!(answer.status[0].1.contains("[rack]"), "{answer:?}");
+    assert!(
+        answer.status.as_ref().unwrap()[0].1.contains("[rack]"),
+        "{answer:?}"
+    );
 }
 
 #[test]
@@ -389,11 +430,11 @@ fn instances_know_the_partitions_of_the_others() {
     let mut a = Instance::new("a");
     host.run(&mut a);
     let answer = host.run(&mut a);
-    let endpoints = answer.endpoints.clone().unwrap();
+    let endpoints = answer.partitions_by_user_endpoint.clone().unwrap();
     assert_eq!(endpoints[0].endpoint, ("a".to_owned(), 80));
     let active = [("by-word".to_owned(), vec![0]), ("orders".to_owned(), vec![0])];
     assert_eq!(endpoints[0].active, active);
     let mut known = a.request();
-    known.endpoint_epoch = answer.endpoint_epoch;
-    assert_eq!(host.streams_heartbeat(known).endpoints, None);
+    known.endpoint_information_epoch = answer.endpoint_information_epoch;
+    assert_eq!(host.streams_heartbeat(known).partitions_by_user_endpoint, None);
 }

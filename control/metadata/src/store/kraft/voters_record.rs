@@ -1,114 +1,81 @@
 //! VotersRecord and KRaftVersionRecord (KIP-853), version 0 of both.
 
 use crate::quorum::{ReplicaKey, Voter, VoterSet};
-use crate::record::{DecodeError, Reader, Writer};
+use bytes::BytesMut;
 use config::Endpoint;
 use types::{BrokerId, DirectoryId};
 use uuid::Uuid;
+use wire::{Encoding, Reader, Value, WireError, Writer};
 
 /// Kafka's default name for the controllers' listener.
 const LISTENER: &str = "CONTROLLER";
 /// The range of `kraft.version` that our voters support.
-const KRAFT_VERSIONS: [i16; 2] = [0, 1];
-/// Our own tagged field for the id of the log, which Kafka ignores. Its number is far from those that Kafka
-/// assigns.
-const LOG_ID: u32 = 10_000;
+const KRAFT_VERSIONS: (i16, i16) = (0, 1);
 
-pub(super) fn encode_version(version: i16) -> Box<[u8]> {
-    let mut writer = Writer::new();
-    writer.put(&0i16.to_be_bytes());
-    writer.put(&version.to_be_bytes());
-    writer.unsigned_varint(0);
-    writer.into_bytes().into()
+wire::structures! {
+    pub struct VotersRecord {
+        version: i16,
+        voters: Vec<StoredVoter>,
+    }
+    tagged {
+        /// Our own field, which Kafka ignores. Its tag is far from those that Kafka assigns.
+        10_000 log_id: Option<Uuid> as Present,
+    }
+
+    pub struct StoredVoter {
+        id: BrokerId,
+        directory: DirectoryId,
+        /// Listener, host and port.
+        endpoints: Vec<(String, String, u16)>,
+        kraft_versions: (i16, i16),
+    }
+}
+
+/// The layout of an id that is written only if it is set.
+struct Present;
+
+wire::convert! {
+    impl Present for Option<Uuid> as Uuid { read: Some, write: |id| id.unwrap_or_default() }
+}
+
+fn encoded(record: &impl Value) -> Box<[u8]> {
+    let mut writer = Writer::stored(BytesMut::new(), Encoding::Flexible);
+    writer.value(record, 0);
+    writer.get_ref()[..].into()
+}
+
+pub(super) fn encode_version(kraft_version: i16) -> Box<[u8]> {
+    encoded(&(0i16, kraft_version))
 }
 
 pub(super) fn encode(voters: &VoterSet) -> Box<[u8]> {
-    let mut writer = Writer::new();
-    let text = |writer: &mut Writer, text: &str| {
-        writer.compact_length(Some(text.len()));
-        writer.put(text.as_bytes());
-    };
-    writer.put(&0i16.to_be_bytes());
-    writer.compact_length(Some(voters.len()));
-    for voter in voters.iter() {
-        writer.put(&voter.key.id.0.to_be_bytes());
-        writer.put(voter.key.directory.0.as_bytes());
-        writer.compact_length(Some(1));
-        text(&mut writer, LISTENER);
-        text(&mut writer, &voter.endpoint.host);
-        writer.put(&voter.endpoint.port.to_be_bytes());
-        writer.unsigned_varint(0);
-        for version in KRAFT_VERSIONS {
-            writer.put(&version.to_be_bytes());
-        }
-        writer.unsigned_varint(0);
-        writer.unsigned_varint(0);
-    }
-    match voters.log_id() {
-        None => writer.unsigned_varint(0),
-        Some(id) => {
-            writer.unsigned_varint(1);
-            writer.unsigned_varint(LOG_ID);
-            writer.unsigned_varint(16);
-            writer.put(id.as_bytes());
-        }
-    }
-    writer.into_bytes().into()
+    let stored = voters.iter().map(|voter| StoredVoter {
+        id: voter.key.id,
+        directory: voter.key.directory,
+        endpoints: vec![(
+            LISTENER.to_owned(),
+            voter.endpoint.host.clone(),
+            voter.endpoint.port,
+        )],
+        kraft_versions: KRAFT_VERSIONS,
+    });
+    encoded(&VotersRecord {
+        version: 0,
+        voters: stored.collect(),
+        log_id: voters.log_id(),
+    })
 }
 
-pub(super) fn decode(bytes: &[u8]) -> Result<VoterSet, DecodeError> {
-    let mut reader = Reader::new(bytes);
-    reader.array::<2>()?;
-    let mut voters = Vec::new();
-    // a count that is too large ends with the bytes
-    for _ in 0..reader.compact_length()?.unwrap_or(0) {
-        let id = BrokerId(i32::from_be_bytes(reader.array()?));
-        let directory = DirectoryId(Uuid::from_bytes(reader.array()?));
-        let mut endpoint = None;
-        for _ in 0..reader.compact_length()?.unwrap_or(0) {
-            text(&mut reader)?;
-            let host = text(&mut reader)?;
-            let port = u16::from_be_bytes(reader.array()?);
-            skip_tags(&mut reader)?;
-            endpoint.get_or_insert(Endpoint { host, port });
+pub(super) fn decode(bytes: &[u8]) -> Result<VoterSet, WireError> {
+    let record: VotersRecord = Reader::stored(bytes, Encoding::Flexible).value(0)?;
+    let voters = record.voters.into_iter().map(|voter| {
+        let (_, host, port) = voter.endpoints.into_iter().next().unwrap_or_default();
+        Voter {
+            key: ReplicaKey::new(voter.id, voter.directory),
+            endpoint: Endpoint { host, port },
         }
-        reader.array::<4>()?;
-        skip_tags(&mut reader)?;
-        skip_tags(&mut reader)?;
-        voters.push(Voter {
-            key: ReplicaKey::new(id, directory),
-            endpoint: endpoint.unwrap_or(Endpoint {
-                host: String::new(),
-                port: 0,
-            }),
-        });
-    }
-    let mut log_id = None;
-    tags(&mut reader, |tag, bytes| {
-        if tag == LOG_ID {
-            log_id = Uuid::from_slice(bytes).ok();
-        }
-    })?;
-    Ok(VoterSet::new(voters).of_log(log_id))
-}
-
-fn text(reader: &mut Reader<'_>) -> Result<String, DecodeError> {
-    let length = reader.compact_length()?.unwrap_or(0);
-    let text = std::str::from_utf8(reader.take(length)?).map_err(|_| DecodeError::Utf8)?;
-    Ok(text.to_owned())
-}
-
-fn skip_tags(reader: &mut Reader<'_>) -> Result<(), DecodeError> {
-    tags(reader, |_, _| {})
-}
-
-fn tags(reader: &mut Reader<'_>, mut found: impl FnMut(u32, &[u8])) -> Result<(), DecodeError> {
-    for _ in 0..reader.unsigned_varint()? {
-        let tag = reader.unsigned_varint()?;
-        let bytes = reader.unsigned_varint()?;
-        found(tag, reader.take(bytes as usize)?);
-    }
-    Ok(())
+    });
+    Ok(VoterSet::new(voters.collect::<Vec<_>>()).of_log(record.log_id))
 }
 
 #[cfg(test)]

@@ -1,0 +1,57 @@
+//! The APIs of Kafka 4.4: their keys, versions and messages. Each file has one list of APIs, in which a row says where
+//! the type of the request and that of the response come from:
+//!
+//! | word | type |
+//! |---|---|
+//! | `library` | kafka-protocol's |
+//! | `extended` | a wrapper of kafka-protocol's, for a newer version with the bytes of the library's newest |
+//! | `declared` | declared in the same file, because the library lacks a version or the whole API |
+//!
+//! The library does not publish its schemas, so a row lists the fields of the library's request for [`crate::shape`].
+//! The shape of a declared request follows from its declaration. All types implement kafka-protocol's traits.
+
+mod row;
+
+use kafka_protocol::protocol::Request;
+
+use crate::shape::Api;
+
+/// A response that can report a throttle time.
+pub trait Throttled {
+    /// Returns the response with this throttle time. Versions without the field omit it.
+    fn throttled(&self, throttle_time_ms: i32) -> Self;
+}
+
+/// Code for the request type of any API.
+pub trait WithRequest {
+    type Output;
+
+    fn with<R: Request>(&self) -> Self::Output;
+}
+
+macro_rules! families {
+    ($($family:ident),*) => {
+        pub(crate) const APIS: &[&[Api]] = &[$($family::APIS),*];
+
+        /// Calls `action` with the request type of an API. `None` if no API has this key.
+        pub fn with_request_type<A: WithRequest>(key: i16, action: &A) -> Option<A::Output> {
+            None$(.or_else(|| $family::with_request_type(key, action)))*
+        }
+    };
+}
+
+mod cluster;
+mod configs;
+mod data;
+mod groups;
+mod offsets;
+mod quorum;
+mod security;
+mod share_groups;
+mod streams_groups;
+mod topics;
+mod transactions;
+
+families! { data, groups, offsets, topics, configs, cluster, quorum, security, share_groups, streams_groups, transactions }
+
+pub use {cluster::*, data::*, groups::*, offsets::*, share_groups::*, streams_groups::*, transactions::*};

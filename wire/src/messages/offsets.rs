@@ -1,0 +1,242 @@
+//! Requests that commit, read and delete the offsets of groups.
+
+use kafka_protocol::protocol::StrBytes;
+use uuid::Uuid;
+
+use super::row::apis;
+use crate::shape::{Field, Kind};
+use crate::{Plain, Reader, Value, WireError, Writer};
+
+apis! {
+    28, 0..=6, flexible 3: declared TxnOffsetCommitRequest => declared TxnOffsetCommitResponse;
+    8, 2..=10, flexible 8: declared OffsetCommitRequest => declared OffsetCommitResponse;
+    9, 1..=10, flexible 6: declared OffsetFetchRequest => declared OffsetFetchResponse;
+    47, 0..=0: library OffsetDeleteRequest {
+        GroupId: String,
+        Topics: [{ Name: String, Partitions: [{ PartitionIndex: I32 }] }],
+    } => library OffsetDeleteResponse;
+}
+
+crate::structures! {
+    pub struct OffsetCommitRequest {
+        group_id: StrBytes,
+        /// The generation of a classic group, or the member epoch of a consumer group. -1 = the client is no member.
+        generation_id_or_member_epoch: i32 = -1,
+        member_id: StrBytes,
+        group_instance_id: Option<StrBytes> [since 7],
+        /// -1 = the broker's retention.
+        retention_time_ms: i64 [until 4] = -1,
+        topics: Vec<OffsetCommitTopic>,
+    }
+
+    pub struct OffsetCommitTopic {
+        name: StrBytes [until 9],
+        topic_id: Uuid [since 10],
+        partitions: Vec<OffsetCommitPartition>,
+    }
+
+    pub struct OffsetCommitPartition {
+        partition_index: i32,
+        committed_offset: i64,
+        /// -1 = unknown.
+        committed_leader_epoch: i32 [since 6] = -1,
+        committed_metadata: Option<StrBytes>,
+    }
+
+    pub struct OffsetCommitResponse {
+        throttle_time_ms: i32 [since 3],
+        topics: Vec<OffsetCommitTopicResponse>,
+    }
+
+    pub struct OffsetCommitTopicResponse {
+        name: StrBytes [until 9],
+        topic_id: Uuid [since 10],
+        partitions: Vec<OffsetCommitPartitionResponse>,
+    }
+
+    #[derive(Copy)]
+    pub struct OffsetCommitPartitionResponse {
+        partition_index: i32,
+        error_code: i16,
+    }
+
+    pub struct TxnOffsetCommitRequest {
+        transactional_id: StrBytes,
+        group_id: StrBytes,
+        producer_id: i64 = -1,
+        producer_epoch: i16 = -1,
+        /// -1 = the client is no member.
+        generation_id_or_member_epoch: i32 [since 3] = -1,
+        member_id: StrBytes [since 3],
+        group_instance_id: Option<StrBytes> [since 3],
+        topics: Vec<OffsetCommitTopic> as InTransaction,
+    }
+
+    pub struct TxnOffsetCommitResponse {
+        throttle_time_ms: i32,
+        topics: Vec<OffsetCommitTopicResponse> as InTransaction,
+    }
+
+    pub struct OffsetFetchGroup {
+        group_id: StrBytes,
+        /// Consumer groups only.
+        member_id: Option<StrBytes> [since 9],
+        /// -1 = not a member.
+        member_epoch: i32 [since 9] = -1,
+        /// `None` = all topics the group has offsets for (since v2).
+        topics: Option<Vec<OffsetFetchTopic>>,
+    }
+
+    pub struct OffsetFetchTopic {
+        name: StrBytes [until 9],
+        topic_id: Uuid [since 10],
+        partition_indexes: Vec<i32>,
+    }
+
+    pub struct OffsetFetchGroupResponse {
+        group_id: StrBytes,
+        topics: Vec<OffsetFetchTopicResponse>,
+        error_code: i16,
+    }
+
+    pub struct OffsetFetchTopicResponse {
+        name: StrBytes [until 9],
+        topic_id: Uuid [since 10],
+        partitions: Vec<OffsetFetchPartitionResponse>,
+    }
+
+    pub struct OffsetFetchPartitionResponse {
+        partition_index: i32,
+        /// -1 = none.
+        committed_offset: i64 = -1,
+        /// -1 = unknown.
+        committed_leader_epoch: i32 [since 5] = -1,
+        metadata: Option<StrBytes>,
+        error_code: i16,
+    }
+}
+
+/// The layout in TxnOffsetCommit, which got the fields of OffsetCommit in other versions.
+struct InTransaction;
+
+crate::layouts! {
+    impl<InTransaction> for OffsetCommitTopic { name [until 5], topic_id [since 6], partitions as InTransaction }
+    impl<InTransaction> for OffsetCommitPartition {
+        partition_index, committed_offset, committed_leader_epoch [since 2], committed_metadata
+    }
+    impl<InTransaction> for OffsetCommitTopicResponse { name [until 5], topic_id [since 6], partitions }
+}
+
+/// The first version of OffsetFetch with several groups. Older messages have the fields of one group in place of the
+/// list. The two types hide that from their users, which a declaration cannot do.
+const GROUPS_SINCE: i16 = 8;
+
+#[derive(Debug, Clone, Default, PartialEq)]
+pub struct OffsetFetchRequest {
+    /// Exactly one up to v7.
+    pub groups: Vec<OffsetFetchGroup>,
+    /// Answer with an error while transactions have pending offsets (since v7).
+    pub require_stable: bool,
+}
+
+/// Up to v7 only the first group is written. Since v2 it has an error code; in v1 the handler must put the error into
+/// each partition.
+#[derive(Debug, Clone, Default, PartialEq)]
+pub struct OffsetFetchResponse {
+    pub throttle_time_ms: i32,
+    pub groups: Vec<OffsetFetchGroupResponse>,
+}
+
+impl Value for OffsetFetchRequest {
+    const KIND: Kind = Kind::Struct(&[
+        Field::of::<Plain, StrBytes>("group_id").until(GROUPS_SINCE - 1),
+        Field::of::<Plain, Vec<OffsetFetchTopic>>("topics")
+            .until(GROUPS_SINCE - 1)
+            .null_since(2),
+        Field::of::<Plain, Vec<OffsetFetchGroup>>("groups").since(GROUPS_SINCE),
+        Field::of::<Plain, bool>("require_stable").since(7),
+    ]);
+
+    fn read(reader: &mut Reader<'_>, version: i16) -> Result<Self, WireError> {
+        let groups = match version {
+            GROUPS_SINCE.. => reader.value(version)?,
+            _ => vec![OffsetFetchGroup {
+                group_id: reader.value(version)?,
+                topics: if version >= 2 {
+                    reader.value(version)?
+                } else {
+                    Some(reader.value(version)?)
+                },
+                ..OffsetFetchGroup::default()
+            }],
+        };
+        let require_stable = version >= 7 && reader.bool()?;
+        reader.end_struct()?;
+        Ok(OffsetFetchRequest {
+            groups,
+            require_stable,
+        })
+    }
+
+    fn write(&self, out: &mut Writer, version: i16) {
+        if version >= GROUPS_SINCE {
+            out.value(&self.groups, version);
+        } else {
+            let group = self.groups.first();
+            out.string(group.map_or("", |group| &group.group_id));
+            match group.and_then(|group| group.topics.as_ref()) {
+                Some(topics) => out.value(topics, version),
+                None => out.length((version < 2).then_some(0)),
+            }
+        }
+        if version >= 7 {
+            out.bool(self.require_stable);
+        }
+        out.end_struct();
+    }
+}
+
+impl Value for OffsetFetchResponse {
+    const KIND: Kind = Kind::Struct(&[
+        Field::of::<Plain, i32>("throttle_time_ms").since(3),
+        Field::of::<Plain, Vec<OffsetFetchTopicResponse>>("topics").until(GROUPS_SINCE - 1),
+        Field::of::<Plain, i16>("error_code")
+            .since(2)
+            .until(GROUPS_SINCE - 1),
+        Field::of::<Plain, Vec<OffsetFetchGroupResponse>>("groups").since(GROUPS_SINCE),
+    ]);
+
+    fn read(reader: &mut Reader<'_>, version: i16) -> Result<Self, WireError> {
+        let throttle_time_ms = if version >= 3 { reader.i32()? } else { 0 };
+        let groups = match version {
+            GROUPS_SINCE.. => reader.value(version)?,
+            _ => vec![OffsetFetchGroupResponse {
+                group_id: StrBytes::new(),
+                topics: reader.value(version)?,
+                error_code: if version >= 2 { reader.i16()? } else { 0 },
+            }],
+        };
+        reader.end_struct()?;
+        Ok(OffsetFetchResponse {
+            throttle_time_ms,
+            groups,
+        })
+    }
+
+    fn write(&self, out: &mut Writer, version: i16) {
+        if version >= 3 {
+            out.i32(self.throttle_time_ms);
+        }
+        if version >= GROUPS_SINCE {
+            out.value(&self.groups, version);
+        } else {
+            let none = OffsetFetchGroupResponse::default();
+            let group = self.groups.first().unwrap_or(&none);
+            out.value(&group.topics, version);
+            if version >= 2 {
+                out.i16(group.error_code);
+            }
+        }
+        out.end_struct();
+    }
+}
