@@ -86,7 +86,7 @@ impl Serve {
         }
         // The only line on standard output. Scripts wait for it.
         let out = Console::start("ready", Stream(std::io::stdout()), |_| {}).map_err(CommandError::Log)?;
-        ringlog::serve::serve(config, |ready| out.lines().push(ready))?;
+        ringlog::serve::serve(config, &|ready| out.lines().push(ready))?;
         Ok(())
     }
 }

@@ -3,10 +3,10 @@
 use std::future::Future;
 use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
-use std::pin::pin;
+use std::pin::Pin;
 use std::rc::Rc;
 use std::sync::{Arc, mpsc};
-use std::task::{Context, Poll, Waker};
+use std::task::{Context, Waker};
 
 use crate::config::{Backend, BackendChoice, Config};
 use crate::core::{self, Core};
@@ -192,16 +192,21 @@ fn build(config: Config) -> io::Result<Rc<Core>> {
 }
 
 fn run_on<F: Future>(core: Rc<Core>, main: F) -> io::Result<F::Output> {
-    let Some(entered) = core::enter(&core) else {
+    let mut output = None;
+    run_boxed(&core, Box::pin(async { output = Some(main.await) }))?;
+    Ok(output.expect("the reactor ends without an error only after its main future"))
+}
+
+/// Not generic, or the loop would be compiled again for each of the many commands that start a reactor.
+fn run_boxed(core: &Rc<Core>, main: Pin<Box<dyn Future<Output = ()> + '_>>) -> io::Result<()> {
+    let Some(entered) = core::enter(core) else {
         return Err(io::Error::other("this thread runs a reactor already"));
     };
     // The panic is caught because the kernel may still use buffers of tasks. Their requests are cancelled before the
     // panic continues.
     let outcome = {
-        let main = pin!(main);
-        let mut main = main;
-        let mut poll_main = |cx: &mut Context<'_>| main.as_mut().poll(cx);
-        catch_unwind(AssertUnwindSafe(|| turns(&core, &mut poll_main)))
+        let mut main = main; // dropped here, while the reactor still runs
+        catch_unwind(AssertUnwindSafe(|| turns(core, main.as_mut())))
     };
     core.drop_tasks();
     core.driver.finish();
@@ -212,11 +217,11 @@ fn run_on<F: Future>(core: Rc<Core>, main: F) -> io::Result<F::Output> {
     }
 }
 
-fn turns<T>(core: &Core, poll_main: &mut dyn FnMut(&mut Context<'_>) -> Poll<T>) -> io::Result<T> {
+fn turns(core: &Core, mut future: Pin<&mut (dyn Future<Output = ()> + '_)>) -> io::Result<()> {
     let header = Header::new(Key::NONE, core.remote.clone());
     let waker = Waker::from(header.clone());
     waker.wake_by_ref();
-    let mut output = None;
+    let mut has_ended = false;
     loop {
         Counters::add(&core.counters.turns, 1);
         core.turn.begin();
@@ -225,13 +230,11 @@ fn turns<T>(core: &Core, poll_main: &mut dyn FnMut(&mut Context<'_>) -> Poll<T>)
         for _ in 0..TURN_POLLS_MAX {
             let mut main = || {
                 header.begin_poll();
-                if let Poll::Ready(value) = poll_main(&mut Context::from_waker(&waker)) {
-                    output = Some(value);
-                }
+                has_ended = future.as_mut().poll(&mut Context::from_waker(&waker)).is_ready();
             };
             let polled = core.poll_next(&mut main);
-            if let Some(value) = output.take() {
-                return Ok(value);
+            if has_ended {
+                return Ok(());
             }
             if !polled || core.turn.is_spent() {
                 break;

@@ -81,8 +81,9 @@ pub enum ServeError {
 }
 
 /// Runs the broker until SIGTERM or SIGINT. Calls `announce` with one readable line when it accepts clients.
-/// `announce` must not block.
-pub fn serve(config: BrokerConfig, announce: impl Fn(&str)) -> Result<(), ServeError> {
+/// `announce` must not block. It is no generic argument, because the caller's crate would then compile much of
+/// the broker again.
+pub fn serve(config: BrokerConfig, announce: &dyn Fn(&str)) -> Result<(), ServeError> {
     let backend = match config.io_backend {
         IoBackend::Auto => BackendChoice::Auto,
         IoBackend::IoUring => BackendChoice::Uring,
