@@ -4,11 +4,11 @@
 //! run. Latency counts from that time, so a broker that stalls cannot hide the stall by delaying the load
 //! (coordinated omission). Everything runs on one thread, so that `taskset` selects the core of the load.
 //!
-//! [`pace`] has the schedule and [`load`] builds batches. [`produce_lane`] and [`fetch_lane`] are connections
+//! `pace` has the schedule and `load` builds batches. `produce_lane` and `fetch_lane` are connections
 //! that write and read frames themselves, because the general client would need more processor time than the
-//! broker. [`tally`] counts, and [`usage`] measures processor times. [`first_ack`] measures a start, and
-//! [`ceiling`] is a server without a broker's work, as an upper limit. [`disk`] measures a disk without a broker.
-//! [`groups`] and [`transactions`] measure coordinators, [`connections`] handshakes and logins.
+//! broker. `tally` counts, and `usage` measures processor times. `first_ack` measures a start, and
+//! `ceiling` is a server without a broker's work, as an upper limit. `disk` measures a disk without a broker.
+//! `groups` and `transactions` measure coordinators, `connections` handshakes and logins.
 
 mod ceiling;
 mod connections;

@@ -4,13 +4,13 @@
 //! of the command line. Code above this file does not know the security protocol.
 //!
 //! A new security protocol adds:
-//! - a variant of [`Layer`], which the compiler then asks for in every method below;
+//! - a variant of `Layer`, which the compiler then asks for in every method below;
 //! - the client's half of its handshake in [`Transport::connect`], and the server's half in
 //!   [`Incoming::accept`](crate::listener::Incoming::accept). Both are awaited before anybody sees the transport. A login with
 //!   SASL comes after them, see [`log_in`](crate::sasl::log_in);
 //! - its settings: an argument of `connect`, and a field of [`Listener`](crate::listener::Listener), which gives them to each connection.
 //!
-//! [`Layer::Tls`] reads the file slices that it is to send. [`Layer::Plaintext`] leaves them to the kernel.
+//! `Layer::Tls` reads the file slices that it is to send. `Layer::Plaintext` leaves them to the kernel.
 
 use std::cell::RefCell;
 use std::io;

@@ -9,8 +9,8 @@
 //!
 //! The watchdog does not use the reactor, because it must work when the reactor does not. The broker has a
 //! thread that sends ten heartbeats per session through a pipe ([`Guard`]). The watchdog counts its own turns
-//! without a heartbeat ([`watch::Watch`]), so a pause of the whole machine does not count. It takes the
-//! broker's sockets from the kernel ([`broker::Broker`]), so the broker does nothing for it while all is
+//! without a heartbeat (`watch::Watch`), so a pause of the whole machine does not count. It takes the
+//! broker's sockets from the kernel (`broker::Broker`), so the broker does nothing for it while all is
 //! well.
 
 mod broker;

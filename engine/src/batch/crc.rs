@@ -5,7 +5,7 @@ pub fn crc32c(bytes: &[u8]) -> u32 {
     crc32c::crc32c(bytes)
 }
 
-/// Continues `crc` (a result of [`crc32c`]) over further bytes.
+/// Continues `crc` (a result of [`crc32c()`]) over further bytes.
 pub fn crc32c_append(crc: u32, bytes: &[u8]) -> u32 {
     crc32c::crc32c_append(crc, bytes)
 }

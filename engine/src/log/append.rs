@@ -3,7 +3,7 @@
 //! Cost of a batch: one hash lookup if it has a producer id, one copy into the journal's group, and a share of a later
 //! write to the segment. Every `index.interval.bytes`, two pushes to a vector come on top. A large batch is not copied
 //! for the journal. Without a journal, the batch costs a `pwrite` of the buffer it arrived in. Appending does not sync;
-//! see [`super::commit`].
+//! see `super::commit`.
 
 use std::io;
 

@@ -1,6 +1,6 @@
 //! The log of one partition: append, read, commit, recovery, retention and compaction, in Kafka's file layout.
 //!
-//! Read in this order: [`Log`] is the handle and states the contract. [`append`](mod@append) and [`commit`](mod@commit)
+//! Read in this order: [`Log`] is the handle and states the contract. [`append`](mod@append) and `commit`
 //! are the write path, [`read`](mod@read) is the read path, and [`recovery`] starts a log.
 //!
 //! Invariants: log start <= last stable offset <= high watermark <= end offset. Offsets and leader epochs only grow.

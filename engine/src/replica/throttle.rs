@@ -52,7 +52,7 @@ impl Throttle {
     }
 
     /// Charges `bytes` that have passed. Bytes of replicas in sync are charged too, as in Kafka, although the throttle
-    /// does not delay them (`is_bound` is false). They leave a debt of at most [`UNBOUND_DEBT_S`], because Kafka's
+    /// does not delay them (`is_bound` is false). They leave a debt of at most `UNBOUND_DEBT_S`, because Kafka's
     /// quota covers that time.
     pub fn charge(&mut self, now: Instant, bytes: u64, is_bound: bool) {
         self.fill(now);

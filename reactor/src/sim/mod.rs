@@ -19,7 +19,7 @@
 //!   [`Faults::lost_pages_stay`]), or lose them at once.
 //! - [`crate::DirectFile::write_synced`] is durable when it resolves. A power cut before that tears it at sector
 //!   boundaries.
-//! - [`crate::DirectFile::write`] behaves the same until it resolves. Its bytes are durable after a sync.
+//! - [`crate::DirectFile::write_whole_blocks`] behaves the same until it resolves. Its bytes are durable after a sync.
 //! - A failed write wrote nothing or a part.
 //!
 //! **Directories** have durable entries, cached entries, and an ordered list of the creations, renames and removals

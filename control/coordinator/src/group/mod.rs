@@ -1,7 +1,7 @@
 //! Groups: membership, assignments and committed offsets, with Kafka's semantics.
 //!
 //! [`GroupCoordinator`] is a [`Coordinator`](crate::Coordinator) of `__consumer_offsets`. It serves classic groups, whose
-//! members agree on an assignment, and groups which the coordinator assigns: [`consumer`], [`share`] and [`streams`].
+//! members agree on an assignment, and groups which the coordinator assigns: `consumer`, `share` and `streams`.
 //!
 //! # What is durable
 //!

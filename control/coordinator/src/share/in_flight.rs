@@ -149,7 +149,7 @@ impl InFlight {
     }
 
     /// Locks records for a member: those from `from` on that are available, at most `count`, and below `below`. Fewer
-    /// if they were delivered often: see [`Portion`].
+    /// if they were delivered often: see `Portion`.
     pub fn acquire(
         &mut self,
         now: MonotonicMs,

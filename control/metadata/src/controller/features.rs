@@ -260,7 +260,7 @@ pub struct UnsupportedLevel {
     pub supported: RangeInclusive<i16>,
 }
 
-/// The first feature level of `image` that this version does not support. [`check_registration`] would reject
+/// The first feature level of `image` that this version does not support. `check_registration` would reject
 /// the broker for it.
 pub fn unsupported_level(image: &ClusterImage) -> Option<UnsupportedLevel> {
     let named = image.features().keys().map(String::as_str);

@@ -11,9 +11,9 @@
 //! An answer comes after the publish. A client that creates a topic therefore finds it on every shard of that
 //! broker.
 //!
-//! Read in this order: [`Runner`](runner) (following, campaigns), [`leader`], [`call_router`], [`membership`]
-//! (this broker's registration and heartbeats), [`broker_watch`] (liveness of all brokers, at the controller),
-//! [`store_watch`] (whether the store answers).
+//! Read in this order: `Runner` (following, campaigns), `leader`, `call_router`, `membership`
+//! (this broker's registration and heartbeats), `broker_watch` (liveness of all brokers, at the controller),
+//! `store_watch` (whether the store answers).
 //!
 //! Bounds: each shard's mailbox, the queue, the group taken from it, and the calls forwarded to another
 //! broker. A full mailbox rejects a call at once ([`CallError::Busy`]).

@@ -16,8 +16,8 @@
 //! is not checked.
 //!
 //! Quarantined ranges are never served. A read of their offsets returns [`super::ReadError::Damaged`], which names the
-//! offset where the log continues. All other records stay readable (see [`read`]). A file beside the segment stores the
-//! ranges (see [`quarantine`]), and is removed with it. Compaction stops before such a segment, because it does not
+//! offset where the log continues. All other records stay readable (see `read`). A file beside the segment stores the
+//! ranges (see `quarantine`), and is removed with it. Compaction stops before such a segment, because it does not
 //! know the keys in the bad range. Retention removes the segment like any other.
 
 mod job;

@@ -34,7 +34,7 @@ pub use process::Ended;
 pub use schedule::Stuck;
 pub(crate) use thread::{SimThread, start_thread};
 
-/// A set of simulated hosts, see [the module's documentation](self). Dropping it kills all running processes.
+/// A set of simulated hosts, see the module's documentation. Dropping it kills all running processes.
 pub struct World {
     config: WorldConfig,
     chance: RefCell<Chance>,

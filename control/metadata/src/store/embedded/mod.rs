@@ -11,7 +11,7 @@
 //! of files.
 //!
 //! **One batch at a time.** Each batch is written and synced before the next one, so a crash can damage only
-//! the last batch. That keeps the rules of recovery short ([`recover`]). A damaged batch that is followed by
+//! the last batch. That keeps the rules of recovery short (`recover`). A damaged batch that is followed by
 //! a whole one had been acknowledged, so the broker refuses to start instead of losing it.
 //!
 //! **The controller epoch** is the leader epoch of the batches. Each start increments it with a LeaderChange
