@@ -21,7 +21,13 @@ from suite import wait_until
 with Broker(name="stuck"):
     wait_until(lambda: False, "nothing", seconds=0)
 """
-HANGS = "import subprocess, time; subprocess.Popen(['sleep', '1000'], start_new_session=True); time.sleep(1000)"
+# Starts a child in a session of its own, tells so with a file, and hangs.
+HANGS = f"""
+import os, subprocess, time
+subprocess.Popen(["sleep", "1000"], start_new_session=True)
+os.mkdir(os.environ["{evidence.VARIABLE}"] + "/started")
+time.sleep(1000)
+"""
 
 
 def run(t):
@@ -44,7 +50,7 @@ def run(t):
         [log] = folder.glob("ringlog-test-stuck-*/output.txt")
         assert "ringlog ready:" in log.read_text()
 
-    with t.case("a run that hangs is ended with its stacks, and so are its children"), kept(HANGS, 3) as (code, folder):
+    with t.case("a run that hangs is ended with its stacks, and so are its children"), after_the_start(), kept(HANGS, 0) as (code, folder):
         assert code is None, code
         [child] = folder.glob("timeout-*/sleep-*.txt")
         assert has_ended(child.stem.split("-")[1])
@@ -67,6 +73,18 @@ def kept(program, seconds):
         yield code, folder
     finally:
         shutil.rmtree(folder)
+
+
+def after_the_start():
+    """Lets the timeout come when the child runs, however slow the machine is."""
+    keep_stacks = evidence.keep_stacks
+
+    def when_started(what, folder=None):
+        if folder:
+            wait_until((folder / "started").exists, "the child to start")
+        keep_stacks(what, folder)
+
+    return mock.patch.object(evidence, "keep_stacks", when_started)
 
 
 def has_ended(pid):
