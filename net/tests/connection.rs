@@ -227,8 +227,9 @@ async fn until(condition: impl Fn() -> bool) {
 /// Runs the test on every backend the machine allows.
 fn on_each_backend<F: Future<Output = ()>>(test: impl Fn() -> F) {
     for backend in [BackendChoice::Epoll, BackendChoice::Uring] {
-        if reactor::probe(backend).is_err() {
-            continue; // no io_uring here; epoll is everywhere
+        if let Err(why) = reactor::probe(backend) {
+            reactor::skip_test(why);
+            continue;
         }
         let config = Config {
             backend,

@@ -169,27 +169,24 @@ on_both! {
 }
 
 on_both! {
-    /// A consumer with small fetches must not cause one disk read per fetch.
+    /// A consumer with small fetches must not cause one disk read per fetch. That holds also after a pause that is
+    /// longer than unused read-ahead is kept, because a reader renews its own entries before old ones expire.
     async fn small_fetches_are_served_from_few_reads() {
         let dir = directory();
         let content = pattern(4 * MIB);
         let file = write(&dir.path().join("segment"), &content);
         evict(&dir.path().join("segment"));
         let mut got = BytesMut::new();
-        let mut longest = Duration::ZERO;
         for part in (0..content.len()).step_by(50_000) {
-            let began = reactor::now();
+            if part == 1_000_000 {
+                sleep(Duration::from_millis(1_100)).await;
+            }
             let len = (content.len() - part).min(50_000);
             let (result, part) = sent(vec![SendChunk::Bytes(Bytes::from_static(b"head")), slice(&file, part, len)]).await;
             result.expect("sent");
             got.extend_from_slice(&part[4..]);
-            longest = longest.max(reactor::now().saturating_since(began));
         }
         assert_same(&got, &content);
-        if longest > Duration::from_millis(500) {
-            eprintln!("skipped: the machine stood still, and what is read in advance is kept for a second");
-            return;
-        }
         let metrics = metrics();
         assert!(metrics.cold_reads <= 20, "{} reads", metrics.cold_reads);
         assert!(metrics.cold_bytes <= 4 * MIB as u64 + 50_000, "{} bytes", metrics.cold_bytes);

@@ -9,7 +9,7 @@ import itertools
 import subprocess
 import time
 
-from suite import CACHE, PATIENCE_SECONDS, Skip, command, wait_until
+from suite import CACHE, PATIENCE_SECONDS, command, wait_until
 
 DATASET = CACHE / "dataset/packages.txt"
 CODECS = ["none", "gzip", "snappy", "lz4", "zstd"]
@@ -116,20 +116,24 @@ def kill_in_the_middle(t, broker, halves):
     for mode in ["idempotent", "plain"]:
         with t.case(f"{KILLS} kills (SIGKILL) during produce, {mode} producer: no acknowledged record is missing"):
             topic, log = f"debian-killed-{mode}", broker.home / f"acked-{mode}"
-            producer = subprocess.Popen([CACHE / "python/bin/python", t.folder / "producer.py", broker.bootstrap, topic, halves[0].path, log, mode],
-                                        stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=open(broker.home / "producer.err", "wb"))
-            # spread the kills over the run: each follows a certain number of acknowledged records
-            points = [halves[0].lines * (index + 1) // (KILLS + 1) for index in range(KILLS)]
+            # Spread the kills over the run: each follows a certain number of acknowledged records. Until a kill has happened, the
+            # producer stops short of the next one's number, or of the end.
+            *points, end = [halves[0].lines * (index + 1) // (KILLS + 1) for index in range(KILLS + 1)]
+            holds = [str(point - 1) for point in [*points[1:], end]]
+            arguments = [broker.bootstrap, topic, halves[0].path, log, mode, *holds]
+            producer = subprocess.Popen([CACHE / "python/bin/python", t.folder / "producer.py", *arguments],
+                                        stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=open(broker.home / "producer.err", "wb"))
             try:
                 for line in producer.stdout:
                     if points and int(line) >= points[0]:
                         points.pop(0)
                         broker.kill()
+                        producer.stdin.write(b"!")
+                        producer.stdin.flush()
                         time.sleep(0.2)
                         broker.start()
                 assert producer.wait(120) == 0, (broker.home / "producer.err").read_text()[-500:]
-                if points:
-                    raise Skip(f"the producer finished before kill {KILLS - len(points) + 1}")
+                assert not points, f"the producer finished before kill {KILLS - len(points) + 1}"
             finally:
                 if producer.poll() is None:
                     producer.kill()

@@ -52,6 +52,21 @@ fn a_directory_that_is_none_is_named() {
     });
 }
 
+/// Permissions do not restrict root. So root accesses files as `nobody` here, on this thread only. For other users nothing changes.
+#[allow(
+    unsafe_code,
+    reason = "the standard library cannot change the user of a thread"
+)]
+fn without_privileges<T>(access: impl FnOnce() -> T) -> T {
+    const NOBODY: libc::uid_t = 65_534;
+    // SAFETY: no pointers.
+    let before = unsafe { libc::setfsuid(NOBODY) };
+    let result = access();
+    // SAFETY: no pointers.
+    unsafe { libc::setfsuid(before as libc::uid_t) };
+    result
+}
+
 #[test]
 fn a_directory_without_permission_is_named() {
     let temp = tempfile::tempdir().expect("a directory");
@@ -59,13 +74,8 @@ fn a_directory_without_permission_is_named() {
     std::fs::create_dir(&data).expect("made");
     let set = |mode| std::fs::set_permissions(&data, std::fs::Permissions::from_mode(mode)).expect("changed");
     set(0);
-    // the administrator may do everything: there is nothing to see then
-    let is_refused = std::fs::read_dir(&data).is_err();
-    let opened = DataDirectory::open(&data);
+    let opened = without_privileges(|| DataDirectory::open(&data));
     set(0o700);
-    if !is_refused {
-        return;
-    }
     let error = opened.expect_err("no permission").to_string();
     assert!(error.contains(&data.display().to_string()), "{error}");
     assert!(error.contains("ermission denied"), "{error}");

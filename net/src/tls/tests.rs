@@ -73,7 +73,8 @@ fn only(version: &'static rustls::SupportedProtocolVersion) -> Offer {
 /// Runs the test on every backend that the machine allows, and in the simulated network.
 fn on_each<F: Future<Output = ()> + 'static>(test: impl Fn() -> F) {
     for backend in [BackendChoice::Epoll, BackendChoice::Uring] {
-        if reactor::probe(backend).is_err() {
+        if let Err(why) = reactor::probe(backend) {
+            reactor::skip_test(why);
             continue;
         }
         let config = Config {

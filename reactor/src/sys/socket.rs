@@ -271,8 +271,9 @@ mod tests {
     /// address either way.
     #[test]
     fn the_ipv6_wildcard_accepts_ipv4_connections() {
-        let Ok(listener) = listen((Ipv6Addr::UNSPECIFIED, 0).into()) else {
-            return; // a machine without IPv6
+        let listener = match listen((Ipv6Addr::UNSPECIFIED, 0).into()) {
+            Ok(listener) => listener,
+            Err(error) => return crate::skip_test(format!("no IPv6: {error}")),
         };
         let port = local_address(&listener).expect("bound").port();
         let client = connect((Ipv4Addr::LOCALHOST, port).into()).expect("connect");

@@ -1,4 +1,4 @@
-//! Runs every test over both drivers. Without io_uring, that half is skipped with a message.
+//! Runs every test over both drivers. Without io_uring, that half is skipped, which fails with `CI=true`.
 #![allow(dead_code)] // why: each test binary uses its part
 
 pub mod page_cache;
@@ -15,7 +15,7 @@ const WATCHDOG: Duration = Duration::from_secs(600);
 
 pub fn run_with<F: Future>(config: Config, test: F) -> Option<F::Output> {
     if let Err(why) = reactor::probe(config.backend) {
-        eprintln!("skipped: {why}");
+        reactor::skip_test(why);
         return None;
     }
     let wanted = config.backend;

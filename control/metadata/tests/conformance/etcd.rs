@@ -174,7 +174,7 @@ fn place(config: EtcdConfig, prefix: &str) -> Place {
 
 #[test]
 fn etcd_keeps_the_contract() {
-    let Some(program) = wanted(PROGRAM, "etcd_keeps_the_contract") else {
+    let Some(program) = wanted(PROGRAM) else {
         return;
     };
     for members in [1, 3, 5] {
@@ -245,8 +245,8 @@ async fn goes_on(count: &Cell<u64>, more: u64) {
 
 /// The leader of three fails while a controller appends, and the others take over before it is back. No
 /// acknowledged record may be lost, the controller must stay, and a follower must see every record.
-fn leader_fails(name: &str, fail: impl FnOnce(&mut Etcd, usize), heal: impl FnOnce(&mut Etcd, usize)) {
-    let Some(program) = wanted(PROGRAM, name) else {
+fn leader_fails(fail: impl FnOnce(&mut Etcd, usize), heal: impl FnOnce(&mut Etcd, usize)) {
+    let Some(program) = wanted(PROGRAM) else {
         return;
     };
     let more = ["--heartbeat-interval=50", "--election-timeout=500"].map(str::to_owned);
@@ -282,7 +282,6 @@ fn leader_fails(name: &str, fail: impl FnOnce(&mut Etcd, usize), heal: impl FnOn
 #[test]
 fn etcds_leader_is_killed() {
     leader_fails(
-        "etcds_leader_is_killed",
         |etcd, leader| etcd.server(leader).kill(),
         |etcd, leader| etcd.start_existing(leader),
     );
@@ -291,7 +290,6 @@ fn etcds_leader_is_killed() {
 #[test]
 fn etcds_leader_is_stopped() {
     leader_fails(
-        "etcds_leader_is_stopped",
         |etcd, leader| etcd.server(leader).pause(),
         |etcd, leader| etcd.server(leader).resume(),
     );
@@ -306,7 +304,7 @@ impl Etcd {
 
 #[test]
 fn lease_revoked_by_etcd_deposes_no_controller() {
-    let Some(program) = wanted(PROGRAM, "lease_revoked_by_etcd_deposes_no_controller") else {
+    let Some(program) = wanted(PROGRAM) else {
         return;
     };
     let etcd = Etcd::start(&program, 1);
@@ -329,7 +327,7 @@ fn lease_revoked_by_etcd_deposes_no_controller() {
 
 #[test]
 fn a_watch_outlives_etcds_compaction() {
-    let Some(program) = wanted(PROGRAM, "a_watch_outlives_etcds_compaction") else {
+    let Some(program) = wanted(PROGRAM) else {
         return;
     };
     let mut etcd = Etcd::start(&program, 1);
@@ -357,7 +355,7 @@ fn a_watch_outlives_etcds_compaction() {
 
 #[test]
 fn a_deposed_controller_is_fenced_by_etcd() {
-    let Some(program) = wanted(PROGRAM, "a_deposed_controller_is_fenced_by_etcd") else {
+    let Some(program) = wanted(PROGRAM) else {
         return;
     };
     let etcd = Etcd::start(&program, 1);
@@ -386,7 +384,7 @@ fn a_deposed_controller_is_fenced_by_etcd() {
 
 #[test]
 fn users_of_etcd_need_their_password() {
-    let Some(program) = wanted(PROGRAM, "users_of_etcd_need_their_password") else {
+    let Some(program) = wanted(PROGRAM) else {
         return;
     };
     let etcd = Etcd::start(&program, 1);
@@ -412,10 +410,7 @@ fn users_of_etcd_need_their_password() {
 
 #[test]
 fn authentication_in_etcd_can_be_switched_without_an_outage() {
-    let Some(program) = wanted(
-        PROGRAM,
-        "authentication_in_etcd_can_be_switched_without_an_outage",
-    ) else {
+    let Some(program) = wanted(PROGRAM) else {
         return;
     };
     let mut etcd = Etcd::start(&program, 1);
@@ -455,7 +450,7 @@ fn authentication_in_etcd_can_be_switched_without_an_outage() {
 
 #[test]
 fn etcd_without_space_rejects_changes_until_it_has_some() {
-    let Some(program) = wanted(PROGRAM, "etcd_without_space_rejects_changes_until_it_has_some") else {
+    let Some(program) = wanted(PROGRAM) else {
         return;
     };
     let more = ["--quota-backend-bytes=4000000".to_owned()];
@@ -509,7 +504,7 @@ fn etcd_without_space_rejects_changes_until_it_has_some() {
 /// The procedure in FAILURES.md for an etcd that has lost all data except one member's file.
 #[test]
 fn an_etcd_restored_from_a_members_file_is_the_same_store() {
-    let Some(program) = wanted(PROGRAM, "an_etcd_restored_from_a_members_file_is_the_same_store") else {
+    let Some(program) = wanted(PROGRAM) else {
         return;
     };
     let mut etcd = Etcd::start(&program, 1);
@@ -557,7 +552,7 @@ fn an_etcd_restored_from_a_members_file_is_the_same_store() {
 
 #[test]
 fn etcd_over_tls_knows_its_clients_by_their_certificates() {
-    let Some(program) = wanted(PROGRAM, "etcd_over_tls_knows_its_clients_by_their_certificates") else {
+    let Some(program) = wanted(PROGRAM) else {
         return;
     };
     let dir = tempfile::tempdir().expect("dir");

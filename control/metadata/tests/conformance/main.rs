@@ -3,7 +3,7 @@
 //!
 //! `RINGLOG_TEST_ETCD` is the path of the program `etcd`. `RINGLOG_TEST_ZOOKEEPER` is the class path of
 //! ZooKeeper's server (Debian: /usr/share/java/zookeeper.jar). `cargo xtask test` sets both. Without them the
-//! tests that need them report that they were skipped.
+//! tests that need them are skipped, which fails with `CI=true`.
 //!
 //! A new backend needs a [`place::Place`], and a file beside these with one line per test.
 

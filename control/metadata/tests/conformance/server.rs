@@ -10,11 +10,11 @@ use std::process::{Child, Command, Stdio};
 use std::sync::atomic::{AtomicU16, Ordering};
 use std::sync::{Arc, Mutex};
 
-/// The value of a variable that `cargo xtask test` sets. Without it, prints which test is skipped.
-pub fn wanted(variable: &str, test: &str) -> Option<PathBuf> {
+/// The value of a variable that `cargo xtask test` sets. Without it, the calling test is skipped.
+pub fn wanted(variable: &str) -> Option<PathBuf> {
     let found = std::env::var_os(variable).map(PathBuf::from);
     if found.is_none() {
-        eprintln!("SKIPPED {test}: {variable} is not set (cargo xtask test sets it)");
+        reactor::skip_test(format!("{variable} is not set (cargo xtask test sets it)"));
     }
     found
 }

@@ -89,7 +89,7 @@ fn place(prefix: &str, user: Option<(&str, &str)>, port: impl Fn(i32) -> u16 + '
 
 #[test]
 fn zookeeper_keeps_the_contract() {
-    let Some(jar) = wanted(JAR, "zookeeper_keeps_the_contract") else {
+    let Some(jar) = wanted(JAR) else {
         return;
     };
     let zookeeper = ZooKeeper::start(&jar);
@@ -104,7 +104,7 @@ fn zookeeper_keeps_the_contract() {
 /// The session survives the server's crash, and acknowledged appends are still there.
 #[test]
 fn zookeeper_survives_a_crash() {
-    let Some(jar) = wanted(JAR, "zookeeper_survives_a_crash") else {
+    let Some(jar) = wanted(JAR) else {
         return;
     };
     let mut zookeeper = ZooKeeper::start(&jar);
@@ -203,7 +203,7 @@ async fn soon<F: Future>(future: F) -> F::Output {
 /// would serve old metadata.
 #[test]
 fn members_continue_after_their_sessions_expire() {
-    let Some(jar) = wanted(JAR, "members_continue_after_their_sessions_expire") else {
+    let Some(jar) = wanted(JAR) else {
         return;
     };
     let zookeeper = ZooKeeper::start(&jar);
@@ -280,7 +280,7 @@ fn members_continue_after_their_sessions_expire() {
 /// The server hangs for longer than a session. Whether the sessions end or not, nothing may be lost.
 #[test]
 fn zookeeper_is_stopped_for_longer_than_a_session() {
-    let Some(jar) = wanted(JAR, "zookeeper_is_stopped_for_longer_than_a_session") else {
+    let Some(jar) = wanted(JAR) else {
         return;
     };
     let zookeeper = ZooKeeper::start(&jar);
