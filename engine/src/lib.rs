@@ -8,3 +8,4 @@ pub mod journal;
 pub mod log;
 pub mod planted;
 pub mod replica;
+pub mod thresholds;

@@ -12,7 +12,7 @@ pub struct Faults;
 
 impl Scenario for Faults {
     const SEEDS: u64 = 2_000;
-    const COMMAND: &'static str = "cargo simulate";
+    const NAME: &'static str = "faults";
 
     fn plan(seed: u64) -> Plan {
         Plan::of_seed(seed)

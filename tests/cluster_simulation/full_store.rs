@@ -26,7 +26,7 @@ pub struct FullStore;
 
 impl Scenario for FullStore {
     const SEEDS: u64 = 10;
-    const COMMAND: &'static str = "cargo simulate -- full-store";
+    const NAME: &'static str = "full-store";
 
     fn plan(_: u64) -> Plan {
         Plan::quiet(3, 6)

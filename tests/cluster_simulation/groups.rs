@@ -61,7 +61,7 @@ pub struct Groups;
 
 impl Scenario for Groups {
     const SEEDS: u64 = 12;
-    const COMMAND: &'static str = "cargo simulate -- groups";
+    const NAME: &'static str = "groups";
 
     fn plan(_: u64) -> Plan {
         Plan::quiet(3, PARTITIONS)

@@ -1,4 +1,4 @@
-//! Names of the invariants. [`reactor::sim::seeds::DETERMINISM`] applies to every simulation.
+//! Names of the invariants. Those of [`reactor::sim::seeds`] apply to every simulation.
 
 /// A record that was acknowledged with acks=all keeps its offset and its bytes for ever.
 pub const ACKNOWLEDGED: &str = "acknowledged records survive";
@@ -41,5 +41,3 @@ pub const ACCEPTED: &str = "an accepted record is never delivered again";
 pub const DELIVERED: &str = "no record is lost to a share group";
 /// Before its start offset, a share group delivers nothing any more.
 pub const SHARE_START: &str = "the start offset of a share group never goes back";
-/// No task of a broker panics.
-pub const NO_PANIC: &str = "no task panics";

@@ -102,7 +102,7 @@ pub struct Isolations;
 impl Scenario for Isolations {
     /// Each seed tests one entry.
     const SEEDS: u64 = ISOLATIONS.len() as u64;
-    const COMMAND: &'static str = "cargo simulate -- isolation";
+    const NAME: &'static str = "isolation";
 
     fn plan(seed: u64) -> Plan {
         let isolation = Isolation::of(seed);

@@ -13,12 +13,12 @@ mod full_store;
 mod groups;
 mod invariants;
 mod isolation;
+mod late_fetch;
 mod logs;
 mod metadata;
 mod model;
 mod nemesis;
 mod plan;
-#[cfg(feature = "planted-bugs")]
 mod planted;
 mod producer;
 mod reader;
@@ -38,10 +38,13 @@ mod transactions;
 
 use std::process::ExitCode;
 
+use reactor::sim::seeds;
+
 use crate::scenario::Entry;
 
 /// The last one takes the most time.
-static SCENARIOS: [Entry; 9] = [
+static SCENARIOS: [Entry; 10] = [
+    Entry::of::<late_fetch::LateFetch>(),
     Entry::of::<suspension::Suspension>(),
     Entry::of::<takeover::Takeover>(),
     Entry::of::<restarts::Restarts>(),
@@ -53,34 +56,55 @@ static SCENARIOS: [Entry; 9] = [
     Entry::of::<faults::Faults>(),
 ];
 
+/// Names of the other simulations in `tests/found-seeds.txt`.
+const OTHER_SIMULATIONS: [&str; 2] = ["engine", "quorum"];
+
 fn main() -> ExitCode {
     std::panic::set_hook(Box::new(|_| {})); // the violation reports the panic with its seed
-    let asks_for = |what: &str| std::env::args().any(|argument| argument == what);
-    #[cfg(feature = "planted-bugs")]
-    if asks_for("planted") {
-        return planted::hunt_all();
-    }
-    if asks_for("flapping") {
-        let seed = std::env::var("SEED").ok().and_then(|text| text.parse().ok());
-        flapping::measure(seed.unwrap_or(1));
-        return ExitCode::SUCCESS;
-    }
-    if let Some(scenario) = SCENARIOS
-        .iter()
-        .find(|scenario| std::env::args().any(|word| scenario.is_called(&word)))
-    {
-        return (scenario.run_selected)();
-    }
-    let [others @ .., faults] = &SCENARIOS;
-    // SEED asks for one seed of the last scenario.
-    if std::env::var_os("SEED").is_none() {
-        for scenario in others {
-            println!("{}", scenario.command);
-            let outcome = (scenario.run_all)();
-            if outcome != ExitCode::SUCCESS {
-                return outcome;
-            }
+    let word = std::env::args().skip(1).find(|word| !word.starts_with('-'));
+    match word.as_deref() {
+        None => run_all(),
+        Some("planted") => planted::hunt_all(),
+        Some("flapping") => {
+            let seed = std::env::var("SEED").ok().and_then(|text| text.parse().ok());
+            flapping::measure(seed.unwrap_or(1));
+            ExitCode::SUCCESS
         }
+        Some(word) => match scenario_named(word) {
+            Some(scenario) => (scenario.run)(),
+            None => {
+                let names = SCENARIOS.each_ref().map(|scenario| scenario.name);
+                eprintln!("unknown scenario \"{word}\": expected planted, flapping or one of {names:?}");
+                ExitCode::FAILURE
+            }
+        },
     }
-    (faults.run_selected)()
+}
+
+fn scenario_named(name: &str) -> Option<&'static Entry> {
+    SCENARIOS.iter().find(|scenario| scenario.name == name)
+}
+
+fn run_all() -> ExitCode {
+    let checks = [check_found_seeds, planted::check_claims, planted::run_schedules];
+    let scenarios = SCENARIOS.iter().map(|scenario| scenario.run);
+    joined(checks.into_iter().chain(scenarios).map(|run| run()))
+}
+
+/// No simulation would replay a line with an unknown name.
+fn check_found_seeds() -> ExitCode {
+    let is_known = |name: &str| OTHER_SIMULATIONS.contains(&name) || scenario_named(name).is_some();
+    let Some((name, seed)) = seeds::found_seeds().into_iter().find(|(name, _)| !is_known(name)) else {
+        return ExitCode::SUCCESS;
+    };
+    println!("tests/found-seeds.txt: no simulation is called {name}, so seed {seed} never runs");
+    ExitCode::FAILURE
+}
+
+/// Takes all outcomes, also those after a failure.
+fn joined(outcomes: impl Iterator<Item = ExitCode>) -> ExitCode {
+    match outcomes.filter(|outcome| *outcome != ExitCode::SUCCESS).count() {
+        0 => ExitCode::SUCCESS,
+        _ => ExitCode::FAILURE,
+    }
 }

@@ -299,8 +299,14 @@ impl State {
 
     /// The latest leader epoch that any client received.
     pub fn latest_epoch(&self, partition: usize) -> i32 {
-        let of_it = self.leaders.range((partition, i32::MIN)..=(partition, i32::MAX));
-        of_it.last().map_or(-1, |((_, epoch), _)| *epoch)
+        self.latest_leader(partition).map_or(-1, |(_, epoch)| epoch)
+    }
+
+    /// Index and epoch of the latest leader that any client received.
+    pub fn latest_leader(&self, partition: usize) -> Option<(usize, i32)> {
+        let mut of_it = self.leaders.range((partition, i32::MIN)..=(partition, i32::MAX));
+        let ((_, epoch), id) = of_it.next_back()?;
+        Some((*id as usize - 1, *epoch))
     }
 
     /// The offset after the last record that a reader received.

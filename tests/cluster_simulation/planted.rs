@@ -10,6 +10,7 @@ use reactor::sim::seeds;
 
 use crate::faults::Faults;
 use crate::groups::Groups;
+use crate::late_fetch::LateFetch;
 use crate::scenario::{Scenario, Simulated};
 use crate::shares::Shares;
 use crate::transactions::Transactions;
@@ -29,7 +30,18 @@ const OF_ENGINE: &[broker::Bug] = &[
     broker::Bug::DuplicateNotCommitted,
 ];
 
-#[derive(Clone, Copy)]
+/// Lists of bugs that the tests of `engine` and `metadata` go through.
+const OF_OTHER_TESTS: (&[&[broker::Bug]], &[&[quorum::Bug]]) = (
+    &[
+        broker::Bug::OF_ENGINE,
+        broker::Bug::OF_DISK_SCHEDULES,
+        broker::Bug::OF_REPLICA_SCHEDULES,
+        broker::Bug::OF_CONTROLLER_SCHEDULES,
+    ],
+    &[quorum::Bug::OF_QUORUM],
+);
+
+#[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Planted {
     Broker(broker::Bug),
     Coordinator(coordinators::Bug),
@@ -47,25 +59,27 @@ impl fmt::Debug for Planted {
 }
 
 impl Planted {
-    /// Activates one bug on this thread, or none.
-    pub fn plant(bug: Option<Planted>) {
-        let (mut of_broker, mut of_coordinator, mut of_quorum) = (None, None, None);
-        match bug {
-            None => {}
-            Some(Planted::Broker(bug)) => of_broker = Some(bug),
-            Some(Planted::Coordinator(bug)) => of_coordinator = Some(bug),
-            Some(Planted::Quorum(bug)) => of_quorum = Some(bug),
+    pub fn all() -> Vec<Planted> {
+        let brokers = broker::Bug::ALL.iter().copied().map(Planted::Broker);
+        let coordinators = coordinators::Bug::ALL.iter().copied().map(Planted::Coordinator);
+        let quorum = quorum::Bug::ALL.iter().copied().map(Planted::Quorum);
+        brokers.chain(coordinators).chain(quorum).collect()
+    }
+
+    /// Activates the bug on this thread.
+    pub fn plant(self) {
+        match self {
+            Planted::Broker(bug) => broker::plant(Some(bug)),
+            Planted::Coordinator(bug) => coordinators::plant(Some(bug)),
+            Planted::Quorum(bug) => quorum::plant(Some(bug)),
         }
-        broker::plant(of_broker);
-        coordinators::plant(of_coordinator);
-        quorum::plant(of_quorum);
     }
 }
 
 /// Bugs that a scenario has to find.
 struct Hunt {
     bugs: Vec<Planted>,
-    run: fn(&[Planted]) -> ExitCode,
+    run: fn(&[Planted], u64) -> ExitCode,
 }
 
 impl Hunt {
@@ -74,16 +88,21 @@ impl Hunt {
         let coordinators = coordinators.iter().copied().map(Planted::Coordinator);
         Hunt {
             bugs: brokers.chain(coordinators).collect(),
-            run: |bugs| seeds::hunt::<Simulated<S>, Planted>(bugs, SEEDS_MAX, Planted::plant),
+            run: seeds::hunt::<Simulated<S>>,
         }
     }
 }
 
-fn hunts() -> [Hunt; 4] {
+fn late_fetch() -> Hunt {
+    Hunt::of::<LateFetch>(&[broker::Bug::OF_LATE_FETCH], &[])
+}
+
+fn hunts() -> [Hunt; 5] {
     let mut faults = Hunt::of::<Faults>(&[broker::Bug::OF_CLUSTERS, OF_ENGINE], &[]);
     faults.bugs.extend(OF_QUORUM.iter().copied().map(Planted::Quorum));
     [
         faults,
+        late_fetch(),
         Hunt::of::<Transactions>(
             &[broker::Bug::OF_TRANSACTIONS],
             coordinators::Bug::OF_TRANSACTIONS,
@@ -96,27 +115,33 @@ fn hunts() -> [Hunt; 4] {
     ]
 }
 
-/// The bug that `BUG=Name` selects. It also applies to ordinary runs.
-pub fn asked_for() -> Option<Planted> {
-    let name = std::env::var("BUG").ok()?;
-    let of_broker = broker::Bug::UNSEEN_OF_CLUSTERS.iter().chain(broker::Bug::ALL);
-    let of_broker = of_broker.copied().map(Planted::Broker);
-    let of_quorum = quorum::Bug::ALL.iter().copied().map(Planted::Quorum);
-    let known = hunts().into_iter().flat_map(|hunt| hunt.bugs);
-    let mut known = known.chain(of_broker).chain(of_quorum);
-    let found = known.find(|bug| format!("{bug:?}") == name);
-    Some(found.unwrap_or_else(|| panic!("no planted bug is called {name}")))
-}
-
 /// Searches for all bugs, or for the one that `BUG=Name` selects.
 pub fn hunt_all() -> ExitCode {
     let hunts = hunts();
-    if let Some(bug) = asked_for() {
-        let is_it = |other: &Planted| format!("{other:?}") == format!("{bug:?}");
-        let scenario = hunts.iter().position(|hunt| hunt.bugs.iter().any(is_it));
-        return (hunts[scenario.unwrap_or(0)].run)(&[bug]);
+    if let Some(bug) = seeds::asked_bug::<Simulated<Faults>>() {
+        let scenario = hunts.iter().position(|hunt| hunt.bugs.contains(&bug));
+        return (hunts[scenario.unwrap_or(0)].run)(&[bug], SEEDS_MAX);
     }
-    let results = hunts.map(|hunt| (hunt.run)(&hunt.bugs));
-    let failed = results.into_iter().find(|result| *result != ExitCode::SUCCESS);
-    failed.unwrap_or(ExitCode::SUCCESS)
+    crate::joined(hunts.iter().map(|hunt| (hunt.run)(&hunt.bugs, SEEDS_MAX)))
+}
+
+/// A directed scenario needs no search: its first seed must find its bugs.
+pub fn run_schedules() -> ExitCode {
+    let hunt = late_fetch();
+    (hunt.run)(&hunt.bugs, 1)
+}
+
+/// A bug that no test switches on proves nothing. This test sees the bugs of all crates.
+pub fn check_claims() -> ExitCode {
+    let (brokers, quorum) = OF_OTHER_TESTS;
+    let mut claimed: Vec<Planted> = hunts().into_iter().flat_map(|hunt| hunt.bugs).collect();
+    claimed.extend(brokers.concat().into_iter().map(Planted::Broker));
+    claimed.extend(quorum.concat().into_iter().map(Planted::Quorum));
+    let mut unclaimed = Planted::all();
+    unclaimed.retain(|bug| !claimed.contains(bug));
+    if unclaimed.is_empty() {
+        return ExitCode::SUCCESS;
+    }
+    println!("no hunt and no schedule plants {unclaimed:?}");
+    ExitCode::FAILURE
 }

@@ -26,7 +26,7 @@ pub struct Restarts;
 
 impl Scenario for Restarts {
     const SEEDS: u64 = 5;
-    const COMMAND: &'static str = "cargo simulate -- restarts";
+    const NAME: &'static str = "restarts";
 
     fn plan(_: u64) -> Plan {
         Plan {

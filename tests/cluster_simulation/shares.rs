@@ -55,7 +55,7 @@ pub struct Shares;
 
 impl Scenario for Shares {
     const SEEDS: u64 = 12;
-    const COMMAND: &'static str = "cargo simulate -- shares";
+    const NAME: &'static str = "shares";
 
     fn plan(seed: u64) -> Plan {
         let mut chance = Chance::new(seed);

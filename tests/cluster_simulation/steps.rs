@@ -3,12 +3,12 @@
 use std::rc::Rc;
 use std::time::Duration;
 
-use reactor::sim::seeds::Violation;
+use reactor::sim::seeds::{NO_PANIC, Violation};
 use reactor::sim::{ProcessId, Stuck};
 
 use crate::access::Access;
 use crate::cluster::{Cluster, Ways};
-use crate::invariants::{LIVENESS, NO_PANIC};
+use crate::invariants::LIVENESS;
 use crate::metadata;
 use crate::nemesis::Nemesis;
 use crate::producer::{Acks, Producer, create_topic};

@@ -19,7 +19,7 @@ pub struct Suspension;
 
 impl Scenario for Suspension {
     const SEEDS: u64 = 10;
-    const COMMAND: &'static str = "cargo simulate -- suspension";
+    const NAME: &'static str = "suspension";
 
     fn plan(_: u64) -> Plan {
         Plan::quiet(3, 3)

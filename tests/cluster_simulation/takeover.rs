@@ -19,7 +19,7 @@ pub struct Takeover;
 
 impl Scenario for Takeover {
     const SEEDS: u64 = 10;
-    const COMMAND: &'static str = "cargo simulate -- takeover";
+    const NAME: &'static str = "takeover";
 
     fn plan(_: u64) -> Plan {
         Plan {

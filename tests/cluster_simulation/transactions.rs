@@ -34,7 +34,7 @@ pub struct Transactions;
 
 impl Scenario for Transactions {
     const SEEDS: u64 = 12;
-    const COMMAND: &'static str = "cargo simulate -- transactions";
+    const NAME: &'static str = "transactions";
 
     fn plan(_: u64) -> Plan {
         Plan::quiet(3, PARTITIONS)

@@ -1,15 +1,28 @@
-//! The switch for planted bugs. They prove that a simulation finds mistakes.
+//! The switch for planted bugs. They prove that a test finds mistakes.
 
-/// Declares the switch beside an `enum Bug`. Without the feature `planted-bugs` of its crate, the compiler removes every planted bug.
+/// Declares an `enum Bug` and its switch. Each bug stands in one list, and each list belongs to the hunt or to the schedules that
+/// must find its bugs. Without the feature `planted-bugs` of its crate, the compiler removes every planted bug.
 #[macro_export]
 macro_rules! planted_bugs {
-    () => {
-        #[cfg(feature = "planted-bugs")]
-        pub use switch::{is, is_any, is_simulation, plant};
-        #[cfg(not(feature = "planted-bugs"))]
-        pub use switched_off::{is, is_any, is_simulation};
+    ($($(#[$list_doc:meta])* $list:ident { $($(#[$doc:meta])* $bug:ident,)* })*) => {
+        /// A possible implementation mistake.
+        #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+        pub enum Bug {
+            $($($(#[$doc])* $bug,)*)*
+        }
 
-        #[cfg(not(feature = "planted-bugs"))]
+        impl Bug {
+            /// The bugs of all lists.
+            pub const ALL: &[Bug] = &[$($(Bug::$bug,)*)*];
+            $($(#[$list_doc])* pub const $list: &[Bug] = &[$(Bug::$bug,)*];)*
+        }
+
+        #[cfg(any(test, feature = "planted-bugs"))]
+        pub use switch::{assert_found, is, is_any, plant};
+        #[cfg(not(any(test, feature = "planted-bugs")))]
+        pub use switched_off::{is, is_any};
+
+        #[cfg(not(any(test, feature = "planted-bugs")))]
         mod switched_off {
             use super::Bug;
 
@@ -22,14 +35,9 @@ macro_rules! planted_bugs {
             pub const fn is_any() -> bool {
                 false
             }
-
-            #[inline(always)]
-            pub const fn is_simulation() -> bool {
-                false
-            }
         }
 
-        #[cfg(feature = "planted-bugs")]
+        #[cfg(any(test, feature = "planted-bugs"))]
         mod switch {
             use std::cell::Cell;
 
@@ -37,7 +45,6 @@ macro_rules! planted_bugs {
 
             thread_local! {
                 static PLANTED: Cell<Option<Bug>> = const { Cell::new(None) };
-                static IS_SIMULATION: Cell<bool> = const { Cell::new(false) };
             }
 
             /// Whether this bug is planted on this thread.
@@ -49,15 +56,24 @@ macro_rules! planted_bugs {
                 PLANTED.get().is_some()
             }
 
-            /// Whether [`plant`] was called on this thread, also if it planted no bug.
-            pub fn is_simulation() -> bool {
-                IS_SIMULATION.get()
-            }
-
             /// Plants one bug on this thread, or removes it.
             pub fn plant(bug: Option<Bug>) {
                 PLANTED.set(bug);
-                IS_SIMULATION.set(true);
+            }
+
+            /// Asserts that a schedule passes without the bug, and that with the bug it panics with a message that contains `loss`.
+            pub fn assert_found(bug: Bug, schedule: fn(), loss: &str) {
+                schedule();
+                plant(Some(bug));
+                let outcome = std::panic::catch_unwind(schedule);
+                plant(None);
+                let Err(panic) = outcome else {
+                    panic!("the schedule of {bug:?} passes with that bug");
+                };
+                let formatted = panic.downcast_ref::<String>().map(String::as_str);
+                let message = formatted.or_else(|| panic.downcast_ref::<&str>().copied());
+                let is_loss = message.is_some_and(|message| message.contains(loss));
+                assert!(is_loss, "{bug:?}: expected \"{loss}\", found {message:?}");
             }
         }
     };

@@ -13,6 +13,7 @@ use super::flush_state::ClosedSync;
 use super::record_cache::RecordCache;
 use super::segment_write::SegmentWrite;
 use crate::planted::{self, Bug};
+use crate::thresholds::{self, Guarded};
 use types::Offset;
 
 /// One sync: everything that must be on the disk before records below `target` count as synced.
@@ -244,7 +245,7 @@ pub(crate) fn sync_all(flushes: &mut [Flush], file_system: &FileSystem) -> Resul
     }
     let files: usize = flushes.iter().map(Flush::file_count).sum();
     let mut sync = || {
-        if (files as u64) < planted::limit(SYNC_ALL_FROM, SYNC_ALL_FROM_SIMULATED)
+        if (files as u64) < thresholds::pick(SYNC_ALL_FROM, SYNC_ALL_FROM_SIMULATED)
             || !file_system.reports_errors()
         {
             return flushes.iter_mut().try_for_each(|flush| {
@@ -252,6 +253,7 @@ pub(crate) fn sync_all(flushes: &mut [Flush], file_system: &FileSystem) -> Resul
                 flush.keep_own(synced)
             });
         }
+        thresholds::reached(Guarded::FileSystemSync);
         sync_file_system(flushes, file_system)
     };
     sync().map_err(Arc::new)

@@ -7,6 +7,7 @@ use reactor::File;
 
 use super::epoch_cache::EpochCache;
 use crate::planted::{self, Bug};
+use crate::thresholds::{self, Guarded};
 use types::{Offset, Timestamp};
 
 /// The data of a log that is not on the disk yet.
@@ -327,7 +328,12 @@ const EPOCHS_READ_BYTES_SIMULATED: u64 = 2 << 10;
 
 /// Whether a start can read the epochs of a log from a few headers, without an epoch checkpoint.
 pub(crate) fn may_epochs_wait(epochs: &EpochCache, log_bytes: u64, has_file: bool) -> bool {
-    !has_file
-        && epochs.entries().len() <= 1
-        && log_bytes < planted::limit(EPOCHS_READ_BYTES, EPOCHS_READ_BYTES_SIMULATED)
+    if has_file || epochs.entries().len() > 1 {
+        return false;
+    }
+    let is_small = log_bytes < thresholds::pick(EPOCHS_READ_BYTES, EPOCHS_READ_BYTES_SIMULATED);
+    if !is_small {
+        thresholds::reached(Guarded::EpochsOfLargeLog);
+    }
+    is_small
 }

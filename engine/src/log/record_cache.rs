@@ -19,7 +19,7 @@ use std::time::Duration;
 use reactor::{AlignedBuf, Arena, Instant};
 
 use super::handle::Inner as LogInner;
-use crate::planted;
+use crate::thresholds::{self, Guarded};
 use types::Offset;
 
 /// Older records are dropped even if there is room, so that an idle broker becomes small again. A guess.
@@ -139,7 +139,7 @@ impl RecordCache {
         RecordCache(Rc::new(Shared {
             limit,
             shard_count: shard_count.max(1) as u64,
-            arena: Arena::new(planted::limit(REGION_BYTES, REGION_BYTES_SIMULATED) as usize),
+            arena: Arena::new(thresholds::pick(REGION_BYTES, REGION_BYTES_SIMULATED) as usize),
             logs: RefCell::default(),
             chunks_added: Cell::default(),
             kept: Cell::default(),
@@ -158,7 +158,9 @@ impl RecordCache {
             return None;
         }
         self.start_watching();
-        self.0.arena.take(bytes, self.0.arena_bytes_max())
+        let buffer = self.0.arena.take(bytes, self.0.arena_bytes_max())?;
+        thresholds::reached(Guarded::ArenaBuffer);
+        Some(buffer)
     }
 
     /// The empty share of a log.

@@ -477,7 +477,7 @@ impl Recovery {
                     active.size_bytes,
                     self.rules.index_interval_bytes,
                 )?;
-                let end = last_batch_end(&file, &index, base_offset, active.size_bytes)?;
+                let end = last_batch_end(&file, base_offset, active.size_bytes)?;
                 Ok((index, end))
             }
             other => Err(other),
@@ -611,8 +611,11 @@ impl Recovery {
             if self.purpose == Purpose::Replay {
                 continue; // the replay syncs everything at once at its end
             }
-            // If no batch was checked, the recovery point is the end of the log, and there is nothing to sync.
-            if checked.batch_count > 0 || checked.valid_bytes < segment.size_bytes || !is_tail_only {
+            // Also without a batch behind the recovery point. The last process may have truncated the segment to there
+            // without a sync. A power cut would bring the old records back, in place of those that the journal has next.
+            let looks_synced =
+                checked.batch_count == 0 && checked.valid_bytes == segment.size_bytes && is_tail_only;
+            if !(planted::is(Bug::TruncationNotSyncedAtStart) && looks_synced) {
                 file.sync_data_blocking()
                     .map_err(|source| self.io("sync segment", source))?;
             }

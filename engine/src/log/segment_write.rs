@@ -29,6 +29,7 @@ use reactor::{AlignedBuf, BLOCK_BYTES, DirectFile, File};
 use super::record_cache::RecordCache;
 use super::tail_cache::Unwritten;
 use crate::planted::{self, Bug};
+use crate::thresholds::{self, Guarded};
 
 /// Size of one request to the disk. Several are in flight.
 const PIECE_BYTES: u64 = 1 << 20;
@@ -122,6 +123,7 @@ impl SegmentWrite {
         let mut writes = Vec::new();
         while position < self.end {
             if !writes.is_empty() {
+                thresholds::reached(Guarded::SplitDirectWrite);
                 reactor::yield_turn().await; // the disk starts while the next piece is copied
             }
             let new = last_block.len()..last_block.len() + self.next_piece_bytes();
@@ -185,7 +187,7 @@ impl SegmentWrite {
 
     /// A piece has whole batches, because readers get each batch as one slice of memory. Only a huge batch is split.
     fn next_piece_bytes(&self) -> usize {
-        let piece_bytes = planted::limit(PIECE_BYTES, PIECE_BYTES_SIMULATED) as usize;
+        let piece_bytes = thresholds::pick(PIECE_BYTES, PIECE_BYTES_SIMULATED) as usize;
         let mut sizes = self.batches.iter().map(Bytes::len);
         let mut bytes = sizes.next().unwrap_or(0);
         if bytes > UNSPLIT_PIECES_MAX * piece_bytes {

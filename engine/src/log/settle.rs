@@ -11,6 +11,7 @@ use super::handle::Inner;
 use super::segment_write::SegmentWrite;
 use super::state::{JournalPort, State};
 use crate::planted::{self, Bug};
+use crate::thresholds::{self, Guarded};
 
 /// Batches in one write: half of the kernel's limit.
 const SLICES_MAX: usize = 512;
@@ -38,12 +39,17 @@ impl State {
     /// sync instead, once it has enough for one.
     pub(super) fn is_write_due(&mut self) -> bool {
         let waiting = self.active.tail.waiting_bytes();
-        if waiting < planted::limit(WRITE_BEHIND_BYTES, WRITE_BEHIND_BYTES_SIMULATED) {
+        if waiting < thresholds::pick(WRITE_BEHIND_BYTES, WRITE_BEHIND_BYTES_SIMULATED) {
             return false;
         }
         let is_direct = self.may_leave_tail_to_sync();
-        let direct_behind_bytes = planted::limit(DIRECT_BEHIND_BYTES, DIRECT_BEHIND_BYTES_SIMULATED);
-        self.is_flush_due |= is_direct && waiting >= direct_behind_bytes;
+        let direct_behind_bytes = thresholds::pick(DIRECT_BEHIND_BYTES, DIRECT_BEHIND_BYTES_SIMULATED);
+        if !is_direct {
+            thresholds::reached(Guarded::WriteBehind);
+        } else if waiting >= direct_behind_bytes {
+            thresholds::reached(Guarded::DirectBehind);
+            self.is_flush_due = true;
+        }
         !is_direct
     }
 
@@ -57,7 +63,7 @@ impl State {
     /// Whether syncs write the tail with O_DIRECT if it has enough bytes.
     fn is_written_directly(&self) -> bool {
         // Late readers are faster if the page cache has the next records.
-        let remembered_ms = planted::limit(READERS_REMEMBERED_MS, READERS_REMEMBERED_MS_SIMULATED);
+        let remembered_ms = thresholds::pick(READERS_REMEMBERED_MS, READERS_REMEMBERED_MS_SIMULATED);
         let has_late_readers = self.active.read_behind_tail.is_some_and(|read| {
             reactor::now().saturating_since(read).as_millis() < u128::from(remembered_ms)
         });
@@ -77,6 +83,9 @@ impl State {
         }
         let direct = self.active.segment.direct_file(&self.dir)?;
         let file = self.active.segment.file(&self.dir).ok()?;
+        if self.active.read_behind_tail.is_some() {
+            thresholds::reached(Guarded::LateReaderForgotten);
+        }
         self.allocate_ahead(&file, self.active.tail.written() + unwritten);
         let write = SegmentWrite::new(direct, self.active.tail.begin_direct_write());
         self.active.allocated_bytes = self.active.allocated_bytes.max(write.file_bytes());

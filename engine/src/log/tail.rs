@@ -160,17 +160,19 @@ fn confirm_largest<S: ByteSource + ?Sized>(
     }
 }
 
-/// The end of a segment whose index was just built, so that the scan is short.
-pub(crate) fn last_batch_end(
-    file: &File,
-    index: &SegmentIndex,
-    base_offset: Offset,
-    size_bytes: u64,
-) -> Result<Offset, ScanError> {
+/// The end of a segment whose index file was missing or wrong. No checksum covers a base offset, so the last one must
+/// follow the batch before it. Otherwise the log would assign offsets a second time.
+pub(crate) fn last_batch_end(file: &File, base_offset: Offset, size_bytes: u64) -> Result<Offset, ScanError> {
     let mut window = Window::new(file, size_bytes, SCAN_BYTES);
-    let mut position = index.offsets.last().map_or(0, |entry| entry.position.into());
-    let mut end_offset = base_offset;
+    let (mut position, mut end_offset) = (0, base_offset);
     while let Some(batch) = window.header(position)? {
+        if batch.end() == size_bytes && batch.header.base_offset() < end_offset {
+            let damage = Damage::OffsetFalls {
+                expected: end_offset,
+                found: batch.header.base_offset(),
+            };
+            return Err(DamageAt { position, damage }.into());
+        }
         end_offset = batch.header.next_offset();
         position = batch.end();
     }

@@ -4,6 +4,8 @@
 //! Checked after every step: every later leader has all records that a leader reported as committed, and replicas agree
 //! up to the lower of their high watermarks.
 
+mod schedules;
+
 use std::collections::VecDeque;
 use std::time::Duration;
 
@@ -229,6 +231,10 @@ impl World {
     fn sync(&mut self, id: usize) {
         let unsynced = self.brokers[id].log.records.len() - self.brokers[id].log.durable;
         let more = self.below(unsynced + 1);
+        self.sync_records(id, more);
+    }
+
+    fn sync_records(&mut self, id: usize, more: usize) {
         let broker = &mut self.brokers[id];
         broker.log.durable += more;
         if let Role::Leader(leader) = &mut broker.role {
@@ -270,6 +276,10 @@ impl World {
             }
             _ => self.messages.swap_remove(at),
         };
+        self.receive(message);
+    }
+
+    fn receive(&mut self, message: Message) {
         match message {
             Message::Fetch {
                 from,
@@ -414,17 +424,22 @@ impl World {
                 Some(LeaderAction::HighWatermark(offset)) => {
                     assert!(offset.0 >= broker.high_watermark);
                     broker.high_watermark = offset.0;
-                    let committed = &broker.log.records[..offset.0 as usize];
-                    for (at, record) in committed.iter().enumerate() {
-                        match self.acknowledged.get(at) {
-                            Some(known) => assert_eq!(
-                                known, record,
-                                "different records were acknowledged at offset {at}"
-                            ),
-                            None => self.acknowledged.push(*record),
-                        }
-                    }
+                    self.acknowledge(id, offset);
                 }
+            }
+        }
+    }
+
+    /// A leader's high watermark is at `offset`. Producers and consumers rely on the records below it.
+    fn acknowledge(&mut self, id: usize, offset: Offset) {
+        let committed = &self.brokers[id].log.records[..offset.0 as usize];
+        for (at, record) in committed.iter().enumerate() {
+            match self.acknowledged.get(at) {
+                Some(known) => assert_eq!(
+                    known, record,
+                    "different records were acknowledged at offset {at}"
+                ),
+                None => self.acknowledged.push(*record),
             }
         }
     }
@@ -463,7 +478,11 @@ impl World {
             .map(|id| id.0 as usize)
             .collect();
         let chosen = self.below(candidates.len());
-        self.decided.leader = candidates.get(chosen).copied();
+        self.set_leader(candidates.get(chosen).copied());
+    }
+
+    fn set_leader(&mut self, leader: Option<usize>) {
+        self.decided.leader = leader;
         self.decided.state.leader_epoch.0 += 1;
         self.elections += 1;
         if let Some(leader) = self.decided.leader {
@@ -505,10 +524,15 @@ impl World {
     fn crash(&mut self, id: usize) {
         let unsynced = self.brokers[id].log.records.len() - self.brokers[id].log.durable;
         let kept = self.below(unsynced + 1);
+        self.restart_with(id, self.brokers[id].log.durable + kept);
+    }
+
+    /// The broker starts again with this number of records.
+    fn restart_with(&mut self, id: usize, record_count: usize) {
         self.next_broker_epoch += 1;
         let epoch = BrokerEpoch(self.next_broker_epoch);
         let broker = &mut self.brokers[id];
-        broker.log.truncate(broker.log.durable + kept);
+        broker.log.truncate(record_count);
         // The checkpointed high watermark is older than the log.
         broker.high_watermark = broker.high_watermark.min(broker.log.records.len() as i64) / 2;
         broker.role = Role::Idle;
@@ -547,8 +571,10 @@ impl World {
                 let own = BrokerId(id as i32);
                 let known = Offset(broker.high_watermark);
                 let leader = Leader::new(now, own, LAG, state, end, broker.log.ends(), known);
-                broker.high_watermark = leader.high_watermark().0.max(broker.high_watermark);
+                let high_watermark = leader.high_watermark();
+                broker.high_watermark = high_watermark.0.max(broker.high_watermark);
                 broker.role = Role::Leader(Box::new(leader));
+                self.acknowledge(id, high_watermark);
             }
             Role::Follower(peer) => {
                 if !is_same_epoch {

@@ -1,15 +1,15 @@
-//! A power cut at each operation of a start, and the next start; a start whose disk returns read errors.
+//! Power cuts at chosen moments, and the next start; a start whose disk returns read errors.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::rc::Rc;
 
 use engine::journal::{Journal, JournalConfig, Owner, Replayed, replay};
-use engine::log::{Log, OpenState, partition_metadata};
-use reactor::disk;
-use reactor::sim::{Faults, Halt, HaltAfter, Outcome, SimConfig, SimDisk, run};
-use types::{LeaderEpoch, Offset};
+use engine::log::{Log, LogConfig, OpenState, partition_metadata};
+use reactor::sim::{Faults, Halt, HaltAfter, Latency, Outcome, SimConfig, SimDisk, run};
+use reactor::{File, OpenMode, disk};
+use types::{LeaderEpoch, Offset, Timestamp};
 
-use super::support::{batch, config, offsets, produce, small_journal, topic_id};
+use super::support::{NOW, append, batch, config, offsets, produce, small_journal, topic_id};
 
 const LOG_DIR: &str = "/data";
 const TOPIC: &str = "t";
@@ -23,6 +23,26 @@ fn two_files() -> JournalConfig {
     }
 }
 
+fn log_dir() -> PathBuf {
+    Path::new(LOG_DIR).join(format!("{TOPIC}-0"))
+}
+
+fn create_log_dir() {
+    let dir = log_dir();
+    disk::create_dir_all(&dir).unwrap();
+    let metadata = partition_metadata::encode(topic_id(TOPIC));
+    disk::write_atomic(&dir.join("partition.metadata"), metadata.as_bytes()).unwrap();
+    for dir in dir.ancestors() {
+        disk::sync_dir(dir).unwrap();
+    }
+}
+
+async fn open(config: LogConfig, journal: Option<&Journal>) -> Log {
+    let dir = log_dir();
+    let opened = Log::open(&dir, Rc::new(config), OpenState::default(), journal).await;
+    opened.expect("the log opens").0
+}
+
 /// A follower had offsets 0 to 29, truncated to 20, and appended two others in the next epoch. Then the power failed.
 /// The truncated records are in the second file of the journal. The reset and all later entries are in the first file,
 /// which was free by then.
@@ -30,17 +50,9 @@ fn after_a_cut() -> SimDisk {
     let disk = SimDisk::new();
     let machine = disk.clone();
     let outcome = run(&disk, SimConfig::new(7), async move {
-        let dir = Path::new(LOG_DIR).join(format!("{TOPIC}-0"));
-        disk::create_dir_all(&dir).unwrap();
-        let metadata = partition_metadata::encode(topic_id(TOPIC));
-        disk::write_atomic(&dir.join("partition.metadata"), metadata.as_bytes()).unwrap();
-        for dir in dir.ancestors() {
-            disk::sync_dir(dir).unwrap();
-        }
+        create_log_dir();
         let journal = Journal::open(Path::new(LOG_DIR), 0, two_files()).await.unwrap();
-        let (log, _) = Log::open(&dir, Rc::new(config()), OpenState::default(), Some(&journal))
-            .await
-            .unwrap();
+        let log = open(config(), Some(&journal)).await;
         for _ in 0..16 {
             produce(&log, batch(1, 900, None)).await;
         }
@@ -89,7 +101,7 @@ fn log_bytes(disk: &SimDisk) -> Vec<u8> {
 }
 
 #[test]
-fn a_replay_cut_off_anywhere_brings_nothing_back_that_was_cut() {
+pub fn a_replay_cut_off_anywhere_brings_nothing_back_that_was_cut() {
     let crashed = after_a_cut();
     let whole = crashed.fork();
     let replayed = start(&whole, None).unwrap();
@@ -105,14 +117,172 @@ fn a_replay_cut_off_anywhere_brings_nothing_back_that_was_cut() {
         });
         let is_cut_off = start(&disk, halt_after).is_none();
         let again = start(&disk, None).unwrap();
-        assert_eq!(again.batches_without_place, 0, "cut off at operation {operation}");
-        assert!(log_bytes(&disk) == expected, "cut off at operation {operation}");
+        assert!(
+            log_bytes(&disk) == expected,
+            "truncated records are replayed, operation {operation}"
+        );
+        assert_eq!(
+            again.batches_without_place, 0,
+            "truncated records are replayed, operation {operation}"
+        );
         if !is_cut_off {
             break;
         }
         operation += 1;
     }
     assert!(operation > 5, "a replay is several operations: {operation}");
+}
+
+/// Several writes of the journal are in flight, and the disk finishes them in any order. The power fails as soon as the
+/// last of them is acknowledged. A replay cannot place that batch if an earlier one is missing.
+#[test]
+pub fn a_batch_is_not_acknowledged_before_the_journal_has_the_earlier_ones() {
+    const BATCHES: i64 = 4;
+    for seed in 0..16 {
+        let disk = SimDisk::new();
+        let machine = disk.clone();
+        let uneven = SimConfig {
+            latency: Latency {
+                slow_ppm: 300_000,
+                ..Latency::default()
+            },
+            ..SimConfig::new(seed)
+        };
+        let outcome = run(&disk, uneven, async move {
+            create_log_dir();
+            let one_batch_per_write = JournalConfig {
+                group_bytes_max: 4 << 10,
+                ..two_files()
+            };
+            let journal = Journal::open(Path::new(LOG_DIR), 0, one_batch_per_write)
+                .await
+                .unwrap();
+            let log = open(config(), Some(&journal)).await;
+            for _ in 0..BATCHES {
+                append(&log, batch(1, 3_000, None));
+            }
+            let acknowledged = log.commit(Offset(BATCHES));
+            // A small group is written beside others only if a later one waits.
+            append(&log, batch(1, 3_000, None));
+            acknowledged.await.unwrap();
+            machine.halt(Halt::PowerCut);
+        });
+        assert_eq!(outcome.unwrap(), Outcome::PowerCut);
+        start(&disk, None).unwrap();
+        let found = offsets(&log_bytes(&disk));
+        assert!(
+            found.starts_with(&Vec::from_iter(0..BATCHES)),
+            "seed {seed}: acknowledged records are lost: {found:?}"
+        );
+    }
+}
+
+/// All records of a log expire. The power fails, and the file system keeps the removals in the directory but no new
+/// entry that was not synced. The simulated disk alone keeps the changes of a directory in their order.
+#[test]
+pub fn retention_leaves_a_segment_that_tells_the_next_offset() {
+    let expiring = || LogConfig {
+        retention_ms: 1,
+        ..config()
+    };
+    for seed in 0..8 {
+        let disk = SimDisk::new();
+        let machine = disk.clone();
+        let outcome = run(&disk, SimConfig::new(seed), async move {
+            create_log_dir();
+            let log = open(expiring(), None).await;
+            produce(&log, batch(3, 100, None)).await;
+            let remove = || {
+                log.apply_retention(Timestamp(NOW.0 + 1_000))
+                    .unwrap()
+                    .segments_removed
+            };
+            assert_eq!(remove(), 0, "the first call rolls the segment");
+            while remove() == 0 {
+                log.sync().await.unwrap();
+            }
+            machine.halt(Halt::Kill);
+        });
+        assert_eq!(outcome.unwrap(), Outcome::Killed);
+        let durable = disk.durable_names(&log_dir());
+        let mut unsynced = disk.names(&log_dir());
+        unsynced.retain(|name| !durable.contains(name));
+        let end = run(&disk, SimConfig::new(2), async move {
+            for name in unsynced {
+                disk::remove_file(&log_dir().join(name)).unwrap();
+            }
+            open(expiring(), None).await.end_offset()
+        });
+        assert_eq!(
+            end.unwrap(),
+            Outcome::Done(Offset(3)),
+            "offsets are assigned twice"
+        );
+    }
+}
+
+/// A truncation to the recovery point had shortened the segment but not synced it when the process was killed. The next
+/// start had no batch to check, and synced nothing. A later power cut brought the truncated records back, in place of
+/// acknowledged ones that only the journal had (simulation seed 33030).
+#[test]
+pub fn a_start_syncs_the_length_of_a_segment_without_new_batches() {
+    let segment = log_dir().join("00000000000000000000.log");
+    for kept in [0, 1] {
+        let disk = SimDisk::new();
+        let outcome = run(&disk, SimConfig::new(1), async {
+            create_log_dir();
+            let log = open(config(), None).await;
+            produce(&log, batch(1, 100, None)).await;
+            produce(&log, batch(1, 100, None)).await;
+            let file = File::open(&segment, OpenMode::ReadWrite).unwrap();
+            file.set_len(log.size_bytes() / 2 * kept).unwrap();
+        });
+        assert_eq!(outcome.unwrap(), Outcome::Done(()));
+        let end = run(&disk, SimConfig::new(2), async {
+            let start = OpenState {
+                recovery_point: Some(Offset(kept as i64)),
+                ..OpenState::default()
+            };
+            let (log, _) = Log::open(&log_dir(), Rc::new(config()), start, None)
+                .await
+                .unwrap();
+            log.end_offset()
+        });
+        assert_eq!(end.unwrap(), Outcome::Done(Offset(kept as i64)));
+        assert!(
+            disk.durable(&segment) == disk.cached(&segment),
+            "truncated records can come back behind {kept} batches"
+        );
+    }
+}
+
+/// A flipped bit lowered the base offset of the last batch. The start after a clean stop distrusted the index, believed
+/// the batch, and ended the log before intact records (simulation seed 8640).
+#[test]
+fn a_lowered_last_offset_costs_only_its_batch() {
+    let disk = SimDisk::new();
+    let machine = disk.clone();
+    let end = run(&disk, SimConfig::new(1), async move {
+        create_log_dir();
+        let log = open(config(), None).await;
+        for _ in 0..7 {
+            produce(&log, batch(1, 900, None)).await;
+        }
+        let lowest_offset_byte = log.size_bytes() / 7 * 6 + 7;
+        log.close().await.unwrap();
+        let segment = log_dir().join("00000000000000000000.log");
+        assert!(machine.flip_bit(&segment, lowest_offset_byte, 2), "6 becomes 2");
+        let start = OpenState {
+            clean: true,
+            recovery_point: Some(Offset(7)),
+            ..OpenState::default()
+        };
+        let (log, _) = Log::open(&log_dir(), Rc::new(config()), start, None)
+            .await
+            .unwrap();
+        log.end_offset()
+    });
+    assert_eq!(end.unwrap(), Outcome::Done(Offset(6)));
 }
 
 /// A read error while the start read the epochs from the batches counted as the end of the log. The later epochs were
@@ -132,7 +302,7 @@ fn a_start_knows_the_epochs_or_fails() {
             ..SimConfig::new(seed)
         };
         let outcome = run(&whole.fork(), config, async {
-            let dir = Path::new(LOG_DIR).join(format!("{TOPIC}-0"));
+            let dir = log_dir();
             disk::remove_file(&dir.join("leader-epoch-checkpoint")).unwrap();
             let start = OpenState {
                 recovery_point: Some(Offset(22)),

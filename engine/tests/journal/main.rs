@@ -2,6 +2,8 @@
 
 mod alone;
 mod interrupted;
+#[cfg(feature = "planted-bugs")]
+mod planted;
 mod recent_records;
 mod replay;
 mod set_aside;

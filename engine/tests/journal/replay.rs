@@ -49,7 +49,7 @@ fn what_segments_lack_after_a_kill_comes_back_from_the_journal() {
 }
 
 #[test]
-fn a_snapshot_that_power_left_hides_no_abort_marker() {
+pub fn a_snapshot_that_power_left_hides_no_abort_marker() {
     // The marker is in the journal, but its entry in the transaction index was only in the page cache. A start read the
     // producers from a later snapshot, and so did not write the entry again.
     run(async {
@@ -75,7 +75,7 @@ fn a_snapshot_that_power_left_hides_no_abort_marker() {
         let (log, _) = crash.log_with("t", config(), start, &journal).await;
         log.set_high_watermark(log.end_offset());
         let told = log.aborted_transactions(Offset(0), log.end_offset()).unwrap();
-        assert_eq!(told, expected);
+        assert_eq!(told, expected, "an aborted transaction counts as committed");
     });
 }
 

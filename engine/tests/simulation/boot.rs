@@ -7,7 +7,7 @@ use std::rc::Rc;
 
 use engine::directory::{DataDirectory, DirectoryError, PartitionCheckpoint};
 use engine::journal::{Journal, Owner, Replayed, replay};
-use engine::log::{Log, OpenError, OpenState, RecoveryReport};
+use engine::log::{Log, OpenError, OpenState, RecoveryReport, partition_metadata};
 use reactor::background;
 use reactor::sim::Faults;
 use types::{LeaderEpoch, PartitionId, TopicIdPartition, TopicPartition};
@@ -257,6 +257,16 @@ fn refused(world: &World, error: &str) {
     );
 }
 
+/// Completes an interrupted creation, as the broker does before it opens a log. Without its topic id a log has no journal.
+fn name_topic(dir: &Path) -> std::io::Result<()> {
+    let path = dir.join("partition.metadata");
+    if reactor::disk::exists(&path) {
+        return Ok(());
+    }
+    reactor::disk::sync_dir(Path::new(DATA))?;
+    reactor::disk::write_atomic(&path, partition_metadata::encode(TOPIC_ID).as_bytes())
+}
+
 /// Opens a log and holds it against its model.
 async fn open_log(
     world: &Rc<World>,
@@ -271,6 +281,10 @@ async fn open_log(
     };
     let state = start_of(directory, replayed, &partition);
     let dir = directory.partition_dir(&partition);
+    if let Err(error) = name_topic(&dir) {
+        refused(world, &error.to_string());
+        return None;
+    }
     let opened: Result<(Log, RecoveryReport), OpenError> = Log::open(&dir, config, state, journal).await;
     match opened {
         Ok((log, report)) => {

@@ -22,7 +22,6 @@ pub const IDEMPOTENT: &str = "recovery is idempotent";
 pub const SEQUENCES: &str = "producer state refuses duplicates and takes the next sequence";
 pub const TYPED_ERRORS: &str = "errors are those of a disk that fails";
 pub const FAILED_SYNC: &str = "after a failed sync nothing is acknowledged";
-pub const NO_PANIC: &str = "no panic";
 pub const COMPACTION: &str = "compaction keeps the last record of every key";
 pub const LIVENESS: &str = "a healthy log takes appends";
 

@@ -1,11 +1,13 @@
 //! What must hold of transactions: what is stable, what the log tells of aborted ones, and what a reader of committed records gets.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
 
 use engine::batch::{Batch, ControlRecordType};
 use engine::log::{AbortedTransaction, Log, ReadError};
 use types::{Offset, ProducerId};
 
+use crate::boot::DATA;
 use crate::model::{Dump, LogModel, rows_of};
 use crate::transactions::{EndedTransaction, Fate, Role};
 use crate::world::World;
@@ -32,12 +34,24 @@ pub fn check_loaded(world: &World, model: &mut LogModel, log: &Log) {
     model.learn_transactions();
     model.loaded_from = model.loaded_from.max(log.start_offset());
     model.loaded_to = log.end_offset();
+    model.loaded_snapshot = newest_snapshot(world, model);
     let told = told_open(log);
     if model.tells_transactions() {
         check_open(world, model, &told);
     }
     model.transactions.adopt(&told);
     check_stable(world, model, log);
+}
+
+/// The log has read the markers from this offset on.
+fn newest_snapshot(world: &World, model: &LogModel) -> Offset {
+    let names = world
+        .disk
+        .names(&Path::new(DATA).join(model.partition.to_string()));
+    let offsets = names
+        .iter()
+        .filter_map(|name| name.strip_suffix(".snapshot")?.parse().ok());
+    Offset(offsets.max().unwrap_or(0))
 }
 
 fn check_open(world: &World, model: &LogModel, told: &[(ProducerId, Offset)]) {
@@ -72,8 +86,11 @@ pub fn check_stable(world: &World, model: &LogModel, log: &Log) {
     };
     let expected = stable(high_watermark);
     let found = log.last_stable_offset();
-    // A snapshot of the producers does not tell which markers are replicated.
-    let is_right = found == expected || model.loaded_to > high_watermark && found == stable(model.loaded_to);
+    // A snapshot of the producers does not tell which markers before it are replicated. And a load knows no transaction whose
+    // batches are all before the log start.
+    let is_stable_from = |known_from: Offset| known_from > high_watermark && found == stable(known_from);
+    let is_right =
+        found == expected || is_stable_from(model.loaded_snapshot) || is_stable_from(model.loaded_to);
     world.require(is_right || model.rotted, STABLE, || {
         format!(
             "{}: last stable offset {found}, expected {expected}; high watermark {high_watermark}, log start {start}",

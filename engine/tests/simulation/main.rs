@@ -9,8 +9,6 @@ mod faults;
 mod invariants;
 mod isolation;
 mod model;
-#[cfg(feature = "planted-bugs")]
-mod planted;
 mod seed;
 mod transactional;
 mod transactions;
@@ -20,33 +18,50 @@ mod world;
 use std::process::ExitCode;
 use std::time::Duration;
 
+use engine::planted::{Bug, plant};
 use reactor::sim::seeds::{self, Report, Simulation};
 
 use crate::world::Figures;
+
+/// A hunt must find each planted bug within this number of seeds.
+const HUNTED_SEEDS_MAX: u64 = 5_000;
 
 struct Engine;
 
 impl Simulation for Engine {
     type Figures = Figures;
+    type Bug = Bug;
+    const NAME: &'static str = "engine";
     const SEEDS: u64 = 2_000;
     /// One takes some 30 ms.
     const SEED_MAX: Duration = Duration::from_secs(300);
-    const COMMAND: &'static str = "cargo test -p engine --test simulation";
 
-    fn run(seed: u64, is_traced: bool) -> Report<Figures> {
+    fn command() -> String {
+        "cargo test -p engine --features planted-bugs --test simulation".to_owned()
+    }
+
+    fn bugs() -> Vec<Bug> {
+        Bug::ALL.to_vec()
+    }
+
+    fn run(seed: u64, bug: Option<Bug>, is_traced: bool) -> Report<Figures> {
+        plant(bug);
         seed::run_seed(seed, is_traced)
     }
 
     fn print(figures: &[Figures]) {
         world::print_sum(figures);
     }
+
+    fn unreached(figures: &[Figures]) -> Vec<&'static str> {
+        world::unreached(figures)
+    }
 }
 
 fn main() -> ExitCode {
     std::panic::set_hook(Box::new(|_| {})); // a panic is a violation, told with its seed
-    #[cfg(feature = "planted-bugs")]
     if std::env::args().any(|argument| argument == "planted") {
-        return planted::hunt_all();
+        return seeds::hunt::<Engine>(Bug::OF_ENGINE, HUNTED_SEEDS_MAX);
     }
     seeds::run::<Engine>()
 }

@@ -145,6 +145,8 @@ pub struct LogModel {
     pub loaded_from: Offset,
     /// End of the log at the last start or cut.
     pub loaded_to: Offset,
+    /// Offset of the newest producer snapshot at the last start or cut.
+    pub loaded_snapshot: Offset,
     /// It is being cut: nothing else happens to it.
     pub is_frozen: bool,
     /// How often it was cut.
@@ -177,6 +179,7 @@ impl LogModel {
             before_start: Vec::new(),
             loaded_from: Offset(0),
             loaded_to: Offset(0),
+            loaded_snapshot: Offset(0),
             is_frozen: false,
             cuts: 0,
             rotted: false,

@@ -5,17 +5,26 @@ use std::path::PathBuf;
 use std::rc::Rc;
 
 use engine::log::Durability;
-use reactor::sim::seeds::Report;
+use engine::thresholds::{self, Guarded};
+use reactor::sim::seeds::{NO_PANIC, Report, Violation};
 use reactor::sim::{Chance, Halt, HaltAfter, Outcome, SimConfig, run};
 
 use crate::boot::{self, BootPlan, DATA};
 use crate::faults::{self, Mix};
-use crate::invariants::{IDEMPOTENT, LIVENESS, NO_PANIC};
+use crate::invariants::{IDEMPOTENT, LIVENESS};
 use crate::model::LogModel;
 use crate::world::{Figures, World};
 
-/// Runs one seed.
+/// One in this many seeds keeps the thresholds of the product. The others lower them, so that their small logs reach the
+/// paths of large ones.
+const PRODUCT_THRESHOLDS_EVERY: u64 = 9;
+
+/// Runs one seed, on a thread that has run no other.
 pub fn run_seed(seed: u64, trace: bool) -> Report<Figures> {
+    let has_product_thresholds = seed.is_multiple_of(PRODUCT_THRESHOLDS_EVERY);
+    if !has_product_thresholds {
+        thresholds::lower();
+    }
     let mut chance = Chance::new(seed);
     let mix = Mix::of(&mut chance);
     let logs = (0..1 + chance.below(3) as i32)
@@ -43,11 +52,7 @@ pub fn run_seed(seed: u64, trace: bool) -> Report<Figures> {
     let caught = catch_unwind(AssertUnwindSafe(|| lives.all()));
     world.is_running.set(false);
     if let Err(panic) = caught {
-        let text = panic
-            .downcast_ref::<String>()
-            .cloned()
-            .or_else(|| panic.downcast_ref::<&str>().map(|text| (*text).to_owned()));
-        world.violate(NO_PANIC, || text.unwrap_or_else(|| "a panic".to_owned()));
+        world.violate(NO_PANIC, || Violation::of_panic(&*panic).text);
     }
     let counts = world.disk.counts();
     world.count(|figures| {
@@ -56,6 +61,14 @@ pub fn run_seed(seed: u64, trace: bool) -> Report<Figures> {
         figures.sync_errors = counts.sync_errors;
         figures.write_errors = counts.write_errors;
         figures.read_errors = counts.read_errors;
+        figures.product_thresholds = u64::from(has_product_thresholds);
+        figures.arena_buffers = thresholds::count(Guarded::ArenaBuffer);
+        figures.split_direct_writes = thresholds::count(Guarded::SplitDirectWrite);
+        figures.writes_behind = thresholds::count(Guarded::WriteBehind);
+        figures.direct_writes_behind = thresholds::count(Guarded::DirectBehind);
+        figures.readers_forgotten = thresholds::count(Guarded::LateReaderForgotten);
+        figures.epochs_of_large_logs = thresholds::count(Guarded::EpochsOfLargeLog);
+        figures.file_system_syncs = thresholds::count(Guarded::FileSystemSync);
     });
     let figures = *world.figures.borrow();
     Report {

@@ -39,8 +39,14 @@ macro_rules! figures {
                 let sum: u64 = figures.iter().map(|figures| figures.$name).sum();
                 let seeds = figures.iter().filter(|figures| figures.$name > 0).count();
                 let percent = seeds * 100 / figures.len().max(1);
-                println!("{:>16} {sum:>9}  in {percent:>3} % of the seeds", stringify!($name));
+                println!("{:>21} {sum:>9}  in {percent:>3} % of the seeds", stringify!($name));
             )*
+        }
+
+        /// The figures that came up in no seed.
+        pub fn unreached(figures: &[Figures]) -> Vec<&'static str> {
+            let all = [$((stringify!($name), figures.iter().any(|figures| figures.$name > 0)),)*];
+            all.iter().filter(|(_, is_reached)| !is_reached).map(|(name, _)| *name).collect()
         }
     };
 }
@@ -73,6 +79,14 @@ figures! {
     read_errors,
     replayed,
     page_cache,
+    product_thresholds,
+    arena_buffers,
+    split_direct_writes,
+    writes_behind,
+    direct_writes_behind,
+    readers_forgotten,
+    epochs_of_large_logs,
+    file_system_syncs,
 }
 
 impl World {

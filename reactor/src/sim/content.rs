@@ -103,10 +103,19 @@ impl Content {
         self.change(Change::Write { offset, bytes });
     }
 
+    /// The kernel writes the inode also if the length stays the same. That repairs a length that a failed sync has lost.
     pub(super) fn set_len(&mut self, len: usize) {
-        if len != self.cached.len() {
+        if len != self.cached.len() || len != self.len_after_sync() {
             self.change(Change::SetLen(len));
         }
+    }
+
+    fn len_after_sync(&self) -> usize {
+        let changes = self.pending.iter();
+        changes.fold(self.durable.len(), |len, (_, change)| match change {
+            Change::Write { offset, bytes } => len.max(offset + bytes.len()),
+            Change::SetLen(new) => *new,
+        })
     }
 
     fn change(&mut self, change: Change) {

@@ -4,6 +4,7 @@ use std::path::Path;
 use std::sync::{Arc, Mutex, MutexGuard};
 
 use super::config::{Faults, Halt};
+use super::directory::{Directory, Entries};
 use super::machine::{Counts, Machine};
 
 /// A simulated disk, which survives the runs on it. Clones share the disk. The model is in [the module's
@@ -124,13 +125,22 @@ impl SimDisk {
 
     /// The names in a directory. Does not count as an operation.
     pub fn names(&self, path: &Path) -> Vec<String> {
+        self.names_of(path, Directory::cached)
+    }
+
+    /// The names in a directory that are on the disk. Does not count as an operation.
+    pub fn durable_names(&self, path: &Path) -> Vec<String> {
+        self.names_of(path, Directory::durable)
+    }
+
+    fn names_of(&self, path: &Path, entries: fn(&Directory) -> &Entries) -> Vec<String> {
         let mut machine = self.machine();
         let Ok(node) = machine.find(path) else {
             return Vec::new();
         };
         machine
             .directory(node)
-            .map(|directory| directory.cached().keys().cloned().collect())
+            .map(|directory| entries(directory).keys().cloned().collect())
             .unwrap_or_default()
     }
 }

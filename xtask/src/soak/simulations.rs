@@ -18,7 +18,7 @@ const FINDING: &str = "finding: ";
 const ENGINE_HUNT_SEEDS: &str = "3000";
 
 /// Each simulation with its seeds in one round, which take some seconds.
-const ROUND: [(&str, u64); 11] = [
+const ROUND: [(&str, u64); 12] = [
     ("engine", 500),
     ("quorum", 1000),
     ("faults", 200),
@@ -30,6 +30,7 @@ const ROUND: [(&str, u64); 11] = [
     ("takeover", 10),
     ("restarts", 5),
     ("full-store", 10),
+    ("late-fetch", 10),
 ];
 
 pub fn prepare() -> Done {
@@ -72,7 +73,7 @@ fn simulation(name: &str) -> Command {
         "engine" => build::test_target("simulation", &[]),
         "quorum" => {
             let mut test = build::tests();
-            test.args(["--lib", "--", "--nocapture", "quorum::sim::QUORUM_TEST"]);
+            test.args(["--lib", "--", "--nocapture", "quorum::sim::seeds"]);
             test
         }
         scenario => build::test_target("cluster_simulation", &[scenario]),

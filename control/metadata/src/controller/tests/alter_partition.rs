@@ -3,6 +3,8 @@
 use super::*;
 use types::{BrokerEpoch, BrokerId, ErrorCode, PartitionEpoch, PartitionId};
 
+const ELECTABLE: &str = "a replica without the committed records can be elected";
+
 fn cluster() -> Cluster {
     let mut cluster = Cluster::new(4, "");
     cluster
@@ -123,8 +125,37 @@ fn rebooted_replica_rejoins_only_with_its_new_epoch() {
     cluster.register(3, 2, PreviousShutdown::Unclean);
     cluster.pass(100, &[1, 2, 3]);
     let result = cluster.alter_partition(stale).map_err(|error| error.code);
+    assert_eq!(cluster.shape("t", 0).1, [1, 2], "{ELECTABLE}");
     assert_eq!(result, Err(ErrorCode::IneligibleReplica));
     cluster.set_isr("t", 0, &[1, 2, 3]);
+}
+
+#[test]
+fn late_copy_of_a_request_brings_no_replica_back_into_the_isr() {
+    // The leader has committed records without broker 2 since it was removed again.
+    let mut cluster = cluster();
+    cluster.set_isr("t", 0, &[1]);
+    let request = cluster.ask_isr("t", 0, &[1, 2]);
+    cluster.alter_partition(request.clone()).expect("altered");
+    cluster.set_isr("t", 0, &[1]);
+    let result = cluster.alter_partition(request).map_err(|error| error.code);
+    cluster.kill(1);
+    assert_eq!(cluster.shape("t", 0).0, None, "{ELECTABLE}");
+    assert_eq!(result, Err(ErrorCode::InvalidUpdateVersion));
+}
+
+#[cfg(feature = "planted-bugs")]
+#[test]
+fn each_planted_bug_fails_its_schedule() {
+    use engine::planted::{Bug, assert_found};
+    for bug in Bug::OF_CONTROLLER_SCHEDULES {
+        let schedule = match bug {
+            Bug::PartitionEpochNotChecked => late_copy_of_a_request_brings_no_replica_back_into_the_isr,
+            Bug::IsrEpochsNotChecked => rebooted_replica_rejoins_only_with_its_new_epoch,
+            _ => panic!("{bug:?} has no schedule"),
+        };
+        assert_found(*bug, schedule, ELECTABLE);
+    }
 }
 
 #[test]

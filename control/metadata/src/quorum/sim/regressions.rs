@@ -8,15 +8,13 @@ use reactor::Instant;
 use types::{BrokerId, ControllerEpoch, DirectoryId, Offset};
 use uuid::Uuid;
 
-#[cfg(feature = "planted-bugs")]
 use super::founding;
 use crate::quorum::*;
 use crate::store::SnapshotId;
 use config::Endpoint;
 
 /// All schedules, for the planted bugs.
-#[cfg(feature = "planted-bugs")]
-pub(super) const SCHEDULES: &[(&str, fn())] = &[
+const SCHEDULES: &[(&str, fn())] = &[
     (
         "a vote is persisted before its answer",
         vote_is_persisted_before_its_answer,
@@ -91,6 +89,18 @@ pub(super) const SCHEDULES: &[(&str, fn())] = &[
         founding::replica_with_a_log_does_not_follow_a_younger_one,
     ),
 ];
+
+/// Schedules that find no bugs prove nothing. Each is also a test of its own, which passes without a bug.
+#[test]
+fn planted_bugs_are_found() {
+    for bug in planted::Bug::OF_QUORUM {
+        planted::plant(Some(*bug));
+        let mut schedules = SCHEDULES.iter();
+        let found = schedules.find(|(_, schedule)| std::panic::catch_unwind(schedule).is_err());
+        let (name, _) = found.unwrap_or_else(|| panic!("no schedule finds {bug:?}"));
+        println!("{bug:?}: {name}");
+    }
+}
 
 const DIRECTORY: u128 = 1000;
 

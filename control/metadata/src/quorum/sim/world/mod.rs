@@ -14,7 +14,6 @@ use types::{BrokerId, DirectoryId, Offset};
 use uuid::Uuid;
 
 pub(super) use self::plan::Plan;
-#[cfg(feature = "planted-bugs")]
 pub(super) use self::plan::hard;
 use super::check::Checker;
 use super::node::{Disk, Node, Waiting};

@@ -61,7 +61,6 @@ fn new_disks(voters: i32, changes: u64, wanted: u64) -> i32 {
 }
 
 /// Harsh schedules that reveal bugs soon: crashes during elections, slow disks, short calm phases.
-#[cfg(feature = "planted-bugs")]
 pub(crate) fn hard(seed: u64) -> Plan {
     let mut chance = Chance::new(!seed);
     let mut pick = |choices: &[u64]| choices[chance.below(choices.len() as u64) as usize];

@@ -1,0 +1,35 @@
+//! Planted bugs whose losses need an order of events that the simulation rarely or never draws.
+
+use engine::planted::{Bug, assert_found};
+
+use super::{interrupted, replay};
+
+#[test]
+fn each_planted_bug_fails_its_schedule() {
+    for bug in Bug::OF_DISK_SCHEDULES {
+        let (schedule, loss): (fn(), _) = match bug {
+            Bug::RetentionBeforeDirectorySync => (
+                interrupted::retention_leaves_a_segment_that_tells_the_next_offset,
+                "offsets are assigned twice",
+            ),
+            Bug::JournalAcknowledgedOutOfOrder => (
+                interrupted::a_batch_is_not_acknowledged_before_the_journal_has_the_earlier_ones,
+                "acknowledged records are lost",
+            ),
+            Bug::JournalVoidedByName => (
+                interrupted::a_replay_cut_off_anywhere_brings_nothing_back_that_was_cut,
+                "truncated records are replayed",
+            ),
+            Bug::SnapshotBehindReplay => (
+                replay::a_snapshot_that_power_left_hides_no_abort_marker,
+                "an aborted transaction counts as committed",
+            ),
+            Bug::TruncationNotSyncedAtStart => (
+                interrupted::a_start_syncs_the_length_of_a_segment_without_new_batches,
+                "truncated records can come back",
+            ),
+            _ => panic!("{bug:?} has no schedule"),
+        };
+        assert_found(*bug, schedule, loss);
+    }
+}
