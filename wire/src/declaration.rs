@@ -116,7 +116,7 @@ macro_rules! layouts {
                 $(
                     let default = Self::default();
                     $(if $(version >= $since &&)? self.$tagged != default.$tagged {
-                        let value = $crate::to_tagged::<$crate::layout!($($tag_layout)?), _>(&self.$tagged, version);
+                        let value = out.to_tagged::<$crate::layout!($($tag_layout)?), _>(&self.$tagged, version);
                         tags.push(($tag, value));
                     })*
                 )?

@@ -30,7 +30,7 @@ mod writer;
 pub use declaration::bounds;
 pub use limits::{ARRAY_ELEMENTS_MAX, STRING_BYTES_MAX, TAGGED_FIELDS_MAX};
 pub use reader::{Reader, Tag, UnknownTags, WireError};
-pub use value::{Plain, Value, to_tagged};
+pub use value::{Plain, Value};
 pub use writer::{Writer, prefix};
 
 /// The two encodings of messages.

@@ -247,17 +247,20 @@ impl<'a> Reader<'a> {
         Err(WireError::VarintTooLong { at })
     }
 
+    #[inline]
     pub fn str(&mut self) -> Result<&'a str> {
         let at = self.at;
         self.nullable_str()?.ok_or(WireError::UnexpectedNull { at })
     }
 
+    #[inline]
     pub fn nullable_str(&mut self) -> Result<Option<&'a str>> {
         let length = self.string_length()?;
         self.str_of_length(length)
     }
 
     /// A string that is a slice of the frame, if the reader has one.
+    #[inline]
     pub fn string(&mut self) -> Result<StrBytes> {
         let at = self.at;
         let length = self.string_length()?.ok_or(WireError::UnexpectedNull { at })?;
@@ -267,6 +270,7 @@ impl<'a> Reader<'a> {
     }
 
     /// A string in the classic encoding whatever the message's: the client id of request headers.
+    #[inline]
     pub fn classic_nullable_str(&mut self) -> Result<Option<&'a str>> {
         let at = self.at;
         let length = length_of(at, i32::from(self.i16()?))?;
@@ -282,6 +286,7 @@ impl<'a> Reader<'a> {
         }
     }
 
+    #[inline]
     fn str_of_length(&mut self, length: Option<usize>) -> Result<Option<&'a str>> {
         let Some(length) = length else { return Ok(None) };
         let at = self.at;
@@ -298,6 +303,7 @@ impl<'a> Reader<'a> {
         self.take(length)
     }
 
+    #[inline]
     fn owned(&self, bytes: &'a [u8]) -> Bytes {
         match self.frame {
             Some(frame) => frame.slice_ref(bytes),
@@ -340,6 +346,7 @@ impl<'a> Reader<'a> {
     }
 
     /// The range of the bytes, for callers that split an owned buffer later.
+    #[inline]
     pub fn nullable_bytes_range(&mut self) -> Result<Option<Range<usize>>> {
         match self.length_or_count()? {
             Some(length) => {
@@ -351,6 +358,7 @@ impl<'a> Reader<'a> {
     }
 
     /// The count of an array that must not be null. `element_bytes_min` is the shortest encoding of an element.
+    #[inline]
     pub fn array_count(&mut self, element_bytes_min: usize) -> Result<usize> {
         let at = self.at;
         self.nullable_array_count(element_bytes_min)?
@@ -358,6 +366,7 @@ impl<'a> Reader<'a> {
     }
 
     /// The count of an array, checked against the bytes left and against [`ARRAY_ELEMENTS_MAX`]: safe to allocate for.
+    #[inline]
     pub fn nullable_array_count(&mut self, element_bytes_min: usize) -> Result<Option<usize>> {
         let at = self.at;
         let Some(count) = self.length_or_count()? else {

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use bytes::{Bytes, BytesMut};
+use bytes::Bytes;
 use kafka_protocol::protocol::StrBytes;
 use types::{
     BrokerEpoch, BrokerId, DirectoryId, ErrorCode, LeaderEpoch, Offset, PartitionEpoch, PartitionId,
@@ -12,7 +12,7 @@ use types::{
 use uuid::Uuid;
 
 use crate::shape::{Field, Kind};
-use crate::{Encoding, Reader, WireError, Writer};
+use crate::{Reader, WireError, Writer};
 
 /// The layout of a type unless a declaration names another one.
 pub struct Plain;
@@ -31,13 +31,6 @@ pub trait Value<L = Plain>: Sized {
     fn least_version(&self) -> i16 {
         0
     }
-}
-
-/// Encodes the value of a tagged field.
-pub fn to_tagged<L, T: Value<L>>(value: &T, version: i16) -> Vec<u8> {
-    let mut out = Writer::stored(BytesMut::new(), Encoding::Flexible);
-    value.write(&mut out, version);
-    out.into_inner().into()
 }
 
 macro_rules! primitives {
@@ -128,6 +121,8 @@ impl<L, T: Value<L>> Value<L> for Option<T> {
 /// Memory that an array reserves for each byte that is left. An element can be a hundred times larger in memory than
 /// encoded, so a count alone must not size the vector. A guess that lets ordinary arrays allocate once.
 const RESERVED_BYTES_PER_BYTE: usize = 16;
+/// Longer arrays grow as their elements arrive: a client's subscription is read without a limit on its counts.
+const RESERVED_ELEMENTS_MAX: usize = 4096;
 
 impl<L, T: Value<L>> Value<L> for Vec<T> {
     const KIND: Kind = Kind::Array(&T::KIND);
@@ -135,7 +130,7 @@ impl<L, T: Value<L>> Value<L> for Vec<T> {
     fn read(reader: &mut Reader<'_>, version: i16) -> Result<Self, WireError> {
         let count = reader.array_count(1)?;
         let affordable = reader.remaining().saturating_mul(RESERVED_BYTES_PER_BYTE) / size_of::<T>().max(1);
-        let mut elements = Vec::with_capacity(count.min(affordable));
+        let mut elements = Vec::with_capacity(count.min(affordable).min(RESERVED_ELEMENTS_MAX));
         for _ in 0..count {
             elements.push(T::read(reader, version)?);
         }

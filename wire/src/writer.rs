@@ -159,6 +159,19 @@ impl<B: BufMut> Writer<B> {
     }
 }
 
+impl<B> Writer<B> {
+    /// Encodes the value of a tagged field. Its strings have the same limit as this writer's.
+    pub fn to_tagged<L, T: Value<L>>(&self, value: &T, version: i16) -> Vec<u8> {
+        let mut out = Writer {
+            out: BytesMut::new(),
+            encoding: Encoding::Flexible,
+            string_bytes_max: self.string_bytes_max,
+        };
+        value.write(&mut out, version);
+        out.into_inner().into()
+    }
+}
+
 impl Writer {
     pub fn value<T: Value>(&mut self, value: &T, version: i16) {
         value.write(self, version);
@@ -218,6 +231,16 @@ mod tests {
             assert_eq!(reader.end_struct(), Ok(()));
             assert_eq!(reader.remaining(), 0);
         }
+    }
+
+    /// Otherwise Kafka's clients would reject a response that names a broker with a very long rack.
+    #[test]
+    fn a_tagged_text_is_cut_in_a_message_but_not_in_a_record() {
+        let long = "x".repeat(40_000);
+        let message = Writer::new(BytesMut::new(), Encoding::Flexible);
+        assert_eq!(message.to_tagged(&long, 0).len(), 3 + 32_767);
+        let record = Writer::stored(BytesMut::new(), Encoding::Flexible);
+        assert_eq!(record.to_tagged(&long, 0).len(), 3 + 40_000);
     }
 
     #[test]

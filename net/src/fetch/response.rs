@@ -126,7 +126,7 @@ impl FetchResponse {
         }
         match &self.node_endpoints {
             endpoints if version >= 16 && !endpoints.is_empty() => {
-                out.tagged_fields(&[(0, wire::to_tagged(endpoints, version))])
+                out.tagged_fields(&[(0, out.to_tagged(endpoints, version))])
             }
             _ => out.end_struct(),
         }
@@ -176,7 +176,7 @@ impl FetchPartitionResponse {
             fields.push((0, out.into_inner()));
         }
         if let Some(leader) = self.current_leader {
-            fields.push((1, wire::to_tagged(&leader, 0)));
+            fields.push((1, Writer::new(Vec::new(), encoding).to_tagged(&leader, 0)));
         }
         if let Some(snapshot) = self.snapshot_id {
             let mut out = Writer::new(Vec::with_capacity(13), encoding);

@@ -87,7 +87,7 @@ impl ProduceResponse {
         }
         match &self.node_endpoints {
             endpoints if version >= 10 && !endpoints.is_empty() => {
-                out.tagged_fields(&[(0, wire::to_tagged(endpoints, version))])
+                out.tagged_fields(&[(0, out.to_tagged(endpoints, version))])
             }
             _ => out.end_struct(),
         }
@@ -127,7 +127,7 @@ impl ProducePartitionResponse {
             out.nullable_string(self.error_message.as_deref());
         }
         match self.current_leader {
-            Some(leader) if version >= 10 => out.tagged_fields(&[(0, wire::to_tagged(&leader, version))]),
+            Some(leader) if version >= 10 => out.tagged_fields(&[(0, out.to_tagged(&leader, version))]),
             _ => out.end_struct(),
         }
     }
