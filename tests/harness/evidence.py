@@ -37,17 +37,19 @@ def run(name, command, seconds, **streams):
     folder = Path(tempfile.mkdtemp(prefix=f"{name.replace('/', '-')}-", dir=CACHE / "failures"))
     process = subprocess.Popen(command, stdin=subprocess.DEVNULL, env={**os.environ, VARIABLE: str(folder)}, **streams)
     try:
-        return process.wait(seconds), folder
+        code = process.wait(seconds)
     except subprocess.TimeoutExpired:
+        code = None
         keep_stacks(f"{name} to end within {seconds} s", folder)
-    process.send_signal(signal.SIGINT)
-    with contextlib.suppress(subprocess.TimeoutExpired):
-        process.wait(CLEANUP_SECONDS)
+        process.send_signal(signal.SIGINT)
+        with contextlib.suppress(subprocess.TimeoutExpired):
+            process.wait(CLEANUP_SECONDS)
+    # also after an end in time: a suite that was killed has left its brokers behind
     for pid in _processes(folder):
         with contextlib.suppress(ProcessLookupError):
             os.kill(pid, signal.SIGKILL)
     process.wait()
-    return None, folder
+    return code, folder
 
 
 def set_aside(home):

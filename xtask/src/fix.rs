@@ -1,19 +1,15 @@
 //! `cargo xtask fix`: repairs findings of `verify` that need no decision.
 
-use crate::documents;
 use crate::shell::{self, Done};
+use crate::{build, documents};
 
 pub fn run() -> Done {
     shell::step("clippy --fix");
-    shell::run(shell::cargo().args([
-        "clippy",
-        "--workspace",
-        "--all-targets",
-        "--quiet",
-        "--fix",
-        "--allow-dirty",
-        "--allow-staged",
-    ]))?;
+    let mut clippy = shell::cargo();
+    clippy
+        .args(["clippy", "--all-targets", "--quiet"])
+        .args(build::WORKSPACE);
+    shell::run(clippy.args(["--fix", "--allow-dirty", "--allow-staged"]))?;
     shell::step("formatting");
     shell::run(shell::cargo().args(["fmt", "--all"]))?;
     shell::step("docs/CONFIG.md");

@@ -2,6 +2,7 @@
 //!
 //! An input that fails is written among the seeds of its target, so the gate replays it from then on.
 
+use crate::install;
 use crate::shell::{self, Done};
 use std::fs;
 use std::io::{self, Write};
@@ -45,10 +46,7 @@ pub fn smoke(arguments: &[String]) -> Done {
 
 /// Builds the targets and writes their seeds.
 pub fn prepare() -> Done {
-    if !shell::have("cargo-fuzz") {
-        shell::step("installing cargo-fuzz");
-        shell::run(shell::cargo().args(["install", "cargo-fuzz", "--locked", "--quiet"]))?;
-    }
+    install::fuzzer()?;
     shell::step("building the fuzz targets");
     shell::run(&mut fuzz("build"))?;
     // a new API or format without a seed would be tried only by chance

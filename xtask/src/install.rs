@@ -8,7 +8,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 /// Program and its Debian package.
-const PROGRAMS: [(&str, &str); 13] = [
+const PROGRAMS: [(&str, &str); 12] = [
     ("kcat", "kafkacat"),
     ("python3", "python3"),
     ("node", "nodejs"),
@@ -21,7 +21,6 @@ const PROGRAMS: [(&str, &str); 13] = [
     ("openssl", "openssl"),
     ("nft", "nftables"),
     ("ip", "iproute2"),
-    ("gdb", "gdb"), // for the stacks after a timeout
 ];
 
 /// Debian's ZooKeeper has no program in PATH.
@@ -35,6 +34,7 @@ const JAVA_APPLICATIONS: [&str; 3] = ["streams", "connect", "flink"];
 /// Installs everything that the suites use. Fast if nothing is missing.
 pub fn all() -> Done {
     programs(&PROGRAMS)?;
+    watcher()?;
     zookeeper()?;
     python()?;
     kafkajs()?;
@@ -43,6 +43,21 @@ pub fn all() -> Done {
     java_applications()?;
     kerberos()?;
     dataset::run().map(drop)
+}
+
+/// Installs what ends a test that hangs, and keeps its stacks.
+pub fn watcher() -> Done {
+    programs(&[("python3", "python3"), ("gdb", "gdb")])
+}
+
+/// Installs the compiler of libFuzzer, and cargo-fuzz.
+pub fn fuzzer() -> Done {
+    programs(&[("c++", "g++")])?;
+    if shell::have("cargo-fuzz") {
+        return Ok(());
+    }
+    shell::step("installing cargo-fuzz");
+    shell::run(shell::cargo().args(["install", "cargo-fuzz", "--locked", "--quiet"]))
 }
 
 /// Installs Kafka's broker and tools, for `compare`.

@@ -31,9 +31,9 @@ fn clippy(targets: &[&str]) -> Done {
     shell::run(clippy.args(["--", "-D", "warnings"]))
 }
 
+/// Without the planted bugs, so that the gate also checks the libraries with the features of a user's build.
 fn rustdoc() -> Done {
     let mut doc = shell::cargo();
-    doc.args(["doc", "--quiet", "--no-deps", "--keep-going"])
-        .args(build::WORKSPACE);
+    doc.args(["doc", "--quiet", "--no-deps", "--keep-going", "--workspace"]);
     shell::run(doc.env("RUSTDOCFLAGS", "-D warnings"))
 }

@@ -113,6 +113,7 @@ impl Options {
 
     /// Builds everything first, so that no compiler runs beside a suite.
     fn prepare(&self) -> Done {
+        install::watcher()?;
         for (part, ..) in &self.parts {
             match part {
                 Part::Hunts | Part::Simulations => simulations::prepare()?,
@@ -162,7 +163,10 @@ fn properties(seed: u64) -> Done {
         "properties::",
     ]);
     tests.env("PROPTEST_RNG_SEED", seed.to_string());
-    shell::run(tests.env("PROPTEST_CASES", PROPERTY_CASES))
+    tests.env("PROPTEST_CASES", PROPERTY_CASES);
+    let failed =
+        |_| format!("a property test fails with PROPTEST_RNG_SEED={seed} PROPTEST_CASES={PROPERTY_CASES}");
+    shell::run(&mut suites::watched("properties", &tests)).map_err(failed)
 }
 
 #[cfg(test)]
