@@ -27,7 +27,7 @@ HANGS_SECONDS = 3 * CALL_SECONDS
 
 class Watch:
     """Starts the program again if the block takes too long. librdkafka 2.16 waits forever for a coordinator that has left the cluster,
-    and its calls may time out again and again (confluentinc/librdkafka#5511). If the coordinators are the cause, the program fails."""
+    and its calls may time out again and again (confluentinc/librdkafka#5511). If a broker stalls, the program fails."""
 
     def __init__(self, what):
         self.timer = threading.Timer(HANGS_SECONDS, start_again, [what])
@@ -40,7 +40,7 @@ class Watch:
 
 
 def start_again(what):
-    if stalled := stall.found(BOOTSTRAP, NAME):
+    if stalled := stall.found(BOOTSTRAP, NAME, ["originals", "librdkafka-copies", "librdkafka-twins"], PARTITIONS):
         print(f"{what} has no result, and {stalled}", file=sys.stderr, flush=True)
         os._exit(1)
     print(f"starts again: {what} has no result", file=sys.stderr, flush=True)

@@ -1,4 +1,4 @@
-"""Tells a client that hangs from coordinators that stall. A restart of the client would hide a stall."""
+"""Tells a client that hangs from brokers that stall. A restart of the client would hide a stall."""
 
 import struct
 import time
@@ -13,23 +13,30 @@ PASSING_STATES = {"PrepareCommit", "PrepareAbort", "PrepareEpochFence"}
 SECONDS = 10
 
 
-def found(bootstrap, name):
-    """The stall of the group or the transaction with this name, as a text. None if both coordinators are at work."""
+def found(bootstrap, name, topics, partitions):
+    """What stalls, as a text: the group or the transaction with this name, or a partition of these topics. None if all are served."""
     addresses = [(host, int(port)) for host, port in (address.split(":") for address in bootstrap.split(","))]
+    checks = {"serves the group's offsets": (serves_offsets, name), "has completed the transaction": (has_settled, name)}
+    checks |= {f"serves {topic}-{number}": (serves_records, topic, number) for topic in topics for number in range(partitions)}
     end = time.monotonic() + SECONDS
     while True:
-        stalled = [f"no broker {what}" for what, is_so in CHECKS.items() if not any(asks(address, is_so, name) for address in addresses)]
-        if not stalled or time.monotonic() > end:
-            return ", and ".join(stalled) or None
+        checks = {what: check for what, check in checks.items() if not any(asks(address, *check) for address in addresses)}
+        if not checks or time.monotonic() > end:
+            return ", and ".join(f"no broker {what}" for what in checks) or None
         time.sleep(0.5)
 
 
-def asks(address, is_so, name):
+def asks(address, is_so, *arguments):
     try:
         with Wire(address, timeout=SECONDS) as wire:
-            return is_so(wire, name)
+            return is_so(wire, *arguments)
     except (OSError, Closed):
         return False
+
+
+def serves_records(wire, topic, partition):
+    error, _, _ = wire.fetch(topic, partition, 0, max_wait_ms=0, partition_max_bytes=1)
+    return error == 0
 
 
 def serves_offsets(wire, group):
@@ -46,6 +53,3 @@ def has_settled(wire, transactional_id):
     at += 2 + len(name)
     state = answer[at + 1:at + answer[at]].decode()
     return error == TRANSACTIONAL_ID_NOT_FOUND or (error == 0 and state not in PASSING_STATES)
-
-
-CHECKS = {"serves the group's offsets": serves_offsets, "has completed the transaction": has_settled}

@@ -43,8 +43,9 @@ def run(t):
     try:
         with t.case(f"{records} records are copied exactly once, while the coordinators' broker is killed"):
             copy(t, cluster.start(), records // PARTITIONS, rate, kills)
-        with t.case("the coordinators of librdkafka's copier do not stall"):
-            assert not (found := stall.found(cluster.bootstrap, "librdkafka-copier")), found
+        with t.case("the check for stalls finds none, except that of a topic that nobody serves"):
+            found = stall.found(cluster.bootstrap, "librdkafka-copier", ["originals", "missing"], 1)
+            assert found == "no broker serves missing-0", found
         with t.case("the replicas' files are equal"):
             cluster.await_in_sync(*COPIES, *COORDINATORS)
             codes = cluster.stop_all()
