@@ -23,7 +23,7 @@ VARIABLE = "RINGLOG_TEST_EVIDENCE"
 LOGS = ["*.txt", "*.out", "*.err", "member-*/output.txt"]
 LOG_BYTES_MAX = 16 << 20
 DEBUGGER_SECONDS = 60
-# After SIGINT a suite stops its brokers, saves their logs and unmounts its disks.
+# After SIGTERM a suite stops its brokers, saves their logs and unmounts its disks.
 CLEANUP_SECONDS = 60
 # The output shows so many lines of each stack of ours, because a CI machine may be gone when somebody reads it.
 SHOWN_LINES = 200
@@ -41,7 +41,7 @@ def run(name, command, seconds, **streams):
     except subprocess.TimeoutExpired:
         code = None
         keep_stacks(f"{name} to end within {seconds} s", folder)
-        process.send_signal(signal.SIGINT)
+        process.terminate()
         with contextlib.suppress(subprocess.TimeoutExpired):
             process.wait(CLEANUP_SECONDS)
     # also after an end in time: a suite that was killed has left its brokers behind

@@ -5,6 +5,7 @@ usage: run_suite.py SUITE quick|thorough|long RESULT
 
 import importlib.util
 import json
+import signal
 import sys
 from pathlib import Path
 
@@ -21,6 +22,7 @@ def load(path):
 
 
 def main(path, pace, result):
+    signal.signal(signal.SIGTERM, signal.default_int_handler)  # a suite that is ended still cleans up
     suite = Suite(path.rsplit("/", 1)[-1], TESTS / path, pace)
     try:
         load(path).run(suite)
