@@ -128,5 +128,7 @@ fn fuzz(subcommand: &str) -> std::process::Command {
     // the profile dev is optimised a little, and compiles several times as quickly as cargo-fuzz's default
     command.env("CARGO_INCREMENTAL", "0");
     command.args(["fuzz", subcommand, "--dev", "--codegen-units=16"]);
+    // build scripts read RUSTC_BOOTSTRAP: in the folder of the gate, each change of it would compile everything again
+    command.args(["--target-dir", "fuzz/target"]);
     command
 }
