@@ -23,8 +23,8 @@ def run(t):
         assert DATASET.exists(), f"{DATASET} is missing: cargo xtask dataset"
     if not DATASET.exists():
         return
-    # Both consumers must be in the first generation, so this uses Kafka's default delay and not the short one of the tests
-    broker = t.broker({"group.initial.rebalance.delay.ms": "3000", "num.partitions": str(PARTITIONS)})
+    # Both consumers must be in the first generation, and one kcat can join three seconds after the other
+    broker = t.broker({"group.initial.rebalance.delay.ms": "7000", "num.partitions": str(PARTITIONS)})
     halves = split(t, broker)
     for codec in CODECS:
         with t.case(f"{codec}: kcat produces, two consumers of one group read"):

@@ -244,7 +244,10 @@ public final class Transactions {
         List<Integer> epochs = new ArrayList<>();
         // It learns the level when it connects again.
         int maxIdleMs = 100;
+        int first;
         try (KafkaProducer<String, String> producer = producer("raised", 60_000, maxIdleMs)) {
+            // The client also closes a connection whose InitProducerId takes that long, and its next one raises the epoch.
+            first = admin.describeTransactions(List.of("raised")).description("raised").get().producerEpoch();
             long[] last = new long[1];
             Case.waitUntil(() -> {
                 if (System.nanoTime() - last[0] < 3_000_000L * maxIdleMs) return false;
@@ -262,7 +265,7 @@ public final class Transactions {
                 return count > 4 && epochs.get(count - 1) > epochs.get(count - 2) && epochs.get(count - 2) > epochs.get(count - 3);
             }, "a new epoch for each transaction");
         }
-        Case.equal(epochs.subList(0, 2), List.of(0, 0), "epochs before");
+        Case.equal(epochs.subList(0, 2), List.of(first, first), "epochs before");
         Case.equal(read("raised", 0, "read_committed", sent.size()), sent, "committed records");
     }
 
