@@ -4,14 +4,13 @@ use std::rc::Rc;
 
 use coordinator::group::{Awaited, Explanation, GroupCoordinator, MemberName, Rebalance};
 use coordinator::{Coordinator, partition_for};
-use futures_util::future::join_all;
 use serde_json::{Value, json};
 use types::PartitionId;
 
 use super::Running;
 use super::http::Answer;
 use super::scrape::everywhere;
-use crate::shard::{Shard, ShardGone, ShardId};
+use crate::shard::{Shard, ShardGone, ShardId, join_all};
 
 /// Only the coordinator of a group knows its rebalances. Other brokers name the coordinator.
 pub async fn answer(Running { node, main }: &Running, group_id: &str) -> Result<Answer, ShardGone> {

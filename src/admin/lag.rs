@@ -9,12 +9,11 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use coordinator::share::Progress;
-use futures_util::future::join_all;
 use types::{BrokerId, PartitionId};
 
 use super::scrape::everywhere;
 use crate::metrics::{GROUPS_MAX, Snapshot};
-use crate::shard::{Router, Shard, ShardGone, ShardId};
+use crate::shard::{Router, Shard, ShardGone, ShardId, join_all};
 use crate::shares;
 
 /// How long a scrape waits for other brokers. Prometheus waits for ten seconds by default.

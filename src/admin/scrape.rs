@@ -5,7 +5,6 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use engine::journal::JournalMetrics;
-use futures_util::future::join_all;
 use metadata::image::PartitionImage;
 use types::{PartitionId, TopicIdPartition};
 
@@ -13,7 +12,7 @@ use super::{Life, Running, cluster, followers, lag, process, share_groups};
 use crate::log_dirs::LogDirs;
 use crate::metrics::{Snapshot, render};
 use crate::partition::Partition;
-use crate::shard::{Router, Shard, ShardGone, ShardId};
+use crate::shard::{Router, Shard, ShardGone, ShardId, join_all};
 
 /// Why a scrape failed.
 #[derive(Debug, thiserror::Error)]

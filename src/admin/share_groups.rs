@@ -4,11 +4,9 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::sync::Arc;
 
-use futures_util::future::join_all;
-
 use super::scrape::everywhere;
 use crate::metrics::{GROUPS_MAX, Snapshot};
-use crate::shard::{Router, Shard, ShardGone};
+use crate::shard::{Router, Shard, ShardGone, join_all};
 use crate::shares::GroupUsage;
 
 pub async fn collect(main: &Router, out: &mut Snapshot) -> Result<(), ShardGone> {

@@ -3,13 +3,12 @@
 use std::rc::Rc;
 
 use coordinator::partition_for;
-use futures_util::future::join_all;
 use types::{ErrorCode, PartitionId, TopicIdPartition};
 
 use super::host::Host;
 use super::hosts::Hosted;
 use crate::access::RequestContext;
-use crate::shard::{Shard, ShardGone, ShardId};
+use crate::shard::{Shard, ShardGone, ShardId, join_all};
 
 /// Asks the coordinator that `key`, a group id or a transactional id, belongs to.
 ///

@@ -7,7 +7,6 @@ use std::time::Duration;
 use coordinator::TransactionResult;
 use coordinator::transaction::{Markers, Partitions, TransactionVersion};
 use engine::planted::{self, Bug};
-use futures_util::future::join_all;
 use kafka_protocol::protocol::StrBytes;
 use metadata::image::ClusterImage;
 use net::messages::{WritableTxnMarker, WritableTxnMarkerTopic, WriteTxnMarkersRequest};
@@ -15,7 +14,7 @@ use types::{BrokerId, ErrorCode, PartitionId, TopicIdPartition};
 
 use crate::cluster::connection_pool::Purpose;
 use crate::partition::Marker;
-use crate::shard::{Shard, scatter};
+use crate::shard::{Shard, join_all, scatter};
 
 /// Pause before the leaders that did not write their markers are asked again. It doubles up to the maximum.
 const RETRY_AFTER: Duration = Duration::from_millis(10);

@@ -4,7 +4,6 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::future::join_all;
 use kafka_protocol::protocol::StrBytes;
 use net::connection::Reply;
 use net::fetch::{EpochEndOffset, FetchPartitionResponse, FetchRequest, FetchResponse, FetchTopicResponse};
@@ -12,7 +11,7 @@ use types::{BrokerId, ErrorCode, PartitionId, TopicIdPartition};
 
 use super::followed_partitions::{Answers, Changes, FetcherName, Position, WatermarkPolicy};
 use super::session::Session;
-use crate::shard::{Shard, ShardId};
+use crate::shard::{Shard, ShardId, join_all};
 
 /// Earlier versions name partitions by topic name instead of topic id.
 const VERSION_MIN: i16 = 13;

@@ -4,12 +4,11 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::future::join_all;
 use net::listener::Listener;
 use reactor::Instant;
 
 use crate::admission::{Admissions, Rejected};
-use crate::shard::{self, Node, Router, Shard, ShardId};
+use crate::shard::{self, Node, Router, Shard, ShardId, join_all};
 
 /// Interval of the log lines while `max.connections` is reached.
 const LOG_LIMIT_EVERY: Duration = Duration::from_secs(60);

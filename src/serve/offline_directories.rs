@@ -4,12 +4,11 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::future::join_all;
 use metadata::controller::{AssignDirectories, Request};
 use metadata::service::ControllerHandle;
 
 use crate::log_dirs::{DirectoryError, LogDirs, metadata_lost};
-use crate::shard::{self, Node, Router, ShardId};
+use crate::shard::{self, Node, Router, ShardId, join_all};
 
 /// How often the main thread checks. The shards notice a failure at once.
 const CHECK_EVERY: Duration = Duration::from_millis(200);

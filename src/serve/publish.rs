@@ -2,11 +2,11 @@
 
 use std::sync::Arc;
 
-use futures_util::future::join_all;
+use futures_util::future::LocalBoxFuture;
 use metadata::image::{ClusterImage, Delta};
 use metadata::service::Publish;
 
-use crate::shard::{self, Router, ShardId};
+use crate::shard::{self, Router, ShardId, join_all};
 
 /// Sends the control thread's images to all shards.
 pub struct ShardPublisher {
@@ -21,13 +21,15 @@ impl ShardPublisher {
 
 impl Publish for ShardPublisher {
     /// Returns when every shard has applied the delta. Ignores shards that have ended.
-    async fn publish(&mut self, image: Arc<ClusterImage>, delta: Arc<Delta>) {
+    fn publish(&mut self, image: Arc<ClusterImage>, delta: Arc<Delta>) -> LocalBoxFuture<'_, ()> {
         let applied = (0..self.router.shard_count()).map(|index| {
             let (image, delta) = (image.clone(), delta.clone());
             self.router
                 .send(ShardId(index), move |shard| shard::apply(shard, image, delta))
         });
         let applied: Vec<_> = applied.collect();
-        join_all(applied).await;
+        Box::pin(async move {
+            join_all(applied).await;
+        })
     }
 }

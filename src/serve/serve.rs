@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use config::{ADMIN_LISTENER, BrokerConfig, Endpoint, IoBackend, StoreUrl};
-use futures_util::future::{Either, LocalBoxFuture, join_all, select, select_all};
+use futures_util::future::{Either, LocalBoxFuture, select, select_all};
 use metadata::acl::Authorizer;
 use metadata::image::ClusterImage;
 use metadata::service::{
@@ -44,8 +44,8 @@ use crate::machine::descriptors;
 use crate::machine::kernel;
 use crate::machine::memory::CacheLimit;
 use crate::machine::withheld_cpu::WithheldCpu;
-use crate::shard::topic_config;
 use crate::shard::{self, Mesh, Node, Router, Setup, Shard, ShardId};
+use crate::shard::{join_all, topic_config};
 use crate::tls::{self, Certificates, ListenerTlsError};
 use crate::watchdog::Guard;
 
@@ -193,7 +193,7 @@ pub async fn run<G>(
         metrics: metrics.clone(),
         first_records: first_user::records(&config),
     };
-    let starting = service::start(control, ShardPublisher::new(mesh.control));
+    let starting = service::start(control, Box::new(ShardPublisher::new(mesh.control)));
     let started = match select(&mut signal, Box::pin(starting)).await {
         // The partitions are unchanged: the next start finds them as they were.
         Either::Left(_) => return Ok(()),

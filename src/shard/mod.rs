@@ -10,6 +10,7 @@ mod files;
 mod flag;
 mod idle;
 mod image_changes;
+mod join;
 mod log_directory;
 mod maintenance;
 mod mesh;
@@ -30,6 +31,7 @@ pub mod topic_config;
 
 pub use clients::{Clients, ConnectClients};
 pub use cluster_view::Endpoint;
+pub use join::join_all;
 pub use mesh::{Mesh, ShardPorts};
 pub use moving::alter_directory;
 pub use node::Node;

@@ -6,9 +6,10 @@ use std::hash::Hasher;
 use std::rc::Rc;
 use types::TopicIdPartition;
 
-use futures_util::future::{Either, JoinAll, join_all};
+use futures_util::future::Either;
 
 use super::Shard;
+use super::join::join_bundled;
 use super::router::{ShardGone, ShardId};
 
 /// Hashes partition keys. Topic ids are random and clients cannot choose them, so little mixing is enough.
@@ -62,85 +63,48 @@ where
     W: Fn(Rc<Shard>, TopicIdPartition, I) -> Fut + Copy + Send + 'static,
     Fut: Future<Output = T> + 'static,
 {
+    let run = move |shard: Rc<Shard>, items: Vec<(TopicIdPartition, I)>| {
+        let start = move |(key, item)| work(shard.clone(), key, item);
+        join_bundled(items.into_iter().map(start))
+    };
     let own = shard.router.own();
     if items.iter().all(|(key, _)| shard.owner(key) == own) {
-        let started = items
-            .into_iter()
-            .map(|(key, item)| work(shard.clone(), key, item));
-        return Ok(join_bundled(started).await);
+        return Ok(run(shard.clone(), items).await);
     }
-    let mut split: Vec<Vec<(usize, TopicIdPartition, I)>> =
-        (0..shard.router.shard_count()).map(|_| Vec::new()).collect();
-    let count = items.len();
-    for (position, (key, item)) in items.into_iter().enumerate() {
-        split[shard.owner(&key).0].push((position, key, item));
+    let mut split = Vec::new();
+    split.resize_with(shard.router.shard_count(), Vec::new);
+    let mut owners = Vec::with_capacity(items.len());
+    for (key, item) in items {
+        let owner = shard.owner(&key);
+        owners.push(owner);
+        split[owner.0].push((key, item));
     }
-    let tasks = split
-        .into_iter()
-        .enumerate()
-        .filter(|(_, items)| !items.is_empty())
-        .map(|(owner, items)| {
-            let owner = ShardId(owner);
-            let run_items = move |shard: Rc<Shard>| {
-                join_bundled(items.into_iter().map(move |(position, key, item)| {
-                    let result = work(shard.clone(), key, item);
-                    async move { (position, result.await) }
-                }))
-            };
-            if owner == own {
-                Task::Here(run_items(shard.clone()))
-            } else {
-                Task::There(match shard.quotas.working() {
-                    None => Either::Left(shard.router.send(owner, run_items)),
-                    Some(work) => Either::Right(shard.router.send(owner, move |shard: Rc<Shard>| {
-                        work.measure(shard.quotas.clone(), run_items(shard))
-                    })),
+    let here = std::mem::take(&mut split[own.0]);
+    let mut sent = Vec::with_capacity(split.len());
+    for (owner, items) in split.into_iter().enumerate() {
+        sent.push((!items.is_empty()).then(|| {
+            let working = shard.quotas.working();
+            shard
+                .router
+                .send(ShardId(owner), move |shard: Rc<Shard>| match working {
+                    None => Either::Left(run(shard, items)),
+                    Some(working) => Either::Right(working.measure(shard.quotas.clone(), run(shard, items))),
                 })
-            }
+        }));
+    }
+    // The other shards work meanwhile, so it costs nothing to wait for one after the other.
+    let done_here = run(shard.clone(), here).await;
+    let mut done = Vec::with_capacity(sent.len());
+    for results in sent {
+        done.push(match results {
+            Some(results) => results.await?.into_iter(),
+            None => Vec::new().into_iter(),
         });
-    let mut results: Vec<Option<T>> = (0..count).map(|_| None).collect();
-    for items in join_all(tasks.map(Task::join)).await {
-        for (position, result) in items? {
-            results[position] = Some(result);
-        }
     }
-    // Every position was sent to exactly one owner. If an owner does not answer, the call has already failed
-    // above.
-    results
-        .into_iter()
-        .map(|result| result.ok_or(ShardGone))
-        .collect()
-}
-
-/// `join_all` polls up to 30 futures directly. With more, it allocates memory and a waker for each: a third
-/// of the cost of a request with 250 partitions.
-const BUNDLE: usize = 30;
-
-/// [`join_all`] for futures that become ready together, such as those that wait for one write. Polls a whole
-/// bundle at a time.
-fn join_bundled<F: Future>(futures: impl Iterator<Item = F>) -> impl Future<Output = Vec<F::Output>> {
-    let mut futures = futures.peekable();
-    let mut bundles: Vec<JoinAll<F>> = Vec::with_capacity(futures.size_hint().0.div_ceil(BUNDLE));
-    while futures.peek().is_some() {
-        bundles.push(join_all(futures.by_ref().take(BUNDLE)));
+    done[own.0] = done_here.into_iter();
+    let mut results = Vec::with_capacity(owners.len());
+    for owner in owners {
+        results.push(done[owner.0].next().ok_or(ShardGone)?);
     }
-    async move { join_all(bundles).await.into_iter().flatten().collect() }
-}
-
-enum Task<H, R> {
-    Here(H),
-    There(R),
-}
-
-impl<H, R> Task<H, R> {
-    async fn join<T>(self) -> Result<Vec<(usize, T)>, ShardGone>
-    where
-        H: Future<Output = Vec<(usize, T)>>,
-        R: Future<Output = Result<Vec<(usize, T)>, ShardGone>>,
-    {
-        match self {
-            Task::Here(results) => Ok(results.await),
-            Task::There(results) => results.await,
-        }
-    }
+    Ok(results)
 }

@@ -219,7 +219,7 @@ impl CallRouter {
 
     /// `None`: ask again.
     async fn interpret(&self, request: &Request, reply: &[u8], give_up: Instant) -> Option<Outcome> {
-        match serde_json::from_slice(reply) {
+        match Reply::decode(reply) {
             Ok(Reply::Decided { response, offset }) => {
                 let offset = Offset(offset);
                 // The caller may look for the result on this broker, so wait until its shards have it. Do not

@@ -4,11 +4,11 @@ use std::sync::Arc;
 
 use super::port::ServiceFault;
 use super::replay::READ_BYTES;
-use super::runner::{Publish, Runner};
+use super::runner::Runner;
 use crate::image::{ClusterImage, Delta};
 use crate::store::{LogBatch, ReadError};
 
-impl<P: Publish> Runner<P> {
+impl Runner {
     /// Reads, applies and publishes the new records of the log.
     pub(super) async fn catch_up(&mut self) -> Result<(), ServiceFault> {
         while self.seen.next < self.state.log.end_offset() {
@@ -65,9 +65,7 @@ impl<P: Publish> Runner<P> {
         }
         self.state.set_image(image);
     }
-}
 
-impl<P> Runner<P> {
     /// Logs the brokers that joined and left: operators look for these first.
     fn log_broker_changes(&self, image: &ClusterImage, delta: &Delta) {
         if self.is_alone {

@@ -9,7 +9,7 @@ use types::{ControllerEpoch, ErrorCode, Offset};
 use super::follower::cannot_follow;
 use super::log_writes::Obstacle;
 use super::port::{Call, CallError, Decided, Outcome, ServiceFault};
-use super::runner::{Ended, Predecessor, Publish, Runner};
+use super::runner::{Ended, Predecessor, Runner};
 use crate::controller::{ApiError, Response};
 use crate::image::{ClusterImage, Delta, MetadataPosition};
 use crate::record::{AbortTransactionRecord, Record};
@@ -43,7 +43,7 @@ enum CommitError {
     Fault(ServiceFault),
 }
 
-impl<P: Publish> Runner<P> {
+impl Runner {
     /// A new controller's first steps: read the whole log, and abort a transaction that its predecessor left
     /// open.
     pub(super) async fn take_over(

@@ -76,7 +76,7 @@ impl Membership {
             peers.connect(&last.endpoint).await?.ask(question.encode()).await
         };
         match reactor::timeout(self.silent_max(), asked).await {
-            Ok(Ok(reply)) => matches!(serde_json::from_slice(&reply), Ok(Reply::NotController { .. })),
+            Ok(Ok(reply)) => matches!(Reply::decode(&reply), Ok(Reply::NotController { .. })),
             Ok(Err(PeerError::Refused)) => {
                 self.state.gone(last.epoch);
                 true

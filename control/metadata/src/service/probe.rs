@@ -73,7 +73,7 @@ pub(super) async fn ask(peers: &dyn Peers, endpoint: &Endpoint) -> Found {
             peer.ask(Question::Ping.encode()).await
         };
         match reactor::timeout(ANSWER_TIMEOUT, asked).await {
-            Ok(Ok(reply)) if matches!(serde_json::from_slice(&reply), Ok(Reply::Pong)) => {
+            Ok(Ok(reply)) if matches!(Reply::decode(&reply), Ok(Reply::Pong)) => {
                 return Found::Alive;
             }
             Ok(Err(PeerError::Refused)) => return Found::Gone,

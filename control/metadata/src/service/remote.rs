@@ -81,7 +81,7 @@ impl RemoteCalls {
 
 impl RemoteConnection {
     pub async fn answer(&self, question: &[u8]) -> Vec<u8> {
-        let reply = match serde_json::from_slice(question) {
+        let reply = match Question::decode(question) {
             Ok(Question::Ping) => Reply::Pong,
             Ok(Question::Decide(request)) => {
                 if let Request::BrokerHeartbeat(heartbeat) = &*request {

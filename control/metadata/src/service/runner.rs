@@ -13,7 +13,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::future::{Either, select};
+use futures_util::future::{Either, LocalBoxFuture, select};
 use reactor::Instant;
 
 use super::broker_watch::BrokerWatch;
@@ -31,17 +31,17 @@ use types::{BrokerId, ControllerEpoch};
 /// Publishes images to the shards. Runs on the control thread.
 pub trait Publish: Send + 'static {
     /// Resolves when every shard uses `image`. `delta` holds the changes since the previous image.
-    fn publish(&mut self, image: Arc<ClusterImage>, delta: Arc<Delta>) -> impl Future<Output = ()>;
+    fn publish(&mut self, image: Arc<ClusterImage>, delta: Arc<Delta>) -> LocalBoxFuture<'_, ()>;
 }
 
 /// The state of the main task.
-pub(super) struct Runner<P> {
+pub(super) struct Runner {
     pub(super) state: Rc<SharedState>,
     pub(super) router: Rc<CallRouter>,
     pub(super) queue: Rc<Queue>,
     pub(super) watch: Rc<BrokerWatch>,
     pub(super) seen: Replayed,
-    pub(super) publish: P,
+    pub(super) publish: Box<dyn Publish>,
     pub(super) snapshots: Snapshots,
     /// The cluster has one broker: nobody sends heartbeats.
     pub(super) is_alone: bool,
@@ -115,7 +115,7 @@ impl CampaignBackoff {
     }
 }
 
-impl<P: Publish> Runner<P> {
+impl Runner {
     /// Runs until the member is stopped, or the log fails.
     pub(super) async fn run(mut self) -> Result<(), ServiceFault> {
         let mut patience = CampaignBackoff::default();

@@ -7,7 +7,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::future::{Either, select};
+use futures_util::future::{Either, LocalBoxFuture, select};
 use reactor::{mailbox, oneshot};
 use thiserror::Error;
 use types::{BrokerEpoch, Offset};
@@ -85,7 +85,18 @@ pub struct Started {
 
 /// Opens the metadata log on a new thread and replays it. If the cluster has only this broker, also begins a
 /// controller epoch.
-pub async fn start<P: Publish>(config: ServiceConfig, publish: P) -> Result<Started, StartError> {
+///
+/// The caller of an `async fn` compiles its body and all that it awaits. This future is boxed, so that the
+/// control thread and the clients of the stores are compiled here, and not with the broker's optimisation.
+#[inline(never)]
+pub fn start(
+    config: ServiceConfig,
+    publish: Box<dyn Publish>,
+) -> LocalBoxFuture<'static, Result<Started, StartError>> {
+    Box::pin(start_thread(config, publish))
+}
+
+async fn start_thread(config: ServiceConfig, publish: Box<dyn Publish>) -> Result<Started, StartError> {
     let (ports, mailboxes): (Vec<_>, Vec<_>) = (0..config.port_count).map(|_| ControllerPort::new()).unzip();
     let (started, has_started) = reactor::oneshot();
     let (stop, stopped) = reactor::oneshot();
@@ -132,15 +143,15 @@ pub(super) enum Command {
     Advertise(Vec<BrokerEndpoint>, oneshot::Sender<Result<(), CallError>>),
 }
 
-pub(super) struct Prepared<P> {
-    pub(super) runner: Runner<P>,
+pub(super) struct Prepared {
+    pub(super) runner: Runner,
     membership: Rc<Membership>,
 }
 
-pub(super) async fn prepare<P: Publish>(
+pub(super) async fn prepare(
     config: ServiceConfig,
-    publish: P,
-) -> Result<Prepared<P>, StartError> {
+    publish: Box<dyn Publish>,
+) -> Result<Prepared, StartError> {
     let is_alone = config.network.is_none();
     let mut member = config.member;
     let mut network = None;
@@ -223,8 +234,8 @@ pub(super) async fn prepare<P: Publish>(
     Ok(Prepared { runner, membership })
 }
 
-pub(super) async fn serve<P: Publish>(
-    prepared: Prepared<P>,
+pub(super) async fn serve(
+    prepared: Prepared,
     mailboxes: Vec<mailbox::Receiver<Call>>,
     mut ordered: mailbox::Receiver<Command>,
     stopped: oneshot::Receiver<()>,

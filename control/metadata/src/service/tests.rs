@@ -4,6 +4,8 @@ use std::path::Path;
 use std::sync::Mutex;
 use std::time::Duration;
 
+use futures_util::future::LocalBoxFuture;
+
 use super::*;
 use crate::controller::*;
 use crate::image::{ClusterImage, Delta};
@@ -39,10 +41,12 @@ impl Published {
 }
 
 impl Publish for Published {
-    async fn publish(&mut self, image: Arc<ClusterImage>, delta: Arc<Delta>) {
-        // Shards take a moment to apply an image; answers must wait for them.
-        reactor::yield_now().await;
-        self.0.lock().expect("lock").push((image, delta));
+    fn publish(&mut self, image: Arc<ClusterImage>, delta: Arc<Delta>) -> LocalBoxFuture<'_, ()> {
+        Box::pin(async move {
+            // Shards take a moment to apply an image; answers must wait for them.
+            reactor::yield_now().await;
+            self.0.lock().expect("lock").push((image, delta));
+        })
     }
 }
 
@@ -74,7 +78,7 @@ async fn started(
     config: ServiceConfig,
     published: &Published,
 ) -> (ControllerService, Vec<ControllerHandle>, Arc<ClusterImage>) {
-    let started = start(config, published.clone()).await.expect("starts");
+    let started = start(config, Box::new(published.clone())).await.expect("starts");
     let handles = started.ports.into_iter().map(ControllerPort::attach).collect();
     (started.service, handles, started.image)
 }
@@ -187,10 +191,12 @@ fn concurrent_calls_share_a_publish() {
 struct Gated(Option<reactor::oneshot::Receiver<()>>);
 
 impl Publish for Gated {
-    async fn publish(&mut self, _: Arc<ClusterImage>, _: Arc<Delta>) {
-        if let Some(gate) = self.0.take() {
-            gate.await.expect("opens");
-        }
+    fn publish(&mut self, _: Arc<ClusterImage>, _: Arc<Delta>) -> LocalBoxFuture<'_, ()> {
+        Box::pin(async move {
+            if let Some(gate) = self.0.take() {
+                gate.await.expect("opens");
+            }
+        })
     }
 }
 
@@ -200,7 +206,7 @@ fn full_mailbox_rejects_calls_at_once() {
     let dir = tempfile::tempdir().expect("dir");
     run(async {
         let (open, gate) = reactor::oneshot();
-        let started = start(config(dir.path(), 1, 1 << 30), Gated(Some(gate)))
+        let started = start(config(dir.path(), 1, 1 << 30), Box::new(Gated(Some(gate))))
             .await
             .expect("starts");
         let handle = started.ports.into_iter().next().expect("a port").attach();
@@ -248,7 +254,9 @@ fn a_failed_log_fails_the_calls_and_ends_the_service() {
     let published = Published::default();
     run(async {
         let config = config(dir.path(), 1, 1 << 30);
-        let prepared = start::prepare(config, published.clone()).await.expect("prepares");
+        let prepared = start::prepare(config, Box::new(published.clone()))
+            .await
+            .expect("prepares");
         let crate::store::MetaLog::Embedded(log) = &prepared.runner.state.log else {
             panic!("another store");
         };
@@ -309,7 +317,9 @@ fn full_disk_rejects_only_changes() {
     run(async {
         let config = config(dir.path(), 1, 1 << 30);
         let metrics = config.metrics.clone();
-        let prepared = start::prepare(config, published.clone()).await.expect("prepares");
+        let prepared = start::prepare(config, Box::new(published.clone()))
+            .await
+            .expect("prepares");
         let crate::store::MetaLog::Embedded(log) = &prepared.runner.state.log else {
             panic!("another store");
         };
@@ -477,7 +487,7 @@ fn log_of_a_newer_version_stays_unchanged() {
     let before = log_files(dir.path());
     assert_eq!(before.len(), 2);
     run(async {
-        let refused = start(config(dir.path(), 1, 1 << 30), Published::default()).await;
+        let refused = start(config(dir.path(), 1, 1 << 30), Box::new(Published::default())).await;
         assert!(matches!(refused.map(|_| ()), Err(StartError::Admission(_))));
     });
     assert!(log_files(dir.path()) == before, "the log was changed");
@@ -512,7 +522,7 @@ fn start_returns_the_error_of_the_log() {
     let dir = tempfile::tempdir().expect("dir");
     std::fs::write(dir.path().join("__cluster_metadata-0"), b"a file").expect("write");
     run(async {
-        let result = start(config(dir.path(), 1, 1 << 30), Published::default()).await;
+        let result = start(config(dir.path(), 1, 1 << 30), Box::new(Published::default())).await;
         assert!(matches!(result.map(|_| ()), Err(StartError::Open(_))));
     });
 }

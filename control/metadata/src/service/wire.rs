@@ -50,9 +50,17 @@ impl Reply {
         // Serialization cannot fail: all map keys are text, and all types are ours.
         serde_json::to_vec(self).unwrap_or_default()
     }
+
+    pub(super) fn decode(bytes: &[u8]) -> serde_json::Result<Reply> {
+        serde_json::from_slice(bytes)
+    }
 }
 
 impl Question {
+    pub(super) fn decode(bytes: &[u8]) -> serde_json::Result<Question> {
+        serde_json::from_slice(bytes)
+    }
+
     pub(super) fn encode(&self) -> Vec<u8> {
         serde_json::to_vec(self).unwrap_or_default()
     }
