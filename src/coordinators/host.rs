@@ -51,6 +51,7 @@ pub struct Host<C: Coordinator> {
     appended: Notify,
     timers_changed: Notify,
     loaded: Cell<bool>,
+    started: Notify,
     stopped: Cell<bool>,
     ended: Notify,
 }
@@ -97,6 +98,7 @@ impl<C: Hosted> Host<C> {
             appended: Notify::new(),
             timers_changed: Notify::new(),
             loaded: Cell::new(false),
+            started: Notify::new(),
             stopped: Cell::new(false),
             ended: Notify::new(),
         })
@@ -116,10 +118,19 @@ impl<C: Hosted> Host<C> {
         let epoch = LeaderEpoch(self.partition.leader_epoch());
         self.coordinator.borrow_mut().loaded(now(), &shard.image(), epoch);
         self.loaded.set(true);
+        self.started.notify_waiters();
         self.act();
         reactor::spawn(self.clone().run_commits()).detach();
         reactor::spawn(self.clone().run_timers()).detach();
         reactor::spawn(self.clone().run_calls(shard.clone())).detach();
+    }
+
+    /// Returns when this host serves requests or has stopped, and at the latest after `patience`.
+    pub(super) async fn await_load(&self, patience: Duration) {
+        if !self.loaded.get() {
+            let started = self.unless_stopped(self.started.notified());
+            let _may_still_load = reactor::timeout(patience, started).await;
+        }
     }
 
     /// Whether this host gave up its partition or was stopped.

@@ -21,6 +21,10 @@ use crate::shard::Shard;
 /// Time between two loads of a partition that cannot be read. Clients retry often, and each load reads the whole log.
 const RELOAD_PAUSE: Duration = Duration::from_secs(1);
 
+/// How long a request waits for a load that another one began. Most loads take milliseconds, and librdkafka pauses for up to three
+/// seconds after a refusal.
+const LOAD_PATIENCE: Duration = Duration::from_secs(1);
+
 /// A coordinator that this broker can host.
 pub trait Hosted: Coordinator + Sized {
     /// The type of resource that clients need permission for.
@@ -62,7 +66,7 @@ impl<C: Hosted> Hosts<C> {
     }
 
     /// The coordinator of a partition that this broker leads. If there is none yet, it is loaded from the partition's log. Other
-    /// requests meanwhile get COORDINATOR_LOAD_IN_PROGRESS.
+    /// requests meanwhile wait for [`LOAD_PATIENCE`]; then the coordinator answers them with COORDINATOR_LOAD_IN_PROGRESS.
     ///
     /// # Errors
     /// The partition is not led here, or its log cannot be read.
@@ -72,6 +76,7 @@ impl<C: Hosted> Hosts<C> {
         partition_id: PartitionId,
     ) -> Result<Rc<Host<C>>, ErrorCode> {
         if let Some(host) = self.get(partition_id) {
+            host.await_load(LOAD_PATIENCE).await;
             return Ok(host);
         }
         let topic_id = shard
@@ -85,6 +90,7 @@ impl<C: Hosted> Hosts<C> {
         };
         // Another request may have begun to load it meanwhile.
         if let Some(host) = self.get(partition_id) {
+            host.await_load(LOAD_PATIENCE).await;
             return Ok(host);
         }
         let failed_at = self.failed_at.borrow().get(&partition_id).copied();

@@ -8,6 +8,7 @@
 mod access;
 mod cluster;
 mod faults;
+mod first_requests;
 mod flapping;
 mod full_store;
 mod groups;
@@ -43,7 +44,8 @@ use reactor::sim::seeds;
 use crate::scenario::Entry;
 
 /// The last one takes the most time.
-static SCENARIOS: [Entry; 10] = [
+static SCENARIOS: [Entry; 11] = [
+    Entry::of::<first_requests::FirstRequests>(),
     Entry::of::<late_fetch::LateFetch>(),
     Entry::of::<suspension::Suspension>(),
     Entry::of::<takeover::Takeover>(),

@@ -18,7 +18,7 @@ const FINDING: &str = "finding: ";
 const ENGINE_HUNT_SEEDS: &str = "3000";
 
 /// Each simulation with its seeds in one round, which take some seconds.
-const ROUND: [(&str, u64); 12] = [
+const ROUND: [(&str, u64); 13] = [
     ("engine", 500),
     ("quorum", 1000),
     ("faults", 200),
@@ -31,6 +31,7 @@ const ROUND: [(&str, u64); 12] = [
     ("restarts", 5),
     ("full-store", 10),
     ("late-fetch", 10),
+    ("first-requests", 5),
 ];
 
 pub fn prepare() -> Done {
