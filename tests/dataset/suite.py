@@ -4,11 +4,14 @@ kcat produces it with each codec. Two consumers of one group must read it identi
 After kill -9 during produce, no acknowledged record may be missing.
 """
 
+import contextlib
 import hashlib
+import io
 import itertools
 import subprocess
 import time
 
+import wire
 from suite import CACHE, PATIENCE_SECONDS, command, wait_until
 
 DATASET = CACHE / "dataset/packages.txt"
@@ -16,6 +19,8 @@ CODECS = ["none", "gzip", "snappy", "lz4", "zstd"]
 PARTITIONS = 2
 QUICK_LINES = 200_000
 KILLS = 3
+FIND_COORDINATOR, JOIN_GROUP, LEAVE_GROUP, DESCRIBE_GROUPS = 10, 11, 13, 15
+SILENT_MS = 300_000
 
 
 def run(t):
@@ -23,8 +28,7 @@ def run(t):
         assert DATASET.exists(), f"{DATASET} is missing: cargo xtask dataset"
     if not DATASET.exists():
         return
-    # Both consumers must be in the first generation, and one kcat can join three seconds after the other
-    broker = t.broker({"group.initial.rebalance.delay.ms": "7000", "num.partitions": str(PARTITIONS)})
+    broker = t.broker({"num.partitions": str(PARTITIONS)})
     halves = split(t, broker)
     for codec in CODECS:
         with t.case(f"{codec}: kcat produces, two consumers of one group read"):
@@ -83,14 +87,54 @@ def produce(broker, topic, halves, codec):
         assert producer.returncode == 0, err.decode()[-500:]
 
 
+@contextlib.contextmanager
+def joining_together(broker, group, count):
+    """Puts the `count` consumers that the block starts into one generation, however far apart they join.
+
+    A third member joins first and stays silent. The rebalance waits for it, and it leaves when the others are there.
+    """
+    name = wire.string(group)
+    subscription = wire.int16(0) + wire.int32(0) + wire.int32(-1)  # no topics, no user data
+    protocols = wire.string("consumer") + wire.int32(1) + wire.string("range") + wire.int32(len(subscription)) + subscription
+    with wire.Wire(broker.address) as connection:
+        def join():
+            connection.call(FIND_COORDINATOR, 0, name)  # creates the topic of the offsets
+            answer = Fields(connection.call(JOIN_GROUP, 1, name + 2 * wire.int32(SILENT_MS) + wire.string("") + protocols))
+            error, _generation, _protocol, _leader, member = answer.number(2), answer.number(4), answer.text(), answer.text(), answer.text()
+            return not error and member
+
+        def member_count():
+            answer = Fields(connection.call(DESCRIBE_GROUPS, 0, wire.int32(1) + name))
+            _groups, _error, _name, _state, _type, _protocol = answer.number(4), answer.number(2), *(answer.text() for _ in range(4))
+            return answer.number(4)
+
+        silent = wait_until(join, f"the coordinator of {group}")
+        yield
+        wait_until(lambda: member_count() == count + 1, f"{count} consumers in {group}")
+        assert connection.call(LEAVE_GROUP, 0, name + wire.string(silent)) == wire.int16(0)
+
+
+class Fields(io.BytesIO):
+    """Reads the fields of a response in their order."""
+
+    def number(self, size):
+        return int.from_bytes(self.read(size), "big", signed=True)
+
+    def text(self):
+        return self.read(max(self.number(2), 0)).decode()
+
+
 def read_as_group(broker, topic, group, halves):
     """Reads with two members. The lines of each partition must be its half, once and in order."""
     total = sum(half.lines for half in halves)
     outputs = [broker.home / f"out-{number}" for number in range(2)]
-    members = [subprocess.Popen(["kcat", "-b", broker.bootstrap, "-q", "-u", "-X", "auto.offset.reset=earliest", "-f", "%p %s\n", "-G", group, topic],
-                                stdin=subprocess.DEVNULL, stdout=open(path, "wb"), stderr=subprocess.DEVNULL) for path in outputs]
     size = sum(half.path.stat().st_size for half in halves) + 2 * total  # "p " before each line
+    consume = ["kcat", "-b", broker.bootstrap, "-q", "-u", "-X", "auto.offset.reset=earliest", "-f", "%p %s\n", "-G", group, topic]
+    members = []
     try:
+        with joining_together(broker, group, len(outputs)):
+            for path in outputs:
+                members.append(subprocess.Popen(consume, stdin=subprocess.DEVNULL, stdout=open(path, "wb"), stderr=subprocess.DEVNULL))
         wait_until(lambda: sum(path.stat().st_size for path in outputs) >= size, f"{total} records in two consumers", 300)
         time.sleep(0.2)  # time for duplicates to arrive
     finally:
