@@ -42,6 +42,8 @@ pub struct Partition {
     pub(super) dir: DirIndex,
     pub(super) leader_epoch: Cell<i32>,
     pub(super) config: RefCell<Arc<TopicConfig>>,
+    /// The configuration has changed since the last compaction began.
+    pub is_reconfigured: Cell<bool>,
     pub(super) watchers: RefCell<Watchers>,
     /// End offset and size of appends above the high watermark, oldest first. Bounded by the requests in
     /// flight.
@@ -97,6 +99,7 @@ impl Partition {
             dir: DirIndex::FIRST,
             leader_epoch: Cell::new(-1),
             config: RefCell::new(config),
+            is_reconfigured: Cell::new(false),
             watchers: RefCell::default(),
             unreadable: RefCell::default(),
             max_decompressed_bytes,
@@ -180,7 +183,9 @@ impl Partition {
 
     pub fn set_config(&self, config: Arc<TopicConfig>, log_config: Rc<engine::log::LogConfig>) {
         let min_insync = config.min_insync_replicas as usize;
-        *self.config.borrow_mut() = config;
+        if self.config.replace(config.clone()) != config {
+            self.is_reconfigured.set(true);
+        }
         self.log.set_config(log_config);
         if self.leading(Leader::is_alone) == Some(false) {
             let (now, ends) = (reactor::now(), self.ends());

@@ -8,6 +8,7 @@ use super::maintenance::{clean_partition, retain_partition, scrub_partition, scr
 use super::open_queue::OpenQueue;
 use super::opening::open_for_queue;
 use super::partitions::Slot;
+use super::topic_config;
 use crate::log_dirs::{ClosedPartition, LastState};
 use crate::partition::Partition;
 use types::{ErrorCode, TopicIdPartition};
@@ -84,7 +85,12 @@ async fn close(shard: &Rc<Shard>, key: &TopicIdPartition, may: impl Fn(&Partitio
     };
     let visit_ms = next_visit_ms(shard, &partition);
     let is_closed = partition.has_unchanged_files() || close_log(&partition).await;
+    // a change of the configuration reaches open logs and closed ones, but not this one while it closes
+    let is_outdated = topic_config::is_outdated(shard, &partition);
     if !is_closed {
+        if is_outdated {
+            topic_config::update(shard, &partition);
+        }
         // Timeline of the loss otherwise: there is no descriptor or no space for a file, so the segment lacks
         // records that the journal has. The log is dropped, and the journal discards the records as no longer
         // needed.
@@ -97,7 +103,7 @@ async fn close(shard: &Rc<Shard>, key: &TopicIdPartition, may: impl Fn(&Partitio
         let mut closed = queue.closed.borrow_mut();
         if let Some(last_state) = &mut closed.last_state {
             last_state.state.clean = true;
-            last_state.visit_ms = visit_ms;
+            last_state.visit_ms = if is_outdated { 0 } else { visit_ms };
         }
     }
     reopen(shard, *key, queue);
@@ -137,10 +143,10 @@ fn next_visit_ms(shard: &Shard, partition: &Partition) -> i64 {
     }
     let now = reactor::wall_ms();
     let policy = partition.config().cleanup_policy;
-    let compaction = if policy.compact {
-        now.saturating_add(COMPACTED_VISIT_MS)
-    } else {
-        i64::MAX
+    let compaction = match policy.compact {
+        true if partition.is_reconfigured.get() => now,
+        true => now.saturating_add(COMPACTED_VISIT_MS),
+        false => i64::MAX,
     };
     let check_ms = i64::try_from(shard.node.config.log.retention_check_interval_ms).unwrap_or(i64::MAX);
     let expiry = match log.next_expiry() {

@@ -9,6 +9,7 @@ use engine::log::{CleanupPolicy, Durability, LogConfig};
 use metadata::image::{ClusterImage, ConfigResource, ResourceKind};
 
 use super::{Node, Shard};
+use crate::partition::Partition;
 use crate::partition::batch_rules::{ms, timestamp_type};
 
 static NO_OVERRIDES: Overrides = Overrides::new();
@@ -39,6 +40,18 @@ pub fn overrides<'a>(image: &'a ClusterImage, resource: &ConfigResource) -> &'a 
 /// The current configuration of a topic.
 pub fn resolve(shard: &Shard, image: &ClusterImage, topic: &str) -> Arc<TopicConfig> {
     Arc::new(view(&shard.node, image).topic(overrides(image, &ConfigResource::topic(topic))))
+}
+
+/// Whether the partition has missed a change of its configuration.
+pub(super) fn is_outdated(shard: &Shard, partition: &Partition) -> bool {
+    resolve(shard, &shard.image(), &partition.topic) != partition.config()
+}
+
+/// Gives one partition its current configuration.
+pub(super) fn update(shard: &Shard, partition: &Partition) {
+    let config = resolve(shard, &shard.image(), &partition.topic);
+    let log_config = log_config(&config, &shard.dynamic(), shard.router.shard_count());
+    partition.set_config(config, Rc::new(log_config));
 }
 
 /// Updates the configuration of all partitions that a change affects. A change for this broker or for all

@@ -277,6 +277,12 @@ def idle(t):
         is_compacted_unseen("unused", unused)
         broker.stop()
 
+    with t.case("a log that closes between a change of its configuration and the next compaction is compacted"):
+        broker = t.broker({**IDLE, "ringlog.log.idle.ms": "3000", "log.cleaner.backoff.ms": str(3600 * 1000)})
+        create(broker, "changed", {**COMPACT, **NEVER_DIRTY})
+        is_compacted_unseen("changed", produce(broker, "changed", updates(700)))
+        broker.stop()
+
 
 # -- retention ----------------------------------------------------------------------------------------------------------
 
