@@ -123,11 +123,12 @@ pub(in crate::group) fn offsets(
     request: OffsetDeleteRequest,
 ) {
     let modern = coordinator.modern.get(request.group_id.as_str());
-    let (records, answer) = match coordinator.groups.get(request.group_id.as_str()) {
-        _ if let Some(group) = modern.filter(|group| !group.is_dead) => {
+    let classic = coordinator.groups.get(request.group_id.as_str());
+    let (records, answer) = match (modern.filter(|group| !group.is_dead), classic) {
+        (Some(group), _) => {
             delete_offsets(coordinator, &|topic| group.state.is_subscribed_to(topic), request)
         }
-        Some(group) => match offsets_deletable(group) {
+        (None, Some(group)) => match offsets_deletable(group) {
             Ok(()) => delete_offsets(coordinator, &|topic| group.is_subscribed_to(topic), request),
             Err(code) => (
                 Vec::new(),
@@ -137,7 +138,7 @@ pub(in crate::group) fn offsets(
                 },
             ),
         },
-        None => {
+        (None, None) => {
             let error_code = ErrorCode::GroupIdNotFound;
             (
                 Vec::new(),
