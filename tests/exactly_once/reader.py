@@ -18,6 +18,8 @@ BOOTSTRAP, PARTITIONS, RECORDS = sys.argv[1], int(sys.argv[2]), int(sys.argv[3])
 COPIERS = sys.argv[4:]
 PATIENCE_SECONDS = 120
 PROGRESS_SECONDS = 0.2
+# With connections on demand, librdkafka 2.16 sometimes makes no further attempt after it has lost its last one.
+CONNECTING = {"bootstrap.servers": BOOTSTRAP, "enable.sparse.connections": False}
 
 
 class Findings:
@@ -45,7 +47,7 @@ class Offsets(threading.Thread):
         self.copier, self.findings = copier, findings
         self.committed = [0] * PARTITIONS
         # with this isolation level, the answer does not wait for open transactions
-        self.client = Consumer({"bootstrap.servers": BOOTSTRAP, "group.id": f"{copier}-copier", "isolation.level": "read_uncommitted"})
+        self.client = Consumer({**CONNECTING, "group.id": f"{copier}-copier", "isolation.level": "read_uncommitted"})
 
     def run(self):
         while True:
@@ -106,7 +108,7 @@ def main():
         one.start()
     copies = {(topic, partition): Copies(topic, partition) for copier in COPIERS for topic in [f"{copier}-copies", f"{copier}-twins"]
               for partition in range(PARTITIONS)}
-    consumer = Consumer({"bootstrap.servers": BOOTSTRAP, "group.id": "reader", "isolation.level": "read_committed",
+    consumer = Consumer({**CONNECTING, "group.id": "reader", "isolation.level": "read_committed",
                          "enable.auto.commit": False, "enable.partition.eof": True, "auto.offset.reset": "error"})
     consumer.assign([TopicPartition(*key, 0) for key in copies])
     is_ended = threading.Event()
