@@ -1,7 +1,7 @@
 //! The APIs of the broker: one file per API, and one row per file in [`TABLE`].
 //!
 //! A row gives the API's key, its versions and its handler. `ApiVersions` is computed from the table, so it
-//! never names an API without a handler. A new API needs no other change.
+//! never names an API without a handler. The messages of a new API are declared in `wire::messages`.
 
 use std::future::Future;
 use std::pin::Pin;
