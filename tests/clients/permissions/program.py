@@ -72,7 +72,10 @@ def produce(topic):
     """The error for one record, or None."""
     errors = []
     producer = Producer({"bootstrap.servers": BOOTSTRAP})
-    producer.produce(topic, b"x", on_delivery=lambda error, _: errors.append(error and error.code()))
+    try:
+        producer.produce(topic, b"x", on_delivery=lambda error, _: errors.append(error and error.code()))
+    except KafkaException as refused:  # the topic's metadata has come before the record was queued
+        return refused.args[0].code()
     equal(producer.flush(PATIENCE_SECONDS), 0, "messages left after flush")
     return errors[0]
 
