@@ -12,7 +12,7 @@ use super::sasl::{login_module_of, login_of};
 use super::security::SecurityProtocol;
 use super::settings::SettingsError;
 use super::tls::{Secret, TlsSettings};
-use super::url::{HttpUrl, Url};
+use super::url::{HttpUrl, Url, shown};
 
 /// How a client proves who it is.
 #[derive(Clone, Debug)]
@@ -89,9 +89,14 @@ fn token_source<'a>(
     let required = |name: &str| ConfigError::Conflict(format!("{name} is not set."));
     let url = value(TOKEN_URL).ok_or_else(|| required(TOKEN_URL))?;
     let parsed = Url::parse(url);
-    let url = match parsed
-        .map_err(|error| invalid(TOKEN_URL, url, &error.to_string(), "http, https or file URL"))?
-    {
+    let url = match parsed.map_err(|error| {
+        invalid(
+            TOKEN_URL,
+            shown(url),
+            &error.to_string(),
+            "http, https or file URL",
+        )
+    })? {
         Url::File(path) => return Ok(TokenSource::File(path)),
         Url::Http(url) => url,
     };
@@ -202,6 +207,10 @@ mod tests {
         refused(
             &format!("{module} username=a password=12geheim;"),
             "no value for `password`",
+        );
+        refused(
+            "sasl.mechanism=OAUTHBEARER\nsasl.oauthbearer.token.endpoint.url=https://me:geheim@issuer/",
+            "must not have a user",
         );
         assert!(client_login(b"security.protocol=TLS").is_err());
     }

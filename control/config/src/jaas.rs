@@ -15,7 +15,8 @@ pub struct LoginModule {
     pub options: BTreeMap<String, String>,
 }
 
-/// No message contains a value: it may be a password.
+/// No message contains a value: it may be a password. The rest of a password without quotes looks like the name of an option,
+/// so only well-known names are shown.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum JaasError {
     #[error("there is no login module")]
@@ -24,6 +25,8 @@ pub enum JaasError {
     NoFlag,
     #[error("there is no value for `{key}`; write values in double quotes")]
     NoValue { key: String },
+    #[error("option {position} is not NAME=VALUE; write values in double quotes")]
+    NoPair { position: usize },
     #[error("a value stands where the name of an option is expected")]
     NoKey,
     #[error("there must be a semicolon at the end")]
@@ -44,7 +47,7 @@ impl LoginModule {
             _ => return Err(JaasError::NoFlag),
         }
         let mut options = BTreeMap::new();
-        loop {
+        for position in 1.. {
             let key = match tokens.next() {
                 Some(Token::Word(key)) => key,
                 Some(Token::Other(';')) => break,
@@ -53,7 +56,8 @@ impl LoginModule {
             };
             match (tokens.next(), tokens.next()) {
                 (Some(Token::Other('=')), Some(Token::Word(value))) => drop(options.insert(key, value)),
-                _ => return Err(JaasError::NoValue { key }),
+                _ if is_well_known(&key) => return Err(JaasError::NoValue { key }),
+                _ => return Err(JaasError::NoPair { position }),
             }
         }
         match tokens.next() {
@@ -63,10 +67,22 @@ impl LoginModule {
     }
 }
 
-/// Omits the values.
+fn is_well_known(key: &str) -> bool {
+    let names = [
+        "username",
+        "password",
+        "clientId",
+        "clientSecret",
+        "keyTab",
+        "principal",
+    ];
+    names.contains(&key) || key.starts_with("user_")
+}
+
+/// Omits the options.
 impl fmt::Debug for LoginModule {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} {:?}", self.class, self.options.keys())
+        f.write_str(&self.class)
     }
 }
 
@@ -211,6 +227,14 @@ mod tests {
             ("a.B required password=12ab;", no_value("password")),
             ("a.B required password=/secret;", no_value("password")),
             ("a.B required password;", no_value("password")),
+            (
+                "a.B required password=open sesame;",
+                JaasError::NoPair { position: 2 },
+            ),
+            (
+                "a.B required password=\"open\"sesame\";",
+                JaasError::NoPair { position: 2 },
+            ),
             ("a.B required username=\"x\"", JaasError::NotEnded),
             ("a.B required; c.D required;", JaasError::SecondModule),
         ];

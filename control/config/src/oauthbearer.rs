@@ -4,7 +4,7 @@ use super::error::ConfigError;
 use super::jaas::LoginModule;
 use super::read::Reader;
 use super::tls::TlsSettings;
-use super::url::Url;
+use super::url::{Url, shown};
 
 #[derive(Clone, Debug, PartialEq)]
 pub enum TokenSettings {
@@ -119,7 +119,7 @@ impl SignedTokenSettings {
         })?;
         let jwks = Url::parse(&url).map_err(|error| ConfigError::InvalidValue {
             name: JWKS_URL.to_owned(),
-            value: url,
+            value: shown(&url).to_owned(),
             reason: error.to_string(),
             allowed: "http, https or file URL".to_owned(),
         })?;
@@ -265,6 +265,10 @@ mod tests {
         refused(&without("audience"), "allow.unverified.audience");
         refused(&without("expected.issuer"), "allow.unverified.issuer");
         refused(&ISSUED.replace("https://issuer/keys", "keys.json"), "only http");
+        refused(
+            &ISSUED.replace("issuer/keys", "me:geheim@issuer/keys"),
+            "Invalid value [hidden]",
+        );
         refused(
             &format!("{ISSUED}sasl.server.callback.handler.class=a.B"),
             "Java only",

@@ -123,7 +123,7 @@ impl Settings {
             .split_once('=')
             .filter(|(name, _)| !name.trim().is_empty())
             .ok_or_else(|| SettingsError::NotAPair {
-                given: pair.to_owned(),
+                given: without_value(pair),
             })?;
         self.insert(name.trim().to_owned(), value.to_owned(), Origin::Set);
         Ok(())
@@ -255,6 +255,20 @@ impl Settings {
             },
         }
     }
+}
+
+/// An argument of `--set` that is no pair, for a message. All but the name of a property may be a secret.
+fn without_value(argument: &str) -> String {
+    let name = argument.split(|c| !is_of_name(c)).next().unwrap_or_default();
+    match scope::find(Owner::Broker, name) {
+        Some(_) if name == argument => name.to_owned(),
+        Some(_) => format!("{name}..."),
+        None => "...".to_owned(),
+    }
+}
+
+fn is_of_name(character: char) -> bool {
+    character.is_ascii_alphanumeric() || matches!(character, '.' | '-' | '_')
 }
 
 const NEEDS_MECHANISM: &str =
@@ -420,6 +434,18 @@ mod tests {
             settings.add_file(b"a=\\u1"),
             Err(SettingsError::File(_))
         ));
+    }
+
+    /// Breaks in production: a password is in the log.
+    #[test]
+    fn an_argument_without_an_equals_sign_is_not_quoted() {
+        let said = |pair| Settings::default().add_pair(pair).unwrap_err().to_string();
+        assert_eq!(said("node.id"), "--set node.id: must be NAME=VALUE");
+        assert_eq!(
+            said("ssl.key.password:geheim"),
+            "--set ssl.key.password...: must be NAME=VALUE"
+        );
+        assert_eq!(said("geheim"), "--set ...: must be NAME=VALUE");
     }
 
     #[test]

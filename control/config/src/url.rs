@@ -87,6 +87,11 @@ impl Url {
     }
 }
 
+/// The text of an invalid URL, for a message. It is hidden if it may have a user and a password.
+pub(super) fn shown(url: &str) -> &str {
+    if url.contains('@') { "[hidden]" } else { url }
+}
+
 impl fmt::Display for Url {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {

@@ -5,7 +5,7 @@ use std::path::Path;
 use config::TlsSettings;
 
 use super::load::{Files, LoadError, load};
-use super::{CertificateDer, HostNameCheck, StoreError, TlsClient, TlsConfigError, pem_certificates};
+use super::{CertificateDer, HostNameCheck, TlsClient, TlsConfigError, pem_certificates};
 
 /// Why a client cannot use TLS.
 #[derive(Debug, thiserror::Error)]
@@ -41,13 +41,13 @@ pub fn client_with(
         Some(trusted) => trusted,
         None => SYSTEM_TRUST
             .iter()
-            .find_map(|path| system_trust(Path::new(path)).ok())
+            .find_map(|path| system_trust(Path::new(path)))
             .ok_or(ClientTlsError::NoTrust)?,
     };
     Ok(TlsClient::new(&trusted, loaded.identity, check, &loaded.offer)?)
 }
 
-fn system_trust(path: &Path) -> Result<Vec<CertificateDer<'static>>, StoreError> {
-    let text = reactor::disk::read(path).map_err(|error| StoreError::Pem(error.to_string()))?;
-    pem_certificates(&String::from_utf8_lossy(&text))
+fn system_trust(path: &Path) -> Option<Vec<CertificateDer<'static>>> {
+    let text = reactor::disk::read(path).ok()?;
+    pem_certificates(&String::from_utf8_lossy(&text)).ok()
 }

@@ -58,13 +58,13 @@ pub(super) fn trusted(
 fn entries(bytes: &[u8], password: Option<&str>) -> Result<Vec<Entry>, StoreError> {
     let (content, hash) = bytes
         .split_last_chunk::<HASH_BYTES>()
-        .ok_or_else(|| damaged("it is too short"))?;
+        .ok_or(StoreError::Damaged("it is too short"))?;
     if let Some(password) = password
         && sha1(&[&utf16(password), b"Mighty Aphrodite", content]) != *hash
     {
-        return Err(damaged("its hash does not match"));
+        return Err(StoreError::Damaged("its hash does not match"));
     }
-    read(content).map_err(|error| damaged(&error.to_string()))
+    read(content).map_err(|_| StoreError::Damaged("it ends inside an entry"))
 }
 
 fn read(mut content: &[u8]) -> Result<Vec<Entry>, TryGetError> {
@@ -114,7 +114,7 @@ fn take<'a>(from: &mut &'a [u8], length: usize) -> Result<&'a [u8], TryGetError>
 
 /// Sun's own cipher: salt, key XOR a chain of hashes, hash of the key.
 fn decrypt(encrypted: &[u8], password: &str) -> Result<Vec<u8>, StoreError> {
-    let wrong = || StoreError::KeyPassword("its hash does not match".to_owned());
+    let wrong = || StoreError::KeyPassword;
     let (_, outer) = Sequence::from_der(encrypted).map_err(|_| wrong())?;
     let (rest, _algorithm) = Any::from_der(&outer.content).map_err(|_| wrong())?;
     let (_, protected) = OctetString::from_der(rest).map_err(|_| wrong())?;
@@ -146,8 +146,4 @@ fn sha1(parts: &[&[u8]]) -> [u8; HASH_BYTES] {
 
 fn utf16(password: &str) -> Vec<u8> {
     password.encode_utf16().flat_map(u16::to_be_bytes).collect()
-}
-
-fn damaged(why: &str) -> StoreError {
-    StoreError::Damaged(why.to_owned())
 }

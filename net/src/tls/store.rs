@@ -1,5 +1,6 @@
 //! Keys and certificates from files: PEM, and Java's keystores.
 
+use p12_keystore::error::Error as Pkcs12Error;
 use p12_keystore::{KeyStore, KeyStoreEntry, Pkcs12ImportPolicy};
 use pkcs8::EncryptedPrivateKeyInfoRef;
 use pkcs8::der::SecretDocument;
@@ -9,7 +10,7 @@ use rustls::pki_types::{CertificateDer, PrivateKeyDer, PrivatePkcs8KeyDer};
 use super::jks;
 use super::provider::Identity;
 
-/// Why a store cannot be read. Never contains a secret.
+/// Why a store cannot be read. The errors of parsers quote their input, which is secret, so the reasons are constants.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum StoreError {
     #[error("there is no private key in it")]
@@ -18,17 +19,19 @@ pub enum StoreError {
     NoCertificate,
     #[error("its private key is encrypted, and ssl.key.password is not set")]
     KeyPasswordMissing,
-    #[error("ssl.key.password does not fit, or the key is encrypted in an unknown way: {0}")]
-    KeyPassword(String),
+    #[error("ssl.key.password does not fit, or the key is encrypted in an unknown way")]
+    KeyPassword,
     #[error("it is not valid PEM: {0}")]
-    Pem(String),
+    Pem(&'static str),
     #[error("it is in PEM, so ssl.keystore.type or ssl.truststore.type must be PEM")]
     IsPem,
     #[error("it is damaged, or its password is wrong: {0}")]
-    Damaged(String),
+    Damaged(&'static str),
     #[error("a certificate in it cannot be read: {0}")]
     Certificate(String),
 }
+
+const MALFORMED: &str = "a section is malformed";
 
 /// The first private key of a PEM text, and all certificates of another one, which may be the same.
 pub fn pem_identity(key: &str, chain: &str, password: Option<&str>) -> Result<Identity, StoreError> {
@@ -40,7 +43,7 @@ pub fn pem_identity(key: &str, chain: &str, password: Option<&str>) -> Result<Id
         }
         None => PrivateKeyDer::from_pem_slice(key.as_bytes()).map_err(|error| match error {
             rustls::pki_types::pem::Error::NoItemsFound => StoreError::NoKey,
-            error => StoreError::Pem(error.to_string()),
+            _ => StoreError::Pem(MALFORMED),
         })?,
     };
     Ok(Identity { chain, key })
@@ -48,7 +51,7 @@ pub fn pem_identity(key: &str, chain: &str, password: Option<&str>) -> Result<Id
 
 pub fn pem_certificates(text: &str) -> Result<Vec<CertificateDer<'static>>, StoreError> {
     let certificates = CertificateDer::pem_slice_iter(text.as_bytes()).collect::<Result<Vec<_>, _>>();
-    some(certificates.map_err(|error| StoreError::Pem(error.to_string()))?)
+    some(certificates.map_err(|_| StoreError::Pem(MALFORMED))?)
 }
 
 fn encrypted_key(text: &str) -> Option<&str> {
@@ -59,12 +62,12 @@ fn encrypted_key(text: &str) -> Option<&str> {
 }
 
 fn decrypt(key: &str, password: &str) -> Result<PrivateKeyDer<'static>, StoreError> {
-    let (_, document) = SecretDocument::from_pem(key).map_err(|error| StoreError::Pem(error.to_string()))?;
+    let (_, document) = SecretDocument::from_pem(key).map_err(|_| StoreError::Pem(MALFORMED))?;
     let encrypted = EncryptedPrivateKeyInfoRef::try_from(document.as_bytes());
     let decrypted = encrypted
-        .map_err(|error| StoreError::KeyPassword(error.to_string()))?
+        .map_err(|_| StoreError::KeyPassword)?
         .decrypt(password)
-        .map_err(|error| StoreError::KeyPassword(error.to_string()))?;
+        .map_err(|_| StoreError::KeyPassword)?;
     Ok(PrivatePkcs8KeyDer::from(decrypted.as_bytes().to_vec()).into())
 }
 
@@ -107,8 +110,16 @@ fn pkcs12(bytes: &[u8], password: &str) -> Result<KeyStore, StoreError> {
     if bytes.windows(11).any(|window| window == b"-----BEGIN ") {
         return Err(StoreError::IsPem);
     }
-    KeyStore::from_pkcs12(bytes, password, Pkcs12ImportPolicy::Strict)
-        .map_err(|error| StoreError::Damaged(error.to_string()))
+    KeyStore::from_pkcs12(bytes, password, Pkcs12ImportPolicy::Strict).map_err(|error| {
+        StoreError::Damaged(match error {
+            Pkcs12Error::MacError(_) => "its hash does not match",
+            Pkcs12Error::UnpadError | Pkcs12Error::Pkcs5Error(_) => "it cannot be decrypted",
+            Pkcs12Error::UnsupportedEncryptionScheme | Pkcs12Error::UnsupportedMacAlgorithm => {
+                "it is protected in an unknown way"
+            }
+            _ => "it is neither PKCS12 nor JKS",
+        })
+    })
 }
 
 fn some(certificates: Vec<CertificateDer<'static>>) -> Result<Vec<CertificateDer<'static>>, StoreError> {
@@ -116,4 +127,55 @@ fn some(certificates: Vec<CertificateDer<'static>>) -> Result<Vec<CertificateDer
         return Err(StoreError::NoCertificate);
     }
     Ok(certificates)
+}
+
+#[cfg(test)]
+mod tests {
+    use rcgen::{CertificateParams, KeyPair};
+
+    use super::*;
+
+    fn section(label: &str, der: &[u8]) -> String {
+        let text = types::base64::encode(der);
+        let lines = text
+            .as_bytes()
+            .chunks(64)
+            .map(|line| String::from_utf8_lossy(line) + "\n");
+        format!(
+            "-----BEGIN {label}-----\n{}-----END {label}-----\n",
+            lines.collect::<String>()
+        )
+    }
+
+    /// A key and its certificate: as they are, and in PEM.
+    fn made() -> (Identity, String, String) {
+        let key = KeyPair::generate().expect("a key");
+        let certificate = CertificateParams::default()
+            .self_signed(&key)
+            .expect("a certificate");
+        let identity = Identity {
+            chain: vec![certificate.der().clone()],
+            key: PrivatePkcs8KeyDer::from(key.serialize_der()).into(),
+        };
+        let key = section("PRIVATE KEY", identity.key.secret_der());
+        (identity, key, section("CERTIFICATE", certificate.der()))
+    }
+
+    /// Breaks in production: the private key is in the log.
+    #[test]
+    fn errors_do_not_quote_the_key() {
+        let (_, key, chain) = made();
+        let line = key.lines().nth(1).expect("a line");
+        let cut = key[..key.len() - 30].replace('\n', " ");
+        for damaged in [cut, key.replace(line, &format!("{line}!"))] {
+            let said = pem_identity(&damaged, &chain, None)
+                .expect_err("damaged")
+                .to_string();
+            assert!(
+                said.starts_with("it is not valid PEM") && said.len() < 80,
+                "{said}"
+            );
+            assert!(!said.contains(&line[..8]) && !said.contains('['), "{said}");
+        }
+    }
 }
