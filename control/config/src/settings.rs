@@ -9,7 +9,7 @@ use super::admin::ADMIN_LISTENER;
 use super::error::ConfigError;
 use super::layers::{Layers, Overrides};
 use super::oauthbearer;
-use super::properties::{self, PropertiesError};
+use super::properties::{self, Entry, PropertiesError};
 use super::property::{Applies, Owner, Update};
 use super::read::Reader;
 use super::rules;
@@ -36,6 +36,8 @@ pub struct Settings {
     values: Overrides,
     origins: BTreeMap<String, Origin>,
     duplicates: Vec<(String, u32)>,
+    /// Lines of the file that are no properties. Their text is not kept: it may be a part of a secret.
+    stray_lines: Vec<u32>,
 }
 
 /// An argument or file that cannot be parsed.
@@ -68,6 +70,11 @@ pub enum Warning {
     Duplicate {
         name: String,
         line: u32,
+    },
+    /// Lines of the file that do not begin with a name, such as those of a pasted key.
+    StrayLines {
+        first: u32,
+        count: usize,
     },
     /// Passwords or tokens cross the network as they are.
     Exposed {
@@ -109,6 +116,10 @@ impl Settings {
     /// Adds the content of a `server.properties` file.
     pub fn add_file(&mut self, content: &[u8]) -> Result<(), SettingsError> {
         for entry in properties::parse(content)? {
+            if !is_property(&entry) {
+                self.stray_lines.push(entry.line);
+                continue;
+            }
             if matches!(self.origins.get(&entry.name), Some(Origin::File(_))) {
                 self.duplicates.push((entry.name.clone(), entry.line));
             }
@@ -179,7 +190,11 @@ impl Settings {
             name: name.clone(),
             line: *line,
         });
-        named.chain(twice).collect()
+        let stray = self.stray_lines.first().map(|first| Warning::StrayLines {
+            first: *first,
+            count: self.stray_lines.len(),
+        });
+        named.chain(twice).chain(stray).collect()
     }
 
     /// Why a property with a prefix has no effect.
@@ -255,6 +270,14 @@ impl Settings {
             },
         }
     }
+}
+
+/// Whether a line of a file is meant as a property. Each further line of a key or password without backslashes reads as
+/// one, and names are shown in warnings and by DescribeConfigs. Base64 has no dots, and a bare token has no value.
+fn is_property(entry: &Entry) -> bool {
+    let name = &entry.name;
+    let is_plausible = name.contains('.') && name.chars().all(is_of_name) && !entry.value.is_empty();
+    is_plausible || scope::find(Owner::Broker, name).is_some() || suggestion(name).is_some()
 }
 
 /// An argument of `--set` that is no pair, for a message. All but the name of a property may be a secret.
@@ -346,6 +369,15 @@ impl fmt::Display for Warning {
             }
             Warning::Duplicate { name, line } => {
                 write!(f, "{name} (line {line}): set twice; this value is used")
+            }
+            Warning::StrayLines { first, count } => {
+                match count {
+                    1 => write!(f, "line {first}")?,
+                    _ => write!(f, "line {first} and {} more", count - 1)?,
+                }
+                f.write_str(
+                    ": no known property, ignored. If a value has several lines, end all but the last with a backslash",
+                )
             }
             Warning::Exposed {
                 listener,
@@ -488,5 +520,24 @@ mod tests {
         };
         assert_eq!(warned("required"), ["max.connections"]);
         assert_eq!(warned("none"), ["max.connections", "ssl.keystore.location"]);
+    }
+
+    /// Breaks in production: a pasted key is in the log and in DescribeConfigs, line by line.
+    #[test]
+    fn lines_of_a_pasted_secret_are_no_properties() {
+        let mut settings = Settings::default();
+        let file = b"listener=x\nssl.keystore.key=-----BEGIN PRIVATE KEY-----\nMIGHAgEAMBMG+yqG/M49\nMIGHAgEAMBMG+yqG/M49\n\
+                     abcd==\n-----END PRIVATE KEY-----\nssl.key.password=\nopen.sesame\ncorrect horse\n";
+        settings.add_file(file).unwrap();
+        let names: Vec<&String> = settings.values().keys().collect();
+        assert_eq!(names, ["listener", "ssl.key.password", "ssl.keystore.key"]);
+        let warnings: Vec<String> = settings.warnings().iter().map(ToString::to_string).collect();
+        assert_eq!(
+            warnings,
+            [
+                "listener (line 1): unknown property, ignored; did you mean listeners?",
+                "line 3 and 5 more: no known property, ignored. If a value has several lines, end all but the last with a backslash",
+            ]
+        );
     }
 }
