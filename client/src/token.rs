@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use config::{TokenIssuer, TokenSource};
+use config::{TokenIssuer, TokenSource, decode_text_lossy};
 use net::http::{Request, WebError, ask_url};
 use reactor::Instant;
 use serde_json::Value;
@@ -94,7 +94,7 @@ impl Tokens {
 
 fn read(path: PathBuf) -> Result<String, TokenError> {
     match reactor::disk::read(&path) {
-        Ok(text) => Ok(String::from_utf8_lossy(&text).trim().to_owned()),
+        Ok(text) => Ok(decode_text_lossy(&text).trim().to_owned()),
         Err(source) => Err(TokenError::File { path, source }),
     }
 }

@@ -161,6 +161,7 @@ def offsets(t, groups):
         assert '"copy, 2",orders,0,0\n' in file.read_text(), file.read_text()
         groups.text("reset-offsets", "copy, 2", "--from-file", str(file))
         assert (committed("copy, 2"), committed("bulk")) == (start, ends)
+        file.write_bytes(b"\xef\xbb\xbf" + file.read_bytes())  # as a spreadsheet saves it
         rows = groups.json("reset-offsets", "--all", "--from-file", str(file))
         assert {row["group"] for row in rows} == {"bulk", "copy, 2"} and committed("bulk") == start, rows
         file.write_text("orders,0,1\norders,one,1\n")

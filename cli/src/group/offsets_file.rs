@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use client::Offsets;
+use config::decode_text;
 
 use crate::CliError;
 
@@ -14,11 +15,13 @@ pub struct OffsetsFile(BTreeMap<Option<String>, Offsets>);
 
 impl OffsetsFile {
     pub fn read(path: &Path) -> Result<OffsetsFile, CliError> {
-        let text = std::fs::read_to_string(path).map_err(|source| CliError::File {
+        let bytes = std::fs::read(path).map_err(|source| CliError::File {
             path: path.to_owned(),
             source,
         })?;
-        OffsetsFile::parse(&text).map_err(|error| CliError::Usage(format!("{}: {error}", path.display())))
+        let text = decode_text(&bytes).map_err(|error| error.to_string());
+        let file = text.and_then(|text| OffsetsFile::parse(&text));
+        file.map_err(|error| CliError::Usage(format!("{}: {error}", path.display())))
     }
 
     fn parse(text: &str) -> Result<OffsetsFile, String> {

@@ -6,6 +6,7 @@ use std::path::PathBuf;
 
 use clap::Args;
 use client::{AskError, Cluster, refused, retry, text};
+use config::decode_text;
 use kafka_protocol::messages::AlterUserScramCredentialsRequest;
 use kafka_protocol::messages::alter_user_scram_credentials_request::{
     ScramCredentialDeletion, ScramCredentialUpsertion,
@@ -79,10 +80,10 @@ impl Create {
 
     /// An argument would be visible to every user of this machine.
     fn password(&self) -> Result<String, CliError> {
-        let mut text = String::new();
+        let mut bytes = Vec::new();
         match &self.password_file {
             Some(path) => {
-                text = std::fs::read_to_string(path).map_err(|source| CliError::File {
+                bytes = std::fs::read(path).map_err(|source| CliError::File {
                     path: path.clone(),
                     source,
                 })?;
@@ -90,10 +91,11 @@ impl Create {
             None => {
                 std::io::stdin()
                     .lock()
-                    .read_to_string(&mut text)
+                    .read_to_end(&mut bytes)
                     .map_err(CliError::Input)?;
             }
         }
+        let text = decode_text(&bytes).map_err(|error| CliError::Usage(format!("the password {error}")))?;
         match text.lines().next() {
             Some(password) if !password.is_empty() => Ok(password.to_owned()),
             _ => Err(CliError::Usage("the password is empty".to_owned())),

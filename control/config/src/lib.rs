@@ -87,7 +87,7 @@ pub use security::{ControlTls, ListenerSecurity, SecurityProtocol};
 pub use settings::{Origin, Problem, Settings, SettingsError, StartError, Warning};
 pub use store_url::{StoreUrl, StoreUrlError};
 pub use table::{rows, sections};
-pub use text::{TextError, decode_text};
+pub use text::{TextError, decode_text, decode_text_lossy};
 pub use throttled::ThrottledReplicas;
 pub use tls::{ClientAuth, KeyStore, ListenerTls, Secret, TlsSettings, TrustStore};
 pub use topic::{CleanupPolicy, Compression, Durability, TimestampType, TopicConfig};

@@ -38,6 +38,11 @@ pub fn decode_text(bytes: &[u8]) -> Result<String, TextError> {
     }
 }
 
+/// Like [`decode_text`], for formats whose own parser rejects what is no text, such as PEM and JSON.
+pub fn decode_text_lossy(bytes: &[u8]) -> String {
+    decode_text(bytes).unwrap_or_else(|_| String::from_utf8_lossy(bytes).into_owned())
+}
+
 fn utf_16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> Result<String, TextError> {
     let (pairs, rest) = bytes.as_chunks::<2>();
     let mut text = String::with_capacity(pairs.len());

@@ -2,6 +2,7 @@
 
 use std::str::FromStr;
 
+use config::decode_text_lossy;
 use jsonwebtoken::jwk::{AlgorithmParameters, EllipticCurve, Jwk, KeyAlgorithm, KeyOperations, PublicKeyUse};
 use jsonwebtoken::{Algorithm, DecodingKey, Validation};
 use serde::Deserialize;
@@ -43,7 +44,8 @@ impl VerificationKeys {
             keys: Vec<Value>,
         }
         signature::install();
-        let set: Set = serde_json::from_slice(text).map_err(|error| KeysError(error.to_string()))?;
+        let set: Set =
+            serde_json::from_str(&decode_text_lossy(text)).map_err(|error| KeysError(error.to_string()))?;
         let keys = set.keys.into_iter().filter_map(VerificationKey::new);
         Ok(VerificationKeys(keys.collect()))
     }

@@ -169,3 +169,11 @@ fn only_public_keys_for_signatures_are_used() {
         assert!(VerificationKeys::parse(text.as_bytes()).is_err(), "{text}");
     }
 }
+
+/// Breaks in production: nobody logs in, because an editor on Windows has saved the keys.
+#[test]
+fn keys_may_begin_with_a_byte_order_mark() {
+    let set = json!({"keys": [{"kty": "RSA", "kid": "r", "n": RSA_MODULUS, "e": "AQAB"}]});
+    let keys = VerificationKeys::parse(format!("\u{feff}{set}").as_bytes()).unwrap();
+    assert!(accepts(&keys, RS256_TOKEN));
+}

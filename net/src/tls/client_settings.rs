@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use config::TlsSettings;
+use config::{TlsSettings, decode_text_lossy};
 
 use super::load::{Files, LoadError, load};
 use super::{CertificateDer, HostNameCheck, TlsClient, TlsConfigError, pem_certificates};
@@ -49,5 +49,5 @@ pub fn client_with(
 
 fn system_trust(path: &Path) -> Option<Vec<CertificateDer<'static>>> {
     let text = reactor::disk::read(path).ok()?;
-    pem_certificates(&String::from_utf8_lossy(&text)).ok()
+    pem_certificates(&decode_text_lossy(&text)).ok()
 }

@@ -3,7 +3,7 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
-use config::{KeyStore, Secret, TlsSettings, TrustStore};
+use config::{KeyStore, Secret, TlsSettings, TrustStore, decode_text_lossy};
 
 use super::{
     CertificateDer, Identity, Offer, OfferError, StoreError, keystore_identity, pem_certificates,
@@ -62,7 +62,7 @@ pub fn load(settings: &TlsSettings, files: &Files) -> Result<Loaded, LoadError> 
         KeyStore::Pem { key, chain } => pem_identity(key.reveal(), chain.reveal(), key_password)
             .map_err(in_property("ssl.keystore.key and ssl.keystore.certificate.chain")),
         KeyStore::PemFile(path) => {
-            let text = String::from_utf8_lossy(&files.keystore);
+            let text = decode_text_lossy(&files.keystore);
             pem_identity(&text, &text, key_password).map_err(in_file(path))
         }
         KeyStore::Java { path, password } => {
@@ -74,7 +74,7 @@ pub fn load(settings: &TlsSettings, files: &Files) -> Result<Loaded, LoadError> 
             pem_certificates(text.reveal()).map_err(in_property("ssl.truststore.certificates"))
         }
         TrustStore::PemFile(path) => {
-            pem_certificates(&String::from_utf8_lossy(&files.truststore)).map_err(in_file(path))
+            pem_certificates(&decode_text_lossy(&files.truststore)).map_err(in_file(path))
         }
         TrustStore::Java { path, password } => {
             truststore_certificates(&files.truststore, password.as_ref().map(Secret::reveal))
@@ -98,4 +98,34 @@ fn in_property(name: &str) -> impl Fn(StoreError) -> LoadError + use<> {
 
 fn in_file(path: &Path) -> impl Fn(StoreError) -> LoadError + use<> {
     in_property(&path.display().to_string())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::store::tests::made;
+    use super::*;
+
+    /// Breaks in production: the broker does not start with a file that an editor on Windows has saved.
+    #[test]
+    fn files_may_have_a_byte_order_mark() {
+        let (identity, key, chain) = made();
+        let text = format!("\u{feff}{key}{chain}").replace('\n', "\r\n");
+        let settings = TlsSettings {
+            keystore: Some(KeyStore::PemFile("both.pem".into())),
+            key_password: None,
+            truststore: Some(TrustStore::PemFile("both.pem".into())),
+            protocols: Vec::new(),
+            cipher_suites: Vec::new(),
+        };
+        let utf_16: Vec<u8> = text.encode_utf16().flat_map(u16::to_le_bytes).collect();
+        for bytes in [text.into_bytes(), utf_16] {
+            let files = Files {
+                keystore: bytes.clone(),
+                truststore: bytes,
+            };
+            let loaded = load(&settings, &files).expect("valid");
+            assert_eq!(loaded.identity.expect("a key").key, identity.key);
+            assert_eq!(loaded.trusted.as_ref(), Some(&identity.chain));
+        }
+    }
 }

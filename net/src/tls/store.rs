@@ -130,7 +130,7 @@ fn some(certificates: Vec<CertificateDer<'static>>) -> Result<Vec<CertificateDer
 }
 
 #[cfg(test)]
-mod tests {
+pub(super) mod tests {
     use rcgen::{CertificateParams, KeyPair};
 
     use super::*;
@@ -148,7 +148,7 @@ mod tests {
     }
 
     /// A key and its certificate: as they are, and in PEM.
-    fn made() -> (Identity, String, String) {
+    pub fn made() -> (Identity, String, String) {
         let key = KeyPair::generate().expect("a key");
         let certificate = CertificateParams::default()
             .self_signed(&key)

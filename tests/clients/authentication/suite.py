@@ -105,7 +105,7 @@ def first_user(t):
 
     admin = properties("admin", PASSWORD)
     with t.case("the first user of a cluster creates others"):
-        ringlog("user create dave", broker.bootstrap, *admin, input=b"secret")
+        ringlog("user create dave", broker.bootstrap, *admin, input=b"\xef\xbb\xbfsecret\r\n")  # as Windows saves it
         dave = properties("dave", "secret")
         ringlog("produce orders", broker.bootstrap, *dave, input=b"one\n")
         assert "one" in ringlog("consume orders --to-end", broker.bootstrap, *dave)[1]

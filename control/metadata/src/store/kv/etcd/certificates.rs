@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use config::decode_text_lossy;
 use etcd_client::{Certificate, Identity, TlsOptions};
 use reactor::disk;
 use tokio::time::Instant;
@@ -32,6 +33,7 @@ impl Pem {
     fn read(files: &EtcdTls) -> io::Result<Pem> {
         let read = |path: &PathBuf| {
             disk::read(path)
+                .map(|bytes| decode_text_lossy(&bytes).into_bytes())
                 .map_err(|error| io::Error::new(error.kind(), format!("{}: {error}", path.display())))
         };
         let identity = match &files.identity {
