@@ -7,7 +7,7 @@
 //! | `server.rs`, `client.rs` | what each side presents and demands |
 //! | `verifier.rs` | which certificates are trusted |
 //! | `offer.rs`, `provider.rs` | versions and cipher suites; cryptography, with time and chance of the reactor |
-//! | `store.rs`, `jks.rs` | keys and certificates from PEM and from Java's keystores |
+//! | `store.rs`, `pem.rs`, `jks.rs` | keys and certificates from PEM and from Java's keystores |
 //! | `load.rs`, `client_settings.rs` | keys, trust and a client from the `ssl.*` properties |
 //! | `subject.rs`, `principal_rules.rs` | from a client's certificate to its principal |
 
@@ -17,6 +17,7 @@ mod handshake;
 mod jks;
 mod load;
 mod offer;
+mod pem;
 mod principal_rules;
 mod provider;
 mod server;

@@ -3,12 +3,10 @@
 use p12_keystore::error::Error as Pkcs12Error;
 use p12_keystore::{KeyStore, KeyStoreEntry, Pkcs12ImportPolicy};
 use pkcs8::EncryptedPrivateKeyInfoRef;
-use pkcs8::der::SecretDocument;
-use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, PrivatePkcs8KeyDer};
 
-use super::jks;
 use super::provider::Identity;
+use super::{jks, pem};
 
 /// Why a store cannot be read. The errors of parsers quote their input, which is secret, so the reasons are constants.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -19,8 +17,10 @@ pub enum StoreError {
     NoCertificate,
     #[error("its private key is encrypted, and ssl.key.password is not set")]
     KeyPasswordMissing,
-    #[error("ssl.key.password does not fit, or the key is encrypted in an unknown way")]
+    #[error("ssl.key.password does not fit")]
     KeyPassword,
+    #[error("its private key is encrypted in an unsupported way; convert it with `openssl pkcs8 -topk8`")]
+    KeyCipher,
     #[error("it is not valid PEM: {0}")]
     Pem(&'static str),
     #[error("it is in PEM, so ssl.keystore.type or ssl.truststore.type must be PEM")]
@@ -31,43 +31,33 @@ pub enum StoreError {
     Certificate(String),
 }
 
-const MALFORMED: &str = "a section is malformed";
-
 /// The first private key of a PEM text, and all certificates of another one, which may be the same.
 pub fn pem_identity(key: &str, chain: &str, password: Option<&str>) -> Result<Identity, StoreError> {
     let chain = pem_certificates(chain)?;
-    let key = match encrypted_key(key) {
-        Some(encrypted) => {
-            let password = password.ok_or(StoreError::KeyPasswordMissing)?;
-            decrypt(encrypted, password)?
-        }
-        None => PrivateKeyDer::from_pem_slice(key.as_bytes()).map_err(|error| match error {
-            rustls::pki_types::pem::Error::NoItemsFound => StoreError::NoKey,
-            _ => StoreError::Pem(MALFORMED),
-        })?,
+    let mut keys = pem::sections(key, &[ENCRYPTED_KEY, RSA_KEY, EC_KEY, "PRIVATE KEY"])?;
+    // An encrypted key has precedence.
+    keys.sort_by_key(|(label, _)| *label != ENCRYPTED_KEY);
+    let key = match keys.into_iter().next().ok_or(StoreError::NoKey)? {
+        (ENCRYPTED_KEY, der) => decrypt(&der, password.ok_or(StoreError::KeyPasswordMissing)?)?,
+        (RSA_KEY, der) => PrivateKeyDer::Pkcs1(der.into()),
+        (EC_KEY, der) => PrivateKeyDer::Sec1(der.into()),
+        (_, der) => PrivateKeyDer::Pkcs8(der.into()),
     };
     Ok(Identity { chain, key })
 }
 
+const ENCRYPTED_KEY: &str = "ENCRYPTED PRIVATE KEY";
+const RSA_KEY: &str = "RSA PRIVATE KEY";
+const EC_KEY: &str = "EC PRIVATE KEY";
+
 pub fn pem_certificates(text: &str) -> Result<Vec<CertificateDer<'static>>, StoreError> {
-    let certificates = CertificateDer::pem_slice_iter(text.as_bytes()).collect::<Result<Vec<_>, _>>();
-    some(certificates.map_err(|_| StoreError::Pem(MALFORMED))?)
+    let sections = pem::sections(text, &["CERTIFICATE", "X509 CERTIFICATE"])?;
+    some(sections.into_iter().map(|(_, der)| der.into()).collect())
 }
 
-fn encrypted_key(text: &str) -> Option<&str> {
-    const END: &str = "-----END ENCRYPTED PRIVATE KEY-----";
-    let begin = text.find("-----BEGIN ENCRYPTED PRIVATE KEY-----")?;
-    let end = begin + text[begin..].find(END)? + END.len();
-    Some(&text[begin..end])
-}
-
-fn decrypt(key: &str, password: &str) -> Result<PrivateKeyDer<'static>, StoreError> {
-    let (_, document) = SecretDocument::from_pem(key).map_err(|_| StoreError::Pem(MALFORMED))?;
-    let encrypted = EncryptedPrivateKeyInfoRef::try_from(document.as_bytes());
-    let decrypted = encrypted
-        .map_err(|_| StoreError::KeyPassword)?
-        .decrypt(password)
-        .map_err(|_| StoreError::KeyPassword)?;
+fn decrypt(key: &[u8], password: &str) -> Result<PrivateKeyDer<'static>, StoreError> {
+    let encrypted = EncryptedPrivateKeyInfoRef::try_from(key).map_err(|_| StoreError::KeyCipher)?;
+    let decrypted = encrypted.decrypt(password).map_err(|_| StoreError::KeyPassword)?;
     Ok(PrivatePkcs8KeyDer::from(decrypted.as_bytes().to_vec()).into())
 }
 
