@@ -50,7 +50,7 @@ pub(super) fn trusted(
     let entries = entries(bytes, password)?.into_iter();
     let trusted = entries.filter_map(|entry| match entry {
         Entry::Trusted(certificate) => Some(certificate),
-        Entry::Key { .. } => None,
+        Entry::Key { chain, .. } => chain.into_iter().next(),
     });
     Ok(trusted.collect())
 }

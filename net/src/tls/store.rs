@@ -80,7 +80,8 @@ pub fn keystore_identity(
     })
 }
 
-/// The certificates that one of Java's truststores trusts. Those of its own keys are not among them.
+/// The certificates that one of Java's truststores trusts. As in Java, they include the first certificate of each of its
+/// keys, so one file can be keystore and truststore.
 pub fn truststore_certificates(
     bytes: &[u8],
     password: Option<&str>,
@@ -90,9 +91,11 @@ pub fn truststore_certificates(
     }
     let store = pkcs12(bytes, password.unwrap_or_default())?;
     let trusted = store.entries().filter_map(|(_, entry)| match entry {
-        KeyStoreEntry::Certificate(certificate) => Some(CertificateDer::from(certificate.as_der().to_vec())),
-        _ => None,
+        KeyStoreEntry::Certificate(certificate) => Some(certificate),
+        KeyStoreEntry::PrivateKeyChain(key) => key.certs().first(),
+        KeyStoreEntry::Secret(_) => None,
     });
+    let trusted = trusted.map(|certificate| CertificateDer::from(certificate.as_der().to_vec()));
     some(trusted.collect())
 }
 

@@ -3,12 +3,17 @@
 import base64
 import socket
 import ssl
+import sys
 import urllib.error
 import urllib.request
+from pathlib import Path
+
+sys.path.append(str(Path(__file__).resolve().parent))  # after the harness, which also has a suite.py
 
 from broker import RINGLOG, free_port, java
 from certificates import PASSWORD, Certificates
 from cluster import STEADY, Cluster
+from recipes import recipes
 from suite import CACHE, PATIENCE_SECONDS, TARGET, command, wait_until
 from wire import API_VERSIONS, Wire, batch, record, request
 
@@ -100,6 +105,7 @@ def run(t):
     if TARGET == "kafka":
         return
     admin_port(t, broker.home)
+    recipes(t, made)
 
     with t.case("commands of ringlog connect with TLS"):
         options = ["topic", "list", "--bootstrap", f"127.0.0.1:{ports['mutual']}", "--command-config", broker.home / "client.properties"]

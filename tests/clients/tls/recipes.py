@@ -1,0 +1,53 @@
+"""Keys and certificates as the common recipes for Kafka make them."""
+
+import socket
+import ssl
+from contextlib import contextmanager
+
+from broker import free_port
+from certificates import PASSWORD
+from suite import PATIENCE_SECONDS
+from wire import API_VERSIONS, request
+
+
+def pem(store, path):
+    return {f"ssl.{store}.type": "PEM", f"ssl.{store}.location": path}
+
+
+@contextmanager
+def serving(t, *listeners):
+    """Gives a broker and its ports. It has a listener with TLS for each dictionary of properties."""
+    broker, ports = t.broker(start=False), [free_port() for _ in listeners]
+    broker.settings |= {
+        "listeners": ",".join([f"PLAINTEXT://{broker.bootstrap}", *(f"L{at}://127.0.0.1:{port}" for at, port in enumerate(ports))]),
+        "listener.security.protocol.map": ",".join(["PLAINTEXT:PLAINTEXT", *(f"L{at}:SSL" for at in range(len(ports)))]),
+        **{f"listener.name.l{at}.{name}": value for at, own in enumerate(listeners) for name, value in own.items()},
+    }
+    with broker:
+        yield broker, ports
+
+
+def is_served(port, key=None, version=ssl.TLSVersion.TLSv1_3):
+    """Whether a client with this file of key and certificates gets an answer. It checks the broker's signature, not its issuer."""
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    context.check_hostname, context.verify_mode, context.maximum_version = False, ssl.CERT_NONE, version
+    if key:
+        context.load_cert_chain(key)
+    try:
+        with context.wrap_socket(socket.create_connection(("127.0.0.1", port), PATIENCE_SECONDS)) as connection:
+            connection.sendall(request(API_VERSIONS, 0, 1, b""))
+            return bool(connection.recv(4))
+    except (ssl.SSLError, ConnectionError):
+        return False
+
+
+def recipes(t, made):
+    """`made` has the keys of broker and alice, and Java's stores of the broker."""
+    home = made.folder
+    own = pem("keystore", home / "broker-both.pem")
+    mutual = {"ssl.client.auth": "required"}
+
+    stores = [own | mutual | {"ssl.truststore.location": home / name, "ssl.truststore.password": PASSWORD} for name in ["broker.p12", "broker.jks"]]
+    with t.case("a keystore as truststore trusts the certificate of its key, and no other"), serving(t, *stores) as (_, ports):
+        for port in ports:
+            assert is_served(port, home / "broker-both.pem") and not is_served(port, home / "alice-both.pem")
