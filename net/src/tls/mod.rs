@@ -8,11 +8,13 @@
 //! | `verifier.rs` | which certificates are trusted |
 //! | `offer.rs`, `provider.rs` | versions and cipher suites; cryptography, with time and chance of the reactor |
 //! | `store.rs`, `pem.rs`, `jks.rs` | keys and certificates from PEM and from Java's keystores |
+//! | `encrypted_key.rs` | private keys under a password |
 //! | `load.rs`, `client_settings.rs` | keys, trust and a client from the `ssl.*` properties |
 //! | `subject.rs`, `principal_rules.rs` | from a client's certificate to its principal |
 
 mod client;
 mod client_settings;
+mod encrypted_key;
 mod handshake;
 mod jks;
 mod load;

@@ -2,9 +2,9 @@
 
 use p12_keystore::error::Error as Pkcs12Error;
 use p12_keystore::{KeyStore, KeyStoreEntry, Pkcs12ImportPolicy};
-use pkcs8::EncryptedPrivateKeyInfoRef;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, PrivatePkcs8KeyDer};
 
+use super::encrypted_key::decrypt;
 use super::provider::Identity;
 use super::{jks, pem};
 
@@ -53,12 +53,6 @@ const EC_KEY: &str = "EC PRIVATE KEY";
 pub fn pem_certificates(text: &str) -> Result<Vec<CertificateDer<'static>>, StoreError> {
     let sections = pem::sections(text, &["CERTIFICATE", "X509 CERTIFICATE"])?;
     some(sections.into_iter().map(|(_, der)| der.into()).collect())
-}
-
-fn decrypt(key: &[u8], password: &str) -> Result<PrivateKeyDer<'static>, StoreError> {
-    let encrypted = EncryptedPrivateKeyInfoRef::try_from(key).map_err(|_| StoreError::KeyCipher)?;
-    let decrypted = encrypted.decrypt(password).map_err(|_| StoreError::KeyPassword)?;
-    Ok(PrivatePkcs8KeyDer::from(decrypted.as_bytes().to_vec()).into())
 }
 
 /// The key and its chain in one of Java's keystores. Like Java, it takes JKS and PKCS12 for each other.

@@ -4,7 +4,7 @@ import socket
 import ssl
 from contextlib import contextmanager
 
-from broker import free_port
+from broker import StartFailed, free_port
 from certificates import PASSWORD
 from suite import PATIENCE_SECONDS
 from wire import API_VERSIONS, request
@@ -25,6 +25,14 @@ def serving(t, *listeners):
     }
     with broker:
         yield broker, ports
+
+
+def refusal(t, listener):
+    try:
+        with serving(t, listener):
+            raise AssertionError("the broker has started")
+    except StartFailed as failed:
+        return str(failed)
 
 
 def is_served(port, key=None, version=ssl.TLSVersion.TLSv1_3):
@@ -51,3 +59,14 @@ def recipes(t, made):
     with t.case("a keystore as truststore trusts the certificate of its key, and no other"), serving(t, *stores) as (_, ports):
         for port in ports:
             assert is_served(port, home / "broker-both.pem") and not is_served(port, home / "alice-both.pem")
+
+    with t.case("encrypted keys open with their password"):
+        closed = []
+        for option, scheme in [("-v1", "PBE-SHA1-3DES"), ("-v2", "des3"), ("-v2", "aes256")]:
+            made.run("openssl", "pkcs8", "-topk8", option, scheme, "-in", "broker.key", "-passout", f"pass:{PASSWORD}", "-out", scheme)
+            (home / scheme).write_text((home / scheme).read_text() + (home / "broker.pem").read_text())
+            closed.append(pem("keystore", home / scheme) | {"ssl.key.password": PASSWORD})
+        with serving(t, *closed) as (_, ports):
+            assert all(is_served(port) for port in ports)
+        said = refusal(t, closed[0] | {"ssl.key.password": "wrong"})
+        assert "PBE-SHA1-3DES: ssl.key.password does not fit" in said, said
