@@ -46,7 +46,7 @@ impl TlsClient {
             .dangerous()
             .with_custom_certificate_verifier(Arc::new(verifier));
         let mut config = match identity {
-            Some(identity) => builder.with_client_auth_cert(identity.chain, identity.key)?,
+            Some(identity) => builder.with_client_cert_resolver(identity.presented()?),
             None => builder.with_no_client_auth(),
         };
         config.resumption = Resumption::disabled(); // listeners of this project offer none

@@ -5,7 +5,8 @@
 //! | `stream.rs` | the bytes of a connection: encrypts, decrypts, says goodbye |
 //! | `handshake.rs` | the first messages, until both sides know each other |
 //! | `server.rs`, `client.rs` | what each side presents and demands |
-//! | `verifier.rs` | which certificates are trusted |
+//! | `verifier.rs`, `common_name.rs`, `version_1.rs` | which certificates are trusted, and for which hosts |
+//! | `signatures.rs` | the algorithms of signatures |
 //! | `offer.rs`, `provider.rs` | versions and cipher suites; cryptography, with time and chance of the reactor |
 //! | `store.rs`, `pem.rs`, `jks.rs` | keys and certificates from PEM and from Java's keystores |
 //! | `encrypted_key.rs` | private keys under a password |
@@ -14,6 +15,7 @@
 
 mod client;
 mod client_settings;
+mod common_name;
 mod encrypted_key;
 mod handshake;
 mod jks;
@@ -23,12 +25,14 @@ mod pem;
 mod principal_rules;
 mod provider;
 mod server;
+mod signatures;
 mod store;
 mod stream;
 mod subject;
 #[cfg(test)]
 mod tests;
 mod verifier;
+mod version_1;
 
 pub use client::{HostNameCheck, TlsClient};
 pub use client_settings::{ClientTlsError, client_tls, client_with};

@@ -5,15 +5,27 @@ use std::time::Duration;
 
 use rustls::crypto::{CryptoProvider, GetRandomFailed, SecureRandom, ring};
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, UnixTime};
+use rustls::sign::{CertifiedKey, SingleCertAndKey};
 use rustls::time_provider::TimeProvider;
 
 use super::offer::Offer;
+use super::signatures::ALGORITHMS;
+use super::version_1::as_version_3;
 
 /// A private key and its certificate, followed by those of its issuers.
 #[derive(Debug)]
 pub struct Identity {
     pub chain: Vec<CertificateDer<'static>>,
     pub key: PrivateKeyDer<'static>,
+}
+
+impl Identity {
+    /// What a side presents in its handshakes.
+    pub(super) fn presented(self) -> Result<Arc<SingleCertAndKey>, TlsConfigError> {
+        let key = ring::sign::any_supported_type(&self.key)?;
+        CertifiedKey::new(self.chain.iter().map(as_version_3).collect(), key.clone()).keys_match()?;
+        Ok(Arc::new(CertifiedKey::new(self.chain, key).into()))
+    }
 }
 
 impl Clone for Identity {
@@ -49,6 +61,7 @@ pub(super) fn provider(offer: &Offer) -> Arc<CryptoProvider> {
     Arc::new(CryptoProvider {
         cipher_suites: offer.cipher_suites.clone(),
         secure_random: &ReactorRandom,
+        signature_verification_algorithms: *ALGORITHMS,
         ..ring::default_provider()
     })
 }

@@ -127,7 +127,7 @@ fn server_config(
         ClientAuth::Requested(trusted) => builder.with_client_cert_verifier(verifier(trusted, false)?),
         ClientAuth::Required(trusted) => builder.with_client_cert_verifier(verifier(trusted, true)?),
     };
-    let mut config = builder.with_single_cert(identity.chain, identity.key)?;
+    let mut config = builder.with_cert_resolver(identity.presented()?);
     // A client that continues an old session does not show its certificate again, and it may be revoked since.
     config.session_storage = Arc::new(NoServerSessionStorage {});
     config.send_tls13_tickets = 0;

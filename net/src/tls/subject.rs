@@ -20,7 +20,7 @@ pub fn expires_ms(certificate: &CertificateDer<'_>) -> Result<i64, StoreError> {
     Ok(parse(certificate)?.validity().not_after.timestamp() * 1000)
 }
 
-fn parse<'a>(certificate: &'a CertificateDer<'_>) -> Result<X509Certificate<'a>, StoreError> {
+pub(super) fn parse<'a>(certificate: &'a CertificateDer<'_>) -> Result<X509Certificate<'a>, StoreError> {
     match X509Certificate::from_der(certificate) {
         Ok((_, certificate)) => Ok(certificate),
         Err(error) => Err(StoreError::Certificate(error.to_string())),

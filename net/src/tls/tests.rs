@@ -48,6 +48,22 @@ impl Authority {
         }
     }
 
+    /// A certificate of X.509 version 1, and its key.
+    fn old_identity(&self, name: &str, last_year: i32) -> Identity {
+        let key = KeyPair::generate_for(&PKCS_ED25519).expect("a key");
+        let mut params = CertificateParams::default();
+        params.distinguished_name.push(DnType::CommonName, name);
+        params.not_after = rcgen::date_time_ymd(last_year, 1, 1);
+        let certificate = params.signed_by(&key, &self.issuer).expect("a certificate");
+        Identity {
+            chain: vec![version_1::signed_as_version_1(
+                certificate.der(),
+                self.issuer.key(),
+            )],
+            key: PrivateKeyDer::try_from(key.serialize_der()).expect("a key"),
+        }
+    }
+
     fn trust(&self) -> Vec<CertificateDer<'static>> {
         vec![self.certificate.clone()]
     }
@@ -307,6 +323,57 @@ fn servers_refuse_foreign_clients() {
             let strict = TlsServer::new(ours.identity("localhost"), &auth, &offer, nobody).expect("valid");
             let [_, server] = meet(strict, &with(Some(ours.identity("me"))), "localhost").await;
             assert!(refusal(server).to_string().contains("CN=rcgen"));
+        });
+    }
+}
+
+/// Breaks in production: clients and brokers of a Kafka cluster are refused, or anybody gets in with such a certificate.
+#[test]
+fn certificates_of_version_1_are_checked_like_others() {
+    for version in [&TLS12, &TLS13] {
+        simulated(async move {
+            let (ours, forger, offer) = (Authority::new("ca"), Authority::new("ca"), only(version));
+            let auth = ClientAuth::Required(ours.trust());
+            let server = |identity| TlsServer::new(identity, &auth, &offer, PrincipalRules::default());
+            let good = || server(ours.old_identity("localhost", 4000)).expect("valid");
+            let with = |identity| ours.client(Some(identity), &offer);
+            let alice = with(ours.old_identity("alice", 4000));
+            let [client, served] = meet(good(), &alice, "localhost").await;
+            assert!(client.is_ok());
+            assert_eq!(
+                served.expect("a handshake").principal().to_string(),
+                "User:CN=alice"
+            );
+            let [client, _] = meet(good(), &alice, "elsewhere").await;
+            assert!(refusal(client).to_string().contains("not valid for name"));
+            let forged = server(forger.old_identity("localhost", 4000)).expect("valid");
+            let [client, _] = meet(forged, &alice, "localhost").await;
+            assert!(refusal(client).to_string().contains("BadSignature"));
+
+            // a client certifies another name with its own key
+            let mut holder = ours.old_identity("holder", 4000);
+            let mut params = CertificateParams::default();
+            params.distinguished_name.push(DnType::CommonName, "holder");
+            let impostor = Authority {
+                certificate: holder.chain[0].clone(),
+                issuer: Issuer::new(params, KeyPair::try_from(&holder.key).expect("a key")),
+            };
+            let mut issued = impostor.old_identity("admin", 4000);
+            issued.chain.append(&mut holder.chain);
+            for (identity, why) in [
+                (forger.old_identity("alice", 4000), "BadSignature"),
+                (ours.old_identity("alice", 1980), "expired"),
+                (issued, "EndEntityUsedAsCa"),
+            ] {
+                let [_, served] = meet(good(), &with(identity), "localhost").await;
+                let said = refusal(served).to_string();
+                assert!(said.contains(why), "{said}");
+            }
+            let mismatched = Identity {
+                key: holder.key,
+                ..ours.old_identity("localhost", 4000)
+            };
+            assert_eq!(server(mismatched).err(), Some(TlsConfigError::KeyMismatch));
         });
     }
 }

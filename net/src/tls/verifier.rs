@@ -11,7 +11,9 @@ use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
 use rustls::{CertificateError, DigitallySignedStruct, DistinguishedName, Error, SignatureScheme};
 
 use super::client::HostNameCheck;
+use super::common_name::{constrains_names, names_host};
 use super::subject::expires_ms;
+use super::version_1::as_version_3;
 
 fn is_trusted_itself(
     certificate: &CertificateDer<'_>,
@@ -48,7 +50,9 @@ impl ClientCertVerifier for ClientVerifier {
         if is_trusted_itself(end_entity, &self.trusted, now) {
             return Ok(ClientCertVerified::assertion());
         }
-        self.issued.verify_client_cert(end_entity, intermediates, now)
+        let intermediates: Vec<_> = intermediates.iter().map(as_version_3).collect();
+        self.issued
+            .verify_client_cert(&as_version_3(end_entity), &intermediates, now)
     }
 
     fn verify_tls12_signature(
@@ -58,7 +62,7 @@ impl ClientCertVerifier for ClientVerifier {
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
         self.issued
-            .verify_tls12_signature(message, certificate, signature)
+            .verify_tls12_signature(message, &as_version_3(certificate), signature)
     }
 
     fn verify_tls13_signature(
@@ -68,7 +72,7 @@ impl ClientCertVerifier for ClientVerifier {
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
         self.issued
-            .verify_tls13_signature(message, certificate, signature)
+            .verify_tls13_signature(message, &as_version_3(certificate), signature)
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
@@ -93,19 +97,28 @@ impl ServerCertVerifier for ServerVerifier {
         ocsp_response: &[u8],
         now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
+        let readable = as_version_3(end_entity);
         let verified = if is_trusted_itself(end_entity, &self.trusted, now) {
-            verify_server_name(&ParsedCertificate::try_from(end_entity)?, server_name)
+            verify_server_name(&ParsedCertificate::try_from(&readable)?, server_name)
         } else {
+            let intermediates: Vec<_> = intermediates.iter().map(as_version_3).collect();
             // the name is the last thing that it checks
             let issued = &self.issued;
             issued
-                .verify_server_cert(end_entity, intermediates, server_name, ocsp_response, now)
+                .verify_server_cert(&readable, &intermediates, server_name, ocsp_response, now)
                 .map(drop)
+        };
+        let has_common_name = || {
+            names_host(end_entity, server_name)
+                && !intermediates.iter().any(constrains_names)
+                && !self.trusted.iter().any(constrains_names)
         };
         match verified {
             Err(Error::InvalidCertificate(
                 CertificateError::NotValidForName | CertificateError::NotValidForNameContext { .. },
-            )) if self.check == HostNameCheck::None => Ok(ServerCertVerified::assertion()),
+            )) if self.check == HostNameCheck::None || has_common_name() => {
+                Ok(ServerCertVerified::assertion())
+            }
             verified => verified.map(|()| ServerCertVerified::assertion()),
         }
     }
@@ -117,7 +130,7 @@ impl ServerCertVerifier for ServerVerifier {
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
         self.issued
-            .verify_tls12_signature(message, certificate, signature)
+            .verify_tls12_signature(message, &as_version_3(certificate), signature)
     }
 
     fn verify_tls13_signature(
@@ -127,7 +140,7 @@ impl ServerCertVerifier for ServerVerifier {
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
         self.issued
-            .verify_tls13_signature(message, certificate, signature)
+            .verify_tls13_signature(message, &as_version_3(certificate), signature)
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
