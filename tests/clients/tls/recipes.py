@@ -49,6 +49,17 @@ def is_served(port, key=None, version=ssl.TLSVersion.TLSv1_3):
         return False
 
 
+def certify(made, name, authority, key, digest="-sha256", days="30"):
+    """Writes NAME-both.pem with a new key of this curve, or of this option of `openssl req -newkey`. Returns its path."""
+    new_key = ["-newkey", key] if ":" in key else ["-newkey", "ec", "-pkeyopt", f"ec_paramgen_curve:{key}"]
+    made.run("openssl", "req", "-new", *new_key, "-nodes", "-keyout", f"{name}.key", "-subj", f"/CN={name}", "-out", f"{name}.csr")
+    signer = ["-CA", f"{authority}.pem", "-CAkey", f"{authority}.key"] if authority else ["-key", f"{name}.key"]
+    made.run("openssl", "x509", "-req", "-in", f"{name}.csr", *signer, digest, "-days", days, "-out", f"{name}.pem")
+    both = made.folder / f"{name}-both.pem"
+    both.write_text((made.folder / f"{name}.key").read_text() + (made.folder / f"{name}.pem").read_text())
+    return both
+
+
 def recipes(t, made):
     """`made` has the keys of broker and alice, and Java's stores of the broker."""
     home = made.folder
@@ -70,3 +81,18 @@ def recipes(t, made):
             assert all(is_served(port) for port in ports)
         said = refusal(t, closed[0] | {"ssl.key.password": "wrong"})
         assert "PBE-SHA1-3DES: ssl.key.password does not fit" in said, said
+
+    with t.case("authorities and clients may have any of the three curves, with any of the three hashes"):
+        curves = ["P-256", "P-384", "P-521"]
+        for curve in curves:
+            certify(made, curve, None, curve)
+        (home / "curves.pem").write_text("".join((home / f"{curve}.pem").read_text() for curve in curves))
+        with serving(t, own | mutual | pem("truststore", home / "curves.pem")) as (_, [port]):
+            for curve in curves:
+                for digest in ["-sha256", "-sha384", "-sha512"]:
+                    assert is_served(port, certify(made, "client", curve, "P-256", digest)), (curve, digest)
+                certify(made, curve, None, curve)
+                assert not is_served(port, certify(made, "client", curve, "P-256", "-sha512")), f"another authority called {curve} is trusted"
+        with serving(t, own | mutual | pem("truststore", home / "ca.pem")) as (_, [port]):
+            large = certify(made, "large", "ca", "P-521")
+            assert is_served(port, large) and is_served(port, large, ssl.TLSVersion.TLSv1_2)
