@@ -17,6 +17,9 @@ use super::stream::TlsStream;
 use super::subject::subject;
 use super::verifier::ClientVerifier;
 
+/// Java refuses handshake messages above 32 KiB. With more names of authorities than fit, a listener sends none.
+const AUTHORITY_NAMES_BYTES_MAX: usize = 30_000;
+
 /// `ssl.client.auth`: whether clients present a certificate. It must lead to one of these.
 #[derive(Clone, Debug)]
 pub enum ClientAuth {
@@ -110,9 +113,13 @@ fn server_config(
     let builder = ServerConfig::builder_with_details(provider.clone(), Arc::new(ReactorClock))
         .with_protocol_versions(&offer.versions)?;
     let verifier = |trusted: &[CertificateDer<'static>], is_required: bool| {
-        // Without the names of issuers: librdkafka sends no certificate if its own issuer is not in the list.
-        let mut issued =
-            WebPkiClientVerifier::builder_with_provider(roots(trusted)?, provider).clear_root_hint_subjects();
+        // Clients with several keys choose by the names of the authorities, which the verifier sends.
+        let roots = roots(trusted)?;
+        let names_bytes: usize = roots.subjects().iter().map(|name| name.as_ref().len() + 2).sum();
+        let mut issued = WebPkiClientVerifier::builder_with_provider(roots, provider);
+        if names_bytes > AUTHORITY_NAMES_BYTES_MAX {
+            issued = issued.clear_root_hint_subjects();
+        }
         if !is_required {
             issued = issued.allow_unauthenticated();
         }

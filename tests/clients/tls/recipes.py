@@ -6,7 +6,7 @@ from contextlib import contextmanager
 
 from broker import StartFailed, free_port
 from certificates import PASSWORD
-from suite import PATIENCE_SECONDS
+from suite import PATIENCE_SECONDS, command
 from wire import API_VERSIONS, request
 
 
@@ -96,3 +96,10 @@ def recipes(t, made):
         with serving(t, own | mutual | pem("truststore", home / "ca.pem")) as (_, [port]):
             large = certify(made, "large", "ca", "P-521")
             assert is_served(port, large) and is_served(port, large, ssl.TLSVersion.TLSv1_2)
+
+    with t.case("a listener names its authorities, by which clients choose among their keys"):
+        (home / "two.pem").write_text((home / "ca.pem").read_text() + (home / "foreign-ca.pem").read_text())
+        with serving(t, own | mutual | pem("truststore", home / "two.pem")) as (_, [port]):
+            for version in ["-tls1_2", "-tls1_3"]:
+                said = command(["openssl", "s_client", version, "-connect", f"127.0.0.1:{port}", "-cert", home / "alice-both.pem"], input=b"")[1]
+                assert "Acceptable client certificate CA names\nCN=ca\nCN=foreign-ca\n" in said.replace(" = ", "="), said
