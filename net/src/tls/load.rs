@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 
 use config::{KeyStore, Secret, TlsSettings, TrustStore, decode_text_lossy};
 
+use super::signing_key::signing_key;
 use super::{
     CertificateDer, Identity, Offer, OfferError, StoreError, keystore_identity, pem_certificates,
     pem_identity, truststore_certificates,
@@ -60,13 +61,18 @@ pub fn load(settings: &TlsSettings, files: &Files) -> Result<Loaded, LoadError> 
     let key_password = settings.key_password.as_ref().map(Secret::reveal);
     let identity = settings.keystore.as_ref().map(|store| match store {
         KeyStore::Pem { key, chain } => pem_identity(key.reveal(), chain.reveal(), key_password)
+            .and_then(usable)
             .map_err(in_property("ssl.keystore.key and ssl.keystore.certificate.chain")),
         KeyStore::PemFile(path) => {
             let text = decode_text_lossy(&files.keystore);
-            pem_identity(&text, &text, key_password).map_err(in_file(path))
+            pem_identity(&text, &text, key_password)
+                .and_then(usable)
+                .map_err(in_file(path))
         }
         KeyStore::Java { path, password } => {
-            keystore_identity(&files.keystore, password.reveal(), key_password).map_err(in_file(path))
+            keystore_identity(&files.keystore, password.reveal(), key_password)
+                .and_then(usable)
+                .map_err(in_file(path))
         }
     });
     let trusted = settings.truststore.as_ref().map(|store| match store {
@@ -86,6 +92,12 @@ pub fn load(settings: &TlsSettings, files: &Files) -> Result<Loaded, LoadError> 
         trusted: trusted.transpose()?,
         offer: Offer::of_names(&settings.protocols, &settings.cipher_suites)?,
     })
+}
+
+/// Checks the key here, where the error can name its file.
+fn usable(identity: Identity) -> Result<Identity, StoreError> {
+    signing_key(&identity)?;
+    Ok(identity)
 }
 
 fn in_property(name: &str) -> impl Fn(StoreError) -> LoadError + use<> {

@@ -6,7 +6,7 @@
 //! | `handshake.rs` | the first messages, until both sides know each other |
 //! | `server.rs`, `client.rs` | what each side presents and demands |
 //! | `verifier.rs`, `common_name.rs`, `version_1.rs` | which certificates are trusted, and for which hosts |
-//! | `signatures.rs` | the algorithms of signatures |
+//! | `signatures.rs`, `signing_key.rs` | the algorithms that verify signatures, and the keys that make them |
 //! | `offer.rs`, `provider.rs` | versions and cipher suites; cryptography, with time and chance of the reactor |
 //! | `store.rs`, `pem.rs`, `jks.rs` | keys and certificates from PEM and from Java's keystores |
 //! | `encrypted_key.rs` | private keys under a password |
@@ -26,6 +26,7 @@ mod principal_rules;
 mod provider;
 mod server;
 mod signatures;
+mod signing_key;
 mod store;
 mod stream;
 mod subject;

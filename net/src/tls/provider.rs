@@ -10,6 +10,7 @@ use rustls::time_provider::TimeProvider;
 
 use super::offer::Offer;
 use super::signatures::ALGORITHMS;
+use super::signing_key::signing_key;
 use super::version_1::as_version_3;
 
 /// A private key and its certificate, followed by those of its issuers.
@@ -22,7 +23,7 @@ pub struct Identity {
 impl Identity {
     /// What a side presents in its handshakes.
     pub(super) fn presented(self) -> Result<Arc<SingleCertAndKey>, TlsConfigError> {
-        let key = ring::sign::any_supported_type(&self.key)?;
+        let key = signing_key(&self).map_err(|error| TlsConfigError::Invalid(error.to_string()))?;
         CertifiedKey::new(self.chain.iter().map(as_version_3).collect(), key.clone()).keys_match()?;
         Ok(Arc::new(CertifiedKey::new(self.chain, key).into()))
     }

@@ -21,6 +21,12 @@ pub enum StoreError {
     KeyPassword,
     #[error("its private key is encrypted in an unsupported way; convert it with `openssl pkcs8 -topk8`")]
     KeyCipher,
+    #[error(
+        "its private key{} is damaged or of an unsupported kind. Supported are RSA with 2048, 3072 or 4096 bits, ECDSA \
+         with P-256, P-384 or P-521, and Ed25519",
+        rsa_bits.map(|bits| format!(" (RSA with {bits} bits)")).unwrap_or_default()
+    )]
+    KeyKind { rsa_bits: Option<usize> },
     #[error("it is not valid PEM: {0}")]
     Pem(&'static str),
     #[error("it is in PEM, so ssl.keystore.type or ssl.truststore.type must be PEM")]

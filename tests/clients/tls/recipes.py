@@ -103,3 +103,9 @@ def recipes(t, made):
             for version in ["-tls1_2", "-tls1_3"]:
                 said = command(["openssl", "s_client", version, "-connect", f"127.0.0.1:{port}", "-cert", home / "alice-both.pem"], input=b"")[1]
                 assert "Acceptable client certificate CA names\nCN=ca\nCN=foreign-ca\n" in said.replace(" = ", "="), said
+
+    with t.case("a broker may have a key of P-521, and a weak key is refused with its file and its length"):
+        with serving(t, pem("keystore", certify(made, "large", "ca", "P-521"))) as (_, [port]):
+            assert is_served(port) and is_served(port, version=ssl.TLSVersion.TLSv1_2)
+        said = refusal(t, pem("keystore", certify(made, "weak", "ca", "rsa:1024")))
+        assert "weak-both.pem: its private key (RSA with 1024 bits)" in said, said
