@@ -58,6 +58,8 @@ struct Described {
     store: &'static str,
     subject: String,
     expires_ms: i64,
+    /// The log has warned that it has expired.
+    is_expired: bool,
 }
 
 /// Gives the control listener its protocol. `brokers` connects to those of other brokers.
@@ -118,6 +120,7 @@ impl OfferedTls {
             server = open.clone();
         }
         certificates.use_now(listener, described);
+        certificates.note_expired(listener);
         let watch = Watch {
             listener: listener.to_owned(),
             settings: settings.clone(),
@@ -224,6 +227,7 @@ fn describe(
             store,
             subject: tls::subject(certificate).ok()?,
             expires_ms: tls::expires_ms(certificate).ok()?,
+            is_expired: false,
         })
     })
 }
@@ -243,6 +247,7 @@ impl Watch {
     async fn run(mut self) {
         let mut failures = 0;
         loop {
+            self.certificates.note_expired(&self.listener);
             reactor::sleep(RELOAD_INTERVAL).await;
             let stores = self.settings.stores.clone();
             let files = match reactor::background(move || Files::read(&stores)).await {
@@ -297,6 +302,20 @@ impl Certificates {
         in_use.entry(listener.to_owned()).or_default().certificates = described;
     }
 
+    /// Warns once of each certificate that has expired. The listener continues: only its peers refuse the certificate.
+    fn note_expired(&self, listener: &str) {
+        let now_ms = reactor::wall_ms();
+        let mut in_use = self.lock();
+        let certificates = in_use.get_mut(listener).into_iter();
+        for certificate in certificates.flat_map(|in_use| &mut in_use.certificates) {
+            if !certificate.is_expired && certificate.expires_ms <= now_ms {
+                certificate.is_expired = true;
+                let (store, subject) = (certificate.store, certificate.subject.as_str());
+                tracing::warn!(listener, store, subject, "a certificate has expired: renew it");
+            }
+        }
+    }
+
     /// Its listener has closed.
     pub fn forget(&self, listener: &str) {
         self.lock().remove(listener);
@@ -314,6 +333,17 @@ impl Certificates {
                 &[("listener", listener)],
                 in_use.refused,
             );
+            for store in ["keystore", "truststore"] {
+                let certificates = in_use.certificates.iter();
+                let expired =
+                    certificates.filter(|certificate| certificate.store == store && certificate.is_expired);
+                out.gauge(
+                    "certificates_expired",
+                    "Certificates in a listener's keystore or truststore that have expired.",
+                    &[("listener", listener), ("store", store)],
+                    expired.count() as f64,
+                );
+            }
             // An old and a new authority often have the same name.
             let mut first_expiry = BTreeMap::new();
             for certificate in &in_use.certificates {

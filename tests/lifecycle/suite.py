@@ -143,7 +143,7 @@ def run(t):
         elsewhere = {"ringlog_quorum_voters", "ringlog_quorum_voters_answering", "ringlog_follower_lag_records", "ringlog_follower_lag_seconds"}
         documented = set(re.findall(r"\b(?:ringlog|process)_[a-z_]+\b", (ROOT / "docs/MONITORING.md").read_text()))
         # these with quotas, with TLS, and with tokens of an issuer
-        elsewhere |= {"ringlog_client_throttle_seconds_total", "ringlog_certificate_reloads_refused_total",
+        elsewhere |= {"ringlog_client_throttle_seconds_total", "ringlog_certificate_reloads_refused_total", "ringlog_certificates_expired",
                       "ringlog_certificate_expiry_timestamp_seconds", "ringlog_token_issuer_keys", "ringlog_token_issuer_reads_failed_total"}
         # and these with share groups
         elsewhere |= {name for name in documented if name.startswith("ringlog_share_group_")}

@@ -6,7 +6,7 @@ from contextlib import contextmanager
 
 from broker import StartFailed, free_port
 from certificates import PASSWORD
-from suite import PATIENCE_SECONDS, command
+from suite import PATIENCE_SECONDS, command, wait_until
 from wire import API_VERSIONS, request
 
 
@@ -109,3 +109,12 @@ def recipes(t, made):
             assert is_served(port) and is_served(port, version=ssl.TLSVersion.TLSv1_2)
         said = refusal(t, pem("keystore", certify(made, "weak", "ca", "rsa:1024")))
         assert "weak-both.pem: its private key (RSA with 1024 bits)" in said, said
+
+    expired = pem("keystore", certify(made, "expired", "ca", "P-256", days="0"))
+    with t.case("an expired certificate gets a warning and a metric"), serving(t, expired, own) as (broker, _):
+        wait_until(lambda: "a certificate has expired" in broker.output(), "the line in the log")
+        [line] = [line for line in broker.output().splitlines() if "a certificate has expired" in line]
+        assert "L0" in line and "CN=expired" in line, line
+        metrics = broker.http("/metrics")[1]
+        for listener, count in [("L0", 1), ("L1", 0)]:
+            assert f'ringlog_certificates_expired{{listener="{listener}",store="keystore"}} {count}' in metrics, listener
