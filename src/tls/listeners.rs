@@ -4,11 +4,11 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use config::{ClientAuth, ClientListeners, ControlTls, ListenerTls};
+use config::{ClientAuth, ClientListeners, ControlTls, ListenerTls, TlsSettings};
 use net::listener::Listener;
 use net::tls::{
-    self, CertificateDer, ClientTlsError, Files, LoadError, Loaded, PrincipalRules, PrincipalRulesError,
-    TlsConfigError, TlsServer, load,
+    self, CertificateDer, ClientTlsError, Files, LoadError, Loaded, Offer, PrincipalRules,
+    PrincipalRulesError, TlsConfigError, TlsServer, load,
 };
 use reactor::Task;
 
@@ -115,6 +115,7 @@ impl OfferedTls {
     ) -> Result<OfferedTls, ListenerTlsError> {
         let (mut server, described, files) = read(listener, settings)?;
         renew(listener, brokers, settings, &files)?;
+        warn_of_left_out(listener, &settings.stores);
         if let Some(open) = open {
             open.replace_by(&server);
             server = open.clone();
@@ -157,6 +158,19 @@ impl OfferedTls {
     /// Its listener has closed.
     pub fn end(self) {
         self.watch.abort();
+    }
+}
+
+fn warn_of_left_out(listener: &str, settings: &TlsSettings) {
+    if let Ok(offer) = Offer::of_names(&settings.protocols, &settings.cipher_suites)
+        && !offer.left_out.is_empty()
+    {
+        let names = offer.left_out.join(",");
+        tracing::warn!(
+            listener,
+            names,
+            "unsupported TLS versions and cipher suites are not offered"
+        );
     }
 }
 

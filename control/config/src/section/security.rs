@@ -83,12 +83,12 @@ pub(super) const SECTION: Section = Section {
             .default("")
             .per_broker()
             .per_listener()
-            .doc("Cipher suites by their IANA names, such as TLS_AES_256_GCM_SHA384. Empty: all that are supported. Unsupported ones are rejected at start."),
+            .doc("Cipher suites by their IANA names, such as TLS_AES_256_GCM_SHA384. Empty: all that are supported. Others cause a warning, if the list has a supported one."),
         list("ssl.enabled.protocols")
             .default("TLSv1.2,TLSv1.3")
             .per_broker()
             .per_listener()
-            .doc("TLS versions: TLSv1.2 and TLSv1.3."),
+            .doc("TLS versions: TLSv1.2 and TLSv1.3. Older ones beside them cause a warning."),
         string("ssl.protocol")
             .default("TLSv1.3")
             .per_broker()
