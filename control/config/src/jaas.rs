@@ -13,6 +13,8 @@ use thiserror::Error;
 pub struct LoginModule {
     pub class: String,
     pub options: BTreeMap<String, String>,
+    /// The names of the options, in the order of the text.
+    pub names: Vec<String>,
 }
 
 /// No message contains a value: it may be a password. The rest of a password without quotes looks like the name of an option,
@@ -46,7 +48,7 @@ impl LoginModule {
             Some(Token::Word(flag)) if flags.iter().any(|known| known.eq_ignore_ascii_case(&flag)) => {}
             _ => return Err(JaasError::NoFlag),
         }
-        let mut options = BTreeMap::new();
+        let (mut options, mut names) = (BTreeMap::new(), Vec::new());
         for position in 1.. {
             let key = match tokens.next() {
                 Some(Token::Word(key)) => key,
@@ -54,6 +56,7 @@ impl LoginModule {
                 Some(Token::Other(_) | Token::Number) => return Err(JaasError::NoKey),
                 None => return Err(JaasError::NotEnded),
             };
+            names.push(key.clone());
             match (tokens.next(), tokens.next()) {
                 (Some(Token::Other('=')), Some(Token::Word(value))) => drop(options.insert(key, value)),
                 _ if is_well_known(&key) => return Err(JaasError::NoValue { key }),
@@ -61,7 +64,11 @@ impl LoginModule {
             }
         }
         match tokens.next() {
-            None => Ok(LoginModule { class, options }),
+            None => Ok(LoginModule {
+                class,
+                options,
+                names,
+            }),
             Some(_) => Err(JaasError::SecondModule),
         }
     }

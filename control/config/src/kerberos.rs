@@ -49,7 +49,9 @@ impl KerberosSettings {
         module: Option<LoginModule>,
     ) -> Result<KerberosSettings, ConfigError> {
         let mut options = module.unwrap_or_default().options;
-        let uses_keytab = options.get("useKeyTab").is_some_and(|value| value == "true");
+        let uses_keytab = options
+            .get("useKeyTab")
+            .is_some_and(|value| value.eq_ignore_ascii_case("true"));
         let (Some(keytab), Some(principal), true) =
             (options.remove("keyTab"), options.remove("principal"), uses_keytab)
         else {
@@ -132,7 +134,7 @@ mod tests {
             "listener.name.in.gssapi.sasl.jaas.config",
         );
         refused("keyTab=a principal=b", "", "useKeyTab=true");
-        refused("keytab=a principal=b", "", "unknown option keytab");
+        refused("keytab=a principal=b", "", "GSSAPI needs a key");
         refused(KEY, "sasl.kerberos.service.name=other", "the principal");
         refused(&format!("{KEY} serviceName=other"), "", "serviceName is other");
     }

@@ -281,7 +281,11 @@ mod tests {
             &format!("{ISSUED}{MODULE} ssl.truststore.type=x;"),
             "unknown type",
         );
-        refused(&format!("{ISSUED}{MODULE} x=y;"), "unknown option x");
+        let (_, warnings) = start(&format!("{ISSUED}{MODULE} x=y;")).unwrap();
+        assert!(
+            warnings[0].contains("option 1 of OAuthBearerLoginModule is unknown"),
+            "{warnings:?}"
+        );
         let open = format!(
             "{}sasl.oauthbearer.allow.unverified.audience=true\nsasl.oauthbearer.allow.unverified.issuer=true",
             without("expected")

@@ -103,13 +103,14 @@ impl SaslSettings {
 }
 
 const MECHANISMS: &str = "sasl.enabled.mechanisms";
-const JAAS: &str = "sasl.jaas.config";
+pub(super) const JAAS: &str = "sasl.jaas.config";
 
 /// Options `user_NAME="PASSWORD"`.
 fn users(module: LoginModule) -> BTreeMap<String, String> {
     let options = module.options.into_iter();
     options
         .filter_map(|(key, value)| Some((key.strip_prefix(USER)?.to_owned(), value)))
+        .filter(|(user, _)| !user.is_empty())
         .collect()
 }
 
@@ -186,10 +187,18 @@ fn parse(name: &str, mechanism: SaslMechanism, text: &str) -> Result<LoginModule
             module.class
         )));
     }
-    match module.options.keys().find(|key| !is_option(mechanism, key)) {
-        Some(unknown) => Err(invalid(format!("unknown option {unknown}"))),
-        None => Ok(module),
-    }
+    Ok(module)
+}
+
+/// The positions of the options that have no meaning, starting at 1. Kafka ignores them.
+pub(super) fn unknown_options(module: &LoginModule) -> Vec<usize> {
+    let mut mechanisms = SaslMechanism::ALL.into_iter();
+    let Some(mechanism) = mechanisms.find(|mechanism| module_class(*mechanism) == module.class) else {
+        return Vec::new();
+    };
+    let numbered = (1..).zip(&module.names);
+    let unknown = numbered.filter(|(_, name)| *name != "debug" && !is_option(mechanism, name));
+    unknown.map(|(position, _)| position).collect()
 }
 
 #[cfg(test)]
@@ -226,6 +235,29 @@ mod tests {
         assert_eq!((sasl.receive_bytes_max, sasl.failure_delay_ms), (7, 100));
     }
 
+    fn warnings(rest: &str) -> Vec<String> {
+        let mut settings = Settings::default();
+        settings.add_file(format!("{LISTENER}{rest}").as_bytes()).unwrap();
+        let (_, warnings) = BrokerConfig::from_settings(settings).unwrap();
+        warnings.iter().map(ToString::to_string).collect()
+    }
+
+    /// Breaks in production: the broker does not start with a login module that Kafka accepts.
+    #[test]
+    fn unknown_options_only_cause_a_warning() {
+        let file = format!("{PLAIN} debug=false user_alice=a serviceName=kafka user_=b;");
+        assert_eq!(
+            start(&file).unwrap().plain_users.keys().collect::<Vec<_>>(),
+            ["alice"]
+        );
+        let said = |at| {
+            format!(
+                "listener.name.in.plain.sasl.jaas.config: option {at} of PlainLoginModule is unknown, ignored"
+            )
+        };
+        assert_eq!(warnings(&file), [said(3), said(4)]);
+    }
+
     #[test]
     fn a_listener_that_nobody_could_use_is_rejected() {
         let refused = |rest: &str, reason: &str| {
@@ -247,7 +279,7 @@ mod tests {
             &format!("{PLAIN} user_alice=12geheim;"),
             "no value for `user_alice`",
         );
-        refused(&format!("{PLAIN} usr_alice=geheim;"), "unknown option usr_alice");
+        refused(&format!("{PLAIN} usr_alice=geheim;"), "no users for PLAIN");
         refused(
             "sasl.enabled.mechanisms=PLAIN\nlistener.name.in.plain.sasl.jaas.config=a.B required x=geheim;",
             "a.B is no login module of PLAIN",

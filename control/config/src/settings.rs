@@ -7,12 +7,14 @@ use thiserror::Error;
 
 use super::admin::ADMIN_LISTENER;
 use super::error::ConfigError;
+use super::jaas::LoginModule;
 use super::layers::{Layers, Overrides};
 use super::oauthbearer;
 use super::properties::{self, Entry, PropertiesError};
 use super::property::{Applies, Owner, Update};
 use super::read::Reader;
 use super::rules;
+use super::sasl;
 use super::scope::{self, Scope, ScopedName};
 use super::section::reason;
 use super::security::{ControlTls, SecurityProtocol};
@@ -70,6 +72,12 @@ pub enum Warning {
     Duplicate {
         name: String,
         line: u32,
+    },
+    /// An option of a login module. Its name is not shown: it may be the rest of a password.
+    UnknownOption {
+        name: String,
+        class: String,
+        position: usize,
     },
     /// Lines of the file that do not begin with a name, such as those of a pasted key.
     StrayLines {
@@ -194,7 +202,11 @@ impl Settings {
             first: *first,
             count: self.stray_lines.len(),
         });
-        named.chain(twice).chain(stray).collect()
+        let options = self
+            .values
+            .iter()
+            .flat_map(|(name, value)| unknown_options(name, value));
+        named.chain(twice).chain(stray).chain(options).collect()
     }
 
     /// Why a property with a prefix has no effect.
@@ -270,6 +282,24 @@ impl Settings {
             },
         }
     }
+}
+
+/// Warnings about the options of the login modules in a property.
+fn unknown_options(name: &str, value: &str) -> Vec<Warning> {
+    let modules = match scope::find(Owner::Broker, name).map(|row| row.name) {
+        Some(sasl::JAAS) => Vec::from_iter(LoginModule::parse(value)),
+        _ => Vec::new(),
+    };
+    let mut warnings = Vec::new();
+    for module in &modules {
+        let positions = sasl::unknown_options(module).into_iter();
+        warnings.extend(positions.map(|position| Warning::UnknownOption {
+            name: name.to_owned(),
+            class: module.class.clone(),
+            position,
+        }));
+    }
+    warnings
 }
 
 /// Whether a line of a file is meant as a property. Each further line of a key or password without backslashes reads as
@@ -369,6 +399,14 @@ impl fmt::Display for Warning {
             }
             Warning::Duplicate { name, line } => {
                 write!(f, "{name} (line {line}): set twice; this value is used")
+            }
+            Warning::UnknownOption {
+                name,
+                class,
+                position,
+            } => {
+                let class = class.rsplit('.').next().unwrap_or(class);
+                write!(f, "{name}: option {position} of {class} is unknown, ignored")
             }
             Warning::StrayLines { first, count } => {
                 match count {
