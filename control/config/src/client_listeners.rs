@@ -174,14 +174,21 @@ impl ConfigView<'_> {
         let changed = new
             .iter()
             .filter(|(name, value)| current.get(*name) != Some(value));
+        let layers = self.layers.with(ConfigSource::DynamicBroker, new);
+        // A listener for clients may have the name of the admin port, or the default name of the control listener.
+        let served = rules::served_listeners(&Reader::broker(layers));
         let at_start_only = changed
             .map(|(name, _)| name)
+            .filter(|name| {
+                !served
+                    .iter()
+                    .any(|listener| scope::is_of_listener(name, &listener.name))
+            })
             .filter(|name| scope::is_of_listener(name, ADMIN_LISTENER) || self.is_of_controller(name));
         let names: Vec<String> = at_start_only.cloned().collect();
         if !names.is_empty() {
             return Err(ConfigError::NotDynamic { names });
         }
-        let layers = self.layers.with(ConfigSource::DynamicBroker, new);
         let after = ConfigView { layers }.client_listeners()?;
         // A stored override may not fit any more. It must not prevent its own correction.
         let Ok(before) = self.client_listeners() else {
@@ -294,6 +301,14 @@ mod tests {
             let refused = check(FILE, &[change]).unwrap_err();
             assert!(refused.contains(error), "{change:?}: {refused}");
         }
+    }
+
+    /// Breaks in production: the certificate of such a listener cannot be replaced without a restart.
+    #[test]
+    fn a_listener_may_have_the_name_of_the_admin_port() {
+        let change = [("listener.name.admin.ssl.keystore.location", "/new")];
+        let changed = check(&FILE.replace("OUT", "ADMIN"), &change).unwrap();
+        assert!(format!("{:?}", changed.security["ADMIN"].tls).contains("/new"));
     }
 
     /// Breaks in production: advertised addresses of the file would name a listener that is closed.
