@@ -194,6 +194,7 @@ impl RebuildQuorum {
                 settings.add_flag(flag, &value)?;
             }
         }
+        settings.resolve(&config::Environment::of_process(reactor::disk::read))?;
         Ok(BrokerConfig::from_settings(settings)?.0)
     }
 }

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use clap::Args;
 use cli::CliError;
-use config::{BrokerConfig, Settings};
+use config::{BrokerConfig, Environment, Settings};
 use ringlog::logging::{Console, Log, Stream};
 
 use crate::error::CommandError;
@@ -80,6 +80,7 @@ impl Serve {
         for pair in &self.set {
             settings.add_pair(pair)?;
         }
+        settings.resolve(&Environment::of_process(reactor::disk::read))?;
         let (config, warnings) = BrokerConfig::from_settings(settings)?;
         for warning in warnings {
             tracing::warn!("{warning}");

@@ -5,7 +5,7 @@ use std::io;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
-use config::{ClientLogin, ConfigError, PropertiesError, SecurityProtocol, SettingsError, TlsSettings};
+use config::{ClientLogin, ConfigError, Environment, SecurityProtocol, SettingsError, TlsSettings};
 use net::sasl::log_in;
 use net::tls::{ClientTlsError, HostNameCheck, TlsClient, client_tls};
 use net::transport::Transport;
@@ -43,11 +43,9 @@ pub enum SecurityError {
     #[error("cannot read {}: {source}", path.display())]
     File { path: PathBuf, source: io::Error },
     #[error("{}: {source}", path.display())]
-    Properties { path: PathBuf, source: PropertiesError },
+    Properties { path: PathBuf, source: SettingsError },
     #[error("{0}")]
     Config(#[from] ConfigError),
-    #[error("{}: {source}", path.display())]
-    Login { path: PathBuf, source: SettingsError },
     #[error("ssl.endpoint.identification.algorithm is {0}: expected https, or nothing for no check")]
     HostNameCheck(String),
     #[error("{0}")]
@@ -60,20 +58,16 @@ impl Security {
             path: path.to_owned(),
             source,
         })?;
-        let entries = config::parse_properties(&bytes).map_err(|source| SecurityError::Properties {
+        let in_file = |source| SecurityError::Properties {
             path: path.to_owned(),
             source,
-        })?;
-        let set = |name: &str| {
-            let found = entries.iter().rev().find(|entry| entry.name == name);
-            found.map(|entry| entry.value.trim().to_owned())
         };
+        let environment = Environment::of_process(reactor::disk::read);
+        let values = config::client_properties(&bytes, &environment).map_err(in_file)?;
+        let set = |name: &str| values.get(name).map(|value| value.trim().to_owned());
         let get = |name: &'static str| set(name).filter(|value| !value.is_empty());
         // Rejects unknown protocols.
-        let login = config::client_login(&bytes).map_err(|source| SecurityError::Login {
-            path: path.to_owned(),
-            source,
-        })?;
+        let login = config::client_login(&values).map_err(in_file)?;
         let protocol = get("security.protocol").and_then(|name| SecurityProtocol::parse(&name));
         let tls = || -> Result<TlsClient, SecurityError> {
             let check = match set("ssl.endpoint.identification.algorithm").as_deref() {
@@ -84,9 +78,7 @@ impl Security {
             };
             Ok(client_tls(&TlsSettings::read(&get)?, check)?)
         };
-        let has_trust = entries
-            .iter()
-            .any(|entry| entry.name.starts_with("ssl.truststore."));
+        let has_trust = values.keys().any(|name| name.starts_with("ssl.truststore."));
         let (tls, admin_tls) = match protocol {
             Some(protocol) if protocol.has_tls() => {
                 let tls = tls()?;

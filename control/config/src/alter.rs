@@ -4,6 +4,7 @@ use super::describe::ConfigSource;
 use super::error::ConfigError;
 use super::layers::{Layers, Overrides};
 use super::property::{Applies, Owner, Property, Update};
+use super::providers::PROVIDERS;
 use super::read::Reader;
 use super::rules;
 use super::scope;
@@ -262,7 +263,7 @@ fn check_broker(resource: Resource, changed: &[(&str, &str)]) -> Result<(), Conf
     // supported. Those of listeners have a prefix.
     let is_fixed = |row: &Property| {
         let is_of_logins = row.name.starts_with("sasl.") && row.applies == Applies::Yes;
-        row.update == Update::ReadOnly || is_of_logins
+        row.update == Update::ReadOnly || is_of_logins || row.name == PROVIDERS
     };
     let tls = |row: &Property| row.name.starts_with("ssl.") && !is_fixed(row);
     let mut fixed = matching(&|row| is_fixed(row) || (row.is_sensitive() && !tls(row)));

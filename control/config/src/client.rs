@@ -1,13 +1,15 @@
 //! Security settings of Kafka's clients, such as those in the file of `--command-config`.
 
-use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use types::{Login, SaslMechanism};
 
+use super::environment::Environment;
 use super::error::ConfigError;
 use super::jaas::LoginModule;
+use super::layers::Overrides;
 use super::properties;
+use super::providers::Providers;
 use super::sasl::{login_module_of, login_of};
 use super::security::SecurityProtocol;
 use super::settings::SettingsError;
@@ -39,11 +41,24 @@ pub struct TokenIssuer {
     pub scope: Option<String>,
 }
 
-/// Reads a file of client properties. `None`: the client does not log in. Other properties than those of the login
-/// are ignored.
-pub fn client_login(content: &[u8]) -> Result<Option<ClientLogin>, SettingsError> {
+/// Reads the properties of a client's file that concern its security, and resolves the references of config providers in them.
+pub fn client_properties(content: &[u8], environment: &Environment) -> Result<Overrides, SettingsError> {
     let entries = properties::parse(content)?.into_iter();
-    let values: BTreeMap<String, String> = entries.map(|entry| (entry.name, entry.value)).collect();
+    let all: Overrides = entries.map(|entry| (entry.name, entry.value)).collect();
+    let mut values = Overrides::new();
+    for (name, value) in &all {
+        if matches!(
+            name.split('.').next(),
+            Some("security" | "ssl" | "sasl" | "ringlog")
+        ) {
+            values.insert(name.clone(), Providers(&all).resolve(name, value, environment)?);
+        }
+    }
+    Ok(values)
+}
+
+/// The login in a client's properties. `None`: the client does not log in.
+pub fn client_login(values: &Overrides) -> Result<Option<ClientLogin>, SettingsError> {
     let value = |name: &str| {
         values
             .get(name)
@@ -130,7 +145,22 @@ fn invalid(name: &str, value: &str, reason: &str, allowed: &str) -> ConfigError 
 mod tests {
     use types::ScramHash;
 
+    use super::super::providers::tests::{DECLARED, ENVIRONMENT};
     use super::*;
+
+    fn client_login(file: &[u8]) -> Result<Option<ClientLogin>, SettingsError> {
+        super::client_login(&client_properties(file, &ENVIRONMENT)?)
+    }
+
+    #[test]
+    fn config_providers_resolve_the_properties_of_security() {
+        let file = format!("{DECLARED}ssl.key.password=${{f:/secrets/all:password}}\nclient.id=${{e:ZONE}}");
+        let values = client_properties(file.as_bytes(), &ENVIRONMENT).unwrap();
+        assert_eq!(
+            values,
+            Overrides::from([("ssl.key.password".to_owned(), "geheim".to_owned())])
+        );
+    }
 
     #[test]
     fn client_properties_of_kafka_are_read() {

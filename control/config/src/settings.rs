@@ -6,12 +6,14 @@ use std::fmt;
 use thiserror::Error;
 
 use super::admin::ADMIN_LISTENER;
+use super::environment::Environment;
 use super::error::ConfigError;
 use super::jaas::LoginModule;
 use super::layers::{Layers, Overrides};
 use super::oauthbearer;
 use super::properties::{self, Entry, PropertiesError};
 use super::property::{Applies, Owner, Update};
+use super::providers::Providers;
 use super::read::Reader;
 use super::rules;
 use super::sasl;
@@ -168,6 +170,25 @@ impl Settings {
         Ok(())
     }
 
+    /// Replaces references to files and variables by their content. Call it once, after the last setting is added.
+    pub fn resolve(&mut self, environment: &Environment) -> Result<(), StartError> {
+        let declared = self.values.clone();
+        let mut problems = Vec::new();
+        for (name, value) in &mut self.values {
+            match Providers(&declared).resolve(name, value, environment) {
+                Ok(resolved) => *value = resolved,
+                Err(error) => problems.push(Problem {
+                    origin: self.origins.get(name).copied(),
+                    error,
+                }),
+            }
+        }
+        match problems.is_empty() {
+            true => Ok(()),
+            false => Err(StartError { problems }),
+        }
+    }
+
     pub(super) fn insert(&mut self, name: String, value: String, origin: Origin) {
         self.origins.insert(name.clone(), origin);
         self.values.insert(name, value);
@@ -186,7 +207,10 @@ impl Settings {
                 error,
             })
         });
-        parsed.collect()
+        let of_providers = Providers(&self.values).errors().into_iter();
+        parsed
+            .chain(of_providers.map(|error| Problem { origin: None, error }))
+            .collect()
     }
 
     pub(super) fn warnings(&self) -> Vec<Warning> {
@@ -272,6 +296,7 @@ impl Settings {
                 Applies::AcceptedNoEffect(_) if row.parse(value).ok() == row.default_value() => None,
                 Applies::AcceptedNoEffect(reason) => no_effect(reason),
             },
+            None if Providers(&self.values).has_property(name) => None,
             None => match FAMILIES.iter().find(|(prefix, _)| name.starts_with(prefix)) {
                 Some((_, reason)) => no_effect(reason),
                 None => Some(Warning::Unknown {

@@ -15,9 +15,9 @@ def pem(store, path):
 
 
 @contextmanager
-def serving(t, *listeners):
+def serving(t, *listeners, settings=None):
     """Gives a broker and its ports. It has a listener with TLS for each dictionary of properties."""
-    broker, ports = t.broker(start=False), [free_port() for _ in listeners]
+    broker, ports = t.broker(settings, start=False), [free_port() for _ in listeners]
     broker.settings |= {
         "listeners": ",".join([f"PLAINTEXT://{broker.bootstrap}", *(f"L{at}://127.0.0.1:{port}" for at, port in enumerate(ports))]),
         "listener.security.protocol.map": ",".join(["PLAINTEXT:PLAINTEXT", *(f"L{at}:SSL" for at in range(len(ports)))]),
@@ -118,3 +118,9 @@ def recipes(t, made):
         metrics = broker.http("/metrics")[1]
         for listener, count in [("L0", 1), ("L1", 0)]:
             assert f'ringlog_certificates_expired{{listener="{listener}",store="keystore"}} {count}' in metrics, listener
+
+    providers = {"config.providers": "dir", "config.providers.dir.class": "org.apache.kafka.common.config.provider.DirectoryConfigProvider"}
+    provided = {"ssl.keystore.type": "PEM", "ssl.keystore.key": f"${{dir:{home}:broker.key}}",
+                "ssl.keystore.certificate.chain": f"${{dir:{home}:broker.pem}}"}
+    with t.case("a config provider gives a listener its key"), serving(t, provided, settings=providers) as (_, [port]):
+        assert is_served(port)

@@ -41,7 +41,6 @@ pub(crate) const NO_OWN_LOGIN: &str = "brokers recognise each other by the clust
 pub(crate) const NO_TICKET: &str = "a broker needs its keytab only, and no ticket";
 pub(crate) const NO_OWN_TOKEN: &str = "brokers recognise each other without tokens";
 pub(crate) const METADATA_FIRST: &str = "a broker reads all permissions before it accepts clients";
-pub(crate) const NO_PROVIDERS: &str = "values are used literally";
 pub(crate) const JAVA_RULES: &str = "Java classes cannot run here, so the rules would not be enforced";
 pub(crate) const JVM: &str = "there is no JVM";
 pub(crate) const PROMETHEUS: &str = "metrics are Prometheus metrics";

@@ -35,8 +35,7 @@ pub(super) const SECTION: Section = Section {
             .default("")
             .low()
             .cluster_wide()
-            .refused_unless_default(reason::NO_PROVIDERS)
-            .doc("Names of Java classes that load configuration values from other sources."),
+            .doc("Names of providers that replace `${NAME:PATH:KEY}` in other values by secrets from files and variables: see [SECURITY.md](SECURITY.md#secrets-outside-the-configuration). Only the start uses them, and a change while the broker runs is rejected."),
         list("sasl.enabled.mechanisms")
             .default("GSSAPI")
             .per_broker()
