@@ -1,5 +1,5 @@
 //! The syntax of `sasl.jaas.config`, as Kafka's `JaasConfig` reads it with a Java `StreamTokenizer`:
-//! `module.class.Name flag key="value" key=value;`
+//! `module.class.Name flag key="value" key=value;`. A JAAS file has sections of such modules: `Name { ... };`
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -35,6 +35,32 @@ pub enum JaasError {
     NotEnded,
     #[error("there must be only one login module")]
     SecondModule,
+    #[error("expected sections of the form NAME {{ MODULE required NAME=\"VALUE\"; }};")]
+    NoSection,
+}
+
+/// The sections of a JAAS file, with their login modules in order.
+pub fn sections(text: &str) -> Result<BTreeMap<String, Vec<LoginModule>>, JaasError> {
+    let mut tokens = Tokens(text.chars().peekable());
+    let mut sections = BTreeMap::new();
+    while let Some(first) = tokens.next() {
+        let (Token::Word(name), Some(Token::Other('{'))) = (first, tokens.next()) else {
+            return Err(JaasError::NoSection);
+        };
+        let mut modules = Vec::new();
+        loop {
+            match tokens.next() {
+                Some(Token::Word(class)) => modules.push(LoginModule::after_class(class, &mut tokens)?),
+                Some(Token::Other('}')) => break,
+                _ => return Err(JaasError::NoSection),
+            }
+        }
+        let Some(Token::Other(';')) = tokens.next() else {
+            return Err(JaasError::NotEnded);
+        };
+        sections.insert(name, modules);
+    }
+    Ok(sections)
 }
 
 impl LoginModule {
@@ -43,6 +69,15 @@ impl LoginModule {
         let Some(Token::Word(class)) = tokens.next() else {
             return Err(JaasError::NoModule);
         };
+        let module = LoginModule::after_class(class, &mut tokens)?;
+        match tokens.next() {
+            None => Ok(module),
+            Some(_) => Err(JaasError::SecondModule),
+        }
+    }
+
+    /// Takes the tokens up to the module's semicolon.
+    fn after_class(class: String, tokens: &mut Tokens<'_>) -> Result<LoginModule, JaasError> {
         let flags = ["required", "requisite", "sufficient", "optional"];
         match tokens.next() {
             Some(Token::Word(flag)) if flags.iter().any(|known| known.eq_ignore_ascii_case(&flag)) => {}
@@ -53,6 +88,7 @@ impl LoginModule {
             let key = match tokens.next() {
                 Some(Token::Word(key)) => key,
                 Some(Token::Other(';')) => break,
+                Some(Token::Other('}')) => return Err(JaasError::NotEnded),
                 Some(Token::Other(_) | Token::Number) => return Err(JaasError::NoKey),
                 None => return Err(JaasError::NotEnded),
             };
@@ -63,14 +99,11 @@ impl LoginModule {
                 _ => return Err(JaasError::NoPair { position }),
             }
         }
-        match tokens.next() {
-            None => Ok(LoginModule {
-                class,
-                options,
-                names,
-            }),
-            Some(_) => Err(JaasError::SecondModule),
-        }
+        Ok(LoginModule {
+            class,
+            options,
+            names,
+        })
     }
 }
 

@@ -6,7 +6,7 @@ use std::fmt;
 use types::{Login, SaslMechanism};
 
 use super::error::ConfigError;
-use super::jaas::LoginModule;
+use super::jaas::{self, LoginModule};
 use super::kerberos::{self, KerberosSettings};
 use super::oauthbearer::{self, TokenSettings};
 use super::read::Reader;
@@ -85,7 +85,8 @@ impl SaslSettings {
         }
         if mechanisms.contains(&SaslMechanism::Plain) && plain_users.is_empty() {
             return Err(ConfigError::Conflict(format!(
-                "Listener {listener} has no users for PLAIN: set {} to `{} required user_NAME=\"PASSWORD\";`.",
+                "Listener {listener} has no users for PLAIN: set {} to `{} required user_NAME=\"PASSWORD\";`, or \
+                 {JAAS_FILE} to a JAAS file with this module.",
                 jaas_name(listener, SaslMechanism::Plain),
                 module_class(SaslMechanism::Plain),
             )));
@@ -104,6 +105,9 @@ impl SaslSettings {
 
 const MECHANISMS: &str = "sasl.enabled.mechanisms";
 pub(super) const JAAS: &str = "sasl.jaas.config";
+pub(super) const JAAS_FILE: &str = "ringlog.jaas.file";
+pub(super) const JAAS_TEXT: &str = "ringlog.jaas.text";
+const SERVER_SECTION: &str = "KafkaServer";
 
 /// Options `user_NAME="PASSWORD"`.
 fn users(module: LoginModule) -> BTreeMap<String, String> {
@@ -149,8 +153,35 @@ fn login_module(
     mechanism: SaslMechanism,
 ) -> Result<Option<LoginModule>, ConfigError> {
     let text = broker.of_mechanism(listener, mechanism.name()).password(JAAS);
-    text.map(|text| parse(&jaas_name(listener, mechanism), mechanism, &text))
-        .transpose()
+    match text {
+        Some(text) => parse(&jaas_name(listener, mechanism), mechanism, &text).map(Some),
+        None => module_of_file(broker, listener, mechanism),
+    }
+}
+
+/// The login module of a mechanism in the JAAS file. As in Kafka, a listener's own section replaces that of all listeners,
+/// and the first module that has an option decides its value.
+fn module_of_file(
+    broker: &Reader<'_>,
+    listener: &str,
+    mechanism: SaslMechanism,
+) -> Result<Option<LoginModule>, ConfigError> {
+    let text = broker.password(JAAS_TEXT).unwrap_or_default();
+    let mut sections = jaas::sections(&text).map_err(|error| {
+        let place = broker.text(JAAS_FILE).unwrap_or_else(|| JAAS_TEXT.to_owned());
+        ConfigError::Conflict(format!("{place}: {error}."))
+    })?;
+    let own = sections.remove(&format!("{}.{SERVER_SECTION}", listener.to_ascii_lowercase()));
+    let modules = own
+        .or_else(|| sections.remove(SERVER_SECTION))
+        .unwrap_or_default();
+    let modules = modules
+        .into_iter()
+        .filter(|module| module.class == module_class(mechanism));
+    Ok(modules.reduce(|earlier, mut later| {
+        later.options.extend(earlier.options);
+        later
+    }))
 }
 
 /// The login of a client or broker, from the property `sasl.jaas.config`.
@@ -203,7 +234,7 @@ pub(super) fn unknown_options(module: &LoginModule) -> Vec<usize> {
 
 #[cfg(test)]
 mod tests {
-    use super::super::{BrokerConfig, Settings};
+    use super::super::{BrokerConfig, Environment, Settings};
     use super::*;
 
     const LISTENER: &str = "listeners=IN://127.0.0.1:1\nlistener.security.protocol.map=IN:SASL_PLAINTEXT\n";
@@ -256,6 +287,57 @@ mod tests {
             )
         };
         assert_eq!(warnings(&file), [said(3), said(4)]);
+    }
+
+    /// Breaks in production: the users of one listener can log in on another one.
+    #[test]
+    fn a_jaas_file_has_the_modules_that_the_properties_lack() {
+        const FILE: &str = r#"
+            Client { org.apache.zookeeper.server.auth.DigestLoginModule required user_zoo="z"; };
+            KafkaServer { // for all listeners
+                org.apache.kafka.common.security.scram.ScramLoginModule required user_scram="s";
+                org.apache.kafka.common.security.plain.PlainLoginModule required
+                    user_a="first";
+                org.apache.kafka.common.security.plain.PlainLoginModule required user_a="second" user_b="b";
+            };
+            own.KafkaServer { org.apache.kafka.common.security.plain.PlainLoginModule required user_own="o"; };"#;
+        let environment = Environment {
+            read: |path| match path.to_str() {
+                Some("/jaas") => Ok(FILE.into()),
+                Some("/cut") => Ok(FILE.replace("\"b\";", "\"b\"").into()),
+                _ => Err(std::io::ErrorKind::NotFound.into()),
+            },
+            variable: |_| None,
+        };
+        let users = |path: &str| -> Result<Vec<String>, String> {
+            let mut settings = Settings::default();
+            let file = format!(
+                "listeners=ALL://:1,IN://:2,OWN://:3\nringlog.jaas.file={path}\n{PLAIN} user_in=i;\n\
+                 listener.security.protocol.map=ALL:SASL_PLAINTEXT,IN:SASL_PLAINTEXT,OWN:SASL_PLAINTEXT"
+            );
+            settings.add_file(file.as_bytes()).unwrap();
+            settings
+                .resolve(&environment)
+                .map_err(|error| error.to_string())?;
+            let (config, _) = BrokerConfig::from_settings(settings).map_err(|error| error.to_string())?;
+            let listeners = config.listeners.security.into_values();
+            Ok(listeners
+                .map(|security| format!("{:?}", security.sasl.unwrap().plain_users))
+                .collect())
+        };
+        assert_eq!(
+            users("/jaas").unwrap(),
+            [r#"{"a": "first", "b": "b"}"#, r#"{"in": "i"}"#, r#"{"own": "o"}"#]
+        );
+        assert_eq!(
+            users("/cut").unwrap_err(),
+            "/cut: there must be a semicolon at the end."
+        );
+        assert!(
+            users("/none")
+                .unwrap_err()
+                .contains("ringlog.jaas.file: cannot read /none")
+        );
     }
 
     #[test]

@@ -2,13 +2,14 @@
 
 use std::collections::BTreeMap;
 use std::fmt;
+use std::path::Path;
 
 use thiserror::Error;
 
 use super::admin::ADMIN_LISTENER;
 use super::environment::Environment;
 use super::error::ConfigError;
-use super::jaas::LoginModule;
+use super::jaas::{self, LoginModule};
 use super::layers::{Layers, Overrides};
 use super::oauthbearer;
 use super::properties::{self, Entry, PropertiesError};
@@ -183,10 +184,32 @@ impl Settings {
                 }),
             }
         }
+        if problems.is_empty()
+            && let Err(why) = self.read_jaas_file(environment)
+        {
+            problems.push(Problem {
+                origin: self.origins.get(sasl::JAAS_FILE).copied(),
+                error: ConfigError::Conflict(format!("{}: {why}", sasl::JAAS_FILE)),
+            });
+        }
         match problems.is_empty() {
             true => Ok(()),
             false => Err(StartError { problems }),
         }
+    }
+
+    /// The file's text becomes a setting, so that listeners that are added later find it, too.
+    fn read_jaas_file(&mut self, environment: &Environment) -> Result<(), String> {
+        let path = self.values.get(sasl::JAAS_FILE).map_or("", |path| path.trim());
+        if path.is_empty() {
+            return Ok(());
+        }
+        if self.values.contains_key(sasl::JAAS_TEXT) {
+            return Err(format!("{} is set, too; remove one of them", sasl::JAAS_TEXT));
+        }
+        let text = environment.text(Path::new(path))?;
+        self.insert(sasl::JAAS_TEXT.to_owned(), text, Origin::Derived);
+        Ok(())
     }
 
     pub(super) fn insert(&mut self, name: String, value: String, origin: Origin) {
@@ -313,6 +336,11 @@ impl Settings {
 fn unknown_options(name: &str, value: &str) -> Vec<Warning> {
     let modules = match scope::find(Owner::Broker, name).map(|row| row.name) {
         Some(sasl::JAAS) => Vec::from_iter(LoginModule::parse(value)),
+        Some(sasl::JAAS_TEXT) => jaas::sections(value)
+            .unwrap_or_default()
+            .into_values()
+            .flatten()
+            .collect(),
         _ => Vec::new(),
     };
     let mut warnings = Vec::new();

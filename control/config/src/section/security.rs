@@ -45,6 +45,8 @@ pub(super) const SECTION: Section = Section {
             .per_broker()
             .only_per_mechanism()
             .doc("Login settings in Java's form, with the users of PLAIN and the key for GSSAPI: see [SECURITY.md](SECURITY.md)."),
+        string("ringlog.jaas.file").doc("A JAAS file, as Kafka takes it from `-Djava.security.auth.login.config`. Mechanisms without `sasl.jaas.config` take their login module from its section `<listener>.KafkaServer`, or else `KafkaServer`."),
+        password("ringlog.jaas.text").low().doc("The text of such a file, in place of ringlog.jaas.file."),
         string("sasl.kerberos.service.name")
             .per_broker()
             .per_listener()
