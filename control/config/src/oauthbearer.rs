@@ -39,7 +39,7 @@ pub struct UnsignedTokenSettings {
     pub subject_claim: String,
 }
 
-const HANDLER: &str = "sasl.server.callback.handler.class";
+pub(super) const HANDLER: &str = "sasl.server.callback.handler.class";
 const VALIDATOR: &str = "sasl.oauthbearer.jwt.validator.class";
 const JWKS_URL: &str = "sasl.oauthbearer.jwks.endpoint.url";
 const REFRESH_MS: &str = "sasl.oauthbearer.jwks.endpoint.refresh.ms";
@@ -50,6 +50,12 @@ const ISSUER: &str = "sasl.oauthbearer.expected.issuer";
 const PACKAGE: &str = "org.apache.kafka.common.security.oauthbearer.";
 const SIGNED_HANDLER: &str = "OAuthBearerValidatorCallbackHandler";
 const UNSIGNED_HANDLER: &str = "OAuthBearerUnsecuredValidatorCallbackHandler";
+/// The classes that Kafka uses by default for the other mechanisms.
+const DEFAULT_HANDLERS: [&str; 3] = [
+    "org.apache.kafka.common.security.plain.internals.PlainServerCallbackHandler",
+    "org.apache.kafka.common.security.scram.internals.ScramServerCallbackHandler",
+    "org.apache.kafka.common.security.authenticator.SaslServerCallbackHandler",
+];
 const VALIDATORS: [&str; 2] = [
     "org.apache.kafka.common.security.oauthbearer.DefaultJwtValidator",
     "org.apache.kafka.common.security.oauthbearer.BrokerJwtValidator",
@@ -60,6 +66,7 @@ pub(super) fn is_foreign_handler(name: &str, value: &str) -> bool {
     let value = value.trim();
     name == HANDLER
         && !value.is_empty()
+        && !DEFAULT_HANDLERS.contains(&value)
         && !is_class(value, SIGNED_HANDLER)
         && !is_class(value, UNSIGNED_HANDLER)
 }

@@ -8,9 +8,10 @@ use types::{Login, SaslMechanism};
 use super::error::ConfigError;
 use super::jaas::{self, LoginModule};
 use super::kerberos::{self, KerberosSettings};
-use super::oauthbearer::{self, TokenSettings};
+use super::oauthbearer::{self, HANDLER, TokenSettings};
 use super::read::Reader;
 use super::scope;
+use super::value::Value;
 
 /// The SASL settings of one listener.
 #[derive(Clone, PartialEq)]
@@ -66,6 +67,7 @@ impl SaslSettings {
         let mut session_ms = BTreeMap::new();
         let mut tokens = None;
         for mechanism in &mechanisms {
+            check_handler(broker, listener, *mechanism)?;
             let module = login_module(broker, listener, *mechanism)?;
             let own = broker.of_mechanism(listener, mechanism.name());
             let limit = own.limit("connections.max.reauth.ms").filter(|ms| *ms > 0);
@@ -108,6 +110,24 @@ pub(super) const JAAS: &str = "sasl.jaas.config";
 pub(super) const JAAS_FILE: &str = "ringlog.jaas.file";
 pub(super) const JAAS_TEXT: &str = "ringlog.jaas.text";
 const SERVER_SECTION: &str = "KafkaServer";
+
+/// Rejects a Java class that would check the logins of a mechanism: without it, other people would get in. Kafka uses the
+/// property only with the prefix of the mechanism.
+fn check_handler(broker: &Reader<'_>, listener: &str, mechanism: SaslMechanism) -> Result<(), ConfigError> {
+    match broker
+        .of_mechanism_alone(listener, mechanism.name())
+        .own_value(HANDLER)
+    {
+        Some(Value::Text(class)) if oauthbearer::is_foreign_handler(HANDLER, &class) => {
+            Err(ConfigError::Unsupported {
+                name: format!("{}{HANDLER}", scope::mechanism_prefix(listener, mechanism.name())),
+                value: class,
+                why: "it runs in Java only. docs/SECURITY.md has the built-in ways to check logins",
+            })
+        }
+        _ => Ok(()),
+    }
+}
 
 /// Options `user_NAME="PASSWORD"`.
 fn users(module: LoginModule) -> BTreeMap<String, String> {
@@ -338,6 +358,34 @@ mod tests {
                 .unwrap_err()
                 .contains("ringlog.jaas.file: cannot read /none")
         );
+    }
+
+    /// Breaks in production: a password from an example logs in, although a directory should check it.
+    #[test]
+    fn java_classes_for_logins_and_principals_are_rejected() {
+        let file = |class: &str| format!("{PLAIN} user_a=b;\nlistener.name.in.plain.{HANDLER}={class}");
+        let error = start(&file("com.example.Directory")).unwrap_err();
+        assert!(
+            error.contains("in.plain.sasl.server.callback.handler.class: not supported"),
+            "{error}"
+        );
+        let own = file("org.apache.kafka.common.security.plain.internals.PlainServerCallbackHandler");
+        assert!(warnings(&own).is_empty());
+        let ignored_by_kafka = warnings(&format!("{PLAIN} user_a=b;\n{HANDLER}=com.example.Directory"));
+        assert!(
+            ignored_by_kafka[0].contains("has no effect"),
+            "{ignored_by_kafka:?}"
+        );
+        for prefix in ["", "listener.name.in."] {
+            let error = start(&format!(
+                "{own}\n{prefix}principal.builder.class=com.example.Names"
+            ))
+            .unwrap_err();
+            assert!(
+                error.contains("principal.builder.class: not supported"),
+                "{error}"
+            );
+        }
     }
 
     #[test]

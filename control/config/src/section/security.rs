@@ -25,7 +25,7 @@ pub(super) const SECTION: Section = Section {
         class("principal.builder.class")
             .default("org.apache.kafka.common.security.authenticator.DefaultKafkaPrincipalBuilder")
             .per_broker()
-            .no_effect(reason::JVM)
+            .refused_unless_default(reason::JAVA_PRINCIPALS)
             .doc("Java class that derives a principal from a connection."),
         string("security.providers")
             .low()
@@ -68,7 +68,7 @@ pub(super) const SECTION: Section = Section {
             .doc("SASL mechanism for connections to controllers."),
         class("sasl.server.callback.handler.class")
             .per_mechanism()
-            .doc("Java class that checks SASL credentials. Kafka's two for OAUTHBEARER choose between signed tokens (the default) and unsigned ones. Other classes never run: OAUTHBEARER rejects them, and the other mechanisms only warn."),
+            .doc("Java class that checks SASL credentials. Kafka's two for OAUTHBEARER choose between signed tokens (the default) and unsigned ones. Other classes than Kafka's own are rejected. Without the prefix of their mechanism, which Kafka needs, only OAUTHBEARER rejects them."),
         int("sasl.server.max.receive.size")
             .default("524288")
             .bytes()
