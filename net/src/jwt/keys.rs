@@ -133,7 +133,14 @@ fn name(algorithm: Algorithm) -> Option<&'static str> {
 
 impl VerificationKey {
     /// `None`: the key verifies no signatures that are accepted here.
-    fn new(key: Value) -> Option<VerificationKey> {
+    fn new(mut key: Value) -> Option<VerificationKey> {
+        // Some issuers write their numbers with padding, or in the alphabet of ordinary base64. Kafka reads them.
+        for name in ["n", "e", "x", "y"] {
+            if let Some(Value::String(number)) = key.get_mut(name) {
+                let digits: String = number.split_whitespace().collect();
+                *number = digits.trim_end_matches('=').replace('+', "-").replace('/', "_");
+            }
+        }
         let jwk: Jwk = serde_json::from_value(key).ok()?;
         let common = &jwk.common;
         let is_for_signatures = matches!(common.public_key_use, None | Some(PublicKeyUse::Signature));

@@ -177,3 +177,22 @@ fn keys_may_begin_with_a_byte_order_mark() {
     let keys = VerificationKeys::parse(format!("\u{feff}{set}").as_bytes()).unwrap();
     assert!(accepts(&keys, RS256_TOKEN));
 }
+
+/// Breaks in production: nobody logs in with the tokens of such an issuer.
+#[test]
+fn numbers_may_have_padding_and_either_alphabet() {
+    let ordinary = |number: &str| base64::encode(&base64::decode_url(number).unwrap());
+    for modulus in [format!("{RSA_MODULUS}=="), ordinary(RSA_MODULUS)] {
+        let keys = keys(&[json!({"kty": "RSA", "kid": "r", "n": modulus, "e": "AQAB"})]);
+        assert!(accepts(&keys, RS256_TOKEN), "{modulus}");
+    }
+    let ec = P256::new();
+    let mut jwk = ec.jwk("e");
+    for name in ["x", "y"] {
+        jwk[name] = ordinary(jwk[name].as_str().unwrap()).into();
+    }
+    assert!(accepts(
+        &keys(&[jwk]),
+        &ec.sign(&json!({"alg": "ES256", "kid": "e"}))
+    ));
+}
