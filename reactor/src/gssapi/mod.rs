@@ -8,6 +8,7 @@
 mod context;
 mod error;
 mod library;
+mod replay_cache;
 mod service_key;
 
 pub use context::{Done, SecurityContext, Step};

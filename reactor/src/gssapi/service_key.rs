@@ -9,6 +9,7 @@ use super::error::{GssapiError, Unavailable};
 use super::library::{
     Buffer, Handle, KERBEROS, KeyValue, KeyValueSet, Library, OidSet, Output, PRINCIPAL_NAME,
 };
+use super::replay_cache::replay_cache;
 use crate::background::background_foreign;
 
 /// `GSS_C_ACCEPT`: the key is for accepting clients. So no ticket is needed, and no KDC.
@@ -126,9 +127,14 @@ impl Credential {
             key: c"keytab".as_ptr(),
             value: key.keytab.as_ptr(),
         };
+        let cache = replay_cache().map(|name| KeyValue {
+            key: c"rcache".as_ptr(),
+            value: name.as_ptr(),
+        });
+        let elements: Vec<KeyValue> = [keytab].into_iter().chain(cache).collect();
         let store = KeyValueSet {
-            count: 1,
-            elements: &keytab,
+            count: elements.len() as u32,
+            elements: elements.as_ptr(),
         };
         let mechanisms = OidSet {
             count: 1,

@@ -5,6 +5,7 @@ import os
 import sys
 from contextlib import contextmanager
 from pathlib import Path
+from unittest import mock
 
 sys.path.append(str(Path(__file__).resolve().parent))  # after the harness, which also has a suite.py
 
@@ -37,6 +38,14 @@ def library(folder):
         del os.environ["LD_LIBRARY_PATH"]
 
 
+def start(broker):
+    if ctypes.util.find_library("gssapi_krb5"):
+        broker.start()
+    else:
+        with library(INSTALLED / "lib"):
+            broker.start()
+
+
 def run(t):
     broker, port, changed_port = t.broker(start=False), free_port(), free_port()
     with Realm(broker.home / "realm") as realm:
@@ -53,11 +62,7 @@ def run(t):
             "sasl.kerberos.principal.to.local.rules": "RULE:[2:$1-$2](.*-admin)/U,DEFAULT",
             **key("clients", keytab), **key("changed", outdated)}
         refused_starts(t, broker, keytab)
-        if ctypes.util.find_library("gssapi_krb5"):
-            broker.start()
-        else:
-            with library(INSTALLED / "lib"):
-                broker.start()
+        start(broker)
 
         for user, topic in [("alice", "alices"), ("BOB-ADMIN", "bobs")]:
             command([RINGLOG, "acl", "add", "--bootstrap", broker.bootstrap, "--allow-principal", f"User:{user}", "--producer",
@@ -67,6 +72,17 @@ def run(t):
         librdkafka(t, port, clients)
         garbage(t, broker, port)
         broker.stop()
+
+        with t.case("without a directory for the replay cache, logins are remembered in memory"):
+            with mock.patch.dict(os.environ, KRB5RCACHEDIR=str(broker.home / "missing")):
+                del os.environ["KRB5RCACHENAME"]
+                start(broker)
+            [cache] = [link for link in Path(f"/proc/{broker.process.pid}/fd").iterdir() if "kerberos-replay-cache" in os.path.realpath(link)]
+            assert cache.stat().st_size == 0
+            status, _, said = kcat(port, clients, "bob/admin", "bobs")
+            assert status == 0, said
+            assert cache.stat().st_size > 0, "the login is not in the cache"
+            broker.stop()
 
 
 def refused_starts(t, broker, keytab):
@@ -93,17 +109,18 @@ def refused_starts(t, broker, keytab):
         broker.settings = settings
 
 
-def librdkafka(t, port, keytab):
-    def kcat(principal, topic):
-        settings = {"security.protocol": "SASL_PLAINTEXT", "sasl.mechanism": "GSSAPI", "sasl.kerberos.keytab": keytab,
-                    "sasl.kerberos.principal": principal, "message.timeout.ms": "60000"}
-        options = [word for name, value in settings.items() for word in ["-X", f"{name}={value}"]]
-        return command(["kcat", "-b", f"localhost:{port}", "-P", "-t", topic, *options], input=b"one\n", check=False)
+def kcat(port, keytab, principal, topic):
+    settings = {"security.protocol": "SASL_PLAINTEXT", "sasl.mechanism": "GSSAPI", "sasl.kerberos.keytab": keytab,
+                "sasl.kerberos.principal": principal, "message.timeout.ms": "60000"}
+    options = [word for name, value in settings.items() for word in ["-X", f"{name}={value}"]]
+    return command(["kcat", "-b", f"localhost:{port}", "-P", "-t", topic, *options], input=b"one\n", check=False)
 
+
+def librdkafka(t, port, keytab):
     with t.case("librdkafka: clients have the permissions of their short names"):
-        code, _, said = kcat("bob/admin", "bobs")
+        code, _, said = kcat(port, keytab, "bob/admin", "bobs")
         assert code == 0, said
-        code, _, said = kcat("bob/admin", "alices")
+        code, _, said = kcat(port, keytab, "bob/admin", "alices")
         assert code != 0 and "authorization failed" in said, said
 
 
