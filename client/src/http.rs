@@ -45,7 +45,6 @@ impl AdminPort {
             target,
             host: &self.address,
             authorization,
-            form: None,
         };
         http::ask(&transport, page, RESPONSE_BYTES_MAX).await.ok()
     }

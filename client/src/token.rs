@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use config::{TokenIssuer, TokenSource, decode_text_lossy};
-use net::http::{Request, WebError, ask_url};
+use net::http::{Form, WebError, ask_url};
 use reactor::Instant;
 use serde_json::Value;
 use types::{Login, SaslMechanism, base64};
@@ -103,17 +103,20 @@ async fn request(issuer: &TokenIssuer) -> Result<Issued, TokenError> {
     let host = issuer.url.authority.clone();
     let credentials = format!("{}:{}", issuer.client_id, issuer.client_secret.reveal());
     let authorization = format!("Basic {}", base64::encode(credentials.as_bytes()));
-    let mut form = "grant_type=client_credentials".to_owned();
+    let mut fields = "grant_type=client_credentials".to_owned();
     if let Some(scope) = &issuer.scope {
-        form = form + "&scope=" + &encode_segment(scope);
+        fields = fields + "&scope=" + &encode_segment(scope);
     }
-    let request = Request {
-        authorization: Some(&authorization),
-        form: Some(&form),
-        ..Request::default()
-    };
     let asked = reactor::now();
-    let answer = ask_url(&issuer.url, &issuer.tls, request).await;
+    let answer = ask_url(
+        &issuer.url,
+        &issuer.tls,
+        Some(Form {
+            authorization,
+            fields,
+        }),
+    )
+    .await;
     let answer = answer.map_err(|source| TokenError::Issuer {
         host: host.clone(),
         source,

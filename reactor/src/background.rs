@@ -175,11 +175,11 @@ pub async fn background_idle<T: Send + 'static>(f: impl FnOnce() -> T + Send + '
     run_on(Class::Idle, f).await
 }
 
-/// Like [`background`], for calls of the system's libraries that may wait for other machines. At most 4 of them run.
+/// Like [`background`], for calls of libraries that may wait for other machines. At most 4 of them run.
 ///
 /// # Panics
 /// With the panic of `f`, in the task that awaits.
-pub(crate) async fn background_foreign<T: Send + 'static>(f: impl FnOnce() -> T + Send + 'static) -> T {
+pub async fn background_foreign<T: Send + 'static>(f: impl FnOnce() -> T + Send + 'static) -> T {
     run_on(Class::Foreign, f).await
 }
 

@@ -63,7 +63,9 @@ mod withheld;
 
 pub use aligned::{AlignedBuf, BLOCK_BYTES};
 pub use arena::Arena;
-pub use background::{background, background_idle, background_low_priority, has_free_helper};
+pub use background::{
+    background, background_foreign, background_idle, background_low_priority, has_free_helper,
+};
 pub use clock::{Instant, fill_with_random, now, random_bytes, random_u64, wall_ms};
 pub use compute::compute;
 pub use config::{Backend, BackendChoice, Config, allowed_cores};

@@ -10,7 +10,7 @@ use std::time::Duration;
 use config::{SignedTokenSettings, Url};
 use futures_util::future::select;
 use futures_util::task::AtomicWaker;
-use net::http::{Request, WebError, ask_url};
+use net::http::{WebError, ask_url};
 use net::jwt::{Claims, KeysError, TokenError, VerificationKeys};
 use reactor::oneshot;
 
@@ -225,7 +225,7 @@ impl fmt::Debug for IssuerKeys {
 
 async fn read(settings: &SignedTokenSettings) -> Result<Vec<u8>, ReadError> {
     match &settings.jwks {
-        Url::Http(url) => Ok(ask_url(url, &settings.tls, Request::default()).await?.to_vec()),
+        Url::Http(url) => Ok(ask_url(url, &settings.tls, None).await?),
         Url::File(path) => {
             let path = path.clone();
             let read = move || match reactor::disk::stat(&path)?.len > FILE_BYTES_MAX {

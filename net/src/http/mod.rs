@@ -1,9 +1,10 @@
-//! A client for HTTP/1.1: one request for each connection.
+//! Clients for HTTP: [`ask`] reads a page through a connection to a broker, and [`ask_url`] reaches other servers.
 
 mod request;
 mod response;
+mod tls_connector;
 mod web_server;
 
 pub use request::{HttpError, Request, ask};
 pub use response::{InvalidResponse, Response};
-pub use web_server::{WebError, ask_url};
+pub use web_server::{Form, WebError, ask_url};

@@ -17,8 +17,6 @@ pub struct Request<'a> {
     /// The host as the URL has it, with its port if it has one.
     pub host: &'a str,
     pub authorization: Option<&'a str>,
-    /// Sent with POST, in the encoding of HTML forms. `None`: GET.
-    pub form: Option<&'a str>,
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -50,24 +48,15 @@ pub async fn ask(
 
 impl Request<'_> {
     fn encode(&self) -> String {
-        let method = if self.form.is_some() { "POST" } else { "GET" };
         let (target, host) = (self.target, self.host);
         let mut text = format!(
-            "{method} {target} HTTP/1.1\r\nHost: {host}\r\nUser-Agent: ringlog\r\nAccept: */*\r\nConnection: close\r\n"
+            "GET {target} HTTP/1.1\r\nHost: {host}\r\nUser-Agent: ringlog\r\nAccept: */*\r\nConnection: close\r\n"
         );
         // writing to a String cannot fail
         if let Some(authorization) = self.authorization {
             let _ = write!(text, "Authorization: {authorization}\r\n");
         }
-        let form = self.form.unwrap_or_default();
-        if self.form.is_some() {
-            let length = form.len();
-            let _ = write!(
-                text,
-                "Content-Type: application/x-www-form-urlencoded\r\nContent-Length: {length}\r\n"
-            );
-        }
-        text + "\r\n" + form
+        text + "\r\n"
     }
 }
 
@@ -84,13 +73,14 @@ mod tests {
         };
         let get = page.encode();
         assert!(get.starts_with("GET /a?b HTTP/1.1\r\nHost: h:1\r\n") && get.ends_with("\r\n\r\n"));
-        let post = Request {
+        let with_user = Request {
             authorization: Some("Basic eA=="),
-            form: Some("a=b"),
             ..page
         };
-        let post = post.encode();
-        assert!(post.starts_with("POST ") && post.contains("\r\nAuthorization: Basic eA==\r\n"));
-        assert!(post.ends_with("\r\nContent-Length: 3\r\n\r\na=b"));
+        assert!(
+            with_user
+                .encode()
+                .ends_with("\r\nAuthorization: Basic eA==\r\n\r\n")
+        );
     }
 }

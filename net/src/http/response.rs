@@ -6,8 +6,6 @@ use httparse::Status;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Response {
     pub status: u16,
-    /// The header `Location`, where a redirection leads.
-    pub location: Option<String>,
     pub body: Bytes,
 }
 
@@ -26,15 +24,9 @@ const HEADERS_MAX: usize = 100;
 
 pub(super) struct ResponseReader {
     stage: Stage,
-    response: Head,
+    status: u16,
     body: BytesMut,
     body_bytes_max: usize,
-}
-
-#[derive(Default)]
-struct Head {
-    status: u16,
-    location: Option<String>,
 }
 
 /// What comes next.
@@ -55,7 +47,7 @@ impl ResponseReader {
     pub fn new(body_bytes_max: usize) -> ResponseReader {
         ResponseReader {
             stage: Stage::Head,
-            response: Head::default(),
+            status: 0,
             body: BytesMut::new(),
             body_bytes_max,
         }
@@ -137,10 +129,7 @@ impl ResponseReader {
             Some(length) => Stage::Body(length.parse().map_err(|_| InvalidResponse::NotHttp)?),
             None => Stage::Rest,
         };
-        self.response = Head {
-            status,
-            location: header("location"),
-        };
+        self.status = status;
         received.advance(length);
         Ok(Some(next))
     }
@@ -158,10 +147,8 @@ impl ResponseReader {
     }
 
     fn finish(&mut self) -> Response {
-        let head = std::mem::take(&mut self.response);
         Response {
-            status: head.status,
-            location: head.location,
+            status: self.status,
             body: std::mem::take(&mut self.body).freeze(),
         }
     }
@@ -206,7 +193,7 @@ mod tests {
             );
         }
         let moved = read("HTTP/1.1 302 Found\r\nLocation: /there\r\nContent-Length: 0\r\n\r\n").unwrap();
-        assert_eq!((moved.status, moved.location.as_deref()), (302, Some("/there")));
+        assert_eq!(moved.status, 302);
         assert_eq!(read("HTTP/1.1 204 No Content\r\n\r\n").unwrap().status, 204);
     }
 

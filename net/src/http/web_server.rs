@@ -1,104 +1,133 @@
-//! Asks the web server at a URL, such as an issuer of tokens.
+//! Asks the web server at a URL, such as an issuer of tokens. ureq follows redirections and finds the proxy.
 
-use std::io;
 use std::time::Duration;
 
-use config::{HttpUrl, TlsSettings};
+use config::{HttpUrl, TlsSettings, Url};
+use ureq::unversioned::resolver::DefaultResolver;
+use ureq::unversioned::transport::{ConnectProxyConnector, Connector, TcpConnector};
+use ureq::{Agent, Proxy, ProxyProtocol};
 
-use super::{HttpError, Request, Response};
-use crate::tls::{ClientTlsError, HostNameCheck, TlsClient, client_tls};
-use crate::transport::Transport;
+use super::tls_connector::TlsConnector;
 
 /// For the whole answer. A guess: an issuer answers in much less than a second.
 const PATIENCE: Duration = Duration::from_secs(10);
 /// As in Kafka. A set of keys has some kilobytes.
-const BODY_BYTES_MAX: usize = 512 * 1024;
+const BODY_BYTES_MAX: u64 = 512 * 1024;
+/// More than any issuer needs.
+const REDIRECTIONS_MAX: u32 = 5;
+
+/// What a client sends with POST. It has a secret, and so follows no redirection.
+pub struct Form {
+    /// The header `Authorization`.
+    pub authorization: String,
+    /// In the encoding of HTML forms.
+    pub fields: String,
+}
 
 /// Why there is no answer.
 #[derive(Debug, thiserror::Error)]
 pub enum WebError {
-    #[error("cannot resolve {host}: {source}")]
-    Resolve { host: String, source: io::Error },
-    #[error("cannot connect to {host}: {source}")]
-    Connect { host: String, source: io::Error },
     #[error("{0}")]
-    Tls(#[from] ClientTlsError),
-    #[error("{0}")]
-    Http(#[from] HttpError),
+    Http(ureq::Error),
     #[error("the server answers with status {0}")]
     Status(u16),
     #[error("the server answers that the URL is now {0}")]
     Moved(String),
+    #[error("the server redirects to a URL without TLS")]
+    Unencrypted,
     #[error("no answer within {} s", PATIENCE.as_secs())]
     Late,
+    #[error("through the proxy {proxy}: {proxied}; without it: {direct}")]
+    Proxy {
+        proxy: String,
+        proxied: Box<WebError>,
+        direct: Box<WebError>,
+    },
 }
 
-/// Sends `request` to the server of `url`, with the URL's target and host. Returns the body.
-pub async fn ask_url(
-    url: &HttpUrl,
-    tls: &TlsSettings,
-    request: Request<'_>,
-) -> Result<bytes::Bytes, WebError> {
-    let request = Request {
-        target: &url.target,
-        host: &url.authority,
-        ..request
-    };
-    let answered = reactor::timeout(PATIENCE, async {
-        let transport = connect(url, tls).await?;
-        Ok::<_, WebError>(super::ask(&transport, request, BODY_BYTES_MAX).await?)
-    });
-    match answered.await.map_err(|_| WebError::Late)?? {
-        Response {
-            status: 200, body, ..
-        } => Ok(body),
-        Response {
-            status: 300..400,
-            location: Some(location),
-            ..
-        } => Err(WebError::Moved(location)),
-        Response { status, .. } => Err(WebError::Status(status)),
-    }
-}
-
-async fn connect(url: &HttpUrl, tls: &TlsSettings) -> Result<Transport, WebError> {
-    let tls = match url.has_tls {
-        // Reads files, and so finds changed certificates.
-        true => Some(
-            reactor::background({
-                let tls = tls.clone();
-                move || client_tls(&tls, HostNameCheck::Https)
-            })
-            .await?,
-        ),
-        false => None,
-    };
-    let host = &url.endpoint.host;
-    let addresses = reactor::resolve(host, url.endpoint.port).await;
-    let addresses = addresses.map_err(|source| WebError::Resolve {
-        host: host.clone(),
-        source,
-    })?;
-    let mut failure = io::ErrorKind::AddrNotAvailable.into();
-    for address in addresses {
-        match connect_to(address, host, tls.as_ref()).await {
-            Ok(transport) => return Ok(transport),
-            Err(error) => failure = error,
+impl From<ureq::Error> for WebError {
+    fn from(error: ureq::Error) -> WebError {
+        match error {
+            ureq::Error::Timeout(_) => WebError::Late,
+            ureq::Error::RequireHttpsOnly(_) => WebError::Unencrypted,
+            error => WebError::Http(error),
         }
     }
-    Err(WebError::Connect {
-        host: url.endpoint.to_string(),
-        source: failure,
-    })
 }
 
-async fn connect_to(
-    address: std::net::SocketAddr,
-    host: &str,
-    tls: Option<&TlsClient>,
-) -> io::Result<Transport> {
-    match tls {
-        Some(tls) => Transport::connect_tls(address, host, tls).await,
-        None => Transport::connect(address).await,
+/// Returns the body of the answer to GET, or to POST if there is a form.
+pub async fn ask_url(url: &HttpUrl, tls: &TlsSettings, form: Option<Form>) -> Result<Vec<u8>, WebError> {
+    let (url, tls) = (url.clone(), tls.clone());
+    reactor::background_foreign(move || {
+        let ask_through = |proxy| ask(&url, &tls, form.as_ref(), proxy);
+        let Some(proxy) = proxy_for(&url) else {
+            return ask_through(None);
+        };
+        // Without its user and password.
+        let name = format!("{}:{}", proxy.host(), proxy.port());
+        match ask_through(Some(proxy)) {
+            // A machine's variables are often meant for other programs, and their proxy does not reach a server in the house.
+            Err(proxied @ (WebError::Http(_) | WebError::Late)) => {
+                ask_through(None).map_err(|direct| WebError::Proxy {
+                    proxy: name,
+                    proxied: Box::new(proxied),
+                    direct: Box::new(direct),
+                })
+            }
+            answered => answered,
+        }
+    })
+    .await
+}
+
+/// The proxy that the variables of this process name for the URL.
+fn proxy_for(url: &HttpUrl) -> Option<Proxy> {
+    let proxy = Proxy::try_from_env().filter(|_| !url.endpoint.is_loopback())?;
+    let is_excluded = proxy.is_no_proxy(&Url::Http(url.clone()).to_string().parse().ok()?);
+    (!is_excluded && matches!(proxy.protocol(), ProxyProtocol::Http | ProxyProtocol::Https)).then_some(proxy)
+}
+
+/// Blocks the thread.
+fn ask(
+    url: &HttpUrl,
+    tls: &TlsSettings,
+    form: Option<&Form>,
+    proxy: Option<Proxy>,
+) -> Result<Vec<u8>, WebError> {
+    let config = Agent::config_builder()
+        .proxy(proxy)
+        .https_only(url.has_tls)
+        .max_redirects(if form.is_some() { 0 } else { REDIRECTIONS_MAX })
+        .http_status_as_error(false)
+        .timeout_global(Some(PATIENCE))
+        .user_agent("ringlog")
+        .build();
+    let connector = ().chain(ConnectProxyConnector::default()).chain(TcpConnector::default());
+    let agent = Agent::with_parts(
+        config,
+        connector.chain(TlsConnector(tls.clone())),
+        DefaultResolver::default(),
+    );
+    let text = Url::Http(url.clone()).to_string();
+    let response = match form {
+        None => agent.get(&text).call()?,
+        Some(form) => agent
+            .post(&text)
+            .header("Authorization", &form.authorization)
+            .content_type("application/x-www-form-urlencoded")
+            .send(&form.fields)?,
+    };
+    let location = response
+        .headers()
+        .get("location")
+        .and_then(|value| value.to_str().ok());
+    match (response.status().as_u16(), location.map(str::to_owned)) {
+        (200, _) => Ok(response
+            .into_body()
+            .into_with_config()
+            .limit(BODY_BYTES_MAX)
+            .read_to_vec()?),
+        (300..400, Some(location)) => Err(WebError::Moved(location)),
+        (status, _) => Err(WebError::Status(status)),
     }
 }

@@ -39,15 +39,30 @@ pub fn client_with(
     let loaded = load(settings, files)?;
     let trusted = match loaded.trusted {
         Some(trusted) => trusted,
-        None => SYSTEM_TRUST
-            .iter()
-            .find_map(|path| system_trust(Path::new(path)))
-            .ok_or(ClientTlsError::NoTrust)?,
+        None => system_trust()?,
     };
     Ok(TlsClient::new(&trusted, loaded.identity, check, &loaded.offer)?)
 }
 
-fn system_trust(path: &Path) -> Option<Vec<CertificateDer<'static>>> {
+/// The public authorities, and those in the file that OpenSSL's variable names.
+fn system_trust() -> Result<Vec<CertificateDer<'static>>, ClientTlsError> {
+    let public = SYSTEM_TRUST
+        .iter()
+        .find_map(|path| certificates_in(Path::new(path)));
+    let named = std::env::var_os("SSL_CERT_FILE").and_then(|path| certificates_in(Path::new(&path)));
+    let mut trusted = public.unwrap_or_default();
+    for certificate in named.unwrap_or_default() {
+        if !trusted.contains(&certificate) {
+            trusted.push(certificate);
+        }
+    }
+    match trusted.is_empty() {
+        true => Err(ClientTlsError::NoTrust),
+        false => Ok(trusted),
+    }
+}
+
+fn certificates_in(path: &Path) -> Option<Vec<CertificateDer<'static>>> {
     let text = reactor::disk::read(path).ok()?;
     pem_certificates(&decode_text_lossy(&text)).ok()
 }

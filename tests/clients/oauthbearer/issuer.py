@@ -2,10 +2,13 @@
 
 import base64
 import json
+import select
+import socket
 import ssl
 import subprocess
 import threading
 import time
+from contextlib import suppress
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 from suite import command
@@ -21,11 +24,12 @@ def encode(content):
 
 
 class Issuer:
-    """Its server answers /keys with the JWKS, and /token with a token for the client with a password."""
+    """Its server answers /keys with the JWKS, and /token with a token for the client with a password. /moved?URL redirects."""
 
     def __init__(self, folder):
         self.folder = folder
         self.servers = []
+        self.tunnels = []
         self.rotate()
 
     def rotate(self):
@@ -58,15 +62,34 @@ class Issuer:
         class Handler(BaseHTTPRequestHandler):
             protocol_version = "HTTP/1.1"
 
-            def answer(self, status, content):
+            def answer(self, status, content, location=None):
                 body = json.dumps(content).encode()
                 self.send_response(status)
                 self.send_header("Content-Length", str(len(body)))
+                if location:
+                    self.send_header("Location", location)
                 self.end_headers()
                 self.wfile.write(body)
 
             def do_GET(self):
-                self.answer(200, issuer.jwks) if self.path == "/keys" else self.answer(404, {})
+                path, _, query = self.path.partition("?")
+                if path == "/moved":
+                    self.answer(302, {}, location=query)
+                else:
+                    self.answer(200, issuer.jwks) if path == "/keys" else self.answer(404, {})
+
+            def do_CONNECT(self):
+                """As a proxy, whose tunnels all lead to the last server of this issuer."""
+                issuer.tunnels.append(self.path)
+                self.close_connection = True
+                with socket.create_connection(issuer.servers[-1].server_address) as far, suppress(OSError):
+                    self.wfile.write(b"HTTP/1.1 200 OK\r\n\r\n")
+                    other = {far: self.connection, self.connection: far}
+                    while True:
+                        ready = select.select(list(other), [], [])[0][0]
+                        if not (received := ready.recv(65536)):
+                            return
+                        other[ready].sendall(received)
 
             def do_POST(self):
                 form = self.rfile.read(int(self.headers["Content-Length"])).decode()

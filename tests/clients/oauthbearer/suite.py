@@ -1,7 +1,9 @@
 """Clients log in with tokens of an issuer: librdkafka, Java, the commands, and raw requests."""
 
+import os
 import sys
 from pathlib import Path
+from unittest import mock
 
 sys.path.append(str(Path(__file__).resolve().parent))  # after the harness, which also has a suite.py
 
@@ -21,7 +23,7 @@ CASES = ["produce and consume", *(f"refused: {token}" for token in ["expired", "
 def run(t):
     broker = t.broker(start=False)
     issuer, made = Issuer(broker.home), Certificates(broker.home)
-    made.issue("issuer", "/CN=issuer", "IP:127.0.0.1")
+    made.issue("issuer", "/CN=issuer", "IP:127.0.0.1,DNS:issuer.invalid")
     # one listener for each place from which keys can come, and one for unsigned tokens
     ports = {name: free_port() for name in ["clients", "secure", "files", "open"]}
     http, https = free_port(), free_port()
@@ -60,6 +62,7 @@ def run(t):
         assert log_in(ports["open"], issuer.unsigned_token()) == b""
         assert log_in(ports["clients"], issuer.unsigned_token()) == INVALID
 
+    detours(t, issuer, made, http, https)
     clients(t, broker, issuer, ports["clients"])
     commands(t, broker, f"127.0.0.1:{ports['clients']}", http)
     sessions(t, broker, issuer, ports["clients"])
@@ -75,6 +78,32 @@ def run(t):
             assert log_in(ports["clients"], token) == INVALID, token[:20]
         assert log_in(ports["clients"], issuer.token()) == b""
     issuer.close()
+
+
+def detours(t, issuer, made, http, https):
+    urls = {"moved": f"http://127.0.0.1:{http}/moved?https://127.0.0.1:{https}/moved?/keys", "proxied": "https://issuer.invalid/keys",
+            "exposed": f"https://127.0.0.1:{https}/moved?http://127.0.0.1:{http}/keys"}
+    broker, ports = t.broker(start=False), {name: free_port() for name in urls}
+    broker.settings |= {
+        "listeners": ",".join([f"PLAINTEXT://{broker.bootstrap}", *(f"{name.upper()}://127.0.0.1:{port}" for name, port in ports.items())]),
+        "listener.security.protocol.map": ",".join(["PLAINTEXT:PLAINTEXT", *(f"{name.upper()}:SASL_PLAINTEXT" for name in ports)]),
+        "sasl.enabled.mechanisms": "OAUTHBEARER", "sasl.oauthbearer.expected.audience": AUDIENCE, "sasl.oauthbearer.expected.issuer": NAME,
+        **{f"listener.name.{name}.oauthbearer.sasl.oauthbearer.jwks.endpoint.url": url for name, url in urls.items()},
+    }
+    variables = {name: value for name, value in os.environ.items() if not name.lower().endswith("_proxy")}
+    variables |= {"HTTPS_PROXY": f"http://127.0.0.1:{http}", "SSL_CERT_FILE": str(made.folder / "ca.pem")}
+    with mock.patch.dict(os.environ, variables, clear=True):
+        broker.start()
+
+    with t.case("keys come through redirections and a proxy, with the authority in SSL_CERT_FILE"):
+        for name in ["moved", "proxied"]:
+            wait_until(lambda port=ports[name]: is_accepted(port, issuer.token()), f"the keys of {name}")
+        assert set(issuer.tunnels) == {"issuer.invalid:443"}, issuer.tunnels
+
+    with t.case("a redirection does not leave TLS"):
+        wait_until(lambda: "redirects to a URL without TLS" in broker.output(), "the line in the log")
+        assert not is_accepted(ports["exposed"], issuer.token())
+    broker.remove()
 
 
 def clients(t, broker, issuer, port):
