@@ -109,9 +109,8 @@ impl Cluster {
     pub async fn endpoint(&self, broker: i32) -> Result<Endpoint, AskError> {
         let name = self.brokers.borrow().get(&broker).cloned();
         let name = name.ok_or(AskError::UnknownBroker { broker })?;
-        let resolved = resolve(&name).await?;
         Ok(Endpoint {
-            address: resolved.first().copied().ok_or_else(|| no_address(&name))?,
+            addresses: resolve(&name).await?,
             host: parse(&name)?.0.to_owned(),
             security: self.config.security.clone(),
         })

@@ -37,9 +37,10 @@ impl AdminPort {
     }
 
     async fn response(&self, security: &Security, target: &str) -> Option<Response> {
-        let address = resolve(&self.address).await.ok()?.into_iter().next()?;
+        let addresses = resolve(&self.address).await.ok()?;
         let (host, _) = self.address.rsplit_once(':')?;
-        let connected = security.connect_to_admin_port(address, host, self.has_tls);
+        let connect = |address| security.connect_to_admin_port(address, host, self.has_tls);
+        let connected = reactor::connect_to_any(&addresses, connect);
         let (transport, authorization) = connected.await.ok()?;
         let page = Request {
             target,

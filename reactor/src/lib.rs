@@ -12,6 +12,7 @@
 //!   completions.
 //! - A panic of a spawned task is caught, logged and counted; see [`Task`].
 
+mod addresses;
 mod aligned;
 mod arena;
 mod background;
@@ -61,6 +62,7 @@ mod turn;
 mod uring;
 mod withheld;
 
+pub use addresses::connect_to_any;
 pub use aligned::{AlignedBuf, BLOCK_BYTES};
 pub use arena::Arena;
 pub use background::{

@@ -50,8 +50,9 @@ impl Connector {
 
     /// Both sides prove that they belong to the cluster.
     pub async fn connect(&self, endpoint: &Endpoint) -> io::Result<Transport> {
-        let (address, secret) = (address::resolve(endpoint).await?, &self.secret);
-        let transport = self.open(address, endpoint).await?;
+        let (addresses, secret) = (address::resolve(endpoint).await?, &self.secret);
+        let transport = reactor::connect_to_any(&addresses, |address| self.open(address, endpoint)).await?;
+        let address = transport.peer_addr();
         let Some(bytes) = secret.bytes() else {
             return Ok(transport);
         };

@@ -15,16 +15,12 @@ pub struct ListenError {
     pub source: io::Error,
 }
 
-/// The first address of the host.
-pub async fn resolve(endpoint: &Endpoint) -> io::Result<SocketAddr> {
+/// The addresses of the host, the preferred one first.
+pub async fn resolve(endpoint: &Endpoint) -> io::Result<Vec<SocketAddr>> {
     // `ConnectionRefused` says that a process has ended; no error of a name server may look like it.
-    let found = reactor::resolve(&endpoint.host, endpoint.port)
+    reactor::resolve(&endpoint.host, endpoint.port)
         .await
-        .map_err(|error| io::Error::new(io::ErrorKind::AddrNotAvailable, error))?;
-    found
-        .first()
-        .copied()
-        .ok_or_else(|| io::ErrorKind::AddrNotAvailable.into())
+        .map_err(|error| io::Error::new(io::ErrorKind::AddrNotAvailable, error))
 }
 
 pub async fn listen_admin(config: &BrokerConfig) -> Result<Option<Listener>, ListenError> {
@@ -47,7 +43,10 @@ pub async fn bind(endpoint: &Endpoint) -> Result<Listener, ListenError> {
     };
     let address = match endpoint.host.is_empty() {
         true => None,
-        false => Some(resolve(endpoint).await.map_err(failed)?),
+        false => {
+            let first = resolve(endpoint).await.map_err(failed)?.first().copied();
+            Some(first.ok_or_else(|| failed(io::ErrorKind::AddrNotAvailable.into()))?)
+        }
     };
     let give_up = reactor::now() + PREDECESSOR_PATIENCE;
     loop {

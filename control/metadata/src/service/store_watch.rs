@@ -136,6 +136,5 @@ async fn failed_connections(endpoints: &[Endpoint]) -> String {
 /// Without a `net::transport`: no byte is sent, and etcd and ZooKeeper have security protocols of their own.
 async fn connect(endpoint: &Endpoint) -> io::Result<Socket> {
     let addresses = reactor::resolve(&endpoint.host, endpoint.port).await?;
-    let address = addresses.first().ok_or(io::ErrorKind::AddrNotAvailable)?;
-    Socket::connect(*address).await
+    reactor::connect_to_any(&addresses, Socket::connect).await
 }
