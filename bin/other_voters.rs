@@ -2,25 +2,39 @@
 //! split a live quorum in two. And another voter with a log may have records that this one lacks.
 
 use std::fmt;
+use std::time::Duration;
 
 use cli::CliError;
 use cli::target::on_reactor;
 use config::Endpoint;
-use futures_util::future::join_all;
+use futures_util::future::{join, join_all};
 use metadata::quorum::{FetchRequest, Holding, LeaderView, ReplicaKey, Request, VoterSet};
+use reactor::Socket;
 use ringlog::Connector;
 use types::{BrokerId, ControllerEpoch, Offset};
 
-/// A voter that prevents a rebuild, because it has a leader or a log.
+/// TCP repeats a lost request for a connection after one and after three seconds.
+const CONNECT_PATIENCE: Duration = Duration::from_secs(4);
+
+/// A voter that prevents a rebuild.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Objection {
     voter: BrokerId,
     endpoint: Endpoint,
-    /// The leader that it follows. `None`: it has a log and waits for a leader.
-    leader: Option<BrokerId>,
+    reason: Reason,
 }
 
-/// Asks every voter of the sets except `own`. A voter that does not answer does not prevent the rebuild.
+#[derive(Debug, PartialEq, Eq)]
+enum Reason {
+    HasLeader(BrokerId),
+    /// It waits for a leader.
+    HasLog,
+    /// Its port accepts connections, but it does not tell its state. It may be suspended, or ask for a secret or a
+    /// certificate that this command lacks.
+    IsRunning,
+}
+
+/// Asks every voter of the sets except `own`. A voter counts as gone only if its port accepts no connection.
 pub(super) fn objections(
     own: BrokerId,
     cluster_id: &str,
@@ -49,10 +63,27 @@ pub(super) fn objections(
         let peers = ringlog::quorum_peers(cluster_id, connector);
         let asked = others.into_iter().map(|(voter, endpoint)| {
             let answer = peers.ask(&endpoint, request.clone());
-            async move { objection(voter, endpoint, answer.await.ok()?.view()) }
+            async move {
+                match join(answer, accepts_connections(&endpoint)).await {
+                    (Ok(answer), _) => objection(voter, endpoint, answer.view()),
+                    (Err(_), is_running) => is_running.then_some(Objection {
+                        voter,
+                        endpoint,
+                        reason: Reason::IsRunning,
+                    }),
+                }
+            }
         });
         join_all(asked).await.into_iter().flatten().collect()
     })
+}
+
+async fn accepts_connections(endpoint: &Endpoint) -> bool {
+    let Ok(addresses) = reactor::resolve(&endpoint.host, endpoint.port).await else {
+        return false;
+    };
+    let connecting = reactor::connect_to_any(&addresses, Socket::connect);
+    matches!(reactor::timeout(CONNECT_PATIENCE, connecting).await, Ok(Ok(_)))
 }
 
 fn objection(voter: BrokerId, endpoint: Endpoint, view: &LeaderView) -> Option<Objection> {
@@ -62,21 +93,28 @@ fn objection(voter: BrokerId, endpoint: Endpoint, view: &LeaderView) -> Option<O
         // Earlier releases do not report it: they have a log if there ever was a leader.
         Holding::Unknown => view.epoch > ControllerEpoch(0),
     };
-    let leader = view.leader;
-    (has_log || leader.is_some()).then_some(Objection {
+    let reason = match view.leader {
+        Some(leader) => Reason::HasLeader(leader),
+        None if has_log => Reason::HasLog,
+        None => return None,
+    };
+    Some(Objection {
         voter,
         endpoint,
-        leader,
+        reason,
     })
 }
 
 impl fmt::Display for Objection {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "voter {} at {} ", self.voter, self.endpoint)?;
-        match self.leader {
-            Some(leader) if leader == self.voter => f.write_str("leads the quorum"),
-            Some(leader) => write!(f, "follows leader {leader}"),
-            None => f.write_str("also has metadata"),
+        match self.reason {
+            Reason::HasLeader(leader) if leader == self.voter => f.write_str("leads the quorum"),
+            Reason::HasLeader(leader) => write!(f, "follows leader {leader}"),
+            Reason::HasLog => f.write_str("also has metadata"),
+            Reason::IsRunning => f.write_str(
+                "is running but does not tell its state (it may need the secret or the certificates of --config)",
+            ),
         }
     }
 }

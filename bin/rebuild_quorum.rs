@@ -47,7 +47,7 @@ pub struct RebuildQuorum {
     /// Perform the rebuild. Do this on one node only.
     #[arg(long)]
     confirm: bool,
-    /// With --confirm: rebuild even if another voter reports that it has metadata or a leader.
+    /// With --confirm: rebuild even if another voter has metadata or a leader, or runs without telling its state.
     #[arg(long)]
     force: bool,
     /// Print JSON.
@@ -199,7 +199,7 @@ impl RebuildQuorum {
     }
 }
 
-/// Fails if another voter has metadata or a leader: two rebuilt nodes would be two clusters.
+/// Fails if another voter may have metadata or a leader: two rebuilt nodes would be two clusters.
 fn check_other_voters(
     config: &BrokerConfig,
     node: BrokerId,

@@ -160,6 +160,21 @@ def new_disks(t):
         cluster.remove()
 
 
+def secured_voters(t):
+    cluster = Cluster("quorum", settings={**STEADY, "ringlog.cluster.secret": "known to three brokers"}, name="secured")
+    t.keep(*cluster.nodes)
+    with cluster:
+        with t.case("rebuild-quorum --confirm refuses to run beside voters that reject it, or that are suspended"):
+            cluster.kill(1)
+            cluster.pause(3)
+            code, _, err = rebuild(cluster[1], "--confirm", check=False)
+            cluster.resume(3)
+            assert code != 0 and "nothing was changed" in err, err
+            for node in cluster.nodes[1:]:
+                assert f"voter {node.id} at {node.host}:{cluster.quorum_ports[node.id]} is running" in err, err
+            assert json.loads(rebuild(cluster[1], "--json")[1])["voters"] == [1, 2, 3]
+
+
 def lost_partitions(t):
     """A partition's directory is missing, or one of its files is damaged, while other brokers have replicas."""
     cluster = Cluster("quorum", settings={**STEADY, "ringlog.log.idle.ms": "1000"}, name="parts")
@@ -271,5 +286,6 @@ def run(t):
         return
     first_starts(t)
     new_disks(t)
+    secured_voters(t)
     lost_partitions(t)
     only_initial_voter(t)
