@@ -3,7 +3,7 @@
 //!
 //! A log that ringlog wrote is always accepted. A log that Kafka wrote may name other brokers and
 //! controllers. A cluster of one broker would serve their partitions as empty, or continue from a copy of the
-//! log that is behind theirs.
+//! log that is behind theirs. Such a log may also have topics with records in remote storage.
 
 use std::path::Path;
 
@@ -12,11 +12,13 @@ use thiserror::Error;
 use super::replay::{ReplayError, replay};
 use super::start::StartError;
 use crate::controller::{UnsupportedLevel, unsupported_level};
-use crate::image::{ApplyError, ClusterImage};
+use crate::image::{ApplyError, ClusterImage, ConfigResource};
 use crate::record::Record;
 use crate::store::embedded::EmbeddedMetaLog;
 use crate::store::{Member, MetaLog};
 use types::{BrokerId, PartitionId};
+
+const REMOTE_STORAGE: &str = "remote.storage.enable";
 
 /// Why the cluster cannot be served. Each message says what was found and what to do about it in Kafka.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
@@ -49,6 +51,11 @@ pub enum AdmissionError {
         .0.level, .0.feature, .0.supported.start(), .0.supported.end()
     )]
     Level(UnsupportedLevel),
+    #[error(
+        "topic {topic} has {REMOTE_STORAGE}=true (tiered topics: {count}), but ringlog cannot read remote storage. In Kafka, copy the \
+         records that you need, then delete these topics or switch their remote storage off"
+    )]
+    Tiered { topic: String, count: usize },
     #[error("bootstrap.checkpoint is inconsistent: {0}")]
     Formatted(#[from] ApplyError),
 }
@@ -66,6 +73,24 @@ pub(super) fn check_levels(image: &ClusterImage, formatted: &[Record]) -> Result
     }
 }
 
+/// Rejects topics with remote storage. Timeline of the loss otherwise: their logs start at the first local segment here.
+/// Kafka gets the directory back, and deletes all remote segments below that log start.
+fn check_tiered(image: &ClusterImage) -> Result<(), AdmissionError> {
+    let mut tiered = image.topics().filter(|topic| {
+        let configs = image.config(&ConfigResource::topic(&topic.name));
+        let value = configs.and_then(|configs| configs.get(REMOTE_STORAGE));
+        // Kafka stores the text that the client sent.
+        value.is_some_and(|value| value.trim().eq_ignore_ascii_case("true"))
+    });
+    match tiered.next() {
+        Some(first) => Err(AdmissionError::Tiered {
+            topic: first.name.to_string(),
+            count: 1 + tiered.count(),
+        }),
+        None => Ok(()),
+    }
+}
+
 /// Checks that this version understands the log in `dir`, before the broker joins the quorum, which changes
 /// the files. Damage and missing files are no errors here: the quorum repairs them.
 pub(super) async fn check_copy(dir: &Path, member: &Member) -> Result<(), StartError> {
@@ -75,7 +100,10 @@ pub(super) async fn check_copy(dir: &Path, member: &Member) -> Result<(), StartE
     let log = MetaLog::Embedded(log);
     let formatted = log.bootstrap_records()?.unwrap_or_default();
     match replay(&log, "").await {
-        Ok(seen) => Ok(check_levels(&seen.image, &formatted)?),
+        Ok(seen) => {
+            check_levels(&seen.image, &formatted)?;
+            Ok(check_tiered(&seen.image)?)
+        }
         Err(StartError::Replay(ReplayError::Apply(error @ ApplyError::UnknownRecord { .. }))) => {
             Err(ReplayError::Apply(error).into())
         }
@@ -110,7 +138,7 @@ pub(super) fn check(node: BrokerId, voters: &[BrokerId], image: &ClusterImage) -
         let others = list(&others);
         return Err(AdmissionError::Brokers { node, others });
     }
-    Ok(())
+    check_tiered(image)
 }
 
 fn list(ids: &[BrokerId]) -> String {
@@ -123,7 +151,10 @@ mod tests {
     use uuid::Uuid;
 
     use super::*;
-    use crate::record::{FeatureLevelRecord, PartitionRecord, RegisterBrokerRecord, TopicRecord};
+    use crate::image::ResourceKind;
+    use crate::record::{
+        ConfigRecord, FeatureLevelRecord, PartitionRecord, RegisterBrokerRecord, TopicRecord,
+    };
 
     const NODE: BrokerId = BrokerId(1);
 
@@ -163,6 +194,29 @@ mod tests {
         assert_eq!(check(NODE, &[], &image(&[])), Ok(()));
         let own = image(&[broker(1), topic(), partition(0, &[1])]);
         assert_eq!(check(NODE, &[NODE], &own), Ok(()));
+    }
+
+    /// Breaks in production: the log start passes the remote segments, and Kafka deletes them when it gets the directory back.
+    #[test]
+    fn tiered_topic_is_rejected() {
+        let with = |value: &str| {
+            let config = ConfigRecord {
+                resource_type: ResourceKind::Topic.id(),
+                resource_name: "t".to_owned(),
+                name: "remote.storage.enable".to_owned(),
+                value: Some(value.to_owned()),
+                ..ConfigRecord::default()
+            };
+            let image = image(&[broker(1), topic(), partition(0, &[1]), config.into()]);
+            check(NODE, &[NODE], &image)
+        };
+        let tiered = Err(AdmissionError::Tiered {
+            topic: "t".to_owned(),
+            count: 1,
+        });
+        assert_eq!(with("true"), tiered);
+        assert_eq!(with(" TRUE"), tiered);
+        assert_eq!(with("false"), Ok(()));
     }
 
     #[test]
