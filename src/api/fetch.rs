@@ -94,13 +94,6 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
         .collect();
     let read_committed = bounds.read_committed;
     let mut reads = read_partitions::read(&shard, &targets, bounds).await?;
-    // Checked after the disk read: while this process was suspended, another leader may have been elected,
-    // and these records truncated.
-    if !shard.node.session.is_live(reactor::now()) {
-        for read in &mut reads {
-            *read = PartitionRead::refused(ErrorCode::NotLeaderOrFollower);
-        }
-    }
     if let Some(quota) = &quota {
         let bytes = reads.iter().map(|read| u64::from(read.bytes)).sum();
         if Box::pin(call.fetched(&shard, quota, bytes)).await == Delivery::Nothing {

@@ -106,11 +106,6 @@ async fn fetch(
         require_stable,
     };
     match groups::ask(shard, &call.context, &group_id, Request::OffsetFetch(request)).await {
-        // Another broker may lead the partition already, and know newer offsets.
-        Ok(_) if !shard.node.session.is_live(reactor::now()) => {
-            let code = ErrorCode::NotCoordinator;
-            refuse(&mut response, asked.unwrap_or_default(), code, version);
-        }
         Ok(Response::OffsetFetch(answer)) => {
             response.error_code = answer.error_code.code();
             let image = shard.image();

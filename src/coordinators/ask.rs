@@ -57,7 +57,23 @@ async fn ask_here<C: Hosted>(
     request: C::Request,
 ) -> Result<C::Response, ErrorCode> {
     let host = host::<C>(&shard, partition).await?;
-    host.request(context, request).await
+    answer_of(&shard, &host, context, request).await
+}
+
+/// Every read of a coordinator passes here. Without a live session another broker may be the coordinator already, and
+/// know a newer state (invariant 14).
+async fn answer_of<C: Hosted>(
+    shard: &Shard,
+    host: &Host<C>,
+    context: coordinator::RequestContext,
+    request: C::Request,
+) -> Result<C::Response, ErrorCode> {
+    let is_read = C::is_read(&request);
+    let answer = host.request(context, request).await?;
+    if is_read && !shard.node.session.is_live(reactor::now()) {
+        return Err(ErrorCode::NotCoordinator);
+    }
+    Ok(answer)
 }
 
 /// The coordinator of a partition that this shard owns.
@@ -85,7 +101,7 @@ pub async fn ask_all<C: Hosted>(
             let hosts = C::hosts(&shard.coordinators).all();
             let answers = hosts
                 .iter()
-                .map(|host| host.request(context.clone(), request.clone()));
+                .map(|host| answer_of(&shard, host, context.clone(), request.clone()));
             join_all(answers).await
         })
     });
@@ -93,5 +109,10 @@ pub async fn ask_all<C: Hosted>(
         .await
         .into_iter()
         .collect::<Result<Vec<_>, _>>()?;
-    Ok(answers.into_iter().flatten().collect())
+    // The client has asked this broker, not the coordinator of a key. It can only ask again.
+    let answers = answers.into_iter().flatten().map(|answer| match answer {
+        Err(ErrorCode::NotCoordinator) => Err(ErrorCode::CoordinatorNotAvailable),
+        answer => answer,
+    });
+    Ok(answers.collect())
 }

@@ -36,6 +36,18 @@ impl Hosted for GroupCoordinator {
         &coordinators.groups
     }
 
+    fn is_read(request: &Request) -> bool {
+        matches!(
+            request,
+            Request::OffsetFetch(_)
+                | Request::DescribeGroups(_)
+                | Request::ListGroups(_)
+                | Request::ConsumerGroupDescribe(_)
+                | Request::ShareGroupDescribe { .. }
+                | Request::StreamsGroupDescribe { .. }
+        )
+    }
+
     fn perform(_: Rc<Shard>, _: Loaded, call: Infallible) -> LocalBoxFuture<'static, Infallible> {
         match call {}
     }
@@ -163,7 +175,7 @@ pub async fn commit_in_transaction(
         // Before the question: a marker that comes during the load would be missed.
         let host = ask::host::<GroupCoordinator>(&shard, key.partition).await?;
         let partition = shard
-            .led_partition(&key)
+            .led_partition_to_write(&key)
             .await
             .map_err(|_| ErrorCode::NotCoordinator)?;
         let producer = BatchProducer {

@@ -35,6 +35,9 @@ pub trait Hosted: Coordinator + Sized {
 
     fn hosts(coordinators: &Coordinators) -> &Hosts<Self>;
 
+    /// Whether the request only reads the coordinator's state. Its answer then needs a live session.
+    fn is_read(request: &Self::Request) -> bool;
+
     /// Does what the coordinator asks for outside its partition. Dropped when the partition gets another leader.
     fn perform(shard: Rc<Shard>, loaded: Loaded, call: Self::Call) -> LocalBoxFuture<'static, Self::Reply>;
 }
@@ -84,7 +87,7 @@ impl<C: Hosted> Hosts<C> {
             .topic_id(C::TOPIC)
             .ok_or(ErrorCode::NotCoordinator)?;
         let key = TopicIdPartition::new(topic_id, partition_id);
-        let partition = match shard.led_partition(&key).await {
+        let partition = match shard.led_partition_to_write(&key).await {
             Err(ErrorCode::NotLeaderOrFollower) => return Err(ErrorCode::NotCoordinator),
             found => found?,
         };

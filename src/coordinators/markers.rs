@@ -150,7 +150,7 @@ pub async fn write_here(
 
 /// Runs on the partition's shard. Resolves when all in-sync replicas have the marker.
 async fn write_one(shard: Rc<Shard>, key: TopicIdPartition, marker: Marker) -> Result<(), ErrorCode> {
-    let partition = shard.led_partition(&key).await?;
+    let partition = shard.led_partition_to_write(&key).await?;
     if shard.coordinators.use_topic(&partition.topic) {
         let ended = shard
             .coordinators

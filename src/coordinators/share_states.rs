@@ -38,6 +38,10 @@ impl Hosted for ShareCoordinator {
         &coordinators.share_states
     }
 
+    fn is_read(request: &Request) -> bool {
+        matches!(request, Request::Read { .. } | Request::Summary { .. })
+    }
+
     fn perform(_: Rc<Shard>, _: Loaded, call: Infallible) -> LocalBoxFuture<'static, Infallible> {
         match call {}
     }
@@ -129,13 +133,7 @@ async fn group_epoch(shard: &Rc<Shard>, key: &ShareKey) -> Result<i32, ErrorCode
 /// Asks the coordinator on this broker.
 pub async fn ask_here(shard: &Rc<Shard>, key: &str, request: Request) -> Result<Option<Progress>, ErrorCode> {
     let context = coordinator::RequestContext::default();
-    let is_read = matches!(request, Request::Read { .. } | Request::Summary { .. });
-    let answer = ask::ask_as_broker::<ShareCoordinator>(shard, context, key, request).await?;
-    // Another broker may be the coordinator already, and know newer progress.
-    if is_read && !shard.node.session.is_live(reactor::now()) {
-        return Err(ErrorCode::CoordinatorNotAvailable);
-    }
-    answer
+    ask::ask_as_broker::<ShareCoordinator>(shard, context, key, request).await?
 }
 
 async fn ask_there(

@@ -31,6 +31,10 @@ impl Hosted for TransactionCoordinator {
         &coordinators.transactions
     }
 
+    fn is_read(request: &Request) -> bool {
+        matches!(request, Request::Describe { .. } | Request::List)
+    }
+
     fn perform(shard: Rc<Shard>, loaded: Loaded, call: Call) -> LocalBoxFuture<'static, Reply> {
         Box::pin(async move {
             match call {

@@ -110,7 +110,7 @@ async fn read_partition(
 ) -> PartitionRead {
     let mut tries = 0;
     loop {
-        let partition = match shard.partition(&key).await {
+        let partition = match shard.replica_to_read(&key).await {
             Ok(partition) => partition,
             Err(code) => return PartitionRead::refused(code),
         };

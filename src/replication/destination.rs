@@ -86,7 +86,7 @@ impl Destination {
 
 /// Runs on the shard that owns the partition.
 async fn append_here(shard: Rc<Shard>, key: TopicIdPartition, records: BytesMut) -> Result<(), ErrorCode> {
-    let partition = shard.led_partition(&key).await?;
+    let partition = shard.led_partition_to_write(&key).await?;
     partition
         .check_in_sync()
         .map_err(|_| ErrorCode::NotEnoughReplicas)?;

@@ -50,15 +50,35 @@ impl Shard {
         Ok(partition)
     }
 
-    /// Like [`Shard::partition`], but fails if this broker no longer leads it: the caller's image may be
+    /// Like [`Shard::partition`], for a client's read of a leader or a follower. Every such read gets its partition here,
+    /// and again after each wait.
+    ///
+    /// Fails without a live session (invariant 14). Timeline otherwise: this process is suspended, and another leader
+    /// acknowledges more records. This one resumes, and tells a client an end of the log below those records.
+    pub async fn replica_to_read(
+        self: &Rc<Shard>,
+        key: &TopicIdPartition,
+    ) -> Result<Rc<Partition>, ErrorCode> {
+        let partition = self.partition(key).await?;
+        match self.node.session.is_live(reactor::now()) {
+            true => Ok(partition),
+            false => Err(ErrorCode::NotLeaderOrFollower),
+        }
+    }
+
+    /// Like [`Shard::replica_to_read`], but fails if this broker no longer leads the partition: the caller's image may be
     /// outdated.
     pub async fn led_partition(self: &Rc<Shard>, key: &TopicIdPartition) -> Result<Rc<Partition>, ErrorCode> {
-        let partition = self.partition(key).await?;
-        if partition.leads() {
-            Ok(partition)
-        } else {
-            Err(ErrorCode::NotLeaderOrFollower)
-        }
+        self.replica_to_read(key).await.and_then(if_led)
+    }
+
+    /// Like [`Shard::led_partition`], but needs no session. For work that counts only when all in-sync replicas have its
+    /// records, which depends on no clock.
+    pub async fn led_partition_to_write(
+        self: &Rc<Shard>,
+        key: &TopicIdPartition,
+    ) -> Result<Rc<Partition>, ErrorCode> {
+        self.partition(key).await.and_then(if_led)
     }
 
     /// Like [`Shard::partition`], but does not count as use. For maintenance, which must not keep an idle log
@@ -105,6 +125,13 @@ impl Shard {
             .get(dir)
             .path()
             .join(format!("{topic}-{partition}"))
+    }
+}
+
+fn if_led(partition: Rc<Partition>) -> Result<Rc<Partition>, ErrorCode> {
+    match partition.leads() {
+        true => Ok(partition),
+        false => Err(ErrorCode::NotLeaderOrFollower),
     }
 }
 

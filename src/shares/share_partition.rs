@@ -435,7 +435,7 @@ pub async fn acknowledge(
     settings: &ShareGroupSettings,
     batches: &[AcknowledgementBatch],
 ) -> Result<(), ErrorCode> {
-    let partition = shard.led_partition(partition).await?;
+    let partition = shard.led_partition_to_write(partition).await?;
     let share = shard
         .share_partitions
         .get(shard, &partition, &key.group, settings)

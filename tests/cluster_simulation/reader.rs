@@ -4,9 +4,13 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use engine::batch::Batches;
+use kafka_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
+use kafka_protocol::messages::{ListOffsetsRequest as ListOffsets, TopicName};
+use kafka_protocol::protocol::StrBytes;
+use net::messages::ListOffsetsRequest;
 use types::ErrorCode;
 
-use crate::access::{Access, Leaders, pause};
+use crate::access::{Access, Leaders, TOPIC, pause};
 use crate::invariants::COMMITTED;
 
 pub struct Reader {
@@ -17,6 +21,8 @@ pub struct Reader {
     next: Vec<i64>,
 }
 
+/// Timestamp of a ListOffsets request for the end.
+const LATEST: i64 = -1;
 const UNPACKED_BYTES_MAX: usize = 1 << 24;
 /// Without faults, a new leader must know the committed records within this time.
 const CATCH_UP_MAX: Duration = Duration::from_secs(5);
@@ -83,13 +89,14 @@ impl Reader {
         }
     }
 
-    /// Reads every partition from its beginning again and again, so that no fetch waits for new records.
+    /// Reads every partition from its beginning again and again, so that no fetch waits for new records. Also asks for its end.
     pub async fn read_again_for_ever(mut self) {
         loop {
             self.refresh().await;
             for partition in 0..self.next.len() {
                 self.next[partition] = 0;
                 self.read(partition).await;
+                self.ask_for_end(partition).await;
             }
             reactor::sleep(AGAIN_AFTER).await;
         }
@@ -106,6 +113,33 @@ impl Reader {
     async fn refresh(&mut self) {
         if let Some(leaders) = self.access.leaders(&self.leaders).await {
             self.leaders = leaders;
+        }
+    }
+
+    /// Sends one ListOffsets request. Its answer counts as service, like that of a fetch.
+    async fn ask_for_end(&self, partition: usize) {
+        let Some((leader, epoch)) = self.leaders.of(partition) else {
+            return;
+        };
+        let wanted = ListOffsetsPartition::default()
+            .with_partition_index(partition as i32)
+            .with_current_leader_epoch(epoch)
+            .with_timestamp(LATEST);
+        let topic = ListOffsetsTopic::default()
+            .with_name(TopicName(StrBytes::from_static_str(TOPIC)))
+            .with_partitions(vec![wanted]);
+        let request = ListOffsets::default()
+            .with_replica_id((-1).into())
+            .with_topics(vec![topic]);
+        let asked = reactor::now();
+        let Ok(answer) = self.access.ask(leader, &ListOffsetsRequest(request)).await else {
+            return;
+        };
+        let mut partitions = answer.0.topics.iter().flat_map(|topic| &topic.partitions);
+        if partitions.any(|found| found.error_code == 0) {
+            self.access
+                .model
+                .with(|state| state.served(partition, (leader, epoch), (asked, reactor::now())));
         }
     }
 

@@ -170,7 +170,7 @@ async fn write_once(
 async fn source(shard: &Rc<Shard>, key: &ShareKey, from: i64) -> (BytesMut, Offset) {
     let nothing = (BytesMut::new(), Offset(from));
     let id = TopicIdPartition::new(key.topic_id, PartitionId(key.partition));
-    let Ok(partition) = shard.led_partition(&id).await else {
+    let Ok(partition) = shard.led_partition_to_write(&id).await else {
         return nothing;
     };
     let kept_from = partition.log.start_offset().max(Offset(from));
