@@ -222,6 +222,7 @@ async fn change_partition(
         }
         opened.take_role(shard.role_facts(image, partition, minimum));
     }
+    open_for_returning_follower(shard, image, key, partition);
     if partition.leader != Some(shard.node.id) {
         shard.share_partitions.leave(&key);
     }
@@ -294,6 +295,36 @@ fn brokers_changed(shard: &Rc<Shard>, image: &ClusterImage, delta: &Delta) {
             let minimum = opened.config().min_insync_replicas;
             opened.take_role(shard.role_facts(image, partition, minimum));
         }
+    }
+    for broker in delta.brokers.iter().filter(|id| is_active(image, **id)) {
+        for (topic, index, partition) in image.partitions_of(*broker) {
+            let key = TopicIdPartition::new(topic.id, index);
+            open_for_returning_follower(shard, image, key, partition);
+        }
+    }
+}
+
+fn is_active(image: &ClusterImage, broker: BrokerId) -> bool {
+    image.broker(broker).is_some_and(|broker| broker.is_active())
+}
+
+/// Opens the closed log of a leader if a follower may join its ISR, because only an open log asks the controller for that.
+/// A follower that was fenced without a restart keeps its fetch session, and does not name an idle partition again.
+fn open_for_returning_follower(
+    shard: &Rc<Shard>,
+    image: &ClusterImage,
+    key: TopicIdPartition,
+    partition: &PartitionImage,
+) {
+    let may_join = |replica: &BrokerId| !partition.isr.contains(replica) && is_active(image, *replica);
+    if partition.leader == Some(shard.node.id)
+        && partition.replicas.iter().any(may_join)
+        && shard.partitions.has(&key)
+        && shard.partitions.opened(&key).is_none()
+    {
+        let shard = shard.clone();
+        // A log that does not open is tried again later: see `idle::visit_closed`.
+        reactor::spawn(async move { drop(shard.visit(&key).await) }).detach();
     }
 }
 

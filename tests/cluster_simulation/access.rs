@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use kafka_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use kafka_protocol::messages::metadata_request::MetadataRequestTopic;
+use kafka_protocol::messages::metadata_response::MetadataResponseTopic;
 use kafka_protocol::messages::{FetchRequest, FindCoordinatorRequest, MetadataRequest, TopicName};
 use kafka_protocol::protocol::{Request, StrBytes};
 use net::client::{Client, ClientError, ClientOptions};
@@ -172,14 +173,31 @@ impl Access {
     }
 
     /// Fetches metadata. `None` if the broker does not answer or does not know the topic.
-    pub async fn leaders(&self, known: &Leaders) -> Option<Leaders> {
+    async fn topic(&self) -> Option<MetadataResponseTopic> {
         let name = TopicName(StrBytes::from_static_str(TOPIC));
         let request = MetadataRequest::default()
             .with_topics(Some(vec![MetadataRequestTopic::default().with_name(Some(name))]))
             .with_allow_auto_topic_creation(false);
         let informant = self.informant.unwrap_or_else(|| self.any_broker());
         let answer = self.ask(informant, &request).await.ok()?;
-        let topic = answer.topics.first().filter(|topic| topic.error_code == 0)?;
+        answer
+            .topics
+            .into_iter()
+            .next()
+            .filter(|topic| topic.error_code == 0)
+    }
+
+    /// Whether a broker says that all replicas are in sync.
+    pub async fn is_fully_replicated(&self) -> bool {
+        self.topic().await.is_some_and(|topic| {
+            let mut partitions = topic.partitions.iter();
+            partitions.all(|partition| partition.isr_nodes.len() == partition.replica_nodes.len())
+        })
+    }
+
+    /// Updates the leaders from a broker's metadata. `None` if it does not answer or does not know the topic.
+    pub async fn leaders(&self, known: &Leaders) -> Option<Leaders> {
+        let topic = self.topic().await?;
         let mut leaders = known.clone();
         leaders.topic_id = topic.topic_id;
         let partition_count = self.model.with(|state| state.partition_count());

@@ -1,15 +1,16 @@
 //! A broker that was suspended (SIGSTOP, a paused virtual machine) must not take the silence of others for their death. It deposes no
-//! controller when it resumes.
+//! controller when it resumes, and it rejoins the ISR of partitions that nobody writes to.
 
 use std::time::Duration;
 
 use reactor::sim::seeds::Violation;
 
+use crate::access::pause;
 use crate::cluster::Cluster;
 use crate::invariants::STEADY;
-use crate::metadata;
 use crate::plan::Plan;
 use crate::scenario::Scenario;
+use crate::{metadata, steps};
 
 const SUSPENDED: Duration = Duration::from_secs(10);
 const RUNNING: Duration = Duration::from_secs(5);
@@ -26,6 +27,8 @@ impl Scenario for Suspension {
     }
 
     fn live(_: u64, cluster: &mut Cluster) -> Result<(), Violation> {
+        cluster.run_for(RUNNING);
+        steps::make_topic(cluster)?;
         cluster.run_for(RUNNING);
         for index in 0..cluster.brokers.len() {
             let Some(process) = cluster.brokers[index].process else {
@@ -46,6 +49,13 @@ impl Scenario for Suspension {
                     ),
                 });
             }
+            let access = steps::access(cluster);
+            let observer = cluster.start_client(&format!("observer-{index}"), async move {
+                while !access.is_fully_replicated().await {
+                    pause().await;
+                }
+            });
+            steps::wait_for(cluster, observer, "the resumed broker is in every ISR")?;
         }
         Ok(())
     }
