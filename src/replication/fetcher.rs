@@ -12,7 +12,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use bytes::BytesMut;
-use engine::batch::Batch;
+use engine::batch::{Batch, BatchHeader};
 use engine::log::{DiskFault, FollowerAppendError};
 use engine::replica::{Diverging, FetchedPartition, FollowerAction, Refusal};
 use futures_util::future::{Either, select};
@@ -333,7 +333,6 @@ async fn handle_response(shard: &Rc<Shard>, fetcher: &Rc<Fetcher>, answer: Repli
             continue;
         };
         let result = to_fetched(&fetched);
-        let bytes = fetched.records.len();
         let decided = fetcher.with_current(&key, |follower| {
             follower.handle_fetched(reactor::now(), &result, &partition.log);
             (follower.poll_action(), follower.leader_epoch())
@@ -348,22 +347,17 @@ async fn handle_response(shard: &Rc<Shard>, fetcher: &Rc<Fetcher>, answer: Repli
             Some(FollowerAction::Append {
                 high_watermark,
                 log_start,
-            }) => match append(&partition, epoch, fetched.records) {
-                Ok(end) => appended.push(Appended {
-                    key,
-                    bytes,
-                    epoch,
-                    high_watermark,
-                    log_start,
-                    commit: partition.log.commit(end),
+            }) => {
+                let watermarks = (high_watermark, log_start);
+                appended.extend(append(
+                    shard,
+                    fetcher,
                     partition,
-                }),
-                Err(error) => {
-                    tracing::error!(topic = %partition.topic, partition = key.partition.0, %error, "cannot append replicated records");
-                    shard.disk_failed(&partition);
-                    fetcher.with(&key, |follower| follower.handle_failed(reactor::now()));
-                }
-            },
+                    epoch,
+                    fetched.records,
+                    watermarks,
+                ));
+            }
             Some(FollowerAction::Commit) => {
                 let result = partition.log.commit(partition.log.end_offset()).await;
                 committed(shard, fetcher, &key, &partition, result);
@@ -371,34 +365,65 @@ async fn handle_response(shard: &Rc<Shard>, fetcher: &Rc<Fetcher>, answer: Repli
             // In its own task: it may wait for compaction or another user of the log, and must not delay the
             // other partitions.
             Some(action) => {
-                let (shard, fetcher) = (shard.clone(), fetcher.clone());
-                fetcher.truncation_begins();
-                let number = fetcher.number_of(&key);
-                reactor::spawn(async move {
-                    let repaired = repair(&shard, &partition, epoch, action).await;
-                    if let Err(error) = &repaired
-                        && !error.is_gone()
-                    {
-                        tracing::error!(topic = %partition.topic, partition = key.partition.0, %error, "cannot truncate a follower's log");
-                        shard.disk_failed(&partition);
-                    }
-                    // A later follower may have a truncation of its own under way, and must not fetch before its end.
-                    if fetcher.number_of(&key) == number {
-                        fetcher.with(&key, |follower| match repaired {
-                            Ok(()) => follower.handle_log(&partition.log),
-                            Err(_) => follower.handle_failed(reactor::now()),
-                        });
-                    }
-                    fetcher.truncation_ends();
-                    fetcher.wake.notify_one();
-                })
-                .detach();
+                // Other actions need no records, and must not keep the whole response in memory.
+                let records = match action {
+                    FollowerAction::StartOverWith { .. } => fetched.records,
+                    _ => BytesMut::new(),
+                };
+                spawn_repair(shard, fetcher, partition, epoch, action, records);
             }
         }
     }
     for done in appended {
         commit(shard, fetcher, done).await;
     }
+}
+
+/// Truncates the log. The partition is fetched again when the task has ended.
+fn spawn_repair(
+    shard: &Rc<Shard>,
+    fetcher: &Rc<Fetcher>,
+    partition: Rc<Partition>,
+    epoch: LeaderEpoch,
+    action: FollowerAction,
+    records: BytesMut,
+) {
+    let (shard, fetcher, key) = (shard.clone(), fetcher.clone(), partition.id);
+    fetcher.truncation_begins();
+    let number = fetcher.number_of(&key);
+    reactor::spawn(async move {
+        let repaired = repair(&shard, &partition, epoch, action).await;
+        if let Err(error) = &repaired
+            && !error.is_gone()
+        {
+            tracing::error!(topic = %partition.topic, partition = key.partition.0, %error, "cannot truncate a follower's log");
+            shard.disk_failed(&partition);
+        }
+        match (repaired, action) {
+            // A later follower may have a truncation of its own under way, and must not fetch before its end.
+            _ if fetcher.number_of(&key) != number => {}
+            (Ok(()), FollowerAction::StartOverWith { high_watermark, log_start, .. }) => {
+                let watermarks = (high_watermark, log_start);
+                if let Some(appended) = append(&shard, &fetcher, partition, epoch, records, watermarks) {
+                    // The fetcher's own task goes on meanwhile, so the partition may get a later follower.
+                    let result = appended.commit.await;
+                    if result.is_ok() {
+                        appended.partition.follow_watermarks(epoch, high_watermark, log_start);
+                    }
+                    if fetcher.number_of(&key) == number {
+                        committed(&shard, &fetcher, &key, &appended.partition, result);
+                    } else {
+                        appended.partition.advance();
+                    }
+                }
+            }
+            (Ok(()), _) => fetcher.with(&key, |follower| follower.handle_log(&partition.log)),
+            (Err(_), _) => fetcher.with(&key, |follower| follower.handle_failed(reactor::now())),
+        }
+        fetcher.truncation_ends();
+        fetcher.wake.notify_one();
+    })
+    .detach();
 }
 
 /// The partition of a response item. Opens a closed log only if there are records, or other work on the log.
@@ -455,11 +480,41 @@ fn to_fetched(fetched: &ReplicaFetchedPartition) -> FetchedPartition {
             epoch: LeaderEpoch(diverging.epoch),
             end_offset: Offset(diverging.end_offset),
         }),
+        first_offset: BatchHeader::peek(&fetched.records).map(|header| header.base_offset()),
+    }
+}
+
+/// Appends the records of a response, and starts their commit. `None` after an error, which pauses the follower.
+fn append(
+    shard: &Shard,
+    fetcher: &Fetcher,
+    partition: Rc<Partition>,
+    epoch: LeaderEpoch,
+    records: BytesMut,
+    (high_watermark, log_start): (Offset, Offset),
+) -> Option<Appended<impl Future<Output = Result<(), DiskFault>> + use<>>> {
+    let (key, bytes) = (partition.id, records.len());
+    match append_batches(&partition, epoch, records) {
+        Ok(end) => Some(Appended {
+            key,
+            bytes,
+            epoch,
+            high_watermark,
+            log_start,
+            commit: partition.log.commit(end),
+            partition,
+        }),
+        Err(error) => {
+            tracing::error!(topic = %partition.topic, partition = key.partition.0, %error, "cannot append replicated records");
+            shard.disk_failed(&partition);
+            fetcher.with(&key, |follower| follower.handle_failed(reactor::now()));
+            None
+        }
     }
 }
 
 /// Appends whole batches. Returns the new end of the log, which must be committed next.
-fn append(
+fn append_batches(
     partition: &Partition,
     epoch: LeaderEpoch,
     mut records: BytesMut,

@@ -61,13 +61,16 @@ pub async fn repair(
     }
     let _no_new_role = partition.begin_truncation();
     let (end, high_watermark) = (log.end_offset(), log.high_watermark());
+    let had_records = log.start_offset() < end;
     let truncated_to = match action {
         FollowerAction::TruncateTo(to) => log.truncate(to).await?,
-        FollowerAction::StartOverAt(start) => log.start_over(start).await?,
+        FollowerAction::StartOverAt(start) | FollowerAction::StartOverWith { start, .. } => {
+            log.start_over(start).await?
+        }
         FollowerAction::Append { .. } | FollowerAction::Commit => return Ok(()),
     };
     let (topic, index) = (&partition.topic, partition.id.partition);
-    if truncated_to < high_watermark {
+    if had_records && truncated_to < high_watermark {
         tracing::warn!(%topic, partition = index.0, %end, %high_watermark, %truncated_to, ?action,
             "truncated committed records that the leader lacks, after an unclean election or a loss on its disk");
     } else {

@@ -3,9 +3,13 @@
 import json
 import signal
 import subprocess
+import sys
 from functools import partial
 from pathlib import Path
 
+sys.path.append(str(Path(__file__).resolve().parent))  # after the harness, which also has a suite.py
+
+import replicas as returning
 from broker import READY, RINGLOG, TARGET, Broker, free_port
 from cluster import STEADY, Cluster
 from storage import metric
@@ -289,3 +293,4 @@ def run(t):
     secured_voters(t)
     lost_partitions(t)
     only_initial_voter(t)
+    returning.run(t)

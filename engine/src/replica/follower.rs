@@ -4,6 +4,7 @@
 //! Fetching --response--> Append          append the records, adopt high watermark and log start
 //!                        TruncateTo(x)   our log diverges from the leader's
 //!                        StartOverAt(x)  our whole log lies before the leader's log start
+//!                        StartOverWith   our log is empty, and starts inside the leader's first batch
 //!                        Commit          we were the leader, and our last records are not yet on our disk
 //!  error or throttle --> Paused until
 //! ```
@@ -15,6 +16,7 @@
 //! | records, but our log has more records after the fetch offset, not yet on our disk | sync them, fetch again from the new end | the leader may lack these records, and only a fetch from our log end shows it; appending behind them would make the logs diverge |
 //! | a diverging epoch (KIP-595) | truncate to the lower of both ends of that epoch, fetch again | both logs are equal within an epoch, up to the lower end; the leader has all committed records |
 //! | out of range, the leader's log starts after our log end | start an empty log at the leader's log start | the leader has deleted the records before |
+//! | a batch that begins before our empty log, because DeleteRecords ended inside it | start the log at that batch, append it, adopt the leader's log start | our log had no record |
 //! | out of range, the leader's log ends before our log end | truncate to the leader's high watermark | only an unclean election elects such a leader, and the records that it lacks are already lost |
 
 use std::time::Duration;
@@ -104,6 +106,8 @@ pub struct FetchedPartition {
     pub high_watermark: Offset,
     pub log_start: Offset,
     pub diverging: Option<Diverging>,
+    /// Base offset of the first batch. `None`: no records.
+    pub first_offset: Option<Offset>,
 }
 
 #[derive(Copy, Clone, Debug, PartialEq, Eq)]
@@ -115,6 +119,13 @@ pub enum FollowerAction {
     },
     TruncateTo(Offset),
     StartOverAt(Offset),
+    /// [`FollowerAction::StartOverAt`] and [`FollowerAction::Append`], without a fetch in between: `start` lies below the
+    /// leader's log start, so the leader would reject that fetch.
+    StartOverWith {
+        start: Offset,
+        high_watermark: Offset,
+        log_start: Offset,
+    },
     /// Sync the log, and ignore the response.
     Commit,
 }
@@ -184,10 +195,7 @@ impl Follower {
         let action = match fetched.refusal {
             None => match fetched.diverging.filter(|_| !planted::is(Bug::DivergenceIgnored)) {
                 None if log.end_offset() > self.position.offset => Some(FollowerAction::Commit),
-                None => Some(FollowerAction::Append {
-                    high_watermark: fetched.high_watermark,
-                    log_start: fetched.log_start,
-                }),
+                None => Some(append(fetched, log)),
                 // We were the leader in an epoch and wrote no record: remove the epoch, keep all records.
                 Some(diverging)
                     if common_end(diverging, log) >= log.end_offset()
@@ -274,6 +282,24 @@ impl Follower {
     }
 }
 
+fn append(fetched: &FetchedPartition, log: &impl FollowerLog) -> FollowerAction {
+    let (high_watermark, log_start) = (fetched.high_watermark, fetched.log_start);
+    let is_empty = log.start_offset() == log.end_offset();
+    match fetched.first_offset {
+        Some(start) if is_empty && start.is_some() && start < log.end_offset() => {
+            FollowerAction::StartOverWith {
+                start,
+                high_watermark,
+                log_start,
+            }
+        }
+        _ => FollowerAction::Append {
+            high_watermark,
+            log_start,
+        },
+    }
+}
+
 /// The end of the records that both logs share, as far as one response shows it (KIP-101, KIP-279). If we have no
 /// record of the leader's epoch, our records of earlier epochs stay, and the next fetch checks those.
 fn common_end(diverging: Diverging, log: &impl FollowerLog) -> Offset {
@@ -349,6 +375,7 @@ mod tests {
             high_watermark: Offset(7),
             log_start: Offset(0),
             diverging: None,
+            first_offset: None,
         }
     }
 
@@ -467,6 +494,34 @@ mod tests {
             Some(FollowerAction::StartOverAt(Offset(1)))
         );
         assert_eq!(after(&log, &out_of_range(-1, -1)).0, None);
+    }
+
+    /// Breaks in production: DeleteRecords ends inside a batch while a replica is away. The replica rejects that batch for
+    /// ever, and never joins the ISR.
+    #[test]
+    fn an_empty_log_starts_over_at_a_batch_that_begins_before_it() {
+        let (high_watermark, log_start) = (Offset(200), Offset(150));
+        let batch_at = |offset| FetchedPartition {
+            high_watermark,
+            log_start,
+            first_offset: Some(Offset(offset)),
+            ..answer()
+        };
+        let start_over = FollowerAction::StartOverWith {
+            start: Offset(100),
+            high_watermark,
+            log_start,
+        };
+        let append = FollowerAction::Append {
+            high_watermark,
+            log_start,
+        };
+        let empty = test_log(150, 150, &[]);
+        assert_eq!(after(&empty, &batch_at(100)).0, Some(start_over));
+        assert_eq!(after(&empty, &batch_at(150)).0, Some(append));
+        // A log with records keeps them, and rejects the batch.
+        let filled = test_log(0, 150, &[(1, 0)]);
+        assert_eq!(after(&filled, &batch_at(100)).0, Some(append));
     }
 
     /// Breaks in production: a new leader has not yet seen its election, and the follower repeats its fetch as fast as

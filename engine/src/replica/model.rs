@@ -381,6 +381,7 @@ impl World {
             high_watermark: Offset(high_watermark),
             log_start: Offset(0),
             diverging,
+            first_offset: (!records.is_empty()).then_some(asked.offset),
         };
         follower.handle_fetched(now, &fetched, &broker.log);
         match follower.poll_action() {
@@ -394,6 +395,7 @@ impl World {
                 broker.log.truncate(to.0 as usize);
                 broker.high_watermark = broker.high_watermark.min(to.0);
             }
+            Some(FollowerAction::StartOverWith { .. }) => unreachable!("each batch has one record"),
             Some(FollowerAction::Commit) => broker.log.durable = broker.log.records.len(),
             None => return,
         }
