@@ -1,5 +1,6 @@
 //! Metrics of the cluster image and the control thread.
 
+use metadata::controller::InternalTopic;
 use metadata::image::ClusterImage;
 use metadata::service::Elections;
 use types::BrokerId;
@@ -103,7 +104,14 @@ fn flag(is_so: bool) -> f64 {
 /// Metrics of the cluster image, from one shard.
 pub fn collect(shard: &Shard) -> Snapshot {
     let mut out = Snapshot::default();
-    image_metrics(&shard.image(), shard.node.id, &mut out);
+    let image = shard.image();
+    image_metrics(&image, shard.node.id, &mut out);
+    out.gauge(
+        "internal_topics_short_of_replicas",
+        "Internal topics with fewer replicas than their properties and the number of brokers allow.",
+        &[],
+        InternalTopic::short_of_replicas(&shard.node.config, &image).len() as f64,
+    );
     out
 }
 

@@ -9,6 +9,7 @@ use std::sync::Arc;
 use engine::directory::closed_log;
 use futures_util::StreamExt;
 use futures_util::stream;
+use metadata::controller::InternalTopic;
 use metadata::image::{ClusterImage, Delta, PartitionImage, TopicImage};
 use types::{BrokerId, DirectoryId, PartitionId, TopicIdPartition};
 
@@ -27,6 +28,7 @@ use crate::shard::topic_config;
 /// Only coordinators with records are loaded now.
 pub async fn start(shard: &Rc<Shard>, image: &ClusterImage, last_run: &impl LastRun) {
     apply_quotas(shard, image);
+    warn_of_short_topics(shard, image);
     let mut coordinators = Vec::new();
     let mut unreported = Vec::new();
     for topic in image.topics() {
@@ -128,6 +130,9 @@ pub async fn apply(shard: &Rc<Shard>, image: Arc<ClusterImage>, delta: &Delta) {
     if !delta.brokers.is_empty() {
         brokers_changed(shard, &image, delta);
     }
+    if image.brokers().len() > before.brokers().len() {
+        warn_of_short_topics(shard, &image);
+    }
     if !delta.configs.is_empty() {
         topic_config::refresh(shard, &image, &delta.configs);
     }
@@ -140,6 +145,21 @@ pub async fn apply(shard: &Rc<Shard>, image: Arc<ClusterImage>, delta: &Delta) {
         .replication
         .sessions
         .leaderships_gained(reactor::now(), &followers);
+}
+
+/// Internal topics do not grow with the cluster. One shard speaks for the broker.
+fn warn_of_short_topics(shard: &Shard, image: &ClusterImage) {
+    if shard.id() != ShardId(0) {
+        return;
+    }
+    for short in InternalTopic::short_of_replicas(&shard.node.config, image) {
+        tracing::warn!(
+            topic = short.name,
+            replicas = short.replica_count,
+            wanted = short.wanted_count,
+            "an internal topic has too few replicas: add some with `ringlog reassign --from FILE`, then check its min.insync.replicas"
+        );
+    }
 }
 
 /// Applies the quotas of clients and addresses.

@@ -4,8 +4,11 @@ import json
 
 from broker import RINGLOG
 from cluster import STEADY, Cluster
+from storage import metric
 from suite import command, wait_until
-from wire import OFFSET_OUT_OF_RANGE, Wire, batch, batches, record
+from wire import OFFSET_OUT_OF_RANGE, Wire, batch, batches, int16, record, string
+
+FIND_COORDINATOR = 10
 
 
 def ringlog(cluster, *arguments):
@@ -25,11 +28,15 @@ def produce(cluster, topic, count):
     assert error == 0, f"produce: error {error}"
 
 
+def reassign(cluster, topic, replicas):
+    plan = cluster[1].home / "plan.json"
+    plan.write_text(json.dumps({"version": 1, "partitions": [{"topic": topic, "partition": 0, "replicas": replicas}]}))
+    ringlog(cluster, "reassign", "--from", plan, "--execute")
+
+
 def read_as_leader(cluster, node, topic, offsets):
     """Makes the broker the only replica. Returns its answers to fetches at these offsets."""
-    plan = node.home / "alone.json"
-    plan.write_text(json.dumps({"version": 1, "partitions": [{"topic": topic, "partition": 0, "replicas": [node.id]}]}))
-    ringlog(cluster, "reassign", "--from", plan, "--execute")
+    reassign(cluster, topic, [node.id])
     with Wire(node.address) as wire:
         wait_until(lambda: wire.fetch(topic, 0, offsets[-1])[2], f"{node.name} to serve {topic}")
         return [wire.fetch(topic, 0, offset) for offset in offsets]
@@ -51,8 +58,29 @@ def log_start_inside_a_batch(t, cluster):
         assert found == kept and len(list(batches(found[2]))) == 2, (found, kept)
 
 
+def first_group(t, cluster):
+    with t.case("a broker is down at the first use of a group: the topic of offsets gets three replicas"):
+        cluster.kill(3)
+        wait_until(lambda: metric(cluster[1], "brokers_fenced") == 1, "broker 3 to be fenced")
+        with Wire(cluster[1].address) as wire:
+            wait_until(lambda: wire.call(FIND_COORDINATOR, 0, string("first"))[:2] == int16(0), "a coordinator")
+        cluster[3].start()
+        cluster.await_in_sync("__consumer_offsets")
+        assert metric(cluster[1], "internal_topics_short_of_replicas") == 0
+
+    with t.case("an internal topic with too few replicas is reported"):
+        reassign(cluster, "__consumer_offsets", [1, 2])
+        wait_until(lambda: metric(cluster[2], "internal_topics_short_of_replicas") == 1, "the metric")
+        assert cluster[2].stop() == 0
+        cluster[2].start()
+        assert "an internal topic has too few replicas" in cluster[2].output(), cluster[2].tail()
+        reassign(cluster, "__consumer_offsets", [1, 2, 3])
+        wait_until(lambda: metric(cluster[2], "internal_topics_short_of_replicas") == 0, "the metric")
+
+
 def run(t):
-    cluster = Cluster("quorum", settings=STEADY, name="replicas")
+    cluster = Cluster("quorum", settings={**STEADY, "offsets.topic.num.partitions": "3"}, name="replicas")
     t.keep(*cluster.nodes)
     with cluster:
         log_start_inside_a_batch(t, cluster)
+        first_group(t, cluster)

@@ -29,7 +29,7 @@ pub(super) const SECTION: Section = Section {
             .default("3")
             .at_least(1)
             .high()
-            .doc("Replicas of the transaction state topic, at most the number of live brokers when it is created."),
+            .doc("Replicas of the transaction state topic, at most the number of brokers when it is created, running or not."),
         int("transaction.state.log.min.isr")
             .default("2")
             .at_least(1)

@@ -65,9 +65,12 @@ impl Controller {
         image: &ClusterImage,
     ) -> Result<Decision, ApiError> {
         let names: BTreeSet<String> = request.names.into_iter().collect();
+        // Brokers that are down count, and so do voters that have not registered yet. An internal topic keeps its replicas
+        // for ever, so it rather waits for these brokers, as in Kafka.
+        let broker_count = image.brokers().len().max(context.voter_count);
         let topics: Vec<_> = names
             .iter()
-            .map(|name| self.shape_on_demand(name, image))
+            .map(|name| self.shape_on_demand(name, broker_count))
             .collect();
         self.check_partition_count(&topics)?;
         let mut taken = Taken::default();
@@ -91,11 +94,10 @@ impl Controller {
     }
 
     /// A topic created on first use: internal topics follow their properties, all others the defaults.
-    fn shape_on_demand(&self, name: &str, image: &ClusterImage) -> NewTopic {
+    fn shape_on_demand(&self, name: &str, broker_count: usize) -> NewTopic {
         match self.internal_topics.iter().find(|topic| topic.name == name) {
             Some(internal) => {
-                let live = i16::try_from(image.active_brokers().count()).unwrap_or(i16::MAX);
-                let replication_factor = internal.replication_factor.min(live).max(1);
+                let replication_factor = internal.replication_factor_among(broker_count);
                 let min_insync = internal.min_insync_replicas.map(|minimum| {
                     // With all replicas, each restart of a broker would stop all transactions.
                     let minimum = minimum.min(replication_factor - 1).max(1);

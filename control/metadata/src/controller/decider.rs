@@ -52,6 +52,8 @@ pub struct Context<'a> {
     pub wall_clock: Timestamp,
     /// How long ago a majority last heard this controller. Another one may lead since.
     pub majority_silence: Duration,
+    /// Voters of the quorum, all of which are brokers. 0 with etcd and ZooKeeper.
+    pub voter_count: usize,
     /// Liveness of the brokers. Decisions update it before their records are in the log; if an append fails,
     /// later ticks correct it.
     pub liveness: &'a mut Liveness,

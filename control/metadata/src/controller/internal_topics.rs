@@ -1,7 +1,7 @@
 //! Topics that brokers use internally. They are created on first use, with settings from the broker's
 //! properties.
 
-use crate::image::ConfigMap;
+use crate::image::{ClusterImage, ConfigMap};
 use config::BrokerConfig;
 
 /// Settings of an internal topic.
@@ -9,11 +9,20 @@ use config::BrokerConfig;
 pub struct InternalTopic {
     pub name: &'static str,
     pub partition_count: i32,
-    /// Maximum: a cluster with fewer live brokers gets one replica per broker, so that a single node works.
+    /// Maximum: a cluster of fewer brokers gets one replica per broker, so that a single node works.
     pub replication_factor: i16,
     /// Always fewer than the replicas, if there are several.
     pub min_insync_replicas: Option<i16>,
     pub configs: ConfigMap,
+}
+
+/// An internal topic with fewer replicas than it would get today. It was created when the cluster was smaller.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ShortTopic {
+    pub name: &'static str,
+    /// Of the partition with the fewest.
+    pub replica_count: usize,
+    pub wanted_count: usize,
 }
 
 impl InternalTopic {
@@ -40,6 +49,27 @@ impl InternalTopic {
             InternalTopic::SHARE_STATE,
         ]
         .contains(&name)
+    }
+
+    /// The replicas in a cluster of so many brokers, whether they run or not.
+    pub(super) fn replication_factor_among(&self, broker_count: usize) -> i16 {
+        let broker_count = i16::try_from(broker_count).unwrap_or(i16::MAX);
+        self.replication_factor.min(broker_count).max(1)
+    }
+
+    pub fn short_of_replicas(config: &BrokerConfig, image: &ClusterImage) -> Vec<ShortTopic> {
+        let short = InternalTopic::all(config).into_iter().filter_map(|internal| {
+            let partitions = image.topic_by_name(internal.name)?.partitions.values();
+            let replica_count = partitions.map(|partition| partition.replicas.len()).min()?;
+            let wanted = internal.replication_factor_among(image.brokers().len());
+            let wanted_count = usize::from(wanted.unsigned_abs());
+            (replica_count < wanted_count).then_some(ShortTopic {
+                name: internal.name,
+                replica_count,
+                wanted_count,
+            })
+        });
+        short.collect()
     }
 
     pub(super) fn all(config: &BrokerConfig) -> Vec<InternalTopic> {

@@ -40,7 +40,7 @@ pub use features::{
     SERVED_FEATURES, UnsupportedLevel, all_know_audit, all_serve_transactions, serves_consumer_groups,
     serves_dead_letters, serves_share_groups, serves_streams_groups, unsupported_level,
 };
-pub use internal_topics::InternalTopic;
+pub use internal_topics::{InternalTopic, ShortTopic};
 pub use liveness::Liveness;
 pub use mutation_quota::{MutationQuota, Payer};
 pub use producer_ids::PRODUCER_ID_BLOCK;

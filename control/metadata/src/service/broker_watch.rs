@@ -181,6 +181,7 @@ impl BrokerWatch {
         let mut random = reactor::random_u64;
         judge(&mut Context {
             next_offset,
+            voter_count: self.state.log.voters().len(),
             random: &mut random,
             now: reactor::now(),
             wall_clock: Timestamp(reactor::wall_ms()),

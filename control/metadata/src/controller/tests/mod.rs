@@ -37,6 +37,7 @@ struct Cluster {
     image: ClusterImage,
     next_offset: i64,
     seed: u64,
+    voter_count: usize,
     now: Instant,
     liveness: Liveness,
     mutation_quota: MutationQuota,
@@ -63,6 +64,7 @@ impl Cluster {
             image: ClusterImage::empty(CLUSTER),
             next_offset: 0,
             seed: 1,
+            voter_count: 0,
         };
         for id in 1..=brokers {
             let epoch = cluster.register(id, 1, PreviousShutdown::Clean);
@@ -125,6 +127,7 @@ impl Cluster {
             now: self.now,
             wall_clock: wall_clock(self.now),
             majority_silence: Duration::ZERO,
+            voter_count: self.voter_count,
             liveness: &mut self.liveness,
             mutation_quota: &mut self.mutation_quota,
             token_index: &mut self.token_index,
@@ -207,6 +210,7 @@ impl Cluster {
             now: self.now,
             wall_clock: wall_clock(self.now),
             majority_silence: Duration::ZERO,
+            voter_count: self.voter_count,
             liveness: &mut self.liveness,
             mutation_quota: &mut self.mutation_quota,
             token_index: &mut self.token_index,

@@ -166,3 +166,53 @@ fn internal_topic_has_at_most_one_replica_per_broker() {
         assert_eq!(partition.replicas.len(), expected);
     }
 }
+
+/// Asks for the topic of transactions. Returns its replicas and its `min.insync.replicas`, if it exists then.
+fn first_transaction(cluster: &mut Cluster) -> Option<(usize, String)> {
+    let name = InternalTopic::TRANSACTIONS;
+    let names = vec![name.to_owned()];
+    cluster
+        .call(Request::AutoCreateTopics(AutoCreateTopics { names }))
+        .expect("decided");
+    let configs = cluster.image.config(&ConfigResource::topic(name))?;
+    let replica_count = cluster.partition(name, 0).replicas.len();
+    Some((replica_count, configs["min.insync.replicas"].clone()))
+}
+
+/// Breaks in production: a broker is down at the first transaction, and transactions have too few copies for ever.
+#[test]
+fn internal_topic_gets_replicas_on_brokers_that_are_down() {
+    let mut cluster = Cluster::new(2, "");
+    cluster.register(3, 1, PreviousShutdown::Clean);
+    assert!(!cluster.is_active(3));
+    assert_eq!(first_transaction(&mut cluster), Some((3, "2".to_owned())));
+}
+
+/// Breaks in production: the first client of a new cluster is quicker than the registration of a broker.
+#[test]
+fn internal_topic_waits_for_voters_that_have_not_registered() {
+    let mut cluster = Cluster::new(2, "");
+    cluster.voter_count = 3;
+    assert_eq!(first_transaction(&mut cluster), None);
+    cluster.register(3, 1, PreviousShutdown::Clean);
+    assert_eq!(first_transaction(&mut cluster), Some((3, "2".to_owned())));
+}
+
+/// Breaks in production: a cluster has grown, and nobody learns that the loss of one disk loses all transactions.
+#[test]
+fn internal_topic_of_a_smaller_cluster_is_reported() {
+    let mut cluster = Cluster::new(1, "");
+    let short =
+        |cluster: &Cluster| InternalTopic::short_of_replicas(&cluster.controller.config, &cluster.image);
+    assert_eq!(first_transaction(&mut cluster), Some((1, "1".to_owned())));
+    assert_eq!(short(&cluster), []);
+    for id in 2..=4 {
+        cluster.register(id, 1, PreviousShutdown::Clean);
+    }
+    let expected = ShortTopic {
+        name: InternalTopic::TRANSACTIONS,
+        replica_count: 1,
+        wanted_count: 3,
+    };
+    assert_eq!(short(&cluster), [expected]);
+}
