@@ -11,7 +11,7 @@ use kafka_protocol::messages::{AlterReplicaLogDirsRequest, AlterReplicaLogDirsRe
 use types::{AclOperation, ErrorCode, ResourceType, TopicIdPartition};
 
 use super::Api;
-use crate::handling::by_partition;
+use crate::handling::by_partition::{self, AnsweredBy};
 use crate::log_dirs::DirIndex;
 use crate::request::{Call, Outcome};
 use crate::shard::{Shard, alter_directory};
@@ -35,13 +35,28 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
         }
     }
     let results = match call.context.authorize_for_cluster() {
-        Ok(()) => by_partition::run(&shard, &call.context, topics, |asked| *asked, begin).await?,
+        Ok(()) => {
+            by_partition::run(
+                &shard,
+                &call.context,
+                AnsweredBy::AnyReplica,
+                topics,
+                |asked| *asked,
+                begin,
+            )
+            .await?
+        }
         Err(code) => by_partition::refuse(topics, |(index, _)| *index, code),
     };
     let mut answers: Vec<AlterReplicaLogDirTopicResult> = Vec::new();
     for (name, partitions) in results {
         let partitions = partitions.into_iter().map(|(index, result)| {
-            let code = result.err().unwrap_or(ErrorCode::None);
+            let code = match result {
+                Ok(()) => ErrorCode::None,
+                // Kafka's tool for reassignments repeats the request after this code, until the new replica exists.
+                Err(ErrorCode::NotLeaderOrFollower) => ErrorCode::ReplicaNotAvailable,
+                Err(code) => code,
+            };
             AlterReplicaLogDirPartitionResult::default()
                 .with_partition_index(index)
                 .with_error_code(code.code())

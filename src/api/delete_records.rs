@@ -15,7 +15,7 @@ use types::{ErrorCode, TopicIdPartition};
 
 use super::Api;
 use crate::audit::Change;
-use crate::handling::by_partition;
+use crate::handling::by_partition::{self, AnsweredBy};
 use crate::request::{Call, Outcome};
 use crate::shard::Shard;
 
@@ -38,7 +38,15 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
         .collect();
     let patience = Duration::from_millis(u64::try_from(request.timeout_ms).unwrap_or(0));
     let ask = |partition: &DeleteRecordsPartition| (partition.partition_index, (partition.offset, patience));
-    let results = by_partition::run(&shard, &call.context, topics, ask, delete_before).await?;
+    let results = by_partition::run(
+        &shard,
+        &call.context,
+        AnsweredBy::Leader,
+        topics,
+        ask,
+        delete_before,
+    )
+    .await?;
     for (name, partitions) in &results {
         let starts = partitions.iter().filter_map(|(index, result)| {
             let low_watermark = result.as_ref().ok()?;

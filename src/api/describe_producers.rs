@@ -9,7 +9,7 @@ use kafka_protocol::messages::{DescribeProducersRequest, DescribeProducersRespon
 use types::{AclOperation, ErrorCode, ResourceType, TopicIdPartition};
 
 use super::Api;
-use crate::handling::by_partition;
+use crate::handling::by_partition::{self, AnsweredBy};
 use crate::request::{Call, Outcome};
 use crate::shard::Shard;
 
@@ -28,6 +28,7 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
     let results = by_partition::run(
         &shard,
         &call.context,
+        AnsweredBy::AnyReplica,
         topics,
         |index: &i32| (*index, ()),
         producers,
@@ -49,7 +50,7 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
 }
 
 async fn producers(shard: Rc<Shard>, key: TopicIdPartition, (): ()) -> Result<Vec<ProducerState>, ErrorCode> {
-    let partition = shard.led_partition(&key).await?;
+    let partition = shard.replica_to_read(&key).await?;
     let state = |producer: engine::log::ProducerInfo| {
         ProducerState::default()
             .with_producer_id(producer.producer_id.0.into())

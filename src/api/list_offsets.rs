@@ -11,7 +11,7 @@ use types::{AclOperation, ResourceType, Timestamp};
 use types::{ErrorCode, TopicIdPartition};
 
 use super::Api;
-use crate::handling::by_partition;
+use crate::handling::by_partition::{self, AnsweredBy};
 use crate::partition::check_leader_epoch;
 use crate::request::{Call, Outcome};
 use crate::shard::Shard;
@@ -66,7 +66,7 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
         };
         (asked.partition_index, ask)
     };
-    let results = by_partition::run(&shard, &call.context, topics, ask, find).await?;
+    let results = by_partition::run(&shard, &call.context, AnsweredBy::Leader, topics, ask, find).await?;
     let topics = results.into_iter().map(|(name, partitions)| {
         let partitions = partitions.into_iter().map(|(index, result)| {
             let answer = ListOffsetsPartitionResponse::default().with_partition_index(index);

@@ -12,7 +12,7 @@ use types::{AclOperation, LeaderEpoch, ResourceType};
 use types::{ErrorCode, TopicIdPartition};
 
 use super::Api;
-use crate::handling::by_partition;
+use crate::handling::by_partition::{self, AnsweredBy};
 use crate::partition::check_leader_epoch;
 use crate::request::{Call, Outcome};
 use crate::shard::Shard;
@@ -36,7 +36,15 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
             (partition.current_leader_epoch, partition.leader_epoch),
         )
     };
-    let results = by_partition::run(&shard, &call.context, topics, ask, end_of_epoch).await?;
+    let results = by_partition::run(
+        &shard,
+        &call.context,
+        AnsweredBy::Leader,
+        topics,
+        ask,
+        end_of_epoch,
+    )
+    .await?;
     let topics = results
         .into_iter()
         .map(|(topic, partitions)| {

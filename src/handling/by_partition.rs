@@ -12,6 +12,13 @@ use crate::shard::{Shard, ShardGone, scatter};
 /// Topics in the order of the request, each with its partition indexes and results.
 pub type Results<T> = Vec<(TopicName, Vec<(i32, Result<T, ErrorCode>)>)>;
 
+/// The replicas that answer a request.
+#[derive(Clone, Copy)]
+pub enum AnsweredBy {
+    Leader,
+    AnyReplica,
+}
+
 /// The results for a client that may do none of it.
 pub fn refuse<P, T>(
     topics: Vec<(TopicName, Vec<P>)>,
@@ -27,11 +34,12 @@ pub fn refuse<P, T>(
 }
 
 /// Runs `work` for each partition on the shard that owns it. `ask` splits a requested partition into its
-/// index and the argument of `work`. Partitions that do not exist or have another leader get Kafka's error
-/// code without running `work`.
+/// index and the argument of `work`. Partitions that do not exist, or that this broker does not answer
+/// for, get Kafka's error code without running `work`.
 pub async fn run<P, A, T, W, Fut>(
     shard: &Rc<Shard>,
     context: &RequestContext,
+    answered_by: AnsweredBy,
     topics: Vec<(TopicName, Vec<P>)>,
     ask: impl Fn(&P) -> (i32, A),
     work: W,
@@ -50,7 +58,10 @@ where
         let mut of_topic = Vec::with_capacity(partitions.len());
         for (index, asked) in partitions.iter().map(&ask) {
             let slot = topic
-                .and_then(|topic| locate::led_here(shard, topic, index))
+                .and_then(|topic| match answered_by {
+                    AnsweredBy::Leader => locate::led_here(shard, topic, index),
+                    AnsweredBy::AnyReplica => locate::replicated_here(shard, topic, index),
+                })
                 .map(|key| {
                     items.push((key, asked));
                     items.len() - 1

@@ -46,8 +46,6 @@ pub async fn repair(
     action: FollowerAction,
 ) -> Result<(), RepairError> {
     let key = partition.id;
-    // A running move has copied the records that are truncated here.
-    shard.moves.cancel(&key);
     while partition.is_busy() {
         reactor::sleep(BUSY_CHECK_EVERY).await;
     }
@@ -60,6 +58,7 @@ pub async fn repair(
         return Ok(());
     }
     let _no_new_role = partition.begin_truncation();
+    shard.moves.truncation_begins(&key);
     let (end, high_watermark) = (log.end_offset(), log.high_watermark());
     let had_records = log.start_offset() < end;
     let truncated_to = match action {

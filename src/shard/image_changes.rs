@@ -233,7 +233,7 @@ async fn change_partition(
     // A closed log takes its new role when it opens.
     if let Some(opened) = shard.partitions.opened(&key) {
         if opened.is_truncating() {
-            return change_after_truncation(shard, opened);
+            return apply_newest_image(shard, opened);
         }
         let minimum = opened.config().min_insync_replicas;
         // Another broker may have led in between, and its coordinator may have written records.
@@ -254,7 +254,9 @@ async fn change_partition(
 
 /// Applies the newest image to the partition when its truncation has ended. On a full disk that can take until other logs are
 /// deleted, and it is an image that deletes them. So images do not wait for truncations.
-fn change_after_truncation(shard: &Rc<Shard>, opened: Rc<Partition>) {
+///
+/// Also for a log that stays open after callers had to wait for its close: images have passed it by meanwhile.
+pub(super) fn apply_newest_image(shard: &Rc<Shard>, opened: Rc<Partition>) {
     let shard = shard.clone();
     let change: Pin<Box<dyn Future<Output = ()>>> = Box::pin(async move {
         opened.truncation_ended().await;

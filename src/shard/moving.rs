@@ -23,6 +23,7 @@ use uuid::Uuid;
 use super::Shard;
 use super::directory_reports;
 use super::idle::reopen;
+use super::image_changes::apply_newest_image;
 use super::open_queue::OpenQueue;
 use super::partitions::Slot;
 use crate::log_dirs::{DirIndex, DirectoryError};
@@ -39,7 +40,7 @@ const RELEASE_TIMEOUT: Duration = Duration::from_secs(10);
 const BUSY_CHECK_EVERY: Duration = Duration::from_millis(100);
 const RELEASE_CHECK_EVERY: Duration = Duration::from_millis(1);
 
-/// Attempts for a move that found no space, or whose partition stayed in use.
+/// Attempts for a move that found no space, or whose partition stayed in use or was truncated.
 const ATTEMPTS_MAX: usize = 3;
 const RETRY_AFTER: Duration = Duration::from_secs(5);
 
@@ -58,6 +59,19 @@ pub struct Move {
     /// All records below this offset are copied.
     pub copied_to: Cell<i64>,
     is_cancelled: Cell<bool>,
+    /// The log was truncated since this attempt began, so the copy may have records that the log lacks.
+    is_outdated: Cell<bool>,
+}
+
+impl Move {
+    /// Fails if this attempt must not go on.
+    fn check(&self) -> Result<(), MoveError> {
+        match (self.is_cancelled.get(), self.is_outdated.get()) {
+            (true, _) => Err(MoveError::Cancelled),
+            (false, true) => Err(MoveError::Truncated),
+            (false, false) => Ok(()),
+        }
+    }
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -74,11 +88,20 @@ enum MoveError {
     Checkpoint(#[from] DirectoryError),
     #[error("cancelled")]
     Cancelled,
+    #[error("the log was truncated")]
+    Truncated,
 }
 
 impl Moves {
     pub fn get(&self, key: &TopicIdPartition) -> Option<Rc<Move>> {
         self.running.borrow().get(key).cloned()
+    }
+
+    /// A truncation of the log begins. A running move copies the log again afterwards.
+    pub fn truncation_begins(&self, key: &TopicIdPartition) {
+        if let Some(running) = self.get(key) {
+            running.is_outdated.set(true);
+        }
     }
 
     /// Cancels a move and deletes its copy.
@@ -119,6 +142,7 @@ pub async fn alter_directory(shard: Rc<Shard>, key: TopicIdPartition, to: DirInd
         copied_bytes: Cell::new(0),
         copied_to: Cell::new(0),
         is_cancelled: Cell::new(false),
+        is_outdated: Cell::new(false),
     });
     shard.moves.running.borrow_mut().insert(key, moving.clone());
     reactor::spawn(run(shard.clone(), key, moving)).detach();
@@ -134,6 +158,8 @@ async fn run(shard: Rc<Shard>, key: TopicIdPartition, moving: Rc<Move>) {
     for _ in 1..ATTEMPTS_MAX {
         match &outcome {
             Err(MoveError::InUse | MoveError::Unavailable(_)) => {}
+            // A truncation also makes commits and reads of the copy fail.
+            Err(_) if moving.is_outdated.get() && !moving.is_cancelled.get() => {}
             Err(MoveError::Copy(error)) if error.kind() == io::ErrorKind::StorageFull => {}
             _ => break,
         }
@@ -168,6 +194,8 @@ async fn attempt(shard: &Rc<Shard>, key: &TopicIdPartition, moving: &Rc<Move>) -
         return Ok(());
     }
     let partition = shard.visit(key).await.map_err(MoveError::Unavailable)?;
+    partition.truncation_ended().await;
+    moving.is_outdated.set(false);
     let from = partition.log.dir();
     let Some(name) = from.file_name().and_then(|name| name.to_str()) else {
         return Err(MoveError::Unavailable(ErrorCode::KafkaStorageError));
@@ -201,9 +229,7 @@ async fn copy_and_swap(
         partition.commit(below).await?;
         let mut round_bytes = 0;
         loop {
-            if moving.is_cancelled.get() {
-                return Err(MoveError::Cancelled);
-            }
+            moving.check()?;
             let copied;
             (mirror, copied) = reactor::background(move || {
                 let copied = mirror.copy_next(Some(below));
@@ -224,9 +250,7 @@ async fn copy_and_swap(
     while partition.is_busy() && !moving.is_cancelled.get() {
         reactor::sleep(BUSY_CHECK_EVERY).await;
     }
-    if moving.is_cancelled.get() {
-        return Err(MoveError::Cancelled);
-    }
+    moving.check()?;
     drop(partition);
     let (queue, partition) = shard
         .partitions
@@ -234,14 +258,16 @@ async fn copy_and_swap(
         .ok_or(MoveError::Unavailable(ErrorCode::KafkaStorageError))?;
     let outcome = swap(shard, key, moving, &queue, &partition, mirror, future).await;
     match outcome {
-        Err(MoveError::InUse) => {
+        Err(MoveError::InUse | MoveError::Cancelled | MoveError::Truncated) => {
             queue.open(partition.clone());
             shard.coordinators.load_opened(shard, &partition);
+            apply_newest_image(shard, partition);
         }
         // The log could not be closed. Some records may only be in the journal.
         Err(MoveError::Log(_)) => {
             shard.disk_failed(&partition);
-            queue.open(partition);
+            queue.open(partition.clone());
+            apply_newest_image(shard, partition);
         }
         _ => {
             shard.disk_failed(&partition);
@@ -273,6 +299,8 @@ async fn swap(
         }
         reactor::sleep(RELEASE_CHECK_EVERY).await;
     }
+    // The last user may have been a truncation.
+    moving.check()?;
     partition.log.close().await?;
     *queue.closed.borrow_mut() = partition.to_closed();
     if let Some(last_state) = &mut queue.closed.borrow_mut().last_state {

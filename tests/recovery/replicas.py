@@ -6,13 +6,18 @@ from broker import RINGLOG
 from cluster import STEADY, Cluster
 from storage import metric
 from suite import command, wait_until
-from wire import OFFSET_OUT_OF_RANGE, Wire, batch, batches, int16, record, string
+from wire import OFFSET_OUT_OF_RANGE, Wire, batch, batches, int16, int32, record, string
 
-FIND_COORDINATOR = 10
+FIND_COORDINATOR, ALTER_REPLICA_LOG_DIRS, DESCRIBE_PRODUCERS = 10, 34, 61
+REPLICA_NOT_AVAILABLE = 9
 
 
 def ringlog(cluster, *arguments):
     return command([RINGLOG, *arguments, "--bootstrap", cluster[1].bootstrap])[1]
+
+
+def directories(node):
+    return [node.home / "data", node.home / "second"]
 
 
 def create(cluster, topic):
@@ -58,6 +63,45 @@ def log_start_inside_a_batch(t, cluster):
         assert found == kept and len(list(batches(found[2]))) == 2, (found, kept)
 
 
+def move(node, topic, directory):
+    """Returns the error code of AlterReplicaLogDirs v1."""
+    with Wire(node.address) as wire:
+        body = int32(1) + string(str(directory)) + int32(1) + string(topic) + int32(1) + int32(0)
+        return int.from_bytes(wire.call(ALTER_REPLICA_LOG_DIRS, 1, body)[-2:], "big")
+
+
+def producers(node, topic):
+    """Returns the response to DescribeProducers v0. Its request begins with the tagged fields of the header."""
+    with Wire(node.address) as wire:
+        return wire.call(DESCRIBE_PRODUCERS, 0, bytes([0, 2, len(topic) + 1]) + topic.encode() + bytes([2]) + int32(0) + bytes([0, 0]))
+
+
+def followers(t, cluster):
+    follower = cluster[2]
+    with t.case("DescribeProducers: a follower knows the same producers as its leader"):
+        create(cluster, "moved")
+        without = producers(cluster[1], "moved")
+        command(["kcat", "-b", cluster[1].bootstrap, "-P", "-t", "moved", "-X", "enable.idempotence=true"], input=b"first\n")
+        assert producers(follower, "moved") == producers(cluster[1], "moved") != without
+
+    with t.case("a follower's replica moves to another log directory while records arrive"):
+        source, target = sorted(directories(follower), key=lambda directory: not (directory / "moved-0").exists())
+        assert move(follower, "moved", target) == 0
+
+        def has_moved():
+            produce(cluster, "moved", 1)
+            return (target / "moved-0").exists() and not (source / "moved-0").exists()
+
+        wait_until(has_moved, "the replica to move")
+        produce(cluster, "moved", 1)
+        cluster.await_in_sync("moved")
+        consume = ["kcat", "-b", cluster[1].bootstrap, "-C", "-t", "moved", "-e", "-q", "-f", "%o %s\\n"]
+        written = command(consume)[1]
+        read_as_leader(cluster, follower, "moved", [0])
+        assert command(consume)[1] == written and written.startswith("0 first\n1 0\n"), written[:200]
+        wait_until(lambda: move(cluster[1], "moved", cluster[1].data_dir) == REPLICA_NOT_AVAILABLE, "broker 1 to have no replica")
+
+
 def first_group(t, cluster):
     with t.case("a broker is down at the first use of a group: the topic of offsets gets three replicas"):
         cluster.kill(3)
@@ -81,6 +125,8 @@ def first_group(t, cluster):
 def run(t):
     cluster = Cluster("quorum", settings={**STEADY, "offsets.topic.num.partitions": "3"}, name="replicas")
     t.keep(*cluster.nodes)
+    cluster[2].data_dir = ",".join(map(str, directories(cluster[2])))
     with cluster:
         log_start_inside_a_batch(t, cluster)
+        followers(t, cluster)
         first_group(t, cluster)
