@@ -2,6 +2,7 @@
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::time::Duration;
 
 use config::BrokerConfig;
 use engine::directory::{DataDirectory, DirectoryError as EngineError, MetaProperties};
@@ -17,6 +18,8 @@ use super::error::DirectoryError;
 use super::first_start;
 use super::set::{LogDir, LogDirs};
 use super::store_mark;
+
+const LOCK_AGAIN_AFTER: Duration = Duration::from_millis(50);
 
 /// The directories before the cluster metadata is read, which is in the first one.
 pub struct Locked {
@@ -85,6 +88,23 @@ impl Locked {
             locked.dirs.push((path, attempt));
         }
         Ok(locked)
+    }
+
+    /// Like [`Locked::open`], but waits up to `patience` for directories that another process has locked. A process that was
+    /// just killed keeps its locks for a moment.
+    pub async fn open_after_predecessor(
+        config: &BrokerConfig,
+        store: &'static str,
+        patience: Duration,
+    ) -> Result<Locked, DirectoryError> {
+        let give_up = reactor::now() + patience;
+        loop {
+            match Locked::open(config, store) {
+                Err(DirectoryError::Engine(EngineError::InUse { .. })) if reactor::now() < give_up => {}
+                opened => return opened,
+            }
+            reactor::sleep(LOCK_AGAIN_AFTER).await;
+        }
     }
 
     /// The directory with the metadata log.
@@ -361,7 +381,33 @@ fn is_of_one_directory(error: &DirectoryError) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use futures_util::future::join;
+
     use super::*;
+
+    /// Breaks in production: a start right after `kill -9` fails, because the killed process still has the lock.
+    #[test]
+    fn a_start_waits_for_the_lock_of_its_predecessor() {
+        let temp = tempfile::tempdir().unwrap();
+        let mut settings = config::Settings::default();
+        settings
+            .add_flag("--data-dir", &temp.path().display().to_string())
+            .unwrap();
+        let (config, _) = BrokerConfig::from_settings(settings).unwrap();
+        let open = |patience| Locked::open_after_predecessor(&config, store_mark::EMBEDDED, patience);
+        reactor::run(reactor::Config::default(), async {
+            let predecessor = open(Duration::ZERO).await.unwrap();
+            let refused = open(2 * LOCK_AGAIN_AFTER).await;
+            assert!(matches!(
+                refused,
+                Err(DirectoryError::Engine(EngineError::InUse { .. }))
+            ));
+            // The start is polled first, and finds the lock taken.
+            let (started, ()) = join(open(Duration::from_secs(600)), async { drop(predecessor) }).await;
+            assert!(started.is_ok());
+        })
+        .unwrap();
+    }
 
     /// Breaks in production: one voter in 64 cannot be removed, because Kafka's tool takes its directory id
     /// for an option.

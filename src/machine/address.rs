@@ -30,9 +30,9 @@ pub async fn listen_admin(config: &BrokerConfig) -> Result<Option<Listener>, Lis
     }
 }
 
-/// How long to wait for the address of a killed predecessor. The kernel ends its ring some time after the process,
-/// and only then closes the socket that its accept holds.
-const PREDECESSOR_PATIENCE: Duration = Duration::from_secs(2);
+/// How long to wait for the directories and addresses of a killed predecessor. The kernel frees its memory before it closes
+/// its files. It ends its ring some time after the process, and only then closes the socket that its accept holds.
+pub const PREDECESSOR_PATIENCE: Duration = Duration::from_secs(3);
 const BIND_AGAIN_AFTER: Duration = Duration::from_millis(20);
 
 /// Binds the first address of the host. An empty host means all addresses of this machine.

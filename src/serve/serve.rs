@@ -38,7 +38,7 @@ use crate::cluster::store::{self, StoreConfigError};
 use crate::dispatch;
 use crate::listeners::{Listeners, OpenError};
 use crate::log_dirs::{self, Checkpoint, Directories, FoundPartitions, Locked, ReplayProgress};
-use crate::machine::address::{self, ListenError};
+use crate::machine::address::{self, ListenError, PREDECESSOR_PATIENCE};
 use crate::machine::cores::Cores;
 use crate::machine::descriptors;
 use crate::machine::kernel;
@@ -147,7 +147,7 @@ pub async fn run<G>(
     let mut config = log_dirs::adopt_node_id(config)?;
     config.listeners = address::name_this_machine(config.listeners).await;
     let config = Arc::new(config);
-    let locked = Locked::open(&config, config.store.scheme())?;
+    let locked = Locked::open_after_predecessor(&config, config.store.scheme(), PREDECESSOR_PATIENCE).await?;
     let meeting = Meeting::new();
     let secret = store::cluster_secret(&config);
     let connector = Connector::to_brokers(&config, secret.clone())?;
