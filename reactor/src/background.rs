@@ -107,6 +107,10 @@ impl Pool {
     }
 
     fn work(&self) {
+        // This thread works for all shards. On the core of the one that started it, it would wait while others are idle.
+        if let Err(error) = sys::thread::unpin() {
+            tracing::warn!(%error, "cannot unpin a helper thread");
+        }
         let lowered = match self.class {
             Class::Ordinary | Class::Foreign => Ok(()),
             Class::LowPriority => sys::thread::set_nice(LOW_PRIORITY_NICE),
@@ -216,5 +220,31 @@ async fn result_of<T>(receiver: oneshot::Receiver<std::thread::Result<T>>) -> T 
         Ok(Ok(value)) => value,
         Ok(Err(panic)) => resume_unwind(panic),
         Err(oneshot::Dropped) => unreachable!("a queued job always runs and answers"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Breaks in production: compaction gets a seventieth of one busy core, while the other cores are idle.
+    #[test]
+    fn helpers_do_not_inherit_the_core_of_a_shard() {
+        let all = sys::thread::allowed();
+        // A pool of its own, because other tests may have started the threads of the common ones.
+        let pool: &'static Pool = Box::leak(Box::new(Pool {
+            class: Class::Idle,
+            state: Mutex::default(),
+            work: Condvar::new(),
+        }));
+        let (sender, found) = std::sync::mpsc::channel();
+        let core = all[0];
+        let shard = std::thread::spawn(move || {
+            sys::thread::pin_to(core).unwrap();
+            let job = Box::new(move || sender.send(sys::thread::allowed()).unwrap());
+            assert!(pool.submit(job).is_ok());
+        });
+        shard.join().unwrap();
+        assert_eq!(found.recv().unwrap(), all);
     }
 }

@@ -20,6 +20,22 @@ pub(crate) fn pin_to(core: usize) -> io::Result<()> {
     Ok(())
 }
 
+/// Lets the calling thread run on all CPUs of the main thread. A new thread has only those of the thread that started it.
+pub(crate) fn unpin() -> io::Result<()> {
+    // SAFETY: an all-zero cpu_set_t is the empty set; the kernel uses at most its size. The id of the process is that of its
+    // main thread, and 0 is this thread.
+    unsafe {
+        let mut set: libc::cpu_set_t = std::mem::zeroed();
+        check(libc::sched_getaffinity(
+            libc::getpid(),
+            size_of::<libc::cpu_set_t>(),
+            &mut set,
+        ))?;
+        check(libc::sched_setaffinity(0, size_of::<libc::cpu_set_t>(), &set))?;
+    }
+    Ok(())
+}
+
 /// The CPUs that this process may run on, in order; empty if the kernel returns an error.
 pub(crate) fn allowed() -> Vec<usize> {
     // SAFETY: an all-zero cpu_set_t is the empty set; the kernel writes at most its size.
