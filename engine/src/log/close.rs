@@ -13,6 +13,7 @@ use super::file_name::FileKind;
 use super::handle::Log;
 use super::segment::write_whole;
 use super::state::State;
+use super::synced_segments;
 use super::tail_cache::TailCache;
 
 /// Suffix of a partition directory that is being deleted.
@@ -28,6 +29,8 @@ impl Log {
         while !self.sync_whole().await? {}
         let mut state = self.inner.state.borrow_mut();
         state.check_online()?;
+        // Kafka may use the directory next, and would not remove the file when it truncates the log.
+        let _true_until_then = synced_segments::remove(&state.dir);
         for segment in state.closed.values_mut() {
             segment.release();
         }

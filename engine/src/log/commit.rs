@@ -34,6 +34,7 @@ use super::handle::{Inner, Log};
 use super::segment_syncs::SegmentSyncs;
 use super::segment_write::SegmentWrite;
 use super::state::State;
+use super::synced_segments;
 use crate::journal::Journal;
 use crate::planted::{self, Bug};
 use types::{Offset, Timestamp};
@@ -127,6 +128,17 @@ impl State {
             Err(FlushError { operation, source }) => {
                 self.fail(operation, source);
             }
+        }
+    }
+
+    /// Tells the next start about the closed segments of a finished sync, before its records are acknowledged.
+    fn note_synced_segments(&self, flush: &Flush) {
+        if flush.closed.is_empty() || self.is_doomed || self.check_online().is_err() {
+            return;
+        }
+        if let Err(error) = synced_segments::write(&self.dir, self.flush.recovery_point()) {
+            // The next checkpoint of recovery points says the same.
+            tracing::debug!(partition = %self.partition, %error, "synced segments not noted");
         }
     }
 }
@@ -409,6 +421,7 @@ impl Inner {
             state.note_recovery_aids(aids);
         }
         state.finish_flush(flush.target, result);
+        state.note_synced_segments(&flush);
         false
     }
 }
@@ -446,6 +459,7 @@ impl Inner {
                         state.note_recovery_aids(aids);
                     }
                     state.finish_flush(flush.target, Ok(()));
+                    state.note_synced_segments(&flush);
                     state.keep_recent();
                 }
             }

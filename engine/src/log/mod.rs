@@ -46,6 +46,7 @@ mod segment_write;
 pub(crate) mod set_aside;
 mod settle;
 mod state;
+mod synced_segments;
 mod tail;
 mod tail_cache;
 pub mod time_index;

@@ -16,6 +16,8 @@
 //! - The same before the recovery point: also truncate, but log an error and keep the removed bytes beside the log as
 //!   `*.damaged`. The disk lost acknowledged data. Offsets must not have holes, so the log could not serve the later
 //!   records anyway.
+//! - The same in a closed segment that was synced after the checkpoint of the recovery point (`super::synced_segments`):
+//!   quarantine the bad range, as the scrubber does, and keep all other batches. The disk lost acknowledged data.
 //! - A segment at or after the recovery point begins after the end of the previous one: remove it and all later ones.
 //!   The missing batches come first and were not synced, see above.
 //! - A file is longer than its batches (zeros, preallocated blocks): truncate it. Zeros are no batch, see the first
@@ -66,7 +68,7 @@ use super::config::LogConfig;
 use super::damage::{Damage, DamageAt};
 use super::epoch_cache::EpochCache;
 use super::fault::copy_of;
-use super::file_name::{FileKind, FileName, PARTITION_METADATA, Suffix};
+use super::file_name::{FileKind, FileName, PARTITION_METADATA, SYNCED_SEGMENTS, Suffix};
 use super::leftovers::{self, Leftovers};
 use super::partition_metadata::{self, PartitionMetadataError};
 use super::producer_recovery;
@@ -74,6 +76,7 @@ use super::producer_state::ProducerStates;
 use super::scrub::{self, Quarantine};
 use super::segment::{scan_index, write_whole};
 use super::segment_index::SegmentIndex;
+use super::synced_segments;
 use super::tail::{last_batch_end, read_tail, read_until};
 use super::transaction_index::TransactionIndexes;
 use super::window::ScanError;
@@ -232,6 +235,7 @@ pub(crate) fn find_end(
     recovery.list_segments()?;
     recovery.read_epochs()?;
     let (_, end_offset) = recovery.check_segments()?;
+    recovery.forget_synced_beyond(end_offset)?;
     recovery.epochs.truncate_from_end(end_offset);
     let last = recovery.segments.last();
     Ok(FoundEnd {
@@ -256,6 +260,8 @@ struct Recovery {
     rules: RecoveryRules,
     /// In order. The last one is the active segment.
     segments: Vec<Found>,
+    /// Everything below was synced, according to [`synced_segments`].
+    synced: Option<Offset>,
     epochs: EpochCache,
     /// Content of the checkpoint file.
     epochs_on_disk: EpochCache,
@@ -280,6 +286,7 @@ impl Recovery {
             start,
             rules,
             segments: Vec::new(),
+            synced: None,
             epochs: EpochCache::default(),
             epochs_on_disk: EpochCache::default(),
             has_epoch_file: true,
@@ -305,6 +312,7 @@ impl Recovery {
             Some(tail) => tail,
             None => self.check_segments()?,
         };
+        self.forget_synced_beyond(end_offset)?;
 
         let first = self
             .segments
@@ -440,6 +448,10 @@ impl Recovery {
                         base_offset: name.base_offset,
                         size_bytes,
                     });
+                }
+                None if entry.name == SYNCED_SEGMENTS => {
+                    self.synced = synced_segments::read(&self.dir)
+                        .map_err(|source| self.io("read synced segments", source))?;
                 }
                 _ => {}
             }
@@ -581,6 +593,13 @@ impl Recovery {
                 index_before,
             )
             .map_err(|source| self.io("check segment", source))?;
+            if let Some(damage) = &checked.damage
+                && let Some(next) = self.quarantine_if_synced(at, damage)?
+            {
+                end_offset = next;
+                at += 1;
+                continue;
+            }
             self.report.segments_checked += 1;
             self.report.bytes_checked += segment.size_bytes.saturating_sub(position);
             end_offset = checked.next_offset;

@@ -259,6 +259,74 @@ fn damage_before_the_recovery_point_is_told_and_kept() {
     });
 }
 
+/// Flips a bit in the middle of a file.
+fn flip_middle(fixture: &Fixture, name: &str) {
+    let mut bytes = std::fs::read(fixture.path(name)).unwrap();
+    let middle = bytes.len() / 2;
+    bytes[middle] ^= 1;
+    std::fs::write(fixture.path(name), bytes).unwrap();
+}
+
+#[test]
+fn damage_in_a_synced_segment_costs_only_its_batch() {
+    // The checkpoint is older than the sync. The start took the damage for a torn write, and removed all later batches.
+    run(async {
+        let fixture = Fixture::new();
+        let log = fixture.open(small_config()).await;
+        for _ in 0..40 {
+            produce(&log, batch(1, NOW.0, 300)).await;
+        }
+        let all = rows(&log);
+        let (crashed, other) = (fixture.copy(), fixture.copy());
+        flip_middle(&crashed, "00000000000000000000.log");
+        flip_middle(&other, "00000000000000000000.log");
+        for (crashed, recovery_point) in [(&crashed, None), (&crashed, None), (&other, Some(Offset(1)))] {
+            let start = OpenState {
+                recovery_point,
+                ..Default::default()
+            };
+            let (log, report) = crashed.open_with(small_config(), start).await;
+            assert_eq!((report.truncation, log.end_offset()), (None, Offset(40)));
+            let ranges = log.bad_ranges().into_iter();
+            let lost: Vec<_> = ranges
+                .map(|range| (range.first_offset, range.next_offset))
+                .collect();
+            assert_eq!(lost, [(Offset(2), Offset(3))]);
+            assert!(log.read(Offset(2), 1, Offset(40), true).is_err());
+            for offset in (0..40).filter(|offset| *offset != 2) {
+                let slice = log.read(Offset(offset), 1, Offset(40), true).unwrap();
+                assert_eq!(rows_of(&bytes_of(&slice.pieces)), [all[offset as usize].clone()]);
+            }
+        }
+        log.close().await.unwrap();
+    });
+}
+
+#[test]
+fn a_segment_that_is_written_again_does_not_count_as_synced() {
+    // Otherwise a torn write after a truncation would stay in the log, as a range that no consumer can pass.
+    run(async {
+        let fixture = Fixture::new();
+        let log = fixture.open(small_config()).await;
+        for _ in 0..20 {
+            produce(&log, batch(1, NOW.0, 300)).await;
+        }
+        log.truncate(Offset(1)).await.unwrap();
+        for _ in 1..20 {
+            append(&log, batch(1, NOW.0, 300));
+        }
+        let crashed = fixture.copy();
+        flip_middle(&crashed, "00000000000000000000.log");
+        let (recovered, report) = crashed.open_with(small_config(), OpenState::default()).await;
+        assert!(!report.truncation.unwrap().below_recovery_point);
+        assert_eq!(
+            (recovered.end_offset(), recovered.bad_ranges()),
+            (Offset(2), vec![])
+        );
+        log.close().await.unwrap();
+    });
+}
+
 #[test]
 fn leftovers_and_strays_are_dealt_with() {
     run(async {

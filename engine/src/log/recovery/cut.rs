@@ -9,6 +9,7 @@ use super::{Found, OpenError, Purpose, Recovery, Truncation};
 use crate::log::damage::{Damage, DamageAt};
 use crate::log::file_name::FileKind;
 use crate::log::window::{BULK_BYTES, SCAN_BYTES, ScanError, Window};
+use crate::log::{scrub, synced_segments};
 use types::Offset;
 
 impl Recovery {
@@ -56,6 +57,43 @@ impl Recovery {
             .map_err(|source| self.io("sync segment", source))
     }
 
+    /// Quarantines the damage in segment number `at`, if that segment was closed and synced. Then returns the base offset of
+    /// the next segment, where the check continues.
+    pub(super) fn quarantine_if_synced(
+        &mut self,
+        at: usize,
+        damage: &DamageAt,
+    ) -> Result<Option<Offset>, OpenError> {
+        let Some([segment, next]) = self.segments.get(at..at + 2) else {
+            return Ok(None);
+        };
+        if self.synced < Some(next.base_offset) {
+            return Ok(None);
+        }
+        let (base_offset, end) = (segment.base_offset, next.base_offset);
+        let found = scrub::quarantine_now(&self.dir, base_offset, end, segment.size_bytes)
+            .map_err(|source| self.io("verify segment", source))?;
+        // The scrubber does not check leader epochs.
+        if found.is_empty() {
+            return Ok(None);
+        }
+        tracing::error!(partition = %self.partition, segment = %base_offset, ranges = ?found.ranges(), %damage,
+            "bytes on the disk are not what was written; the range is quarantined");
+        self.quarantines.insert(base_offset, found);
+        Ok(Some(end))
+    }
+
+    /// Removes the file of the synced segments if the log has become shorter than it says. Otherwise it would vouch for the
+    /// next batches at these offsets before they are synced.
+    pub(super) fn forget_synced_beyond(&mut self, end_offset: Offset) -> Result<(), OpenError> {
+        if self.synced.take_if(|synced| *synced > end_offset).is_none() {
+            return Ok(());
+        }
+        synced_segments::remove(&self.dir)
+            .and_then(|()| disk::sync_dir(&self.dir))
+            .map_err(|source| self.io("remove synced segments", source))
+    }
+
     /// Removes the segments from number `keep` on, and reports the truncation. `position` is where the last remaining
     /// segment is truncated.
     pub(super) fn cut(
@@ -65,7 +103,7 @@ impl Recovery {
         offset: Offset,
         position: u64,
     ) -> Result<(), OpenError> {
-        let below_recovery_point = self.start.recovery_point.is_some_and(|point| offset < point);
+        let below_recovery_point = Some(offset) < self.start.recovery_point.max(self.synced);
         let segment = keep
             .checked_sub(1)
             .and_then(|last| self.segments.get(last))

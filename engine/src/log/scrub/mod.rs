@@ -207,6 +207,34 @@ fn save(path: &Path, quarantine: &Quarantine) -> io::Result<()> {
     }
 }
 
+/// Verifies a closed segment for recovery, and stores its bad ranges. `end` is the base offset of the next one. Blocking.
+pub(crate) fn quarantine_now(
+    dir: &Path,
+    base_offset: Offset,
+    end: Offset,
+    size_bytes: u64,
+) -> io::Result<Quarantine> {
+    let path = |kind| FileName::new(base_offset, kind, Suffix::Live).in_dir(dir);
+    let mut job = Job {
+        log: path(FileKind::Log),
+        index: path(FileKind::OffsetIndex),
+        base_offset,
+        end,
+        size_bytes,
+        position: 0,
+        next_offset: base_offset,
+        batches: 0,
+        quarantine: Quarantine::default(),
+        first_damage: None,
+    };
+    job.step(u64::MAX)?;
+    if let Err(error) = save(&path(FileKind::Quarantine), &job.quarantine) {
+        // The scrubber finds the ranges again.
+        tracing::warn!(log = %job.log.display(), %error, "quarantine not written");
+    }
+    Ok(job.quarantine)
+}
+
 /// Reads the quarantine files of `segments`. Ignores a file that is unreadable or invalid.
 pub(crate) fn load(dir: &Path, segments: impl Iterator<Item = Offset>) -> BTreeMap<Offset, Quarantine> {
     let mut quarantines = BTreeMap::new();
