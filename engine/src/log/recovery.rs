@@ -21,7 +21,7 @@
 //! - A segment at or after the recovery point begins after the end of the previous one: remove it and all later ones.
 //!   The missing batches come first and were not synced, see above.
 //! - A file is longer than its batches (zeros, preallocated blocks): truncate it. Zeros are no batch, see the first
-//!   item.
+//!   item. At the end of the log they are not reported: a direct write pads its last block with them.
 //! - A segment has bytes after the recovery point, although the next segment begins there: truncate it. A failed write
 //!   left these bytes. Their truncation was not on the disk yet when the log continued in the next segment.
 //! - An index is missing, torn or wrong: rebuild it from the log, for closed segments at the first lookup. Indexes are
@@ -616,7 +616,9 @@ impl Recovery {
             }
             index = checked.index;
             if let Some(damage) = checked.damage {
-                self.cut(at + 1, damage, end_offset, checked.valid_bytes)?;
+                if !self.is_padding(at, &file, checked.valid_bytes, end_offset)? {
+                    self.cut(at + 1, damage, end_offset, checked.valid_bytes)?;
+                }
                 if let Some(segment) = self.segments.get_mut(at) {
                     segment.size_bytes = checked.valid_bytes;
                 }

@@ -328,6 +328,34 @@ fn a_segment_that_is_written_again_does_not_count_as_synced() {
 }
 
 #[test]
+fn zeros_behind_the_last_batch_are_no_truncation() {
+    // A direct write leaves them. Every start after a crash warned of a truncated tail, although nothing was lost.
+    run(async {
+        let fixture = Fixture::new();
+        let log = fixture.open(small_config()).await;
+        produce(&log, batch(2, NOW.0, 80)).await;
+        let name = "00000000000000000000.log";
+        let whole = std::fs::read(fixture.path(name)).unwrap();
+        for (last_byte, recovery_point, is_reported) in [(0, 2, false), (1, 2, true), (0, 3, true)] {
+            let crashed = fixture.copy();
+            std::fs::write(
+                crashed.path(name),
+                [&whole[..], &[0; 5000], &[last_byte]].concat(),
+            )
+            .unwrap();
+            let start = OpenState {
+                recovery_point: Some(Offset(recovery_point)),
+                ..Default::default()
+            };
+            let (_, report) = crashed.open_with(small_config(), start).await;
+            assert_eq!(report.truncation.is_some(), is_reported, "{report:?}");
+            assert_eq!(std::fs::read(crashed.path(name)).unwrap(), whole);
+        }
+        log.close().await.unwrap();
+    });
+}
+
+#[test]
 fn leftovers_and_strays_are_dealt_with() {
     run(async {
         let fixture = Fixture::new();

@@ -57,6 +57,37 @@ impl Recovery {
             .map_err(|source| self.io("sync segment", source))
     }
 
+    /// Whether segment number `at` is the last one, and has only zeros from `position` on, where no synced batch is missing.
+    pub(super) fn is_padding(
+        &self,
+        at: usize,
+        file: &File,
+        position: u64,
+        end_offset: Offset,
+    ) -> Result<bool, OpenError> {
+        let Some([last]) = self.segments.get(at..) else {
+            return Ok(false);
+        };
+        if self.was_synced(end_offset) {
+            return Ok(false);
+        }
+        let mut window = Window::new(file, last.size_bytes, SCAN_BYTES);
+        let mut position = position;
+        loop {
+            let bytes = window
+                .bytes(position, SCAN_BYTES)
+                .map_err(|source| self.io("read segment", source))?;
+            if bytes.is_empty() || bytes.iter().any(|byte| *byte != 0) {
+                return Ok(bytes.is_empty());
+            }
+            position += bytes.len() as u64;
+        }
+    }
+
+    fn was_synced(&self, offset: Offset) -> bool {
+        Some(offset) < self.start.recovery_point.max(self.synced)
+    }
+
     /// Quarantines the damage in segment number `at`, if that segment was closed and synced. Then returns the base offset of
     /// the next segment, where the check continues.
     pub(super) fn quarantine_if_synced(
@@ -103,7 +134,7 @@ impl Recovery {
         offset: Offset,
         position: u64,
     ) -> Result<(), OpenError> {
-        let below_recovery_point = Some(offset) < self.start.recovery_point.max(self.synced);
+        let below_recovery_point = self.was_synced(offset);
         let segment = keep
             .checked_sub(1)
             .and_then(|last| self.segments.get(last))
