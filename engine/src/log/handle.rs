@@ -165,7 +165,7 @@ impl Log {
         }
     }
 
-    /// Reads whole batches of one segment, from the one that holds `from` on. Returns at most `max_bytes`, and only
+    /// Reads whole batches of one segment and of memory, from the one that holds `from` on. Returns at most `max_bytes`, and only
     /// records below `below` (the high watermark, or the last stable offset). With `at_least_one`, the first batch is
     /// returned even if it alone is larger.
     pub fn read(

@@ -1,6 +1,7 @@
 //! Reads a log: turns an offset into batches in memory, or into a slice of a segment file.
 //!
-//! The tail cache answers consumers at the end of the log. Others read the segment file, up to the last written batch.
+//! The tail cache answers consumers at the end of the log. Others read the segment file, and get the batches that
+//! it lacks from the tail cache.
 //!
 //! A sequential consumer needs no index lookup, because the log remembers where its last read ended. A read that takes
 //! all available bytes needs no batch header. Other reads cost one index search, and a scan of at most
@@ -23,7 +24,7 @@ use types::Offset;
 /// Whole, consecutive batches.
 #[derive(Clone, Debug)]
 pub struct ReadSlice {
-    /// Batches of the tail cache, or at most one slice of one segment. Empty if there is nothing to read.
+    /// At most one slice of one segment, then batches of the tail cache. Empty if there is nothing to read.
     pub pieces: Vec<SendChunk>,
     pub bytes: u32,
     /// Offset at which the next read continues.
@@ -143,7 +144,7 @@ impl ReadMemos {
 }
 
 impl State {
-    /// Returns whole batches of one segment, or of the tail cache.
+    /// Returns whole batches of one segment, of the tail cache, or of both.
     pub(crate) fn read(&mut self, span: Span, read_from: ReadFrom) -> Result<ReadSlice, ReadError> {
         self.check_online()?;
         let from = span.from;
@@ -171,16 +172,36 @@ impl State {
         // `from` is before the tail cache, so the rest of the span is not empty.
         let unwritten = self.active.tail.first_unwritten_offset();
         let below = unwritten.map_or(below, |unwritten| below.min(unwritten));
-        let span = Span { below, ..span };
-        if let Some(read) = self.read_beside_damage(span, read_from) {
+        let written = Span { below, ..span };
+        if let Some(read) = self.read_beside_damage(written, read_from) {
             return read;
         }
-        let slice = self.slice(&span, read_from);
+        let slice = self.slice(&written, read_from);
         self.limit_open_files();
-        if let Ok(slice) = &slice {
-            self.count_read(slice.bytes, false);
+        let mut slice = slice.map_err(|error| self.read_error(from, error))?;
+        self.count_read(slice.bytes, false);
+        if unwritten == Some(slice.next_offset) {
+            self.add_unwritten(&mut slice, &span);
         }
-        slice.map_err(|error| self.read_error(from, error))
+        Ok(slice)
+    }
+
+    /// Continues a slice that ends with the file, as far as the span allows. Otherwise a fetch would end before the high
+    /// watermark although more fits, and might wait for `min.bytes` that the log already has.
+    fn add_unwritten(&self, slice: &mut ReadSlice, span: &Span) {
+        let rest = Span {
+            from: slice.next_offset,
+            max_bytes: span.max_bytes.saturating_sub(slice.bytes),
+            below: span.below,
+            at_least_one: false,
+        };
+        let Some(tail) = self.active.tail.slice(&rest) else {
+            return;
+        };
+        self.count_read(tail.bytes, true);
+        slice.pieces.extend(tail.pieces.into_iter().map(SendChunk::Bytes));
+        slice.bytes += tail.bytes;
+        slice.next_offset = tail.next_offset;
     }
 
     fn count_read(&self, bytes: u32, is_from_memory: bool) {

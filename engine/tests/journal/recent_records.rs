@@ -222,3 +222,39 @@ fn memory_is_reused_within_the_limit_and_a_slow_reader_keeps_its_bytes() {
         assert_eq!(offsets(&all), (0..161).collect::<Vec<_>>());
     });
 }
+
+#[test]
+fn a_read_of_the_segment_goes_on_with_the_batches_that_it_lacks() {
+    // Otherwise a fetch ends before the high watermark although the records fit, and waits for `min.bytes`.
+    run(async {
+        let directory = Directory::new();
+        let journal = directory.journal_with(lazy_journal()).await;
+        let log = directory.log("t", config(), &journal).await;
+        for _ in 0..3 {
+            produce(&log, batch(1, 100, None)).await;
+        }
+        log.close().await.unwrap();
+        // Memory has only what is appended from here on. Nothing writes it to the segment before the reads.
+        let log = directory.log("t", config(), &journal).await;
+        for _ in 0..3 {
+            append(&log, batch(1, 100, None));
+        }
+        let size = batch(1, 100, None).len() as u32;
+        let read = |max_bytes, below| {
+            let slice = log
+                .read(Offset(1), max_bytes, Offset(below), true)
+                .expect("a read");
+            assert!(matches!(slice.pieces[0], SendChunk::File { .. }));
+            (slice.bytes / size, slice.next_offset.0, slice.pieces.len())
+        };
+        assert_eq!(read(u32::MAX, 6), (5, 6, 4));
+        assert_eq!(read(u32::MAX, 4), (3, 4, 2));
+        assert_eq!(read(u32::MAX, 3), (2, 3, 1));
+        assert_eq!(read(5 * size - 1, 6), (4, 5, 3));
+        assert_eq!(read(2 * size, 6), (2, 3, 1));
+        assert_eq!(read(1, 6), (1, 2, 1));
+        log.commit(Offset(6)).await.unwrap();
+        log.set_high_watermark(Offset(6));
+        assert_eq!(offsets(&bytes(&log)), [0, 1, 2, 3, 4, 5]);
+    });
+}
