@@ -353,7 +353,8 @@ pub(super) async fn delete_all(
 ) -> Result<Result<(), ErrorCode>, Hangup> {
     let known = match without_members(shard, call, group).await? {
         Ok(known) => known.partitions,
-        Err(ErrorCode::GroupIdNotFound) => return Ok(Ok(())), // it is no share group
+        // It is no share group. Only classic groups can have the empty name.
+        Err(ErrorCode::GroupIdNotFound | ErrorCode::InvalidGroupId) => return Ok(Ok(())),
         Err(code) => return Ok(Err(code)),
     };
     let mut result = Ok(());

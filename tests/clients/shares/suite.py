@@ -2,10 +2,16 @@
 
 import json
 import re
+import sys
+from pathlib import Path
 
 from broker import RINGLOG, java
 from cluster import Cluster
 from suite import CACHE, command
+
+sys.path.append(str(Path(__file__).resolve().parent))  # after the harness, which also has a suite.py
+
+import answers
 
 OF_ALL = ["members share one partition", "released records come again, rejected ones do not"]
 DEAD_LETTERS = "the dead-letter queue has what the group gives up"
@@ -42,6 +48,7 @@ def run(t):
         t.program(java("classes+clients-4.4.0", "Shares", broker.bootstrap, "again"), label="Java after kill -9:",
                   expect=["a group continues after its last record"])
 
+    answers.run(t, broker)
     moving(t)
 
 
