@@ -67,8 +67,8 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
         let has_news = !reads.is_empty() || acknowledged.values().any(|code| !code.is_ok());
         let max_wait_ms = if has_news { 0 } else { request.max_wait_ms };
         let fetch = ShareFetch {
-            group: key.group,
-            member: key.member,
+            group: key.group.clone(),
+            member: key.member.clone(),
             settings,
             max_bytes: u32::try_from(request.max_bytes).unwrap_or(0).min(limit),
             max_records: usize::try_from(request.max_records).unwrap_or(0),
@@ -96,7 +96,7 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
         let bytes = chunks.map(SendChunk::len).sum();
         Box::pin(call.transferred(&shard, &quota, bytes)).await;
     }
-    respond(&shard, &call, &mut response, acknowledged, reads);
+    respond(&shard, &call, &key, &mut response, acknowledged, reads);
     response.throttle_time_ms = call.context.throttle_time_ms();
     Ok(Reply::Frame(response.into_pieces(correlation_id)))
 }
@@ -175,6 +175,7 @@ fn wanted(
 fn respond(
     shard: &Shard,
     call: &Call,
+    key: &SessionKey,
     response: &mut ShareFetchResponse,
     acknowledged: BTreeMap<(Uuid, i32), ErrorCode>,
     mut reads: BTreeMap<(Uuid, i32), ShareRead>,
@@ -186,7 +187,12 @@ fn respond(
     }
     for ((topic_id, index), read) in reads {
         let acknowledge_error = acknowledged.get(&(topic_id, index)).copied();
-        if read.code.is_ok() && read.acquired.is_empty() && acknowledge_error.is_none() {
+        let read_from = TopicIdPartition::new(topic_id, PartitionId(index));
+        let has_changed = shard
+            .share_sessions
+            .borrow_mut()
+            .report(key, &read_from, read.code);
+        if !has_changed && read.acquired.is_empty() && acknowledge_error.is_none() {
             continue;
         }
         let acknowledge_error = acknowledge_error.unwrap_or_default();

@@ -1,6 +1,6 @@
 //! Share sessions: what a member fetches on a connection, so that requests name only changes.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::rc::{Rc, Weak};
 use std::sync::Arc;
 
@@ -34,7 +34,8 @@ struct Session {
     /// The session ends with its connection.
     connection: Weak<ConnectionContext>,
     next_epoch: i32,
-    partitions: BTreeSet<TopicIdPartition>,
+    /// For each partition, whether the last response that named it had no error.
+    partitions: BTreeMap<TopicIdPartition, bool>,
     unknown_count: usize,
     /// The partition that is read first changes from fetch to fetch.
     turn: usize,
@@ -61,7 +62,7 @@ impl ShareSessions {
         let session = Session {
             connection: Rc::downgrade(connection),
             next_epoch: 1,
-            partitions: BTreeSet::new(),
+            partitions: BTreeMap::new(),
             unknown_count: 0,
             turn: 0,
         };
@@ -108,13 +109,13 @@ impl ShareSessions {
                 }
                 session.unknown_count += 1;
             }
-            session.partitions.insert(partition);
+            session.partitions.entry(partition).or_insert(false);
         }
         // A client names a partition in both lists with its last acknowledgements.
         for partition in forgotten {
             session.partitions.remove(&partition);
         }
-        let mut partitions: Vec<TopicIdPartition> = session.partitions.iter().copied().collect();
+        let mut partitions: Vec<TopicIdPartition> = session.partitions.keys().copied().collect();
         session.turn = session.turn.wrapping_add(1);
         if !partitions.is_empty() {
             let first = session.turn % partitions.len();
@@ -123,10 +124,20 @@ impl ShareSessions {
         partitions
     }
 
+    /// Notes the outcome of a read. Returns whether the response has to name the partition even without records: the
+    /// partition is new in the session, has an error, or had one in the response before.
+    pub fn report(&mut self, key: &SessionKey, partition: &TopicIdPartition, code: ErrorCode) -> bool {
+        let session = self.sessions.get_mut(key);
+        let was_fine = session
+            .and_then(|session| session.partitions.get_mut(partition))
+            .is_none_or(|is_fine| std::mem::replace(is_fine, code.is_ok()));
+        !was_fine || !code.is_ok()
+    }
+
     pub fn close(&mut self, key: &SessionKey) -> Vec<TopicIdPartition> {
         let closed = self.sessions.remove(key);
         closed
-            .map(|session| session.partitions.into_iter().collect())
+            .map(|session| session.partitions.into_keys().collect())
             .unwrap_or_default()
     }
 
@@ -211,5 +222,19 @@ mod tests {
         assert_eq!(sessions.update(&key, [kept, lost], [], |_| true).len(), 2);
         assert_eq!(sessions.update(&key, [lost], [lost], |_| true), [kept]);
         assert_eq!(sessions.update(&key, [], [], |_| true), [kept]);
+    }
+
+    /// Breaks in production: a client never learns that the broker serves a partition, or serves it again.
+    #[test]
+    fn new_and_recovered_partitions_are_named_once() {
+        let (mut sessions, key) = (ShareSessions::new(1), key());
+        sessions.open(&key, &connection()).unwrap();
+        let partition = TopicIdPartition::new(Uuid::nil(), PartitionId(0));
+        let (fine, moved) = (ErrorCode::None, ErrorCode::NotLeaderOrFollower);
+        let named = [fine, fine, moved, moved, fine, fine].map(|code| {
+            sessions.update(&key, [partition], [], |_| true);
+            sessions.report(&key, &partition, code)
+        });
+        assert_eq!(named, [true, false, true, true, true, false]);
     }
 }

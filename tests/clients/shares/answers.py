@@ -1,11 +1,13 @@
 """What the broker answers to single requests of groups."""
 
-from client import END, NULL, Client, array, numbers, text
+from client import END, NULL, Client, Member, array, numbers, text
 
 
 def run(t, broker):
     with t.case("the group with the empty name can be deleted"), Client(broker) as client:
         group_without_a_name(client)
+    with t.case("the first ShareFetch names a partition without records"), Client(broker) as client:
+        first_fetch(client)
 
 
 def group_without_a_name(client):
@@ -23,3 +25,8 @@ def group_without_a_name(client):
     client.new_topic("unnamed")
     assert client.coordinated("", commit)[0] == 0
     assert [delete(), delete()] == [0, 69]  # GROUP_ID_NOT_FOUND
+
+
+def first_fetch(client):
+    member = Member(client, "quiet", client.new_topic("quiet"))
+    assert [member.fetch(), member.fetch()] == [(0, []), (0, None)]

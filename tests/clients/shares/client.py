@@ -72,3 +72,42 @@ class Client(Wire):
         topic_id, error = answer.numbers("16sh")
         assert error == 0, error
         return topic_id
+
+
+class Member:
+    """The only member of a share group, which reads the topic of the same name from its start."""
+
+    ID = "AAAAAAAAAAAAAAAAAAAAAQ"
+
+    def __init__(self, client, name, topic_id):
+        self.client, self.name, self.topic_id, self.epoch = client, name, topic_id, 0
+        earliest = text("share.auto.offset.reset") + numbers("b", 0) + text("earliest") + END
+        answer = client.ask(44, 1, array(numbers("b", 32) + text(name) + array(earliest) + END), numbers("b", 0))
+        assert (answer.count(), answer.number("h")) == (1, 0)
+        wait_until(lambda: client.coordinated(name, self._join) == (0, True), "an assignment")
+
+    def _join(self):
+        answer = self.client.ask(76, 1, text(self.name), text(self.ID), numbers("i", 0), NULL, array(text(self.name)))
+        error = answer.number("h")
+        answer.blob(), answer.blob()
+        return error, answer.numbers("iib")[2] == 1 and answer.count() > 0
+
+    def fetch(self, max_records=500, batch_size=500, accepted=()):
+        """Fetches partition 0. Returns the error, and the acquired (first, last) offsets: None if the partition is not named."""
+        accepted = array(*(numbers("qq", *offsets) + array(numbers("b", 1)) + END for offsets in accepted))
+        topics = array(self.topic_id + array(numbers("i", 0) + accepted + END) + END)
+        limits = numbers("6i", self.epoch, 10, 1, 1 << 20, max_records, batch_size)
+        answer = self.client.ask(78, 1, text(self.name), text(self.ID), limits, topics, array())
+        self.epoch += 1
+        error = answer.number("h")
+        answer.blob(), answer.number("i")
+        if not answer.count():
+            return error, None
+        assert (answer.read(16), answer.count(), answer.numbers("ih")) == (self.topic_id, 1, (0, 0))
+        assert (answer.blob(), answer.number("h")) == (b"", 0)
+        answer.blob(), answer.numbers("iib"), answer.blob()
+        return error, [answer.numbers("qqhb")[:2] for _ in range(answer.count())]
+
+    def acquire(self, **limits):
+        """Fetches until it has records."""
+        return wait_until(lambda: self.fetch(**limits)[1], "records")
