@@ -59,6 +59,14 @@ pub(in crate::group) fn described(
     };
     let members = group.members().iter().map(|(id, member)| {
         let current = group.current(id);
+        // The member reads a revoked partition until it confirms the revocation.
+        let mut owned = names(&current);
+        for (topic, partitions) in &current.pending_revocation {
+            owned
+                .entry(*topic)
+                .or_default()
+                .extend(partitions.keys().copied());
+        }
         DescribedConsumer {
             member_id: id.to_string(),
             instance_id: member.instance_id.clone(),
@@ -68,7 +76,7 @@ pub(in crate::group) fn described(
             client_host: member.client_host.clone(),
             subscribed_topic_names: member.subscribed_topic_names.iter().cloned().collect(),
             subscribed_topic_regex: member.subscribed_topic_regex.as_deref().map(str::to_owned),
-            assignment: named(names(&current)),
+            assignment: named(owned),
             target_assignment: named(group.target(id).clone()),
             is_classic: member.classic.is_some(),
         }

@@ -538,3 +538,21 @@ fn transactions_may_name_the_former_epoch() {
         assert_eq!(commit(version, 99, a.orders()[0]), refusal);
     }
 }
+
+/// Breaks in production: tools show partitions without a consumer, and hide the member that holds up the rebalance.
+#[test]
+fn a_revoked_partition_is_described_with_its_owner() {
+    let mut host = TestHost::with_orders(4);
+    let (mut a, mut b) = (Consumer::new("a"), Consumer::new("b"));
+    let owned_and_target = |host: &mut TestHost| {
+        let a = host.described_consumers().members.remove(0);
+        [a.assignment, a.target_assignment].map(|topics| topics[0].partitions.len())
+    };
+    host.beat(&mut a);
+    host.advance(1_000);
+    host.beat(&mut b);
+    host.beat(&mut a);
+    assert_eq!(owned_and_target(&mut host), [4, 2]);
+    host.beat(&mut a);
+    assert_eq!(owned_and_target(&mut host), [2, 2]);
+}
