@@ -19,5 +19,5 @@ pub use append_failure::AppendFailure;
 pub use clock::{MonotonicMs, Now};
 pub use codec::RecordError;
 pub use coordinator::*;
-pub use name_pattern::NamePattern;
+pub use name_pattern::{NamePattern, PatternError};
 pub use partition::partition_for;
