@@ -10,6 +10,7 @@ use reactor::SendChunk;
 use types::{ErrorCode, Offset, TopicIdPartition};
 
 use super::aborted;
+use super::layout::Layout;
 use super::share_partition::{ShareGroupSettings, SharePartition, now};
 use crate::partition::{FetchWaiter, Partition};
 use crate::shard::{Shard, ShardGone, scatter};
@@ -106,6 +107,9 @@ type Ask = (ShareFetch, Option<Arc<FetchWaiter>>);
 /// Pages fetched for one read before the shard itself waits for the disk, as for other fetches.
 const ABSENT_MAX: u32 = 32;
 
+/// Reads of one compacted partition for one fetch, each of at least one batch. A guess: about a millisecond of work.
+const READS_MAX: usize = 64;
+
 async fn read_partition(shard: Rc<Shard>, key: TopicIdPartition, (fetch, waiter): Ask) -> ShareRead {
     let mut tries = 0;
     loop {
@@ -149,7 +153,7 @@ async fn read_partition(shard: Rc<Shard>, key: TopicIdPartition, (fetch, waiter)
                 let read = acquire(&shard, &share, &fetch, next);
                 share.watch_locks(&shard);
                 if read.acquired.is_empty() {
-                    continue; // others have got them meanwhile, or their transaction was aborted
+                    continue; // others have got them meanwhile, or the group needs none of them
                 }
                 return read;
             }
@@ -184,6 +188,8 @@ async fn read_partition(shard: Rc<Shard>, key: TopicIdPartition, (fetch, waiter)
 struct NextRecords {
     from: Offset,
     slice: ReadSlice,
+    /// Empty unless the batches had to be looked at.
+    layout: Layout,
     aborted: Vec<std::ops::RangeInclusive<i64>>,
 }
 
@@ -202,30 +208,91 @@ async fn next_records(
     let Some(from) = next.filter(|from| *from < below) else {
         return Ok(None);
     };
-    let mut slice = partition.read(read_from, from, fetch.max_bytes, below)?;
     let wanted = fetch.max_records.min(share.rules.borrow().portion_max());
-    let wanted = from.saturating_add(i64::try_from(wanted).unwrap_or(i64::MAX));
-    if slice.next_offset > wanted {
-        // The end of the batch with the last record that the member wants.
-        let last = partition.read(read_from, Offset(wanted.0 - 1), 1, below)?;
-        if last.next_offset < slice.next_offset {
-            slice = partition.read(read_from, from, fetch.max_bytes, last.next_offset)?;
-        }
-    }
+    let read = |from, count, max_bytes| read_batches(partition, read_from, from..below, count, max_bytes);
+    let unreadable = |error| ReadError::Io {
+        partition: partition.topic.clone(),
+        offset: from,
+        source: Arc::new(error),
+    };
+    let mut slice = read(from, wanted, fetch.max_bytes)?;
     if slice.next_offset <= from {
         return Ok(None);
+    }
+    let mut layout = Layout::default();
+    // Other reads stay in the page cache. A topic that was compacted earlier shows by more offsets than bytes.
+    let offset_count = slice.next_offset.0 - from.0;
+    if partition.config().cleanup_policy.compact || offset_count > i64::from(slice.bytes) {
+        slice = fill(slice, &mut layout, from, (wanted, fetch.max_bytes), read)
+            .await
+            .map_err(unreadable)?;
     }
     let aborted = match fetch.settings.read_committed {
         true => log.aborted_transactions(from, slice.next_offset)?,
         false => Vec::new(),
     };
-    let aborted = aborted::offsets(&slice.pieces, &aborted).await;
-    let aborted = aborted.map_err(|error| ReadError::Io {
-        partition: partition.topic.clone(),
-        offset: from,
-        source: Arc::new(error),
-    })?;
-    Ok(Some(NextRecords { from, slice, aborted }))
+    let aborted = aborted::offsets(&slice.pieces, &aborted)
+        .await
+        .map_err(unreadable)?;
+    Ok(Some(NextRecords {
+        from,
+        slice,
+        layout,
+        aborted,
+    }))
+}
+
+/// Reads whole batches, up to the one with the last of `count` offsets.
+fn read_batches(
+    partition: &Partition,
+    read_from: ReadFrom,
+    offsets: std::ops::Range<Offset>,
+    count: usize,
+    max_bytes: u32,
+) -> Result<ReadSlice, ReadError> {
+    let (from, below) = (offsets.start, offsets.end);
+    let slice = partition.read(read_from, from, max_bytes, below)?;
+    let wanted = from.saturating_add(i64::try_from(count).unwrap_or(i64::MAX));
+    if slice.next_offset > wanted {
+        let last = partition.read(read_from, Offset(wanted.0 - 1), 1, below)?;
+        if last.next_offset < slice.next_offset {
+            return partition.read(read_from, from, max_bytes, last.next_offset);
+        }
+    }
+    Ok(slice)
+}
+
+/// Finds the gaps of the `first` read, and continues it until it has the `wanted` number of records.
+async fn fill(
+    first: ReadSlice,
+    layout: &mut Layout,
+    from: Offset,
+    (mut wanted, max_bytes): (usize, u32),
+    read: impl Fn(Offset, usize, u32) -> Result<ReadSlice, ReadError>,
+) -> std::io::Result<ReadSlice> {
+    let mut all = ReadSlice {
+        pieces: Vec::new(),
+        bytes: 0,
+        next_offset: from,
+    };
+    let mut next = Some(first);
+    for _ in 0..READS_MAX {
+        let Some(part) = next.take() else { break };
+        let bytes = SendChunk::gather(&part.pieces).await?;
+        let found = layout.add(&bytes, all.next_offset.0..part.next_offset.0);
+        let (end, count) = found.unwrap_or((part.next_offset.0, wanted));
+        all.pieces.extend(part.pieces);
+        all.bytes += part.bytes;
+        all.next_offset = Offset(end);
+        wanted = wanted.saturating_sub(count);
+        let room = max_bytes.saturating_sub(all.bytes);
+        if wanted > 0 && room > 0 {
+            // An error waits for the next fetch, which begins there.
+            let more = read(all.next_offset, wanted, room).ok();
+            next = more.filter(|more| (1..=room).contains(&more.bytes));
+        }
+    }
+    Ok(all)
 }
 
 /// Locks the records for the member.
@@ -242,8 +309,12 @@ fn acquire(
     };
     let below = next.slice.next_offset.0;
     let mut rules = share.rules.borrow_mut();
+    rules.pass_gaps(&next.layout.gaps);
     let acquired = rules.acquire(now(), &fetch.member, next.from.0, below, count);
     let (acquired, skipped) = rules.skip(acquired, &next.aborted);
+    // Acknowledgements store the gaps, too. Without any, the group would keep a lag.
+    let has_only_gaps = acquired.is_empty() && !next.layout.gaps.is_empty();
+    let skipped = skipped.or_else(|| has_only_gaps.then(|| rules.store_gaps()));
     drop(rules);
     share.counters.add_delivered(&acquired);
     if let Some(skipped) = skipped {

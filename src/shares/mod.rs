@@ -9,6 +9,7 @@ mod counters;
 mod dead_letters;
 mod end_offset;
 pub mod fetch;
+mod layout;
 pub mod sessions;
 mod share_partition;
 

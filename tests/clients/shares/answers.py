@@ -1,6 +1,8 @@
 """What the broker answers to single requests of groups."""
 
 from client import END, NULL, Client, Member, array, numbers, text
+from suite import wait_until
+from wire import batch, batches, record
 
 
 def run(t, broker):
@@ -8,6 +10,8 @@ def run(t, broker):
         group_without_a_name(client)
     with t.case("the first ShareFetch names a partition without records"), Client(broker) as client:
         first_fetch(client)
+    with t.case("a share group gets only the records of a compacted topic, in one fetch"), Client(broker) as client:
+        compacted(client)
 
 
 def group_without_a_name(client):
@@ -30,3 +34,26 @@ def group_without_a_name(client):
 def first_fetch(client):
     member = Member(client, "quiet", client.new_topic("quiet"))
     assert [member.fetch(), member.fetch()] == [(0, []), (0, None)]
+
+
+def compacted(client):
+    topic_id = client.new_topic("sparse", cleanup_policy="compact", segment_ms="100", min_cleanable_dirty_ratio="0.01")
+
+    def produce(*keys):
+        records = [record(b"", index, key) for index, key in enumerate(keys)]
+        error, offset = client.produce("sparse", 0, batch(records))
+        assert error == 0, error
+        return offset
+
+    def is_compacted():
+        produce(b"last")  # closes the segment
+        base_offsets_and_counts = [(base, one[57:61]) for base, _, one in batches(client.fetch("sparse", 0, 0)[2])]
+        return base_offsets_and_counts[:2] == [(0, numbers("i", 1)), (3001, numbers("i", 1))]
+
+    # The second batch is removed, and the third keeps only its last record. Each has more offsets than the group has locks.
+    produce(b"first")
+    produce(*[b"same"] * 3000)
+    produce(*[b"same"] * 3000)
+    wait_until(is_compacted, "compaction", every=0.2)
+    member = Member(client, "sparse", topic_id)
+    assert member.acquire(max_records=2) == [(0, 0), (6000, 6000)]

@@ -21,7 +21,7 @@ def run(t):
     # so that groups change at once, and locks end while the test waits
     broker = t.broker({"group.share.heartbeat.interval.ms": "300", "group.share.min.heartbeat.interval.ms": "300",
                        "group.share.assignment.interval.ms": "0", "group.share.min.record.lock.duration.ms": "1000",
-                       "errors.deadletterqueue.auto.create.topics.enable": "true"})
+                       "errors.deadletterqueue.auto.create.topics.enable": "true", "log.cleaner.backoff.ms": "200"})
     t.program(java("classes+clients-4.4.0", "Shares", broker.bootstrap), label="Java:",
               expect=[*OF_ALL, "records of a lost member come again", "aborted transactions are skipped", "administration",
                       "a group stops in the middle", DEAD_LETTERS, "a group continues without its dead-letter queue"])

@@ -1,5 +1,6 @@
 //! The delivery of one record, and how many records are delivered together.
 
+use std::ops::Range;
 use std::sync::Arc;
 
 use super::dead_letter::Cause;
@@ -34,6 +35,7 @@ impl State {
 
 #[derive(Clone, Debug)]
 pub(super) struct Record {
+    pub(super) offset: i64,
     pub(super) state: State,
     pub(super) delivery_count: i16,
     /// Its next state, which is being stored.
@@ -43,16 +45,20 @@ pub(super) struct Record {
 }
 
 impl Record {
-    pub(super) const NEW: Record = Record {
-        state: State::Available,
-        delivery_count: 0,
-        next: None,
-        batch_count: 0,
-    };
+    pub(super) fn new(offset: i64) -> Record {
+        Record {
+            offset,
+            state: State::Available,
+            delivery_count: 0,
+            next: None,
+            batch_count: 0,
+        }
+    }
 
     /// Continues after a change of the leader.
-    pub(super) fn restored(batch: &StateBatch, delivery_limit: i16) -> Record {
+    pub(super) fn restored(offset: i64, batch: &StateBatch, delivery_limit: i16) -> Record {
         Record {
+            offset,
             state: match batch.delivery_state {
                 AVAILABLE => State::Available,
                 ACKNOWLEDGED => State::Acknowledged,
@@ -82,6 +88,20 @@ impl Record {
             State::Archived(_) => (ARCHIVED, self.delivery_count),
         }
     }
+}
+
+/// The stored form of offsets without records: archived without a delivery.
+pub(super) fn gap(offsets: Range<i64>) -> StateBatch {
+    StateBatch {
+        first_offset: offsets.start,
+        last_offset: offsets.end - 1,
+        delivery_state: ARCHIVED,
+        delivery_count: 0,
+    }
+}
+
+pub(super) fn is_gap(batch: &StateBatch) -> bool {
+    batch.delivery_state == ARCHIVED && batch.delivery_count == 0
 }
 
 /// Records that one member gets together.

@@ -5,19 +5,20 @@
 //! done ... done | acquired | available, 2nd time | acquired | ... | not fetched yet
 //! ```
 //!
-//! Invariants: `records` has one entry for each offset from `start` to the end; the first one is not done, except while
-//! its change is being stored.
+//! Invariants: `records` has one entry for each record below `end` from the first one on that is not done, in the order of
+//! their offsets. An offset between them without an entry is a gap: the log has no record there. A gap counts as done,
+//! and takes no memory and none of the group's locks.
 
 use std::collections::{BTreeMap, VecDeque};
-use std::ops::RangeInclusive;
+use std::ops::{Range, RangeInclusive};
 use std::sync::Arc;
 
 use types::ErrorCode;
 
 use super::acknowledgement::{Acknowledgement, AcknowledgementBatch};
 use super::dead_letter::{ArchivedCounts, Cause, DeadLetter};
-use super::delivery::{Portion, Record, State};
-use super::state::{Progress, StateBatch, StateWrite, joined};
+use super::delivery::{Portion, Record, State, gap, is_gap};
+use super::state::{Progress, StateBatch, StateWrite, flattened, joined};
 use crate::clock::MonotonicMs;
 use crate::planted::{self, Bug};
 
@@ -37,7 +38,7 @@ pub struct InFlightLimits {
 }
 
 /// More records than any limit allows. A damaged record must not fill the memory.
-const STORED_MAX: i64 = 20_000;
+const STORED_MAX: usize = 20_000;
 
 /// Consecutive records that a member got.
 #[derive(Copy, Clone, Debug, PartialEq, Eq)]
@@ -75,8 +76,9 @@ pub struct ChangeId(u64);
 #[derive(Debug)]
 pub struct InFlight {
     limits: InFlightLimits,
-    start: i64,
     records: VecDeque<Record>,
+    /// The first offset that the group has not fetched yet.
+    end: i64,
     /// The offsets of each change that is not stored yet.
     changes: BTreeMap<ChangeId, Vec<i64>>,
     last_change: u64,
@@ -88,34 +90,32 @@ pub struct InFlight {
 impl InFlight {
     /// Continues after a change of the leader. The attempts that were under way are forgotten.
     pub fn new(progress: &Progress, limits: InFlightLimits) -> InFlight {
-        let start = progress.start_offset;
-        let mut records: VecDeque<Record> = VecDeque::new();
-        for batch in &progress.batches {
-            let first = batch.first_offset.max(start);
-            let last = batch.last_offset.min(start.saturating_add(STORED_MAX));
-            for offset in first..=last {
-                let at = usize::try_from(offset - start).unwrap_or(0);
-                while records.len() <= at {
-                    records.push_back(Record::NEW);
-                }
-                if let Some(record) = records.get_mut(at) {
-                    *record = Record::restored(batch, limits.delivery_count);
-                }
+        let mut in_flight = InFlight {
+            limits,
+            records: VecDeque::new(),
+            end: progress.start_offset,
+            changes: BTreeMap::new(),
+            last_change: 0,
+            dead_letters: Vec::new(),
+            archived: ArchivedCounts::default(),
+        };
+        // Kafka's snapshots may have overlapping batches, in any order.
+        for batch in flattened(&progress.batches) {
+            if !in_flight.extend_to(batch.first_offset, STORED_MAX) {
+                break;
+            }
+            let behind = batch.last_offset.saturating_add(1);
+            if is_gap(&batch) {
+                in_flight.end = in_flight.end.max(behind);
+            }
+            while in_flight.end < behind && in_flight.records.len() < STORED_MAX {
+                let record = Record::restored(in_flight.end, &batch, limits.delivery_count);
+                in_flight.records.push_back(record);
+                in_flight.end += 1;
             }
         }
         // The former leader may have written some of them. Twice is better than never.
-        let archiving = (start..).zip(&records);
-        let dead_letters = archiving.filter_map(|(offset, record)| dead_letter(offset, record));
-        let dead_letters = dead_letters.collect();
-        let mut in_flight = InFlight {
-            limits,
-            start,
-            records,
-            changes: BTreeMap::new(),
-            last_change: 0,
-            dead_letters,
-            archived: ArchivedCounts::default(),
-        };
+        in_flight.dead_letters = in_flight.records.iter().filter_map(dead_letter).collect();
         in_flight.drop_done();
         in_flight
     }
@@ -125,20 +125,57 @@ impl InFlight {
     }
 
     pub fn start(&self) -> i64 {
-        self.start
+        self.records.front().map_or(self.end, |record| record.offset)
     }
 
-    fn end(&self) -> i64 {
-        self.start + self.records.len() as i64
+    /// Index of the first record at or after `offset`.
+    fn position(&self, offset: i64) -> usize {
+        self.records.partition_point(|record| record.offset < offset)
+    }
+
+    /// Adds the records below `offset`, up to `count_max` records in all. Returns whether it has reached the offset.
+    fn extend_to(&mut self, offset: i64, count_max: usize) -> bool {
+        while self.end < offset && self.records.len() < count_max {
+            self.records.push_back(Record::new(self.end));
+            self.end += 1;
+        }
+        self.end >= offset
     }
 
     /// Where the next member has to read. `None` while as many records are locked as the group may have.
     pub fn next_fetch_offset(&self) -> Option<i64> {
-        match self.records.iter().position(Record::is_available) {
-            Some(at) => Some(self.start + at as i64),
-            None if self.records.len() < self.limits.records => Some(self.end()),
+        match self.records.iter().find(|record| record.is_available()) {
+            Some(record) => Some(record.offset),
+            None if self.records.len() < self.limits.records => Some(self.end),
             None => None,
         }
+    }
+
+    /// Notes offsets at which the log has no records, in ascending order. Members never get them. Records that were
+    /// released and then removed by compaction are among them.
+    pub fn pass_gaps(&mut self, gaps: &[Range<i64>]) {
+        if gaps.is_empty() {
+            return;
+        }
+        let is_missing = |offset: i64| {
+            let next = gaps.get(gaps.partition_point(|gap| gap.end <= offset));
+            next.is_some_and(|gap| gap.contains(&offset))
+        };
+        self.records
+            .retain(|record| !(record.is_available() && is_missing(record.offset)));
+        self.drop_done();
+        for gap in gaps {
+            if !self.extend_to(gap.start, self.limits.records) {
+                break;
+            }
+            self.end = self.end.max(gap.end);
+        }
+    }
+
+    /// Begins a change that stores only the gaps, for a group that has no record to acknowledge after them.
+    pub fn store_gaps(&mut self) -> ChangeId {
+        self.last_change += 1;
+        ChangeId(self.last_change)
     }
 
     /// How many records a member can get now, whatever it wants.
@@ -163,18 +200,17 @@ impl InFlight {
         let mut portion: Option<Portion> = None;
         let limit = self.limits.delivery_count;
         let until = now.after_ms(self.limits.lock_ms);
-        for offset in from.max(self.start)..below {
+        for at in self.position(from).. {
             if taken == count {
                 break;
             }
-            let at = usize::try_from(offset - self.start).unwrap_or(usize::MAX);
-            while self.records.len() <= at && self.records.len() < self.limits.records {
-                self.records.push_back(Record::NEW);
+            if at == self.records.len() {
+                self.extend_to(below.min(self.end.saturating_add(1)), self.limits.records);
             }
-            let Some(record) = self.records.get_mut(at) else {
+            let Some(record) = self.records.get_mut(at).filter(|record| record.offset < below) else {
                 break;
             };
-            if !record.is_available() {
+            if record.offset < from || !record.is_available() {
                 continue;
             }
             let portion = portion.get_or_insert_with(|| Portion::of(record, limit));
@@ -187,7 +223,7 @@ impl InFlight {
                 until,
             };
             taken += 1;
-            AcquiredRecords::add(&mut acquired, offset, record.delivery_count);
+            AcquiredRecords::add(&mut acquired, record.offset, record.delivery_count);
         }
         for offset in acquired.iter().flat_map(|got| got.first_offset..=got.last_offset) {
             if let Some(record) = self.record_mut(offset).filter(|record| record.batch_count == 0) {
@@ -239,16 +275,18 @@ impl InFlight {
                 return Err(ErrorCode::InvalidRequest);
             }
             behind = batch.last_offset.saturating_add(1);
-            if batch.last_offset >= self.end() {
+            if batch.last_offset >= self.end {
                 return Err(ErrorCode::InvalidRequest);
             }
-            // Records below the start are done: retention has deleted them, for example.
-            for offset in batch.first_offset.max(self.start)..=batch.last_offset {
+            // Offsets without an entry are done: retention or compaction has deleted their records, for example.
+            for record in self
+                .records
+                .range(self.position(batch.first_offset)..self.position(behind))
+            {
+                let offset = record.offset;
                 let which = usize::try_from(offset - batch.first_offset).unwrap_or(0);
                 let kind = batch.types.get(which).or(batch.types.first()).copied();
                 let kind = kind.ok_or(ErrorCode::InvalidRequest)?;
-                let at = usize::try_from(offset - self.start).unwrap_or(usize::MAX);
-                let record = self.records.get(at).ok_or(ErrorCode::InvalidRecordState)?;
                 let is_held = matches!(&record.state, State::Acquired { by, .. }
                     if **by == *member || planted::is(Bug::LateAcknowledgementCounts));
                 if !is_held || record.next.is_some() {
@@ -298,14 +336,14 @@ impl InFlight {
     }
 
     fn release(&mut self, is_wanted: impl Fn(&str, MonotonicMs) -> bool) -> Option<ChangeId> {
-        let records = (self.start..).zip(&self.records);
+        let records = self.records.iter();
         let decided = records
-            .filter(|(_, record)| {
+            .filter(|record| {
                 let is_wanted =
                     matches!(&record.state, State::Acquired { by, until } if is_wanted(by, *until));
                 is_wanted && record.next.is_none()
             })
-            .map(|(offset, record)| (offset, self.released(record)))
+            .map(|record| (record.offset, self.released(record)))
             .collect();
         self.begin(decided)
     }
@@ -343,27 +381,26 @@ impl InFlight {
     }
 
     fn record_mut(&mut self, offset: i64) -> Option<&mut Record> {
-        let at = usize::try_from(offset.checked_sub(self.start)?).ok()?;
-        self.records.get_mut(at)
+        let at = self.position(offset);
+        self.records.get_mut(at).filter(|record| record.offset == offset)
     }
 
     /// What to store for a change. Records that members have count as available, without the attempt under way.
     pub fn write(&self, change: ChangeId, epochs: (i32, i32)) -> StateWrite {
         let of_change = self.changes.get(&change).map_or(&[][..], Vec::as_slice);
-        let mut start_offset = self.start;
         let mut batches: Vec<StateBatch> = Vec::new();
-        let mut delivery_complete_count = 0;
-        for (offset, record) in (self.start..).zip(&self.records) {
+        let mut complete_count = 0;
+        for record in &self.records {
+            let offset = record.offset;
             let next = record
                 .next
                 .as_ref()
                 .filter(|_| of_change.binary_search(&offset).is_ok());
             let state = next.unwrap_or(&record.state);
-            if state.is_done() && start_offset == offset {
-                start_offset += 1;
+            if state.is_done() && batches.is_empty() {
                 continue;
             }
-            delivery_complete_count += i32::from(state.is_done());
+            complete_count += add_gap(&mut batches, offset) + i64::from(state.is_done());
             let (delivery_state, delivery_count) = record.stored(state);
             batches.push(StateBatch {
                 first_offset: offset,
@@ -372,11 +409,12 @@ impl InFlight {
                 delivery_count,
             });
         }
+        complete_count += add_gap(&mut batches, self.end);
         StateWrite {
             state_epoch: epochs.0,
             leader_epoch: epochs.1,
-            start_offset,
-            delivery_complete_count,
+            start_offset: batches.first().map_or(self.end, |first| first.first_offset),
+            delivery_complete_count: i32::try_from(complete_count).unwrap_or(i32::MAX),
             batches: joined(batches),
         }
     }
@@ -395,7 +433,7 @@ impl InFlight {
                     _ => None,
                 };
                 record.state = next;
-                let dead = dead_letter(offset, record);
+                let dead = dead_letter(record);
                 self.dead_letters.extend(dead);
                 self.archived.add(given_up);
             }
@@ -416,19 +454,14 @@ impl InFlight {
     fn drop_done(&mut self) {
         while self.records.front().is_some_and(|record| record.state.is_done()) {
             self.records.pop_front();
-            self.start += 1;
         }
     }
 
     /// Starts at `offset`, unless the group has passed it: the log has no earlier records any more.
     pub fn advance_to(&mut self, offset: i64) {
-        while self.start < offset {
-            if self.records.pop_front().is_none() {
-                self.start = offset;
-                break;
-            }
-            self.start += 1;
-        }
+        let deleted = self.position(offset);
+        self.records.drain(..deleted);
+        self.end = self.end.max(offset);
         self.drop_done();
     }
 
@@ -494,12 +527,21 @@ impl InFlight {
     }
 }
 
-fn dead_letter(offset: i64, record: &Record) -> Option<DeadLetter> {
+/// Adds the gap between the last batch and `offset`, if there is one. Returns its length.
+fn add_gap(batches: &mut Vec<StateBatch>, offset: i64) -> i64 {
+    let first = batches.last().map_or(offset, |last| last.last_offset + 1);
+    if first < offset {
+        batches.push(gap(first..offset));
+    }
+    offset - first
+}
+
+fn dead_letter(record: &Record) -> Option<DeadLetter> {
     let State::Archiving(cause) = record.state else {
         return None;
     };
     Some(DeadLetter {
-        offset,
+        offset: record.offset,
         delivery_count: record.delivery_count,
         cause,
     })

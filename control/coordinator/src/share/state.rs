@@ -1,5 +1,6 @@
 //! What is stored of a share group's progress on one partition.
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 
@@ -54,16 +55,11 @@ impl Progress {
     pub(super) fn after(&self, write: &StateWrite) -> Progress {
         // The leader may not know that its last write was stored.
         let start_offset = write.start_offset.max(self.start_offset);
-        let mut batches = self.batches.clone();
-        for new in &write.batches {
-            batches = batches.into_iter().flat_map(|old| without(old, new)).collect();
-            batches.push(*new);
-        }
+        let mut batches = flattened(self.batches.iter().chain(&write.batches));
         batches.retain(|batch| batch.last_offset >= start_offset);
         for batch in &mut batches {
             batch.first_offset = batch.first_offset.max(start_offset);
         }
-        batches.sort_by_key(|batch| batch.first_offset);
         Progress {
             state_epoch: self.state_epoch,
             leader_epoch: write.leader_epoch,
@@ -72,6 +68,25 @@ impl Progress {
             batches: joined(batches),
         }
     }
+}
+
+/// Sorts batches by their offsets. Later ones replace the parts of earlier ones that they cover. On a compacted topic
+/// there are thousands, so a batch is compared only with those that it overlaps.
+pub(super) fn flattened<'a>(batches: impl IntoIterator<Item = &'a StateBatch>) -> Vec<StateBatch> {
+    let mut by_first: BTreeMap<i64, StateBatch> = BTreeMap::new();
+    let is_valid = |batch: &&StateBatch| {
+        (0..=batch.last_offset).contains(&batch.first_offset) && batch.last_offset < i64::MAX
+    };
+    for new in batches.into_iter().filter(is_valid) {
+        while let Some((_, &old)) = by_first.range(..=new.last_offset).next_back()
+            && old.last_offset >= new.first_offset
+        {
+            by_first.remove(&old.first_offset);
+            by_first.extend(without(old, new).map(|part| (part.first_offset, part)));
+        }
+        by_first.insert(new.first_offset, *new);
+    }
+    by_first.into_values().collect()
 }
 
 /// The parts of `old` that `new` does not cover.

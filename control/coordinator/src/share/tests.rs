@@ -480,3 +480,69 @@ fn archived_records_are_counted_by_cause_once_they_are_stored() {
     assert_eq!(in_flight.take_archived(), expected);
     assert_eq!(in_flight.take_archived(), ArchivedCounts::default());
 }
+
+fn offsets(acquired: &[AcquiredRecords]) -> Vec<(i64, i64)> {
+    acquired
+        .iter()
+        .map(|got| (got.first_offset, got.last_offset))
+        .collect()
+}
+
+/// Breaks in production: a group needs hours for the few records of a compacted topic.
+#[test]
+fn gaps_take_no_locks() {
+    let (a, now) = (member("a"), MonotonicMs(0));
+    let mut in_flight = started_at(0);
+    in_flight.pass_gaps(&[0..5_000, 5_001..300_000, 300_002..900_000]);
+    let acquired = in_flight.acquire(now, &a, 0, 900_500, usize::MAX);
+    assert_eq!(
+        offsets(&acquired),
+        [(5_000, 5_000), (300_000, 300_001), (900_000, 900_096)]
+    );
+    assert_eq!(
+        (in_flight.locked_count(), in_flight.next_fetch_offset()),
+        (100, None)
+    );
+
+    // the first record is still being worked on when the leader changes
+    let change = in_flight.acknowledge(now, "a", &[acks(300_000, 900_096, Acknowledgement::Accept)]);
+    let write = stored(&mut in_flight, change.unwrap());
+    assert_eq!(
+        (write.start_offset, write.delivery_complete_count),
+        (5_000, 895_096)
+    );
+    let mut successor = InFlight::new(&progress(0, &[]).after(&write), LIMITS);
+    let acquired = successor.acquire(now, &a, 5_000, 900_500, usize::MAX);
+    assert_eq!(offsets(&acquired), [(5_000, 5_000)]);
+    let change = successor.acknowledge(now, "a", &[acks(5_000, 5_000, Acknowledgement::Accept)]);
+    assert_eq!(stored(&mut successor, change.unwrap()).start_offset, 900_097);
+}
+
+/// Breaks in production: records before a gap are lost because the group had no locks left for them.
+#[test]
+fn a_gap_is_not_passed_before_the_records_in_front_of_it() {
+    let mut in_flight = started_at(0);
+    in_flight.pass_gaps(&[150..1_000, 1_001..2_000]);
+    let acquired = in_flight.acquire(MonotonicMs(0), &member("a"), 0, 2_001, usize::MAX);
+    assert_eq!(offsets(&acquired), [(0, 99)]);
+    let change = in_flight.acknowledge(MonotonicMs(0), "a", &[acks(0, 99, Acknowledgement::Accept)]);
+    assert_eq!(stored(&mut in_flight, change.unwrap()).start_offset, 100);
+    assert_eq!(in_flight.next_fetch_offset(), Some(100));
+}
+
+/// Breaks in production: a group waits for ever for a released record that compaction has removed.
+#[test]
+fn compaction_ends_released_records_but_not_locked_ones() {
+    let mut in_flight = started_at(0);
+    in_flight.acquire(MonotonicMs(0), &member("a"), 0, 4, usize::MAX);
+    let change = in_flight.acknowledge(MonotonicMs(0), "a", &[acks(0, 1, Acknowledgement::Release)]);
+    stored(&mut in_flight, change.unwrap());
+    in_flight.pass_gaps(&[0..3, 3..10]);
+    assert_eq!(
+        (in_flight.locked_count(), in_flight.next_fetch_offset()),
+        (2, Some(10))
+    );
+    let change = in_flight.store_gaps();
+    let write = stored(&mut in_flight, Some(change));
+    assert_eq!((write.start_offset, write.delivery_complete_count), (2, 6));
+}
