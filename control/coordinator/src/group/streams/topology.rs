@@ -70,15 +70,21 @@ struct Counts<'a> {
 
 impl<'a> Counts<'a> {
     fn of(topology: &'a Topology, image: &ClusterImage) -> Result<Counts<'a>, Blocked> {
+        Counts::following(topology, given(topology, image)?)
+    }
+
+    fn following(topology: &'a Topology, given: BTreeMap<&'a str, i32>) -> Result<Counts<'a>, Blocked> {
         let mut counts = Counts {
-            given: given(topology, image)?,
+            given,
             derived: BTreeMap::new(),
         };
         counts.derive(topology);
-        for subtopology in &topology.subtopologies {
-            for group in copartitioned(subtopology) {
-                counts.copartition(&group)?;
-            }
+        counts.copartition_all(topology)?;
+        let mut subtopologies = topology.subtopologies.iter();
+        if subtopologies.any(|subtopology| counts.task_count(subtopology).is_none()) {
+            counts.derived.clear();
+            counts.derive_in_circles(topology);
+            counts.copartition_all(topology)?;
         }
         for subtopology in &topology.subtopologies {
             let Some(count) = counts.task_count(subtopology) else {
@@ -132,6 +138,32 @@ impl<'a> Counts<'a> {
                 return;
             }
         }
+    }
+
+    /// The two subtopologies of a foreign-key join read each other's output, so neither knows all its inputs first. As in
+    /// Kafka, a repartition topic then follows the known inputs of its first writer that has any.
+    fn derive_in_circles(&mut self, topology: &'a Topology) {
+        loop {
+            let before = self.derived.len();
+            for subtopology in &topology.subtopologies {
+                let Some(count) = subtopology.inputs().filter_map(|topic| self.get(topic)).max() else {
+                    continue;
+                };
+                for sink in &subtopology.repartition_sink_topics {
+                    if self.get(sink).is_none() {
+                        self.derived.insert(sink, count);
+                    }
+                }
+            }
+            if self.derived.len() == before {
+                return;
+            }
+        }
+    }
+
+    fn copartition_all(&mut self, topology: &'a Topology) -> Result<(), Blocked> {
+        let mut groups = topology.subtopologies.iter().flat_map(copartitioned);
+        groups.try_for_each(|group| self.copartition(&group))
     }
 
     /// Topics that are joined need the same number of partitions. Those with a derived number follow the others, or the
@@ -239,17 +271,7 @@ mod tests {
     use super::*;
 
     fn counts<'a>(given: &[(&'a str, i32)], topology: &'a Topology) -> Result<Counts<'a>, Blocked> {
-        let mut counts = Counts {
-            given: given.iter().copied().collect(),
-            derived: BTreeMap::new(),
-        };
-        counts.derive(topology);
-        for subtopology in &topology.subtopologies {
-            for group in copartitioned(subtopology) {
-                counts.copartition(&group)?;
-            }
-        }
-        Ok(counts)
+        Counts::following(topology, given.iter().copied().collect())
     }
 
     fn joining(source: &str) -> Topology {
@@ -295,6 +317,53 @@ mod tests {
         let given = [("orders", 12), ("customers", 6), ("by-customer", 4)];
         let refused = counts(&given, &topology).err();
         let status = refused.map(|blocked| blocked.status);
+        assert_eq!(status, Some(StreamsStatus::IncorrectlyPartitionedTopics));
+    }
+
+    /// A subtopology that reads one repartition topic, and joins it with its source topic if it has one.
+    fn step(source: Option<&str>, reads: &str, writes: &[&str]) -> Subtopology {
+        let joined = source.map(|_| crate::group::record::CopartitionGroup {
+            source_topics: vec![0],
+            repartition_source_topics: vec![0],
+            ..Default::default()
+        });
+        Subtopology {
+            id: reads.into(),
+            source_topics: source.into_iter().map(String::from).collect(),
+            repartition_source_topics: vec![StreamsTopic {
+                name: reads.into(),
+                ..StreamsTopic::default()
+            }],
+            repartition_sink_topics: writes.iter().copied().map(String::from).collect(),
+            copartition_groups: joined.into_iter().collect(),
+            ..Subtopology::default()
+        }
+    }
+
+    /// Breaks in production: an application that groups the result of a foreign-key join never starts.
+    #[test]
+    fn topics_after_a_foreign_key_join_get_their_partitions() {
+        let topology = Topology {
+            epoch: 0,
+            subtopologies: vec![
+                step(None, "totals", &[]),
+                step(Some("orders"), "answers", &["asks", "counts"]),
+                step(Some("customers"), "asks", &["answers"]),
+                step(None, "counts", &["totals"]),
+            ],
+        };
+        let counts = counts(&[("orders", 4), ("customers", 6)], &topology).unwrap();
+        let found = ["asks", "answers", "counts", "totals"].map(|topic| counts.get(topic));
+        assert_eq!(found, [6, 4, 4, 4].map(Some));
+    }
+
+    #[test]
+    fn a_circle_without_a_source_is_blocked() {
+        let topology = Topology {
+            epoch: 0,
+            subtopologies: vec![step(None, "a", &["b"]), step(None, "b", &["a"])],
+        };
+        let status = counts(&[], &topology).err().map(|blocked| blocked.status);
         assert_eq!(status, Some(StreamsStatus::IncorrectlyPartitionedTopics));
     }
 }
