@@ -4,6 +4,7 @@
 //! The coordinators have the offsets, and the leaders of the partitions the high watermarks. This module asks both and
 //! joins the results. Partitions without a replica on this broker cost one request to each of their leaders.
 
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::rc::Rc;
 use std::time::Duration;
@@ -12,7 +13,7 @@ use coordinator::share::Progress;
 use types::{BrokerId, PartitionId};
 
 use super::scrape::everywhere;
-use crate::metrics::{GROUPS_MAX, Snapshot};
+use crate::metrics::{GROUPS_MAX, IDLE_SHARE_GROUPS_MAX, Snapshot};
 use crate::shard::{Router, Shard, ShardGone, ShardId, join_all};
 use crate::shares;
 
@@ -25,6 +26,8 @@ struct Groups {
     states: Vec<(String, u64)>,
     /// Number of members by group id, of at most [`GROUPS_MAX`] groups.
     members: Vec<(String, usize)>,
+    /// Share groups without members, at most [`IDLE_SHARE_GROUPS_MAX`]. They are not in `members`.
+    idle: Vec<String>,
     committed: Vec<Committed>,
 }
 
@@ -44,6 +47,7 @@ impl Committed {
 pub async fn collect(main: &Router, out: &mut Snapshot) -> Result<(), ShardGone> {
     let mut states: BTreeMap<String, u64> = BTreeMap::new();
     let mut members: BTreeMap<String, usize> = BTreeMap::new();
+    let mut idle = BTreeSet::new();
     let mut committed = Vec::new();
     for part in join_all(everywhere(main, groups)).await {
         let part = part?;
@@ -51,12 +55,17 @@ pub async fn collect(main: &Router, out: &mut Snapshot) -> Result<(), ShardGone>
             *states.entry(state).or_default() += count;
         }
         members.extend(part.members);
+        idle.extend(part.idle);
         committed.extend(part.committed);
     }
     for (state, count) in states {
         out.gauge("groups", "Groups, by state.", &[("state", &state)], count as f64);
     }
-    for (group, count) in members.into_iter().take(GROUPS_MAX) {
+    let idle = idle
+        .into_iter()
+        .take(IDLE_SHARE_GROUPS_MAX)
+        .map(|group| (group, 0));
+    for (group, count) in members.into_iter().chain(idle).take(GROUPS_MAX) {
         out.gauge(
             "group_members",
             "Members of a group.",
@@ -100,7 +109,12 @@ pub async fn collect(main: &Router, out: &mut Snapshot) -> Result<(), ShardGone>
         *sum = sum.zip(lag).map(|(sum, lag)| sum + lag);
     }
     let lags = lags.into_iter().filter_map(|(key, lag)| Some((key, lag?)));
-    for ((group, topic), lag) in lags.take(GROUPS_MAX) {
+    let mut lags: Vec<_> = lags.collect();
+    if lags.len() > GROUPS_MAX {
+        // Groups that have finished their work must not hide those that are behind.
+        lags.sort_by_key(|(_, lag)| Reverse(*lag));
+    }
+    for ((group, topic), lag) in lags.into_iter().take(GROUPS_MAX) {
         let labels = [("group", group.as_str()), ("topic", topic.as_str())];
         out.gauge(
             "group_lag",
@@ -120,11 +134,15 @@ async fn groups(shard: Rc<Shard>) -> Groups {
             found
                 .states
                 .extend(states.map(|(state, count)| (state.to_string(), count as u64)));
-            let room = GROUPS_MAX.saturating_sub(found.members.len());
-            let members = coordinator.member_counts().take(room);
-            found
-                .members
-                .extend(members.map(|(group, count)| (group.to_owned(), count)));
+            for (group, count) in coordinator.member_counts() {
+                if count == 0 && coordinator.is_share_group(group) {
+                    if found.idle.len() < IDLE_SHARE_GROUPS_MAX {
+                        found.idle.push(group.to_owned());
+                    }
+                } else if found.members.len() < GROUPS_MAX {
+                    found.members.push((group.to_owned(), count));
+                }
+            }
             found.committed.extend(coordinator.committed_offsets().map(
                 |(group, topic, partition, offset)| Committed {
                     group: group.to_owned(),

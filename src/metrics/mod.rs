@@ -9,6 +9,8 @@ mod upkeep;
 
 /// Limit on the groups of a broker that have metrics of their own, because a client may create groups in a loop.
 pub const GROUPS_MAX: usize = 10_000;
+/// Limit on the share groups without members among them. Unlike other groups, they never expire.
+pub const IDLE_SHARE_GROUPS_MAX: usize = 1_000;
 
 pub use dead_letters::DeadLetters;
 pub use histogram::Histogram;

@@ -4,8 +4,10 @@ use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::sync::Arc;
+use std::time::Duration;
 
 use coordinator::share::{AcquiredRecords, ArchivedCounts};
+use reactor::Instant;
 
 use crate::metrics::GROUPS_MAX;
 
@@ -14,6 +16,8 @@ use crate::metrics::GROUPS_MAX;
 pub struct GroupCounters {
     redelivered: Cell<u64>,
     archived: Cell<ArchivedCounts>,
+    /// The first scrape that found the group unused.
+    unused_since: Cell<Option<Instant>>,
 }
 
 impl GroupCounters {
@@ -36,6 +40,8 @@ pub struct GroupUsage {
     pub in_flight: u64,
     pub redelivered: u64,
     pub archived: ArchivedCounts,
+    /// Time since the group has stopped to work here. `None` while it works.
+    pub unused_for: Option<Duration>,
 }
 
 impl GroupUsage {
@@ -43,6 +49,7 @@ impl GroupUsage {
         self.in_flight += other.in_flight;
         self.redelivered += other.redelivered;
         self.archived += other.archived;
+        self.unused_for = self.unused_for.min(other.unused_for);
     }
 }
 
@@ -55,6 +62,7 @@ impl Counters {
     pub fn of(&self, group: &Arc<str>) -> Rc<GroupCounters> {
         let mut groups = self.0.borrow_mut();
         if let Some(found) = groups.get(group) {
+            found.unused_since.set(None);
             return found.clone();
         }
         let counters = Rc::new(GroupCounters::default());
@@ -67,13 +75,17 @@ impl Counters {
         counters
     }
 
-    pub fn usage(&self) -> BTreeMap<Arc<str>, GroupUsage> {
+    pub fn usage(&self, now: Instant) -> BTreeMap<Arc<str>, GroupUsage> {
         let groups = self.0.borrow();
         let usage = groups.iter().map(|(group, counters)| {
+            let is_unused = Rc::strong_count(counters) == 1;
+            let unused_since = is_unused.then(|| counters.unused_since.get().unwrap_or(now));
+            counters.unused_since.set(unused_since);
             let usage = GroupUsage {
                 in_flight: 0,
                 redelivered: counters.redelivered.get(),
                 archived: counters.archived.get(),
+                unused_for: unused_since.map(|since| now.saturating_since(since)),
             };
             (group.clone(), usage)
         });
@@ -97,8 +109,24 @@ mod tests {
             rejected: 3,
             delivery_limit: 0,
         });
-        let usage = counters.usage();
+        let usage = counters.usage(Instant::default());
         assert!(usage.len() <= GROUPS_MAX, "{}", usage.len());
         assert_eq!(usage.get("in use").unwrap().archived.rejected, 3);
+    }
+
+    /// Breaks in production: the metrics of a group vanish before any scrape has seen them, or while it works.
+    #[test]
+    fn a_group_is_unused_from_the_first_scrape_after_its_work() {
+        let (counters, group) = (Counters::default(), Arc::from("job"));
+        let unused_for = |seconds| {
+            let usage = counters.usage(Instant::default() + Duration::from_secs(seconds));
+            usage["job"].unused_for.map(|time| time.as_secs())
+        };
+        let working = counters.of(&group);
+        assert_eq!(unused_for(0), None);
+        drop(working);
+        assert_eq!([unused_for(100), unused_for(160)], [Some(0), Some(60)]);
+        counters.of(&group);
+        assert_eq!(unused_for(200), Some(0));
     }
 }

@@ -222,7 +222,7 @@ impl SharePartitions {
     /// What each group did with its records on this shard, and how many its members have now.
     pub fn usage(&self, shard: &Shard) -> Vec<(Arc<str>, GroupUsage)> {
         let image = shard.image();
-        let mut usage = self.counters.usage();
+        let mut usage = self.counters.usage(reactor::now());
         for (key, share) in self.known.borrow().iter() {
             let partition = image.partition(key.topic_id, PartitionId(key.partition));
             // Another leader may deliver the same records already.

@@ -6,6 +6,7 @@ use types::{Offset, Timestamp};
 
 use super::coordinator::GroupCoordinator;
 use super::rebalance_history::Cause;
+use super::record::GroupKind;
 
 /// Number of events since the coordinator was created.
 #[derive(Copy, Clone, Debug, Default, PartialEq, Eq)]
@@ -89,6 +90,12 @@ impl GroupCoordinator {
         let classic = classic.map(|(id, group)| (&**id, group.members().len()));
         let modern = self.modern.iter();
         classic.chain(modern.map(|(id, group)| (&**id, group.state.members().len())))
+    }
+
+    pub fn is_share_group(&self, id: &str) -> bool {
+        self.modern
+            .get(id)
+            .is_some_and(|group| group.state.kind == GroupKind::Share)
     }
 
     /// Every committed offset as (group, topic, partition, offset), to compute the lag.
