@@ -92,16 +92,20 @@ async fn describe(shard: Rc<Shard>, mut call: Call) -> Outcome {
             ..DescribedShareGroupOffsets::default()
         };
         let known = match begun(&shard, &call, &id, SharePartitionsChange::None).await? {
-            Ok(known) => known.partitions,
+            Ok(known) => Some(known.partitions),
+            // As in Kafka, a group that does not exist has no offsets, and that is no error.
+            Err(ErrorCode::GroupIdNotFound | ErrorCode::InvalidGroupId) => None,
             Err(code) => {
                 answer.error_code = code.code();
                 groups.push(answer);
                 continue;
             }
         };
+        let existing = known.is_some().then_some(id.as_str());
         let image = shard.image();
         let asked: Vec<(Uuid, String, Vec<i32>)> = match group.topics {
             None => known
+                .unwrap_or_default()
                 .into_iter()
                 .filter(|(topic, (name, _))| {
                     image.topic(*topic).is_some() && call.context.may_see(ResourceType::Topic, name)
@@ -121,7 +125,7 @@ async fn describe(shard: Rc<Shard>, mut call: Call) -> Outcome {
         for (topic_id, name, indexes) in asked {
             let mut partitions = Vec::with_capacity(indexes.len());
             for index in indexes {
-                partitions.push(described(&shard, &call, &id, (topic_id, &name), index).await);
+                partitions.push(described(&shard, &call, existing, (topic_id, &name), index).await);
             }
             answer.topics.push(DescribedShareTopic {
                 topic_name: text(name),
@@ -137,10 +141,11 @@ async fn describe(shard: Rc<Shard>, mut call: Call) -> Outcome {
     })
 }
 
+/// `group` is `None` if the group does not exist.
 async fn described(
     shard: &Rc<Shard>,
     call: &Call,
-    group: &str,
+    group: Option<&str>,
     (topic_id, name): (Uuid, &str),
     index: i32,
 ) -> DescribedSharePartition {
@@ -154,6 +159,9 @@ async fn described(
     };
     let image = shard.image();
     let found = locate::by_name(&call.context, &image, name);
+    if matches!(found, Err(ErrorCode::UnknownTopicOrPartition)) {
+        return answer; // a missing topic has no offsets either
+    }
     let found =
         found.and_then(|topic| locate::partition(topic, index).ok_or(ErrorCode::UnknownTopicOrPartition));
     let partition = match found {
@@ -164,6 +172,7 @@ async fn described(
         }
     };
     answer.leader_epoch = partition.leader_epoch.0;
+    let Some(group) = group else { return answer };
     let summary = StateRequest::Summary {
         key: key(group, topic_id, index),
     };

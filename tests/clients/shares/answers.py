@@ -12,6 +12,8 @@ def run(t, broker):
         first_fetch(client)
     with t.case("a share group gets only the records of a compacted topic, in one fetch"), Client(broker) as client:
         compacted(client)
+    with t.case("an unknown share group has no offsets"), Client(broker) as client:
+        unknown_group(client)
 
 
 def group_without_a_name(client):
@@ -57,3 +59,24 @@ def compacted(client):
     wait_until(is_compacted, "compaction", every=0.2)
     member = Member(client, "sparse", topic_id)
     assert member.acquire(max_records=2) == [(0, 0), (6000, 6000)]
+
+
+def start_offsets(client, group, topics):
+    """Asks DescribeShareGroupOffsets for partition 0 of the topics, or for all. Returns the error, and (offset, error) by topic."""
+    asked = array(*(text(topic) + array(numbers("i", 0)) + END for topic in topics)) if topics else NULL
+    answer = client.ask(90, 0, array(text(group) + asked + END))
+    answer.count(), answer.blob()
+    found = {}
+    for _ in range(answer.count()):
+        topic = answer.blob().decode()
+        answer.read(16), answer.count()
+        _, offset, _, error = answer.numbers("iqih")
+        answer.blob(), answer.read(2)
+        found[topic] = (offset, error)
+    return answer.number("h"), found
+
+
+def unknown_group(client):
+    client.new_topic("unread")
+    assert client.coordinated("nobody", lambda: start_offsets(client, "nobody", None)) == (0, {})
+    assert start_offsets(client, "nobody", ["unread", "missing"]) == (0, {"unread": (-1, 0), "missing": (-1, 0)})
