@@ -14,6 +14,7 @@ use super::leave;
 use super::subscription::topic_ids;
 use super::target;
 use crate::group::cluster::Cluster;
+use crate::group::config::MigrationPolicy;
 use crate::group::consumer_protocol::{NamedPartitions, Subscription, encode_assignment};
 use crate::group::coordinator::GroupCoordinator;
 use crate::group::group::CONSUMER_PROTOCOL_TYPE;
@@ -70,7 +71,7 @@ fn admit(
     if group.is_dead {
         return refused(ErrorCode::CoordinatorNotAvailable);
     }
-    if group.state.kind == GroupKind::Share {
+    if group.state.kind != GroupKind::Consumer || out.config.migration_policy == MigrationPolicy::Disabled {
         return refused(ErrorCode::InconsistentGroupProtocol);
     }
     let timeouts = out.config.min_session_timeout_ms..=out.config.max_session_timeout_ms;

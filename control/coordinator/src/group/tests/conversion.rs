@@ -150,6 +150,25 @@ fn the_policy_can_forbid_the_change() {
     );
 }
 
+/// Breaks in production: a group has members of both protocols although its operator has forbidden that.
+#[test]
+fn the_policy_can_keep_classic_members_out() {
+    let mut host = TestHost::with(GroupConfig {
+        migration_policy: MigrationPolicy::Disabled,
+        ..GroupConfig::default()
+    });
+    host.create_topic("orders", 4);
+    let mut new = Consumer::new("new");
+    host.beat(&mut new);
+    host.version = 9;
+    let refused = host.join("");
+    assert_eq!(host.join_error(refused), ErrorCode::InconsistentGroupProtocol);
+    host.consumer_heartbeat(new.leaving());
+    host.version = 9;
+    let admitted = host.join("");
+    assert_eq!(host.join_error(admitted), ErrorCode::MemberIdRequired);
+}
+
 /// Breaks in production: members would be gone from both groups when the log rejects the change.
 #[test]
 fn a_failed_change_restores_the_classic_group() {

@@ -438,3 +438,13 @@ fn instances_know_the_partitions_of_the_others() {
     known.endpoint_information_epoch = answer.endpoint_information_epoch;
     assert_eq!(host.streams_heartbeat(known).partitions_by_user_endpoint, None);
 }
+
+/// Breaks in production: a consumer with the application's id becomes a member, and gets tasks that it cannot run.
+#[test]
+fn a_classic_member_cannot_join_a_running_application() {
+    let mut host = TestHost::with_orders(2);
+    host.run(&mut Instance::new("a"));
+    host.version = 9;
+    let refused = host.join("");
+    assert_eq!(host.join_error(refused), ErrorCode::InconsistentGroupProtocol);
+}
