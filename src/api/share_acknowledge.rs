@@ -10,7 +10,7 @@ use types::{AclOperation, ErrorCode, ResourceType};
 
 use super::Api;
 use crate::coordinators::groups;
-use crate::handling::share_acknowledgements;
+use crate::handling::{share_acknowledgements, share_version};
 use crate::request::{Call, Outcome};
 use crate::shard::Shard;
 use crate::shares::connections;
@@ -33,9 +33,8 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
         ..ShareAcknowledgeResponse::default()
     };
     let epoch = request.share_session_epoch;
-    let checked = call
-        .context
-        .authorize(ResourceType::Group, &key.group)
+    let checked = share_version::check(&shard)
+        .and_then(|()| call.context.authorize(ResourceType::Group, &key.group))
         .and_then(|()| match epoch {
             OPENS => Err(ErrorCode::InvalidShareSessionEpoch),
             epoch => shard

@@ -15,7 +15,7 @@ use uuid::Uuid;
 
 use super::Api;
 use crate::coordinators::groups;
-use crate::handling::{locate, share_acknowledgements};
+use crate::handling::{locate, share_acknowledgements, share_version};
 use crate::request::{Call, Outcome};
 use crate::shard::Shard;
 use crate::shares::connections;
@@ -108,6 +108,7 @@ async fn begin(
     request: &ShareFetchRequest,
     key: &SessionKey,
 ) -> Result<(), ErrorCode> {
+    share_version::check(shard)?;
     call.context.authorize(ResourceType::Group, &key.group)?;
     if key.group.is_empty() || key.member.is_empty() || key.member.chars().count() > MEMBER_ID_CHARS_MAX {
         return Err(ErrorCode::InvalidRequest);

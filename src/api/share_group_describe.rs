@@ -14,6 +14,7 @@ use super::consumer_group_describe::{refused, visible};
 use super::describe_groups::authorized_operations;
 use crate::coordinators::groups;
 use crate::handling::reply::{optional, text, topic_name};
+use crate::handling::share_version;
 use crate::request::{Call, Hangup, Outcome};
 use crate::shard::Shard;
 
@@ -30,6 +31,14 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
     let mut groups = Vec::with_capacity(request.group_ids.len());
     for group_id in request.group_ids {
         let group_id = group_id.to_string();
+        if let Err(code) = share_version::check(&shard) {
+            groups.push(described(refused(
+                group_id,
+                code,
+                Some(share_version::DISABLED.to_owned()),
+            )));
+            continue;
+        }
         let describe = Request::ShareGroupDescribe {
             group_id: group_id.clone(),
         };

@@ -6,12 +6,11 @@ use coordinator::group::{
     ConsumerGroupHeartbeatResponse as Answer, Request, Response, ShareGroupHeartbeatRequest as Heartbeat,
 };
 use kafka_protocol::messages::ShareGroupHeartbeatRequest;
-use metadata::controller::serves_share_groups;
-use types::{AclOperation, ErrorCode, ResourceType};
+use types::{AclOperation, ResourceType};
 
 use super::Api;
 use crate::coordinators::{groups, share_states};
-use crate::handling::assigned_member;
+use crate::handling::{assigned_member, share_version};
 use crate::request::{Call, Hangup, Outcome};
 use crate::shard::Shard;
 
@@ -43,13 +42,8 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
 
 fn asked(shard: &Shard, call: &Call, request: ShareGroupHeartbeatRequest) -> Result<Heartbeat, Answer> {
     let image = shard.image();
-    if !serves_share_groups(&image) {
-        let message = "The cluster does not serve share groups: the level of its feature share.version is 0.";
-        return Err(Answer::refused(
-            ErrorCode::UnsupportedVersion,
-            Some(message.to_owned()),
-        ));
-    }
+    share_version::check(shard)
+        .map_err(|code| Answer::refused(code, Some(share_version::DISABLED.to_owned())))?;
     let group_id = request.group_id.to_string();
     let names = assigned_member::subscribed(call, &group_id, request.subscribed_topic_names)?;
     Ok(Heartbeat {

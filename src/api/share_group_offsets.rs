@@ -25,8 +25,8 @@ use uuid::Uuid;
 
 use super::Api;
 use crate::coordinators::{groups, share_states};
-use crate::handling::locate;
 use crate::handling::reply::text;
+use crate::handling::{locate, share_version};
 use crate::request::{Call, Hangup, Outcome};
 use crate::shard::Shard;
 use crate::shares;
@@ -91,6 +91,12 @@ async fn describe(shard: Rc<Shard>, mut call: Call) -> Outcome {
             group_id: text(id.clone()),
             ..DescribedShareGroupOffsets::default()
         };
+        if let Err(code) = share_version::check(&shard) {
+            answer.error_code = code.code();
+            answer.error_message = Some(text(share_version::DISABLED));
+            groups.push(answer);
+            continue;
+        }
         let known = match begun(&shard, &call, &id, SharePartitionsChange::None).await? {
             Ok(known) => Some(known.partitions),
             // As in Kafka, a group that does not exist has no offsets, and that is no error.
@@ -196,6 +202,10 @@ async fn described(
 
 async fn alter(shard: Rc<Shard>, mut call: Call) -> Outcome {
     let request: AlterShareGroupOffsetsRequest = call.decode()?;
+    if let Err(code) = share_version::check(&shard) {
+        let refused = AlterShareGroupOffsetsResponse::default().with_error_code(code.code());
+        return call.reply(&refused.with_error_message(Some(text(share_version::DISABLED))));
+    }
     if let Err(code) = call.context.authorize(ResourceType::Group, &request.group_id) {
         return call.reply(&AlterShareGroupOffsetsResponse::default().with_error_code(code.code()));
     }
@@ -260,6 +270,10 @@ async fn alter(shard: Rc<Shard>, mut call: Call) -> Outcome {
 
 async fn delete(shard: Rc<Shard>, mut call: Call) -> Outcome {
     let request: DeleteShareGroupOffsetsRequest = call.decode()?;
+    if let Err(code) = share_version::check(&shard) {
+        let refused = DeleteShareGroupOffsetsResponse::default().with_error_code(code.code());
+        return call.reply(&refused.with_error_message(Some(text(share_version::DISABLED))));
+    }
     let id = request.group_id.to_string();
     let image = shard.image();
     let known = match without_members(&shard, &call, &id).await? {

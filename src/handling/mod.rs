@@ -19,4 +19,5 @@ pub mod read_partitions;
 pub mod reply;
 pub mod sasl_token;
 pub mod share_acknowledgements;
+pub mod share_version;
 pub mod token_requests;

@@ -14,6 +14,8 @@ def run(t, broker):
         compacted(client)
     with t.case("an unknown share group has no offsets"), Client(broker) as client:
         unknown_group(client)
+    with t.case("share.version=0 turns off all APIs of share groups"), Client(broker) as client:
+        turned_off(client)
 
 
 def group_without_a_name(client):
@@ -80,3 +82,26 @@ def unknown_group(client):
     client.new_topic("unread")
     assert client.coordinated("nobody", lambda: start_offsets(client, "nobody", None)) == (0, {})
     assert start_offsets(client, "nobody", ["unread", "missing"]) == (0, {"unread": (-1, 0), "missing": (-1, 0)})
+
+
+def turned_off(client):
+    def set_level(level):
+        update = text("share.version") + numbers("hb", level, 1 if level else 2) + END  # an upgrade, or a safe downgrade
+        assert client.ask(57, 1, numbers("i", 30000), array(update), numbers("b", 0)).number("h") == 0
+
+    member = Member(client, "ended", client.new_topic("ended"))
+    assert member.fetch()[0] == 0
+    set_level(0)
+    wait_until(lambda: member.fetch()[0] == 35, "UNSUPPORTED_VERSION")
+    described = client.ask(77, 1, array(text("ended")), numbers("b", 0))
+    described.count()
+    codes = [
+        described.number("h"),
+        client.ask(79, 1, text("ended"), text(member.ID), numbers("i", member.epoch), array()).number("h"),
+        start_offsets(client, "ended", None)[0],
+        client.ask(91, 0, text("ended"), array()).number("h"),
+        client.ask(92, 0, text("ended"), array()).number("h"),
+    ]
+    assert codes == [35] * 5, codes
+    set_level(1)
+    wait_until(lambda: start_offsets(client, "ended", None)[0] == 0, "share groups")
