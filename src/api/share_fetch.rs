@@ -66,13 +66,16 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
         // Acknowledgements that failed are news for the client.
         let has_news = !reads.is_empty() || acknowledged.values().any(|code| !code.is_ok());
         let max_wait_ms = if has_news { 0 } else { request.max_wait_ms };
+        let is_strict = request.share_acquire_mode == STRICT;
+        let batch_size = usize::try_from(request.batch_size).ok();
         let fetch = ShareFetch {
             group: key.group.clone(),
             member: key.member.clone(),
             settings,
             max_bytes: u32::try_from(request.max_bytes).unwrap_or(0).min(limit),
             max_records: usize::try_from(request.max_records).unwrap_or(0),
-            is_strict: request.share_acquire_mode == STRICT,
+            is_strict,
+            batch_size: batch_size.filter(|size| *size > 0 && !is_strict),
             max_wait: Duration::from_millis(u64::try_from(max_wait_ms).unwrap_or(0)),
             min_bytes: request.min_bytes,
             only_loaded: false,

@@ -25,6 +25,8 @@ pub struct ShareFetch {
     pub max_records: usize,
     /// Whether the member gets no more than `max_records`. Otherwise, it gets whole batches.
     pub is_strict: bool,
+    /// Number of records that the member wants to acknowledge together. `None`: it has no wish.
+    pub batch_size: Option<usize>,
     pub max_wait: Duration,
     pub min_bytes: i32,
     /// Leaves out partitions whose progress is not known here yet.
@@ -222,7 +224,10 @@ async fn next_records(
     let mut layout = Layout::default();
     // Other reads stay in the page cache. A topic that was compacted earlier shows by more offsets than bytes.
     let offset_count = slice.next_offset.0 - from.0;
-    if partition.config().cleanup_policy.compact || offset_count > i64::from(slice.bytes) {
+    let may_have_gaps = partition.config().cleanup_policy.compact || offset_count > i64::from(slice.bytes);
+    // Every batch begins within the wanted records, so a size of at least that number splits nothing.
+    let most = wanted.min(usize::try_from(offset_count).unwrap_or(usize::MAX));
+    if may_have_gaps || fetch.batch_size.is_some_and(|size| size < most) {
         slice = fill(slice, &mut layout, from, (wanted, fetch.max_bytes), read)
             .await
             .map_err(unreadable)?;
@@ -323,6 +328,9 @@ fn acquire(
     ShareRead {
         code: ErrorCode::None,
         records: next.slice.pieces,
-        acquired,
+        acquired: match fetch.batch_size {
+            Some(size) => next.layout.split(acquired, size),
+            None => acquired,
+        },
     }
 }

@@ -1,7 +1,8 @@
-//! Finds the offsets of a read at which the log has no records for members.
+//! Finds where the batches of a read begin, and at which offsets the log has no records for members.
 
 use std::ops::Range;
 
+use coordinator::share::AcquiredRecords;
 use engine::batch::{Batch, Batches, MAX_DECOMPRESSED_BYTES};
 
 /// The batches of a read.
@@ -9,6 +10,8 @@ use engine::batch::{Batch, Batches, MAX_DECOMPRESSED_BYTES};
 pub struct Layout {
     /// Offsets whose records compaction has removed, and those of transaction markers. In ascending order.
     pub gaps: Vec<Range<i64>>,
+    /// In ascending order.
+    base_offsets: Vec<i64>,
 }
 
 impl Layout {
@@ -18,7 +21,7 @@ impl Layout {
     /// `None`, and no change, if the offsets do not fit. No checksum covers the base offset of a batch, and a group
     /// never returns to a gap.
     pub fn add(&mut self, bytes: &[u8], read: Range<i64>) -> Option<(i64, usize)> {
-        let mut gaps = Vec::new();
+        let (mut gaps, mut base_offsets) = (Vec::new(), Vec::new());
         let (mut next, mut end) = (read.start, i64::MIN);
         for batch in Batches::new(bytes) {
             let batch = batch.ok()?;
@@ -27,6 +30,7 @@ impl Layout {
                 return None;
             }
             end = offsets.end;
+            base_offsets.push(offsets.start);
             for records in records_of(&batch).unwrap_or_else(|| Vec::from([offsets])) {
                 if next < records.start {
                     gaps.push(next..records.start);
@@ -42,7 +46,35 @@ impl Layout {
         }
         let missing: i64 = gaps.iter().map(|gap| gap.end - gap.start).sum();
         self.gaps.extend(gaps);
+        self.base_offsets.extend(base_offsets);
         Some((end, usize::try_from(end - read.start - missing).unwrap_or(0)))
+    }
+
+    /// Splits records that are delivered for the first time, as Kafka does for `BatchSize` of ShareFetch. A part ends
+    /// with the first batch with which it has `batch_size` records.
+    pub fn split(&self, acquired: Vec<AcquiredRecords>, batch_size: usize) -> Vec<AcquiredRecords> {
+        let size = i64::try_from(batch_size).unwrap_or(i64::MAX).max(1);
+        let mut parts = Vec::with_capacity(acquired.len());
+        for mut rest in acquired {
+            while rest.delivery_count == 1
+                && let Some(base) = self.batch_from(rest.first_offset.saturating_add(size))
+                && base <= rest.last_offset
+            {
+                parts.push(AcquiredRecords {
+                    last_offset: base - 1,
+                    ..rest
+                });
+                rest.first_offset = base;
+            }
+            parts.push(rest);
+        }
+        parts
+    }
+
+    /// The first base offset at or after `offset`.
+    fn batch_from(&self, offset: i64) -> Option<i64> {
+        let at = self.base_offsets.partition_point(|base| *base < offset);
+        self.base_offsets.get(at).copied()
     }
 }
 

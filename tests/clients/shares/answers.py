@@ -16,6 +16,8 @@ def run(t, broker):
         unknown_group(client)
     with t.case("share.version=0 turns off all APIs of share groups"), Client(broker) as client:
         turned_off(client)
+    with t.case("BatchSize splits acquired records between batches"), Client(broker) as client:
+        batch_size(client)
 
 
 def group_without_a_name(client):
@@ -105,3 +107,10 @@ def turned_off(client):
     assert codes == [35] * 5, codes
     set_level(1)
     wait_until(lambda: start_offsets(client, "ended", None)[0] == 0, "share groups")
+
+
+def batch_size(client):
+    topic_id = client.new_topic("split")
+    for count in [3, 3, 12, 2, 3, 1]:
+        assert client.produce("split", 0, batch([record(b"value", index) for index in range(count)]))[0] == 0
+    assert Member(client, "split", topic_id).acquire(batch_size=5) == [(0, 5), (6, 17), (18, 22), (23, 23)]
