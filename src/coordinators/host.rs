@@ -293,6 +293,9 @@ impl<C: Hosted> Host<C> {
                 continue;
             };
             if let Err(fault) = self.partition.commit(end).await {
+                if self.stopped.get() && fault.is_gone() {
+                    return; // its clients have their answers, and the log was closed or deleted afterwards
+                }
                 tracing::error!(topic = C::TOPIC, partition = self.partition.id.partition.0, %fault, "a coordinator's records are not durable: unloading it");
                 self.stop();
                 return;

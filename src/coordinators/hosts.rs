@@ -96,6 +96,9 @@ impl<C: Hosted> Hosts<C> {
             host.await_load(LOAD_PATIENCE).await;
             return Ok(host);
         }
+        if shard.partitions.is_stopping() {
+            return Err(ErrorCode::NotCoordinator); // the log is about to close
+        }
         let failed_at = self.failed_at.borrow().get(&partition_id).copied();
         if failed_at.is_some_and(|failed_at| reactor::now() < failed_at + RELOAD_PAUSE) {
             return Err(ErrorCode::CoordinatorNotAvailable);

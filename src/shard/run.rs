@@ -149,6 +149,12 @@ pub async fn close(shard: Rc<Shard>) -> Vec<Unclean> {
     shard.replication.fetchers.stop();
     shard.partitions.stop();
     shard.partitions.await_queues().await;
+    // Coordinators write without a client, too: for their timers, and for share sessions whose connections have just closed.
+    for partition in shard.partitions.all_opened() {
+        shard
+            .coordinators
+            .unload(&partition.topic, partition.id.partition);
+    }
     let closing = shard.partitions.all_opened().into_iter().map(|partition| async move {
         let truncated = reactor::timeout(TRUNCATION_PATIENCE, partition.truncation_ended()).await;
         if truncated.is_err() {

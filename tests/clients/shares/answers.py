@@ -18,6 +18,8 @@ def run(t, broker):
         turned_off(client)
     with t.case("BatchSize splits acquired records between batches"), Client(broker) as client:
         batch_size(client)
+    with t.case("a broker stops without an error while members have records"):
+        stop_with_members(t)
 
 
 def group_without_a_name(client):
@@ -114,3 +116,18 @@ def batch_size(client):
     for count in [3, 3, 12, 2, 3, 1]:
         assert client.produce("split", 0, batch([record(b"value", index) for index in range(count)]))[0] == 0
     assert Member(client, "split", topic_id).acquire(batch_size=5) == [(0, 5), (6, 17), (18, 22), (23, 23)]
+
+
+def stop_with_members(t):
+    """The sessions release their records half a second after their connections close. Many logs make the stop last that long."""
+    broker = t.broker()
+    with Client(broker) as client:
+        client.new_topic("filler", 100)
+        for partition in range(100):
+            assert client.produce("filler", partition, batch([record(b"")]))[0] == 0
+        for name in "abcdef":
+            topic_id = client.new_topic(name)
+            assert client.produce(name, 0, batch([record(b"")]))[0] == 0
+            Member(client, name, topic_id).acquire()
+        assert broker.stop() == 0
+    assert "ERROR" not in broker.output(), broker.output()
