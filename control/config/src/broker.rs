@@ -54,6 +54,7 @@ pub struct BrokerConfig {
     pub quorum: QuorumTiming,
     pub groups: GroupLimits,
     pub offsets: OffsetsTopic,
+    pub share_state: ShareStateTopic,
     pub transactions: Transactions,
     pub log: LogUpkeep,
     pub journal: JournalLimits,
@@ -211,6 +212,15 @@ pub struct OffsetsTopic {
     pub commit_timeout_ms: u32,
     pub retention_ms: u64,
     pub retention_check_interval_ms: u64,
+}
+
+/// `__share_group_state`
+#[derive(Clone, Debug)]
+pub struct ShareStateTopic {
+    pub partition_count: u32,
+    pub replication_factor: u32,
+    pub min_insync_replicas: u32,
+    pub segment_bytes: u32,
 }
 
 /// Transactions and `__transaction_state`.
@@ -495,6 +505,12 @@ pub(super) fn read(settings: Settings) -> BrokerConfig {
             commit_timeout_ms: reader.count("offsets.commit.timeout.ms"),
             retention_ms: reader.amount("offsets.retention.minutes") * 60_000,
             retention_check_interval_ms: reader.amount("offsets.retention.check.interval.ms"),
+        },
+        share_state: ShareStateTopic {
+            partition_count: reader.count("share.coordinator.state.topic.num.partitions"),
+            replication_factor: reader.count("share.coordinator.state.topic.replication.factor"),
+            min_insync_replicas: reader.count("share.coordinator.state.topic.min.isr"),
+            segment_bytes: reader.count("share.coordinator.state.topic.segment.bytes"),
         },
         transactions: Transactions {
             partition_count: reader.count("transaction.state.log.num.partitions"),

@@ -388,8 +388,8 @@ const FAMILIES: [(&str, &str); 10] = [
     ("remote.", reason::NO_TIERED),
     ("rsm.config.", reason::NO_TIERED),
     ("rlmm.config.", reason::NO_TIERED),
-    ("share.", reason::SHARE_DEFAULTS),
-    ("group.share.", reason::SHARE_DEFAULTS),
+    ("share.", reason::SHARE_TUNING),
+    ("group.share.", reason::SHARE_TUNING),
     ("controller.quorum.", reason::VOTERS_IN_STORE),
     ("zookeeper.", reason::ZOOKEEPER_IN_STORE),
 ];

@@ -50,4 +50,4 @@ pub(crate) const TEST_ONLY: &str = "it exists for tests";
 pub(crate) const DECOMPRESSED: &str = "ringlog.max.decompressed.batch.bytes limits whole batches instead";
 pub(crate) const WARMUP_TASKS: &str = "like Kafka 4.4, the broker assigns no warm-up tasks";
 pub(crate) const ONE_ASSIGNOR: &str = "sticky is the only assignor";
-pub(crate) const SHARE_DEFAULTS: &str = "the topic of share groups always has Kafka's default settings";
+pub(crate) const SHARE_TUNING: &str = "share groups need no threads, buffers or snapshots to be tuned";

@@ -1,6 +1,7 @@
 //! Share groups (KIP-932).
 
-use crate::property::{Owner, Section, boolean, int, string};
+use super::reason;
+use crate::property::{Owner, Section, boolean, int, short, string};
 
 pub(super) const SECTION: Section = Section {
     title: "Share groups (KIP-932)",
@@ -100,6 +101,34 @@ pub(super) const SECTION: Section = Section {
             .default("2000")
             .at_least(1)
             .doc("Maximum number of share sessions."),
+        int("share.coordinator.state.topic.num.partitions")
+            .default("50")
+            .at_least(1)
+            .high()
+            .doc("Partitions of the topic with the progress of share groups, when it is created."),
+        short("share.coordinator.state.topic.replication.factor")
+            .default("3")
+            .at_least(1)
+            .high()
+            .doc("Replicas of the topic with the progress of share groups, when it is created."),
+        short("share.coordinator.state.topic.min.isr")
+            .default("2")
+            .at_least(1)
+            .high()
+            .doc("In-sync replicas that the topic with the progress of share groups needs."),
+        int("share.coordinator.state.topic.segment.bytes")
+            .default("104857600")
+            .at_least(1)
+            .bytes()
+            .high()
+            .doc(
+                "Segment size of the topic with the progress of share groups. Smaller values count as 1 MiB.",
+            ),
+        int("share.coordinator.state.topic.compression.codec")
+            .default("0")
+            .high()
+            .no_effect(reason::OFFSETS_PLAIN)
+            .doc("Codec of the batches with the progress of share groups, by number."),
         boolean("errors.deadletterqueue.auto.create.topics.enable")
             .default("false")
             .cluster_wide()

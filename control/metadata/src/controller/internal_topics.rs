@@ -100,21 +100,23 @@ impl InternalTopic {
             min_insync_replicas: i16::try_from(transactions.min_insync_replicas).ok(),
             configs: configs.map(|(name, value)| (name.to_owned(), value)).into(),
         };
+        let share_state = &config.share_state;
         let configs = [
-            ("cleanup.policy", "compact"),
-            ("compression.type", "uncompressed"),
-            ("segment.bytes", "104857600"),
-            ("unclean.leader.election.enable", "false"),
+            ("cleanup.policy", "compact".to_owned()),
+            ("compression.type", "uncompressed".to_owned()),
+            // With less than the minimum of topics, the topic could never be created.
+            (
+                "segment.bytes",
+                share_state.segment_bytes.max(1 << 20).to_string(),
+            ),
+            ("unclean.leader.election.enable", "false".to_owned()),
         ];
-        // Kafka's defaults of `share.coordinator.state.topic.*`.
         let share_state = InternalTopic {
             name: InternalTopic::SHARE_STATE,
-            partition_count: 50,
-            replication_factor: 3,
-            min_insync_replicas: Some(2),
-            configs: configs
-                .map(|(name, value)| (name.to_owned(), value.to_owned()))
-                .into(),
+            partition_count: i32::try_from(share_state.partition_count).unwrap_or(i32::MAX),
+            replication_factor: i16::try_from(share_state.replication_factor).unwrap_or(i16::MAX),
+            min_insync_replicas: i16::try_from(share_state.min_insync_replicas).ok(),
+            configs: configs.map(|(name, value)| (name.to_owned(), value)).into(),
         };
         let configs = [
             ("cleanup.policy", "delete"),

@@ -295,6 +295,29 @@ fn internal_topics_are_created_on_demand_to_fit_the_cluster() {
 }
 
 #[test]
+fn the_topic_of_share_groups_follows_its_properties() {
+    // An operator who asks for more replicas relies on them.
+    let settings = [
+        "num.partitions=7",
+        "replication.factor=4",
+        "min.isr=3",
+        "segment.bytes=2097152",
+    ];
+    let settings = settings.map(|setting| format!("share.coordinator.state.topic.{setting}"));
+    let mut cluster = Cluster::new(5, &settings.join("\n"));
+    let names = vec!["__share_group_state".to_owned()];
+    let created = match cluster.call(Request::AutoCreateTopics(AutoCreateTopics { names })) {
+        Ok(Response::AutoCreateTopics(results)) => results,
+        other => panic!("{other:?}"),
+    };
+    let topic = created[0].result.as_ref().expect("created");
+    assert_eq!((topic.partition_count, topic.replication_factor), (7, 4));
+    let config = |name| cluster.config(ResourceKind::Topic, "__share_group_state", name);
+    assert_eq!(config("min.insync.replicas"), Some("3"));
+    assert_eq!(config("segment.bytes"), Some("2097152"));
+}
+
+#[test]
 fn topics_are_deleted_by_name_or_id_but_not_by_both() {
     // A deletion is final, so ambiguous requests are rejected.
     let mut cluster = Cluster::new(1, "");
