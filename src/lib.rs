@@ -5,6 +5,7 @@ mod admin;
 mod admission;
 mod api;
 mod audit;
+mod client_metrics;
 mod cluster;
 mod coordinators;
 mod dispatch;

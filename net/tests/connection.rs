@@ -654,8 +654,8 @@ fn the_client_negotiates_and_says_what_is_wrong() {
         let client = broker.client().await;
         assert_eq!(client.version_of::<MetadataRequest>().unwrap(), 13);
         assert_eq!(client.version_of::<ApiVersionsRequest>().unwrap(), 5);
-        let unserved = client.version_of::<kafka_protocol::messages::GetTelemetrySubscriptionsRequest>();
-        assert!(matches!(unserved, Err(ClientError::NotServed { api_key: 71 })));
+        let unserved = client.version_of::<kafka_protocol::messages::ControllerRegistrationRequest>();
+        assert!(matches!(unserved, Err(ClientError::NotServed { api_key: 70 })));
         for version in 0..=5 {
             let answer = client
                 .call_at(version, &ApiVersionsRequest::default())

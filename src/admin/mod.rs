@@ -1,5 +1,5 @@
-//! The admin port: `/metrics`, `/health`, `/ready` and `/groups/GROUP` over HTTP/1.1 or HTTPS, one request
-//! per connection. Open from the start of the process to its end.
+//! The admin port: `/metrics`, `/metrics/clients`, `/health`, `/ready` and `/groups/GROUP` over HTTP/1.1 or HTTPS, one
+//! request per connection. Open from the start of the process to its end.
 
 mod cluster;
 mod followers;
@@ -80,6 +80,16 @@ async fn answer(path: String, life: Rc<Life>) -> Option<Answer> {
             },
             Err(error) => Answer::text(503, format!("{error}\n")),
         }),
+        "/metrics/clients" => {
+            let page = life
+                .running()
+                .map(|running| running.node.client_metrics.page(reactor::now()));
+            Some(Answer {
+                status: 200,
+                content_type: "text/plain; version=0.0.4; charset=utf-8",
+                body: page.unwrap_or_default(),
+            })
+        }
         "/health" => Some(match (life.start(), life.running()) {
             (None, Some(running)) => health(&running.main).await,
             // The process works, so a restart would not help.

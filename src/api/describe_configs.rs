@@ -111,7 +111,14 @@ fn rows(
         Some(ResourceKind::Group) => {
             Ok(view.describe_group(overrides(image, &ConfigResource::group(name)), detail))
         }
-        Some(kind @ (ResourceKind::BrokerLogger | ResourceKind::ClientMetrics)) => Err((
+        Some(ResourceKind::ClientMetrics) if name.is_empty() => Err((
+            ErrorCode::InvalidRequest,
+            "A subscription to client metrics needs a name".to_owned(),
+        )),
+        Some(kind @ ResourceKind::ClientMetrics) => {
+            Ok(view.describe_client_metrics(overrides(image, &ConfigResource::new(kind, name)), detail))
+        }
+        Some(kind @ ResourceKind::BrokerLogger) => Err((
             ErrorCode::InvalidRequest,
             format!("Resource type {} is not served by this broker", kind.name()),
         )),

@@ -30,7 +30,7 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
     if let Err(code) = call.context.authorize_for_cluster() {
         return call.reply(&ListConfigResourcesResponse::default().with_error_code(code.code()));
     }
-    // Version 0 lists client metrics only, and this broker has none.
+    // Version 0 lists client metrics only.
     let asked: Option<Vec<ResourceKind>> = match call.version() {
         0 => Some(vec![ResourceKind::ClientMetrics]),
         _ if request.resource_types.is_empty() => Some(ALL_KINDS.to_vec()),
@@ -63,14 +63,13 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
                     .keys()
                     .for_each(|broker| push(kind, &broker.0.to_string()));
             }
-            ResourceKind::Group => {
-                let groups = image
+            ResourceKind::Group | ResourceKind::ClientMetrics => {
+                let configured = image
                     .configs()
                     .map(|(resource, _)| resource)
                     .filter(|resource| resource.kind == kind);
-                groups.for_each(|group| push(kind, &group.name));
+                configured.for_each(|resource| push(kind, &resource.name));
             }
-            ResourceKind::ClientMetrics => {}
         }
     }
     call.reply(&ListConfigResourcesResponse::default().with_config_resources(resources))

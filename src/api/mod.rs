@@ -81,6 +81,7 @@ mod share_group_state;
 mod streams_group_describe;
 mod streams_group_heartbeat;
 mod sync_group;
+mod telemetry;
 mod txn_offset_commit;
 mod unregister_broker;
 mod update_features;
@@ -116,6 +117,8 @@ pub struct Api {
     pub min_served: i16,
     /// The API is served only if the metadata log is kept there.
     pub log_kept_by: Keeper,
+    /// The API is served only if the broker takes the metrics of clients. Clients use it as soon as it is listed.
+    pub is_telemetry: bool,
     /// Whether requests run in parallel, and whether they may wait.
     pub conduct: Conduct,
     /// Permissions that a client needs, by the type of the resources that the request names.
@@ -140,6 +143,7 @@ impl Api {
             max_version: versions.1,
             min_served: versions.0,
             log_kept_by: Keeper::Any,
+            is_telemetry: false,
             conduct: Conduct {
                 order: Order::Alone,
                 wait: Wait::Short,
@@ -163,6 +167,12 @@ impl Api {
     /// Restricts the API to brokers whose metadata log is kept by `keeper`.
     pub const fn where_kept_by(mut self, keeper: Keeper) -> Api {
         self.log_kept_by = keeper;
+        self
+    }
+
+    /// Restricts the API to brokers that take the metrics of clients.
+    pub const fn of_telemetry(mut self) -> Api {
+        self.is_telemetry = true;
         self
     }
 
@@ -199,6 +209,9 @@ impl Api {
 
     /// Whether a broker with this configuration serves the API.
     pub fn is_served_with(&self, config: &BrokerConfig) -> bool {
+        if self.is_telemetry && config.telemetry_max_bytes.is_none() {
+            return false;
+        }
         match self.log_kept_by {
             Keeper::Any => true,
             Keeper::Brokers => matches!(config.store, StoreUrl::Quorum(_) | StoreUrl::Embedded),
@@ -278,6 +291,8 @@ pub static TABLE: &[&Api] = &[
     &list_transactions::API,
     &consumer_group_heartbeat::API,
     &consumer_group_describe::API,
+    &telemetry::GET_SUBSCRIPTIONS,
+    &telemetry::PUSH,
     &list_config_resources::API,
     &describe_topic_partitions::API,
     &share_group_heartbeat::API,

@@ -218,7 +218,8 @@ fn shown(kind: Option<ResourceKind>, name: &str, sign: &str, value: Option<&str>
         Some(ResourceKind::Topic) => Some(Owner::Topic),
         Some(ResourceKind::Broker) => Some(Owner::Broker),
         Some(ResourceKind::Group) => Some(Owner::Group),
-        Some(ResourceKind::BrokerLogger | ResourceKind::ClientMetrics) | None => None,
+        Some(ResourceKind::ClientMetrics) => Some(Owner::ClientMetrics),
+        Some(ResourceKind::BrokerLogger) | None => None,
     };
     let row = owner.and_then(|owner| config::find(owner, name));
     let value = match row {

@@ -31,6 +31,7 @@ use crate::admin::{self, Life, Running, Stage};
 use crate::admission;
 use crate::admission::RejectionLog;
 use crate::audit;
+use crate::client_metrics::ClientMetrics;
 use crate::cluster::connector::Connector;
 use crate::cluster::control_channel::{self, Protection};
 use crate::cluster::quorum_wire::{Meeting, QuorumApis};
@@ -221,6 +222,7 @@ pub async fn run<G>(
         control_connector,
         secret,
         withheld_cpu: WithheldCpu::default(),
+        client_metrics: ClientMetrics::default(),
         cache_limit: CacheLimit::new(config.journal.cache_bytes, cores.len()),
         config: config.clone(),
     });

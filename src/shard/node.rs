@@ -9,6 +9,7 @@ use metadata::store::ClusterSecret;
 use types::BrokerId;
 
 use crate::admission::{Admissions, RejectionLog};
+use crate::client_metrics::ClientMetrics;
 use crate::cluster::connector::Connector;
 use crate::listeners::Listeners;
 use crate::log_dirs::LogDirs;
@@ -41,4 +42,5 @@ pub struct Node {
     pub control_connector: Connector,
     pub withheld_cpu: WithheldCpu,
     pub cache_limit: CacheLimit,
+    pub client_metrics: ClientMetrics,
 }

@@ -21,6 +21,7 @@ pub enum Resource {
     /// All brokers: the broker resource with the empty name.
     BrokerDefault,
     Group,
+    ClientMetrics,
 }
 
 impl Resource {
@@ -28,6 +29,7 @@ impl Resource {
         match self {
             Resource::Topic => Owner::Topic,
             Resource::Group => Owner::Group,
+            Resource::ClientMetrics => Owner::ClientMetrics,
             Resource::Broker | Resource::BrokerDefault => Owner::Broker,
         }
     }
@@ -139,6 +141,10 @@ impl ConfigView<'_> {
                 check_known(Owner::Topic, "topic", &changed)?;
                 rules::topic(&Reader::of(Owner::Topic, self.layers, new))
             }
+            Resource::ClientMetrics => {
+                check_known(Owner::ClientMetrics, "client metrics", &changed)?;
+                self.metrics_subscription(new).map(drop)
+            }
             Resource::Group => {
                 check_known(Owner::Group, "group", &changed)?;
                 rules::group(
@@ -191,7 +197,7 @@ fn list(
     let row = table::find(resource.owner(), name).filter(|row| row.kind == Kind::List);
     let Some(row) = row else {
         return Err(match resource {
-            Resource::Topic | Resource::Group => ConfigError::NotAList {
+            Resource::Topic | Resource::Group | Resource::ClientMetrics => ConfigError::NotAList {
                 operation,
                 name: name.to_owned(),
             },

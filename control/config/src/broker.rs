@@ -55,6 +55,8 @@ pub struct BrokerConfig {
     pub groups: GroupLimits,
     pub offsets: OffsetsTopic,
     pub share_state: ShareStateTopic,
+    /// Largest push of a client's metrics. `None`: clients cannot push any.
+    pub telemetry_max_bytes: Option<u32>,
     pub transactions: Transactions,
     pub log: LogUpkeep,
     pub journal: JournalLimits,
@@ -506,6 +508,9 @@ pub(super) fn read(settings: Settings) -> BrokerConfig {
             retention_ms: reader.amount("offsets.retention.minutes") * 60_000,
             retention_check_interval_ms: reader.amount("offsets.retention.check.interval.ms"),
         },
+        telemetry_max_bytes: reader
+            .boolean("ringlog.client.metrics.enable")
+            .then_some(reader.count("telemetry.max.bytes")),
         share_state: ShareStateTopic {
             partition_count: reader.count("share.coordinator.state.topic.num.partitions"),
             replication_factor: reader.count("share.coordinator.state.topic.replication.factor"),

@@ -20,6 +20,7 @@ pub enum ConfigSource {
     StaticBroker,
     Default,
     Group,
+    ClientMetrics,
 }
 
 impl ConfigSource {
@@ -30,6 +31,7 @@ impl ConfigSource {
             ConfigSource::DynamicDefaultBroker => 3,
             ConfigSource::StaticBroker => 4,
             ConfigSource::Default => 5,
+            ConfigSource::ClientMetrics => 7,
             ConfigSource::Group => 8,
         }
     }
@@ -103,6 +105,15 @@ impl ConfigView<'_> {
 
     pub fn describe_group(&self, overrides: &Overrides, detail: Detail<'_>) -> Vec<ConfigRow> {
         self.describe_inheriting(Owner::Group, ConfigSource::Group, overrides, detail)
+    }
+
+    pub fn describe_client_metrics(&self, overrides: &Overrides, detail: Detail<'_>) -> Vec<ConfigRow> {
+        self.describe_inheriting(
+            Owner::ClientMetrics,
+            ConfigSource::ClientMetrics,
+            overrides,
+            detail,
+        )
     }
 
     /// The broker resource with this broker's id.

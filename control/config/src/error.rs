@@ -64,6 +64,11 @@ impl ConfigError {
             ConfigError::NullValue { .. } | ConfigError::DuplicateName { .. } => {
                 ConfigErrorKind::InvalidRequest
             }
+            ConfigError::InvalidValue { .. } | ConfigError::UnknownName { .. }
+                if resource == Resource::ClientMetrics =>
+            {
+                ConfigErrorKind::InvalidRequest
+            }
             ConfigError::NotAList { .. }
             | ConfigError::NotAppendable { .. }
             | ConfigError::NullTopicConfig { .. } => ConfigErrorKind::InvalidConfig,

@@ -62,7 +62,7 @@ impl<'a> Layers<'a> {
     pub(super) fn resolve(&self, owner: Owner, row: &Property, own: &Overrides) -> Option<Value> {
         match owner {
             Owner::Broker => self.set(row).or_else(|| row.default_value()),
-            Owner::Topic | Owner::Group => stored(row.name, row, own)
+            Owner::Topic | Owner::Group | Owner::ClientMetrics => stored(row.name, row, own)
                 .or_else(|| self.inherit(row))
                 .or_else(|| row.default_value()),
         }

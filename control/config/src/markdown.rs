@@ -78,7 +78,7 @@ fn link(title: &str) -> String {
 fn rows(owner: Owner, properties: &[&Property]) -> String {
     let changes = match owner {
         Owner::Broker => "Change",
-        Owner::Topic | Owner::Group => "Inherits from",
+        Owner::Topic | Owner::Group | Owner::ClientMetrics => "Inherits from",
     };
     let mut text =
         format!("| Property | Type | Default | Allowed | {changes} | Meaning |\n|---|---|---|---|---|---|\n");
@@ -92,7 +92,9 @@ fn rows(owner: Owner, properties: &[&Property]) -> String {
         };
         let change = match owner {
             Owner::Broker => change(row).to_owned(),
-            Owner::Topic | Owner::Group => row.synonyms.first().map_or_else(String::new, |s| code(s.name)),
+            Owner::Topic | Owner::Group | Owner::ClientMetrics => {
+                row.synonyms.first().map_or_else(String::new, |s| code(s.name))
+            }
         };
         let _ = writeln!(
             text,

@@ -11,6 +11,8 @@ pub enum Owner {
     Broker,
     Topic,
     Group,
+    /// A subscription to the metrics of clients.
+    ClientMetrics,
 }
 
 /// How a property can be changed while the broker runs. Topic and group properties can always be changed.

@@ -193,6 +193,7 @@ pub(super) mod tests {
             Owner::Broker => "broker",
             Owner::Topic => "topic",
             Owner::Group => "group",
+            Owner::ClientMetrics => "client metrics",
         }
     }
 
@@ -250,12 +251,13 @@ pub(super) mod tests {
         view.election(&none);
         view.group(&none);
         view.dynamic();
+        view.metrics_subscription(&none).unwrap();
         let read = READ.with_borrow(BTreeSet::clone);
         let applies = |owner| {
             let rows = table::rows(owner).filter(|row| row.applies == Applies::Yes);
             rows.map(move |row| (word(owner), row.name))
         };
-        let claimed: BTreeSet<_> = [Owner::Broker, Owner::Topic, Owner::Group]
+        let claimed: BTreeSet<_> = [Owner::Broker, Owner::Topic, Owner::Group, Owner::ClientMetrics]
             .into_iter()
             .flat_map(applies)
             .collect();

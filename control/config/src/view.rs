@@ -3,8 +3,10 @@
 use super::broker::BrokerConfig;
 use super::broker_dynamic::BrokerDynamic;
 use super::election::ElectionConfig;
+use super::error::ConfigError;
 use super::group::GroupConfig;
 use super::layers::{Layers, Overrides};
+use super::metrics_subscription::MetricsSubscription;
 use super::property::Owner;
 use super::read::Reader;
 use super::topic::TopicConfig;
@@ -35,6 +37,12 @@ impl<'a> ConfigView<'a> {
 
     pub fn group(&self, overrides: &Overrides) -> GroupConfig {
         GroupConfig::read(&Reader::of(Owner::Group, self.layers, overrides))
+    }
+
+    /// # Errors
+    /// A condition is invalid. Kafka may have stored it, with a pattern that only Java can compile.
+    pub fn metrics_subscription(&self, overrides: &Overrides) -> Result<MetricsSubscription, ConfigError> {
+        MetricsSubscription::read(&Reader::of(Owner::ClientMetrics, self.layers, overrides))
     }
 
     /// The part of [`ConfigView::topic`] that elections need.

@@ -115,8 +115,7 @@ with case("the dead-letter queue is created, and names the records"):
             equal((message.key(), message.value()), (None, None), "a copy")
             headers.append({key: value.decode() for key, value in message.headers()})
     reader.close()
-    expected = {"topic": "rd-given-up", "partition": "0", "group": "rd-given-up", "delivery.count": "1",
-                "message": "Offset rejected by client."}
+    expected = {"topic": "rd-given-up", "partition": "0", "group": "rd-given-up", "delivery.count": "1", "message": "Offset rejected by client."}
     expected = [{**expected, "offset": str(offset)} for offset in range(5)]
     equal(headers, [{f"__dlq.errors.{key}": value for key, value in letter.items()} for letter in expected], "headers")
 finish()

@@ -19,14 +19,34 @@ DEAD_LETTERS = "the dead-letter queue has what the group gives up"
 
 def run(t):
     # so that groups change at once, and locks end while the test waits
-    broker = t.broker({"group.share.heartbeat.interval.ms": "300", "group.share.min.heartbeat.interval.ms": "300",
-                       "group.share.assignment.interval.ms": "0", "group.share.min.record.lock.duration.ms": "1000",
-                       "errors.deadletterqueue.auto.create.topics.enable": "true", "log.cleaner.backoff.ms": "200"})
-    t.program(java("classes+clients-4.4.0", "Shares", broker.bootstrap), label="Java:",
-              expect=[*OF_ALL, "records of a lost member come again", "aborted transactions are skipped", "administration",
-                      "a group stops in the middle", DEAD_LETTERS, "a group continues without its dead-letter queue"])
-    t.program([CACHE / "python/bin/python", "program.py", broker.bootstrap], label="librdkafka:",
-              expect=[*OF_ALL, "the dead-letter queue is created, and names the records"])
+    broker = t.broker(
+        {
+            "group.share.heartbeat.interval.ms": "300",
+            "group.share.min.heartbeat.interval.ms": "300",
+            "group.share.assignment.interval.ms": "0",
+            "group.share.min.record.lock.duration.ms": "1000",
+            "errors.deadletterqueue.auto.create.topics.enable": "true",
+            "log.cleaner.backoff.ms": "200",
+        }
+    )
+    t.program(
+        java("classes+clients-4.4.0", "Shares", broker.bootstrap),
+        label="Java:",
+        expect=[
+            *OF_ALL,
+            "records of a lost member come again",
+            "aborted transactions are skipped",
+            "administration",
+            "a group stops in the middle",
+            DEAD_LETTERS,
+            "a group continues without its dead-letter queue",
+        ],
+    )
+    t.program(
+        [CACHE / "python/bin/python", "program.py", broker.bootstrap],
+        label="librdkafka:",
+        expect=[*OF_ALL, "the dead-letter queue is created, and names the records"],
+    )
     t.program([CACHE / "go/shares", broker.bootstrap], label="franz-go:", expect=[*OF_ALL, "a lock is renewed"])
 
     with t.case("operators see what members did with the records"):
@@ -36,17 +56,24 @@ def run(t):
         assert (left["cause"], left["end"], joined["cause"], joined["end"]) == ("member_left", "empty", "member_joined", "stable"), described
         assert joined["member"]["client"] == "rdkafka", joined
         metrics = broker.http("/metrics")[1]
-        for line in ['group_lag{group="rd-judged",topic="rd-judged"} 0.0', 'group_members{group="rd-judged"} 0.0',
-                     'share_group_records_in_flight{group="rd-judged"} 0.0', 'share_group_records_redelivered_total{group="rd-judged"} 2',
-                     'share_group_records_archived_total{group="rd-judged",cause="rejected"} 10',
-                     'share_group_records_archived_total{group="rd-judged",cause="delivery_limit"} 0']:
+        for line in [
+            'group_lag{group="rd-judged",topic="rd-judged"} 0.0',
+            'group_members{group="rd-judged"} 0.0',
+            'share_group_records_in_flight{group="rd-judged"} 0.0',
+            'share_group_records_redelivered_total{group="rd-judged"} 2',
+            'share_group_records_archived_total{group="rd-judged",cause="rejected"} 10',
+            'share_group_records_archived_total{group="rd-judged",cause="delivery_limit"} 0',
+        ]:
             assert f"ringlog_{line}\n" in metrics, (line, metrics)
 
     with t.case("share groups survive kill -9 of the broker"):
         broker.kill()
         broker.start()
-        t.program(java("classes+clients-4.4.0", "Shares", broker.bootstrap, "again"), label="Java after kill -9:",
-                  expect=["a group continues after its last record"])
+        t.program(
+            java("classes+clients-4.4.0", "Shares", broker.bootstrap, "again"),
+            label="Java after kill -9:",
+            expect=["a group continues after its last record"],
+        )
 
     answers.run(t, broker)
     moving(t)

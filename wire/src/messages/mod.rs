@@ -49,9 +49,10 @@ mod quorum;
 mod security;
 mod share_groups;
 mod streams_groups;
+mod telemetry;
 mod topics;
 mod transactions;
 
-families! { data, groups, offsets, topics, configs, cluster, quorum, security, share_groups, streams_groups, transactions }
+families! { data, groups, offsets, topics, configs, cluster, quorum, security, share_groups, streams_groups, telemetry, transactions }
 
 pub use {cluster::*, data::*, groups::*, offsets::*, share_groups::*, streams_groups::*, transactions::*};

@@ -1,7 +1,7 @@
 //! Metrics.
 
 use super::reason;
-use crate::property::{Owner, Section, int, list, long, string};
+use crate::property::{Owner, Section, boolean, int, list, long, string};
 
 pub(super) const SECTION: Section = Section {
     title: "Metrics",
@@ -50,7 +50,9 @@ pub(super) const SECTION: Section = Section {
             .at_least(1)
             .bytes()
             .low()
-            .no_effect(reason::NO_TELEMETRY)
-            .doc("Largest push of client telemetry."),
+            .doc("Largest push of a client's metrics, also after decompression."),
+        boolean("ringlog.client.metrics.enable")
+            .default("false")
+            .doc("Whether clients can send their metrics (KIP-714). The admin port shows them at /metrics/clients."),
     ],
 };

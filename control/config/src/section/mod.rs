@@ -3,6 +3,7 @@
 use super::property::Section;
 
 mod cleaner;
+mod client_metrics;
 mod connections;
 mod consumer_groups;
 #[cfg(test)]
@@ -59,4 +60,5 @@ pub(super) const ALL: &[&Section] = &[
     &metrics::SECTION,
     &topic::SECTION,
     &group::SECTION,
+    &client_metrics::SECTION,
 ];

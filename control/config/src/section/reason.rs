@@ -45,7 +45,6 @@ pub(crate) const JAVA_RULES: &str = "Java classes cannot run here, so the rules 
 pub(crate) const JAVA_PRINCIPALS: &str = "Java classes cannot run here; ssl.principal.mapping.rules and sasl.kerberos.principal.to.local.rules make principals";
 pub(crate) const JVM: &str = "there is no JVM";
 pub(crate) const PROMETHEUS: &str = "metrics are Prometheus metrics";
-pub(crate) const NO_TELEMETRY: &str = "client telemetry is not supported";
 pub(crate) const TEST_ONLY: &str = "it exists for tests";
 pub(crate) const DECOMPRESSED: &str = "ringlog.max.decompressed.batch.bytes limits whole batches instead";
 pub(crate) const WARMUP_TASKS: &str = "like Kafka 4.4, the broker assigns no warm-up tasks";

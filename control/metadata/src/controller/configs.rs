@@ -145,8 +145,10 @@ impl Controller {
                     "Log levels are set by RUST_LOG when a broker starts, and cannot be altered.",
                 ));
             }
-            // Client metrics need the telemetry API, which this version does not serve.
-            ResourceKind::ClientMetrics => return Err(unknown()),
+            ResourceKind::ClientMetrics if name.is_empty() => {
+                return Err(invalid("A subscription to client metrics needs a name."));
+            }
+            ResourceKind::ClientMetrics => Resource::ClientMetrics,
         };
         let resource = ConfigResource::new(kind, name);
         let none = Overrides::new();
@@ -205,7 +207,7 @@ fn check_exists(resource: Resource, name: &str, image: &ClusterImage) -> Result<
                 )),
             }
         }
-        Resource::Topic | Resource::BrokerDefault | Resource::Group => Ok(()),
+        Resource::Topic | Resource::BrokerDefault | Resource::Group | Resource::ClientMetrics => Ok(()),
     }
 }
 
