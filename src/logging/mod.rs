@@ -4,6 +4,7 @@
 //! are always logged.
 
 mod console;
+mod escaping;
 
 use std::backtrace::{Backtrace, BacktraceStatus};
 use std::io;
@@ -11,8 +12,10 @@ use std::panic::PanicHookInfo;
 use std::time::Duration;
 
 use tracing_subscriber::EnvFilter;
+use types::printable;
 
 pub use console::{Console, Stream};
+use escaping::Escaping;
 
 /// How long a panic waits until its message is written, because the process may end with it. Short, because
 /// after the panic of a task, its shard must go on.
@@ -40,14 +43,18 @@ impl Log {
                 "lines are missing here: the reader of the log was too slow"
             );
         })?;
-        let lines = console.lines();
+        let is_json = std::env::var_os("RINGLOG_LOG").is_some_and(|format| format == "json");
+        let lines = Escaping {
+            lines: console.lines(),
+            escape: if is_json { printable::json } else { printable::line },
+        };
         let chosen = std::env::var(EnvFilter::DEFAULT_ENV).ok();
         let builder = tracing_subscriber::fmt()
             .with_env_filter(filter(chosen.as_deref()))
             // it would write to standard error directly, and panic if that fails
             .log_internal_errors(false)
             .with_writer(move || lines.clone());
-        if std::env::var_os("RINGLOG_LOG").is_some_and(|format| format == "json") {
+        if is_json {
             builder.json().init();
         } else {
             builder.with_ansi(false).init();
@@ -60,9 +67,11 @@ impl Log {
         Ok(Log { _console: console })
     }
 
-    /// Logs the error that ends the process.
+    /// Logs the error that ends the process. An invalid configuration has a line for each problem.
     pub fn end(&self, error: &dyn std::error::Error) {
-        tracing::error!(target: END, "{error}");
+        for line in error.to_string().lines() {
+            tracing::error!(target: END, "{line}");
+        }
     }
 }
 
@@ -188,5 +197,36 @@ mod tests {
             let words: Vec<&str> = lines.split_whitespace().collect();
             assert_eq!(words.join(" "), told, "{chosen:?}");
         }
+    }
+
+    /// Breaks in production: a client writes its own lines into the log, through the name of its group.
+    #[test]
+    fn an_event_is_one_line() {
+        let name = "g\nINVENTED \u{1b}[2J\u{9b}";
+        let logged = |is_json: bool| {
+            let written = Written::default();
+            let writer = Escaping {
+                lines: written.clone(),
+                escape: if is_json { printable::json } else { printable::line },
+            };
+            let builder = tracing_subscriber::fmt()
+                .with_writer(move || writer.clone())
+                .without_time()
+                .with_level(false)
+                .with_target(false)
+                .with_ansi(false);
+            let log = || tracing::info!(group = %name, "one\ntwo");
+            match is_json {
+                true => tracing::subscriber::with_default(builder.json().finish(), log),
+                false => tracing::subscriber::with_default(builder.finish(), log),
+            }
+            let written = written.0.lock().expect("no other test has it").clone();
+            String::from_utf8(written).expect("text")
+        };
+        assert_eq!(logged(false), "one\\ntwo group=g\\nINVENTED \\u{1b}[2J\\u{9b}\n");
+        let json = logged(true);
+        assert!(!json.trim_end().contains(char::is_control), "{json:?}");
+        let event: serde_json::Value = serde_json::from_str(&json).expect("JSON");
+        assert_eq!(event["fields"]["group"], name);
     }
 }

@@ -6,8 +6,8 @@ import re
 import struct
 import subprocess
 
-from broker import PATIENCE_SECONDS, free_port
-from suite import wait_until
+from broker import PATIENCE_SECONDS, RINGLOG, free_port
+from suite import command, wait_until
 from wire import FETCH, Wire, batch, int8, int32, int64, record, request, string
 
 CREATE_PARTITIONS, INCREMENTAL_ALTER_CONFIGS, DELETE_TOPICS, DELETE_RECORDS = 37, 44, 20, 21
@@ -72,11 +72,21 @@ def changes(t, broker):
             wait_until(lambda line=line: line in broker.output(since), f"the line {line!r}")
 
 
+def names(t, broker):
+    with t.case("a name that a client has chosen stays in its line"):
+        since = len(broker.output().encode())
+        command([RINGLOG, "produce", "named", "--bootstrap", broker.bootstrap], input=b"x\n")
+        command([RINGLOG, "consume", "named", "--to-end", "--group", "g\nINVENTED \x1b[2J", "--bootstrap", broker.bootstrap])
+        wait_until(lambda: "group is empty" in broker.output(since), "the last line of the group")
+        said = broker.output(since)
+        assert r"g\nINVENTED \u{1b}[2J" in said and "\nINVENTED" not in said and "\x1b" not in said, said
+
+
 def fatal_errors(t, broker):
     with t.case("a rejected start is logged with time and level, in the format of the log, whatever RUST_LOG selects"):
-        command = broker.ringlog_command(port=free_port(), admin_port=free_port())  # another broker uses the directory
+        second = broker.ringlog_command(port=free_port(), admin_port=free_port())  # another broker uses the directory
         bad = [*broker.ringlog_command(data_dir=broker.home / "other", port=free_port(), admin_port=free_port()), "--set", "num.partitions=many"]
-        for line, says in [(command, str(broker.data_dir)), (bad, "num.partitions")]:
+        for line, says in [(second, str(broker.data_dir)), (bad, "num.partitions")]:
             for kind in ["text", "json"]:
                 done = subprocess.run(line, check=False, stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE,
                                       timeout=PATIENCE_SECONDS, env={**os.environ, "RINGLOG_LOG": kind, "RUST_LOG": "net=warn"})
@@ -97,6 +107,7 @@ def run(t, broker):
     refused_clients(t, broker)
     many_refused(broker)
     changes(t, broker)
+    names(t, broker)
     fatal_errors(t, broker)
 
 

@@ -11,6 +11,7 @@ mod number;
 mod partition;
 mod planted;
 mod principal;
+pub mod printable;
 mod sasl;
 pub mod utc;
 mod uuid_text;
