@@ -61,6 +61,12 @@ fn main() -> ExitCode {
         Ok(()) => ExitCode::SUCCESS,
         Err(CommandError::Logged) => ExitCode::FAILURE,
         Err(CommandError::Cli(error)) => output::end(&error),
+        Err(CommandError::Start(error)) => {
+            for problem in &error.problems {
+                output::note(&format!("ringlog: {problem}"));
+            }
+            ExitCode::FAILURE
+        }
         Err(error) => output::fail(&error),
     }
 }

@@ -108,7 +108,7 @@ impl Tries {
 /// Says on standard error what is waited for: once, however many wait for it.
 fn tell(error: &AskError, left: Duration) {
     thread_local!(static TOLD: RefCell<String> = const { RefCell::new(String::new()) });
-    let reason = error.to_string();
+    let reason = types::printable::line(&error.to_string()).into_owned();
     if TOLD.with_borrow(|told| *told == reason) {
         return;
     }

@@ -15,6 +15,7 @@ from suite import PATIENCE_SECONDS, ROOT, TARGET, Skip, closed_pipe, command, wa
 sys.path.append(str(Path(__file__).resolve().parent))
 
 import groups
+import texts
 import trouble
 
 # Commands that end by themselves, with arguments that make them print something. `{data}` is the broker's directory.
@@ -230,5 +231,6 @@ def run(t):
         code, _, err = command([RINGLOG, "topic", "describe", "nothing", *bootstrap], check=False)
         assert code == 1 and "UNKNOWN_TOPIC_OR_PARTITION" in err and "trying again" not in err, err
 
+    texts.run(t, broker)
     groups.run(t)
     trouble.run(t)

@@ -1,8 +1,9 @@
-//! Prints records to standard output.
+//! Prints records to standard output. Files and pipes get the exact bytes, and a terminal gets no control characters.
 
-use std::io::{BufWriter, Stdout, Write};
+use std::io::{BufWriter, IsTerminal, Stdout, Write};
 
 use engine::batch::Record;
+use types::printable;
 
 use crate::CliError;
 use crate::json_record::to_json;
@@ -15,6 +16,7 @@ pub struct Printer {
     /// Number of records left to print.
     left: u64,
     out: BufWriter<Stdout>,
+    is_terminal: bool,
     /// The first error. Nothing is printed after it.
     written: std::io::Result<()>,
     progress: Option<Progress>,
@@ -37,6 +39,7 @@ impl Printer {
             topic: topic.to_owned(),
             form,
             left: count.unwrap_or(u64::MAX),
+            is_terminal: out.get_ref().is_terminal(),
             out,
             written: Ok(()),
             progress: None,
@@ -54,6 +57,13 @@ impl Printer {
             return false;
         }
         self.written = match &self.form {
+            Form::Json if self.is_terminal => {
+                let json = to_json(&self.topic, partition, record).to_string();
+                writeln!(self.out, "{}", printable::json(&json))
+            }
+            Form::Text { key_separator } if self.is_terminal => {
+                write_printable(&mut self.out, key_separator.as_deref(), record)
+            }
             Form::Json => writeln!(self.out, "{}", to_json(&self.topic, partition, record)),
             Form::Text { key_separator } => write_text(&mut self.out, key_separator.as_deref(), record),
         };
@@ -91,6 +101,16 @@ fn write_text(out: &mut impl Write, key_separator: Option<&str>, record: &Record
     }
     out.write_all(record.value.unwrap_or_default())?;
     out.write_all(b"\n")
+}
+
+fn write_printable(
+    out: &mut impl Write,
+    key_separator: Option<&str>,
+    record: &Record<'_>,
+) -> std::io::Result<()> {
+    let mut bytes = Vec::new();
+    write_text(&mut bytes, key_separator, record)?;
+    out.write_all(printable::lines(&String::from_utf8_lossy(&bytes)).as_bytes())
 }
 
 #[cfg(test)]

@@ -203,6 +203,8 @@ impl Described {
             let (group, assignment) = (epochs.group, epochs.assignment);
             text.push_str(&format!("  group epoch {group}  assignment epoch {assignment}"));
         }
+        // Clients choose the names of the group and its assignor.
+        let mut text = types::printable::line(&text).into_owned();
         let offsets = self.sections.offsets.then(|| self.offsets());
         let members = self.sections.members.then(|| members(group, self.verbose));
         let application = group.application.as_ref().filter(|_| self.sections.topology);

@@ -62,7 +62,9 @@ impl RemoveMembers {
             || match results.is_empty() {
                 true => format!("group {} has no members", self.group),
                 false => {
-                    let lines = removed.iter().map(|id| format!("removed member {id}"));
+                    let lines = removed
+                        .iter()
+                        .map(|id| format!("removed member {}", types::printable::line(id)));
                     lines.collect::<Vec<_>>().join("\n")
                 }
             },

@@ -144,7 +144,10 @@ impl ResetOffsets {
                 let group = (!is_single).then_some(&*plan.group);
                 offsets_file::write(group, &plan.after)
             });
-            output::emit(false, || json!(null), || lines.collect::<Vec<_>>().join("\n"));
+            let text = lines.collect::<Vec<_>>().join("\n");
+            if !text.is_empty() {
+                output::export(&text);
+            }
             return Ok(());
         }
         let table = table(&plans, is_single);

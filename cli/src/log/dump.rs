@@ -47,7 +47,7 @@ impl Dump {
             for file in files::find(path)? {
                 total += 1;
                 if !self.json {
-                    output::try_line(&file.path.display().to_string())?;
+                    output::try_lines(&file.path.display().to_string())?;
                 }
                 match self.show(&file) {
                     Ok(()) => {}
@@ -157,7 +157,7 @@ impl Dump {
             } else {
                 table.to_string()
             };
-            return output::try_line(&format!("  {}\n", text.replace('\n', "\n  ")));
+            return output::try_lines(&format!("  {}\n", text.replace('\n', "\n  ")));
         }
         let Value::Array(rows) = table.to_json() else {
             return Ok(());
@@ -166,7 +166,7 @@ impl Dump {
             if let Value::Object(row) = &mut row {
                 row.insert("file".to_owned(), json!(file.path.display().to_string()));
             }
-            output::try_line(&row.to_string())?;
+            output::try_json(&row.to_string())?;
         }
         Ok(())
     }

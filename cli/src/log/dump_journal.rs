@@ -32,16 +32,16 @@ pub fn show(file: &LogFile, detail: &Detail, as_json: bool) -> Result<(), CliErr
             "file_number": header.file_number,
             "file_bytes": header.file_bytes,
         });
-        output::try_line(&line.to_string())?;
+        output::try_json(&line.to_string())?;
     } else {
-        output::try_line(&format!(
+        output::try_lines(&format!(
             "  journal {}  shard {}  file {}  bytes {}",
             header.journal_id, header.shard, header.file_number, header.file_bytes
         ))?;
     }
     while let Some((frame, payload)) = reader.next_frame().map_err(scan_error)? {
         if !as_json {
-            output::try_line(&frame_text(&frame))?;
+            output::try_lines(&frame_text(&frame))?;
         }
         for entry in entries(payload) {
             let entry = entry.map_err(|error| damaged(&file.path, error))?;
@@ -53,16 +53,20 @@ pub fn show(file: &LogFile, detail: &Detail, as_json: bool) -> Result<(), CliErr
             } else {
                 entry_text(file, &entry, detail)
             };
-            output::try_line(&shown.map_err(|error| damaged(&file.path, error))?)?;
+            let shown = shown.map_err(|error| damaged(&file.path, error))?;
+            match as_json {
+                true => output::try_json(&shown)?,
+                false => output::try_lines(&shown)?,
+            }
         }
     }
     let Some(end) = reader.end() else { return Ok(()) };
     let (position, end) = (end.position(), end_text(end));
     if as_json {
         let line = json!({"file": file.path.display().to_string(), "position": position, "end": end});
-        output::try_line(&line.to_string())?;
+        output::try_json(&line.to_string())?;
     } else {
-        output::try_line(&format!("  position {position}: {end}\n"))?;
+        output::try_lines(&format!("  position {position}: {end}\n"))?;
     }
     Ok(())
 }

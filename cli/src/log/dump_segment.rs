@@ -30,13 +30,14 @@ pub fn show(file: &LogFile, detail: &Detail, json: bool) -> Result<(), CliError>
                     to_text(file, position, &batch, detail)
                 };
                 match shown {
-                    Ok(text) => output::try_line(&text)?,
+                    Ok(text) if json => output::try_json(&text)?,
+                    Ok(text) => output::try_lines(&text)?,
                     Err(error) => return Err(damaged(file, position, error)),
                 }
             }
             Ok(None) => {
                 if !json {
-                    output::try_line("")?;
+                    output::try_lines("")?;
                 }
                 return Ok(());
             }
@@ -130,7 +131,7 @@ fn record_text(content: Content, batch: &Batch<'_>, record: &Record<'_>, detail:
         let shown = |bytes| content::shown(bytes, detail.value_bytes);
         text.push_str(&format!(
             "  {}={}",
-            String::from_utf8_lossy(header.key),
+            types::printable::line(&String::from_utf8_lossy(header.key)),
             shown(header.value)
         ));
     }

@@ -9,13 +9,16 @@ pub mod time;
 use serde_json::Value;
 
 pub use progress::Progress;
-pub use standard::{end, fail, line, note, result, status, try_line};
+pub use standard::{end, export, fail, line, note, result, status, try_json, try_lines};
 pub use table::Table;
 
 /// Prints a result as text, or as one line of JSON.
 pub fn emit(json: bool, as_json: impl FnOnce() -> Value, as_text: impl FnOnce() -> String) {
-    let text = if json { as_json().to_string() } else { as_text() };
+    if json {
+        return standard::json(&as_json().to_string());
+    }
+    let text = as_text();
     if !text.is_empty() {
-        line(&text);
+        standard::lines(&text);
     }
 }

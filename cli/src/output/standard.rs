@@ -3,10 +3,14 @@
 //! If a result cannot be written, the command fails: otherwise a script that redirects it to a full disk
 //! would get a truncated file without an error. Errors of standard error are ignored, because no program
 //! depends on it.
+//!
+//! Clients and brokers choose many of the printed names, so this module escapes control characters.
 
-use std::io::{Error, ErrorKind, Write};
+use std::io::{Error, ErrorKind, IsTerminal, Write};
 use std::process::ExitCode;
 use std::sync::{Mutex, PoisonError};
+
+use types::printable;
 
 use crate::CliError;
 
@@ -16,15 +20,42 @@ static FAILURE: Mutex<Option<Error>> = Mutex::new(None);
 /// Prints a line of the result. An error does not stop the command, because its changes to the cluster must
 /// not depend on its reader. [`result`] returns the error afterwards.
 pub fn line(text: &str) {
+    print(&printable::line(text));
+}
+
+/// Like [`line()`], for several lines. The caller escapes line feeds in names, as a [`Table`](super::Table) does.
+pub fn lines(text: &str) {
+    print(&printable::lines(text));
+}
+
+/// Like [`line()`], for one line of JSON.
+pub fn json(text: &str) {
+    print(&printable::json(text));
+}
+
+/// Prints a file that a command will read again. Only a terminal gets it with escapes.
+pub fn export(text: &str) {
+    match std::io::stdout().is_terminal() {
+        true => lines(text),
+        false => print(text),
+    }
+}
+
+fn print(text: &str) {
     let mut failure = FAILURE.lock().unwrap_or_else(PoisonError::into_inner);
     if failure.is_none() {
         *failure = write_line(text).err();
     }
 }
 
-/// Prints a line for a command that only prints. An error ends the command.
-pub fn try_line(text: &str) -> Result<(), CliError> {
-    write_line(text).map_err(CliError::Output)
+/// Prints lines for a command that only prints. An error ends the command.
+pub fn try_lines(text: &str) -> Result<(), CliError> {
+    write_line(&printable::lines(text)).map_err(CliError::Output)
+}
+
+/// Like [`try_lines`], for one line of JSON.
+pub fn try_json(text: &str) -> Result<(), CliError> {
+    write_line(&printable::json(text)).map_err(CliError::Output)
 }
 
 fn write_line(text: &str) -> Result<(), Error> {
@@ -57,11 +88,12 @@ pub fn fail(error: &dyn std::error::Error) -> ExitCode {
 
 /// Prints a line to standard error.
 pub fn note(text: &str) {
-    let _ = writeln!(std::io::stderr(), "{text}");
+    let _ = writeln!(std::io::stderr(), "{}", printable::line(text));
 }
 
 /// Replaces the last line on the terminal. An empty text clears it.
 pub fn status(text: &str) {
+    let text = printable::lines(text);
     let mut terminal = std::io::stderr();
     let _ = write!(terminal, "\r\x1b[K{text}").and_then(|()| terminal.flush());
 }

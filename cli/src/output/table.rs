@@ -3,6 +3,7 @@
 use std::fmt;
 
 use serde_json::Value;
+use types::printable;
 
 /// A table with JSON cells, so that it can be printed as text and as JSON.
 #[derive(Debug, Clone)]
@@ -52,23 +53,12 @@ fn key(column: &str) -> String {
 fn text(cell: &Value) -> String {
     match cell {
         Value::Null => "-".to_owned(),
-        Value::String(text) => printable(text),
+        // A line break would end the row, and escapes count for the width of the column.
+        Value::String(text) => printable::line(text).into_owned(),
         Value::Array(cells) if cells.is_empty() => "-".to_owned(),
         Value::Array(cells) => cells.iter().map(text).collect::<Vec<_>>().join(","),
         other => other.to_string(),
     }
-}
-
-/// Many texts come from clients. A line break would end the row, and other control characters change the terminal.
-fn printable(text: &str) -> String {
-    if !text.contains(char::is_control) {
-        return text.to_owned();
-    }
-    let characters = text.chars().map(|character| match character.is_control() {
-        true => character.escape_default().to_string(),
-        false => character.to_string(),
-    });
-    characters.collect()
 }
 
 impl fmt::Display for Table {

@@ -100,7 +100,7 @@ fn to_text(described: &DescribedTopic) -> String {
         described.topic.partitions.len()
     );
     for (name, value) in &described.configs {
-        text.push_str(&format!("\n  {name}={value}"));
+        text.push_str(&format!("\n  {name}={}", types::printable::line(value)));
     }
     format!("{text}\n{}", partitions(described))
 }

@@ -1,0 +1,59 @@
+"""Texts that users choose: on the operator's terminal, and as the input of commands."""
+
+import json
+import os
+import pty
+import select
+import subprocess
+
+from broker import RINGLOG
+from suite import PATIENCE_SECONDS, command
+
+NAME, ESCAPED = "named\nINVENTED\x1b[2J\x9b", r"named\nINVENTED\u{1b}[2J\u{9b}"
+
+
+class Terminal:
+    """A command whose input and output are a terminal."""
+
+    def __init__(self, line):
+        self.device, other_end = pty.openpty()
+        self.process = subprocess.Popen(["setsid", "--ctty", "--wait", *map(str, line)], stdin=other_end, stdout=other_end, stderr=other_end)
+        os.close(other_end)
+        self.shown = b""
+
+    def read(self):
+        """Returns False when the command has ended."""
+        assert select.select([self.device], [], [], PATIENCE_SECONDS)[0], f"the command waits after {self.shown}"
+        try:
+            self.shown += os.read(self.device, 4096)
+        except OSError:
+            return False
+        return True
+
+    def end(self):
+        """The exit code, and all that the terminal has shown."""
+        while self.read():
+            pass
+        os.close(self.device)
+        return self.process.wait(PATIENCE_SECONDS), self.shown.decode().replace("\r\n", "\n")
+
+
+def names(t, target):
+    command([RINGLOG, "produce", "coloured", *target], input=b"\x1b[31mred\n")
+    command([RINGLOG, "group", "reset-offsets", NAME, "--topic", "coloured", "--to-earliest", *target])
+
+    with t.case("control characters in a name are escaped in results and errors"):
+        assert json.loads(command([RINGLOG, "group", "describe", NAME, "--json", *target])[1])["group"] == NAME
+        for words in [["list"], ["describe", "--all"], ["delete", NAME], ["describe", NAME]]:
+            said = "".join(command([RINGLOG, "group", *words, *target], check=False)[1:])
+            assert ESCAPED in said and "\x1b" not in said and "\nINVENTED" not in said, (words, said)
+
+    with t.case("a terminal gets a record with escapes, and a pipe gets its bytes"):
+        consume = [RINGLOG, "consume", "coloured", "--to-end", *target]
+        assert Terminal(consume).end() == (0, "\\u{1b}[31mred\n")
+        assert command(consume)[1] == "\x1b[31mred\n"
+
+
+def run(t, broker):
+    target = ["--bootstrap", broker.bootstrap]
+    names(t, target)
