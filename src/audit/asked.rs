@@ -9,7 +9,6 @@ use metadata::controller::{IncrementalOperation, Request, Response};
 use metadata::image::{ClusterImage, ResourceKind};
 
 use super::change::Change;
-use super::events::shortened;
 
 /// The parts of a request that are needed for the log and missing in the controller's response.
 pub enum Asked {
@@ -72,7 +71,7 @@ impl Asked {
                 let changed = alter.entries.iter().map(|entry| {
                     let names = entry.entity.iter();
                     let entity = names.map(|(kind, name)| match name {
-                        Some(name) => format!("{kind} {}", shortened(name)),
+                        Some(name) => format!("{kind} {name}"),
                         None => format!("default {kind}"),
                     });
                     let changes = entry.changes.iter().map(|(key, value)| match value {

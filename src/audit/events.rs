@@ -18,8 +18,10 @@ pub(super) const AUDIT: &str = "ringlog::audit";
 const DENIALS_MAX: usize = 100;
 /// A guess: more than the clients of a shard use in ten seconds. They take some megabytes.
 const ALLOWED_MAX: usize = 10_000;
-/// Longer names are shortened in the log.
+/// Longer client ids are shortened in the log.
 const NAME_CHARS_MAX: usize = 100;
+/// Operators copy principals from the log into entries, and no entry can name a longer one.
+const PRINCIPAL_CHARS_MAX: usize = i16::MAX as usize;
 /// Longer names are shortened in memory. The names of topics are shorter.
 const REMEMBERED_CHARS_MAX: usize = 1000;
 
@@ -166,8 +168,8 @@ fn log_denial(operation: Option<&Operation>, times: u64) {
         return;
     };
     // Strings are logged as escaped fields, because clients choose the names.
-    let principal = principal.to_string();
-    let (principal, client_id, resource) = (shortened(&principal), shortened(client_id), shortened(resource));
+    let principal = logged(principal);
+    let (client_id, resource) = (shortened(client_id), &**resource);
     let (operation, resource_type) = (operation.name(), resource_type.name());
     tracing::info!(target: AUDIT, principal, %host, client_id, operation, resource_type, resource, api, times, "operation denied");
 }
@@ -215,6 +217,11 @@ fn others(outcome: Outcome, times: u64) -> AuditEvent<'static> {
 /// A text that a client has chosen, shortened for the log.
 pub fn shortened(text: &str) -> &str {
     limited(text, NAME_CHARS_MAX)
+}
+
+/// A principal as the log names it.
+pub(super) fn logged(principal: &Principal) -> String {
+    limited(&principal.to_string(), PRINCIPAL_CHARS_MAX).to_owned()
 }
 
 #[cfg(test)]
@@ -274,5 +281,12 @@ mod tests {
     fn long_texts_are_shortened() {
         assert_eq!(shortened("kcat"), "kcat");
         assert_eq!(shortened(&"\u{e4}".repeat(5000)), "\u{e4}".repeat(NAME_CHARS_MAX));
+    }
+
+    /// Breaks in production: an operator copies the principal of a certificate from the log, and the entry matches nobody.
+    #[test]
+    fn principals_are_logged_whole() {
+        let name = format!("CN=orders,{}C=NZ", "OU=Payments,".repeat(20));
+        assert_eq!(logged(&Principal::user(&name)), format!("User:{name}"));
     }
 }

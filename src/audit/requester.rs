@@ -5,7 +5,7 @@ use net::connection::ConnectionContext;
 use types::{AclOperation, ErrorCode, Principal, ResourceType};
 
 use super::change::{Change, ChangeRecord};
-use super::events::{Access, Audit, shortened};
+use super::events::{Access, Audit, logged, shortened};
 use super::trail::{AuditEvent, Outcome};
 
 /// The client that sent a request.
@@ -55,8 +55,11 @@ impl Requester<'_> {
     /// Logs a change that the client has made, and records it if that is wanted.
     pub fn changed(&self, change: &Change, client_id: &str) {
         self.record(&change.record());
-        let principal = self.principal.to_string();
-        change.log(self.connection.peer, shortened(client_id), shortened(&principal));
+        change.log(
+            self.connection.peer,
+            shortened(client_id),
+            &logged(self.principal),
+        );
     }
 
     /// Records a request for a change that the controller has not answered.

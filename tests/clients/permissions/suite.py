@@ -7,7 +7,9 @@ import json
 
 from broker import CACHE, RINGLOG, TARGET, java
 from suite import command, wait_until
+from wire import Wire
 
+TOPIC_AUTHORIZATION_FAILED = 29
 AUTHORIZER = "org.apache.kafka.metadata.authorizer.StandardAuthorizer"
 SETTINGS = {"authorizer.class.name": AUTHORIZER, "allow.everyone.if.no.acl.found": "true", "super.users": "User:admin",
             "ringlog.audit.topic.events": "changes,denied"}
@@ -74,6 +76,10 @@ def run(t):
         for words in [["User:ANONYMOUS", "CREATE", "walk-made"], ["User:ANONYMOUS", "IDEMPOTENT_WRITE", "kafka-cluster"]]:
             wait_until(lambda words=words: any("operation denied" in line and all(word in line for word in words)
                                                for line in broker.output().splitlines()), f"a line with {words}")
+    with t.case("the log has all of a long name"), Wire(broker.address) as wire:
+        topic = "long-" * 49
+        assert wire.create_topic(topic) == TOPIC_AUTHORIZATION_FAILED
+        wait_until(lambda: f'resource="{topic}"' in broker.output(), "the whole name")
     with t.case("a super user gets back in"):
         code, _, err = command([RINGLOG, "acl", "list", "--bootstrap", broker.bootstrap], check=False)
         assert code != 0 and "CLUSTER_AUTHORIZATION_FAILED" in err.upper().replace(" ", "_"), err
