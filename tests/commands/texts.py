@@ -5,9 +5,10 @@ import os
 import pty
 import select
 import subprocess
+import termios
 
 from broker import RINGLOG
-from suite import PATIENCE_SECONDS, command
+from suite import PATIENCE_SECONDS, command, wait_until
 
 NAME, ESCAPED = "named\nINVENTED\x1b[2J\x9b", r"named\nINVENTED\u{1b}[2J\u{9b}"
 
@@ -30,10 +31,20 @@ class Terminal:
             return False
         return True
 
+    def type_unseen(self, prompt, keys):
+        while prompt not in self.shown:
+            assert self.read(), self.shown
+        wait_until(lambda: not self.echoes(), "the terminal to hide its input")
+        os.write(self.device, keys)
+
+    def echoes(self):
+        return bool(termios.tcgetattr(self.device)[3] & termios.ECHO)
+
     def end(self):
         """The exit code, and all that the terminal has shown."""
         while self.read():
             pass
+        assert self.echoes(), "the terminal still hides its input"
         os.close(self.device)
         return self.process.wait(PATIENCE_SECONDS), self.shown.decode().replace("\r\n", "\n")
 
@@ -54,6 +65,23 @@ def names(t, target):
         assert command(consume)[1] == "\x1b[31mred\n"
 
 
+def passwords(t, target):
+    create = [RINGLOG, "user", "create", "typist", *target]
+    with t.case("a typed password is not shown, and must be repeated"):
+        for repeated, code, result in [(b"horse\n", 0, "typist can log in"), (b"horses\n", 1, "the passwords differ")]:
+            terminal = Terminal(create)
+            terminal.type_unseen(b"Password for typist: ", b"horse\n")
+            terminal.type_unseen(b"Repeat", repeated)
+            ended, shown = terminal.end()
+            assert ended == code and result in shown and "horse" not in shown, (ended, shown)
+
+    with t.case("Ctrl-C at the question for a password leaves a working terminal"):
+        terminal = Terminal(create)
+        terminal.type_unseen(b"Password", b"\x03")
+        assert terminal.end()[0] != 0
+
+
 def run(t, broker):
     target = ["--bootstrap", broker.bootstrap]
     names(t, target)
+    passwords(t, target)

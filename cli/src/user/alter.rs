@@ -1,12 +1,10 @@
 //! `ringlog user create` and `delete`.
 
-use std::io::Read;
 use std::num::NonZeroU32;
 use std::path::PathBuf;
 
 use clap::Args;
 use client::{AskError, Cluster, refused, retry, text};
-use config::decode_text;
 use kafka_protocol::messages::AlterUserScramCredentialsRequest;
 use kafka_protocol::messages::alter_user_scram_credentials_request::{
     ScramCredentialDeletion, ScramCredentialUpsertion,
@@ -15,8 +13,8 @@ use net::sasl::{ITERATIONS_MAX, ITERATIONS_MIN, new_salt, salted_password};
 use serde_json::json;
 use types::{ErrorCode, ScramHash};
 
-use super::Mechanism;
 use super::list::credentials;
+use super::{Mechanism, password};
 use crate::target::Target;
 use crate::{CliError, output};
 
@@ -24,7 +22,7 @@ use crate::{CliError, output};
 pub struct Create {
     #[arg(value_name = "USER")]
     user: String,
-    /// The file with the password, in its first line [default: standard input].
+    /// The file with the password, in its first line [default: standard input; a terminal asks for it and does not show it].
     #[arg(long, value_name = "FILE")]
     password_file: Option<PathBuf>,
     /// The mechanisms with which the user can log in [default: all].
@@ -52,7 +50,7 @@ pub struct Delete {
 
 impl Create {
     pub fn run(self) -> Result<(), CliError> {
-        let password = self.password()?;
+        let password = password::read(self.password_file.as_deref(), &self.user)?;
         let hashes: Vec<ScramHash> = match self.mechanisms.is_empty() {
             true => ScramHash::ALL.to_vec(),
             false => self.mechanisms.iter().map(|mechanism| mechanism.hash()).collect(),
@@ -76,30 +74,6 @@ impl Create {
             || format!("{} can log in", self.user),
         );
         Ok(())
-    }
-
-    /// An argument would be visible to every user of this machine.
-    fn password(&self) -> Result<String, CliError> {
-        let mut bytes = Vec::new();
-        match &self.password_file {
-            Some(path) => {
-                bytes = std::fs::read(path).map_err(|source| CliError::File {
-                    path: path.clone(),
-                    source,
-                })?;
-            }
-            None => {
-                std::io::stdin()
-                    .lock()
-                    .read_to_end(&mut bytes)
-                    .map_err(CliError::Input)?;
-            }
-        }
-        let text = decode_text(&bytes).map_err(|error| CliError::Usage(format!("the password {error}")))?;
-        match text.lines().next() {
-            Some(password) if !password.is_empty() => Ok(password.to_owned()),
-            _ => Err(CliError::Usage("the password is empty".to_owned())),
-        }
     }
 }
 

@@ -2,6 +2,7 @@
 
 mod alter;
 mod list;
+mod password;
 
 use clap::{Args, Subcommand, ValueEnum};
 use types::ScramHash;
