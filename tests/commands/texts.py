@@ -81,7 +81,26 @@ def passwords(t, target):
         assert terminal.end()[0] != 0
 
 
+def records(t, target):
+    def produce(topic, lines):
+        code, _, said = command([RINGLOG, "produce", topic, "--json", *target], input=lines, check=False)
+        stored = command([RINGLOG, "consume", topic, "--to-end", "--json", *target])[1].splitlines()
+        return code, said, [(record["key"], record["value"]) for record in map(json.loads, stored)]
+
+    record = b'{"key":"k","value":"v"}'
+    with t.case("produce --json reads records behind a byte order mark, between blank lines and with CRLF"):
+        assert produce("saved", b"\xef\xbb\xbf\r\n" + record + b"\r\n \r\n" + record + b"\r\n\r\n") == (0, "", [("k", "v")] * 2)
+
+    with t.case("produce --json does not silently write records as text"):
+        code, said, stored = produce("noted", b'{"key":"k","value":"v","note":1}\n' + record)
+        assert (code, stored) == (1, []) and "unknown field `note`" in said, (code, said, stored)
+        code, said, stored = produce("titled", b"\ntitle\n" + record)
+        assert (code, stored) == (0, [(None, ""), (None, "title"), (None, record.decode())]), (code, stored)
+        assert "line 3 looks like JSON" in said, said
+
+
 def run(t, broker):
     target = ["--bootstrap", broker.bootstrap]
     names(t, target)
     passwords(t, target)
+    records(t, target)

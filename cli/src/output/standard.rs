@@ -91,6 +91,11 @@ pub fn note(text: &str) {
     let _ = writeln!(std::io::stderr(), "{}", printable::line(text));
 }
 
+/// Prints a warning to standard error. The command goes on.
+pub fn warn(text: &str) {
+    note(&format!("ringlog: warning: {text}"));
+}
+
 /// Replaces the last line on the terminal. An empty text clears it.
 pub fn status(text: &str) {
     let text = printable::lines(text);

@@ -9,10 +9,16 @@ const CHUNK_BYTES: usize = 256 << 10;
 /// A longer line is an error: no broker accepts such a large record.
 const LINE_BYTES_MAX: usize = 256 << 20;
 
+/// Editors on Windows begin UTF-8 files with it.
+const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
+
 /// Stores the start of a line until its end has been read.
 #[derive(Debug, Default)]
 pub struct Lines {
     rest: Vec<u8>,
+    /// Whole lines that [`Lines::peek`] has read.
+    ahead: Vec<u8>,
+    has_begun: bool,
     is_end: bool,
 }
 
@@ -24,16 +30,43 @@ pub struct Chunk {
 }
 
 impl Chunk {
-    /// The lines without their line ends. The last line of the input may have none.
+    /// The lines without their line ends, LF or CRLF as for Kafka's console producer. The last line of the input may have none.
     pub fn lines(&self) -> impl Iterator<Item = &[u8]> {
-        let body = self.bytes.strip_suffix(b"\n").unwrap_or(&self.bytes);
-        let count = if self.bytes.is_empty() { 0 } else { usize::MAX };
-        body.split(|byte| *byte == b'\n').take(count)
+        self.bytes.split_inclusive(|byte| *byte == b'\n').map(|line| {
+            let body = line.strip_suffix(b"\n");
+            body.map_or(line, |body| body.strip_suffix(b"\r").unwrap_or(body))
+        })
     }
 }
 
+pub fn is_blank(line: &[u8]) -> bool {
+    line.trim_ascii().is_empty()
+}
+
 impl Lines {
+    /// The first line that is not blank, unless very many blank ones precede it. [`Lines::read`] still returns all lines.
+    pub async fn peek(&mut self) -> Result<Option<Vec<u8>>, CliError> {
+        while !self.is_end && self.ahead.len() < CHUNK_BYTES {
+            let chunk = self.read_input().await?;
+            self.ahead.extend_from_slice(&chunk.bytes);
+            if let Some(line) = chunk.lines().find(|line| !is_blank(line)) {
+                return Ok(Some(line.to_vec()));
+            }
+        }
+        Ok(None)
+    }
+
     pub async fn read(&mut self) -> Result<Chunk, CliError> {
+        if self.ahead.is_empty() {
+            return self.read_input().await;
+        }
+        Ok(Chunk {
+            bytes: std::mem::take(&mut self.ahead),
+            is_end: false,
+        })
+    }
+
+    async fn read_input(&mut self) -> Result<Chunk, CliError> {
         if self.is_end {
             return Ok(Chunk {
                 bytes: Vec::new(),
@@ -47,7 +80,8 @@ impl Lines {
     fn take(&mut self, piece: Vec<u8>) -> Result<Chunk, CliError> {
         if piece.is_empty() {
             self.is_end = true;
-            let bytes = std::mem::take(&mut self.rest);
+            let last = std::mem::take(&mut self.rest);
+            let bytes = self.without_mark(last)?;
             return Ok(Chunk {
                 is_end: bytes.is_empty(),
                 bytes,
@@ -65,7 +99,21 @@ impl Lines {
                 "a line of more than {LINE_BYTES_MAX} bytes"
             )));
         }
+        let bytes = self.without_mark(bytes)?;
         Ok(Chunk { bytes, is_end: false })
+    }
+
+    /// Removes a byte order mark from the first line of the input. It would become a part of the first key or value.
+    fn without_mark(&mut self, lines: Vec<u8>) -> Result<Vec<u8>, CliError> {
+        if lines.is_empty() || std::mem::replace(&mut self.has_begun, true) {
+            return Ok(lines);
+        }
+        if let [0xff, 0xfe, _, 0, ..] | [0xfe, 0xff, 0, ..] = lines[..] {
+            let advice =
+                "the input is UTF-16 text; convert it first, for example with `iconv -f UTF-16 -t UTF-8`";
+            return Err(CliError::Usage(advice.to_owned()));
+        }
+        Ok(lines.strip_prefix(BYTE_ORDER_MARK).unwrap_or(&lines).to_vec())
     }
 }
 
@@ -88,19 +136,41 @@ fn read_piece() -> io::Result<Vec<u8>> {
 mod tests {
     use super::*;
 
+    fn read_in_pieces(text: &[u8], size: usize) -> Result<Vec<Vec<u8>>, CliError> {
+        let mut lines = Lines::default();
+        let mut found: Vec<Vec<u8>> = Vec::new();
+        for piece in text.chunks(size).chain([&b""[..], b""]) {
+            found.extend(lines.take(piece.to_vec())?.lines().map(<[u8]>::to_vec));
+        }
+        Ok(found)
+    }
+
     #[test]
     fn lines_are_whole_for_any_read_size() {
         // A line that is split at the end of a read must not become two records.
         let text = b"one\n\ntwo and more\n\nlast without end";
         let expected: Vec<&[u8]> = vec![b"one", b"", b"two and more", b"", b"last without end"];
         for size in 1..text.len() {
-            let mut lines = Lines::default();
-            let mut found: Vec<Vec<u8>> = Vec::new();
-            for piece in text.chunks(size).chain([&b""[..], b""]) {
-                let chunk = lines.take(piece.to_vec()).unwrap();
-                found.extend(chunk.lines().map(<[u8]>::to_vec));
+            assert_eq!(read_in_pieces(text, size).unwrap(), expected, "pieces of {size}");
+        }
+    }
+
+    /// Breaks in production: with a file from Windows, the first key goes to another partition, and each value ends with CR.
+    #[test]
+    fn files_from_windows_give_the_same_records() {
+        let text = b"\xef\xbb\xbfone\r\n\r\nt\rwo\r\n\xef\xbb\xbf";
+        let expected: Vec<&[u8]> = vec![b"one", b"", b"t\rwo", b"\xef\xbb\xbf"];
+        for size in 1..text.len() {
+            assert_eq!(read_in_pieces(text, size).unwrap(), expected, "pieces of {size}");
+            assert!(read_in_pieces(BYTE_ORDER_MARK, size).unwrap().is_empty());
+            for utf_16 in [b"\xff\xfea\0\n\0", b"\xfe\xff\0a\0\n"] {
+                assert!(
+                    read_in_pieces(utf_16, size)
+                        .unwrap_err()
+                        .to_string()
+                        .contains("UTF-16")
+                );
             }
-            assert_eq!(found, expected, "pieces of {size}");
         }
     }
 

@@ -16,10 +16,9 @@ use engine::batch::{BatchBuilder, Codec};
 use futures_util::future::{Either, join, select, try_join_all};
 
 use self::form::Form;
-use self::lines::{Chunk, Lines};
+use self::lines::{Chunk, Lines, is_blank};
 use self::pending::Pending;
 use super::arguments::{AcksArg, parse_codec};
-use super::json_record::JsonRecord;
 use super::output::Progress;
 use super::target::Target;
 use super::{CliError, output};
@@ -29,6 +28,8 @@ use super::{CliError, output};
 const LINGER: Duration = Duration::from_millis(5);
 
 /// Write the lines of standard input to a topic, one record per line.
+///
+/// Lines end with LF or CRLF. A byte order mark before the first one is ignored.
 ///
 /// `ringlog consume A --to-end --json | ringlog produce B --json` copies a topic with its keys, values,
 /// headers and timestamps.
@@ -66,8 +67,8 @@ pub struct Produce {
     target: Target,
 }
 
-const HELP_OF_JSON: &str = "Read records as `consume --json` prints them, if the first line is one (only `value` must be there), \
-    and text otherwise. Print the number of records as JSON";
+const HELP_OF_JSON: &str = "Read records as `consume --json` prints them, if the first line that is not blank is one (only \
+    `value` must be there), and text otherwise. Print the number of records as JSON";
 
 impl Produce {
     pub fn run(self) -> Result<(), CliError> {
@@ -96,20 +97,31 @@ impl Produce {
             _ => Producer::plain(topic, acks),
         };
         let mut pending = Pending::new(partitions, self.compression, self.batch_bytes as usize);
-        let mut form = None;
         let mut lines = Lines::default();
+        let form = self.form(&mut lines).await?;
+        let mut may_be_misread = self.target.json && form == Form::Text(None);
         let mut progress = Progress::start(&std::io::stdin());
-        let mut records = 0;
+        let (mut records, mut line_number) = (0, 0_u64);
         loop {
             let chunk = next_chunk(&mut lines, cluster, &producer, &mut pending).await?;
             if chunk.is_end {
                 break;
             }
             for line in chunk.lines() {
+                line_number += 1;
+                if matches!(form, Form::Json { .. }) && is_blank(line) {
+                    continue;
+                }
+                if may_be_misread && matches!(line.trim_ascii_start().first(), Some(b'{' | b'[')) {
+                    may_be_misread = false;
+                    output::warn(&format!(
+                        "line {line_number} looks like JSON, but each line is written as the text of a value: the first one is \
+                         not a record like {{\"key\":\"k\",\"value\":\"v\"}}"
+                    ));
+                }
                 records += 1;
-                let form = form.get_or_insert_with(|| self.form(line));
                 let entry = form.read(line).map_err(|why| {
-                    CliError::Usage(format!("line {records} of the input is not a record: {why}"))
+                    CliError::Usage(format!("line {line_number} of the input is not a record: {why}"))
                 });
                 let entry = entry?;
                 while !pending.add(&entry) {
@@ -124,14 +136,16 @@ impl Produce {
         Ok(records)
     }
 
-    fn form(&self, first_line: &[u8]) -> Form {
-        match &self.key_separator {
-            Some(separator) => Form::Text(Some(separator.clone())),
-            None if self.target.json && JsonRecord::parse(first_line).is_ok() => Form::Json {
-                keeps_partition: !self.repartition,
-            },
-            None => Form::Text(None),
+    async fn form(&self, lines: &mut Lines) -> Result<Form, CliError> {
+        if !self.target.json || self.key_separator.is_some() {
+            return Ok(Form::Text(self.key_separator.clone()));
         }
+        let first_line = lines.peek().await?.unwrap_or_default();
+        Form::detect(&first_line, !self.repartition).map_err(|why| {
+            CliError::Usage(format!(
+                "the first record of the input is invalid: {why}; to write the lines as text, leave out --json"
+            ))
+        })
     }
 
     /// Creates the topic, with the broker's defaults, if it does not exist, as Kafka's console producer does.
