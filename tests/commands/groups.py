@@ -232,7 +232,7 @@ def bad_input(t, groups):
 def run(t):
     groups = Groups(t.broker())
     command([RINGLOG, "topic", "create", TOPIC, "--partitions", "3", *groups.target])
-    command([RINGLOG, "produce", TOPIC, *groups.target], input="".join(f"{i}\n" for i in range(RECORDS)).encode())
+    command([RINGLOG, "produce", TOPIC, "--partition", "0", *groups.target], input="".join(f"{i}\n" for i in range(RECORDS)).encode())
     explanations(t, groups)
     members(t, groups)
     offsets(t, groups)

@@ -99,8 +99,21 @@ def records(t, target):
         assert "line 3 looks like JSON" in said, said
 
 
+def spreading(t, target):
+    with t.case("short runs of produce spread records without a key"):
+        command([RINGLOG, "topic", "create", "short-runs", "--partitions", "4", *target])
+
+        def is_spread():
+            command([RINGLOG, "produce", "short-runs", *target], input=b"x\n")
+            partitions = json.loads(command([RINGLOG, "topic", "offsets", "short-runs", "--json", *target])[1])
+            return sum(partition["end"] > 0 for partition in partitions) > 1
+
+        wait_until(is_spread, "records in two partitions")
+
+
 def run(t, broker):
     target = ["--bootstrap", broker.bootstrap]
     names(t, target)
     passwords(t, target)
     records(t, target)
+    spreading(t, target)

@@ -96,7 +96,8 @@ impl Produce {
             Acks::All if !self.not_idempotent => Producer::idempotent(cluster, topic).await?,
             _ => Producer::plain(topic, acks),
         };
-        let mut pending = Pending::new(partitions, self.compression, self.batch_bytes as usize);
+        let mut pending = Pending::new(partitions, self.compression, self.batch_bytes as usize)
+            .starting_at(reactor::random_u64());
         let mut lines = Lines::default();
         let form = self.form(&mut lines).await?;
         let mut may_be_misread = self.target.json && form == Form::Text(None);

@@ -40,6 +40,12 @@ impl Pending {
         }
     }
 
+    /// Chooses the first partition of records without a key. If all runs began with the same one, short runs would fill only it.
+    pub fn starting_at(mut self, chance: u64) -> Pending {
+        self.turn = (chance % self.partitions.len().max(1) as u64) as usize;
+        self
+    }
+
     /// Adds a record. Returns false if the batch has no room: call [`Pending::take_full`], then try again.
     #[must_use]
     pub fn add(&mut self, entry: &Entry<'_>) -> bool {
@@ -192,5 +198,15 @@ mod tests {
         assert_eq!(counts, [(0, 1), (1, 2), (2, 1)]);
         assert!(pending.add(&entry(Some(b"key"), Some(7))) && pending.add(&entry(Some(b"key"), None)));
         assert_eq!(pending.take_all().len(), 1);
+    }
+
+    /// Breaks in production: a script that produces one record at a time loads one partition, and one consumer.
+    #[test]
+    fn runs_begin_with_different_partitions() {
+        let first = |chance| {
+            let pending = Pending::new(vec![4, 7, 9], Codec::None, 10_000).starting_at(chance);
+            pending.partition(&entry(None, None))
+        };
+        assert_eq!([0, 1, 2, u64::MAX].map(first), [4, 7, 9, 4]);
     }
 }
