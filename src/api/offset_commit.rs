@@ -1,12 +1,16 @@
 //! OffsetCommit: stores the offsets at which a group continues.
 
+use std::collections::BTreeSet;
 use std::rc::Rc;
 
-use coordinator::group::{OffsetCommitRequest as Commit, OffsetCommitResponse as Answer, Request, Response};
+use coordinator::group::{
+    OffsetCommitRequest as Commit, OffsetCommitResponse as Answer, OffsetCommitTopic, Request, Response,
+};
 use net::messages::{OffsetCommitRequest, OffsetCommitResponse};
 use types::{AclOperation, ResourceType};
 
 use super::Api;
+use crate::audit::Change;
 use crate::coordinators::groups;
 use crate::handling::committed_offsets::CommittedOffsets;
 use crate::request::{Call, Hangup, Outcome};
@@ -31,6 +35,7 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
             ..Default::default()
         });
     }
+    let is_of_member = request.generation_id_or_member_epoch >= 0;
     let offsets = CommittedOffsets::locate(&call.context, &shard.image(), request.topics, TOPIC_ID_SINCE);
     let answer = if offsets.topics.is_empty() {
         Ok(Answer::default())
@@ -49,8 +54,39 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
             Err(code) => Err(code),
         }
     };
+    if !is_of_member && let Ok(answer) = &answer {
+        audit(&call, &group_id, &offsets.topics, answer);
+    }
     call.reply(&OffsetCommitResponse {
         topics: offsets.answer(answer),
         ..Default::default()
     })
+}
+
+/// Reports the offsets that the coordinator has stored.
+fn audit(call: &Call, group_id: &str, asked: &[OffsetCommitTopic], answer: &Answer) {
+    let stored = answer.topics.iter().flat_map(|topic| {
+        let stored = topic
+            .partitions
+            .iter()
+            .filter(|partition| partition.error_code.is_ok());
+        stored.map(move |partition| (topic.name.as_str(), partition.partition_index))
+    });
+    if stored.clone().next().is_none() {
+        return;
+    }
+    call.context.requester().committed_without_member(group_id, || {
+        let stored: BTreeSet<(&str, i32)> = stored.collect();
+        let offsets = asked.iter().flat_map(|topic| {
+            let partitions = topic.partitions.iter();
+            partitions.map(move |partition| {
+                (
+                    topic.name.as_str(),
+                    partition.partition_index,
+                    partition.committed_offset.0,
+                )
+            })
+        });
+        Change::listed_offsets(offsets.filter(|(topic, index, _)| stored.contains(&(*topic, *index))))
+    });
 }

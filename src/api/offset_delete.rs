@@ -13,6 +13,7 @@ use metadata::image::ClusterImage;
 use types::{AclOperation, ErrorCode, ResourceType};
 
 use super::Api;
+use crate::audit::Change;
 use crate::coordinators::groups;
 use crate::handling::locate;
 use crate::handling::reply::topic_name;
@@ -67,6 +68,19 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
         let partitions = topic.partitions.iter();
         let partitions = partitions.map(|partition| (partition.partition_index, partition.error_code.code()));
         results.entry(topic.name).or_default().extend(partitions);
+    }
+    let gone = results.iter().flat_map(|(topic, partitions)| {
+        let gone = partitions
+            .iter()
+            .filter(|(_, code)| *code == ErrorCode::None.code());
+        gone.map(move |(index, _)| format!("{topic}-{index}"))
+    });
+    let partitions = gone.collect::<Vec<_>>().join(", ");
+    if !partitions.is_empty() {
+        call.log(&Change::OffsetsDeleted {
+            group: group_id,
+            partitions,
+        });
     }
     let topics = results.into_iter().map(|(name, partitions)| {
         let partitions = partitions.into_iter().map(|(index, code)| {

@@ -24,6 +24,7 @@ use types::{AclOperation, ErrorCode, PartitionId, ResourceType, TopicIdPartition
 use uuid::Uuid;
 
 use super::Api;
+use crate::audit::Change;
 use crate::coordinators::{groups, share_states};
 use crate::handling::reply::text;
 use crate::handling::{locate, share_version};
@@ -238,6 +239,7 @@ async fn alter(shard: Rc<Shard>, mut call: Call) -> Outcome {
         }
     };
     let mut topics = Vec::with_capacity(request.topics.len());
+    let mut reset: Vec<(&str, i32, i64)> = Vec::new();
     for topic in &request.topics {
         let mut partitions = Vec::with_capacity(topic.partitions.len());
         for partition in &topic.partitions {
@@ -252,6 +254,13 @@ async fn alter(shard: Rc<Shard>, mut call: Call) -> Outcome {
                 }
                 Err(code) => Err(code),
             };
+            if result.is_ok() {
+                reset.push((
+                    topic.topic_name.as_str(),
+                    partition.partition_index,
+                    partition.start_offset,
+                ));
+            }
             let answer = AlterShareGroupOffsetsResponsePartition::default()
                 .with_partition_index(partition.partition_index)
                 .with_error_code(result.err().unwrap_or_default().code());
@@ -264,6 +273,12 @@ async fn alter(shard: Rc<Shard>, mut call: Call) -> Outcome {
             .with_topic_id(topic_id)
             .with_partitions(partitions);
         topics.push(answer);
+    }
+    if !reset.is_empty() {
+        call.log(&Change::OffsetsReset {
+            group: id,
+            offsets: Change::listed_offsets(reset.into_iter()),
+        });
     }
     call.reply(&AlterShareGroupOffsetsResponse::default().with_responses(topics))
 }
@@ -295,6 +310,16 @@ async fn delete(shard: Rc<Shard>, mut call: Call) -> Outcome {
         topics.push(match result {
             Ok(topic_id) => answer.with_topic_id(topic_id),
             Err(code) => answer.with_error_code(code.code()),
+        });
+    }
+    let deleted = topics
+        .iter()
+        .filter(|topic| topic.error_code == ErrorCode::None.code());
+    let deleted: Vec<&str> = deleted.map(|topic| topic.topic_name.as_str()).collect();
+    if !deleted.is_empty() {
+        call.log(&Change::OffsetsDeleted {
+            group: id,
+            partitions: deleted.join(", "),
         });
     }
     call.reply(&DeleteShareGroupOffsetsResponse::default().with_responses(topics))

@@ -1,12 +1,13 @@
 //! Finds the changes that a request to the controller has made.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
 
 use config::{self, Owner};
 use metadata::acl::AclBinding;
-use metadata::controller::{IncrementalOperation, Request, Response};
+use metadata::controller::{IncrementalOperation, Request, Response, ScramCredentialChange};
 use metadata::image::{ClusterImage, ResourceKind};
+use types::{SaslMechanism, ScramHash};
 
 use super::change::Change;
 
@@ -27,7 +28,8 @@ pub enum Asked {
     /// The entries in the order of the request; `None` for those that exist already.
     NewAcls(Vec<Option<String>>),
     AclsToDelete,
-    Users,
+    /// The change of each user, if the controller accepts it.
+    Users(BTreeMap<String, Change>),
     Token,
 }
 
@@ -89,7 +91,7 @@ impl Asked {
                 Asked::NewAcls(bindings.map(new).collect())
             }
             Request::DeleteAcls(_) => Asked::AclsToDelete,
-            Request::AlterUserScramCredentials(_) => Asked::Users,
+            Request::AlterUserScramCredentials(alter) => Asked::Users(changed_users(&alter.changes, image)),
             Request::CreateDelegationToken(_)
             | Request::RenewDelegationToken(_)
             | Request::ExpireDelegationToken(_) => Asked::Token,
@@ -177,12 +179,10 @@ impl Asked {
                 });
                 deleted.collect()
             }
-            (Asked::Users, Response::AlterUserScramCredentials(results)) => results
+            (Asked::Users(changes), Response::AlterUserScramCredentials(results)) => results
                 .iter()
                 .filter(|user| user.result.is_ok())
-                .map(|user| Change::CredentialsChanged {
-                    user: user.name.clone(),
-                })
+                .filter_map(|user| changes.get(&user.name).cloned())
                 .collect(),
             (Asked::Token, Response::CreateDelegationToken(created)) => vec![Change::TokenCreated {
                 token: created.token_id.clone(),
@@ -199,6 +199,40 @@ impl Asked {
             _ => Vec::new(),
         }
     }
+}
+
+/// The protocol has only credentials. A user exists while it has one.
+fn changed_users(
+    changes: &[(String, ScramCredentialChange)],
+    image: &ClusterImage,
+) -> BTreeMap<String, Change> {
+    // By user and mechanism: whether the credential is set or deleted.
+    let mut asked: BTreeMap<&str, BTreeMap<ScramHash, bool>> = BTreeMap::new();
+    for (user, change) in changes {
+        if let Some(hash) = ScramHash::from_code(change.mechanism()) {
+            let is_set = matches!(change, ScramCredentialChange::Set { .. });
+            asked.entry(user).or_default().insert(hash, is_set);
+        }
+    }
+    let changed = asked.into_iter().map(|(name, asked)| {
+        let had = |hash: ScramHash| image.scram_credential(name, hash).is_some();
+        let has = |hash: ScramHash| asked.get(&hash).copied().unwrap_or_else(|| had(hash));
+        let changes = listed(asked.iter().map(|(hash, is_set)| {
+            let mechanism = SaslMechanism::Scram(*hash).name();
+            format!("{mechanism} {}", if *is_set { "set" } else { "deleted" })
+        }));
+        let user = name.to_owned();
+        let change = match (
+            ScramHash::ALL.into_iter().any(had),
+            ScramHash::ALL.into_iter().any(has),
+        ) {
+            (_, false) => Change::UserDeleted { user, changes },
+            (false, true) => Change::UserCreated { user, changes },
+            (true, true) => Change::CredentialsChanged { user, changes },
+        };
+        (name.to_owned(), change)
+    });
+    changed.collect()
 }
 
 fn operated(kind: Option<ResourceKind>, operation: &IncrementalOperation) -> String {
@@ -242,6 +276,7 @@ mod tests {
     use metadata::controller::{
         AlteredResource, ApiError, DeletedTopic, IncrementalAlterConfigs, IncrementalAlterConfigsResource,
     };
+    use metadata::record::{Record, UserScramCredentialRecord};
     use types::ErrorCode;
 
     use super::*;
@@ -330,5 +365,46 @@ mod tests {
         let response = Response::DeleteTopics(vec![deleted("a", Err(refused)), deleted("b", Ok(()))]);
         let topic = "b".to_owned();
         assert_eq!(Asked::Topics.changes(&response), [Change::TopicDeleted { topic }]);
+    }
+
+    /// Breaks in production: an auditor cannot tell who created a user, and who deleted it.
+    #[test]
+    fn users_are_created_changed_and_deleted() {
+        let credential = |name: &str, mechanism| {
+            Record::from(UserScramCredentialRecord {
+                name: name.to_owned(),
+                mechanism,
+                ..UserScramCredentialRecord::default()
+            })
+        };
+        let known = [credential("both", 1), credential("both", 2), credential("one", 2)];
+        let (image, _) = ClusterImage::empty("c").apply(&known).unwrap();
+        let set = ScramCredentialChange::Set {
+            mechanism: 1,
+            iterations: 4096,
+            salt: Vec::new(),
+            stored_key: Vec::new(),
+            server_key: Vec::new(),
+        };
+        let delete = ScramCredentialChange::Delete { mechanism: 2 };
+        let asked = [("both", delete.clone()), ("new", set), ("one", delete)];
+        let changes = changed_users(&asked.map(|(user, change)| (user.to_owned(), change)), &image);
+        let records = changes.values().map(Change::record);
+        let records = records.map(|record| {
+            format!(
+                "{} {}: {}",
+                record.operation.name(),
+                record.resource,
+                record.details
+            )
+        });
+        assert_eq!(
+            records.collect::<Vec<_>>(),
+            [
+                "ALTER both: SCRAM-SHA-512 deleted",
+                "CREATE new: SCRAM-SHA-256 set",
+                "DELETE one: SCRAM-SHA-512 deleted"
+            ]
+        );
     }
 }

@@ -35,8 +35,19 @@ pub enum Change {
     BrokerUnregistered {
         broker: i32,
     },
+    UserCreated {
+        user: String,
+        /// What happened to each mechanism.
+        changes: String,
+    },
     CredentialsChanged {
         user: String,
+        changes: String,
+    },
+    /// The user's last credential is deleted.
+    UserDeleted {
+        user: String,
+        changes: String,
     },
     TokenCreated {
         token: String,
@@ -57,6 +68,16 @@ pub enum Change {
     GroupDeleted {
         group: String,
     },
+    OffsetsReset {
+        group: String,
+        /// See [`Change::listed_offsets`].
+        offsets: String,
+    },
+    OffsetsDeleted {
+        group: String,
+        /// Partitions, or whole topics.
+        partitions: String,
+    },
     AclCreated {
         acl: String,
     },
@@ -75,6 +96,12 @@ pub(super) struct ChangeRecord<'a> {
 }
 
 impl Change {
+    /// Lists topics, partitions and offsets as `orders-0=5, orders-1=7`.
+    pub fn listed_offsets<'a>(offsets: impl Iterator<Item = (&'a str, i32, i64)>) -> String {
+        let offsets = offsets.map(|(topic, partition, offset)| format!("{topic}-{partition}={offset}"));
+        offsets.collect::<Vec<_>>().join(", ")
+    }
+
     pub(super) fn record(&self) -> ChangeRecord<'_> {
         let none = String::new();
         let (operation, resource_type, resource, details) = match self {
@@ -115,7 +142,15 @@ impl Change {
                 let details = format!("broker={broker}");
                 (AclOperation::Alter, "CLUSTER", types::CLUSTER_NAME, details)
             }
-            Change::CredentialsChanged { user } => (AclOperation::Alter, "USER", user.as_str(), none),
+            Change::UserCreated { user, changes } => {
+                (AclOperation::Create, USER, user.as_str(), changes.clone())
+            }
+            Change::CredentialsChanged { user, changes } => {
+                (AclOperation::Alter, USER, user.as_str(), changes.clone())
+            }
+            Change::UserDeleted { user, changes } => {
+                (AclOperation::Delete, USER, user.as_str(), changes.clone())
+            }
             Change::TokenCreated { token, owner } => {
                 let details = format!("owner={owner}");
                 (AclOperation::Create, TOKEN, token.as_str(), details)
@@ -133,6 +168,18 @@ impl Change {
                 (AclOperation::Delete, TOPIC, topic.as_str(), details)
             }
             Change::GroupDeleted { group } => (AclOperation::Delete, GROUP, group.as_str(), none),
+            Change::OffsetsReset { group, offsets } => (
+                AclOperation::Alter,
+                GROUP,
+                group.as_str(),
+                format!("offsets {offsets}"),
+            ),
+            Change::OffsetsDeleted { group, partitions } => (
+                AclOperation::Delete,
+                GROUP,
+                group.as_str(),
+                format!("offsets of {partitions}"),
+            ),
             Change::AclCreated { acl } => (AclOperation::Create, ACL, acl.as_str(), none),
             Change::AclDeleted { acl } => (AclOperation::Delete, ACL, acl.as_str(), none),
         };
@@ -173,8 +220,20 @@ impl Change {
             Change::RecordsDeleted { topic, starts } => {
                 tracing::info!(target: AUDIT, topic, starts, %client, client_id, principal, "records deleted");
             }
-            Change::CredentialsChanged { user } => {
-                tracing::info!(target: AUDIT, user, %client, client_id, principal, "credentials changed")
+            Change::UserCreated { user, changes } => {
+                tracing::info!(target: AUDIT, user, changes, %client, client_id, principal, "user created")
+            }
+            Change::CredentialsChanged { user, changes } => {
+                tracing::info!(target: AUDIT, user, changes, %client, client_id, principal, "credentials changed")
+            }
+            Change::UserDeleted { user, changes } => {
+                tracing::info!(target: AUDIT, user, changes, %client, client_id, principal, "user deleted")
+            }
+            Change::OffsetsReset { group, offsets } => {
+                tracing::info!(target: AUDIT, group, offsets, %client, client_id, principal, "offsets reset")
+            }
+            Change::OffsetsDeleted { group, partitions } => {
+                tracing::info!(target: AUDIT, group, partitions, %client, client_id, principal, "offsets deleted")
             }
             Change::TokenCreated { token, owner } => {
                 tracing::info!(target: AUDIT, token, owner, principal, %client, client_id, "delegation token created");
@@ -202,5 +261,6 @@ impl Change {
 const TOPIC: &str = "TOPIC";
 const BROKER: &str = "BROKER";
 const GROUP: &str = "GROUP";
+const USER: &str = "USER";
 const ACL: &str = "ACL";
 const TOKEN: &str = "DELEGATION_TOKEN";

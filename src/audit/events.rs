@@ -5,6 +5,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::rc::Rc;
 
 use config::AuditedEvents;
+use net::connection::ConnectionId;
 use types::{AclOperation, Principal, ResourceType};
 
 use super::repetitions::Repetitions;
@@ -78,6 +79,7 @@ pub struct Audit {
     denied: Rc<Repetitions<Operation>>,
     allowed: Rc<Repetitions<Operation>>,
     failed_logins: Rc<Repetitions<FailedLogin>>,
+    commits: Rc<Repetitions<(ConnectionId, Operation)>>,
 }
 
 impl Audit {
@@ -103,7 +105,19 @@ impl Audit {
             let trail = trail.clone();
             move |login: Option<&FailedLogin>, times| add_failed_login(&trail, login, times)
         };
+        let commit = {
+            let trail = trail.clone();
+            move |commit: Option<&(ConnectionId, Operation)>, times| {
+                add_operation(
+                    &trail,
+                    commit.map(|(_, operation)| operation),
+                    times,
+                    Outcome::Changed,
+                );
+            }
+        };
         Audit {
+            commits: Repetitions::new(ALLOWED_MAX, commit),
             denied: Repetitions::new(DENIALS_MAX, denied),
             allowed: Repetitions::new(ALLOWED_MAX, allowed),
             failed_logins: Repetitions::new(DENIALS_MAX, failed_login),
@@ -133,6 +147,11 @@ impl Audit {
         self.allowed.add(Operation::of(access));
     }
 
+    /// Counts a commit without a member. Returns false if it only repeats a recent one of its connection.
+    pub(super) fn count_commit(&self, connection: ConnectionId, access: &Access<'_>) -> bool {
+        self.commits.count(&(connection, Operation::of(access)))
+    }
+
     /// The log has failed logins among the refused connections.
     pub fn login_failed(&self, peer: SocketAddr, client_id: &str, listener: &str, reason: &str) {
         if self.selected.get().denied {
@@ -150,6 +169,7 @@ impl Audit {
         self.denied.end_window();
         self.allowed.end_window();
         self.failed_logins.end_window();
+        self.commits.end_window();
     }
 }
 
@@ -288,5 +308,26 @@ mod tests {
     fn principals_are_logged_whole() {
         let name = format!("CN=orders,{}C=NZ", "OU=Payments,".repeat(20));
         assert_eq!(logged(&Principal::user(&name)), format!("User:{name}"));
+    }
+
+    /// Breaks in production: a job that assigns its partitions itself fills the audit topic, or hides an operator's reset.
+    #[test]
+    fn commits_of_one_connection_are_counted() {
+        run(async {
+            let audit = Audit::new(1);
+            let principal = Principal::anonymous();
+            let access = Access {
+                principal: &principal,
+                host: [10, 0, 0, 1].into(),
+                client_id: "app",
+                operation: AclOperation::Alter,
+                resource: (ResourceType::Group, "billing"),
+                api: "OffsetCommit",
+            };
+            let new = [1, 1, 1, 2].map(|id| audit.count_commit(ConnectionId(id), &access));
+            assert_eq!(new, [true, false, false, true]);
+            audit.end_windows();
+            assert_eq!(outcomes(&audit), [("billing changed".to_owned(), 2)]);
+        });
     }
 }

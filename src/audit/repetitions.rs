@@ -31,14 +31,19 @@ impl<K: Ord + Clone + 'static> Repetitions<K> {
 
     /// Needs a reactor, which tells the repetitions later.
     pub(super) fn add(self: &Rc<Self>, event: K) {
-        let is_new = self.merged.borrow_mut().add(&event);
-        if is_new {
+        if self.count(&event) {
             (self.tell)(Some(&event), 1);
         }
+    }
+
+    /// Like [`Repetitions::add`], for callers that tell a new event themselves. Returns whether it is new.
+    pub(super) fn count(self: &Rc<Self>, event: &K) -> bool {
+        let is_new = self.merged.borrow_mut().add(event);
         if !self.is_reporting.replace(true) {
             let repetitions = self.clone();
             reactor::spawn(async move { repetitions.report().await }).detach();
         }
+        is_new
     }
 
     /// Tells the repetitions of each window, until a window has none.

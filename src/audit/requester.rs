@@ -62,6 +62,24 @@ impl Requester<'_> {
         );
     }
 
+    /// Records offsets that a client has committed without being a member of the group, if that is wanted. Tools reset offsets
+    /// in this way. Consumers that assign their partitions themselves send the same request all the time, so a connection's
+    /// further commits are only counted, and the log gets none.
+    pub fn committed_without_member(&self, group: &str, offsets: impl FnOnce() -> String) {
+        if !self.audit.selected().changes {
+            return;
+        }
+        let client_id = self.connection.client_id.borrow();
+        let access = self.access(&client_id, AclOperation::Alter, (ResourceType::Group, group));
+        if self.audit.count_commit(self.connection.id, &access) {
+            let reset = Change::OffsetsReset {
+                group: group.to_owned(),
+                offsets: offsets(),
+            };
+            self.record(&reset.record());
+        }
+    }
+
     /// Records a request for a change that the controller has not answered.
     pub fn may_have_changed(&self) {
         self.record(&ChangeRecord {

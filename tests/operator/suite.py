@@ -1,10 +1,11 @@
-"""Tests for operators: the log, and the limits of connections."""
+"""Tests for operators: the log, the audit topic, and the limits of connections."""
 
 import sys
 from pathlib import Path
 
 sys.path.append(str(Path(__file__).resolve().parent))  # after the harness, which also has a suite.py
 
+import audit
 import commits
 import lines
 import output
@@ -21,6 +22,7 @@ def run(t):
     broker = t.broker()
     lines.run(t, broker)
     places.run(t)
+    audit.run(t)
     # With this session, a follower that hangs stays in the ISR for a minute.
     settings = {**STEADY, "broker.session.timeout.ms": "60000", "offsets.commit.timeout.ms": "1000"}
     with Cluster("quorum", settings=settings, name="operator") as cluster:
