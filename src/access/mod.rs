@@ -5,6 +5,7 @@ pub mod first_user;
 pub mod kerberos;
 mod member;
 mod permissions;
+mod revocation;
 mod token_logins;
 
 #[cfg(test)]
@@ -12,4 +13,5 @@ pub use context::tests;
 pub use context::{Needs, RequestContext, WorkQuota};
 pub use member::answer_proof;
 pub use permissions::Permissions;
+pub use revocation::{REVOKED, is_revoked};
 pub use token_logins::TokenLogins;

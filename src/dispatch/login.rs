@@ -20,7 +20,7 @@ use reactor::SendChunk;
 use reactor::sync::Budget;
 use types::{ErrorCode, Principal, SaslMechanism};
 
-use crate::access::answer_proof;
+use crate::access::{REVOKED, answer_proof, is_revoked};
 use crate::api::{api_versions, find, sasl_authenticate, sasl_handshake};
 use crate::handling::known_users::KnownUsers;
 use crate::handling::reply::text;
@@ -65,6 +65,10 @@ pub async fn log_in(
         connection: &connection,
     };
     match reactor::timeout(patience, login.run()).await {
+        // The exchange has checked the credential that existed at its first message.
+        Ok(Ok(Some(session))) if is_revoked(&session, &shard.image()) => {
+            Err(CloseReason::Login(REVOKED.to_owned()))
+        }
         Ok(Ok(Some(session))) => {
             let user = &session.identity().user;
             tracing::debug!(connection = %connection.id, user, "client logged in");

@@ -148,8 +148,8 @@ impl Dispatch {
                 .as_ref()
                 .is_some_and(has_ended)
         {
-            let why = "the login has ended (connections.max.reauth.ms, or its token has expired), and the client has not \
-                       renewed it";
+            let why = "the login has ended (connections.max.reauth.ms, its token has expired, or its user or token was \
+                       deleted), and the client has not renewed it";
             return Err(Reply::Close(CloseReason::Login(why.to_owned())));
         }
         let Some(api) = find(key).filter(|api| api.serves(version) && api.is_served_with(&shard.node.config))

@@ -28,7 +28,7 @@ pub fn check_login(call: &Call) -> Result<(), ErrorCode> {
 
 fn has_own_login(connection: &ConnectionContext) -> bool {
     if let Some(session) = &*connection.session.borrow() {
-        return !session.identity().has_token;
+        return session.identity().token_id.is_none();
     }
     // On a listener without logins, a client can have a certificate.
     let principal = connection.principal.borrow();
@@ -76,9 +76,9 @@ mod tests {
     #[test]
     fn tokens_need_a_login_without_a_token() {
         let connection = connection();
-        let log_in = |has_token| {
+        let log_in = |has_token: bool| {
             let identity = Identity {
-                has_token,
+                token_id: has_token.then(|| "id".to_owned()),
                 ..Identity::of_user("alice")
             };
             let session = Session::begin(SaslMechanism::Plain, identity, reactor::now(), None);

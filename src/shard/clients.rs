@@ -4,11 +4,13 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use futures_util::future::LocalBoxFuture;
+use metadata::image::ClusterImage;
 use net::connection::{ConnectionCounters, ConnectionId, Connections, Service};
 use net::transport::Transport;
 use reactor::Instant;
 
 use super::Shard;
+use crate::access::{REVOKED, is_revoked};
 use crate::admission::Admission;
 
 /// Creates the connections of a shard. They must not own the shard, because the shard owns them.
@@ -29,6 +31,9 @@ pub trait Clients {
 
     /// Closes the connections of a listener, as [`drain`](Self::drain) does with all.
     fn close_listener<'a>(&'a self, listener: &'a str, patience: Duration) -> LocalBoxFuture<'a, ()>;
+
+    /// Closes the connections of users and delegation tokens that `image` does not have.
+    fn revoke_logins(&self, image: &ClusterImage);
 
     fn counters(&self) -> &ConnectionCounters;
 }
@@ -54,6 +59,10 @@ impl<S: Service> Clients for Connections<S> {
 
     fn close_listener<'a>(&'a self, listener: &'a str, patience: Duration) -> LocalBoxFuture<'a, ()> {
         Box::pin(Connections::close_listener(self, listener, patience))
+    }
+
+    fn revoke_logins(&self, image: &ClusterImage) {
+        Connections::revoke_logins(self, REVOKED, |session| is_revoked(session, image));
     }
 
     fn counters(&self) -> &ConnectionCounters {

@@ -114,6 +114,11 @@ fn add(shard: &Shard, key: TopicIdPartition, closed: Option<ClosedPartition>) {
 pub async fn apply(shard: &Rc<Shard>, image: Arc<ClusterImage>, delta: &Delta) {
     let before = shard.cluster.set_image(image.clone(), delta);
     shard.permissions.follow(image.acls());
+    if delta.security
+        && let Some(clients) = shard.clients()
+    {
+        clients.revoke_logins(&image);
+    }
     for topic in delta.topics_deleted.values() {
         delete(shard, topic).await;
     }

@@ -20,7 +20,7 @@ pub struct User {
 enum Action {
     /// Create a user, or change the password.
     Create(alter::Create),
-    /// Delete users. They cannot log in any more; open connections stay.
+    /// Delete users. They cannot log in any more, and their connections are closed.
     Delete(alter::Delete),
     /// List users and their mechanisms.
     List(list::List),

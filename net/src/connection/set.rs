@@ -10,7 +10,11 @@ use reactor::{Instant, now};
 
 use super::driver::{Connection, serve};
 use super::{CloseReason, ConnectionContext, ConnectionCounters, ConnectionId, Limits, Service};
+use crate::sasl::Session;
 use crate::transport::Transport;
+
+/// How long a connection stays open after its login was revoked. A user who deletes itself still gets the answer.
+const REVOKED_PATIENCE: Duration = Duration::from_millis(500);
 
 /// All connections of a shard. They share a service, limits and memory.
 pub struct Connections<S: Service>(Rc<Shared<S>>);
@@ -134,6 +138,33 @@ impl<S: Service> Connections<S> {
         let mut open = self.all();
         open.retain(|connection| &*connection.context.listener == listener);
         self.close(&open, patience).await;
+    }
+
+    /// Ends the selected logins: their connections serve no further request, and are closed a moment later.
+    pub fn revoke_logins(&self, why: &'static str, is_revoked: impl Fn(&Session) -> bool) {
+        let mut revoked = Vec::new();
+        for (id, connection) in self.0.open.borrow().iter() {
+            if let Some(session) = connection.context.session.borrow_mut().as_mut()
+                && is_revoked(session)
+            {
+                session.end(now());
+                revoked.push(*id);
+            }
+        }
+        if revoked.is_empty() {
+            return;
+        }
+        let shared = self.0.clone();
+        reactor::spawn(async move {
+            reactor::sleep(REVOKED_PATIENCE).await;
+            for id in revoked {
+                let connection = shared.open.borrow().get(&id).cloned();
+                if let Some(connection) = connection {
+                    connection.cut_off(CloseReason::Login(why.to_owned())).await;
+                }
+            }
+        })
+        .detach();
     }
 
     /// Returns how many had to be cut off.

@@ -55,8 +55,8 @@ pub struct Identity {
     pub user: String,
     /// When the credential ends. `None`: it does not end by itself.
     pub ends: Option<Instant>,
-    /// The client has a delegation token of the user.
-    pub has_token: bool,
+    /// The id of the user's delegation token, if the client has logged in with one.
+    pub token_id: Option<String>,
 }
 
 impl Identity {
@@ -65,7 +65,7 @@ impl Identity {
         Identity {
             user: user.into(),
             ends: None,
-            has_token: false,
+            token_id: None,
         }
     }
 }

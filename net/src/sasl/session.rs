@@ -142,7 +142,7 @@ mod tests {
     fn a_session_ends_with_its_credential() {
         let with_token = |seconds| Identity {
             ends: Some(at(seconds)),
-            has_token: true,
+            token_id: Some("id".to_owned()),
             ..Identity::of_user("alice")
         };
         let begin = |ends, lifetime| Session::begin(SaslMechanism::Plain, with_token(ends), at(1), lifetime);
@@ -153,9 +153,9 @@ mod tests {
         }
         let mut session = begin(4, None);
         assert!(session.renew(Identity::of_user("alice"), at(3), None));
-        assert!(!session.identity().has_token && !session.has_ended(at(1000)));
+        assert!(session.identity().token_id.is_none() && !session.has_ended(at(1000)));
         assert!(session.renew(with_token(9), at(5), None));
-        assert!(session.identity().has_token && session.has_ended(at(9)));
+        assert!(session.identity().token_id.is_some() && session.has_ended(at(9)));
     }
 
     /// Breaks in production: a connection goes on as another user, with what the first one may see in its caches.

@@ -49,6 +49,7 @@ def run(t):
     exchange(t, broker, port)
     users(t, broker)
     scram(t, port)
+    deleted_users(t, broker, port)
     clients(t, broker, f"127.0.0.1:{tls_port}", broker.home / "ca.pem")
     failed_logins(t, broker, port)
     first_user(t)
@@ -110,6 +111,10 @@ def first_user(t):
         ringlog("produce orders", broker.bootstrap, *dave, input=b"one\n")
         assert "one" in ringlog("consume orders --to-end", broker.bootstrap, *dave)[1]
 
+    with t.case("a user who deletes itself gets the answer"):
+        ringlog("user create erin", broker.bootstrap, *admin, input=b"secret")
+        assert "deleted user erin" in ringlog("user delete erin", broker.bootstrap, *properties("erin", "secret"))[1]
+
     with t.case("a deleted user cannot log in"):
         ringlog("user delete dave", broker.bootstrap, *admin)
         code, _, said = ringlog("topic list", broker.bootstrap, *dave, check=False)
@@ -150,6 +155,30 @@ def scram(t, port):
                     assert bare_token(wire).startswith(b"v=") and wire.call(METADATA, 1, metadata_body())
                 else:
                     assert is_closed_without_answer(wire)
+
+
+def deleted_users(t, broker, port):
+    def begun(user):
+        """A connection in the middle of its login, and the token that completes it."""
+        wire, client = Wire(("127.0.0.1", port)), Scram(user, PASSWORD)
+        wire.call(SASL_HANDSHAKE, 1, string("SCRAM-SHA-256"))
+        return wire, client.proof(wire.call(SASL_AUTHENTICATE, 0, client.first())[8:])
+
+    with t.case("the connections of a deleted user are closed, but not after a change of the password"):
+        for user in ["leaving", "staying"]:
+            ringlog(f"user create {user}", broker.bootstrap, input=PASSWORD.encode())
+        (idle, idle_proof), (late, late_proof), (other, other_proof) = map(begun, ["leaving", "leaving", "staying"])
+        with idle, late, other:
+            assert code(idle.call(SASL_AUTHENTICATE, 0, idle_proof)) == code(other.call(SASL_AUTHENTICATE, 0, other_proof)) == 0
+            ringlog("user create staying", broker.bootstrap, input=b"another")
+            ringlog("user delete leaving", broker.bootstrap)
+            assert idle.is_closed()
+            late.call(SASL_AUTHENTICATE, 0, late_proof)
+            assert late.is_closed()
+            assert other.call(METADATA, 1, metadata_body())
+        # not in the log, which omits refused connections when there are many
+        wait_until(lambda: "of the login was deleted" in ringlog("consume __ringlog_audit --to-end", broker.bootstrap, check=False)[1],
+                   "the reason for the late login")
 
 
 def bare_token(wire):

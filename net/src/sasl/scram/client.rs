@@ -210,7 +210,7 @@ mod tests {
         let owner = Identity {
             user: "owner".to_owned(),
             ends: Some(TOKEN_ENDS),
-            has_token: true,
+            token_id: Some(TOKEN.to_owned()),
         };
         assert_eq!(log_in(client(TOKEN).with_token()), Some(owner));
         assert_eq!(log_in(client("alice").with_token()), None);

@@ -100,7 +100,7 @@ impl ScramServer {
         let identity = Identity {
             user: token.owner,
             ends: Some(token.ends),
-            has_token: true,
+            token_id: Some(first.user.to_string()),
         };
         Some((token.scram, identity))
     }
