@@ -3,6 +3,7 @@
 
 use std::fs;
 use std::io::{self, Write};
+use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 
 use crate::file::{File, OpenMode};
@@ -30,6 +31,19 @@ pub fn create_dir_all(path: &Path) -> io::Result<()> {
         return disk.create_dir_all(path);
     }
     fs::create_dir_all(path)
+}
+
+/// Takes all permissions on a file or directory from the group and from others. The simulated disk has no permissions.
+pub fn restrict_to_owner(path: &Path) -> io::Result<()> {
+    const GROUP_AND_OTHERS: u32 = 0o077;
+    if current_disk().is_some() {
+        return Ok(());
+    }
+    let mode = fs::metadata(path)?.permissions().mode();
+    match mode & GROUP_AND_OTHERS {
+        0 => Ok(()),
+        _ => fs::set_permissions(path, fs::Permissions::from_mode(mode & !GROUP_AND_OTHERS)),
+    }
 }
 
 /// Lists a directory, sorted by name. Skips names that are not UTF-8, because ringlog never creates them.

@@ -2,6 +2,7 @@
 
 use coordinator::group::record as group_record;
 use engine::batch::{Attributes, BatchError, ControlRecordType, EndTransactionMarker, Record};
+use metadata::image::ResourceKind;
 use metadata::record as metadata_record;
 use serde_json::{Value, json};
 use types::base64;
@@ -89,6 +90,10 @@ impl Meaning {
                     "UserScramCredential {{ name: {:?}, mechanism: {} }}",
                     credential.name, credential.mechanism
                 ),
+                metadata_record::Record::Config(set) if is_secret(set) => format!(
+                    "Config {{ resource_name: {:?}, name: {:?}, value: (hidden) }}",
+                    set.resource_name, set.name
+                ),
                 record => format!("{record:?}"),
             }),
             Meaning::Group(record) => Some(format!("{record:?}")),
@@ -98,6 +103,13 @@ impl Meaning {
             }
         }
     }
+}
+
+/// Brokers also store properties that they do not know, which may be the passwords of plug-ins.
+fn is_secret(set: &metadata_record::ConfigRecord) -> bool {
+    set.value.is_some()
+        && set.resource_type == ResourceKind::Broker.id()
+        && config::find(config::Owner::Broker, &set.name).is_none_or(|row| row.is_sensitive())
 }
 
 /// Bytes for people: quoted text, or hexadecimal for other bytes. Truncated after `most` bytes.
@@ -190,5 +202,25 @@ mod tests {
         assert_eq!(shown(Some(b"a\n"), 10), r#""a\n""#);
         assert_eq!(shown(Some("äöü".as_bytes()), 3), "\"ä\"... (6 bytes)");
         assert_eq!(shown(Some(&[0, 255, 1]), 2), "0x00ff... (3 bytes)");
+    }
+
+    /// Breaks in production: an operator attaches a dump to a bug report, with the password of a keystore.
+    #[test]
+    fn passwords_are_not_shown() {
+        let is_shown = |name: &str| {
+            let set = metadata_record::ConfigRecord {
+                resource_type: ResourceKind::Broker.id(),
+                name: name.to_owned(),
+                value: Some("12345".to_owned()),
+                ..Default::default()
+            };
+            let value = metadata_record::Record::from(set).encode();
+            decoded(Content::Metadata, None, Some(&value))
+                .unwrap()
+                .unwrap()
+                .contains("12345")
+        };
+        assert!(is_shown("log.retention.ms"));
+        assert!(!is_shown("listener.name.a.ssl.keystore.password") && !is_shown("plugin.key"));
     }
 }

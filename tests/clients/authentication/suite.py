@@ -343,6 +343,11 @@ def secrets(t, broker):
     def described(of):
         return json.loads(ringlog("config describe --broker 1 --all --json", of.bootstrap)[1])
 
+    with t.case("only the broker's user can read the metadata, which has the keys of users"):
+        metadata = broker.data_dir / "__cluster_metadata-0"
+        modes = {path.name: path.stat().st_mode & 0o077 for path in [metadata, *metadata.glob("*.log"), *metadata.glob("*.checkpoint")]}
+        assert len(modes) > 1 and set(modes.values()) == {0}, modes
+
     with t.case("no secret is in the log, the metrics, the described configuration or an error"):
         assert PASSWORD not in broker.output()
         names = {row["name"] for row in described(broker) if row["value"] == "(hidden)"} - {"ringlog.admin.password"}

@@ -11,6 +11,7 @@ use reactor::{File, disk};
 use types::{BrokerId, ControllerEpoch, Offset, Timestamp};
 
 use super::recover::{self, Before, Recovered, Repairs};
+use super::secrecy;
 use super::segment::Segment;
 use super::snapshot;
 use crate::image::ClusterImage;
@@ -334,7 +335,7 @@ impl EmbeddedMetaLog {
         let quorum = self.0.state.borrow().quorum.clone();
         let written = reactor::background(move || {
             let bytes = snapshot::encode(id, now, &quorum, &image.to_records())?;
-            disk::write_atomic(&target, &bytes).map_err(|source| SnapshotError::Io {
+            secrecy::write_atomic(&target, &bytes).map_err(|source| SnapshotError::Io {
                 operation: "write",
                 path: target,
                 source,

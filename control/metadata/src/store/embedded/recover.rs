@@ -76,6 +76,7 @@ impl Repairs {
     pub(in crate::store) fn carry_out(self, segments: &mut Vec<Segment>) -> Result<(), OpenError> {
         let dir = &self.dir;
         disk::create_dir_all(dir).map_err(io("creation", dir))?;
+        super::secrecy::restrict_directory(dir);
         if let Some(parent) = dir.parent() {
             disk::sync_dir(parent).map_err(io("sync", parent))?;
         }

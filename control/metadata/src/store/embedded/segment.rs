@@ -29,6 +29,7 @@ impl Segment {
     pub(in crate::store) fn create(dir: &Path, base_offset: Offset) -> io::Result<Segment> {
         let path = dir.join(file_name(base_offset));
         let file = File::open(&path, OpenMode::Create)?;
+        super::secrecy::restrict_file(&path);
         // A crash may have left a file with this name, but without acknowledged batches.
         file.set_len(0)?;
         Ok(Segment::new(path, file, base_offset))

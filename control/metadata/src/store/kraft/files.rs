@@ -11,6 +11,7 @@ use super::{encode, voters_record};
 use crate::quorum::{StartingLog, VoterSet};
 use crate::store::batch::LogBatch;
 use crate::store::embedded::recover::{self, Before, Recovered};
+use crate::store::embedded::secrecy;
 use crate::store::embedded::segment::Segment;
 use crate::store::embedded::snapshot;
 use crate::store::error::{AppendError, DecodeBatchError, LogFault, OpenError, ReadError};
@@ -243,7 +244,7 @@ impl Files {
             })
         })?;
         let fault = |error: io::Error| InstallError::Fault(LogFault::new("installation", &path, &error));
-        disk::write_atomic(&path, bytes).map_err(|error| match is_disk_failure(&error) {
+        secrecy::write_atomic(&path, bytes).map_err(|error| match is_disk_failure(&error) {
             false => InstallError::NoSpace,
             true => fault(error),
         })?;

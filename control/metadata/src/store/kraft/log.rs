@@ -5,7 +5,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
-use reactor::{Task, disk};
+use reactor::Task;
 use types::{BrokerId, ControllerEpoch, DirectoryId, Offset, UuidText};
 use uuid::Uuid;
 
@@ -19,7 +19,7 @@ use crate::image::ClusterImage;
 use crate::quorum::{Core, CoreConfig, Event, ReplicaKey, Timers, VoterSet};
 use crate::record::Record;
 use crate::store::batch::LogBatch;
-use crate::store::embedded::{LOG_DIR, recover};
+use crate::store::embedded::{LOG_DIR, recover, secrecy};
 use crate::store::error::{AppendError, LogFault, OpenError, ReadError, SnapshotError};
 use crate::store::meta_log::{Appended, LeadError, Leadership, Member, Snapshot, SnapshotId};
 
@@ -299,7 +299,7 @@ impl QuorumMetaLog {
         let target = path.clone();
         let written = reactor::background(move || {
             let bytes = files::encode_snapshot(id, voters.as_ref(), &image.to_records())?;
-            disk::write_atomic(&target, &bytes).map_err(|source| SnapshotError::Io {
+            secrecy::write_atomic(&target, &bytes).map_err(|source| SnapshotError::Io {
                 operation: "write",
                 path: target,
                 source,
