@@ -20,10 +20,10 @@ pub struct Rights {
     /// Who is denied, whatever other entries allow.
     #[arg(long, value_name = "PRINCIPAL", conflicts_with_all = ["producer", "consumer"])]
     pub deny_principal: Vec<String>,
-    /// The address from which clients are allowed (default: all).
+    /// The address or network, such as 10.0.0.0/8, from which clients are allowed (default: all).
     #[arg(long, value_name = "ADDRESS", requires = "allow_principal")]
     pub allow_host: Vec<String>,
-    /// The address from which clients are denied (default: all).
+    /// The address or network from which clients are denied (default: all).
     #[arg(long, value_name = "ADDRESS", requires = "deny_principal")]
     pub deny_host: Vec<String>,
     /// An operation, such as read or describe-configs (default: all). Can be repeated.

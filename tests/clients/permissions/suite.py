@@ -47,6 +47,20 @@ def tools(t, broker):
         assert len(removed) == 6 and ringlog(broker, "list") == [], removed
 
 
+def networks(t, broker):
+    def is_allowed():
+        with Wire(broker.address) as wire:
+            return wire.create_topic("by-network") != TOPIC_AUTHORIZATION_FAILED
+
+    with t.case("entries for networks allow and deny"):
+        # The entry closes the cluster for other operations, and only the topic's entries decide.
+        ringlog(broker, "add", "--allow-principal", "User:*", "--operation", "alter", "--cluster")
+        for kind, network, expected in [("allow", "10.0.0.0/8", False), ("allow", "127.0.0.0/8", True), ("deny", "127.0.0.0/30", False)]:
+            ringlog(broker, "add", f"--{kind}-principal", "User:*", f"--{kind}-host", network, "--topic", "by-network")
+            wait_until(lambda expected=expected: is_allowed() == expected, f"the entry for {network} to apply")
+        assert len(ringlog(broker, "remove", "--all", "--cluster", "--topic", "by-network")) == 4
+
+
 def audit_topic(t, broker):
     """The clients of the cases before have left their traces."""
     def events():
@@ -71,6 +85,7 @@ def run(t):
     if TARGET == "kafka":
         return  # its broker is User:ANONYMOUS, too: without permissions it would lose its controller
     audit_topic(t, broker)
+    networks(t, broker)
     t.program(java("classes+clients-4.4.0", "Walk", broker.bootstrap, "denied"), label="without permissions:", expect=REFUSED)
     with t.case("denied operations are in the audit log"):
         for words in [["User:ANONYMOUS", "CREATE", "walk-made"], ["User:ANONYMOUS", "IDEMPOTENT_WRITE", "kafka-cluster"]]:

@@ -1,11 +1,13 @@
 //! Access control lists: the entries of the cluster, and what they allow.
 //!
-//! The image carries the entries in an index, so a decision costs the same however many there are.
+//! The image carries the entries in an index, so a decision costs the same however many there are. Only the networks of a principal's
+//! entries for one resource are tried one by one.
 
 mod authorizer;
 mod binding;
 mod entries;
 mod filter;
+mod host;
 mod patterns;
 mod resources;
 
@@ -13,6 +15,7 @@ pub use authorizer::Authorizer;
 pub use binding::AclBinding;
 pub use entries::AclEntries;
 pub use filter::{ANY, AclFilter, InvalidFilter};
+pub use host::Host;
 pub use resources::{Client, Verdict};
 
 #[cfg(test)]

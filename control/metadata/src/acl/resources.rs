@@ -1,11 +1,11 @@
 //! The entries for one type of resource, by principal, pattern and host.
 
 use std::net::IpAddr;
-use std::sync::Arc;
 
 use rpds::RedBlackTreeMapSync;
 use types::{AclOperation, PatternType, PermissionType, Principal};
 
+use super::host::Host;
 use super::patterns::{IsEmpty, Patterns};
 use crate::record::AccessControlEntryRecord;
 
@@ -26,30 +26,6 @@ pub enum Verdict {
     NotMentioned,
     /// There are no entries for the resource.
     NoEntries,
-}
-
-/// Entries with this host apply to all clients.
-const ANY_HOST: &str = "*";
-
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum Host {
-    Any,
-    /// Compared as an address: Java and Rust write IPv6 addresses differently.
-    Address(IpAddr),
-    /// Kafka stores names and networks, too, but no client matches them.
-    Other(Arc<str>),
-}
-
-impl Host {
-    fn read(text: &str) -> Host {
-        if text == ANY_HOST {
-            return Host::Any;
-        }
-        match text.parse::<IpAddr>() {
-            Ok(address) => Host::Address(address.to_canonical()),
-            Err(_) => Host::Other(text.into()),
-        }
-    }
 }
 
 /// The operations of one principal on one pattern.
@@ -211,7 +187,13 @@ fn rules(hosts: &Hosts, host: IpAddr) -> impl Iterator<Item = Rule> {
     // IPv4 clients of a dual-stack socket have mapped addresses.
     let own = hosts.get(&Host::Address(host.to_canonical()));
     let any = hosts.get(&Host::Any);
-    own.into_iter().chain(any).flatten().copied()
+    // Networks are the last keys. An iterator allocates, so there is none without them.
+    let has_networks = matches!(hosts.last(), Some((Host::Network(_), _)));
+    let from_the_end = has_networks.then(|| hosts.iter().rev()).into_iter().flatten();
+    let networks = from_the_end.take_while(|(known, _)| matches!(known, Host::Network(_)));
+    let networks = networks.filter(move |(network, _)| network.is_network_of(host));
+    let networks = networks.map(|(_, rules)| rules);
+    own.into_iter().chain(any).chain(networks).flatten().copied()
 }
 
 /// An entry in the terms of the index.

@@ -240,10 +240,49 @@ fn hosts_are_addresses() {
         ("::ffff:10.0.0.1", true),
         ("::1", true),
         ("10.0.0.2", false),
-        ("10.1.0.1", false),
+        ("10.1.0.1", true),
+        ("10.2.0.1", false),
     ] {
         assert_eq!(cluster.allows_from(host, ALICE, Read, "t"), is_allowed, "{host}");
     }
+}
+
+/// Breaks in production: an entry that denies a network is listed, and its clients write all the same (KIP-1276).
+#[test]
+fn hosts_can_be_networks() {
+    let mut cluster = Cluster::new();
+    for (id, (permission, host)) in [
+        (Allow, "10.1.2.3/16"),
+        (Deny, "10.1.128.0/17"),
+        (Allow, "10.1.200.1"),
+        (Allow, "::/0"),
+        (Deny, "2001:db8::/32"),
+        (Allow, "::ffff:192.168.0.0/112"),
+        (Allow, "172.16.0.0/33"),
+    ]
+    .into_iter()
+    .enumerate()
+    {
+        let mut entry = entry(permission, ALICE, Read, "t");
+        entry.host = host.to_owned();
+        entry.id = Uuid::from_u128(id as u128);
+        cluster.entries.insert(&entry);
+    }
+    for (host, is_allowed) in [
+        ("10.1.0.0", true),
+        ("::ffff:10.1.127.255", true),
+        ("10.0.255.255", false),
+        ("10.1.128.0", false),
+        ("10.1.200.1", false),
+        ("2001:db9::1", true),
+        ("2001:db8:ffff::1", false),
+        ("192.168.3.4", true),
+        ("172.16.0.0", false),
+    ] {
+        assert_eq!(cluster.allows_from(host, ALICE, Read, "t"), is_allowed, "{host}");
+    }
+    cluster.entries.remove(Uuid::from_u128(1));
+    assert!(cluster.allows_from("10.1.128.0", ALICE, Read, "t"));
 }
 
 /// Breaks in production: idempotent producers, the default of all clients, do not start (KIP-679).

@@ -9,7 +9,7 @@ use super::decider::{Context, Controller, Decision};
 use super::error::ApiError;
 use super::request::{CreateAcls, DeleteAcls};
 use super::response::Response;
-use crate::acl::{AclBinding, AclEntries};
+use crate::acl::{AclBinding, AclEntries, Host};
 use crate::image::ClusterImage;
 use crate::record::{Record, RemoveAccessControlEntryRecord};
 
@@ -31,6 +31,7 @@ impl Controller {
         for binding in request.bindings {
             let result = binding
                 .check()
+                .and_then(|()| Host::check(&binding.host))
                 .map_err(|why| ApiError::new(ErrorCode::InvalidRequest, why));
             if result.is_ok() {
                 let entry = binding.into_record(context.new_id());

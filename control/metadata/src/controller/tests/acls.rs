@@ -131,3 +131,25 @@ fn too_many_entries_are_refused_as_a_whole() {
     );
     assert_eq!(cluster.image.acls().len(), 10_000);
 }
+
+/// Breaks in production: a denial with a mistyped network is stored, and protects nothing.
+#[test]
+fn a_network_must_be_valid() {
+    let hosts = [
+        "10.0.0.0/8",
+        "2001:db8::/32",
+        "name",
+        "10.0.0.0/33",
+        "example.com/8",
+        "",
+    ];
+    let bindings = hosts.map(|host| AclBinding {
+        host: host.to_owned(),
+        ..binding("t")
+    });
+    let invalid = Err(ErrorCode::InvalidRequest);
+    assert_eq!(
+        Cluster::new(1, "").create_acls(bindings.into()),
+        Ok(vec![Ok(()), Ok(()), Ok(()), invalid, invalid, invalid])
+    );
+}
