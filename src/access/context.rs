@@ -215,7 +215,7 @@ impl RequestContext {
 
     /// The operations that the client may perform on a resource, as bits by their codes (KIP-430).
     pub fn authorized_operations(&self, resource_type: ResourceType, name: &str) -> i32 {
-        let allowed = operations_on(resource_type).iter();
+        let allowed = resource_type.operations().iter();
         let allowed = allowed.filter(|operation| self.allows(**operation, resource_type, name));
         allowed.map(|operation| 1i32 << operation.code()).sum()
     }
@@ -237,39 +237,6 @@ impl RequestContext {
             client_host: format!("/{host}"),
             visible_topics: self.permissions.visible_topics(&self.principal, host),
         }
-    }
-}
-
-/// All operations that Kafka has on resources of a type.
-fn operations_on(resource_type: ResourceType) -> &'static [AclOperation] {
-    use AclOperation::{
-        Alter, AlterConfigs, ClusterAction, Create, CreateTokens, Delete, Describe, DescribeConfigs,
-        DescribeTokens, IdempotentWrite, Read, TwoPhaseCommit, Write,
-    };
-    match resource_type {
-        ResourceType::Topic => &[
-            Read,
-            Write,
-            Create,
-            Delete,
-            Alter,
-            Describe,
-            DescribeConfigs,
-            AlterConfigs,
-        ],
-        ResourceType::Group => &[Read, Delete, Describe, DescribeConfigs, AlterConfigs],
-        ResourceType::Cluster => &[
-            Create,
-            Alter,
-            Describe,
-            ClusterAction,
-            DescribeConfigs,
-            AlterConfigs,
-            IdempotentWrite,
-        ],
-        ResourceType::TransactionalId => &[Describe, Write, TwoPhaseCommit],
-        ResourceType::DelegationToken => &[Describe],
-        ResourceType::User => &[CreateTokens, DescribeTokens],
     }
 }
 

@@ -319,6 +319,15 @@ fn authorizer(config: &BrokerConfig) -> Option<Arc<Authorizer>> {
     if authorization.super_users.contains(&Principal::anonymous()) {
         tracing::warn!("super.users has User:ANONYMOUS: clients that do not log in may do everything");
     }
+    for principal in authorization
+        .super_users
+        .iter()
+        .filter(|principal| !principal.is_user())
+    {
+        tracing::warn!(
+            "super.users has {principal}, which matches no client: all have the type User, in this spelling"
+        );
+    }
     Some(Arc::new(Authorizer {
         super_users: authorization.super_users.iter().cloned().collect(),
         is_open_without_entries: authorization.is_open_without_entries,

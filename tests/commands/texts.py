@@ -111,9 +111,19 @@ def spreading(t, target):
         wait_until(is_spread, "records in two partitions")
 
 
+def doubts(t, target):
+    with t.case("commands warn of entries, quotas and properties that match nothing"):
+        for words, warning in [("acl add --deny-principal User:u --topic sta*", "is no pattern"),
+                               ("quota set --user User:u producer_byte_rate=1000", "matches no user"),
+                               ("config set --broker default log.retention.m=1 --dry-run", "did you mean log.retention.ms?")]:
+            said = command([RINGLOG, *words.split(), *target])[2]
+            assert said.startswith("ringlog: warning: ") and warning in said, (words, said)
+
+
 def run(t, broker):
     target = ["--bootstrap", broker.bootstrap]
     names(t, target)
     passwords(t, target)
     records(t, target)
     spreading(t, target)
+    doubts(t, target)

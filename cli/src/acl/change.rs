@@ -8,6 +8,7 @@ use kafka_protocol::messages::{CreateAclsRequest, DeleteAclsRequest};
 use metadata::acl::{ANY, AclBinding};
 use types::{PatternType, ResourceType};
 
+use super::doubts::doubts;
 use super::resources::table;
 use super::rights::Rights;
 use crate::CliError;
@@ -38,6 +39,9 @@ impl Add {
         let entries = self.rights.entries().map_err(CliError::Usage)?;
         self.target
             .run(async |cluster| Ok(create(&cluster, &entries).await?))?;
+        for doubt in doubts(&entries) {
+            output::warn(&doubt);
+        }
         let table = table(entries);
         output::emit(self.target.json, || table.to_json(), || table.to_string());
         Ok(())

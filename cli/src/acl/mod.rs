@@ -1,6 +1,7 @@
 //! `ringlog acl`: one file per action.
 
 mod change;
+mod doubts;
 mod list;
 mod resources;
 mod rights;

@@ -2,6 +2,7 @@
 
 use clap::Args;
 use client::{AskError, Cluster, Resource, refused, retry, text};
+use config::{Applies, Owner};
 use kafka_protocol::messages::IncrementalAlterConfigsRequest;
 use kafka_protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
 use serde_json::json;
@@ -74,7 +75,14 @@ fn change(
     dry_run: bool,
 ) -> Result<(), CliError> {
     let count = changes.len();
+    let doubts: Vec<String> = changes
+        .iter()
+        .filter_map(|change| doubt(resource, change))
+        .collect();
     target.run(async |cluster| Ok(alter(&cluster, resource, changes, dry_run).await?))?;
+    for doubt in doubts {
+        output::warn(&doubt);
+    }
     output::emit(
         target.json,
         || json!({"resource": resource.to_string(), "changed": count, "dry_run": dry_run}),
@@ -84,6 +92,29 @@ fn change(
         },
     );
     Ok(())
+}
+
+/// Like Kafka, brokers store unknown properties of brokers, and accept the removal of any name.
+fn doubt(resource: &Resource, change: &AlterableConfig) -> Option<String> {
+    let name = change.name.as_str();
+    let owner = match resource {
+        Resource::Topic(_) => Owner::Topic,
+        Resource::Broker(_) => Owner::Broker,
+        Resource::Group(_) => Owner::Group,
+    };
+    let Some(row) = config::find(owner, name) else {
+        let meant = config::suggestion(name).filter(|_| owner == Owner::Broker);
+        let meant = meant
+            .map(|meant| format!("; did you mean {meant}?"))
+            .unwrap_or_default();
+        return Some(format!("ringlog has no property {name} for {resource}{meant}"));
+    };
+    match row.applies {
+        Applies::AcceptedNoEffect(why) if change.config_operation == SET => {
+            Some(format!("{name} has no effect in ringlog: {why}"))
+        }
+        _ => None,
+    }
 }
 
 async fn alter(
@@ -118,4 +149,29 @@ async fn alter(
         )
     })
     .await
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Breaks in production: the command prints "1 changed" for a misspelt name, and the disks fill up.
+    #[test]
+    fn names_without_effect_get_a_warning() {
+        let set = |resource, name: &str| doubt(&resource, &AlterableConfig::default().with_name(text(name)));
+        assert_eq!(
+            set(Resource::Broker(None), "retention.ms").as_deref(),
+            Some("ringlog has no property retention.ms for all brokers; did you mean log.retention.ms?")
+        );
+        assert!(
+            set(Resource::Broker(None), "num.io.threads")
+                .unwrap()
+                .contains("no effect")
+        );
+        assert_eq!(
+            set(Resource::Broker(Some(1)), "listener.name.a.max.connections"),
+            None
+        );
+        assert_eq!(set(Resource::Topic("t".to_owned()), "retention.ms"), None);
+    }
 }

@@ -44,7 +44,12 @@ fn parse_quota(pair: &str) -> Result<(String, f64), String> {
 impl Set {
     pub fn run(self) -> Result<(), CliError> {
         let changes = self.quotas.iter().map(|(key, value)| (key, Some(*value)));
-        change(&self.target, &self.entity.entity(), changes)
+        let entity = self.entity.entity();
+        change(&self.target, &entity, changes)?;
+        for doubt in entity.doubts() {
+            output::warn(&doubt);
+        }
+        Ok(())
     }
 }
 

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::fmt;
+use std::net::IpAddr;
 
 use clap::Args;
 
@@ -62,6 +63,24 @@ impl Entity {
         let name = self.0.get(kind.name())?;
         Some(name.as_deref().unwrap_or(DEFAULT))
     }
+
+    /// Warnings about names that are valid, but will not match the clients that their author means.
+    pub fn doubts(&self) -> Vec<String> {
+        let doubts = self.0.iter().filter_map(|(kind, name)| {
+            let name = name.as_deref()?;
+            let why = if name == DEFAULT || name.contains('*') {
+                format!("is taken literally; --default-{kind} stands for all that have no quota of their own")
+            } else if kind == USER && name.starts_with("User:") {
+                "matches no user: quotas name users without \"User:\"".to_owned()
+            } else if kind == IP && name.contains(['/', ':', ',']) && name.parse::<IpAddr>().is_err() {
+                "matches no client: a quota is for one address or host name".to_owned()
+            } else {
+                return None;
+            };
+            Some(format!("the {kind} \"{name}\" {why}"))
+        });
+        doubts.collect()
+    }
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -88,5 +107,34 @@ impl fmt::Display for Entity {
             write!(f, "{separator}{kind} {}", name.as_deref().unwrap_or(DEFAULT))?;
         }
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Breaks in production: a quota is listed, and limits nobody.
+    #[test]
+    fn names_that_match_nobody_get_a_warning() {
+        let doubts =
+            |kind: &str, name: &str| Entity([(kind.to_owned(), Some(name.to_owned()))].into()).doubts();
+        for (kind, name, words) in [
+            (USER, "User:alice", "without \"User:\""),
+            (USER, DEFAULT, "--default-user"),
+            (CLIENT_ID, "app-*", "--default-client-id"),
+            (IP, "10.0.0.0/8", "one address"),
+            (IP, "10.0.0.1:9092", "one address"),
+        ] {
+            assert!(doubts(kind, name).concat().contains(words), "{name}");
+        }
+        for (kind, name) in [
+            (USER, "CN=a,O=b"),
+            (CLIENT_ID, "User:a/b"),
+            (IP, "::1"),
+            (IP, "client.example"),
+        ] {
+            assert!(doubts(kind, name).is_empty(), "{name}");
+        }
     }
 }

@@ -91,6 +91,7 @@ pub use property::{Applies, Importance, Owner, Property, Section, Unit, Update};
 pub use sasl::SaslSettings;
 pub use scope::{Scope, find};
 pub use security::{ControlTls, ListenerSecurity, SecurityProtocol};
+pub use settings::suggestion;
 pub use settings::{Origin, Problem, Settings, SettingsError, StartError, Warning};
 pub use store_url::{StoreUrl, StoreUrlError};
 pub use table::{rows, sections};

@@ -399,7 +399,7 @@ const RENAMED: [(&str, &str); 1] = [("delegation.token.master.key", "delegation.
 
 /// The name that the operator may have meant: the broker property behind a topic's property, the successor of a
 /// removed one, or a name that differs by one typing error.
-fn suggestion(name: &str) -> Option<&'static str> {
+pub fn suggestion(name: &str) -> Option<&'static str> {
     if let Some(topic) = table::find(Owner::Topic, name) {
         return topic.synonyms.first().map(|synonym| synonym.name);
     }
