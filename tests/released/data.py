@@ -2,7 +2,9 @@
 
 import hashlib
 import json
+import re
 import tarfile
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from broker import RINGLOG, Broker, handed_out
@@ -36,9 +38,11 @@ def _hash(lines: list[bytes]) -> str:
 def found(broker: Broker) -> list[str]:
     """One line for each topic (hash of its records with offset, key, value and timestamp), one for the group's offsets, one for a
     topic's configuration."""
-    lines = [f"{_hash(_read(broker, topic, EVERYTHING))}  {topic}" for topic in PLAIN]
+    with ThreadPoolExecutor(len(PLAIN) + 1) as pool:  # side by side, because kcat waits at the end of each topic
+        compacted = pool.submit(_read, broker, "compacted", r"%k %s %o\n")
+        lines = list(pool.map(lambda topic: f"{_hash(_read(broker, topic, EVERYTHING))}  {topic}", PLAIN))
     # compaction may remove any number of old records, but the last value of each key stays
-    latest = {line.split()[0]: line for line in sorted(_read(broker, "compacted", r"%k %s %o\n"), key=lambda line: int(line.split()[-1]))}
+    latest = {line.split()[0]: line for line in sorted(compacted.result(), key=lambda line: int(line.split()[-1]))}
     lines.append(f"{_hash(sorted(latest.values()))}  compacted")
 
     def ask(*words: str) -> str:
@@ -49,6 +53,18 @@ def found(broker: Broker) -> list[str]:
     configs = ask("config", "describe", "--topic", "compacted")
     lines.append(f"config {'123456789' in configs} {'compact' in configs}")
     return lines
+
+
+def found_secured(broker: Broker, port: int) -> list[str]:
+    """The committed records of transactions and the topics, as a user of SCRAM with one permission sees them at `port`, and the
+    user's quota."""
+    login = {"security.protocol": "SASL_PLAINTEXT", "sasl.mechanism": "SCRAM-SHA-256", "sasl.username": "reader", "sasl.password": "correct-horse"}
+    kcat = ["kcat", "-b", f"127.0.0.1:{port}", *(word for name, value in login.items() for word in ["-X", f"{name}={value}"])]
+    records = command([*kcat, "-C", "-t", "money", "-o", "beginning", "-e", "-q", "-X", "isolation.level=read_committed", "-f", r"%o %T %s\n"])[1]
+    records = records.encode().splitlines(keepends=True)
+    visible = re.findall(r'topic "[a-z]*" ', command([*kcat, "-L"])[1])
+    quotas = command([RINGLOG, "quota", "list", "--json", "--bootstrap", broker.bootstrap])[1]
+    return [f"{len(records)} committed {_hash(records)}  -", f"visible: {''.join(visible)}", f"quota: {quotas.count('12345678')}"]
 
 
 def expected(release: Path, name: str) -> list[str]:

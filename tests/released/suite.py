@@ -7,7 +7,7 @@ sys.path.append(str(Path(__file__).resolve().parent))  # after the harness, whic
 
 import data
 import interface
-from broker import RINGLOG, TARGET, Broker
+from broker import RINGLOG, TARGET, Broker, free_port
 from suite import Skip, command
 
 RELEASES = sorted(path for path in Path(__file__).resolve().parent.iterdir() if (path / "interface.txt").exists())
@@ -24,6 +24,8 @@ def run(t):
         data.unpack(release, home)
         single(t, release, home)
         quorum(t, release, home)
+        if (release / "expected-secured").exists():
+            secured(t, release, home)
 
 
 def interfaces(t):
@@ -56,6 +58,19 @@ def single(t, release, home):
             found = data.found(broker)
             assert found == data.expected(release, name), found
             assert broker.stop() == 0
+
+
+def secured(t, release, home):
+    with t.case(f"{release.name}: transactions, users, permissions and quotas of a killed broker remain"):
+        broker, port = t.broker(start=False), free_port()
+        broker.data_dir = home / "secured"
+        broker.settings |= {"listeners": f"PLAINTEXT://{broker.bootstrap},SASL_PLAINTEXT://127.0.0.1:{port}",
+                            "sasl.enabled.mechanisms": "SCRAM-SHA-256", "super.users": "User:ANONYMOUS",
+                            "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer"}
+        broker.start()
+        found = data.found_secured(broker, port)
+        assert found == data.expected(release, "secured"), found
+        assert broker.stop() == 0
 
 
 def quorum(t, release, home):
