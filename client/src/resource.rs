@@ -8,6 +8,8 @@ pub enum Resource {
     Topic(String),
     /// `None`: the default of all brokers.
     Broker(Option<i32>),
+    /// The log levels of a broker.
+    BrokerLogger(i32),
     Group(String),
 }
 
@@ -17,6 +19,7 @@ impl Resource {
         match self {
             Resource::Topic(_) => 2,
             Resource::Broker(_) => 4,
+            Resource::BrokerLogger(_) => 8,
             Resource::Group(_) => 32,
         }
     }
@@ -24,15 +27,16 @@ impl Resource {
     pub fn name(&self) -> String {
         match self {
             Resource::Topic(name) | Resource::Group(name) => name.clone(),
-            Resource::Broker(Some(id)) => id.to_string(),
+            Resource::Broker(Some(id)) | Resource::BrokerLogger(id) => id.to_string(),
             Resource::Broker(None) => String::new(),
         }
     }
 
-    /// The broker that must get the request: only it knows its static configs.
+    /// The broker that must get the request: only it knows its static configs and its log levels.
     pub fn broker(&self) -> Option<i32> {
         match self {
             Resource::Broker(id) => *id,
+            Resource::BrokerLogger(id) => Some(*id),
             Resource::Topic(_) | Resource::Group(_) => None,
         }
     }
@@ -44,6 +48,7 @@ impl fmt::Display for Resource {
             Resource::Topic(name) => write!(f, "topic {name}"),
             Resource::Broker(Some(id)) => write!(f, "broker {id}"),
             Resource::Broker(None) => f.write_str("all brokers"),
+            Resource::BrokerLogger(id) => write!(f, "loggers of broker {id}"),
             Resource::Group(name) => write!(f, "group {name}"),
         }
     }

@@ -7,11 +7,13 @@ use config::{Change, Resource};
 use kafka_protocol::messages::incremental_alter_configs_response::AlterConfigsResourceResponse;
 use kafka_protocol::messages::{IncrementalAlterConfigsRequest, IncrementalAlterConfigsResponse};
 use metadata::controller::{
-    IncrementalAlterConfigs, IncrementalAlterConfigsResource, IncrementalOperation, Request, Response,
+    AlteredResource, IncrementalAlterConfigs, IncrementalAlterConfigsResource, IncrementalOperation, Request,
+    Response,
 };
+use metadata::image::ResourceKind;
 
 use super::Api;
-use crate::handling::{altered, changed_listeners};
+use crate::handling::{altered, broker_loggers, changed_listeners};
 use crate::request::{Call, Hangup, Outcome};
 use crate::shard::Shard;
 
@@ -45,6 +47,15 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
     let (resources, denied) = altered::permitted(&call, resources, |resource| {
         (resource.resource_type, resource.name.as_str())
     });
+    let (loggers, resources): (Vec<_>, Vec<_>) = resources
+        .into_iter()
+        .partition(|resource| resource.resource_type == ResourceKind::BrokerLogger.id());
+    let loggers = loggers.into_iter().map(|resource| AlteredResource {
+        result: broker_loggers::alter(&shard, &call, &resource, request.validate_only),
+        resource_type: resource.resource_type,
+        name: resource.name,
+    });
+    let loggers = altered::results(Vec::new(), Ok(loggers.collect()));
     let (resources, refused) = changed_listeners::checked(
         &shard,
         resources,
@@ -70,16 +81,21 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
         .iter()
         .map(|resource| (resource.resource_type, resource.name.clone()))
         .collect();
-    let answered = match call
-        .control(&shard, Request::IncrementalAlterConfigs(alter))
-        .await
-    {
-        Ok(Response::IncrementalAlterConfigs(results)) => Ok(results),
-        Ok(other) => return Err(Hangup::unexpected_response(&other)),
-        Err(error) => Err(error),
+    // Operators need other log levels most when the cluster has no controller.
+    let answered = if asked.is_empty() {
+        Ok(Vec::new())
+    } else {
+        match call
+            .control(&shard, Request::IncrementalAlterConfigs(alter))
+            .await
+        {
+            Ok(Response::IncrementalAlterConfigs(results)) => Ok(results),
+            Ok(other) => return Err(Hangup::unexpected_response(&other)),
+            Err(error) => Err(error),
+        }
     };
     let results = altered::results(asked, answered).into_iter();
-    let results = results.chain(denied).chain(refused);
+    let results = results.chain(loggers).chain(denied).chain(refused);
     let responses = results.map(|altered| {
         AlterConfigsResourceResponse::default()
             .with_resource_type(altered.resource_type)

@@ -123,6 +123,7 @@ impl Change {
                     "topic" => TOPIC,
                     "broker" => BROKER,
                     "group" => GROUP,
+                    "broker_logger" => "BROKER_LOGGER",
                     _ => "CONFIG",
                 };
                 (

@@ -1,10 +1,11 @@
 //! The log of a broker process: lines with time and level on standard error.
 //!
-//! `RUST_LOG` selects the lines, `RINGLOG_LOG=json` the format. Panics, and the error that ends the process,
+//! `RUST_LOG` selects the lines at the start, `RINGLOG_LOG=json` the format. Panics, and the error that ends the process,
 //! are always logged.
 
 mod console;
 mod escaping;
+mod levels;
 
 use std::backtrace::{Backtrace, BacktraceStatus};
 use std::io;
@@ -12,10 +13,14 @@ use std::panic::PanicHookInfo;
 use std::time::Duration;
 
 use tracing_subscriber::EnvFilter;
+use tracing_subscriber::layer::SubscriberExt;
+use tracing_subscriber::util::SubscriberInitExt;
 use types::printable;
 
 pub use console::{Console, Stream};
 use escaping::Escaping;
+use levels::Levels;
+pub use levels::{NoLog, ROOT, set_level};
 
 /// How long a panic waits until its message is written, because the process may end with it. Short, because
 /// after the panic of a task, its shard must go on.
@@ -49,15 +54,15 @@ impl Log {
             escape: if is_json { printable::json } else { printable::line },
         };
         let chosen = std::env::var(EnvFilter::DEFAULT_ENV).ok();
-        let builder = tracing_subscriber::fmt()
-            .with_env_filter(filter(chosen.as_deref()))
+        let filtered = tracing_subscriber::registry().with(Levels::new(chosen.as_deref()).install());
+        let format = tracing_subscriber::fmt::layer()
             // it would write to standard error directly, and panic if that fails
             .log_internal_errors(false)
             .with_writer(move || lines.clone());
         if is_json {
-            builder.json().init();
+            filtered.with(format.json()).init();
         } else {
-            builder.with_ansi(false).init();
+            filtered.with(format.with_ansi(false)).init();
         }
         let lines = console.lines();
         std::panic::set_hook(Box::new(move |panic| {
@@ -73,36 +78,6 @@ impl Log {
             tracing::error!(target: END, "{line}");
         }
     }
-}
-
-/// The filter for the value of `RUST_LOG`.
-fn filter(chosen: Option<&str>) -> EnvFilter {
-    let is_valid = |chosen: &&str| !chosen.is_empty() && EnvFilter::try_new(chosen).is_ok();
-    let chosen = chosen.filter(is_valid).unwrap_or("info");
-    let chosen: Vec<String> = chosen.split(',').flat_map(directives).collect();
-    EnvFilter::new(format!("{},{END}=error", chosen.join(",")))
-}
-
-/// Translates one directive of `RUST_LOG` to today's crates. `control` means three of them.
-fn directives(chosen: &str) -> Vec<String> {
-    let Some(rest) = chosen.trim().strip_prefix("control") else {
-        return vec![chosen.to_owned()];
-    };
-    if let Some(module) = rest.strip_prefix("::") {
-        return vec![if module.starts_with("config") {
-            module.to_owned()
-        } else if module.starts_with("group") {
-            format!("coordinator::{module}")
-        } else {
-            format!("metadata::{module}")
-        }];
-    }
-    if rest.is_empty() || rest.starts_with(['=', '[']) {
-        return ["config", "coordinator", "metadata"]
-            .map(|target| format!("{target}{rest}"))
-            .into();
-    }
-    vec![chosen.to_owned()]
 }
 
 fn log_panic(panic: &PanicHookInfo<'_>) {
@@ -150,7 +125,7 @@ mod tests {
     #[test]
     fn control_is_one_logger() {
         let has_debug = |chosen: &str| {
-            let subscriber = tracing_subscriber::fmt().with_env_filter(filter(Some(chosen)));
+            let subscriber = tracing_subscriber::fmt().with_env_filter(Levels::new(Some(chosen)).filter());
             tracing::subscriber::with_default(subscriber.finish(), || {
                 [
                     tracing::enabled!(target: "metadata::service", tracing::Level::DEBUG),
@@ -180,7 +155,7 @@ mod tests {
             let written = Written::default();
             let writer = written.clone();
             let subscriber = tracing_subscriber::fmt()
-                .with_env_filter(filter(chosen))
+                .with_env_filter(Levels::new(chosen).filter())
                 .with_writer(move || writer.clone())
                 .without_time()
                 .with_level(false)

@@ -5,7 +5,7 @@ import re
 import tempfile
 from pathlib import Path
 
-from broker import java
+from broker import RINGLOG, java
 from suite import command, wait_until
 
 
@@ -126,6 +126,16 @@ def run(t, cluster):
     with t.case("ReassignPartitionsCommand: unknown brokers are rejected"):
         code, out = reassign(cluster, "--execute", plan={"moving": {0: [1, 9]}}, check=False)
         assert code != 0 and "9" in out, out
+
+    with t.case("ConfigCommand: the log level of one broker"):
+        def level(broker):
+            rows = command([RINGLOG, "config", "describe", "--broker-logger", broker, "--json", "--bootstrap", cluster.bootstrap])[1]
+            return next(row["value"] for row in json.loads(rows) if row["name"] == "root")
+
+        before = level("1")
+        configs(cluster, "broker-loggers", "2", "--alter", "--add-config", "root=WARN")
+        assert (level("1"), level("2")) == (before, "WARN")
+        command([RINGLOG, "config", "set", "--broker-logger", "2", f"root={before}", "--bootstrap", cluster.bootstrap])
 
     with t.case("ConfigCommand: one broker and all brokers"):
         configs(cluster, "brokers", "2", "--alter", "--add-config", "log.cleaner.backoff.ms=14000")

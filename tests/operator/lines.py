@@ -82,6 +82,27 @@ def names(t, broker):
         assert r"g\nINVENTED \u{1b}[2J" in said and "\nINVENTED" not in said and "\x1b" not in said, said
 
 
+def levels(t, broker):
+    def config(action, *words):
+        return command([RINGLOG, "config", action, "--broker-logger", "1", *words, "--json", "--bootstrap", broker.bootstrap])[1]
+
+    def described():
+        return {row["name"]: row["value"] for row in json.loads(config("describe"))}
+
+    with t.case("log levels change while the broker runs"), Wire(broker.address) as wire:
+        before = described()
+        config("set", "root=OFF", "--dry-run")
+        assert described() == before
+        config("set", "ringlog::audit=WARN", "engine=TRACE")
+        assert described() == before | {"ringlog::audit": "WARN", "engine": "TRACE"}, described()
+        assert wire.create_topic("unheard") == 0
+        config("unset", "ringlog::audit", "engine")
+        assert wire.create_topic("heard") == 0
+        wait_until(lambda: 'topic created topic="heard"' in broker.output(), "the line after the change")
+        assert 'topic created topic="unheard"' not in broker.output() and "ringlog::audit=WARN" in broker.output(), broker.tail()
+        assert described() == before
+
+
 def fatal_errors(t, broker):
     with t.case("a rejected start is logged with time and level, in the format of the log, whatever RUST_LOG selects"):
         second = broker.ringlog_command(port=free_port(), admin_port=free_port())  # another broker uses the directory
@@ -108,6 +129,7 @@ def run(t, broker):
     many_refused(broker)
     changes(t, broker)
     names(t, broker)
+    levels(t, broker)
     fatal_errors(t, broker)
 
 

@@ -101,6 +101,7 @@ fn doubt(resource: &Resource, change: &AlterableConfig) -> Option<String> {
         Resource::Topic(_) => Owner::Topic,
         Resource::Broker(_) => Owner::Broker,
         Resource::Group(_) => Owner::Group,
+        Resource::BrokerLogger(_) => return None, // the broker rejects unknown ones
     };
     let Some(row) = config::find(owner, name) else {
         let meant = config::suggestion(name).filter(|_| owner == Owner::Broker);

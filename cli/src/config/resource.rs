@@ -3,7 +3,7 @@
 use clap::Args;
 use client::Resource;
 
-/// Exactly one of the three.
+/// Exactly one of these.
 #[derive(Debug, Args)]
 #[group(required = true, multiple = false)]
 pub struct ResourceArgs {
@@ -12,6 +12,9 @@ pub struct ResourceArgs {
     /// A broker id, or "default" for the values that all brokers share.
     #[arg(long, value_name = "ID|default", value_parser = parse_broker)]
     broker: Option<BrokerArg>,
+    /// The log levels of a broker, such as root=DEBUG. A change lasts until the broker stops.
+    #[arg(long, value_name = "ID")]
+    broker_logger: Option<i32>,
     #[arg(long, value_name = "GROUP")]
     group: Option<String>,
 }
@@ -31,10 +34,13 @@ fn parse_broker(text: &str) -> Result<BrokerArg, String> {
 
 impl ResourceArgs {
     pub fn resource(&self) -> Resource {
+        if let Some(broker) = self.broker_logger {
+            return Resource::BrokerLogger(broker);
+        }
         match (&self.topic, &self.broker, &self.group) {
             (Some(topic), _, _) => Resource::Topic(topic.clone()),
             (_, Some(broker), _) => Resource::Broker(broker.0),
-            // clap requires one of the three
+            // clap requires one of the flags
             (_, _, group) => Resource::Group(group.clone().unwrap_or_default()),
         }
     }

@@ -142,7 +142,7 @@ impl Controller {
             ResourceKind::Group => Resource::Group,
             ResourceKind::BrokerLogger => {
                 return Err(invalid(
-                    "Log levels are set by RUST_LOG when a broker starts, and cannot be altered.",
+                    "Only IncrementalAlterConfigs changes log levels, at the broker that it names.",
                 ));
             }
             ResourceKind::ClientMetrics if name.is_empty() => {

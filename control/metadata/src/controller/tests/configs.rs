@@ -139,7 +139,7 @@ fn invalid_configs_get_kafkas_messages() {
             "1",
             retention,
             ErrorCode::InvalidRequest,
-            "Log levels are set by RUST_LOG when a broker starts, and cannot be altered.",
+            "Only IncrementalAlterConfigs changes log levels, at the broker that it names.",
         ),
     ];
     for (kind, name, operation, code, message) in cases {
