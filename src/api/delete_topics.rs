@@ -51,18 +51,23 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
         .into_iter()
         .partition(|topic| may_delete(&call, &image, topic));
     let denied = denied.into_iter().map(|topic| {
-        // The name of an id stays hidden.
-        let is_hidden = topic.name.is_none()
-            && name_of(&image, &topic).is_some_and(|name| {
-                !call
-                    .context
-                    .allows(AclOperation::Describe, ResourceType::Topic, name)
-            });
-        let name = name_of(&image, &topic).filter(|_| !is_hidden).map(str::to_owned);
-        let error = ApiError::of(match name_of(&image, &topic) {
+        let name = name_of(&image, &topic);
+        let is_visible = name.is_some_and(|name| {
+            call.context
+                .allows(AclOperation::Describe, ResourceType::Topic, name)
+        });
+        let error = ApiError::of(match name {
+            // A client that may describe the topic can learn this from Metadata, too.
+            Some(name) if is_visible && image.topic_by_name(name).is_none() => {
+                ErrorCode::UnknownTopicOrPartition
+            }
             Some(_) => ErrorCode::TopicAuthorizationFailed,
             None => ErrorCode::UnknownTopicId,
         });
+        // The name of an id stays hidden.
+        let name = name
+            .filter(|_| is_visible || topic.name.is_some())
+            .map(str::to_owned);
         (name, topic.id, Err(error))
     });
     let denied: Vec<Deleted> = denied.collect();

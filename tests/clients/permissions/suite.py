@@ -7,9 +7,9 @@ import json
 
 from broker import CACHE, RINGLOG, TARGET, java
 from suite import command, wait_until
-from wire import Wire
+from wire import UNKNOWN_TOPIC_OR_PARTITION, Wire, int32, string
 
-TOPIC_AUTHORIZATION_FAILED = 29
+DELETE_TOPICS, TOPIC_AUTHORIZATION_FAILED = 20, 29
 AUTHORIZER = "org.apache.kafka.metadata.authorizer.StandardAuthorizer"
 SETTINGS = {"authorizer.class.name": AUTHORIZER, "allow.everyone.if.no.acl.found": "true", "super.users": "User:admin",
             "ringlog.audit.topic.events": "changes,denied"}
@@ -61,6 +61,19 @@ def networks(t, broker):
         assert len(ringlog(broker, "remove", "--all", "--cluster", "--topic", "by-network")) == 4
 
 
+def missing_topics(t, broker):
+    with t.case("DeleteTopics tells that a topic is missing only if the client may describe it"), Wire(broker.address) as wire:
+        assert wire.create_topic("seen") == 0
+        ringlog(broker, "add", "--allow-principal", "User:*", "--operation", "alter", "--cluster")
+        ringlog(broker, "add", "--allow-principal", "User:*", "--operation", "describe", "--topic", "seen", "--topic", "seen-missing")
+        ringlog(broker, "add", "--allow-principal", "User:other", "--topic", "hidden-missing")
+        for topic, code in [("seen", TOPIC_AUTHORIZATION_FAILED), ("seen-missing", UNKNOWN_TOPIC_OR_PARTITION),
+                            ("hidden-missing", TOPIC_AUTHORIZATION_FAILED)]:
+            answer = wire.call(DELETE_TOPICS, 1, int32(1) + string(topic) + int32(30000))
+            assert int.from_bytes(answer[-2:], "big") == code, (topic, answer)
+        ringlog(broker, "remove", "--all", "--cluster", "--topic", "seen", "--topic", "seen-missing", "--topic", "hidden-missing")
+
+
 def audit_topic(t, broker):
     """The clients of the cases before have left their traces."""
     def events():
@@ -86,6 +99,7 @@ def run(t):
         return  # its broker is User:ANONYMOUS, too: without permissions it would lose its controller
     audit_topic(t, broker)
     networks(t, broker)
+    missing_topics(t, broker)
     t.program(java("classes+clients-4.4.0", "Walk", broker.bootstrap, "denied"), label="without permissions:", expect=REFUSED)
     with t.case("denied operations are in the audit log"):
         for words in [["User:ANONYMOUS", "CREATE", "walk-made"], ["User:ANONYMOUS", "IDEMPOTENT_WRITE", "kafka-cluster"]]:
