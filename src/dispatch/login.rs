@@ -11,7 +11,7 @@ use net::frame_receiver::{LostConnection, receive_single};
 use net::header::RequestHeader;
 use net::member_proof::is_member_proof;
 use net::message::{self, DecodeError, EncodeError};
-use net::messages::ApiVersionsRequest;
+use net::messages::{ApiVersionsRequest, ApiVersionsResponse};
 use net::sasl::{
     Denied, Framing, Handshake, Identity, Progress, ServerLogin, Session, Unexpected, new_nonce,
 };
@@ -189,8 +189,16 @@ impl Login<'_> {
     async fn answer_request(&self, login: &mut ServerLogin, mut frame: BytesMut) -> Result<Answer, Failure> {
         let header = RequestHeader::split_from(&mut frame).map_err(CloseReason::from)?;
         self.connection.client_id.replace(header.client_id.clone());
-        login.admit(header.api_key)?;
         let is_served = find(header.api_key).is_some_and(|api| api.serves(header.api_version));
+        if header.api_key == api_versions::API.key && is_served && login.mechanism().is_some() {
+            let mut response = ApiVersionsResponse::default();
+            response.error_code = ErrorCode::IllegalSaslState.code();
+            return Err(Failure::Rejected {
+                answer: Some(encode(&header, &response)?),
+                reason: "ApiVersions between SaslHandshake and the end of the login".to_owned(),
+            });
+        }
+        login.admit(header.api_key)?;
         let body = frame.freeze();
         match header.api_key {
             key if key == api_versions::API.key => self.answer_versions(login, header, body, is_served),

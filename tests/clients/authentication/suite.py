@@ -238,6 +238,11 @@ def exchange(t, broker, port):
         else:
             raise AssertionError("the second ApiVersions was answered")
 
+    with t.case("ApiVersions after the handshake gets an error, and ends the login"), Wire(address) as wire:
+        assert code(wire.call(SASL_HANDSHAKE, 1, string("PLAIN"))) == 0
+        assert code(wire.call(API_VERSIONS, 0, b"")) == ILLEGAL_SASL_STATE
+        assert wire.is_closed()
+
     with t.case("another request closes the connection, and the log says why"), Wire(address) as wire:
         try:
             wire.call(METADATA, 1, metadata_body())
