@@ -94,6 +94,10 @@ impl Bounds {
             (Bounds::EndpointOrNone, Value::Text(v)) if v != "none" => Endpoint::parse(v)
                 .map(drop)
                 .or_else(|error| refuse(error.to_string())),
+            (Bounds::StoreUrl, Value::Text(v)) if v.contains('@') && !v.starts_with("quorum:") => Err((
+                "[hidden]".to_owned(),
+                "the URL must not have a user or a password: ringlog.etcd.* and ringlog.zookeeper.* have them".to_owned(),
+            )),
             (Bounds::StoreUrl, Value::Text(v)) => StoreUrl::parse(v)
                 .map(drop)
                 .or_else(|error| refuse(error.to_string())),

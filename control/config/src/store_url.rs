@@ -162,4 +162,18 @@ mod tests {
             assert!(StoreUrl::parse(wrong).is_err(), "{wrong}");
         }
     }
+
+    /// Breaks in production: the password of the store is in the log.
+    #[test]
+    fn a_url_with_a_password_is_not_quoted() {
+        let row = crate::find(crate::Owner::Broker, "ringlog.store").expect("a property");
+        let said = row
+            .parse("etcd://root:geheim@a:2379")
+            .expect_err("a user")
+            .to_string();
+        assert!(
+            said.contains("must not have a user") && !said.contains("geheim"),
+            "{said}"
+        );
+    }
 }
