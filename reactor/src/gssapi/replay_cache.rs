@@ -22,9 +22,11 @@ fn is_own_choice_usable() -> bool {
     }
     let directory = var_os("KRB5RCACHEDIR").or_else(|| var_os("TMPDIR"));
     let directory = directory.unwrap_or_else(|| "/var/tmp".into());
+    let Ok(path) = CString::new(directory.into_vec()) else {
+        return false;
+    };
     // SAFETY: the path ends with a zero, and outlives the call.
-    CString::new(directory.into_vec())
-        .is_ok_and(|path| unsafe { libc::access(path.as_ptr(), libc::W_OK | libc::X_OK) } == 0)
+    unsafe { libc::access(path.as_ptr(), libc::W_OK | libc::X_OK) == 0 }
 }
 
 fn in_memory() -> Option<CString> {
