@@ -2,7 +2,7 @@
 
 use std::fs::OpenOptions;
 use std::io;
-use std::os::unix::fs::FileExt;
+use std::os::unix::fs::{FileExt, MetadataExt};
 use std::path::Path;
 use std::time::{Duration, SystemTime};
 
@@ -322,6 +322,16 @@ impl File {
     pub fn set_final_bytes(&self, bytes: u64) {
         if let Kind::Os(os) = &self.kind {
             os.set_final_bytes(bytes);
+        }
+    }
+
+    /// The size of the file's blocks on the disk. It includes reserved blocks, and those in which the file system
+    /// describes the file.
+    pub fn allocated_bytes(&self) -> io::Result<u64> {
+        const UNIT_BYTES: u64 = 512;
+        match &self.kind {
+            Kind::Os(os) => Ok(os.metadata()?.blocks().saturating_mul(UNIT_BYTES)),
+            Kind::Sim(file) => file.allocated_bytes(),
         }
     }
 

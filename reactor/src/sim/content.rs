@@ -4,6 +4,8 @@ use super::chance::Chance;
 
 /// The unit that a disk writes atomically.
 pub(super) const SECTOR_BYTES: usize = 512;
+/// The unit in which a file gets space.
+const BLOCK_BYTES: u64 = 4096;
 
 #[derive(Clone, Debug)]
 enum Change {
@@ -71,6 +73,8 @@ pub(super) struct Content {
     /// Changes with increasing numbers.
     pending: Vec<(u64, Change)>,
     next: u64,
+    /// End of the range that was allocated in advance. It may be behind the end of the file.
+    reserved_end: u64,
 }
 
 impl Content {
@@ -80,6 +84,16 @@ impl Content {
 
     pub(super) fn durable(&self) -> &[u8] {
         &self.durable
+    }
+
+    /// The size of the file's blocks, including those that are reserved.
+    pub(super) fn allocated_bytes(&self) -> u64 {
+        let end = self.reserved_end.max(self.cached.len() as u64);
+        end.next_multiple_of(BLOCK_BYTES)
+    }
+
+    pub(super) fn reserve_up_to(&mut self, end: u64) {
+        self.reserved_end = self.reserved_end.max(end);
     }
 
     pub(super) fn is_clean(&self) -> bool {
@@ -104,7 +118,11 @@ impl Content {
     }
 
     /// The kernel writes the inode also if the length stays the same. That repairs a length that a failed sync has lost.
+    /// Unless the file grows, it loses the blocks that were reserved behind its end.
     pub(super) fn set_len(&mut self, len: usize) {
+        if len <= self.cached.len() {
+            self.reserved_end = 0;
+        }
         if len != self.cached.len() || len != self.len_after_sync() {
             self.change(Change::SetLen(len));
         }

@@ -29,7 +29,7 @@ impl Machine {
             return Err(self.full());
         }
         let growth = end.saturating_sub(self.file(node)?.cached().len() as u64);
-        if self.room_for(growth) < growth {
+        if self.room_for(node, growth) < growth {
             return Err(self.full());
         }
         self.trace.mix_bytes(bytes);

@@ -70,6 +70,17 @@ impl SimDisk {
         self.machine().set_limit(bytes);
     }
 
+    /// Another program takes all free blocks. Files still grow into their last block, into blocks that they have
+    /// reserved, and into blocks that are freed later. The next call takes those, too.
+    pub fn fill(&self) {
+        self.machine().fill();
+    }
+
+    /// Gives back what [`SimDisk::fill`] has taken.
+    pub fn unfill(&self) {
+        self.machine().unfill();
+    }
+
     pub fn used_bytes(&self) -> u64 {
         self.machine().used_bytes()
     }

@@ -83,7 +83,7 @@ impl SimFile {
             return Err(error);
         }
         let growth = end.saturating_sub(machine.file(self.node)?.cached().len() as u64);
-        let room = machine.room_for(growth);
+        let room = machine.room_for(self.node, growth);
         let written = bytes.len() - ((growth - room) as usize).min(bytes.len());
         machine.file(self.node)?.write(offset, &bytes[..written]);
         if written < bytes.len() {
@@ -106,14 +106,14 @@ impl SimFile {
         machine.spend();
         machine.may_fail(Fallible::Write)?;
         let growth = len.saturating_sub(machine.file(self.node)?.cached().len() as u64);
-        if len > FILE_BYTES_MAX || machine.room_for(growth) < growth {
+        if len > FILE_BYTES_MAX || machine.room_for(self.node, growth) < growth {
             return Err(machine.full());
         }
         machine.file(self.node)?.set_len(len as usize);
         Ok(())
     }
 
-    /// Checks for free space. Does not reserve it, so a later write can still find the disk full.
+    /// The reservation holds against [`SimDisk::fill`]. A later write can still reach [`SimDisk::set_limit`].
     pub(crate) fn allocate(&self, offset: u64, len: u64) -> io::Result<()> {
         self.with(|machine, file| {
             file.check_writable()?;
@@ -123,16 +123,21 @@ impl SimFile {
             let room = if end > FILE_BYTES_MAX {
                 0
             } else {
-                machine.room_for(growth)
+                machine.room_for(file.node, growth)
             };
             let done = if room < growth {
                 Err(machine.full())
             } else {
+                machine.file(file.node)?.reserve_up_to(end);
                 Ok(())
             };
             machine.trace("allocate", file.node, [offset, len], || file.name(), &done);
             done
         })
+    }
+
+    pub(crate) fn allocated_bytes(&self) -> io::Result<u64> {
+        self.with(|machine, file| Ok(machine.file(file.node)?.allocated_bytes()))
     }
 
     /// Random.

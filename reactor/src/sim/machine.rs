@@ -70,6 +70,8 @@ pub(super) struct Machine {
     now_ns: u64,
     wall_offset_ms: i64,
     limit_bytes: Option<u64>,
+    /// The size of all blocks when another program took the rest of the disk.
+    filled_at_bytes: Option<u64>,
     /// Number of operations in this run.
     operations: u64,
     halt_after: Option<HaltAfter>,
@@ -96,6 +98,7 @@ impl Machine {
             now_ns: 0,
             wall_offset_ms: 0,
             limit_bytes: None,
+            filled_at_bytes: None,
             operations: 0,
             halt_after: None,
             halted: None,
@@ -352,17 +355,54 @@ impl Machine {
         sizes.sum()
     }
 
+    pub(super) fn fill(&mut self) {
+        let allocated = self.allocated_below(ROOT);
+        self.filled_at_bytes = Some(
+            self.filled_at_bytes
+                .map_or(allocated, |before| before.min(allocated)),
+        );
+    }
+
+    pub(super) fn unfill(&mut self) {
+        self.filled_at_bytes = None;
+    }
+
+    /// The size of the blocks of a file, or of all files below a directory.
+    fn allocated_below(&self, node: NodeId) -> u64 {
+        match self.nodes.get(&node) {
+            Some(Node::File(content)) => content.allocated_bytes(),
+            Some(Node::Directory(directory)) => {
+                let children = directory.cached().values();
+                children.map(|child| self.allocated_below(*child)).sum()
+            }
+            None => 0,
+        }
+    }
+
+    /// The space that files have given back since the disk was filled; `None` if it is not filled.
+    fn freed_bytes(&self) -> Option<u64> {
+        let filled_at = self.filled_at_bytes?;
+        Some(filled_at.saturating_sub(self.allocated_below(ROOT)))
+    }
+
     /// Total and free bytes.
     pub(super) fn space(&self) -> (u64, u64) {
         let total = self.limit_bytes.unwrap_or(TOTAL_BYTES);
-        (total, total.saturating_sub(self.used_bytes()))
+        let free = total.saturating_sub(self.used_bytes());
+        (total, self.freed_bytes().map_or(free, |freed| freed.min(free)))
     }
 
-    /// How many of `more` bytes fit on the disk.
-    pub(super) fn room_for(&self, more: u64) -> u64 {
-        match self.limit_bytes {
+    /// How many of `more` bytes behind the end of a file fit on the disk.
+    pub(super) fn room_for(&self, node: NodeId, more: u64) -> u64 {
+        let room = match self.limit_bytes {
             Some(limit) => limit.saturating_sub(self.used_bytes()).min(more),
             None => more,
+        };
+        match (self.freed_bytes(), self.nodes.get(&node)) {
+            (Some(freed), Some(Node::File(content))) => {
+                room.min(freed + content.allocated_bytes() - content.cached().len() as u64)
+            }
+            _ => room,
         }
     }
 

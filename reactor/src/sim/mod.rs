@@ -35,7 +35,7 @@
 //! **Kill** of the process (`kill -9`): all written data survives. A running direct write may or may not have happened.
 //!
 //! **Faults**: failing reads, writes and syncs, each with a probability in [`Faults`]. Also a full disk
-//! ([`SimDisk::set_limit`]), bit rot ([`SimDisk::flip_bit`]) and a slow disk ([`Latency`]).
+//! ([`SimDisk::set_limit`], [`SimDisk::fill`]), bit rot ([`SimDisk::flip_bit`]) and a slow disk ([`Latency`]).
 //!
 //! A halt happens between two operations. Only operations that change something or sync are counted. After the halt
 //! every operation fails without effect, no other task is polled, and all tasks are dropped.

@@ -193,6 +193,30 @@ fn a_full_disk_accepts_only_the_bytes_that_fit() {
 }
 
 #[test]
+fn a_filled_disk_leaves_files_their_blocks() {
+    let sim = SimDisk::new();
+    healthy(&sim, 1, async {
+        let small = write(Path::new("/small"), b"x").await.expect("written");
+        let reserving = write(Path::new("/reserving"), b"x").await.expect("written");
+        reserving.allocate(0, 8192).expect("reserved");
+        sim.fill();
+        assert!(File::open(Path::new("/new"), OpenMode::Create).is_err());
+        small.write_all_at(b"x", 4095).expect("in its last block");
+        assert!(small.write_all_at(b"x", 4096).is_err());
+        reserving.write_all_at(b"x", 8191).expect("reserved");
+        assert!(reserving.allocate(8192, 1).is_err());
+
+        disk::remove_file(Path::new("/reserving")).expect("removed");
+        assert_eq!(disk::space(Path::new("/")).expect("space").free, 8192);
+        small.write_all_at(b"x", 4096).expect("in a freed block");
+        sim.fill();
+        assert!(small.write_all_at(b"x", 8192).is_err());
+        sim.unfill();
+        small.write_all_at(b"x", 8192).expect("room");
+    });
+}
+
+#[test]
 fn errors_occur_with_the_configured_probability() {
     let sim = SimDisk::new();
     let config = SimConfig {
