@@ -4,7 +4,8 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
-use reactor::disk;
+use engine::log::is_disk_full;
+use reactor::{File, OpenMode, disk};
 use serde::{Deserialize, Serialize};
 
 use crate::quorum::{ElectionState, ReplicaKey};
@@ -14,6 +15,8 @@ use types::{BrokerId, ControllerEpoch, DirectoryId, UuidText};
 const FILE: &str = "quorum-state";
 /// Far more than the file ever has.
 const FILE_BYTES_MAX: usize = 64 << 10;
+/// A disk writes so many bytes completely or not at all.
+const SECTOR_BYTES: usize = 512;
 /// The version to write. It has the directory id of the vote; version 0, before KIP-853, does not.
 const VERSION: i16 = 1;
 
@@ -82,6 +85,9 @@ pub fn parse(bytes: &[u8]) -> Result<ElectionState, StateError> {
     if bytes.len() > FILE_BYTES_MAX {
         return Err("too long".to_owned().into());
     }
+    // A power cut in `overwrite` may leave zeros in place of the padding.
+    let padding = bytes.iter().rev().take_while(|byte| matches!(byte, 0 | b' '));
+    let (bytes, _) = bytes.split_at(bytes.len() - padding.count());
     let found: Versioned = serde_json::from_slice(bytes).map_err(|error| error.to_string())?;
     if !(0..=VERSION).contains(&found.data_version) {
         return Err(StateError::Version(found.data_version));
@@ -102,7 +108,40 @@ pub fn parse(bytes: &[u8]) -> Result<ElectionState, StateError> {
 /// Durable when it returns. Blocks the thread: an election needs two or three of these writes, and must wait
 /// for them anyway.
 pub(super) fn store(dir: &Path, state: &ElectionState) -> io::Result<()> {
-    disk::write_atomic(&path(dir), &encode(state)?)
+    let bytes = encode(state)?;
+    match disk::write_atomic(&path(dir), &bytes) {
+        Err(error) if is_disk_full(&error) => overwrite(dir, bytes)?.then_some(()).ok_or(error),
+        written => written,
+    }
+}
+
+/// Replaces the state within the block that the file already has, which needs no free space. Returns false
+/// if there is no file, or if it is longer than a sector.
+///
+/// The length of a file does not reach the disk together with its content. So the file never shrinks here,
+/// and it grows by spaces before the state changes. Readers of JSON, also Kafka's, ignore them.
+fn overwrite(dir: &Path, mut bytes: Vec<u8>) -> io::Result<bool> {
+    let file = match File::open(&path(dir), OpenMode::ReadWrite) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(false),
+        opened => opened?,
+    };
+    let old_bytes = usize::try_from(file.len()?).unwrap_or(usize::MAX);
+    let new_bytes = old_bytes.max(bytes.len());
+    if new_bytes > SECTOR_BYTES {
+        return Ok(false);
+    }
+    // The previous process may have died between its rename and this sync. A power cut would then bring back
+    // the file before, without the vote that is written now.
+    disk::sync_dir(dir)?;
+    if new_bytes > old_bytes {
+        file.write_all_at(&vec![b' '; new_bytes - old_bytes], old_bytes as u64)?;
+    }
+    // Also without new spaces: the previous process may have died before it synced its own.
+    file.sync_data_blocking()?;
+    bytes.resize(new_bytes, b' ');
+    file.write_all_at(&bytes, 0)?;
+    file.sync_data_blocking()?;
+    Ok(true)
 }
 
 pub fn encode(state: &ElectionState) -> io::Result<Vec<u8>> {
@@ -119,6 +158,7 @@ pub fn encode(state: &ElectionState) -> io::Result<Vec<u8>> {
 
 #[cfg(test)]
 mod tests {
+    use reactor::sim::{self, Halt, HaltAfter, Outcome, SimConfig, SimDisk};
     use uuid::Uuid;
 
     use super::*;
@@ -143,6 +183,42 @@ mod tests {
         ] {
             store(dir.path(), &state).expect("writes");
             assert_eq!(load(dir.path()).expect("reads"), state);
+        }
+    }
+
+    /// Breaks in production: a broker on a full disk follows no new controller, so it never learns of the
+    /// deletion that would free the disk. Or a power cut leaves half a vote.
+    #[test]
+    fn a_full_disk_takes_a_state_completely_or_not_at_all() {
+        let dir = Path::new("/");
+        let state = |epoch, leader: Option<i32>| ElectionState {
+            epoch: ControllerEpoch(epoch),
+            leader: leader.map(BrokerId),
+            voted: None,
+        };
+        let (short, long) = (state(9, Some(1)), state(1000, None));
+        for (old, new) in [(&short, &long), (&long, &short)] {
+            let mut completed = 0;
+            for (seed, operation) in (0..40).flat_map(|seed| (0..12).map(move |operation| (seed, operation)))
+            {
+                let disk = SimDisk::new();
+                let stored = |config, state| sim::run(&disk, config, async { store(dir, state).is_ok() });
+                assert_eq!(
+                    stored(SimConfig::new(seed), old).expect("a run"),
+                    Outcome::Done(true)
+                );
+                disk.fill();
+                let halt = Halt::PowerCut;
+                let config = SimConfig {
+                    halt_after: Some(HaltAfter { halt, operation }),
+                    ..SimConfig::new(seed)
+                };
+                let is_stored = stored(config, new).expect("a run") == Outcome::Done(true);
+                let durable = parse(&disk.durable(&path(dir)).expect("a file")).expect("a whole state");
+                assert!(durable == *new || (durable == *old && !is_stored), "{durable:?}");
+                completed += usize::from(is_stored);
+            }
+            assert!(completed > 0);
         }
     }
 
