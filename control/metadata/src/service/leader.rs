@@ -19,6 +19,8 @@ use crate::store::{AppendError, Appended, Plan};
 const STORE_TIMEOUT: Duration = Duration::from_secs(5);
 /// Pause between two tries to write to a store that rejects writes.
 const REJECTED_RETRY: Duration = Duration::from_secs(1);
+/// Size of a record of a new topic or partition. That of a partition with three replicas has 130 bytes.
+const CREATION_RECORD_BYTES: usize = 200;
 
 /// A group of calls. Each was decided against the image that the previous one led to.
 struct Group {
@@ -285,6 +287,7 @@ impl Runner {
             let decision = self.watch.decide(request, &group.image, next_offset);
             let result = decision.and_then(|decision| {
                 if !decision.records.is_empty() {
+                    self.check_space(&decision.records, &group.plan)?;
                     let (image, delta) = group
                         .image
                         .apply(&decision.records)
@@ -301,6 +304,19 @@ impl Runner {
             });
         }
         group
+    }
+
+    /// Rejects new partitions that would use up the space of the log on a full disk. Otherwise clients that
+    /// create topics could keep the operator from deleting any, and the broker from starting again.
+    fn check_space(&self, records: &[Record], before: &Plan) -> Result<(), ApiError> {
+        let creates = records
+            .iter()
+            .any(|record| matches!(record, Record::Partition(_)));
+        let bytes = (before.record_count() + records.len()) * CREATION_RECORD_BYTES;
+        if creates && !self.state.log.has_space_to_grow(bytes as u64) {
+            return Err(rejected_write(&AppendError::NoSpace { bytes }));
+        }
+        Ok(())
     }
 
     async fn commit(

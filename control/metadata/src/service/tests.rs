@@ -309,6 +309,70 @@ fn service_stops_although_the_store_is_gone_for_good() {
     });
 }
 
+/// Breaks in production: clients create topics until the log has no space for a deletion or a start.
+#[test]
+fn a_full_disk_keeps_space_for_deletions_and_starts() {
+    use reactor::sim::{self, Outcome, SimConfig, SimDisk};
+    let disk = SimDisk::new();
+    let prepare = || {
+        start::prepare(
+            config(Path::new("/data"), 1, 1 << 30),
+            Box::new(Published::default()),
+        )
+    };
+    let outcome = sim::run(&disk, SimConfig::new(1), async {
+        let prepared = prepare().await.expect("prepares");
+        let image = prepared.runner.seen.image.clone();
+        let (_orders, ordered) = reactor::mailbox::channel(1);
+        let (port, mailbox) = ControllerPort::new();
+        let (stop, stopped) = reactor::oneshot();
+        let service = reactor::spawn(start::serve(prepared, vec![mailbox], ordered, stopped));
+        let handle = port.attach();
+        join(&handle, &image, 1).await;
+        disk.fill();
+        let mut topic_count = 0;
+        for partition_count in [2000, 200, 20, 1] {
+            let create = |number: usize| {
+                let topic = NewTopic {
+                    name: format!("t{number}"),
+                    partition_count,
+                    replication_factor: 1,
+                    ..NewTopic::default()
+                };
+                Request::CreateTopics(CreateTopics {
+                    topics: vec![topic],
+                    validate_only: false,
+                })
+            };
+            while is_created(handle.call(create(topic_count)).await) {
+                topic_count += 1;
+            }
+        }
+        let answer = handle.call(create("more")).await;
+        let is_full = |error: &ApiError| error.code == types::ErrorCode::KafkaStorageError;
+        assert!(
+            matches!(&answer, Err(CallError::Refused(error)) if is_full(error)),
+            "{answer:?}"
+        );
+
+        let named = |number| TopicSelector {
+            name: Some(format!("t{number}")),
+            ..TopicSelector::default()
+        };
+        let topics = (1..topic_count).map(named).collect();
+        handle
+            .call(Request::DeleteTopics(DeleteTopics { topics }))
+            .await
+            .expect("deletes");
+        let _ = stop.send(());
+        assert!(service.await.is_ok());
+        disk.fill();
+        let restarted = prepare().await.expect("starts again");
+        assert_eq!(restarted.runner.seen.image.topic_count(), 1);
+    });
+    assert_eq!(outcome.expect("a run"), Outcome::Done(()));
+}
+
 #[test]
 fn full_disk_rejects_only_changes() {
     // Creating a topic on a full disk ended the broker, and with it all reads.

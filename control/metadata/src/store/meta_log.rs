@@ -30,6 +30,7 @@ use uuid::Uuid;
 
 use super::batch::LogBatch;
 use super::cluster_secret::ClusterSecret;
+use super::embedded::reserve::KEPT_FOR_DELETIONS_BYTES;
 use super::embedded::{EmbeddedMetaLog, LOG_DIR};
 use super::error::{AppendError, LogFault, OpenError, ReadError, SnapshotError};
 use super::kraft::{QuorumConfig, QuorumMetaLog};
@@ -299,6 +300,16 @@ impl MetaLog {
             MetaLog::Embedded(log) => log.refusal(),
             MetaLog::Shared(log) => log.refusal(),
             MetaLog::Quorum(log) => log.refusal(),
+        }
+    }
+
+    /// Whether `bytes` of records for new partitions leave space for starts and deletions. A shared store
+    /// tells only when it rejects a write.
+    pub fn has_space_to_grow(&self, bytes: u64) -> bool {
+        match self {
+            MetaLog::Embedded(log) => log.fits(bytes, KEPT_FOR_DELETIONS_BYTES),
+            MetaLog::Shared(_) => true,
+            MetaLog::Quorum(log) => log.fits(bytes, KEPT_FOR_DELETIONS_BYTES),
         }
     }
 

@@ -5,12 +5,13 @@ use std::path::{Path, PathBuf};
 use std::rc::Rc;
 use std::time::Duration;
 
-use engine::log::{is_disk_failure, is_disk_full};
+use engine::log::is_disk_failure;
+use reactor::disk;
 use reactor::sync::Notify;
-use reactor::{File, disk};
 use types::{BrokerId, ControllerEpoch, Offset, Timestamp};
 
 use super::recover::{self, Before, Recovered, Repairs};
+use super::reserve;
 use super::secrecy;
 use super::segment::Segment;
 use super::snapshot;
@@ -48,9 +49,8 @@ struct Shared {
     full_disk: Cell<bool>,
 }
 
-/// Space reserved after the end of the log as long as the disk has some, so that topics can still be deleted
-/// on a full disk. A guess: enough for hundreds of deletions.
-const RESERVED_BYTES: u64 = 256 << 10;
+/// A disk has space again when this much fits: hundreds of small changes. A guess.
+const WANTED_BYTES: u64 = 256 << 10;
 /// How often a full disk is checked for space.
 const ROOM_INTERVAL: Duration = Duration::from_secs(1);
 
@@ -196,13 +196,18 @@ impl EmbeddedMetaLog {
             };
             (segment.file.clone(), segment.path.clone(), segment.size_bytes)
         };
-        let reserved = self.reserve(&file, position, bytes.len());
+        // A write that fails half-way ends the log and so the broker. Without this check, the creation of a
+        // topic on a full disk would cut off all consumers.
+        let reserved = match self.has_space(bytes.len() as u64) {
+            true => Ok(()),
+            false => Err(AppendError::NoSpace { bytes: bytes.len() }),
+        };
         *self.0.refusal.borrow_mut() = reserved.as_ref().err().map(ToString::to_string);
         reserved?;
         if let Err(error) = file.write_all_at(&bytes, position) {
             // File systems without reservation (ZFS) report missing space only now. Remove the partial batch:
             // the next one must follow the last whole batch.
-            if !is_disk_failure(&error) && file.set_len(position).is_ok() {
+            if !is_disk_failure(&error) && reserve::truncate(&file, position).is_ok() {
                 tracing::warn!(path = %path.display(), %error, "metadata was not written");
                 return Err(AppendError::NoSpace { bytes: bytes.len() });
             }
@@ -230,23 +235,21 @@ impl EmbeddedMetaLog {
         })
     }
 
-    /// Reserves space for the next write. A write that fails half-way ends the log and so the broker: without
-    /// the reservation, the creation of a topic on a full disk would cut off all consumers.
-    fn reserve(&self, file: &File, position: u64, bytes: usize) -> Result<(), AppendError> {
+    fn has_space(&self, bytes: u64) -> bool {
         #[cfg(test)]
         if self.0.full_disk.get() {
-            return Err(AppendError::NoSpace { bytes });
+            return false;
         }
-        let wanted = file.allocate(position, bytes as u64 + RESERVED_BYTES);
-        let got = match wanted {
-            Err(error) if is_disk_full(&error) => file.allocate(position, bytes as u64),
-            other => other,
-        };
-        match got {
-            Err(error) if is_disk_full(&error) => Err(AppendError::NoSpace { bytes }),
-            // the write will report any other error
-            _ => Ok(()),
-        }
+        self.fits(bytes, 0)
+    }
+
+    /// See [`reserve::fits`].
+    pub(in crate::store) fn fits(&self, bytes: u64, spare_bytes: u64) -> bool {
+        let state = self.0.state.borrow();
+        state
+            .segments
+            .last()
+            .is_none_or(|last| last.fits(bytes, spare_bytes))
     }
 
     /// See [`crate::store::MetaLog::refusal`].
@@ -268,15 +271,7 @@ impl EmbeddedMetaLog {
                 continue;
             }
             let _written_or_late = reactor::timeout(ROOM_INTERVAL, written).await;
-            let end = {
-                let state = self.0.state.borrow();
-                let last = state.segments.last();
-                last.map(|segment| (segment.file.clone(), segment.size_bytes))
-            };
-            if let Some((file, position)) = end
-                && !self.0.writing.get()
-                && self.reserve(&file, position, RESERVED_BYTES as usize).is_ok()
-            {
+            if !self.0.writing.get() && self.has_space(WANTED_BYTES) {
                 *self.0.refusal.borrow_mut() = None;
             }
         }
@@ -356,17 +351,27 @@ impl EmbeddedMetaLog {
                 end,
             });
         }
-        if state.segments.last().is_some_and(|last| last.base_offset == end) {
+        let Some(last) = state.segments.last().filter(|last| last.base_offset != end) else {
             return Ok(());
+        };
+        match last.successor(&self.0.dir) {
+            Ok(next) => {
+                state.segments.push(next);
+                Ok(())
+            }
+            Err(source) => {
+                drop(state);
+                let (operation, path) = ("creation", self.0.dir.clone());
+                if is_disk_failure(&source) {
+                    self.fail(LogFault::new(operation, &path, &source));
+                }
+                Err(SnapshotError::Io {
+                    operation,
+                    path,
+                    source,
+                })
+            }
         }
-        let created = Segment::create(&self.0.dir, end)
-            .and_then(|segment| disk::sync_dir(&self.0.dir).map(|()| segment));
-        state.segments.push(created.map_err(|source| SnapshotError::Io {
-            operation: "creation",
-            path: self.0.dir.clone(),
-            source,
-        })?);
-        Ok(())
     }
 
     /// Removes files that the snapshot replaces. If a crash interrupts this, the next start removes the rest.

@@ -20,6 +20,7 @@
 
 mod log;
 pub(in crate::store) mod recover;
+pub(in crate::store) mod reserve;
 pub(in crate::store) mod secrecy;
 pub(in crate::store) mod segment;
 pub(in crate::store) mod snapshot;

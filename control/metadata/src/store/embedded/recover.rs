@@ -3,6 +3,7 @@
 //! | found | action | why no acknowledged record is lost |
 //! |---|---|---|
 //! | `*.checkpoint.tmp` | removed | a snapshot counts only under its final name; the log that it covers still exists |
+//! | `*.log.tmp` | removed | a log file gets records only under its final name |
 //! | older snapshots beside a newer one | removed | the newer one contains everything |
 //! | log files completely below the snapshot | removed | the snapshot contains their result |
 //! | damage at the end of the last log file | truncated | batches are written one at a time and acknowledged after their sync; nothing follows, so this one was never acknowledged |
@@ -18,6 +19,7 @@ use engine::batch::Batch;
 use reactor::{File, OpenMode, disk};
 use types::{ControllerEpoch, Offset};
 
+use super::reserve;
 use super::segment::{self, Segment};
 use super::snapshot;
 use crate::record::Record;
@@ -81,7 +83,7 @@ impl Repairs {
             disk::sync_dir(parent).map_err(io("sync", parent))?;
         }
         if let Some((position, last)) = self.cut.zip(segments.last()) {
-            let cut = last.file.set_len(position);
+            let cut = reserve::truncate(&last.file, position);
             cut.and_then(|()| last.file.sync_data_blocking())
                 .map_err(io("truncation", &last.path))?;
         }
@@ -92,6 +94,10 @@ impl Repairs {
         if let Some(offset) = self.begin {
             segments.push(Segment::create(dir, offset).map_err(io("creation", dir))?);
             disk::sync_dir(dir).map_err(io("sync", dir))?;
+        }
+        // A log that was copied, or written by Kafka, has no reserve yet.
+        if let Some(last) = segments.last() {
+            reserve::refill(&last.file, last.size_bytes);
         }
         Ok(())
     }
@@ -128,6 +134,7 @@ pub(in crate::store) fn find(dir: &Path, before: Before) -> Result<(Recovered, R
         .iter()
         .filter(|entry| {
             snapshot::is_unfinished(&entry.name)
+                || segment::is_unfinished(&entry.name)
                 || snapshot::parse_file_name(&entry.name).is_some_and(|id| Some(id) < snapshot)
         })
         .map(|entry| dir.join(&entry.name))

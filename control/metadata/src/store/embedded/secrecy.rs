@@ -22,9 +22,17 @@ pub(in crate::store) fn restrict_file(path: &Path) {
     let _the_directory_protects_it = disk::restrict_to_owner(path);
 }
 
-/// [`disk::write_atomic`] for a file with secrets.
+/// [`disk::write_atomic`] for a file with secrets. A part that was written does not stay, since it may have the disk's last blocks.
 pub(in crate::store) fn write_atomic(path: &Path, bytes: &[u8]) -> io::Result<()> {
-    disk::write_atomic(path, bytes).inspect(|()| restrict_file(path))
+    let written = disk::write_atomic(path, bytes);
+    if written.is_ok() {
+        restrict_file(path);
+    } else {
+        let mut unfinished = path.as_os_str().to_owned();
+        unfinished.push(".tmp");
+        let _the_next_start_removes_it = disk::remove_file(Path::new(&unfinished));
+    }
+    written
 }
 
 #[cfg(test)]

@@ -4,14 +4,18 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use engine::batch::Batches;
-use reactor::{File, OpenMode};
+use reactor::{File, OpenMode, disk};
 use types::Offset;
 
+use super::reserve::{self, RESERVED_BYTES};
 use crate::store::batch::LogBatch;
 use crate::store::error::{DecodeBatchError, ReadError};
 
 /// Interval of remembered read positions. A read walks over the batches after the nearest one.
 const MARK_BYTES: u64 = 64 << 10;
+
+/// Of a new log file until it has its reserve.
+const UNFINISHED_SUFFIX: &str = ".tmp";
 
 /// A log file. Invariants: `marks` ascend, and the first is the start of the file. The bytes below
 /// `size_bytes` are whole batches with offsets `base_offset..end_offset`.
@@ -31,8 +35,38 @@ impl Segment {
         let file = File::open(&path, OpenMode::Create)?;
         super::secrecy::restrict_file(&path);
         // A crash may have left a file with this name, but without acknowledged batches.
-        file.set_len(0)?;
+        reserve::truncate(&file, 0)?;
         Ok(Segment::new(path, file, base_offset))
+    }
+
+    /// Creates the next file of the log, durably. Fails unless that file gets a whole reserve: otherwise a
+    /// snapshot on a full disk would leave the log without space. After a disk failure the file may or may
+    /// not exist, so the log must not continue.
+    pub(in crate::store) fn successor(&self, dir: &Path) -> io::Result<Segment> {
+        let name = file_name(self.end_offset);
+        let (path, unfinished) = (dir.join(&name), dir.join(name + UNFINISHED_SUFFIX));
+        let file = File::open(&unfinished, OpenMode::Create)?;
+        super::secrecy::restrict_file(&unfinished);
+        let named = match reserve::fits(&file, 0, 0, RESERVED_BYTES) {
+            true => disk::rename(&unfinished, &path),
+            false => Err(io::ErrorKind::StorageFull.into()),
+        };
+        if let Err(error) = named {
+            let _the_next_start_removes_it = disk::remove_file(&unfinished);
+            return Err(error);
+        }
+        if let Err(error) = disk::sync_dir(dir) {
+            // for example without a free descriptor
+            disk::remove_file(&path)?;
+            return Err(error);
+        }
+        let _at_worst_it_keeps_its_reserve = self.file.set_len(self.size_bytes);
+        Ok(Segment::new(path, file, self.end_offset))
+    }
+
+    /// See [`reserve::fits`].
+    pub(in crate::store) fn fits(&self, bytes: u64, spare_bytes: u64) -> bool {
+        reserve::fits(&self.file, self.size_bytes, bytes, spare_bytes)
     }
 
     pub(in crate::store) fn new(path: PathBuf, file: File, base_offset: Offset) -> Segment {
@@ -165,7 +199,7 @@ impl Segment {
                 return Err(io::ErrorKind::InvalidData.into());
             }
         }
-        self.file.set_len(position)?;
+        reserve::truncate(&self.file, position)?;
         self.size_bytes = position;
         self.end_offset = end.max(self.base_offset);
         self.marks.retain(|(offset, at)| *offset < end || *at == 0);
@@ -202,6 +236,13 @@ pub(in crate::store) fn file_name(base_offset: Offset) -> String {
 /// The base offset in a log file's name; `None` for other files.
 pub(in crate::store) fn parse_file_name(name: &str) -> Option<Offset> {
     parse_digits(name.strip_suffix(".log")?, 20).map(Offset)
+}
+
+/// Whether an interrupted [`Segment::successor`] left this file.
+pub(in crate::store) fn is_unfinished(name: &str) -> bool {
+    name.strip_suffix(UNFINISHED_SUFFIX)
+        .and_then(parse_file_name)
+        .is_some()
 }
 
 /// Exactly `width` decimal digits.

@@ -54,7 +54,7 @@ impl Host {
             }
             let _changed_or_late = reactor::timeout(ROOM_INTERVAL, changed).await;
             let leads = self.core.borrow().leader() == Some(self.member.id);
-            if !leads || self.files.borrow().reserve(WANTED_BYTES).is_ok() {
+            if !leads || self.files.borrow().fits(WANTED_BYTES, 0) {
                 self.disk_space.note(None);
             }
         }

@@ -5,6 +5,7 @@ use std::io;
 use std::rc::Weak;
 
 use bytes::Bytes;
+use engine::log::is_disk_failure;
 use reactor::oneshot;
 use types::Offset;
 
@@ -119,10 +120,12 @@ impl Host {
             }
             Task::Begin(done) => {
                 let begun = self.files.borrow_mut().begin_segment();
+                let failure = begun.as_ref().err().filter(|error| is_disk_failure(error));
+                let fault = failure.map(|error| LogFault::new("creation", &self.files.borrow().dir, error));
                 if let Some(done) = done {
                     let _asker_may_be_gone = done.send(begun);
                 }
-                Ok(None)
+                fault.map_or(Ok(None), Err)
             }
             Task::Install(id, bytes) => {
                 let installed = self.files.borrow_mut().install(id, &bytes);

@@ -11,14 +11,12 @@ use super::{encode, voters_record};
 use crate::quorum::{StartingLog, VoterSet};
 use crate::store::batch::LogBatch;
 use crate::store::embedded::recover::{self, Before, Recovered};
+use crate::store::embedded::reserve;
 use crate::store::embedded::secrecy;
 use crate::store::embedded::segment::Segment;
 use crate::store::embedded::snapshot;
 use crate::store::error::{AppendError, DecodeBatchError, LogFault, OpenError, ReadError};
 use crate::store::meta_log::SnapshotId;
-
-/// Space reserved after the end as long as the disk has some, as in the embedded log.
-const RESERVED_BYTES: u64 = 256 << 10;
 
 /// Invariant: `segments` is not empty, and ascends without gaps.
 pub(super) struct Files {
@@ -118,25 +116,25 @@ impl Files {
         Some((last.file.clone(), last.path.clone(), last.size_bytes))
     }
 
-    /// Reserves space for writes of `bytes`.
-    pub(super) fn reserve(&self, bytes: u64) -> Result<(), AppendError> {
+    /// See [`reserve::fits`].
+    pub(super) fn fits(&self, bytes: u64, spare_bytes: u64) -> bool {
         #[cfg(test)]
         if self.is_full.get() {
-            return Err(AppendError::NoSpace { bytes: 0 });
+            return false;
         }
-        let Some((file, _, position)) = self.tail() else {
-            return Err(AppendError::Empty);
-        };
-        let got = match file.allocate(position, bytes + RESERVED_BYTES) {
-            Err(error) if is_disk_full(&error) => file.allocate(position, bytes),
-            other => other,
-        };
-        match got {
-            Err(error) if is_disk_full(&error) => Err(AppendError::NoSpace {
-                bytes: usize::try_from(bytes).unwrap_or(usize::MAX),
-            }),
-            // the write will report any other error
-            _ => Ok(()),
+        self.segments
+            .last()
+            .is_some_and(|last| last.fits(bytes, spare_bytes))
+    }
+
+    /// Writes another file. On a full disk, tries again with the space of the log's reserve. No append may be
+    /// in progress.
+    pub(super) fn write_beside(&self, write: impl Fn() -> io::Result<()>) -> io::Result<()> {
+        match (write(), self.segments.last()) {
+            (Err(error), Some(last)) if is_disk_full(&error) => {
+                reserve::lend(&last.file, last.size_bytes, write)
+            }
+            (written, _) => written,
         }
     }
 
@@ -161,9 +159,12 @@ impl Files {
             if last.base_offset > end && !is_first {
                 self.segments.pop();
                 disk::remove_file(&path).map_err(fault("removal"))?;
+                // After a power cut the file must not be back, beside other records at its offsets.
+                disk::sync_dir(&self.dir).map_err(fault("sync"))?;
                 continue;
             }
             last.truncate(end).map_err(fault("truncation"))?;
+            reserve::refill(&last.file, last.size_bytes);
             return last.file.sync_data_blocking().map_err(fault("sync"));
         }
     }
@@ -200,12 +201,10 @@ impl Files {
     /// Begins a new file for the next records, so that the older files can be removed as a whole.
     pub(super) fn begin_segment(&mut self) -> io::Result<()> {
         let end = self.end();
-        if self.segments.last().is_some_and(|last| last.base_offset == end) {
-            return Ok(());
+        if let Some(last) = self.segments.last().filter(|last| last.base_offset != end) {
+            let next = last.successor(&self.dir)?;
+            self.segments.push(next);
         }
-        let segment = Segment::create(&self.dir, end)?;
-        disk::sync_dir(&self.dir)?;
-        self.segments.push(segment);
         Ok(())
     }
 
@@ -244,7 +243,8 @@ impl Files {
             })
         })?;
         let fault = |error: io::Error| InstallError::Fault(LogFault::new("installation", &path, &error));
-        secrecy::write_atomic(&path, bytes).map_err(|error| match is_disk_failure(&error) {
+        let written = self.write_beside(|| secrecy::write_atomic(&path, bytes));
+        written.map_err(|error| match is_disk_failure(&error) {
             false => InstallError::NoSpace,
             true => fault(error),
         })?;
@@ -257,6 +257,9 @@ impl Files {
         disk::sync_dir(&self.dir).map_err(fault)?;
         if let Some(older) = older {
             disk::remove_file(&self.dir.join(snapshot::file_name(older))).map_err(fault)?;
+        }
+        if let Some(last) = self.segments.last() {
+            reserve::refill(&last.file, 0);
         }
         Ok(voters)
     }

@@ -193,11 +193,19 @@ impl Host {
             });
         }
         let bytes: usize = encoded.iter().flatten().map(Bytes::len).sum();
-        if bytes > 0 {
-            let queued: usize = self.queue.borrow().iter().map(Op::bytes).sum();
-            self.files.borrow().reserve((bytes + queued) as u64)?;
+        let queued: usize = self.queue.borrow().iter().map(Op::bytes).sum();
+        let files = self.files.borrow();
+        if bytes > 0 && !files.fits((bytes + queued) as u64, 0) {
+            return Err(AppendError::NoSpace {
+                bytes: bytes + queued,
+            });
         }
-        let dir = self.files.borrow().dir.clone();
+        let dir = &files.dir;
+        // Appends in the queue rely on the reserve.
+        let beside = |write: &dyn Fn() -> io::Result<()>| match queued {
+            0 => files.write_beside(write),
+            _ => write(),
+        };
         let written = |path: &Path, result: io::Result<()>| {
             result.map_err(|error| match is_disk_failure(&error) {
                 false => {
@@ -210,11 +218,12 @@ impl Host {
         for action in actions {
             match action {
                 Action::Found(voters) => {
-                    let (path, bytes) = files::encode_founders(&dir, voters)?;
-                    written(&path, disk::write_atomic(&path, &bytes))?;
+                    let (path, bytes) = files::encode_founders(dir, voters)?;
+                    written(&path, beside(&|| disk::write_atomic(&path, &bytes)))?;
                 }
                 Action::Persist(state) => {
-                    written(&election_state::path(&dir), election_state::store(&dir, state))?;
+                    let stored = beside(&|| election_state::store(dir, state));
+                    written(&election_state::path(dir), stored)?;
                 }
                 _ => break,
             }

@@ -19,6 +19,7 @@ use crate::image::ClusterImage;
 use crate::quorum::{Core, CoreConfig, Event, ReplicaKey, Timers, VoterSet};
 use crate::record::Record;
 use crate::store::batch::LogBatch;
+use crate::store::embedded::reserve::HANDOVER_BYTES;
 use crate::store::embedded::{LOG_DIR, recover, secrecy};
 use crate::store::error::{AppendError, LogFault, OpenError, ReadError, SnapshotError};
 use crate::store::meta_log::{Appended, LeadError, Leadership, Member, Snapshot, SnapshotId};
@@ -221,11 +222,25 @@ impl QuorumMetaLog {
     }
 
     pub async fn append(&self, epoch: ControllerEpoch, records: &[Record]) -> Result<Appended, AppendError> {
-        let answered = self.host().propose(epoch, records)?;
-        match answered.await {
-            Ok(answer) => answer,
-            Err(_) => Err(self.fault("append", "the log was closed").into()),
+        let host = self.host();
+        let had_space = self.fits(0, HANDOVER_BYTES);
+        let answered = host.propose(epoch, records)?;
+        let answer = answered
+            .await
+            .unwrap_or_else(|_| Err(self.fault("append", "the log was closed").into()));
+        // One full disk must not stop the changes of the whole cluster. Each voter hands over only once, so
+        // the quorum keeps a leader if all disks are full.
+        let has_successor = host.core.borrow().voters().len() > 1;
+        if has_successor && had_space && !self.fits(0, HANDOVER_BYTES) {
+            tracing::warn!(epoch = epoch.0, "the disk of the metadata log is full; resigning");
+            host.step(Event::Resign(epoch));
         }
+        answer
+    }
+
+    /// Whether the disk has space for `bytes` of log, and for `spare_bytes` behind them.
+    pub(in crate::store) fn fits(&self, bytes: u64, spare_bytes: u64) -> bool {
+        self.host().files.borrow().fits(bytes, spare_bytes)
     }
 
     /// See [`crate::store::MetaLog::refusal`].
