@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 
 use engine::directory::DirectoryError as EngineError;
+use engine::log::is_disk_full;
 
 #[derive(Debug, thiserror::Error)]
 pub enum DirectoryError {
@@ -58,4 +59,15 @@ pub enum DirectoryError {
     MetadataDirectoryLost { dir: PathBuf, why: String },
     #[error("cannot report the state of log.dirs to the controller: {0}")]
     Controller(#[from] metadata::service::CallError),
+}
+
+impl DirectoryError {
+    /// Whether a checkpoint or the mark of a clean stop found no space.
+    pub fn is_disk_full(&self) -> bool {
+        match self {
+            DirectoryError::Engine(EngineError::Io { source, .. }) => is_disk_full(source),
+            DirectoryError::TopicIds { source, .. } => is_disk_full(source),
+            _ => false,
+        }
+    }
 }

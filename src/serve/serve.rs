@@ -571,16 +571,23 @@ async fn stop(
     on_all_shards(main, shard::drain).await;
     on_all_shards(main, audit::finish).await;
     let closed = join_all((0..main.shard_count()).map(|index| main.send(ShardId(index), shard::close))).await;
-    let written = log_dirs::write_checkpoints(directories, async || checkpoints(main).await).await;
+    let mut written = log_dirs::write_checkpoints(directories, async || checkpoints(main).await).await;
     // If a shard does not answer, its logs are as after a crash.
     if let Ok(unclean) = closed.into_iter().collect::<Result<Vec<_>, _>>()
         && written.is_ok()
     {
-        directories.mark_clean(epoch, &unclean.concat())?;
+        written = directories.mark_clean(epoch, &unclean.concat());
     }
     on_all_shards(main, shard::end).await;
     shards.join()?;
-    Ok(written?)
+    match written {
+        // Nothing is lost, and a supervisor must not take the stop for a failure.
+        Err(error) if error.is_disk_full() => {
+            tracing::warn!(%error, "disk full: the next start will check the logs as after a crash");
+            Ok(())
+        }
+        written => Ok(written?),
+    }
 }
 
 /// Returns when all shards have done the work, or have ended.

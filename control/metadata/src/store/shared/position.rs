@@ -22,6 +22,8 @@ const LAYOUT: &str = "ringlog 1";
 const LAYOUT_CHARS_MAX: usize = 40;
 /// The file may be this much out of date; the check then compares with an earlier position.
 const WRITE_INTERVAL: Duration = Duration::from_millis(500);
+/// Pause after a failed write. Each one logs a warning, and a disk may stay full for hours.
+const RETRY_INTERVAL: Duration = Duration::from_secs(10);
 
 /// The content of the file.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -132,12 +134,16 @@ impl PositionFile {
         let mut written = None;
         loop {
             let position = Position::of(&shared);
+            let mut pause = WRITE_INTERVAL;
             if written.as_ref() != Some(&position) {
                 let (file, next) = (self.clone(), position.clone());
                 let is_written = reactor::background(move || file.write(&next, false)).await;
                 written = is_written.then_some(position);
+                if !is_written {
+                    pause = RETRY_INTERVAL;
+                }
             }
-            reactor::sleep(WRITE_INTERVAL).await;
+            reactor::sleep(pause).await;
         }
     }
 
