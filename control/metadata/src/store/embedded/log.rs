@@ -6,7 +6,6 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use engine::log::is_disk_failure;
-use reactor::disk;
 use reactor::sync::Notify;
 use types::{BrokerId, ControllerEpoch, Offset, Timestamp};
 
@@ -337,7 +336,7 @@ impl EmbeddedMetaLog {
             })
         });
         written.await?;
-        self.forget_behind(id)?;
+        snapshot::remove_superseded(self.forget_behind(id)).await?;
         Ok(id)
     }
 
@@ -374,8 +373,8 @@ impl EmbeddedMetaLog {
         }
     }
 
-    /// Removes files that the snapshot replaces. If a crash interrupts this, the next start removes the rest.
-    fn forget_behind(&self, id: SnapshotId) -> Result<(), SnapshotError> {
+    /// Returns the files that the snapshot replaces.
+    fn forget_behind(&self, id: SnapshotId) -> Vec<PathBuf> {
         let mut state = self.0.state.borrow_mut();
         let older = state.snapshot.replace(id).filter(|older| *older != id);
         let mut paths: Vec<_> = older
@@ -388,14 +387,7 @@ impl EmbeddedMetaLog {
             .position(|segment| segment.end_offset > id.end_offset || segment.base_offset == id.end_offset)
             .unwrap_or(state.segments.len().saturating_sub(1));
         paths.extend(state.segments.drain(..kept).map(|segment| segment.path));
-        for path in paths {
-            disk::remove_file(&path).map_err(|source| SnapshotError::Io {
-                operation: "removal",
-                path,
-                source,
-            })?;
-        }
-        Ok(())
+        paths
     }
 
     pub fn voters(&self) -> Vec<BrokerId> {

@@ -8,7 +8,7 @@ use types::{ControllerEpoch, Offset, Timestamp};
 use super::segment::parse_digits;
 use crate::record::Record;
 use crate::store::batch::{self, Content, Control};
-use crate::store::error::{AppendError, OpenError};
+use crate::store::error::{AppendError, OpenError, SnapshotError};
 use crate::store::meta_log::{Snapshot, SnapshotId};
 use crate::store::plan::{Plan, RecordTooLarge};
 use crate::store::quorum::Quorum;
@@ -32,6 +32,19 @@ pub(in crate::store) fn parse_file_name(name: &str) -> Option<SnapshotId> {
 pub(in crate::store) fn is_unfinished(name: &str) -> bool {
     name.strip_suffix(".tmp")
         .is_some_and(|name| parse_file_name(name).is_some())
+}
+
+/// Removes the files that a snapshot replaces, on a helper thread: freeing their blocks waits for the disk. If
+/// a crash interrupts this, the next start removes the rest.
+pub(in crate::store) async fn remove_superseded(paths: Vec<PathBuf>) -> Result<(), SnapshotError> {
+    let remove = |path: PathBuf| {
+        reactor::disk::remove_file(&path).map_err(|source| SnapshotError::Io {
+            operation: "removal",
+            path,
+            source,
+        })
+    };
+    reactor::background(move || paths.into_iter().try_for_each(remove)).await
 }
 
 /// Encodes a snapshot file.

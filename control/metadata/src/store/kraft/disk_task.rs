@@ -116,6 +116,11 @@ impl Host {
             }
             Task::Truncate(end, write) => {
                 self.files.borrow_mut().truncate(end)?;
+                let tail = self.files.borrow().tail();
+                if let Some((file, path, _)) = tail {
+                    let synced = file.sync_data().await;
+                    synced.map_err(|error| LogFault::new("sync", &path, &error))?;
+                }
                 Ok(written(write))
             }
             Task::Begin(done) => {

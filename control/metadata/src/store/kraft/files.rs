@@ -144,7 +144,7 @@ impl Files {
         }
     }
 
-    /// Blocks the thread. Followers need this only after a change of leader.
+    /// Durable after a sync of [`Files::tail`]. Followers need this only after a change of leader.
     pub(super) fn truncate(&mut self, end: Offset) -> Result<(), LogFault> {
         loop {
             let is_first = self.segments.len() <= 1;
@@ -165,7 +165,7 @@ impl Files {
             }
             last.truncate(end).map_err(fault("truncation"))?;
             reserve::refill(&last.file, last.size_bytes);
-            return last.file.sync_data_blocking().map_err(fault("sync"));
+            return Ok(());
         }
     }
 
@@ -208,9 +208,9 @@ impl Files {
         Ok(())
     }
 
-    /// This replica has written a snapshot. Deletes records before the previous one, so that followers that
-    /// are slightly behind still find theirs. Returns the first offset that is kept.
-    pub(super) fn snapshot_written(&mut self, id: SnapshotId) -> io::Result<Offset> {
+    /// This replica has written a snapshot. Forgets records before the previous one, so that followers that
+    /// are slightly behind still find theirs. Returns the files that the caller must remove.
+    pub(super) fn snapshot_written(&mut self, id: SnapshotId) -> Vec<PathBuf> {
         let older = self.snapshot.replace(id).filter(|older| *older != id);
         let keep_from = older.map_or(Offset::ZERO, |older| older.end_offset);
         let kept = self
@@ -220,10 +220,7 @@ impl Files {
             .unwrap_or(self.segments.len().saturating_sub(1));
         let mut paths: Vec<PathBuf> = self.segments.drain(..kept).map(|segment| segment.path).collect();
         paths.extend(older.map(|older| self.dir.join(snapshot::file_name(older))));
-        for path in paths {
-            disk::remove_file(&path)?;
-        }
-        Ok(self.start())
+        paths
     }
 
     /// Replaces the log by another replica's snapshot. The snapshot first gets its final name, then the log

@@ -20,7 +20,7 @@ use crate::quorum::{Core, CoreConfig, Event, ReplicaKey, Timers, VoterSet};
 use crate::record::Record;
 use crate::store::batch::LogBatch;
 use crate::store::embedded::reserve::HANDOVER_BYTES;
-use crate::store::embedded::{LOG_DIR, recover, secrecy};
+use crate::store::embedded::{LOG_DIR, recover, secrecy, snapshot};
 use crate::store::error::{AppendError, LogFault, OpenError, ReadError, SnapshotError};
 use crate::store::meta_log::{Appended, LeadError, Leadership, Member, Snapshot, SnapshotId};
 
@@ -325,12 +325,10 @@ impl QuorumMetaLog {
         if host.files.borrow().snapshot.is_some_and(|known| known >= id) {
             return Ok(id);
         }
-        let log_start = host
-            .files
-            .borrow_mut()
-            .snapshot_written(id)
-            .map_err(|source| io("removal", source))?;
+        let superseded = host.files.borrow_mut().snapshot_written(id);
+        let log_start = host.files.borrow().start();
         host.tell(Event::SnapshotWritten { id, log_start }).await;
+        snapshot::remove_superseded(superseded).await?;
         Ok(id)
     }
 
