@@ -195,6 +195,7 @@ impl RebuildQuorum {
             }
         }
         settings.resolve(&config::Environment::of_process(reactor::disk::read))?;
+        ringlog::excuse_earlier_release(&mut settings);
         Ok(BrokerConfig::from_settings(settings)?.0)
     }
 }

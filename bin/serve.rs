@@ -81,6 +81,7 @@ impl Serve {
             settings.add_pair(pair)?;
         }
         settings.resolve(&Environment::of_process(reactor::disk::read))?;
+        ringlog::excuse_earlier_release(&mut settings);
         let (config, warnings) = BrokerConfig::from_settings(settings)?;
         for warning in warnings {
             tracing::warn!("{warning}");

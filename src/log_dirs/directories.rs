@@ -19,7 +19,7 @@ use super::set::{DirIndex, LogDirs};
 /// Timeline of the loss that it prevents: topic `t` is deleted and created again, and the broker dies before
 /// the next checkpoint. The start would then apply the old log start offset, far beyond the new log's end,
 /// and empty the log. So an entry counts only for the topic id in this file, which is written last.
-const TOPIC_IDS: &str = "ringlog-checkpoint-topic-ids";
+pub(super) const TOPIC_IDS: &str = "ringlog-checkpoint-topic-ids";
 
 /// A directory that the next start has to check.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -15,6 +15,7 @@ use uuid::Uuid;
 use super::adoption::{Metadata, check_complete};
 use super::directories::{Directories, Directory};
 use super::error::DirectoryError;
+use super::first_release;
 use super::first_start;
 use super::set::{LogDir, LogDirs};
 use super::store_mark;
@@ -242,6 +243,7 @@ impl Locked {
             self.cluster_id = image.cluster_id().to_owned();
         }
         self.identify_new()?;
+        first_release::write(self.first());
         store_mark::write(self.first(), self.store)?;
         let lost = self.lost(image);
         for position in 0..self.dirs.len() {

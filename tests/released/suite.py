@@ -7,10 +7,12 @@ sys.path.append(str(Path(__file__).resolve().parent))  # after the harness, whic
 
 import data
 import interface
-from broker import RINGLOG, TARGET, Broker, free_port
+from broker import RINGLOG, TARGET, Broker, StartFailed, free_port
 from suite import Skip, command
 
 RELEASES = sorted(path for path in Path(__file__).resolve().parent.iterdir() if (path / "interface.txt").exists())
+FORMERLY_IGNORED = {"principal.builder.class": "com.example.Names"}
+REFUSAL = "principal.builder.class: not supported"
 
 
 def run(t):
@@ -23,9 +25,11 @@ def run(t):
         home = Path(t.broker(start=False).home)
         data.unpack(release, home)
         single(t, release, home)
+        formerly_ignored(t, release, home)
         quorum(t, release, home)
         if (release / "expected-secured").exists():
             secured(t, release, home)
+    new_directory(t)
 
 
 def interfaces(t):
@@ -58,6 +62,32 @@ def single(t, release, home):
             found = data.found(broker)
             assert found == data.expected(release, name), found
             assert broker.stop() == 0
+
+
+def formerly_ignored(t, release, home):
+    with t.case(f"{release.name}: a setting that it ignored is an error in the log, at each start"):
+        broker = t.broker({**data.SETTINGS, **FORMERLY_IGNORED}, start=False)
+        broker.data_dir = home / "stopped"
+        for starts in [1, 2]:
+            assert broker.start().stop() == 0
+            errors = [line for line in broker.output().splitlines() if " ERROR " in line and REFUSAL in line]
+            assert len(errors) == starts, broker.tail()
+
+
+def new_directory(t):
+    with t.case("such a setting stops the start of a directory of this version, also a later one"):
+        broker = t.broker(start=False)
+        plain = broker.settings
+        for _ in range(2):
+            broker.settings = plain | FORMERLY_IGNORED
+            try:
+                broker.start()
+            except StartFailed as refusal:
+                assert REFUSAL in str(refusal), refusal
+            else:
+                raise AssertionError("it has started")
+            broker.settings = plain
+            assert broker.start().stop() == 0
 
 
 def secured(t, release, home):

@@ -2,6 +2,7 @@
 
 use super::describe::ConfigSource;
 use super::error::ConfigError;
+use super::formerly_ignored;
 use super::layers::{Layers, Overrides};
 use super::property::{Applies, Owner, Property, Update};
 use super::providers::PROVIDERS;
@@ -285,6 +286,9 @@ fn check_broker(resource: Resource, changed: &[(&str, &str)]) -> Result<(), Conf
         return Err(ConfigError::ListenerPrefixNeeded { names: tls });
     }
     check_values(Owner::Broker, changed)?;
+    for (name, value) in changed {
+        formerly_ignored::foreign_code(name, value).map_or(Ok(()), Err)?;
+    }
     let mut per_broker = matching(&|row| row.update == Update::PerBroker);
     let of_listeners = changed
         .iter()

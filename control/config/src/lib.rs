@@ -30,6 +30,7 @@ mod describe;
 mod election;
 mod environment;
 mod error;
+mod formerly_ignored;
 mod group;
 mod help;
 mod host_counts;

@@ -4,6 +4,7 @@ use std::fmt::Write;
 
 use super::property::{Applies, Owner, Property, Update};
 use super::scope::Scope;
+use super::section::without_effect::why_harmless;
 use super::table;
 
 /// The whole page. It is committed; update it with `cargo run -p config --example config_doc >
@@ -28,8 +29,9 @@ pub fn markdown() -> String {
         if !ignored.is_empty() {
             let _ = write!(without_effect, "\n### {title}\n\n");
             if used.is_empty() {
-                let _ = write!(without_effect, "{intro}\n\n");
+                let _ = write!(without_effect, "{intro} ");
             }
+            let _ = write!(without_effect, "{}\n\n", why_harmless(title));
             without_effect.push_str(&rows(section.owner, &ignored));
         }
     }
@@ -58,14 +60,17 @@ Some properties can be set for one listener, as `listener.name.<listener>.<prope
 
 *Rejected* means that only the default is accepted, because the feature does not exist. Kafka's properties that ringlog accepts and
 ignores are listed [at the end](#properties-without-effect).
+
+Earlier releases ignored some values that are rejected now. On a data directory that such a release made, the broker still starts and
+ignores them, and logs the error at each start. A new directory, or one of Kafka, does not start with them.
 ";
 
 const WITHOUT_EFFECT: &str = "Properties without effect";
 
 const WITHOUT_EFFECT_INTRO: &str = "\
-These properties are accepted, so that existing files and tools work, but they do nothing. Each row gives the reason, then the meaning in
-Kafka. Their values must still be valid. At its start, the broker warns about each one that its configuration sets to another value than
-the default.
+These properties are accepted, so that existing files and tools work, but they do nothing. None of them decides what the cluster is, who
+gets in, or what is encrypted. Each row gives the reason, then the meaning in Kafka. Their values must still be valid. At its start, the
+broker warns about each one that its configuration sets to another value than the default.
 ";
 
 /// A link to a heading of this page.

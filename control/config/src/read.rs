@@ -49,14 +49,6 @@ impl<'a> Reader<'a> {
         ])
     }
 
-    /// Like [`Reader::of_mechanism`], without the values of the whole listener.
-    pub(super) fn of_mechanism_alone(&self, listener: &str, mechanism: &str) -> Reader<'a> {
-        self.with_prefixes(vec![(
-            Scope::Mechanism,
-            scope::mechanism_prefix(listener, mechanism),
-        )])
-    }
-
     fn with_prefixes(&self, prefixes: Vec<(Scope, String)>) -> Reader<'a> {
         Reader {
             owner: self.owner,

@@ -8,10 +8,9 @@ use types::{Login, SaslMechanism};
 use super::error::ConfigError;
 use super::jaas::{self, LoginModule};
 use super::kerberos::{self, KerberosSettings};
-use super::oauthbearer::{self, HANDLER, TokenSettings};
+use super::oauthbearer::{self, TokenSettings};
 use super::read::Reader;
 use super::scope;
-use super::value::Value;
 
 /// The SASL settings of one listener.
 #[derive(Clone, PartialEq)]
@@ -67,7 +66,6 @@ impl SaslSettings {
         let mut session_ms = BTreeMap::new();
         let mut tokens = None;
         for mechanism in &mechanisms {
-            check_handler(broker, listener, *mechanism)?;
             let module = login_module(broker, listener, *mechanism)?;
             let own = broker.of_mechanism(listener, mechanism.name());
             let limit = own.limit("connections.max.reauth.ms").filter(|ms| *ms > 0);
@@ -110,24 +108,6 @@ pub(super) const JAAS: &str = "sasl.jaas.config";
 pub(super) const JAAS_FILE: &str = "ringlog.jaas.file";
 pub(super) const JAAS_TEXT: &str = "ringlog.jaas.text";
 const SERVER_SECTION: &str = "KafkaServer";
-
-/// Rejects a Java class that would check the logins of a mechanism: without it, other people would get in. Kafka uses the
-/// property only with the prefix of the mechanism.
-fn check_handler(broker: &Reader<'_>, listener: &str, mechanism: SaslMechanism) -> Result<(), ConfigError> {
-    match broker
-        .of_mechanism_alone(listener, mechanism.name())
-        .own_value(HANDLER)
-    {
-        Some(Value::Text(class)) if oauthbearer::is_foreign_handler(HANDLER, &class) => {
-            Err(ConfigError::Unsupported {
-                name: format!("{}{HANDLER}", scope::mechanism_prefix(listener, mechanism.name())),
-                value: class,
-                why: "it runs in Java only. docs/SECURITY.md has the built-in ways to check logins",
-            })
-        }
-        _ => Ok(()),
-    }
-}
 
 /// Options `user_NAME="PASSWORD"`.
 fn users(module: LoginModule) -> BTreeMap<String, String> {
@@ -254,6 +234,7 @@ pub(super) fn unknown_options(module: &LoginModule) -> Vec<usize> {
 
 #[cfg(test)]
 mod tests {
+    use super::super::oauthbearer::HANDLER;
     use super::super::{BrokerConfig, Environment, Settings};
     use super::*;
 

@@ -2,13 +2,14 @@
 
 use std::collections::BTreeMap;
 use std::fmt;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use thiserror::Error;
 
 use super::admin::ADMIN_LISTENER;
 use super::environment::Environment;
 use super::error::ConfigError;
+use super::formerly_ignored;
 use super::jaas::{self, LoginModule};
 use super::layers::{Layers, Overrides};
 use super::oauthbearer;
@@ -221,10 +222,30 @@ impl Settings {
         &self.values
     }
 
+    /// The directory with the metadata log.
+    pub fn first_log_dir(&self) -> PathBuf {
+        formerly_ignored::first_log_dir(&self.values)
+    }
+
+    /// Removes the settings that earlier releases ignored and this one rejects. Returns the errors that they would cause.
+    pub fn remove_formerly_ignored(&mut self) -> Vec<Problem> {
+        let file = self.values.clone();
+        let mut problems = Vec::new();
+        for (name, value) in &file {
+            if let Some(error) = formerly_ignored::error(name, value, &file) {
+                self.values.remove(name);
+                let origin = self.origins.remove(name);
+                problems.push(Problem { origin, error });
+            }
+        }
+        problems
+    }
+
     /// Parses each setting separately.
     pub(super) fn problems(&self) -> Vec<Problem> {
         let parsed = self.values.iter().filter_map(|(name, value)| {
-            let error = scope::find(Owner::Broker, name)?.parse_as(name, value).err()?;
+            let invalid = scope::find(Owner::Broker, name).and_then(|row| row.parse_as(name, value).err());
+            let error = invalid.or_else(|| formerly_ignored::error(name, value, &self.values))?;
             Some(Problem {
                 origin: self.origins.get(name).copied(),
                 error,
@@ -321,8 +342,9 @@ impl Settings {
             },
             None if Providers(&self.values).has_property(name) => None,
             None => match FAMILIES.iter().find(|(prefix, _)| name.starts_with(prefix)) {
-                Some((_, reason)) => no_effect(reason),
-                None => Some(Warning::Unknown {
+                // A mistyped `ssl.client.auth` must not look like a harmless property of Java.
+                Some((_, reason)) if suggestion(name).is_none() => no_effect(reason),
+                Some(_) | None => Some(Warning::Unknown {
                     name: name.to_owned(),
                     origin,
                     suggestion: suggestion(name),
@@ -589,6 +611,17 @@ mod tests {
                 "sasl.oauthbearer.scope (line 6): has no effect: brokers recognise each other without tokens",
                 "foo.bar (line 8): set twice; this value is used",
             ]
+        );
+    }
+
+    /// Breaks in production: clients need no certificate, and the warning says that only Java lacks something.
+    #[test]
+    fn a_mistyped_property_of_security_is_unknown() {
+        let mut settings = Settings::default();
+        settings.add_pair("ssl.client.aut=required").unwrap();
+        assert_eq!(
+            settings.warnings()[0].to_string(),
+            "ssl.client.aut (--set): unknown property, ignored; did you mean ssl.client.auth?"
         );
     }
 

@@ -11,7 +11,7 @@ pub(super) const SECTION: Section = Section {
         string("metadata.log.dir")
             .high()
             .no_effect(reason::METADATA_DIR)
-            .doc("Directory of the metadata log; unset: the first of log.dirs."),
+            .doc("Directory of the metadata log; unset: the first of log.dirs. Any other is rejected."),
         long("metadata.log.max.record.bytes.between.snapshots")
             .default("20971520")
             .at_least(1)

@@ -32,6 +32,7 @@ mod tiered;
 mod topic;
 mod topics;
 mod transactions;
+pub(super) mod without_effect;
 
 /// The order in `docs/CONFIG.md`: settings that operators need first come first.
 pub(super) const ALL: &[&Section] = &[

@@ -89,7 +89,7 @@ pub(super) const SECTION: Section = Section {
         boolean("controller.quorum.auto.join.enable")
             .default("false")
             .low()
-            .no_effect(reason::VOTERS_BY_HAND)
+            .refused_unless_default(reason::VOTERS_BY_HAND)
             .doc("Let a controller join the voters by itself."),
         int("controller.quorum.election.timeout.ms")
             .default("150")

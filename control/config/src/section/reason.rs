@@ -43,6 +43,8 @@ pub(crate) const NO_OWN_TOKEN: &str = "brokers recognise each other without toke
 pub(crate) const METADATA_FIRST: &str = "a broker reads all permissions before it accepts clients";
 pub(crate) const JAVA_RULES: &str = "Java classes cannot run here, so the rules would not be enforced";
 pub(crate) const JAVA_PRINCIPALS: &str = "Java classes cannot run here; ssl.principal.mapping.rules and sasl.kerberos.principal.to.local.rules make principals";
+pub(crate) const JAVA_CRYPTOGRAPHY: &str =
+    "Java classes cannot run here; ssl.cipher.suites and ssl.enabled.protocols limit the cryptography";
 pub(crate) const JVM: &str = "there is no JVM";
 pub(crate) const PROMETHEUS: &str = "metrics are Prometheus metrics";
 pub(crate) const TEST_ONLY: &str = "it exists for tests";

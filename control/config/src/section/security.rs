@@ -29,7 +29,7 @@ pub(super) const SECTION: Section = Section {
             .doc("Java class that derives a principal from a connection."),
         string("security.providers")
             .low()
-            .no_effect(reason::JVM)
+            .refused_unless_default(reason::JAVA_CRYPTOGRAPHY)
             .doc("Java security providers."),
         list("config.providers")
             .default("")
@@ -158,13 +158,13 @@ pub(super) const SECTION: Section = Section {
             .per_broker()
             .per_listener()
             .no_effect(reason::JVM)
-            .doc("Java key manager."),
+            .doc("Java key manager. Others than those of Java's runtime are rejected."),
         string("ssl.trustmanager.algorithm")
             .default("PKIX")
             .per_broker()
             .per_listener()
             .no_effect(reason::JVM)
-            .doc("Java trust manager."),
+            .doc("Java trust manager. Others than those of Java's runtime are rejected."),
         string("ssl.secure.random.implementation")
             .low()
             .per_broker()
