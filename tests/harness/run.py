@@ -23,7 +23,8 @@ HERE = Path(__file__).resolve().parent
 #
 # These suites have clusters with the default sessions of one second. A broker that waits so long for a core is fenced, so no compiler and
 # no simulation may run beside them.
-SENSITIVE = ["cluster", "exactly_once", "clients/shares", "clients/tls", "storage/directories", "released", "operator", "lifecycle"]
+SENSITIVE = ["cluster", "exactly_once", "clients/shares", "clients/tls", "storage/directories", "released", "security", "operator",
+             "lifecycle"]
 STEADY = ["administration", "dataset", "adoption", "clients/kafkajs", "storage/cleaning", "clients/java", "recovery", "clients/go",
           "clients/transactions", "clients/streams", "clients/groups", "clients/flink", "clients/connect", "storage/many",
           "storage/full_disk", "clients/confluent", "clients/authentication", "clients/kerberos", "clients/tokens", "clients/quotas",

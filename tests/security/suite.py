@@ -1,0 +1,140 @@
+"""Follows the recipes of docs/SECURITY.md on four machines, as a reader would. Needs root.
+
+A comment `<!-- test NAME -->` marks each block. The test pastes commands, copies folders, and edits the files as the text says.
+"""
+
+import json
+import os
+import re
+import secrets
+import sys
+from pathlib import Path
+
+sys.path.append(str(Path(__file__).resolve().parent))  # after the harness, which also has a suite.py
+
+from machines import BROKERS, Machines
+from suite import ROOT, TARGET, Skip, wait_until
+
+RECIPES = (ROOT / "docs/SECURITY.md").read_text().split("\n## Threat model\n")[0]
+BLOCKS = dict(re.findall(r"^<!-- test (\S+) -->\n```\w+\n(.*?)^```", RECIPES, re.DOTALL | re.MULTILINE))
+OPEN = "--bootstrap broker-{}:9092"
+ADMIN = "--bootstrap broker-{}:9093 --command-config admin.properties"
+SHOP = "--bootstrap broker-1:9093 --command-config shop.properties"
+# The stores of an open cluster, as in docs/OPERATIONS.md.
+QUORUM = "ringlog.store=quorum://1@broker-1:9192,2@broker-2:9192,3@broker-3:9192"
+ETCD = "ringlog.store=etcd://broker-1:2379"
+
+
+def run(t):
+    with t.case("every block of the recipes is marked"):
+        assert RECIPES.count("\n```") == 2 * len(BLOCKS), list(BLOCKS)
+    if TARGET == "kafka" or os.geteuid() != 0:
+        with t.case("the recipes"):
+            raise Skip("they are for ringlog, and network namespaces need root")
+        return
+    for store in ["quorum", "etcd"]:
+        with t.case(f"{store}: a secured cluster on three machines"), Machines() as machines:
+            new_cluster(machines, store)
+    for store in ["quorum"] if t.pace == "quick" else ["quorum", "etcd"]:
+        with t.case(f"{store}: a running cluster is secured, and its owner gets in again"), Machines() as machines:
+            running_cluster(machines, store)
+            locked_out(machines)
+
+
+def new_cluster(machines, store):
+    for name in ["certificates", "passwords", "files", store]:
+        machines.paste(BLOCKS[name])
+    machines.copy_folders()
+    if store == "etcd":
+        for number in BROKERS:
+            machines.spawn(number, BLOCKS["start-etcd"])
+    machines.start_brokers(BLOCKS["start"])
+    serve_the_shop(machines)
+    check_protection(machines, [9093, 9192, *([2379, 2380] if store == "etcd" else [])])
+    if store == "etcd":
+        health = "etcdctl --endpoints https://broker-1:2379 --cacert ca.pem endpoint health"
+        machines.paste(f"{health} --cert certificate.pem --key key.pem", 1)
+        assert machines.paste(f"{health} --command-timeout 1s", check=False)[0] != 0, "etcd needs no certificate"
+
+
+def running_cluster(machines, store):
+    if store == "etcd":
+        machines.spawn(1, "etcd --listen-client-urls http://0.0.0.0:2379 --advertise-client-urls http://broker-1:2379")
+    for number in BROKERS:
+        edit(machines, number, f"node.id={number}\nlisteners=PLAINTEXT://:9092\nadvertised.listeners=PLAINTEXT://broker-1:9092\n"
+             "default.replication.factor=3\nmin.insync.replicas=2")
+        with open(machines.folder(number) / "broker.properties", "a") as file:
+            print(QUORUM if store == "quorum" else ETCD, file=file)
+    machines.start_brokers(BLOCKS["start"])
+    machines.paste(f"ringlog topic create old --partitions 3 {OPEN.format(1)}")
+
+    for name in ["certificates", "passwords", "owner"]:
+        machines.paste(BLOCKS[name])
+    machines.copy_folders()
+    secret, written = secrets.token_hex(32), []
+    for name, client in [("round-1", OPEN), ("round-2", OPEN), ("round-3", ADMIN)]:
+        if name == "round-3":
+            serve_the_shop(machines)
+        lines = [line for line in BLOCKS[name].splitlines() if store == "quorum" or not line.startswith("ringlog.cluster.secret")]
+        for number in BROKERS:
+            restart(machines, number, "\n".join(lines).replace("SECRET", secret))
+            await_in_sync(machines, "old", client)
+            written.append(f"{name} {number}")
+            machines.paste(f"echo {written[-1]} | ringlog produce old {client.format(number)}")
+    assert sorted(machines.paste(f"ringlog consume old --from earliest --to-end {ADMIN.format(1)}")[1].splitlines()) == written
+    check_protection(machines, [9093, *([9192] if store == "quorum" else [])])
+
+
+def locked_out(machines):
+    machines.paste(BLOCKS["passwords"])  # the old ones are lost
+    listing = f"ringlog user list {ADMIN.format(2)}"
+    assert machines.paste(listing, check=False)[0] != 0, "a wrong password logs in"
+    restart(machines, 1, BLOCKS["rescue"])
+    machines.paste(BLOCKS["new-password"], 1, input=machines.paste("cat admin.password")[1].encode())
+    wait_until(lambda: machines.paste(listing, check=False)[0] == 0, "the new password on another broker")
+
+
+def serve_the_shop(machines):
+    machines.paste(BLOCKS["permissions"])
+    await_in_sync(machines, "orders", ADMIN)
+    assert "first order" in machines.paste(BLOCKS["client"])[1].splitlines()
+
+
+def check_protection(machines, ports):
+    """The promises of the recipe: TLS on these ports, no client without a login, no operation without a permission."""
+    machines.paste("\n".join(f"{{ openssl s_client -connect broker-{number}:{port} -CAfile ca.pem -verify_hostname broker-{number} 2>&1 || :; }}"
+                             " | grep -c '^Verification: OK'" for number in BROKERS for port in ports))
+    assert machines.paste(f"ringlog topic list {OPEN.format(1)} --timeout-ms 100", check=False)[0] != 0, "the old listener is open"
+    machines.paste("sed -e s/SASL_SSL/SSL/ -e /^sasl/d shop.properties >stranger.properties")
+    stranger = "ringlog topic list --bootstrap broker-1:9093 --command-config stranger.properties --timeout-ms 500"
+    assert machines.paste(stranger, check=False)[0] != 0, "a client needs no login"
+    machines.brokers[1].await_line("this listener needs a client with SASL")
+    code, _, said = machines.paste(f"ringlog topic delete orders {SHOP}", check=False)
+    assert code != 0 and "AUTHORIZATION_FAILED" in said, said
+    for broker in machines.brokers.values():
+        doubts = [line for line in broker.said().splitlines() if re.search("no effect|unknown property|no login|SECURITY.md", line)]
+        assert not doubts, doubts
+
+
+def edit(machines, number, lines):
+    """Sets these properties in a broker's file. `broker-1` stands for its own name."""
+    path = machines.folder(number) / "broker.properties"
+    text = (path.read_text() if path.exists() else "") + lines.replace("broker-1", f"broker-{number}")
+    properties = dict(line.split("=", 1) for line in text.splitlines())
+    path.write_text("".join(f"{name}={value}\n" for name, value in properties.items()))
+
+
+def restart(machines, number, lines):
+    edit(machines, number, lines)
+    machines.brokers[number].stop()
+    machines.start_brokers(BLOCKS["start"], [number])
+
+
+def await_in_sync(machines, topic, client):
+    """Waits until every broker reports three replicas in sync."""
+
+    def is_in_sync(number):
+        code, out, _ = machines.paste(f"ringlog topic describe {topic} --json {client.format(number)}", check=False)
+        return code == 0 and [len(partition["isr"]) for partition in json.loads(out)[0]["partitions"]] == [3, 3, 3]
+
+    wait_until(lambda: all(map(is_in_sync, BROKERS)), f"the replicas of {topic}")
