@@ -7,6 +7,7 @@ sys.path.append(str(Path(__file__).resolve().parent))  # after the harness, whic
 
 import data
 import interface
+import upgrade
 from broker import RINGLOG, TARGET, Broker, StartFailed, free_port
 from suite import Skip, command
 
@@ -30,6 +31,8 @@ def run(t):
         if (release / "expected-secured").exists():
             secured(t, release, home)
     new_directory(t)
+    if upgrade.is_wanted(t):
+        upgrade.run(t)
 
 
 def interfaces(t):
