@@ -21,6 +21,11 @@ pub const RESERVED_BYTES: u64 = 16 << 20;
 /// segments are written at the speed of the disk.
 const RESERVED_PER_SHARD_BYTES: u64 = 8 << 20;
 
+/// The free space below which a directory is full.
+pub fn reserved_bytes(shard_count: usize) -> u64 {
+    RESERVED_BYTES + shard_count as u64 * RESERVED_PER_SHARD_BYTES
+}
+
 /// A directory's position in `log.dirs`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct DirIndex(u16);
@@ -157,7 +162,7 @@ impl LogDir {
         let free_bytes = space.free;
         self.free_bytes.store(free_bytes, Ordering::Relaxed);
         self.total_bytes.store(space.total, Ordering::Relaxed);
-        let is_full = free_bytes < RESERVED_BYTES + shard_count as u64 * RESERVED_PER_SHARD_BYTES;
+        let is_full = free_bytes < reserved_bytes(shard_count);
         if self.is_full.swap(is_full, Ordering::Relaxed) != is_full {
             let dir = self.path.display();
             match is_full {

@@ -31,7 +31,7 @@ use crate::admission::{self};
 use crate::coordinators::Coordinators;
 use crate::coordinators::producer_ids::ProducerIds;
 use crate::fetch::session::FetchSessions;
-use crate::log_dirs::DirIndex;
+use crate::log_dirs::{DirIndex, reserved_bytes};
 use crate::metrics::ShardMetrics;
 use crate::partition::RoleFacts;
 use crate::quotas::Quotas;
@@ -86,7 +86,7 @@ impl Shard {
                 index,
                 node.log_dirs.clone(),
                 router.own().0,
-                journal_config(&node, cache.clone()),
+                journal_config(&node, shard_count, cache.clone()),
             )
         });
         let directories = directories.collect();
@@ -229,11 +229,12 @@ impl Shard {
     }
 }
 
-fn journal_config(node: &Node, cache: RecordCache) -> JournalConfig {
+fn journal_config(node: &Node, shard_count: usize, cache: RecordCache) -> JournalConfig {
     let limits = &node.config.journal;
     JournalConfig {
         file_bytes: limits.file_bytes,
         files_max: limits.file_count as usize,
+        reserved_bytes: reserved_bytes(shard_count),
         writes_in_flight_max: limits.inflight_write_count as usize,
         write_interval_us: node.withheld_cpu.write_interval_us(),
         cache,

@@ -16,6 +16,8 @@ pub struct JournalConfig {
     /// Maximum number of files in the ring. Files are created when they are needed. More: a checkpoint may take longer
     /// before producers wait for it, and a start after a crash reads more.
     pub files_max: usize,
+    /// Free space that a new file must leave on the disk.
+    pub reserved_bytes: u64,
     /// Concurrent writes to the disk. More: shorter waits under load, smaller groups.
     pub writes_in_flight_max: usize,
     /// Shortest time between the starts of two small writes, in microseconds, while several appends come at once. The
@@ -57,6 +59,7 @@ impl Default for JournalConfig {
         JournalConfig {
             file_bytes: 32 << 20,
             files_max: 8,
+            reserved_bytes: 0,
             writes_in_flight_max: 4,
             write_interval_us: Arc::default(),
             group_bytes_max: 1 << 20,

@@ -49,6 +49,10 @@ pub(super) struct Files {
     is_making: bool,
     /// The last frame did not fit, and no file was free.
     is_in_need: bool,
+    /// The last attempt to create a file failed.
+    cannot_grow: bool,
+    /// Synced segments have all records of the frames below this sequence.
+    released: u64,
 }
 
 /// Properties that all files of a journal share.
@@ -58,6 +62,8 @@ pub(super) struct Layout {
     pub(super) journal_id: Uuid,
     pub(super) shard: u32,
     pub(super) file_bytes: u64,
+    /// Free space that a new file must leave.
+    pub(super) reserved_bytes: u64,
 }
 
 impl Files {
@@ -102,6 +108,8 @@ impl Files {
             files_max: files_max.max(2),
             is_making: false,
             is_in_need: false,
+            cannot_grow: false,
+            released: 0,
         })
     }
 
@@ -129,8 +137,23 @@ impl Files {
         Some((self.current.clone(), position))
     }
 
-    /// Frees the files whose frames are all below `replay_from`. Returns whether it freed any.
+    /// Begins the only file again if the ring waits for a second one that the disk has no room for. No write may be in
+    /// flight: it could land on a newer frame.
+    pub(super) fn rewind_if_stuck(&mut self) {
+        if self.may_rewind() {
+            self.position = BLOCK_BYTES as u64;
+            self.is_in_need = false;
+        }
+    }
+
+    fn may_rewind(&self) -> bool {
+        let is_alone = self.full.is_empty() && self.free.is_empty();
+        self.is_in_need && self.cannot_grow && is_alone && self.last_sequence < self.released
+    }
+
+    /// Frees the files whose frames are all below `replay_from`. Returns whether there is new room for frames.
     pub(super) fn release(&mut self, replay_from: u64) -> bool {
+        self.released = replay_from;
         let mut is_freed = false;
         while let Some(full) = self.full.front()
             && full.last_sequence < replay_from
@@ -140,7 +163,7 @@ impl Files {
                 is_freed = true;
             }
         }
-        is_freed
+        is_freed || self.may_rewind()
     }
 
     /// Number of the file to create if the ring needs one soon and may grow. The caller creates the file and passes it
@@ -157,8 +180,14 @@ impl Files {
         Some(self.next_number - 1)
     }
 
+    /// Records that a file could not be created. Returns whether the attempt before had succeeded.
+    pub(super) fn growth_failed(&mut self) -> bool {
+        !std::mem::replace(&mut self.cannot_grow, true)
+    }
+
     pub(super) fn made(&mut self, file: Option<DirectFile>) {
         self.is_making = false;
+        self.cannot_grow = file.is_none();
         self.free.extend(file);
     }
 
@@ -215,6 +244,13 @@ impl Layout {
     /// Blocking.
     pub(super) fn make_file(&self, number: u32) -> Result<DirectFile, JournalError> {
         let path = self.dir.join(file_name(number));
+        // Even an attempt that fails would take the last byte from the metadata log for a moment.
+        if self.reserved_bytes > 0
+            && disk::space(&self.dir).is_ok_and(|space| space.free < self.file_bytes + self.reserved_bytes)
+        {
+            let full = std::io::ErrorKind::StorageFull.into();
+            return Err(JournalError::io(&path, "create journal file", full));
+        }
         let made = self.fill(&path, number);
         if made.is_err() {
             let _half = disk::remove_file(&path);
@@ -286,6 +322,7 @@ pub(super) fn retire(path: &Path) -> Result<(), JournalError> {
         journal_id: new_id(),
         shard: header.shard,
         file_bytes: header.file_bytes,
+        reserved_bytes: 0,
     };
     layout.replace_header(&file, path, header.file_number)
 }
@@ -310,6 +347,7 @@ mod tests {
                 journal_id: Uuid::from_u128(7),
                 shard: 0,
                 file_bytes: 4 * BLOCK_BYTES as u64,
+                reserved_bytes: 0,
             };
             disk::create_dir_all(&layout.dir).unwrap();
             layout.make_file(1).unwrap();

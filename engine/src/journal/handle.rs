@@ -53,6 +53,7 @@ impl Journal {
             journal_id: files::new_id(),
             shard,
             file_bytes: config.file_bytes,
+            reserved_bytes: config.reserved_bytes,
         };
         let files_max = config.files_max;
         let files = reactor::background(move || Files::open(layout, files_max)).await?;

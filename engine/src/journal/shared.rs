@@ -245,6 +245,9 @@ impl Shared {
         }
         let bytes = frame_bytes((group.len() - FRAME_HEADER_BYTES) as u64);
         let sequence = state.next_sequence;
+        if is_alone {
+            state.files.rewind_if_stuck();
+        }
         let Some((file, position)) = state.files.place(bytes, sequence) else {
             return Next::Full;
         };

@@ -70,7 +70,10 @@ async fn make_file(shared: Rc<Shared>, layout: Layout, number: u32) {
     let made = reactor::background(move || layout.make_file(number)).await;
     if let Err(error) = &made {
         // There is no space for a larger ring, so producers wait for checkpoints instead.
-        tracing::warn!(%error, "the journal does not grow");
+        if shared.state.borrow_mut().files.growth_failed() {
+            tracing::warn!(%error, "the journal does not grow");
+            shared.work.notify_one();
+        }
         reactor::sleep(GROW_AGAIN_AFTER).await;
     }
     shared.state.borrow_mut().files.made(made.ok());

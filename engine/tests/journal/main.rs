@@ -1,6 +1,7 @@
 //! Logs with a journal: acknowledged records come back, whatever the segment files have.
 
 mod alone;
+mod full_disk;
 mod interrupted;
 #[cfg(feature = "planted-bugs")]
 mod planted;

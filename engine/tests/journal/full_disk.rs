@@ -1,0 +1,107 @@
+//! A journal and its logs on a simulated disk without free space.
+
+use std::path::{Path, PathBuf};
+use std::rc::Rc;
+use std::time::Duration;
+
+use engine::journal::{Journal, JournalConfig, JournalError, Owner, Replayed, replay, shard_dir};
+use engine::log::{Log, OpenState, partition_metadata};
+use reactor::disk;
+use reactor::sim::{Halt, Outcome, SimConfig, SimDisk};
+use types::TopicIdPartition;
+
+use super::support::*;
+
+const LOG_DIR: &str = "/data";
+const TOPICS: [&str; 3] = ["a", "b", "c"];
+
+/// On the simulated clock. Longer than any step of these tests, unless it hangs.
+const PATIENCE: Duration = Duration::from_secs(60);
+
+/// Runs one process to its end. Its seed differs from that of [`crash`], because journal ids must not repeat.
+fn boot<T>(machine: &SimDisk, process: impl Future<Output = T>) -> T {
+    let patient = reactor::timeout(PATIENCE, process);
+    match reactor::sim::run(machine, SimConfig::new(4), patient).unwrap() {
+        Outcome::Done(ended) => ended.expect("the process hangs"),
+        other => panic!("{:?}", other.map_done(drop)),
+    }
+}
+
+/// Runs one process, and cuts the power at its end.
+fn crash(machine: &SimDisk, process: impl Future<Output = ()>) {
+    let outcome = reactor::sim::run(machine, SimConfig::new(3), async {
+        let ended = reactor::timeout(PATIENCE, process).await;
+        ended.expect("the process hangs");
+        machine.halt(Halt::PowerCut);
+        std::future::pending::<()>().await;
+    });
+    assert!(matches!(outcome, Ok(Outcome::PowerCut)), "{outcome:?}");
+}
+
+fn dir(topic: &str) -> PathBuf {
+    Path::new(LOG_DIR).join(format!("{topic}-0"))
+}
+
+async fn open_journal(config: JournalConfig) -> Journal {
+    Journal::open(Path::new(LOG_DIR), 0, config).await.unwrap()
+}
+
+async fn create(topic: &str, journal: Option<&Journal>) -> Log {
+    disk::create_dir_all(&dir(topic)).unwrap();
+    let metadata = partition_metadata::encode(topic_id(topic));
+    disk::write_atomic(&dir(topic).join("partition.metadata"), metadata.as_bytes()).unwrap();
+    for dir in dir(topic).ancestors() {
+        disk::sync_dir(dir).unwrap();
+    }
+    open(topic, journal).await
+}
+
+async fn open(topic: &str, journal: Option<&Journal>) -> Log {
+    let opened = Log::open(&dir(topic), Rc::new(config()), OpenState::default(), journal).await;
+    let (log, _) = opened.unwrap();
+    log.set_high_watermark(log.end_offset());
+    log
+}
+
+async fn offsets_of(topic: &str) -> Vec<i64> {
+    offsets(&bytes(&open(topic, None).await))
+}
+
+fn owner(key: TopicIdPartition) -> Option<Owner> {
+    let topic = TOPICS.into_iter().find(|topic| partition(topic) == key)?;
+    Some(Owner {
+        topic: topic.to_owned(),
+        state: OpenState::default(),
+        is_compacted: false,
+        is_away: false,
+    })
+}
+
+fn replay_all() -> Result<Replayed, JournalError> {
+    replay(Path::new(LOG_DIR), owner)
+}
+
+/// Breaks in production: a second journal file takes the space that is kept for the metadata log, or all producers wait
+/// for ever for that file.
+#[test]
+fn a_journal_that_may_not_grow_reuses_its_only_file() {
+    let machine = SimDisk::new();
+    crash(&machine, async {
+        let config = JournalConfig {
+            reserved_bytes: 1 << 20,
+            ..small_journal()
+        };
+        let journal = open_journal(config).await;
+        let log = create("a", Some(&journal)).await;
+        machine.set_limit(Some(machine.used_bytes() + (1 << 20)));
+        for _ in 0..100 {
+            produce(&log, batch(1, 1000, None)).await;
+        }
+        assert_eq!(journal.metrics().entries, 100);
+        assert_eq!(machine.names(&shard_dir(Path::new(LOG_DIR), 0)).len(), 1);
+    });
+    boot(&machine, async {
+        assert_eq!(replay_all().unwrap().batches_without_place, 0);
+        assert_eq!(offsets_of("a").await, Vec::from_iter(0..100));
+    });
+}
