@@ -7,6 +7,7 @@
 
 mod adoption;
 mod checkpoints;
+mod claims;
 mod closed_partition;
 mod directories;
 mod error;

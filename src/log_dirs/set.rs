@@ -9,10 +9,11 @@ use reactor::disk::Space;
 use types::DirectoryId;
 use uuid::Uuid;
 
+use super::claims::Claims;
 use super::directories::{Directory, lock};
 use super::error::DirectoryError;
 
-/// Free space that producers must leave for the metadata log, group offsets, checkpoints and deletions.
+/// Free space that producers and followers must leave for the metadata log, group offsets, checkpoints and deletions.
 /// `engine::log` has the same limit, but checks it only after a log has grown by some amount. This one also
 /// sees many logs that grow a little.
 pub const RESERVED_BYTES: u64 = 16 << 20;
@@ -53,6 +54,7 @@ pub struct LogDir {
     /// Size of the file system as last measured. 0: not measured yet.
     total_bytes: AtomicU64,
     free_bytes: AtomicU64,
+    claims: Claims,
     /// Partitions assigned to the directory, with or without files.
     partition_count: AtomicUsize,
     truncation_count: AtomicU64,
@@ -68,6 +70,7 @@ impl LogDir {
             is_full: AtomicBool::new(false),
             total_bytes: AtomicU64::new(0),
             free_bytes: AtomicU64::new(0),
+            claims: Claims::default(),
             partition_count: AtomicUsize::new(0),
             truncation_count: AtomicU64::new(0),
         }
@@ -82,6 +85,7 @@ impl LogDir {
             is_full: AtomicBool::new(false),
             total_bytes: AtomicU64::new(0),
             free_bytes: AtomicU64::new(0),
+            claims: Claims::default(),
             partition_count: AtomicUsize::new(0),
             truncation_count: AtomicU64::new(0),
         }
@@ -149,6 +153,21 @@ impl LogDir {
         self.is_full.load(Ordering::Relaxed)
     }
 
+    /// Whether `reserved_bytes` stay free after `bytes` more are written. Also true before the first measurement.
+    pub fn has_room(&self, bytes: u64, reserved_bytes: u64) -> bool {
+        self.space()
+            .is_none_or(|space| space.free.saturating_sub(self.claims.bytes()) >= bytes + reserved_bytes)
+    }
+
+    /// Like [`LogDir::has_room`], and counts the bytes as used if there is room.
+    pub fn claim(&self, bytes: u64, reserved_bytes: u64) -> bool {
+        let has_room = self.has_room(bytes, reserved_bytes);
+        if has_room {
+            self.claims.add(bytes);
+        }
+        has_room
+    }
+
     /// Total and free bytes of the file system, a few seconds old at most. `None`: offline, or not measured
     /// yet.
     pub fn space(&self) -> Option<Space> {
@@ -162,6 +181,7 @@ impl LogDir {
         let free_bytes = space.free;
         self.free_bytes.store(free_bytes, Ordering::Relaxed);
         self.total_bytes.store(space.total, Ordering::Relaxed);
+        self.claims.measured();
         let is_full = free_bytes < reserved_bytes(shard_count);
         if self.is_full.swap(is_full, Ordering::Relaxed) != is_full {
             let dir = self.path.display();
@@ -308,6 +328,21 @@ mod tests {
         assert!(!dir.is_full());
         dir.fail(&"input/output error");
         assert_eq!(dir.space(), None);
+    }
+
+    /// Breaks in production: followers use the last byte of a disk between two measurements, or never continue.
+    #[test]
+    fn claims_count_until_a_measurement_includes_them() {
+        let dir = LogDir::online("/a".into(), id(1000), None);
+        let measure = |free| dir.set_space(Space { total: 1000, free }, 1);
+        measure(100);
+        assert!(dir.claim(40, 30) && dir.claim(30, 30));
+        assert!(!dir.claim(1, 30));
+        assert!(dir.has_room(20, 10), "with a smaller reserve");
+        measure(100);
+        assert!(!dir.claim(1, 30), "the segments may still lack the records");
+        measure(100);
+        assert!(dir.claim(70, 30));
     }
 
     /// Breaks in production: one disk fills up while others are idle, or a partition starts empty because its

@@ -27,6 +27,7 @@ use types::{BrokerEpoch, BrokerId, ErrorCode, LeaderEpoch, Offset, PartitionId};
 use super::fetchers::Fetcher;
 use super::link::{Link, LinkError};
 use super::repair::repair;
+use super::room;
 use super::session::is_on_shard;
 use crate::partition::Partition;
 use crate::shard::Shard;
@@ -344,6 +345,24 @@ async fn handle_response(shard: &Rc<Shard>, fetcher: &Rc<Fetcher>, answer: Repli
                     "the leader returned an error");
                 fetcher.mark_changed(&key);
             }
+            // The follower asks again after each pause, because the leader's log start may free the space that it lacks.
+            Some(
+                FollowerAction::Append {
+                    high_watermark,
+                    log_start,
+                }
+                | FollowerAction::StartOverWith {
+                    high_watermark,
+                    log_start,
+                    ..
+                },
+            ) if !has_room(shard, fetcher, &partition, &fetched.records) => {
+                partition.follow_watermarks(epoch, high_watermark, log_start);
+                fetcher.with(&key, |follower| {
+                    follower.handle_log(&partition.log);
+                    follower.handle_failed(reactor::now());
+                });
+            }
             Some(FollowerAction::Append {
                 high_watermark,
                 log_start,
@@ -377,6 +396,19 @@ async fn handle_response(shard: &Rc<Shard>, fetcher: &Rc<Fetcher>, answer: Repli
     for done in appended {
         commit(shard, fetcher, done).await;
     }
+}
+
+/// Whether the disk has room for the records. Logs when the partition pauses for that reason, and when it continues.
+fn has_room(shard: &Shard, fetcher: &Fetcher, partition: &Partition, records: &[u8]) -> bool {
+    let has_room = room::claim(shard, partition, records);
+    if !records.is_empty() && fetcher.note_room(&partition.id, has_room) {
+        let (topic, partition) = (&partition.topic, partition.id.partition.0);
+        match has_room {
+            true => tracing::info!(%topic, partition, "disk has free space again: replication continues"),
+            false => tracing::warn!(%topic, partition, "disk full: replication pauses"),
+        }
+    }
+    has_room
 }
 
 /// Truncates the log. The partition is fetched again when the task has ended.

@@ -139,6 +139,8 @@ struct Entry {
     is_changed: bool,
     /// The follower is paused by the replication throttle.
     is_throttled: bool,
+    /// The disk had no room for the last records of the leader.
+    lacks_room: bool,
 }
 
 impl Fetcher {
@@ -170,6 +172,7 @@ impl Fetcher {
             sent: None,
             is_changed: false,
             is_throttled: false,
+            lacks_room: false,
         };
         let before = self.entries.borrow_mut().insert(key, entry);
         if before.is_some_and(|before| before.sent.is_some()) {
@@ -300,7 +303,8 @@ impl Fetcher {
                 fetch_offset: position.offset.0,
                 last_fetched_epoch: position.last_epoch.0,
                 log_start_offset: position.log_start.0,
-                max_bytes,
+                // The leader sends one batch in any case. More would probably be dropped again.
+                max_bytes: if entry.lacks_room { 1 } else { max_bytes },
             });
         }
         // A partition that was removed and added again since the last fetch is in both lists. It must stay in
@@ -360,6 +364,14 @@ impl Fetcher {
             entry.is_throttled = true;
         }
         self.mark_changed(key);
+    }
+
+    /// Records whether the disk had room for the partition's records. Returns whether that has changed.
+    pub(super) fn note_room(&self, key: &TopicIdPartition, has_room: bool) -> bool {
+        let mut entries = self.entries.borrow_mut();
+        entries
+            .get_mut(key)
+            .is_some_and(|entry| std::mem::replace(&mut entry.lacks_room, !has_room) == has_room)
     }
 
     /// Reports the result of an action to the follower's rules.

@@ -17,6 +17,7 @@ mod followed_partitions;
 mod isr_changes;
 mod link;
 mod repair;
+mod room;
 mod serve;
 mod session;
 mod signal;
