@@ -59,9 +59,12 @@ enum FetchError {
 const RETRY_AFTER: Duration = Duration::from_millis(20);
 const RETRY_AFTER_MAX: Duration = Duration::from_secs(1);
 
-/// `max.wait.ms` of a fetch while a log is being truncated, because only the next fetch can name that
-/// partition. A guess: fifty fetches a second while the truncation waits for compaction.
-const WAIT_WHILE_TRUNCATING_MS: i32 = 20;
+/// `max.wait.ms` of a fetch while another task truncates or commits a log, because only the next fetch can name that
+/// partition. A guess: fifty fetches a second while the task waits for compaction or for free space.
+const WAIT_WHILE_WORKING_MS: i32 = 20;
+
+/// How often a commit that has not ended checks whether its disk is full.
+const FULL_CHECK_EVERY: Duration = Duration::from_millis(200);
 
 /// How long the leader may take to answer the first fetch of a session.
 const OPEN_TIMEOUT: Duration = Duration::from_secs(5);
@@ -226,8 +229,8 @@ impl LeaderSession<'_> {
             return Ok(());
         }
         let wait = self.fetch.max_wait_ms;
-        if self.fetcher.is_truncating() {
-            self.fetch.max_wait_ms = wait.min(WAIT_WHILE_TRUNCATING_MS);
+        if self.fetcher.is_working() {
+            self.fetch.max_wait_ms = wait.min(WAIT_WHILE_WORKING_MS);
         }
         let sent = self.send(&named, &forgotten).await;
         self.fetch.max_wait_ms = wait;
@@ -325,7 +328,7 @@ struct Appended<C> {
     commit: C,
 }
 
-/// Handles a response. When this returns, the appended records are on disk.
+/// Handles a response. When this returns, the appended records are on disk, unless it is full.
 async fn handle_response(shard: &Rc<Shard>, fetcher: &Rc<Fetcher>, answer: ReplicaFetchResponse) {
     let mut appended = Vec::new();
     for fetched in answer.partitions {
@@ -378,8 +381,8 @@ async fn handle_response(shard: &Rc<Shard>, fetcher: &Rc<Fetcher>, answer: Repli
                 ));
             }
             Some(FollowerAction::Commit) => {
-                let result = partition.log.commit(partition.log.end_offset()).await;
-                committed(shard, fetcher, &key, &partition, result);
+                let commit = partition.log.commit(partition.log.end_offset());
+                await_commit(shard, fetcher, &partition, commit, |_| ()).await;
             }
             // In its own task: it may wait for compaction or another user of the log, and must not delay the
             // other partitions.
@@ -421,7 +424,9 @@ fn spawn_repair(
     records: BytesMut,
 ) {
     let (shard, fetcher, key) = (shard.clone(), fetcher.clone(), partition.id);
-    fetcher.truncation_begins();
+    fetcher.work_begins();
+    // The partition leaves the session. Otherwise the leader would answer each fetch at once, with the same response.
+    fetcher.mark_changed(&key);
     let number = fetcher.number_of(&key);
     reactor::spawn(async move {
         let repaired = repair(&shard, &partition, epoch, action).await;
@@ -452,7 +457,7 @@ fn spawn_repair(
             (Ok(()), _) => fetcher.with(&key, |follower| follower.handle_log(&partition.log)),
             (Err(_), _) => fetcher.with(&key, |follower| follower.handle_failed(reactor::now())),
         }
-        fetcher.truncation_ends();
+        fetcher.work_ends();
         fetcher.wake.notify_one();
     })
     .detach();
@@ -575,14 +580,58 @@ where
         bytes,
         commit,
     } = done;
-    let result = commit.await;
-    if result.is_ok() {
-        partition.follow_watermarks(epoch, high_watermark, log_start);
-    }
-    committed(shard, fetcher, &key, &partition, result);
+    let follow = move |partition: &Partition| partition.follow_watermarks(epoch, high_watermark, log_start);
+    await_commit(shard, fetcher, &partition, commit, follow).await;
     if let Some(until) = shard.copies_not_before(&partition, bytes, high_watermark) {
         fetcher.throttle(&key, until);
     }
+}
+
+/// Waits for a commit, and calls `on_disk` if it succeeds. On a full disk a task of its own waits instead, and the partition
+/// is not fetched meanwhile. So the partitions in other directories continue. The records that wait are bounded, because a
+/// full directory accepts no more.
+async fn await_commit(
+    shard: &Rc<Shard>,
+    fetcher: &Rc<Fetcher>,
+    partition: &Rc<Partition>,
+    commit: impl Future<Output = Result<(), DiskFault>>,
+    on_disk: impl FnOnce(&Partition) + 'static,
+) {
+    let key = partition.id;
+    let number = fetcher.number_of(&key);
+    let dir = shard.node.log_dirs.get(partition.dir());
+    let mut commit = pin!(commit);
+    loop {
+        let is_full = dir.is_full();
+        let patience = if is_full { Duration::ZERO } else { FULL_CHECK_EVERY };
+        if let Ok(result) = reactor::timeout(patience, &mut commit).await {
+            if result.is_ok() {
+                on_disk(partition);
+            }
+            return committed(shard, fetcher, &key, partition, result);
+        }
+        if is_full {
+            break;
+        }
+    }
+    let commit = partition.log.commit(partition.log.end_offset());
+    let (shard, fetcher, partition) = (shard.clone(), fetcher.clone(), partition.clone());
+    fetcher.work_begins();
+    fetcher.mark_changed(&key);
+    reactor::spawn(async move {
+        let result = commit.await;
+        if result.is_ok() {
+            on_disk(&partition);
+        }
+        if fetcher.number_of(&key) == number {
+            committed(&shard, &fetcher, &key, &partition, result);
+        } else {
+            partition.advance();
+        }
+        fetcher.work_ends();
+        fetcher.wake.notify_one();
+    })
+    .detach();
 }
 
 /// Handles the end of a commit: the records are on disk, or the disk has failed.

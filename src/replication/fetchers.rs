@@ -122,8 +122,8 @@ pub struct Fetcher {
     paused: RefCell<Vec<TopicIdPartition>>,
     /// Number of partitions in the leader's fetch session.
     session_count: Cell<usize>,
-    /// Number of logs that are being truncated.
-    truncating: Cell<usize>,
+    /// Number of logs that other tasks truncate or commit.
+    working: Cell<usize>,
     pub(super) wake: Notify,
     is_stopped: Cell<bool>,
     /// Number of entries so far.
@@ -152,7 +152,7 @@ impl Fetcher {
             forgotten: RefCell::default(),
             paused: RefCell::default(),
             session_count: Cell::new(0),
-            truncating: Cell::new(0),
+            working: Cell::new(0),
             wake: Notify::new(),
             is_stopped: Cell::new(false),
             added: Cell::new(0),
@@ -223,17 +223,17 @@ impl Fetcher {
         self.entries.borrow().is_empty()
     }
 
-    /// Whether a truncation will soon make a partition ready to fetch.
-    pub(super) fn is_truncating(&self) -> bool {
-        self.truncating.get() > 0
+    /// Whether another task may soon make a partition ready to fetch.
+    pub(super) fn is_working(&self) -> bool {
+        self.working.get() > 0
     }
 
-    pub(super) fn truncation_begins(&self) {
-        self.truncating.set(self.truncating.get() + 1);
+    pub(super) fn work_begins(&self) {
+        self.working.set(self.working.get() + 1);
     }
 
-    pub(super) fn truncation_ends(&self) {
-        self.truncating.set(self.truncating.get() - 1);
+    pub(super) fn work_ends(&self) {
+        self.working.set(self.working.get() - 1);
     }
 
     pub(super) fn has_session_partitions(&self) -> bool {
