@@ -69,6 +69,7 @@ impl Log {
     /// the rename fails, the log is closed all the same, and the next start sets the directory aside.
     pub async fn delete(self) -> Result<(), DiskFault> {
         self.inner.state.borrow_mut().is_doomed = true;
+        self.inner.synced.notify_waiters(); // a truncation stops waiting for the journal
         self.wait_idle().await;
         let (renamed, doomed, parent, delay_ms) = {
             let mut state = self.inner.state.borrow_mut();
@@ -109,7 +110,7 @@ impl Log {
     }
 
     /// Looks again after each sync.
-    async fn wait_until(&self, is_reached: impl Fn(&State) -> bool) {
+    pub(super) async fn wait_until(&self, is_reached: impl Fn(&State) -> bool) {
         loop {
             let synced = self.inner.synced.notified();
             if is_reached(&self.inner.state.borrow()) {

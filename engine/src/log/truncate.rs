@@ -7,9 +7,12 @@
 //! Remaining records that only the journal had are lost. In our order, a start may restore truncated records, and the
 //! follower truncates them again.
 
+use std::future::poll_fn;
 use std::io;
 use std::path::Path;
+use std::pin::pin;
 use std::sync::Arc;
+use std::task::Poll;
 
 use reactor::{File, OpenMode, disk};
 use thiserror::Error;
@@ -175,18 +178,32 @@ impl Log {
                 }
             }
         };
-        let mut forgotten = Ok(());
+        let mut forgotten = Some(Ok(()));
         if let (Some(header), Some(port)) = (header, journal) {
-            forgotten = port.journal.reset(header).await;
+            forgotten = self.unless_deleted(port.journal.reset(header)).await;
         }
         let mut state = self.inner.state.borrow_mut();
         state.flush.end_truncation();
         self.inner.synced.notify_waiters();
         let end_offset = outcome?;
         match forgotten {
-            Ok(()) => Ok(end_offset),
-            Err(fault) => Err(state.journal_failed(&fault).into()),
+            Some(Ok(())) => Ok(end_offset),
+            Some(Err(fault)) => Err(state.journal_failed(&fault).into()),
+            None => Err(state
+                .fault_of(DiskFault::GONE, io::Error::other("deleted"))
+                .into()),
         }
+    }
+
+    /// `None` if the deletion of the log begins first. A journal on a full disk may get room only from deletions.
+    async fn unless_deleted<T>(&self, work: impl Future<Output = T>) -> Option<T> {
+        let mut work = pin!(work);
+        let mut doomed = pin!(self.wait_until(|state| state.is_doomed));
+        poll_fn(|cx| match work.as_mut().poll(cx) {
+            Poll::Ready(done) => Poll::Ready(Some(done)),
+            Poll::Pending => doomed.as_mut().poll(cx).map(|()| None),
+        })
+        .await
     }
 }
 

@@ -5,10 +5,10 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use engine::journal::{Journal, JournalConfig, JournalError, Owner, Replayed, replay, shard_dir};
-use engine::log::{Log, OpenState, partition_metadata};
+use engine::log::{Log, OpenState, TruncateError, partition_metadata};
 use reactor::disk;
 use reactor::sim::{Halt, Outcome, SimConfig, SimDisk};
-use types::TopicIdPartition;
+use types::{Offset, TopicIdPartition};
 
 use super::support::*;
 
@@ -103,5 +103,40 @@ fn a_journal_that_may_not_grow_reuses_its_only_file() {
     boot(&machine, async {
         assert_eq!(replay_all().unwrap().batches_without_place, 0);
         assert_eq!(offsets_of("a").await, Vec::from_iter(0..100));
+    });
+}
+
+/// Breaks in production: a broker applies no more metadata, and so never deletes the topic that fills its disk.
+#[test]
+fn a_deletion_does_not_wait_for_a_truncation_that_waits_for_the_journal() {
+    let machine = SimDisk::new();
+    boot(&machine, async {
+        let journal = open_journal(small_journal()).await;
+        let (log, large) = (
+            create("a", Some(&journal)).await,
+            create("b", Some(&journal)).await,
+        );
+        for _ in 0..3 {
+            produce(&log, batch(1, 100, None)).await;
+        }
+        log.sync().await.unwrap();
+        machine.set_limit(Some(machine.used_bytes()));
+        for _ in 0..100 {
+            append(&large, batch(1, 3000, None));
+        }
+        let truncation = reactor::spawn({
+            let log = log.clone();
+            async move { log.truncate(Offset(1)).await }
+        });
+        reactor::sleep(Duration::from_secs(5)).await;
+        assert_eq!(log.end_offset(), Offset(1), "only the journal's entry is missing");
+
+        log.delete().await.unwrap();
+        let truncated = truncation.await;
+        assert!(
+            matches!(&truncated, Err(TruncateError::Offline(fault)) if fault.is_gone()),
+            "{truncated:?}"
+        );
+        large.delete().await.unwrap();
     });
 }
