@@ -62,11 +62,13 @@ pub enum DirectoryError {
 }
 
 impl DirectoryError {
-    /// Whether a checkpoint or the mark of a clean stop found no space.
+    /// Whether a file could not be written or renamed for lack of space.
     pub fn is_disk_full(&self) -> bool {
         match self {
             DirectoryError::Engine(EngineError::Io { source, .. }) => is_disk_full(source),
-            DirectoryError::TopicIds { source, .. } => is_disk_full(source),
+            DirectoryError::TopicIds { source, .. } | DirectoryError::Stray { source, .. } => {
+                is_disk_full(source)
+            }
             _ => false,
         }
     }

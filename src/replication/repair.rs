@@ -36,6 +36,9 @@ impl RepairError {
 /// How often to check whether compaction or a copy still uses the log.
 const BUSY_CHECK_EVERY: Duration = Duration::from_millis(10);
 
+/// How often to check whether a full disk has space again.
+const ROOM_CHECK_EVERY: Duration = Duration::from_millis(500);
+
 /// Truncates the log as the rules of a follower in `epoch` decided. Waits until no other task uses the log.
 /// Does nothing if the replica's role has changed by then, because the records may be valid for the new
 /// leader. During the truncation the replica takes no new role ([`Partition::truncation_ended`]).
@@ -76,8 +79,22 @@ pub async fn repair(
         tracing::info!(%topic, partition = index.0, %end, %truncated_to, "truncated to the leader's log");
     }
     partition.after_truncation();
-    let checkpoint = PartitionCheckpoint::of(TopicPartition::new(&**topic, index), log);
-    let (dirs, dir) = (shard.node.log_dirs.clone(), partition.dir());
-    reactor::background(move || dirs.get(dir).replace_checkpoint(&checkpoint, key.topic_id)).await?;
-    Ok(())
+    write_checkpoint(shard, partition).await
+}
+
+/// Waits for space on a full disk, because the log must take no records before its checkpoint is written.
+async fn write_checkpoint(shard: &Shard, partition: &Partition) -> Result<(), RepairError> {
+    let (key, log) = (partition.id, &partition.log);
+    loop {
+        let checkpoint = PartitionCheckpoint::of(TopicPartition::new(&*partition.topic, key.partition), log);
+        let (dirs, dir) = (shard.node.log_dirs.clone(), partition.dir());
+        match reactor::background(move || dirs.get(dir).replace_checkpoint(&checkpoint, key.topic_id)).await {
+            Err(error) if error.is_disk_full() && !shard.partitions.is_stopping() => {}
+            written => return Ok(written?),
+        }
+        reactor::sleep(ROOM_CHECK_EVERY).await;
+        if let Some(fault) = log.fault() {
+            return Err(TruncateError::from(fault).into());
+        }
+    }
 }

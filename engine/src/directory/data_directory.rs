@@ -264,8 +264,12 @@ impl DataDirectory {
             (&mut self.cleaned, checkpoint.cleaned, CLEANER),
         ] {
             let Some(offset) = offset else { continue };
-            if current.0.insert(checkpoint.partition.clone(), offset) != Some(offset) {
-                write(&dir.join(name), &current.encode())?;
+            // `current` stays equal to the file. Otherwise the next attempt after a failure would write nothing.
+            if current.get(&checkpoint.partition) != Some(offset) {
+                let mut next = current.clone();
+                next.0.insert(checkpoint.partition.clone(), offset);
+                write(&dir.join(name), &next.encode())?;
+                *current = next;
             }
         }
         Ok(())

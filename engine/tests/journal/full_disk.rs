@@ -4,11 +4,12 @@ use std::path::{Path, PathBuf};
 use std::rc::Rc;
 use std::time::Duration;
 
+use engine::directory::{DataDirectory, PartitionCheckpoint};
 use engine::journal::{Journal, JournalConfig, JournalError, Owner, Replayed, replay, shard_dir};
 use engine::log::{Log, OpenState, TruncateError, partition_metadata};
 use reactor::disk;
 use reactor::sim::{Halt, Outcome, SimConfig, SimDisk};
-use types::{Offset, TopicIdPartition};
+use types::{Offset, PartitionId, TopicIdPartition, TopicPartition};
 
 use super::support::*;
 
@@ -138,5 +139,30 @@ fn a_deletion_does_not_wait_for_a_truncation_that_waits_for_the_journal() {
             "{truncated:?}"
         );
         large.delete().await.unwrap();
+    });
+}
+
+/// Breaks in production: the recovery point from before a truncation stays in the file, and a start trusts torn batches.
+#[test]
+fn a_checkpoint_that_found_no_room_is_written_at_the_next_attempt() {
+    let machine = SimDisk::new();
+    boot(&machine, async {
+        let name = TopicPartition::new("a", PartitionId(0));
+        let checkpoint = |offset| PartitionCheckpoint {
+            partition: name.clone(),
+            recovery_point: Some(Offset(offset)),
+            log_start: None,
+            high_watermark: None,
+            cleaned: None,
+        };
+        let mut directory = DataDirectory::open(Path::new(LOG_DIR)).unwrap();
+        directory.add_checkpoint(&checkpoint(9)).unwrap();
+        machine.set_limit(Some(machine.used_bytes()));
+        directory.add_checkpoint(&checkpoint(4)).unwrap_err();
+        machine.set_limit(None);
+        directory.add_checkpoint(&checkpoint(4)).unwrap();
+        drop(directory);
+        let directory = DataDirectory::open(Path::new(LOG_DIR)).unwrap();
+        assert_eq!(directory.open_state(&name).recovery_point, Some(Offset(4)));
     });
 }
