@@ -82,6 +82,9 @@ impl Directories {
     /// Marks the directories as clean for the next start. Must be the last write to them.
     pub fn mark_clean(&self, epoch: BrokerEpoch, unclean: &[Unclean]) -> Result<(), DirectoryError> {
         for (index, directory) in self.online() {
+            if self.set().get(index).replay().is_pending() {
+                continue; // only its journals have some records
+            }
             let mut of_directory = unclean.iter().filter(|unclean| unclean.dir == index).peekable();
             let is_clean = of_directory.peek().is_none();
             let directory = lock(&directory);

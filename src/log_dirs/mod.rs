@@ -16,6 +16,7 @@ mod first_start;
 mod found;
 mod free_space;
 mod locked;
+mod pending_replay;
 mod replay;
 mod set;
 mod store_mark;

@@ -4,14 +4,21 @@ use std::collections::{BTreeMap, HashMap};
 use std::fmt;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::Duration;
 
 use config::BrokerConfig;
 use engine::journal::{JournalError, Owner, Replayed, replay};
+use engine::log::is_disk_failure;
 use metadata::image::{ClusterImage, ConfigResource, ResourceKind};
 use types::{Offset, PartitionId, TopicIdPartition};
 
 use super::found::{Found, FoundPartitions};
-use super::set::DirIndex;
+use super::set::{DirIndex, LogDirs};
+
+/// How often to check whether a disk has more space than after the last attempt to replay.
+const SPACE_CHECK_EVERY: Duration = Duration::from_millis(500);
+/// Pause after which a replay is tried in any case: the free space does not show a quota. Each attempt reads the journals.
+const RESUME_AFTER: Duration = Duration::from_secs(30);
 
 /// Progress of the replay, shown while the broker starts.
 #[derive(Debug, Default)]
@@ -34,7 +41,8 @@ impl fmt::Display for ReplayProgress {
     }
 }
 
-/// Replays the journals of every directory. A directory with an unreadable journal goes offline.
+/// Replays the journals of every directory. A directory with an unreadable journal goes offline. On a full disk, the
+/// replay ends in the background: see [`super::pending_replay`].
 pub async fn replay_journals(
     last: &mut FoundPartitions,
     image: &Arc<ClusterImage>,
@@ -50,9 +58,9 @@ pub async fn replay_journals(
         let (found, missing) = (last.found.clone(), last.missing.clone());
         let (image, config) = (image.clone(), config.clone());
         let path = last.set.get(dir).path().to_owned();
+        let set = last.set.clone();
         let replayed: Result<Replayed, JournalError> = reactor::background(move || {
-            replay(&path, |partition| {
-                progress.partitions.fetch_add(1, Ordering::Relaxed);
+            let owner = |partition: TopicIdPartition| {
                 let topic = image.topic(partition.topic_id)?;
                 let found = found
                     .get(&*topic.name)
@@ -66,13 +74,57 @@ pub async fn replay_journals(
                     state: found.state,
                     is_compacted: is_compacted(&config, &image, &topic.name),
                 })
-            })
+            };
+            let replayed = replay(&path, |partition| {
+                progress.partitions.fetch_add(1, Ordering::Relaxed);
+                owner(partition)
+            });
+            if let Err(JournalError::NoRoom(part)) = &replayed {
+                let waiting = part.waiting.iter().filter_map(|key| Some((*key, owner(*key)?)));
+                set.get(dir).replay().begin(waiting.collect());
+            }
+            replayed
         })
         .await;
         match replayed {
             Ok(replayed) => note(last, named(&names, &replayed.ends), &replayed),
+            Err(JournalError::NoRoom(part)) => {
+                tracing::warn!(dir = %last.set.get(dir).path().display(), partitions = part.waiting.len(),
+                    "disk full: partitions are offline until the journal's records fit; delete a topic or other files");
+                note(last, named(&names, &part.ends), &part);
+                reactor::spawn(resume_when_room(last.set.clone(), dir)).detach();
+            }
             Err(error) => last.set.get(dir).fail(&error),
         }
+    }
+}
+
+/// Continues the replay whenever the disk has gained space, until it is complete.
+async fn resume_when_room(set: Arc<LogDirs>, index: DirIndex) {
+    let dir = set.get(index);
+    let (mut free_before, mut tried_at) = (0, reactor::now());
+    while dir.is_online() {
+        reactor::sleep(SPACE_CHECK_EVERY).await;
+        let free = dir.space().map_or(0, |space| space.free);
+        let has_gained = free > std::mem::replace(&mut free_before, free);
+        if !has_gained && reactor::now().saturating_since(tried_at) < RESUME_AFTER {
+            continue;
+        }
+        let shared = set.clone();
+        let resumed = reactor::background(move || {
+            let dir = shared.get(index);
+            dir.replay().resume(dir.path())
+        });
+        match resumed.await {
+            Ok(replayed) => return report(&replayed),
+            Err(JournalError::NoRoom(_)) => {}
+            // The broker is running, and may be short of descriptors.
+            Err(JournalError::Io { source, .. }) if !is_disk_failure(&source) => {
+                tracing::warn!(dir = %dir.path().display(), error = %source, "cannot replay the journal yet");
+            }
+            Err(error) => dir.fail(&error),
+        }
+        tried_at = reactor::now();
     }
 }
 
@@ -85,8 +137,7 @@ fn named(image: &ClusterImage, ends: &HashMap<TopicIdPartition, Offset>) -> Ends
     named.collect()
 }
 
-/// The replayed records are synced. So the logs need no check from their checkpoints on.
-fn note(last: &mut FoundPartitions, ends: Ends, replayed: &Replayed) {
+fn report(replayed: &Replayed) {
     if replayed.entries > 0 {
         tracing::info!(
             frames = replayed.frames,
@@ -103,6 +154,11 @@ fn note(last: &mut FoundPartitions, ends: Ends, replayed: &Replayed) {
             "the journal has gaps: the disk lost acknowledged writes"
         );
     }
+}
+
+/// The replayed records are synced. So the logs need no check from their checkpoints on.
+fn note(last: &mut FoundPartitions, ends: Ends, replayed: &Replayed) {
+    report(replayed);
     let found: &mut HashMap<String, BTreeMap<PartitionId, Found>> = Arc::make_mut(&mut last.found);
     for (topic, index, end) in ends {
         let found = found

@@ -12,6 +12,7 @@ use uuid::Uuid;
 use super::claims::Claims;
 use super::directories::{Directory, lock};
 use super::error::DirectoryError;
+use super::pending_replay::PendingReplay;
 
 /// Free space that producers and followers must leave for the metadata log, group offsets, checkpoints and deletions.
 /// `engine::log` has the same limit, but checks it only after a log has grown by some amount. This one also
@@ -55,6 +56,7 @@ pub struct LogDir {
     total_bytes: AtomicU64,
     free_bytes: AtomicU64,
     claims: Claims,
+    replay: PendingReplay,
     /// Partitions assigned to the directory, with or without files.
     partition_count: AtomicUsize,
     truncation_count: AtomicU64,
@@ -71,6 +73,7 @@ impl LogDir {
             total_bytes: AtomicU64::new(0),
             free_bytes: AtomicU64::new(0),
             claims: Claims::default(),
+            replay: PendingReplay::default(),
             partition_count: AtomicUsize::new(0),
             truncation_count: AtomicU64::new(0),
         }
@@ -86,6 +89,7 @@ impl LogDir {
             total_bytes: AtomicU64::new(0),
             free_bytes: AtomicU64::new(0),
             claims: Claims::default(),
+            replay: PendingReplay::default(),
             partition_count: AtomicUsize::new(0),
             truncation_count: AtomicU64::new(0),
         }
@@ -131,6 +135,10 @@ impl LogDir {
     /// Number of truncated logs. Compare it while holding the lock on the files.
     pub(super) fn truncation_count(&self) -> u64 {
         self.truncation_count.load(Ordering::Acquire)
+    }
+
+    pub fn replay(&self) -> &PendingReplay {
+        &self.replay
     }
 
     pub fn is_online(&self) -> bool {

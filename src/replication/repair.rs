@@ -49,6 +49,10 @@ pub async fn repair(
     action: FollowerAction,
 ) -> Result<(), RepairError> {
     let key = partition.id;
+    // The journal of the last run would bring the truncated records back after a crash.
+    while shard.node.log_dirs.get(partition.dir()).replay().is_pending() {
+        wait_for_room(partition).await?;
+    }
     while partition.is_busy() {
         reactor::sleep(BUSY_CHECK_EVERY).await;
     }
@@ -92,9 +96,12 @@ async fn write_checkpoint(shard: &Shard, partition: &Partition) -> Result<(), Re
             Err(error) if error.is_disk_full() && !shard.partitions.is_stopping() => {}
             written => return Ok(written?),
         }
-        reactor::sleep(ROOM_CHECK_EVERY).await;
-        if let Some(fault) = log.fault() {
-            return Err(TruncateError::from(fault).into());
-        }
+        wait_for_room(partition).await?;
     }
+}
+
+/// Pauses before the next look at a full disk. Fails if the log was closed or deleted meanwhile.
+async fn wait_for_room(partition: &Partition) -> Result<(), TruncateError> {
+    reactor::sleep(ROOM_CHECK_EVERY).await;
+    partition.log.fault().map_or(Ok(()), |fault| Err(fault.into()))
 }

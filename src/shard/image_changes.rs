@@ -384,8 +384,9 @@ async fn delete_partitions(
     topic: &TopicImage,
     indexes: impl Iterator<Item = PartitionId>,
 ) {
+    let indexes: Vec<PartitionId> = indexes.collect();
     let mut closed = Vec::new();
-    for index in indexes {
+    for &index in &indexes {
         let key = TopicIdPartition::new(topic.id, index);
         shard.replication.fetchers.unfollow(&key);
         let slot = shard.partitions.slots.borrow_mut().remove(&key);
@@ -395,6 +396,8 @@ async fn delete_partitions(
         closed.extend(delete_slot(shard, topic, index, slot).await);
         shard.share_partitions.leave(&key);
     }
+    // Only now: a log that lacks records must not open.
+    forget_replay(shard, topic, &indexes).await;
     if closed.is_empty() {
         return;
     }
@@ -405,6 +408,21 @@ async fn delete_partitions(
     );
     if let Err(error) = closed_log::delete(closed, log_config.file_delete_delay_ms).await {
         tracing::warn!(topic = %topic.name, %error, "cannot delete the topic's logs");
+    }
+}
+
+/// Keeps a replay that waits for space away from partitions that are deleted next.
+async fn forget_replay(shard: &Shard, topic: &TopicImage, indexes: &[PartitionId]) {
+    for (index, dir) in shard.node.log_dirs.iter() {
+        let keys = indexes
+            .iter()
+            .map(|index| TopicIdPartition::new(topic.id, *index));
+        let is_waiting = |key: &TopicIdPartition| dir.replay().has(key) && shard.owner(key) == shard.id();
+        let waiting: Vec<TopicIdPartition> = keys.filter(is_waiting).collect();
+        if !waiting.is_empty() {
+            let dirs = shard.node.log_dirs.clone();
+            reactor::background(move || dirs.get(index).replay().forget(&waiting)).await;
+        }
     }
 }
 

@@ -39,6 +39,9 @@ impl LogDirectory {
     /// opened then sync their own segments, so that consumers can still read. Also `None` if the directory
     /// has just failed, which the caller notices anyway.
     pub async fn journal(&self) -> Option<Journal> {
+        if self.dirs.get(self.index).replay().is_pending() {
+            return None; // its files have records of the last run
+        }
         loop {
             let opened = self.opened.notified();
             if let Some(journal) = &*self.journal.borrow() {
@@ -115,6 +118,7 @@ impl LogDirectory {
 fn is_of_disk(error: &JournalError) -> bool {
     match error {
         JournalError::Io { source, .. } => is_disk_failure(source),
+        JournalError::NoRoom(_) => false,
         JournalError::Format { .. } | JournalError::NotReplayed { .. } | JournalError::Partition(_) => true,
     }
 }

@@ -31,6 +31,8 @@ enum OpenFailure {
     Metadata(#[from] std::io::Error),
     #[error("the disk is too full for another partition")]
     NoSpace,
+    #[error("the disk is too full for the records that only the journal has")]
+    NotReplayed,
     #[error("the topic was deleted while its log was opening")]
     Deleted,
     #[error(
@@ -188,6 +190,9 @@ async fn open(
     let is_new = last_state.is_none();
     let (state, high_watermark, had_directory) = last_state.unwrap_or_default();
     let topic = topic_of(shard, key)?;
+    if shard.node.log_dirs.get(dir).replay().has(key) {
+        return Err(OpenFailure::NotReplayed);
+    }
     if is_new && shard.node.log_dirs.get(dir).is_full() {
         return Err(OpenFailure::NoSpace);
     }

@@ -7,8 +7,9 @@ use std::sync::Arc;
 use thiserror::Error;
 
 use super::format::FormatError;
+use super::replay::Replayed;
 use crate::log::OpenError;
-use crate::log::fault::{copy_of, is_disk_failure};
+use crate::log::fault::{copy_of, is_disk_failure, is_disk_full};
 
 /// Why a journal cannot be opened or replayed.
 #[derive(Clone, Debug, Error)]
@@ -28,6 +29,10 @@ pub enum JournalError {
     },
     #[error("{}: a journal with entries that were not replayed", path.display())]
     NotReplayed { path: PathBuf },
+    /// The replay is complete and synced except for [`Replayed::waiting`]. The journals stay valid: see
+    /// [`resume`](super::resume()).
+    #[error("no space for the journal's records of {} partitions", .0.waiting.len())]
+    NoRoom(Box<Replayed>),
     #[error(transparent)]
     Partition(#[from] OpenError),
 }
@@ -46,6 +51,7 @@ impl JournalError {
         match self {
             JournalError::Io { source, .. } => copy_of(source),
             JournalError::Partition(error) => error.to_io(),
+            JournalError::NoRoom(_) => io::ErrorKind::StorageFull.into(),
             JournalError::Format { .. } | JournalError::NotReplayed { .. } => {
                 io::Error::other(self.to_string())
             }
@@ -59,6 +65,10 @@ impl JournalError {
             return plain;
         }
         io::Error::new(plain.kind(), self)
+    }
+
+    pub(super) fn is_disk_full(&self) -> bool {
+        is_disk_full(&self.to_io())
     }
 
     /// Whether the disk fails, not only one file on it.

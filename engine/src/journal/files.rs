@@ -324,7 +324,11 @@ pub(super) fn retire(path: &Path) -> Result<(), JournalError> {
         file_bytes: header.file_bytes,
         reserved_bytes: 0,
     };
-    layout.replace_header(&file, path, header.file_number)
+    match layout.replace_header(&file, path, header.file_number) {
+        // A file system that copies on write needs space for the header. The removal has invalidated the frames, too.
+        Err(error) if error.is_disk_full() && matches!(disk::is_there(path), Ok(false)) => Ok(()),
+        replaced => replaced,
+    }
 }
 
 pub(super) fn new_id() -> Uuid {

@@ -35,5 +35,5 @@ pub(crate) use error::JournalFault;
 pub use files::{FILE_EXTENSION, JOURNAL_DIR, shard_dir};
 pub use handle::Journal;
 pub use owner::Owner;
-pub use replay::{Replayed, replay};
+pub use replay::{Replayed, replay, resume};
 pub use shared::JournalMetrics;

@@ -12,6 +12,7 @@
 //! | entry of an unknown partition | skip | its topic was deleted |
 //! | entry of a partition with unusable files | set aside, see `aside` | the log gets it back before it opens |
 //! | entry of a partition with records set aside | skip | these include it, and the log took none since |
+//! | entry for which the disk has no space | skip its partition, keep the journals | the log stays closed until [`resume`] has succeeded |
 //! | older blocks, zeros, frames of another journal | end of the file | sequences and journal ids never repeat |
 //! | damaged file header, and a frame behind it | refuse to start, name the file | the frame's journal is unknown |
 //! | newer format version | refuse to start | |
@@ -23,7 +24,7 @@
 //! point and run again, with the same result: it skips entries that the segments have. The files that remain of a
 //! journal are always its newest. They have the resets that void entries of earlier files.
 
-use std::collections::{BTreeMap, HashMap, btree_map};
+use std::collections::{BTreeMap, BTreeSet, HashMap, btree_map};
 use std::path::{Path, PathBuf};
 
 use reactor::disk::FileSystem;
@@ -54,6 +55,8 @@ pub struct Replayed {
     pub batches_without_place: u64,
     /// Frames that are further behind a missing frame than writes can be in flight.
     pub frames_behind_damage: u64,
+    /// Partitions whose segments still lack records, because the disk is full. Only in [`JournalError::NoRoom`].
+    pub waiting: BTreeSet<TopicIdPartition>,
 }
 
 /// More writes than any configuration allows in flight.
@@ -92,15 +95,38 @@ pub fn replay(
     }
     let dirs = list(&root)?.into_iter();
     let (put_aside, journals): (Vec<_>, Vec<_>) = dirs.partition(|dir| aside::key_of(dir).is_some());
-    let open = |key| destination(log_dir, key, owner(key));
-    let (replayed, to_void) = replay_into_segments(log_dir, &journals, open)?;
-    for path in to_void {
-        files::retire(&path)?;
-    }
+    let replayed = replay_and_retire(log_dir, &journals, &owner)?;
     for dir in put_aside {
         if !is_wanted(log_dir, &dir, &owner)? {
             aside::forget(&dir)?;
         }
+    }
+    Ok(replayed)
+}
+
+/// Continues a replay that ended with [`JournalError::NoRoom`], and may end so again. `owner` returns only the waiting
+/// partitions that were not deleted since. Blocking.
+///
+/// Until this succeeds, the directory gets no journal, and the waiting logs stay closed. Its other logs may be used, but
+/// not truncated: a start after a crash would replay the truncated records behind newer ones.
+pub fn resume(
+    log_dir: &Path,
+    owner: impl Fn(TopicIdPartition) -> Option<Owner>,
+) -> Result<Replayed, JournalError> {
+    let mut journals = list(&log_dir.join(JOURNAL_DIR))?;
+    journals.retain(|dir| aside::key_of(dir).is_none());
+    replay_and_retire(log_dir, &journals, owner)
+}
+
+fn replay_and_retire(
+    log_dir: &Path,
+    journals: &[PathBuf],
+    owner: impl Fn(TopicIdPartition) -> Option<Owner>,
+) -> Result<Replayed, JournalError> {
+    let open = |key| destination(log_dir, key, owner(key));
+    let (replayed, to_void) = replay_into_segments(log_dir, journals, open)?;
+    for path in to_void {
+        files::retire(&path)?;
     }
     Ok(replayed)
 }
@@ -126,7 +152,7 @@ fn destination(
     owner: Option<Owner>,
 ) -> Result<Destination, JournalError> {
     let Some(owner) = owner else {
-        tracing::debug!(topic = %key.topic_id, partition = key.partition.0, "entries of a deleted topic");
+        tracing::debug!(topic = %key.topic_id, partition = key.partition.0, "entries that no log needs");
         return Ok(Destination::Nowhere);
     };
     if aside::exists(log_dir, key)? {
@@ -135,7 +161,7 @@ fn destination(
     if !owner.is_away {
         match Target::open(log_dir, key, &owner) {
             Ok(target) => return Ok(Destination::Segments(Box::new(target))),
-            Err(error) if error.is_of_disk() => return Err(error),
+            Err(error) if error.is_of_disk() || error.is_disk_full() => return Err(error),
             Err(error) => {
                 tracing::error!(topic = owner.topic, partition = key.partition.0, %error, "records are put aside until the partition can be opened");
             }
@@ -164,17 +190,17 @@ pub(super) fn replay_into_segments(
     }
     let mut segments = Vec::new();
     for (key, destination) in destinations {
-        match destination {
-            Destination::Segments(target) => {
-                let (end, written) = target.finish()?;
+        let finished = match destination {
+            Destination::Segments(target) => target.finish().map(|(end, written)| {
                 replayed.ends.insert(key, end);
                 segments.extend(written);
-            }
+            }),
             Destination::Aside(writer) => writer
                 .finish()
-                .map_err(|source| JournalError::io(log_dir, "put records aside", source))?,
-            Destination::Nowhere => {}
-        }
+                .map_err(|source| JournalError::io(log_dir, "put records aside", source)),
+            Destination::Nowhere => Ok(()),
+        };
+        wait_if_full(key, finished, &mut replayed)?;
     }
     if !file_system.reports_errors() {
         segments.iter().try_for_each(|path| sync_file(path))?;
@@ -184,7 +210,25 @@ pub(super) fn replay_into_segments(
             .sync_all_blocking()
             .map_err(|source| JournalError::io(log_dir, "sync file system", source))?;
     }
+    if !replayed.waiting.is_empty() {
+        return Err(JournalError::NoRoom(Box::new(replayed)));
+    }
     Ok((replayed, to_void))
+}
+
+/// Marks the partition as waiting if a step of its replay found no space. Returns other errors.
+fn wait_if_full(
+    key: TopicIdPartition,
+    step: Result<(), JournalError>,
+    replayed: &mut Replayed,
+) -> Result<(), JournalError> {
+    match step {
+        Err(error) if error.is_disk_full() => {
+            replayed.waiting.insert(key);
+            Ok(())
+        }
+        step => step,
+    }
 }
 
 fn sync_file(path: &Path) -> Result<(), JournalError> {
@@ -280,7 +324,11 @@ fn replay_journal(
                 continue;
             }
             replayed.entries += 1;
-            apply(key, &entry, open, destinations, replayed)?;
+            let applied = apply(key, &entry, open, destinations, replayed);
+            if applied.is_err() {
+                destinations.insert(key, Destination::Nowhere); // later entries would follow a hole
+            }
+            wait_if_full(key, applied, replayed)?;
         }
     }
     let paths = sources.into_iter().map(|source| source.path);

@@ -1,11 +1,12 @@
 //! A journal and its logs on a simulated disk without free space.
 
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
 use std::time::Duration;
 
 use engine::directory::{DataDirectory, PartitionCheckpoint};
-use engine::journal::{Journal, JournalConfig, JournalError, Owner, Replayed, replay, shard_dir};
+use engine::journal::{Journal, JournalConfig, JournalError, Owner, Replayed, replay, resume, shard_dir};
 use engine::log::{Log, OpenState, TruncateError, partition_metadata};
 use reactor::disk;
 use reactor::sim::{Halt, Outcome, SimConfig, SimDisk};
@@ -165,4 +166,80 @@ fn a_checkpoint_that_found_no_room_is_written_at_the_next_attempt() {
         let directory = DataDirectory::open(Path::new(LOG_DIR)).unwrap();
         assert_eq!(directory.open_state(&name).recovery_point, Some(Offset(4)));
     });
+}
+
+/// A disk on which the segments of `a` and `b` lack three of their four records. The segment of `c` has all.
+fn crashed_with_records_in_the_journal() -> SimDisk {
+    let machine = SimDisk::new();
+    crash(&machine, async {
+        let journal = open_journal(lazy_journal()).await;
+        for topic in TOPICS {
+            let log = create(topic, Some(&journal)).await;
+            produce(&log, batch(1, 7000, None)).await;
+            log.sync().await.unwrap();
+            for _ in 0..3 {
+                produce(&log, batch(1, 7000, None)).await;
+            }
+            if topic == "c" {
+                log.sync().await.unwrap();
+            }
+        }
+    });
+    machine
+}
+
+fn waiting(replayed: Result<Replayed, JournalError>) -> Vec<TopicIdPartition> {
+    match replayed {
+        Ok(_) => Vec::new(),
+        Err(JournalError::NoRoom(part)) => part.waiting.into_iter().collect(),
+        Err(error) => panic!("{error}"),
+    }
+}
+
+/// Breaks in production: a broker does not start on a full disk, or loses the records that did not fit.
+#[test]
+fn a_replay_without_room_continues_after_a_deletion() {
+    let machine = crashed_with_records_in_the_journal();
+    machine.fill();
+    boot(&machine, async {
+        assert_eq!(waiting(replay_all()), [partition("a"), partition("b")]);
+        assert_eq!(offsets_of("c").await, [0, 1, 2, 3]);
+
+        disk::remove_dir_all(&dir("b")).unwrap();
+        disk::remove_dir_all(&dir("c")).unwrap();
+        let only_a = |key| owner(key).filter(|_| key == partition("a"));
+        resume(Path::new(LOG_DIR), only_a).unwrap();
+        assert_eq!(offsets_of("a").await, [0, 1, 2, 3]);
+        assert!(!disk::exists(&dir("b")));
+        open_journal(lazy_journal()).await.close().await.unwrap();
+    });
+}
+
+/// Breaks in production: a log opens with a part of its records, or a second crash loses those that were waiting.
+#[test]
+fn a_partition_is_complete_or_waits_however_much_room_there_is() {
+    let crashed = crashed_with_records_in_the_journal();
+    let mut waiting_counts = BTreeSet::new();
+    for room in (0..60_000).step_by(3000) {
+        let machine = crashed.fork();
+        machine.set_limit(Some(machine.used_bytes() + room));
+        crash(&machine, async {
+            let waiting = waiting(replay_all());
+            waiting_counts.insert(waiting.len());
+            for topic in TOPICS
+                .into_iter()
+                .filter(|topic| !waiting.contains(&partition(topic)))
+            {
+                assert_eq!(offsets_of(topic).await, [0, 1, 2, 3], "{topic} with {room} bytes");
+            }
+        });
+        machine.set_limit(None);
+        boot(&machine, async {
+            assert_eq!(replay_all().unwrap().batches_without_place, 0);
+            for topic in TOPICS {
+                assert_eq!(offsets_of(topic).await, [0, 1, 2, 3], "{topic} with {room} bytes");
+            }
+        });
+    }
+    assert_eq!(waiting_counts, [0, 1, 2].into());
 }
