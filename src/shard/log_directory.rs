@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use engine::journal::{Journal, JournalConfig, JournalError, JournalMetrics};
-use engine::log::is_disk_failure;
+use engine::log::{Log, is_disk_failure};
 use reactor::sync::Notify;
 
 use crate::log_dirs::{DirIndex, LogDirs};
@@ -18,6 +18,8 @@ pub struct LogDirectory {
     config: JournalConfig,
     journal: RefCell<Option<Journal>>,
     is_opening: Cell<bool>,
+    /// A log has asked for the journal in vain.
+    was_missed: Cell<bool>,
     opened: Notify,
 }
 
@@ -31,6 +33,7 @@ impl LogDirectory {
             config,
             journal: RefCell::new(None),
             is_opening: Cell::new(false),
+            was_missed: Cell::new(false),
             opened: Notify::new(),
         }
     }
@@ -40,6 +43,7 @@ impl LogDirectory {
     /// has just failed, which the caller notices anyway.
     pub async fn journal(&self) -> Option<Journal> {
         if self.dirs.get(self.index).replay().is_pending() {
+            self.was_missed.set(true);
             return None; // its files have records of the last run
         }
         loop {
@@ -56,7 +60,9 @@ impl LogDirectory {
         let journal = match Journal::open(&path, self.shard, self.config.clone()).await {
             Ok(journal) => Some(journal),
             Err(error) if !is_of_disk(&error) => {
-                tracing::warn!(dir = %path.display(), %error, "cannot open a journal: logs are synced one by one");
+                if !self.was_missed.replace(true) {
+                    tracing::warn!(dir = %path.display(), %error, "cannot open a journal: logs are synced one by one");
+                }
                 None
             }
             Err(error) => {
@@ -68,6 +74,22 @@ impl LogDirectory {
         self.is_opening.set(false);
         self.opened.notify_waiters();
         journal
+    }
+
+    /// Whether to call [`LogDirectory::journal`] again, for logs that were opened without one.
+    pub fn lacks_journal(&self) -> bool {
+        let dir = self.dirs.get(self.index);
+        let is_missing = self.was_missed.get() && !self.is_opening.get() && self.journal.borrow().is_none();
+        is_missing && dir.is_online() && !dir.is_full()
+    }
+
+    /// Gives the journal to a log that was opened without it, if there is one by now.
+    pub fn attach(&self, log: &Log) {
+        if self.was_missed.get()
+            && let Some(journal) = &*self.journal.borrow()
+        {
+            log.attach_journal(journal);
+        }
     }
 
     /// If the journal has failed, takes the directory offline. If the directory has failed, stops the
@@ -94,6 +116,9 @@ impl LogDirectory {
     /// Closes the journal after the logs, so that the next start has nothing to replay. Returns whether this
     /// succeeded.
     pub async fn close(&self) -> bool {
+        while self.is_opening.get() {
+            self.opened.notified().await;
+        }
         let journal = self.journal.borrow().clone();
         let Some(journal) = journal else { return true };
         let closed = journal.close().await;

@@ -8,6 +8,7 @@ use engine::log::{CompactError, ReadError, ScrubRules};
 use types::Timestamp;
 
 use super::{Shard, failed_logs, files, idle};
+use crate::log_dirs::DirIndex;
 use crate::partition::Partition;
 
 /// How often segments are rolled by time, synced by `flush.ms`, and idle files closed. Kafka's flush
@@ -50,12 +51,16 @@ async fn upkeep(shard: Rc<Shard>) {
         }
         for directory in shard.directories() {
             directory.look();
+            if directory.lacks_journal() {
+                reactor::spawn(open_journal(shard.clone(), directory.index())).detach();
+            }
         }
         for key in shard.partitions.opened_keys() {
             // One at a time: a partition cannot be closed or moved while somebody holds it.
             let Some(partition) = shard.partitions.opened(&key) else {
                 continue;
             };
+            shard.directory(partition.dir()).attach(&partition.log);
             if let Err(error) = partition.log.maintain(Timestamp(reactor::wall_ms())) {
                 shard.disk_failed(&partition);
                 tracing::debug!(topic = %partition.topic, partition = partition.id.partition.0, %error, "cannot maintain a log");
@@ -67,6 +72,13 @@ async fn upkeep(shard: Rc<Shard>) {
             failed_logs::close_if_failed(&shard, &key);
             reactor::yield_turn().await;
         }
+    }
+}
+
+/// In a task of its own, because filling a journal's file takes a while.
+async fn open_journal(shard: Rc<Shard>, dir: DirIndex) {
+    if !shard.partitions.is_stopping() {
+        shard.directory(dir).journal().await;
     }
 }
 

@@ -5,6 +5,8 @@ use std::path::{Path, PathBuf};
 use std::rc::Rc;
 use std::sync::Arc;
 
+use uuid::Uuid;
+
 use super::config::LogConfig;
 use super::flush_state::FlushState;
 use super::handle::Log;
@@ -39,15 +41,7 @@ impl Log {
             let (dir, partition) = (dir.to_owned(), partition.clone());
             reactor::background(move || recovery::load(&dir, &partition, start, rules)).await?
         };
-        let journal = journal.zip(loaded.topic_id).and_then(|(journal, topic_id)| {
-            Some(JournalPort {
-                journal: journal.clone(),
-                partition: TopicIdPartition::new(
-                    topic_id,
-                    PartitionId(name.rsplit_once('-')?.1.parse().ok()?),
-                ),
-            })
-        });
+        let journal = journal.and_then(|journal| port(journal, loaded.topic_id, name));
         let report = loaded.report.clone();
         let identity = Identity {
             dir: dir.to_owned(),
@@ -59,6 +53,26 @@ impl Log {
         };
         Ok((Log::from_state(identity.state_of(loaded, now)), report))
     }
+
+    /// Gives a log that was opened without a journal the one of its directory and shard. Does nothing if the log has one,
+    /// is offline, or is being truncated.
+    ///
+    /// Records that are not synced yet count as having bypassed the journal, so commits wait for the segment until they are.
+    pub fn attach_journal(&self, journal: &Journal) {
+        let mut state = self.inner.state.borrow_mut();
+        if state.journal.is_none() && state.fault.is_none() && !state.flush.is_truncating() {
+            state.journal = port(journal, state.topic_id, &state.partition);
+        }
+    }
+}
+
+/// `None` if entries could not name the partition. `name` is `topic-partition`.
+fn port(journal: &Journal, topic_id: Option<Uuid>, name: &str) -> Option<JournalPort> {
+    let index = PartitionId(name.rsplit_once('-')?.1.parse().ok()?);
+    Some(JournalPort {
+        journal: journal.clone(),
+        partition: TopicIdPartition::new(topic_id?, index),
+    })
 }
 
 /// The parts of a log's state that do not come from its files.

@@ -243,3 +243,31 @@ fn a_partition_is_complete_or_waits_however_much_room_there_is() {
     }
     assert_eq!(waiting_counts, [0, 1, 2].into());
 }
+
+/// Breaks in production: a log that was opened on a full disk syncs its segment for each request until the next start, or
+/// its first records in the journal follow a hole.
+#[test]
+fn a_log_gets_its_journal_while_it_is_written() {
+    for is_syncing in [false, true] {
+        let machine = SimDisk::new();
+        crash(&machine, async {
+            let log = create("a", None).await;
+            let journal = open_journal(lazy_journal()).await;
+            append(&log, batch(1, 100, None));
+            if is_syncing {
+                drop(log.commit(Offset(1)));
+                reactor::yield_now().await;
+            }
+            log.attach_journal(&journal);
+            for _ in 0..3 {
+                produce(&log, batch(1, 100, None)).await;
+            }
+            assert_eq!(journal.metrics().entries, 3);
+            assert!(log.recovery_point() < log.committed_offset());
+        });
+        boot(&machine, async {
+            assert_eq!(replay_all().unwrap().batches_without_place, 0);
+            assert_eq!(offsets_of("a").await, [0, 1, 2, 3]);
+        });
+    }
+}
