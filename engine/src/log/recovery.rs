@@ -67,14 +67,14 @@ use super::check::{CheckStart, check_source_from};
 use super::config::LogConfig;
 use super::damage::{Damage, DamageAt};
 use super::epoch_cache::EpochCache;
-use super::fault::copy_of;
+use super::fault::{copy_of, is_disk_full};
 use super::file_name::{FileKind, FileName, PARTITION_METADATA, SYNCED_SEGMENTS, Suffix};
 use super::leftovers::{self, Leftovers};
 use super::partition_metadata::{self, PartitionMetadataError};
 use super::producer_recovery;
 use super::producer_state::ProducerStates;
 use super::scrub::{self, Quarantine};
-use super::segment::{scan_index, write_whole};
+use super::segment::{remove_indexes, scan_index, write_whole};
 use super::segment_index::SegmentIndex;
 use super::synced_segments;
 use super::tail::{last_batch_end, read_tail, read_until};
@@ -660,9 +660,16 @@ impl Recovery {
             (FileKind::OffsetIndex, index.offsets.encode()),
             (FileKind::TimeIndex, index.times.encode()),
         ] {
-            write_whole(&self.path(base_offset, kind), &bytes)
+            match write_whole(&self.path(base_offset, kind), &bytes)
                 .and_then(|file| file.sync_data_blocking())
-                .map_err(|source| self.io("write index", source))?;
+            {
+                // The log must open on a full disk, because only an open log has retention.
+                Err(error) if is_disk_full(&error) => {
+                    return remove_indexes(&self.dir, base_offset)
+                        .map_err(|source| self.io("remove index", source));
+                }
+                written => written.map_err(|source| self.io("write index", source))?,
+            }
         }
         Ok(())
     }

@@ -9,6 +9,7 @@ use std::path::{Path, PathBuf};
 use reactor::{DirectFile, File, Instant, OpenMode};
 
 use super::damage::{Damage, DamageAt};
+use super::fault::is_disk_full;
 use super::file_name::{FileKind, FileName, Suffix};
 use super::offset_index::IndexDamage;
 use super::offset_index::{OffsetIndexFile, damaged, relative};
@@ -215,10 +216,11 @@ impl Segment {
                     tracing::warn!(index = %path.display(), %error, "rebuilding an index from the log");
                     self.rebuild(dir, interval_bytes)?;
                 }
+                Err(error) if error.kind() == io::ErrorKind::NotFound => break,
                 Err(error) => return Err(error.into()),
             }
         }
-        Ok(0) // the rebuilt index is wrong again: a scan from the start is always correct
+        Ok(0) // the rebuilt index is wrong again, or found no space: a scan from the start is always correct
     }
 
     fn open_index(&mut self, dir: &Path) -> io::Result<OffsetIndexFile> {
@@ -259,12 +261,16 @@ impl Segment {
         }
     }
 
-    /// Builds both indexes from the batches, and overwrites the index files.
+    /// Builds both indexes from the batches, and overwrites the index files. On a full disk it removes them instead: reads and
+    /// retention must continue.
     pub(crate) fn rebuild(&mut self, dir: &Path, interval_bytes: u32) -> Result<SegmentIndex, ScanError> {
         let file = self.file(dir)?;
         let mut index = scan_index(&file, self.base_offset, self.size_bytes, interval_bytes)?;
         index.finish();
-        self.write_index(dir, &index)?;
+        match self.write_index(dir, &index) {
+            Err(error) if is_disk_full(&error) => remove_indexes(dir, self.base_offset)?,
+            written => written?,
+        }
         Ok(index)
     }
 
@@ -331,6 +337,17 @@ pub(crate) fn scan_index(
         position = batch.end();
     }
     Ok(index)
+}
+
+/// Removes both indexes of a segment, because an incomplete one may look complete. The next lookup rebuilds them.
+pub(crate) fn remove_indexes(dir: &Path, base_offset: Offset) -> io::Result<()> {
+    for kind in [FileKind::OffsetIndex, FileKind::TimeIndex] {
+        match reactor::disk::remove_file(&FileName::new(base_offset, kind, Suffix::Live).in_dir(dir)) {
+            Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
+            _ => {}
+        }
+    }
+    Ok(())
 }
 
 /// Overwrites a derived file. Neither atomic nor synced: if a crash tears the file, it is rebuilt.

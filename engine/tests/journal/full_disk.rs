@@ -7,10 +7,10 @@ use std::time::Duration;
 
 use engine::directory::{DataDirectory, PartitionCheckpoint};
 use engine::journal::{Journal, JournalConfig, JournalError, Owner, Replayed, replay, resume, shard_dir};
-use engine::log::{Log, OpenState, TruncateError, partition_metadata};
+use engine::log::{Log, LogConfig, OpenState, TruncateError, partition_metadata};
 use reactor::disk;
 use reactor::sim::{Halt, Outcome, SimConfig, SimDisk};
-use types::{Offset, PartitionId, TopicIdPartition, TopicPartition};
+use types::{Offset, PartitionId, Timestamp, TopicIdPartition, TopicPartition};
 
 use super::support::*;
 
@@ -122,8 +122,9 @@ fn a_deletion_does_not_wait_for_a_truncation_that_waits_for_the_journal() {
             produce(&log, batch(1, 100, None)).await;
         }
         log.sync().await.unwrap();
+        large.set_config(Rc::new(LogConfig::default())); // one segment for all batches
         machine.set_limit(Some(machine.used_bytes()));
-        for _ in 0..100 {
+        for _ in 0..60 {
             append(&large, batch(1, 3000, None));
         }
         let truncation = reactor::spawn({
@@ -270,4 +271,37 @@ fn a_log_gets_its_journal_while_it_is_written() {
             assert_eq!(offsets_of("a").await, [0, 1, 2, 3]);
         });
     }
+}
+
+/// Breaks in production: after a crash on a full disk a log does not open, so nobody reads it and retention frees nothing.
+#[test]
+fn a_log_is_read_and_retained_without_room_for_its_indexes() {
+    let machine = SimDisk::new();
+    boot(&machine, async {
+        let log = create("a", None).await;
+        for _ in 0..20 {
+            produce(&log, batch(1, 7000, None)).await;
+        }
+        drop(log);
+        for name in machine
+            .names(&dir("a"))
+            .iter()
+            .filter(|name| name.ends_with("index"))
+        {
+            disk::remove_file(&dir("a").join(name)).unwrap();
+        }
+        machine.set_limit(Some(machine.used_bytes()));
+
+        let log = open("a", None).await;
+        assert_eq!(offsets(&bytes(&log)), Vec::from_iter(0..20));
+        log.set_config(Rc::new(LogConfig {
+            retention_ms: 1,
+            ..config()
+        }));
+        while log.apply_retention(Timestamp(NOW.0 + 2)).unwrap().is_pending {
+            log.next_sync().await;
+        }
+        // The active segment stays until there is space for the next one.
+        assert_eq!(log.start_offset(), Offset(15));
+    });
 }
