@@ -79,7 +79,13 @@ impl Directories {
                 image.is_some_and(|image| image.replicas.contains(&own))
             });
             let Some(topic) = topic else {
-                rename_stray(&directory.directory, &partition)?;
+                match rename_stray(&directory.directory, &partition) {
+                    // Nothing uses the directory under its old name either.
+                    Err(error) if error.is_disk_full() => {
+                        tracing::warn!(%error, "the next start tries again")
+                    }
+                    renamed => renamed?,
+                }
                 continue;
             };
             let assigned = assigned(topic, partition.partition, own);

@@ -5,8 +5,9 @@ use std::path::{Path, PathBuf};
 
 use reactor::disk;
 
-use crate::log::close::{aside_dir_name, remove_dir_later};
+use crate::log::close::{aside_dir_name, remove_dir_later, remove_in_place};
 use crate::log::file_name::{FileKind, FileName, Suffix};
+use crate::log::is_disk_full;
 
 /// Size of all segments. Blocking.
 pub fn size_bytes(dir: &Path) -> io::Result<u64> {
@@ -42,6 +43,7 @@ fn rename_all(dirs: &[PathBuf]) -> io::Result<Vec<PathBuf>> {
         match disk::rename(dir, &to) {
             Ok(()) => doomed.push(to),
             Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
+            Err(error) if is_disk_full(&error) => remove_in_place(dir)?,
             Err(error) => return Err(error),
         }
         if !parents.contains(&parent) {

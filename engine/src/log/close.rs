@@ -8,8 +8,8 @@ use std::time::Duration;
 use reactor::disk;
 use uuid::Uuid;
 
-use super::fault::{DiskFault, FaultScope};
-use super::file_name::FileKind;
+use super::fault::{DiskFault, FaultScope, is_disk_full};
+use super::file_name::{FileKind, FileName};
 use super::handle::Log;
 use super::segment::write_whole;
 use super::state::State;
@@ -20,6 +20,13 @@ use super::tail_cache::TailCache;
 pub const DELETE_DIR_SUFFIX: &str = "-delete";
 /// Longest file name that file systems accept, in bytes.
 const NAME_MAX: usize = 255;
+
+/// The directory of a deleted partition.
+enum Doomed {
+    Renamed(PathBuf),
+    /// The disk has no space for another name.
+    InPlace(PathBuf),
+}
 
 impl Log {
     /// Syncs the log and writes its indexes, producer snapshot and leader epochs, so that the next start need not read
@@ -66,19 +73,21 @@ impl Log {
 
     /// Deletes the partition. Its directory gets a name that no start takes for a partition, and is removed after
     /// `file.delete.delay.ms`. If an operator has already removed the directory, the partition counts as deleted. If
-    /// the rename fails, the log is closed all the same, and the next start sets the directory aside.
+    /// the disk is too full for the rename, the directory is removed at once. If the rename fails for another reason, the log
+    /// is closed all the same, and the next start sets the directory aside.
     pub async fn delete(self) -> Result<(), DiskFault> {
         self.inner.state.borrow_mut().is_doomed = true;
         self.inner.synced.notify_waiters(); // a truncation stops waiting for the journal
         self.wait_idle().await;
-        let (renamed, doomed, parent, delay_ms) = {
+        let (renamed, parent, delay_ms) = {
             let mut state = self.inner.state.borrow_mut();
             let dir = state.dir.clone();
             let parent = dir.parent().unwrap_or(Path::new(".")).to_owned();
             let doomed = parent.join(aside_dir_name(&state.partition));
             let renamed = match disk::rename(&dir, &doomed) {
-                Ok(()) => Ok(true),
-                Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(false),
+                Ok(()) => Ok(Some(Doomed::Renamed(doomed))),
+                Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+                Err(error) if is_disk_full(&error) => Ok(Some(Doomed::InPlace(dir))),
                 Err(error) => Err(state.refuse("delete partition", error)),
             };
             for segment in state.closed.values_mut() {
@@ -87,14 +96,21 @@ impl Log {
             state.active.segment.release();
             state.leave_journal();
             state.set_closed(io::Error::other("deleted"));
-            (renamed, doomed, parent, state.config.file_delete_delay_ms)
+            (renamed, parent, state.config.file_delete_delay_ms)
         };
         self.inner.synced.notify_waiters();
-        if !renamed? {
-            return Ok(());
-        }
-        let synced = reactor::background(move || disk::sync_dir(&parent)).await;
-        remove_dir_later(doomed, delay_ms);
+        let synced = match renamed? {
+            None => return Ok(()),
+            Some(Doomed::Renamed(doomed)) => {
+                let synced = reactor::background(move || disk::sync_dir(&parent)).await;
+                remove_dir_later(doomed, delay_ms);
+                synced
+            }
+            Some(Doomed::InPlace(dir)) => {
+                reactor::background(move || remove_in_place(&dir).and_then(|()| disk::sync_dir(&parent)))
+                    .await
+            }
+        };
         synced.map_err(|error| self.inner.state.borrow_mut().refuse("sync data directory", error))
     }
 
@@ -176,6 +192,17 @@ pub(crate) fn aside_dir_name(partition: &str) -> String {
     // Topic names are ASCII. In any other name, `room` may fall inside a character; then the topic is left out.
     let topic = topic.get(..room).unwrap_or_default();
     format!("{topic}{suffix}")
+}
+
+/// Removes a partition's directory that could not be renamed, because its parent needs a new block for the longer name. The
+/// last segment goes first, so a crash leaves a log without holes. Blocking.
+pub(crate) fn remove_in_place(dir: &Path) -> io::Result<()> {
+    for entry in disk::read_dir(dir)?.iter().rev() {
+        if FileName::parse(&entry.name).is_some() {
+            disk::remove_file(&dir.join(&entry.name))?;
+        }
+    }
+    disk::remove_dir_all(dir)
 }
 
 pub(crate) fn remove_dir_later(dir: PathBuf, delay_ms: i64) {

@@ -5,10 +5,12 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use super::fault::is_disk_full;
 use super::file_name::{FileKind, FileName, Suffix};
 use super::segment::Segment;
 
-/// Renames the files of a segment to `.deleted`, and returns the new paths. Ignores missing files.
+/// Renames the files of a segment to `.deleted`, and returns the new paths. Ignores missing files. Unlinks a file at
+/// once if the directory has no space for its longer name.
 pub(crate) fn discard(dir: &Path, segment: &Segment) -> io::Result<Vec<PathBuf>> {
     let mut discarded = Vec::new();
     for kind in FileKind::OF_SEGMENT {
@@ -17,6 +19,7 @@ pub(crate) fn discard(dir: &Path, segment: &Segment) -> io::Result<Vec<PathBuf>>
         match reactor::disk::rename(&path, &gone) {
             Ok(()) => discarded.push(gone),
             Err(error) if error.kind() == io::ErrorKind::NotFound => {}
+            Err(error) if is_disk_full(&error) => reactor::disk::remove_file(&path)?,
             Err(error) => return Err(error),
         }
     }
