@@ -26,7 +26,7 @@ use super::idle::reopen;
 use super::image_changes::apply_newest_image;
 use super::open_queue::OpenQueue;
 use super::partitions::Slot;
-use crate::log_dirs::{DirIndex, DirectoryError};
+use crate::log_dirs::{DirIndex, DirectoryError, reserved_bytes};
 use crate::partition::Partition;
 
 /// Copying stops when a round had no more than this. Requests then wait for the rest: some ten milliseconds.
@@ -230,6 +230,11 @@ async fn copy_and_swap(
         let mut round_bytes = 0;
         loop {
             moving.check()?;
+            let left_bytes = partition.log.size_bytes().saturating_sub(mirror.size_bytes());
+            let target = shard.node.log_dirs.get(moving.to);
+            if !target.has_room(left_bytes, reserved_bytes(shard.router.shard_count())) {
+                return Err(MoveError::Copy(io::ErrorKind::StorageFull.into()));
+            }
             let copied;
             (mirror, copied) = reactor::background(move || {
                 let copied = mirror.copy_next(Some(below));
