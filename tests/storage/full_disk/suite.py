@@ -1,12 +1,15 @@
 """A full disk: the broker rejects producers before the disk is full, serves all other clients, and accepts producers again once there
-is space."""
+is space. Followers do the same. A broker starts and deletes topics even if another program has taken the last block."""
 
+import contextlib
 import math
 import os
 
-from broker import TARGET
+from broker import RINGLOG, TARGET
+from cluster import STEADY, Cluster
 from storage import SmallDisk, admin, consume, delete_records, metric, produce, tool
-from suite import Skip, wait_until
+from suite import Skip, command, wait_until
+from wire import CREATE_TOPICS, Wire, batch, int8, int16, int32, record, string
 
 DISK_MIB = 160
 # Small journals for a small disk.
@@ -26,6 +29,97 @@ def fill(path, leave):
     with open(ballast, "wb") as file:
         os.posix_fallocate(file.fileno(), 0, max(free_bytes(path) - leave, 1))
     return ballast
+
+
+def fill_completely(path):
+    """Takes the last block, as another program would."""
+    ballast = fill(path, 4 << 20)
+    with open(ballast, "ab", buffering=0) as file:
+        for size in [1 << 16, 1 << 10]:
+            with contextlib.suppress(OSError):
+                while True:
+                    os.posix_fallocate(file.fileno(), os.fstat(file.fileno()).st_size, size)
+    return ballast
+
+
+def delete_topic(broker, topic):
+    command([RINGLOG, "topic", "delete", topic, "--bootstrap", broker.bootstrap])
+
+
+def has_journal_writes(broker):
+    lines = broker.http("/metrics")[1].splitlines()
+    return any(float(line.split()[-1]) > 0 for line in lines if line.startswith("ringlog_journal_writes_total"))
+
+
+def least_free_bytes(node):
+    return min(value for name, value in node.metrics().items() if name.startswith("ringlog_log_directory_free_bytes"))
+
+
+def write(wire, topic, partition, records, acks=-1):
+    wait_until(lambda: wire.produce(topic, partition, records, acks)[0] == 0, f"a write to {topic}-{partition}")
+
+
+def crash_on_a_full_disk(t, broker, small):
+    # The directory needs further blocks for so many new names.
+    doomed, large, few = "d" * 150, batch([record(b"x" * 500_000)]), batch([record(b"y" * 9000)])
+    with Wire(broker.address) as wire:
+        assert wire.create_topic(doomed, 12) == 0 and wire.create_topic("kept", 4) == 0
+        for number in range(96):
+            write(wire, doomed, number % 12, large)
+        for number in range(8):  # only the journal has the last ones, unless the machine is slow
+            write(wire, "kept", number % 4, few)
+    broker.kill()
+    ballast = fill_completely(small.mount)
+    before = len(broker.output())
+    broker.start()
+    t.note(f"the replay {'waits' if 'partitions are offline until' in broker.output(before) else 'needs no space'}")
+    broker.restart()  # must keep the journal
+    assert metric(broker, "offline_log_directories") == 0
+    delete_topic(broker, doomed)
+    wait_until(lambda: not list(broker.data_dir.glob("ddd*")), "the removal of the deleted partitions")
+    with Wire(broker.address) as wire:
+        for partition in range(4):
+            wait_until(lambda partition=partition: wire.fetch("kept", partition, 0)[0] == 0, "the end of the replay")
+            assert consume(broker, "kept", partition) == ["y" * 9000] * 2
+    ballast.unlink()
+
+
+def full_follower(t, cluster, small):
+    """Broker 1 leads all partitions. Broker 2 follows, with one small and one large directory."""
+    with Wire(cluster[1].address) as wire:
+        replicas = b"".join(int32(index) + int32(2) + int32(1) + int32(2) for index in range(4))
+        wire.call(CREATE_TOPICS, 2, int32(1) + string("t") + int32(-1) + int16(-1) + int32(4) + replicas + int32(0) + int32(30000) + int8(0))
+        large, little = batch([record(b"x" * 500_000)]), batch([record(b"y")])
+        for partition in range(4):
+            write(wire, "t", partition, little)
+        wait_until(lambda: len(list(cluster[2].home.glob("**/t-?"))) == 4, "the follower's directories")
+        tight = next(index for index in range(4) if (small.mount / "data" / f"t-{index}").exists())
+        other = next(index for index in range(4) if not (small.mount / "data" / f"t-{index}").exists())
+
+        def has_isr(partition, *brokers):
+            return sorted(cluster.metadata("t", of=cluster[1]).partitions["t", partition].isr) == list(brokers)
+
+        def only_the_full_directory_falls_behind(batch_count):
+            for _ in range(batch_count):
+                write(wire, "t", tight, large, acks=1)
+            wait_until(lambda: has_isr(tight, 1), "the replica on the full disk to leave the ISR")
+            write(wire, "t", other, little)
+            wait_until(lambda: has_isr(other, 1, 2), "the replica in the other directory to be in sync")
+
+        with t.case("a follower leaves the reserved space free, and catches up when there is space"):
+            ballast = fill(small.mount, 32 << 20)
+            wait_until(lambda: least_free_bytes(cluster[2]) < 40 << 20, "the follower to measure its disk")
+            only_the_full_directory_falls_behind(70)
+            t.note(f"{free_bytes(small.mount) >> 20} MiB are left")
+            assert free_bytes(small.mount) > 16 << 20
+            ballast.unlink()
+            cluster.await_in_sync("t")
+
+        with t.case("a follower whose disk another program fills replicates into its other directory, and deletes"):
+            fill_completely(small.mount)
+            only_the_full_directory_falls_behind(8)
+            delete_topic(cluster[1], "t")
+            wait_until(lambda: free_bytes(small.mount) > 30 << 20, "the space of the deleted topic")
 
 
 def is_refused(broker, topic):
@@ -134,6 +228,24 @@ def run(t):
             assert consume(broker, "only", 0)[: len(LINES)] == LINES
             ballast.unlink()
             wait_until(lambda: not is_refused(broker, "only"), "producers to be served again")
+
+        with t.case("a log that was opened on the full disk gets its journal"):
+            wait_until(lambda: not is_refused(broker, "only") and has_journal_writes(broker), "a write of the journal")
+
+        with t.case("after a crash on a disk without a free block, a topic is deleted, and no acknowledged record is lost"):
+            crash_on_a_full_disk(t, broker, small)
+            broker.stop()
+
+        settings = {**SETTINGS, **STEADY, "ringlog.cores": str(min(os.sched_getaffinity(0))), "replica.lag.time.max.ms": "1000",
+                    "replica.fetch.wait.max.ms": "100", "replica.fetch.backoff.ms": "100"}
+        cluster = Cluster("quorum", nodes=2, voters=1, settings=settings)
+        t.keep(*cluster.nodes)
+        with t.case("a cluster starts with a small disk"):
+            small = SmallDisk(cluster[2].home, DISK_MIB)
+            disks.append((cluster[2], small))
+            cluster[2].settings["log.dirs"] = f"{cluster[2].home / 'large'},{small.mount / 'data'}"
+            cluster.start()
+            full_follower(t, cluster, small)
     finally:
         for broker, small in disks:
             broker.kill()
