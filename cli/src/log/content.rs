@@ -80,6 +80,18 @@ impl Content {
 }
 
 impl Meaning {
+    /// The bytes of such a record are not shown in any form.
+    pub fn has_secret(&self) -> bool {
+        match self {
+            Meaning::Metadata(record) => match &**record {
+                metadata_record::Record::UserScramCredential(_) => true,
+                metadata_record::Record::Config(set) => is_secret(set),
+                _ => false,
+            },
+            Meaning::Plain | Meaning::Group(_) | Meaning::Control(..) => false,
+        }
+    }
+
     /// `None` for plain records, which are shown as they are.
     pub fn text(&self) -> Option<String> {
         match self {
@@ -215,10 +227,11 @@ mod tests {
                 ..Default::default()
             };
             let value = metadata_record::Record::from(set).encode();
-            decoded(Content::Metadata, None, Some(&value))
-                .unwrap()
-                .unwrap()
-                .contains("12345")
+            let text = decoded(Content::Metadata, None, Some(&value)).unwrap().unwrap();
+            let record = metadata_record::Record::decode(&value).unwrap();
+            let is_in_json = !Meaning::Metadata(Box::new(record)).has_secret();
+            assert_eq!(text.contains("12345"), is_in_json, "{name}");
+            is_in_json
         };
         assert!(is_shown("log.retention.ms"));
         assert!(!is_shown("listener.name.a.ssl.keystore.password") && !is_shown("plugin.key"));

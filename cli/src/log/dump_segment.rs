@@ -184,11 +184,12 @@ pub fn to_json(
 fn record_json(content: Content, batch: &Batch<'_>, record: &Record<'_>) -> Value {
     let meaning = content.decode(batch.attributes(), record);
     let header = |header: engine::batch::RecordHeader<'_>| json!({"key": content::to_json(Some(header.key)), "value": content::to_json(header.value)});
+    let has_secret = meaning.as_ref().is_ok_and(content::Meaning::has_secret);
     json!({
         "offset": record.offset.0,
         "timestamp": record.timestamp.0,
         "key": content::to_json(record.key),
-        "value": content::to_json(record.value),
+        "value": content::to_json(record.value.filter(|_| !has_secret)),
         "headers": record.headers.iter().map(header).collect::<Vec<_>>(),
         "meaning": meaning.as_ref().ok().and_then(|meaning| meaning.text()),
         "unreadable": meaning.err().map(|error| error.to_string()),
