@@ -38,6 +38,8 @@ fn logical_lines(text: &str) -> Vec<(u32, String)> {
         if open.is_none() && (natural.is_empty() || natural.starts_with(['#', '!'])) {
             continue;
         }
+        // A stray backslash would make the next line's password a part of a value that errors and DescribeConfigs show.
+        lines.extend(open.take_if(|(_, content)| is_secret(natural) && !is_secret(content)));
         let (first, mut content) = open.take().unwrap_or((number, String::new()));
         let continued = natural.bytes().rev().take_while(|byte| *byte == b'\\').count() % 2 == 1;
         content.push_str(if continued {
@@ -53,6 +55,15 @@ fn logical_lines(text: &str) -> Vec<(u32, String)> {
     }
     lines.extend(open);
     lines
+}
+
+/// Whether a line begins with the name of a property whose value is a secret.
+fn is_secret(line: &str) -> bool {
+    let name = line
+        .split_once('=')
+        .map(|(name, _)| name.trim_end_matches(BLANKS));
+    name.and_then(|name| crate::find(crate::Owner::Broker, name))
+        .is_some_and(|row| row.is_sensitive())
 }
 
 const BLANKS: [char; 3] = [' ', '\t', '\u{c}'];
@@ -140,6 +151,19 @@ mod tests {
             .into_iter()
             .map(|p| (p.name, p.value))
             .collect()
+    }
+
+    /// Breaks in production: the error about `log.dirs` quotes the password. Options of a login module may have such names.
+    #[test]
+    fn a_stray_backslash_does_not_join_a_secret_to_another_value() {
+        reads(
+            "log.dirs=a,\\\n  b\\\nlistener.name.x.ssl.key.password = p\nsasl.jaas.config=M \\\n ssl.key.password=q;",
+            &[
+                ("log.dirs", "a,b"),
+                ("listener.name.x.ssl.key.password", "p"),
+                ("sasl.jaas.config", "M ssl.key.password=q;"),
+            ],
+        );
     }
 
     #[track_caller]
