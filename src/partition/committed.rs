@@ -85,12 +85,17 @@ impl Partition {
         below: Offset,
     ) -> Result<ReadSlice, ReadError> {
         let slice = self.log.read_within(read_from, from, max_bytes, below, true)?;
+        self.count_sent(from, &slice);
+        Ok(slice)
+    }
+
+    /// Counts the records of a read, from offset `from` on, as sent to a consumer.
+    pub fn count_sent(&self, from: Offset, slice: &ReadSlice) {
         add(&self.metrics.bytes_out, u64::from(slice.bytes));
         add(
             &self.metrics.messages_out,
             u64::try_from(slice.next_offset.0 - from.0).unwrap_or(0),
         );
-        Ok(slice)
     }
 
     /// Registers a fetch that found too few records. It learns of every byte that becomes readable from now

@@ -152,7 +152,7 @@ async fn read_partition(shard: Rc<Shard>, key: TopicIdPartition, (fetch, waiter)
                 if !shard.share_partitions.is_current(&share, &partition) {
                     continue;
                 }
-                let read = acquire(&shard, &share, &fetch, next);
+                let read = acquire(&shard, &share, &partition, &fetch, next);
                 share.watch_locks(&shard);
                 if read.acquired.is_empty() {
                     continue; // others have got them meanwhile, or the group needs none of them
@@ -256,12 +256,13 @@ fn read_batches(
     max_bytes: u32,
 ) -> Result<ReadSlice, ReadError> {
     let (from, below) = (offsets.start, offsets.end);
-    let slice = partition.read(read_from, from, max_bytes, below)?;
+    let read = |from, max_bytes, below| partition.log.read_within(read_from, from, max_bytes, below, true);
+    let slice = read(from, max_bytes, below)?;
     let wanted = from.saturating_add(i64::try_from(count).unwrap_or(i64::MAX));
     if slice.next_offset > wanted {
-        let last = partition.read(read_from, Offset(wanted.0 - 1), 1, below)?;
+        let last = read(Offset(wanted.0 - 1), 1, below)?;
         if last.next_offset < slice.next_offset {
-            return partition.read(read_from, from, max_bytes, last.next_offset);
+            return read(from, max_bytes, last.next_offset);
         }
     }
     Ok(slice)
@@ -304,6 +305,7 @@ async fn fill(
 fn acquire(
     shard: &Rc<Shard>,
     share: &Rc<SharePartition>,
+    partition: &Partition,
     fetch: &ShareFetch,
     next: NextRecords,
 ) -> ShareRead {
@@ -322,6 +324,9 @@ fn acquire(
     let skipped = skipped.or_else(|| has_only_gaps.then(|| rules.store_gaps()));
     drop(rules);
     share.counters.add_delivered(&acquired);
+    if !acquired.is_empty() {
+        partition.count_sent(next.from, &next.slice);
+    }
     if let Some(skipped) = skipped {
         let _stored_later = share.store(shard, skipped);
     }

@@ -18,6 +18,8 @@ def run(t, broker):
         turned_off(client)
     with t.case("BatchSize splits acquired records between batches"), Client(broker) as client:
         batch_size(client)
+    with t.case("the metrics count the bytes of a ShareFetch once"), Client(broker) as client:
+        bytes_out(broker, client)
     with t.case("a broker stops without an error while members have records"):
         stop_with_members(t)
 
@@ -116,6 +118,16 @@ def batch_size(client):
     for count in [3, 3, 12, 2, 3, 1]:
         assert client.produce("split", 0, batch([record(b"value", index) for index in range(count)]))[0] == 0
     assert Member(client, "split", topic_id).acquire(batch_size=5) == [(0, 5), (6, 17), (18, 22), (23, 23)]
+
+
+def bytes_out(broker, client):
+    """The leader reads three times to find the end of the wanted records."""
+    topic_id = client.new_topic("counted")
+    records = batch([record(b"value", index) for index in range(10)])
+    for _ in range(3):
+        assert client.produce("counted", 0, records)[0] == 0
+    assert Member(client, "counted", topic_id).acquire(max_records=10) == [(0, 9)]
+    assert f'ringlog_topic_bytes_out_total{{topic="counted"}} {len(records)}\n' in broker.http("/metrics")[1]
 
 
 def stop_with_members(t):
