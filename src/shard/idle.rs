@@ -4,6 +4,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use super::Shard;
+use super::image_changes::apply_newest_image;
 use super::maintenance::{clean_partition, retain_partition, scrub_partition, scrub_rules};
 use super::open_queue::OpenQueue;
 use super::opening::open_for_queue;
@@ -95,8 +96,8 @@ async fn close(shard: &Rc<Shard>, key: &TopicIdPartition, may: impl Fn(&Partitio
         // records that the journal has. The log is dropped, and the journal discards the records as no longer
         // needed.
         partition.mark_used(); // so that the next attempt does not follow within a second
-        queue.open(partition);
-        return;
+        queue.open(partition.clone());
+        return apply_newest_image(shard, partition);
     }
     drop(partition);
     {
