@@ -64,6 +64,13 @@ impl<C: Hosted> Hosts<C> {
         hosts.get(&partition).filter(|host| !host.is_stopped()).cloned()
     }
 
+    /// Like [`Hosts::get`], but waits for a load that another request has begun.
+    async fn get_loaded(&self, partition: PartitionId) -> Option<Rc<Host<C>>> {
+        let host = self.get(partition)?;
+        host.await_load(LOAD_PATIENCE).await;
+        Some(host)
+    }
+
     pub fn all(&self) -> Vec<Rc<Host<C>>> {
         self.by_partition.borrow().values().cloned().collect()
     }
@@ -78,8 +85,7 @@ impl<C: Hosted> Hosts<C> {
         shard: &Rc<Shard>,
         partition_id: PartitionId,
     ) -> Result<Rc<Host<C>>, ErrorCode> {
-        if let Some(host) = self.get(partition_id) {
-            host.await_load(LOAD_PATIENCE).await;
+        if let Some(host) = self.get_loaded(partition_id).await {
             return Ok(host);
         }
         let topic_id = shard
@@ -92,8 +98,7 @@ impl<C: Hosted> Hosts<C> {
             found => found?,
         };
         // Another request may have begun to load it meanwhile.
-        if let Some(host) = self.get(partition_id) {
-            host.await_load(LOAD_PATIENCE).await;
+        if let Some(host) = self.get_loaded(partition_id).await {
             return Ok(host);
         }
         if shard.partitions.is_stopping() {
