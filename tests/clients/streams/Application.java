@@ -14,14 +14,16 @@ import org.apache.kafka.common.IsolationLevel;
 import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.serialization.Serdes;
 import org.apache.kafka.streams.KafkaStreams;
+import org.apache.kafka.streams.KeyValue;
 import org.apache.kafka.streams.StreamsBuilder;
 import org.apache.kafka.streams.kstream.Grouped;
 import org.apache.kafka.streams.kstream.KStream;
+import org.apache.kafka.streams.kstream.KTable;
 import org.apache.kafka.streams.kstream.Materialized;
 
 /**
  * An application of Kafka Streams that pauses in the middle of a transaction. Then the suite can kill it, or the broker.
- * usage: Application HOST:PORT STATE_FOLDER count|copy PAUSE_AFTER [classic|streams]
+ * usage: Application HOST:PORT STATE_FOLDER count|copy|join PAUSE_AFTER [classic|streams]
  *
  * It prints `paused` and waits for a line. It closes at the end of its input.
  */
@@ -37,8 +39,12 @@ public final class Application {
         admin = Admin.create(Map.of("bootstrap.servers", arguments[0]));
         recordsUntilPause = Integer.parseInt(arguments[3]);
         StreamsBuilder builder = new StreamsBuilder();
-        KStream<String, String> results = arguments[2].equals("count") ? count(builder) : builder.stream("originals");
-        output = arguments[2].equals("count") ? "counts" : "copies";
+        KStream<String, String> results = switch (arguments[2]) {
+            case "count" -> count(builder);
+            case "join" -> join(builder);
+            default -> builder.stream("originals");
+        };
+        output = Map.of("count", "counts", "join", "joined", "copy", "copies").get(arguments[2]);
         results.peek((key, value) -> pauseInTransaction()).to(output);
 
         KafkaStreams streams = new KafkaStreams(builder.build(), config(arguments));
@@ -58,6 +64,16 @@ public final class Application {
             .flatMapValues(line -> List.of(line.split(" ")))
             .groupBy((key, word) -> word, Grouped.as("by-word"))
             .count(Materialized.as("store"))
+            .toStream()
+            .mapValues(String::valueOf);
+    }
+
+    /** Orders by the city of their customer. The two subtopologies of a foreign-key join read each other's topics. */
+    private static KStream<String, String> join(StreamsBuilder builder) {
+        KTable<String, String> orders = builder.table("orders"), customers = builder.table("customers");
+        return orders.join(customers, customer -> customer, (customer, city) -> city)
+            .groupBy((order, city) -> KeyValue.pair(city, order))
+            .count()
             .toStream()
             .mapValues(String::valueOf);
     }

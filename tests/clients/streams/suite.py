@@ -33,6 +33,8 @@ def run(t):
         copy(t.broker(SETTINGS))
     with t.case("word count with the protocol of Kafka Streams: one of two instances is killed"):
         share(t.broker({**SETTINGS, **STREAMS}))
+    with t.case("the protocol of Kafka Streams: the result of a foreign-key join is grouped"):
+        join(t.broker({**SETTINGS, **STREAMS}))
 
 
 def count(cluster):
@@ -74,6 +76,16 @@ def share(broker):
             first.process.kill()
             finish(broker, second, "counts", counted(lines))
     administer(broker)
+
+
+def join(broker):
+    records.create_topics(broker, "orders", "customers", "joined", partitions=2)
+    records.write(broker, "customers", [("ann", "Oslo"), ("bob", "Rome"), ("eve", "Oslo")])
+    records.write(broker, "orders", enumerate(["ann", "bob", "eve", "ann", "nobody"]))
+    with start(broker, broker.home / "state", "join", 1 << 30, "streams") as running:
+        wait_until(lambda: {city: counts[-1] for city, counts in records.read(broker, "joined").items()} == {"Oslo": "3", "Rome": "1"},
+                   "the orders of each city", every=0.3)
+        running.close()
 
 
 def administer(broker):
