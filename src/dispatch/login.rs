@@ -192,7 +192,7 @@ impl Login<'_> {
         let is_served = find(header.api_key).is_some_and(|api| api.serves(header.api_version));
         if header.api_key == api_versions::API.key && is_served && login.mechanism().is_some() {
             let mut response = ApiVersionsResponse::default();
-            response.error_code = ErrorCode::IllegalSaslState.code();
+            response.0.error_code = ErrorCode::IllegalSaslState.code();
             return Err(Failure::Rejected {
                 answer: Some(encode(&header, &response)?),
                 reason: "ApiVersions between SaslHandshake and the end of the login".to_owned(),
