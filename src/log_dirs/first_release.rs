@@ -42,7 +42,7 @@ pub(super) fn write(dir: &Path) {
     }
 }
 
-fn is_of_earlier_release(dir: &Path) -> bool {
+pub fn is_of_earlier_release(dir: &Path) -> bool {
     was_used(dir) && !disk::exists(&dir.join(FILE))
 }
 

@@ -26,7 +26,7 @@ pub use checkpoints::{Checkpoint, keep_checkpoints, write_checkpoints};
 pub use closed_partition::{ClosedPartition, LastRun, LastState};
 pub use directories::{Directories, Unclean};
 pub use error::DirectoryError;
-pub use first_release::excuse_earlier_release;
+pub use first_release::{excuse_earlier_release, is_of_earlier_release};
 pub use first_start::has_metadata;
 pub use found::FoundPartitions;
 pub use free_space::{metadata_lost, watch_free_space};

@@ -193,6 +193,7 @@ pub async fn run<G>(
         session: session.clone(),
         metrics: metrics.clone(),
         first_records: first_user::records(&config),
+        is_of_earlier_release: log_dirs::is_of_earlier_release(locked.first()),
     };
     let starting = service::start(control, Box::new(ShardPublisher::new(mesh.control)));
     let started = match select(&mut signal, Box::pin(starting)).await {

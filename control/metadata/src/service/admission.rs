@@ -75,25 +75,35 @@ pub(super) fn check_levels(image: &ClusterImage, formatted: &[Record]) -> Result
 
 /// Rejects topics with remote storage. Timeline of the loss otherwise: their logs start at the first local segment here.
 /// Kafka gets the directory back, and deletes all remote segments below that log start.
-fn check_tiered(image: &ClusterImage) -> Result<(), AdmissionError> {
+///
+/// If an earlier release has adopted the directory, that has happened already, and the broker must survive its upgrade.
+pub(super) fn check_tiered(image: &ClusterImage, is_of_earlier_release: bool) -> Result<(), AdmissionError> {
     let mut tiered = image.topics().filter(|topic| {
         let configs = image.config(&ConfigResource::topic(&topic.name));
         let value = configs.and_then(|configs| configs.get(REMOTE_STORAGE));
         // Kafka stores the text that the client sent.
         value.is_some_and(|value| value.trim().eq_ignore_ascii_case("true"))
     });
-    match tiered.next() {
-        Some(first) => Err(AdmissionError::Tiered {
-            topic: first.name.to_string(),
-            count: 1 + tiered.count(),
-        }),
-        None => Ok(()),
+    let Some(first) = tiered.next() else { return Ok(()) };
+    let (topic, count) = (first.name.to_string(), 1 + tiered.count());
+    if !is_of_earlier_release {
+        return Err(AdmissionError::Tiered { topic, count });
     }
+    tracing::error!(
+        topic,
+        count,
+        "topics with {REMOTE_STORAGE}=true serve only their local segments. Kafka deletes the remote ones if it gets this directory back"
+    );
+    Ok(())
 }
 
 /// Checks that this version understands the log in `dir`, before the broker joins the quorum, which changes
 /// the files. Damage and missing files are no errors here: the quorum repairs them.
-pub(super) async fn check_copy(dir: &Path, member: &Member) -> Result<(), StartError> {
+pub(super) async fn check_copy(
+    dir: &Path,
+    member: &Member,
+    is_of_earlier_release: bool,
+) -> Result<(), StartError> {
     let Ok(log) = EmbeddedMetaLog::open(dir, member.clone()) else {
         return Ok(());
     };
@@ -102,7 +112,7 @@ pub(super) async fn check_copy(dir: &Path, member: &Member) -> Result<(), StartE
     match replay(&log, "").await {
         Ok(seen) => {
             check_levels(&seen.image, &formatted)?;
-            Ok(check_tiered(&seen.image)?)
+            Ok(check_tiered(&seen.image, is_of_earlier_release)?)
         }
         Err(StartError::Replay(ReplayError::Apply(error @ ApplyError::UnknownRecord { .. }))) => {
             Err(ReplayError::Apply(error).into())
@@ -138,7 +148,7 @@ pub(super) fn check(node: BrokerId, voters: &[BrokerId], image: &ClusterImage) -
         let others = list(&others);
         return Err(AdmissionError::Brokers { node, others });
     }
-    check_tiered(image)
+    Ok(())
 }
 
 fn list(ids: &[BrokerId]) -> String {
@@ -199,7 +209,7 @@ mod tests {
     /// Breaks in production: the log start passes the remote segments, and Kafka deletes them when it gets the directory back.
     #[test]
     fn tiered_topic_is_rejected() {
-        let with = |value: &str| {
+        let with = |value: &str, is_of_earlier_release| {
             let config = ConfigRecord {
                 resource_type: ResourceKind::Topic.id(),
                 resource_name: "t".to_owned(),
@@ -208,15 +218,16 @@ mod tests {
                 ..ConfigRecord::default()
             };
             let image = image(&[broker(1), topic(), partition(0, &[1]), config.into()]);
-            check(NODE, &[NODE], &image)
+            check_tiered(&image, is_of_earlier_release)
         };
         let tiered = Err(AdmissionError::Tiered {
             topic: "t".to_owned(),
             count: 1,
         });
-        assert_eq!(with("true"), tiered);
-        assert_eq!(with(" TRUE"), tiered);
-        assert_eq!(with("false"), Ok(()));
+        assert_eq!(with("true", false), tiered);
+        assert_eq!(with(" TRUE", false), tiered);
+        assert_eq!(with("false", false), Ok(()));
+        assert_eq!(with("true", true), Ok(()));
     }
 
     #[test]

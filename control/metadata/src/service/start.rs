@@ -48,6 +48,8 @@ pub struct ServiceConfig {
     pub metrics: Arc<ControlMetrics>,
     /// What a new cluster begins with, beside the controller's own first records.
     pub first_records: Vec<Record>,
+    /// An earlier release made or adopted the log directories.
+    pub is_of_earlier_release: bool,
 }
 
 #[derive(Debug, Error)]
@@ -161,7 +163,7 @@ pub(super) async fn prepare(
         network = Some(opened);
     }
     if let StoreConfig::Quorum(quorum) = &config.store {
-        admission::check_copy(&quorum.dir, &member).await?;
+        admission::check_copy(&quorum.dir, &member, config.is_of_earlier_release).await?;
     }
     let mut store_watch = StoreWatch::new(config.metrics.clone(), config.store.endpoints());
     let opening = MetaLog::open(&config.store, &member);
@@ -209,6 +211,7 @@ pub(super) async fn prepare(
     let seen = replay(&state.log, &cluster_id).await?;
     if is_alone {
         admission::check(state.me.id, &state.log.voters(), &seen.image)?;
+        admission::check_tiered(&seen.image, config.is_of_earlier_release)?;
     }
     let formatted = state.log.bootstrap_records()?.unwrap_or_default();
     admission::check_levels(&seen.image, &formatted)?;

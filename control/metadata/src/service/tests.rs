@@ -66,6 +66,7 @@ fn config(dir: &Path, port_count: usize, snapshot_bytes: u64) -> ServiceConfig {
         network: None,
         session: Arc::default(),
         metrics: Arc::default(),
+        is_of_earlier_release: false,
         first_records: Vec::new(),
     }
 }
