@@ -4,7 +4,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use bytes::BytesMut;
 use reactor::{Socket, timeout};
-use rustls::pki_types::CertificateDer;
+use rustls::pki_types::{CertificateDer, Der};
 use rustls::server::{NoServerSessionStorage, WebPkiClientVerifier};
 use rustls::{RootCertStore, ServerConfig, ServerConnection};
 use types::Principal;
@@ -14,7 +14,7 @@ use super::offer::Offer;
 use super::principal_rules::PrincipalRules;
 use super::provider::{Identity, ReactorClock, TlsConfigError, provider};
 use super::stream::TlsStream;
-use super::subject::subject;
+use super::subject::{may_issue, subject};
 use super::verifier::ClientVerifier;
 
 /// Java refuses handshake messages above 32 KiB. With more names of authorities than fit, a listener sends none.
@@ -114,11 +114,12 @@ fn server_config(
         .with_protocol_versions(&offer.versions)?;
     let verifier = |trusted: &[CertificateDer<'static>], is_required: bool| {
         // Clients with several keys choose by the names of the authorities, which the verifier sends.
-        let roots = roots(trusted)?;
-        let names_bytes: usize = roots.subjects().iter().map(|name| name.as_ref().len() + 2).sum();
-        let mut issued = WebPkiClientVerifier::builder_with_provider(roots, provider);
-        if names_bytes > AUTHORITY_NAMES_BYTES_MAX {
-            issued = issued.clear_root_hint_subjects();
+        let names = anchors(trusted)?.subjects();
+        let names_bytes: usize = names.iter().map(|name| name.as_ref().len() + 2).sum();
+        let mut issued =
+            WebPkiClientVerifier::builder_with_provider(roots(trusted)?, provider).clear_root_hint_subjects();
+        if names_bytes <= AUTHORITY_NAMES_BYTES_MAX {
+            issued = issued.add_root_hint_subjects(names);
         }
         if !is_required {
             issued = issued.allow_unauthenticated();
@@ -141,7 +142,22 @@ fn server_config(
     Ok(config)
 }
 
+/// The authorities among the trusted certificates. rustls takes every root for one, so a trusted client could certify
+/// any name with its own key.
 pub(super) fn roots(trusted: &[CertificateDer<'static>]) -> Result<Arc<RootCertStore>, TlsConfigError> {
+    let mut roots = anchors(trusted)?;
+    for (root, certificate) in roots.roots.iter_mut().zip(trusted) {
+        // Emptied, not removed: a truststore may have no authority, and rustls builds no verifier without a root.
+        if !may_issue(certificate) {
+            root.subject = Der::from_slice(&[]);
+            root.subject_public_key_info = Der::from_slice(&[]);
+        }
+    }
+    Ok(Arc::new(roots))
+}
+
+/// One entry for each certificate, in order.
+fn anchors(trusted: &[CertificateDer<'static>]) -> Result<RootCertStore, TlsConfigError> {
     let mut roots = RootCertStore::empty();
     for certificate in trusted {
         roots.add(certificate.clone())?;
@@ -149,5 +165,5 @@ pub(super) fn roots(trusted: &[CertificateDer<'static>]) -> Result<Arc<RootCertS
     if roots.is_empty() {
         return Err(TlsConfigError::NoTrust);
     }
-    Ok(Arc::new(roots))
+    Ok(roots)
 }

@@ -1,11 +1,11 @@
-//! What the broker reads in a certificate: the name of its owner, and when it expires.
+//! What the broker reads in a certificate: the name of its owner, when it expires, and whether it may issue others.
 
 use std::fmt::Write;
 
 use rustls::pki_types::CertificateDer;
 use x509_parser::asn1_rs::{Any, Tag, ToDer};
 use x509_parser::prelude::{FromDer, X509Certificate};
-use x509_parser::x509::X509Name;
+use x509_parser::x509::{X509Name, X509Version};
 
 use super::store::StoreError;
 
@@ -18,6 +18,20 @@ pub fn subject(certificate: &CertificateDer<'_>) -> Result<String, StoreError> {
 /// The end of its validity, in milliseconds since 1970.
 pub fn expires_ms(certificate: &CertificateDer<'_>) -> Result<i64, StoreError> {
     Ok(parse(certificate)?.validity().not_after.timestamp() * 1000)
+}
+
+/// Whether a trusted certificate is an authority. Version 1 has no field for that, and `keytool` makes self-signed
+/// authorities without it.
+pub(super) fn may_issue(certificate: &CertificateDer<'_>) -> bool {
+    let Ok(certificate) = parse(certificate) else {
+        return false;
+    };
+    let is_self_issued = certificate.subject().as_raw() == certificate.issuer().as_raw();
+    match certificate.basic_constraints() {
+        Ok(Some(constraints)) => constraints.value.ca,
+        Ok(None) => is_self_issued || certificate.version() == X509Version::V1,
+        Err(_) => false,
+    }
 }
 
 pub(super) fn parse<'a>(certificate: &'a CertificateDer<'_>) -> Result<X509Certificate<'a>, StoreError> {

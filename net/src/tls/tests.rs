@@ -378,6 +378,36 @@ fn certificates_of_version_1_are_checked_like_others() {
     }
 }
 
+/// Breaks in production: a client whose own certificate is in the truststore logs in under any name.
+#[test]
+fn a_trusted_client_is_no_authority() {
+    simulated(async {
+        let (ours, offer) = (Authority::new("ca"), Offer::default());
+        let key = KeyPair::generate_for(&PKCS_ED25519).expect("a key");
+        let mut params = CertificateParams::default();
+        params.is_ca = IsCa::ExplicitNoCa;
+        let self_signed = Identity {
+            chain: vec![params.self_signed(&key).expect("a certificate").der().clone()],
+            key: PrivateKeyDer::try_from(key.serialize_der()).expect("a key"),
+        };
+        for holder in [self_signed, ours.identity("holder")] {
+            let key = KeyPair::try_from(&holder.key).expect("a key");
+            let impostor = Authority {
+                certificate: holder.chain[0].clone(),
+                issuer: Issuer::new(CertificateParams::default(), key),
+            };
+            let server = || ours.server(&ClientAuth::Required(impostor.trust()), &offer);
+            let own = ours.client(Some(holder), &offer);
+            let [_, served] = meet(server(), &own, "localhost").await;
+            assert!(served.is_ok());
+            let issued = ours.client(Some(impostor.old_identity("admin", 4000)), &offer);
+            let [_, served] = meet(server(), &issued, "localhost").await;
+            let said = refusal(served).to_string();
+            assert!(said.contains("UnknownIssuer"), "{said}");
+        }
+    });
+}
+
 /// Breaks in production: nobody finds out why a client without TLS cannot connect.
 #[test]
 fn plain_bytes_on_a_tls_port_are_named() {
