@@ -50,6 +50,8 @@ pub fn lines(
             .flat_map(|of| &of.attributes)
             .filter_map(label)
             .collect();
+        // Each point copies them, also those that one of its own labels replaces.
+        let common_bytes: usize = common.iter().map(|(key, value)| key.len() + value.len()).sum();
         let metrics = of_resource.scope_metrics.iter().flat_map(|scope| &scope.metrics);
         for metric in metrics.filter(|metric| wanted.includes(&metric.name)) {
             let name = identifier(metric.name.strip_prefix(KAFKA_PREFIX).unwrap_or(&metric.name));
@@ -74,7 +76,7 @@ pub fn lines(
                     .map(|(key, value)| format!("{key}=\"{value}\""))
                     .collect();
                 let key = format!("{PREFIX}{name}{{{}}}", labels.join(","));
-                bytes += key.len();
+                bytes += key.len().max(common_bytes);
                 if bytes > CLIENT_BYTES_MAX {
                     return Err(ErrorCode::TelemetryTooLarge);
                 }
@@ -114,7 +116,9 @@ fn escaped(value: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::super::otlp::{AnyValue, Metric, NumberDataPoint, Points, ResourceMetrics, ScopeMetrics};
+    use super::super::otlp::{
+        AnyValue, Metric, NumberDataPoint, Points, Resource, ResourceMetrics, ScopeMetrics,
+    };
     use super::*;
 
     fn gauge(name: &str, attributes: &[(&str, &str)], point_count: usize) -> Metric {
@@ -176,6 +180,25 @@ mod tests {
         ];
         let expected = r#"kafka_client_a_b__{client_id="a\"b",to_pic="\"} 1 up\\"} 1.5"#;
         assert_eq!(page(Codec::None, &encoded(metrics)), Ok(format!("{expected}\n")));
+    }
+
+    /// Breaks in production: one push makes a shard copy gigabytes.
+    #[test]
+    fn replaced_attributes_count_for_the_size() {
+        let attributes = vec![KeyValue {
+            key: "client_id".to_owned(),
+            value: Some(AnyValue {
+                string_value: Some("a".repeat(10_000)),
+                int_value: None,
+            }),
+        }];
+        let metrics = vec![gauge("org.apache.kafka.a", &[], 1_000)];
+        let resource_metrics = vec![ResourceMetrics {
+            resource: Some(Resource { attributes }),
+            scope_metrics: vec![ScopeMetrics { metrics }],
+        }];
+        let pushed = MetricsData { resource_metrics }.encode_to_vec();
+        assert_eq!(page(Codec::None, &pushed), Err(ErrorCode::TelemetryTooLarge));
     }
 
     /// Breaks in production: a small push fills the memory.
