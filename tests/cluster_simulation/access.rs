@@ -172,9 +172,13 @@ impl Access {
         answer.ok()
     }
 
-    /// Fetches metadata. `None` if the broker does not answer or does not know the topic.
     async fn topic(&self) -> Option<MetadataResponseTopic> {
-        let name = TopicName(StrBytes::from_static_str(TOPIC));
+        self.topic_named(TOPIC).await
+    }
+
+    /// Fetches metadata. `None` if the broker does not answer or does not know the topic.
+    pub async fn topic_named(&self, name: &'static str) -> Option<MetadataResponseTopic> {
+        let name = TopicName(StrBytes::from_static_str(name));
         let request = MetadataRequest::default()
             .with_topics(Some(vec![MetadataRequestTopic::default().with_name(Some(name))]))
             .with_allow_auto_topic_creation(false);

@@ -23,6 +23,8 @@ pub const STEADY: &str = "a resumed broker deposes no controller";
 pub const DEPOSED_LEADER: &str = "an isolated leader stops before the next one starts";
 /// Leaders continue to serve while the store rejects writes.
 pub const SERVES: &str = "leaders serve while the store is full";
+/// A broker stops, starts, follows the metadata and deletes topics, although another program takes every free block of its disk.
+pub const FULL_DISK: &str = "a broker on a full disk starts and deletes";
 /// Within ten seconds after the last fault ends, every partition accepts writes.
 pub const LIVENESS: &str = "every partition has a leader within ten seconds";
 /// A transaction is visible in all its partitions or in none, as its producer was told.

@@ -10,6 +10,7 @@ mod cluster;
 mod faults;
 mod first_requests;
 mod flapping;
+mod full_disk;
 mod full_store;
 mod groups;
 mod invariants;
@@ -44,7 +45,7 @@ use reactor::sim::seeds;
 use crate::scenario::Entry;
 
 /// The last one takes the most time.
-static SCENARIOS: [Entry; 11] = [
+static SCENARIOS: [Entry; 12] = [
     Entry::of::<first_requests::FirstRequests>(),
     Entry::of::<late_fetch::LateFetch>(),
     Entry::of::<suspension::Suspension>(),
@@ -55,6 +56,7 @@ static SCENARIOS: [Entry; 11] = [
     Entry::of::<groups::Groups>(),
     Entry::of::<shares::Shares>(),
     Entry::of::<full_store::FullStore>(),
+    Entry::of::<full_disk::FullDisk>(),
     Entry::of::<faults::Faults>(),
 ];
 

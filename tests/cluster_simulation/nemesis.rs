@@ -35,9 +35,13 @@ pub enum Kind {
     LeasesRevoked,
     /// The store answers late, loses calls, or executes them without an answer. It also compacts its history.
     StoreFaults,
+    /// Another program takes all free blocks of a disk.
+    FullDisk,
 }
 
 impl Kind {
+    /// The kinds from which a seed chooses. [`Kind::FullDisk`] has a scenario of its own: another entry here would give every seed
+    /// another meaning.
     pub const ALL: &[Kind] = &[
         Kind::Kill,
         Kind::KillAll,
@@ -105,6 +109,7 @@ impl Kind {
             Kind::StorePartition => "store-partition",
             Kind::LeasesRevoked => "leases-revoked",
             Kind::StoreFaults => "store-faults",
+            Kind::FullDisk => "full-disk",
         }
     }
 }
@@ -125,6 +130,7 @@ enum Cure {
     Unblock(usize, usize),
     FastLink(usize, usize),
     GoodDisk(usize),
+    FreeDisk(usize),
     StoreBack,
     StoreReached(usize),
     StoreWell,
@@ -198,6 +204,7 @@ impl Nemesis {
         for index in 0..cluster.brokers.len() {
             let host = cluster.brokers[index].host;
             cluster.world.set_faults(host, Faults::default());
+            cluster.world.disk(host).unfill();
             cluster.world.halt_after(host, Halt::Kill, u64::MAX / 2);
             if let Some(process) = cluster.brokers[index].process {
                 cluster.world.resume(process);
@@ -290,6 +297,10 @@ impl Nemesis {
                 cluster.world.set_faults(host, faults);
                 self.later(now, 1_000, Cure::GoodDisk(index));
             }
+            Kind::FullDisk => {
+                cluster.world.disk(host).fill();
+                self.later(now, 4_000, Cure::FreeDisk(index));
+            }
             Kind::SlowProcessor => {
                 let ms = 1 + self.chance.below(500);
                 cluster.world.stall(host, Duration::from_millis(ms));
@@ -336,6 +347,7 @@ impl Nemesis {
             }
             Cure::FastLink(a, b) => cluster.world.set_link(host(a), host(b), None),
             Cure::GoodDisk(index) => cluster.world.set_faults(host(index), Faults::default()),
+            Cure::FreeDisk(index) => cluster.world.disk(host(index)).unfill(),
             Cure::StoreBack => cluster.at_store(|store| store.set_available(true)),
             Cure::StoreReached(index) => {
                 let id = index as i32 + 1;
