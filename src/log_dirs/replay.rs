@@ -113,9 +113,12 @@ async fn resume_when_room(set: Arc<LogDirs>, index: DirIndex) {
         let shared = set.clone();
         let resumed = reactor::background(move || {
             let dir = shared.get(index);
-            dir.replay().resume(dir.path())
+            (dir.replay().resume(dir.path()), reactor::disk::space(dir.path()))
         });
-        match resumed.await {
+        let (resumed, space) = resumed.await;
+        // The last measurement may be from before the disk filled up again. Compared with that, no later one shows a gain.
+        free_before = space.map_or(free_before, |space| space.free);
+        match resumed {
             Ok(replayed) => return report(&replayed),
             Err(JournalError::NoRoom(_)) => {}
             // The broker is running, and may be short of descriptors.
