@@ -33,7 +33,10 @@ def fill(path, leave):
 
 def fill_completely(path):
     """Takes the last block, as another program would."""
-    ballast = fill(path, 4 << 20)
+    return take_the_rest(fill(path, 4 << 20))
+
+
+def take_the_rest(ballast):
     with open(ballast, "ab", buffering=0) as file:
         for size in [1 << 16, 1 << 10]:
             with contextlib.suppress(OSError):
@@ -73,7 +76,8 @@ def crash_on_a_full_disk(t, broker, small):
     before = len(broker.output())
     broker.start()
     t.note(f"the replay {'waits' if 'partitions are offline until' in broker.output(before) else 'needs no space'}")
-    broker.restart()  # must keep the journal
+    assert broker.stop() == 0, broker.tail()  # must keep the journal
+    broker.start()
     assert metric(broker, "offline_log_directories") == 0
     delete_topic(broker, doomed)
     wait_until(lambda: not list(broker.data_dir.glob("ddd*")), "the removal of the deleted partitions")
@@ -120,6 +124,22 @@ def full_follower(t, cluster, small):
             only_the_full_directory_falls_behind(8)
             delete_topic(cluster[1], "t")
             wait_until(lambda: free_bytes(small.mount) > 30 << 20, "the space of the deleted topic")
+
+
+def full_member(cluster, small):
+    """Broker 2 has its metadata on the small disk. Broker 1 is the only voter."""
+    cluster.create_topic("last", 1, 2)
+    with Wire(cluster[cluster.leader_of("last")].address) as wire:
+        write(wire, "last", 0, batch([record(b"x" * 500_000)]))
+    wait_until((small.mount / "data" / "last-0").exists, "the directory of the replica")
+    ballast = fill_completely(small.mount)
+    assert cluster[2].stop() == 0, cluster[2].tail()
+    cluster[1].restart()  # begins an epoch, which broker 2 has to store
+    take_the_rest(ballast)
+    cluster[2].start()
+    take_the_rest(ballast)
+    delete_topic(cluster[1], "last")
+    wait_until(lambda: not list(small.mount.glob("data/last-0*")), "the removal of the deleted partition")
 
 
 def is_refused(broker, topic):
@@ -246,6 +266,19 @@ def run(t):
             cluster[2].settings["log.dirs"] = f"{cluster[2].home / 'large'},{small.mount / 'data'}"
             cluster.start()
             full_follower(t, cluster, small)
+        for node in cluster.nodes:
+            node.kill()
+
+        # A single voter cannot lose an election, and starts sooner with the default timeouts.
+        settings = {name: value for name, value in settings.items() if not name.startswith("controller.quorum.")}
+        cluster = Cluster("quorum", nodes=2, voters=1, settings=settings)
+        t.keep(*cluster.nodes)
+        with t.case("a broker whose metadata is on a disk without a free block stops, starts, follows a new controller and deletes"):
+            small = SmallDisk(cluster[2].home, DISK_MIB)
+            disks.append((cluster[2], small))
+            cluster[2].settings["log.dirs"] = str(small.mount / "data")
+            cluster.start()
+            full_member(cluster, small)
     finally:
         for broker, small in disks:
             broker.kill()
