@@ -36,10 +36,11 @@ impl From<io::ErrorKind> for LostConnection {
 }
 
 /// Receives one frame and no byte after it, so that another reader can go on. A long frame takes its memory from
-/// `room`, until the reservation is dropped.
+/// `room` as its bytes arrive, until the reservation is dropped. It never waits for memory: frames that are half
+/// received would wait for each other.
 ///
 /// # Errors
-/// `UnexpectedEof` if the peer has ended its side.
+/// `UnexpectedEof` if the peer has ended its side, and `OutOfMemory` if `room` is used up.
 pub async fn receive_single(
     transport: &Transport,
     frame_bytes_max: usize,
@@ -47,17 +48,32 @@ pub async fn receive_single(
 ) -> Result<(BytesMut, Option<Reservation>), LostConnection> {
     let mut received = BytesMut::new();
     transport.recv_exact(&mut received, 4).await?;
-    let rest = missing_bytes(&received, frame_bytes_max)?.unwrap_or(0);
-    let reserved = match room {
-        Some(room) if rest > FREE_BYTES_MAX => Some(room.reserve(rest).await),
-        _ => None,
-    };
-    transport.recv_exact(&mut received, rest).await?;
+    let size = missing_bytes(&received, frame_bytes_max)?.unwrap_or(0);
+    let mut reserved: Option<Reservation> = None;
+    for arrived in (0..size).step_by(FREE_BYTES_MAX) {
+        let bytes = (size - arrived).min(FREE_BYTES_MAX);
+        transport.recv_exact(&mut received, bytes).await?;
+        let Some(room) = room.filter(|_| arrived > 0) else {
+            continue;
+        };
+        let more = match size <= OVERTAKING_BYTES_MAX {
+            true => room.try_overtake(bytes),
+            false => room.try_reserve(bytes),
+        };
+        let more = more.ok_or(io::ErrorKind::OutOfMemory)?;
+        match &mut reserved {
+            Some(reserved) => reserved.merge(more),
+            none => *none = Some(more),
+        }
+    }
     Ok((received.split_off(4), reserved))
 }
 
-/// A frame up to this size needs no reservation: its connection takes more memory.
-pub const FREE_BYTES_MAX: usize = 4 * 1024;
+/// The first bytes of a frame need no reservation, and the others are reserved in steps of this size. Passwords and most
+/// tokens fit.
+const FREE_BYTES_MAX: usize = 8 * 1024;
+/// A frame up to this size may take the part that a budget keeps. The largest tickets of Kerberos fit.
+const OVERTAKING_BYTES_MAX: usize = 64 * 1024;
 
 pub struct FrameReceiver {
     transport: Transport,

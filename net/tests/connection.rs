@@ -14,6 +14,7 @@ use kafka_protocol::messages::{
 use net::client::{Client, ClientError, ClientOptions};
 use net::connection::{Conduct, Connections, Drained, Limits, Order, Reply, Request, Service, Wait};
 use net::fetch::{FetchPartitionResponse, FetchResponse, FetchTopicResponse};
+use net::frame_receiver::{LostConnection, receive_single};
 use net::listener::Listener;
 use net::message::{decode_request, encode_response};
 use net::messages::{ApiVersionsRequest, ApiVersionsResponse};
@@ -517,6 +518,34 @@ fn clients_with_halves_do_not_stop_the_others() {
         until(|| broker.connections.len() == 1).await;
         drop(client);
         broker.settled().await;
+    });
+}
+
+#[test]
+fn a_login_reserves_only_bytes_that_have_arrived_and_never_waits_for_memory() {
+    // Forty clients that had sent four bytes each kept all others from logging in.
+    on_each_backend(async || {
+        let listening = Listener::bind(SocketAddr::from(([127, 0, 0, 1], 0))).unwrap();
+        let room = Budget::keeping(256 << 10, 128 << 10);
+        let begin = async |announced: i32, sent: usize| {
+            let client = Transport::connect(listening.local_addr()).await.unwrap();
+            let server = listening.accept().await.unwrap().accept().await.unwrap();
+            let room = room.clone();
+            let received = reactor::spawn(async move {
+                let received = receive_single(&server, 1 << 20, Some(&room)).await;
+                received.map(|(frame, _)| frame.len())
+            });
+            let bytes = [&announced.to_be_bytes()[..], &vec![0; sent]].concat();
+            client.send(vec![SendChunk::Bytes(bytes.into())]).await.unwrap();
+            (client, received)
+        };
+        let _silent = begin(500_000, 0).await;
+        assert_eq!(begin(100_000, 100_000).await.1.await, Ok(100_000));
+        let _half = begin(500_000, 136 << 10).await;
+        until(|| room.available() == 128 << 10).await;
+        let no_memory = LostConnection::Io(std::io::ErrorKind::OutOfMemory);
+        assert_eq!(begin(100_000, 20_000).await.1.await, Err(no_memory));
+        assert_eq!(begin(60_000, 60_000).await.1.await, Ok(60_000));
     });
 }
 

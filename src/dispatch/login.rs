@@ -337,6 +337,7 @@ impl From<LostConnection> for Failure {
     fn from(lost: LostConnection) -> Failure {
         match lost {
             LostConnection::Io(std::io::ErrorKind::UnexpectedEof) => Failure::Lost(CloseReason::PeerClosed),
+            LostConnection::Io(std::io::ErrorKind::OutOfMemory) => Failure::Lost(CloseReason::NoMemory),
             LostConnection::Io(kind) => Failure::Lost(CloseReason::Io(kind)),
             other => Failure::rejected(format!("before the login: {other}")),
         }

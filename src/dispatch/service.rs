@@ -51,7 +51,7 @@ pub fn connect_clients(shard: &Rc<Shard>) -> Box<dyn Clients> {
     );
     let dispatch = Dispatch {
         shard: Rc::downgrade(shard),
-        login_room: Budget::new(login::ROOM_BYTES),
+        login_room: Budget::keeping(login::ROOM_BYTES, login::ROOM_BYTES / 2),
     };
     shard
         .metrics
