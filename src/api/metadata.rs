@@ -35,12 +35,12 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
         // Version 0 has no null list: an empty list means all topics.
         None => Asked::All,
         Some(topics) if topics.is_empty() && version == 0 => Asked::All,
-        Some(topics) => Asked::Some(
-            topics
-                .iter()
-                .map(|topic| (topic.name.clone(), topic.topic_id))
-                .collect(),
-        ),
+        Some(topics) => {
+            // Each topic once, as in Kafka. A short request could otherwise repeat a large topic until the memory is full.
+            let mut seen = HashSet::new();
+            let named = topics.iter().map(|topic| (topic.name.clone(), topic.topic_id));
+            Asked::Some(named.filter(|topic| seen.insert(topic.clone())).collect())
+        }
     };
     let may_create = version < 4 || request.allow_auto_topic_creation;
     let mut topics = match asked {

@@ -491,6 +491,11 @@ def slowness(h):
         for reader in readers:
             reader.close()
 
+    with h.case("Metadata that repeats a topic describes it once"):
+        with h.connect() as connection:
+            once = connection.call(wire.METADATA, 1, wire.metadata_body("hostile"))
+            assert connection.call(wire.METADATA, 1, wire.metadata_body(*["hostile"] * 10_000)) == once
+
     with h.case("thousands of requests without reading an answer"):
         sent, connection = 0, h.connect(timeout=3, receive_buffer=4096)
         one = request(wire.METADATA, 1, 0, wire.metadata_body("hostile"))
