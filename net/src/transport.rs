@@ -103,6 +103,10 @@ impl Transport {
         }
     }
 
+    pub(crate) fn is_encrypted(&self) -> bool {
+        matches!(self.0, Layer::Tls(_))
+    }
+
     /// The client of an accepted connection, as far as the layer knows it.
     pub fn principal(&self) -> Principal {
         match &self.0 {

@@ -521,6 +521,126 @@ fn clients_with_halves_do_not_stop_the_others() {
     });
 }
 
+fn long_produce(record: u8, size_bytes: usize) -> ProduceRequest {
+    let mut long = produce(-1, record);
+    long.topics[0].partitions[0].records = Some(BytesMut::from(&vec![record; size_bytes][..]));
+    long
+}
+
+#[test]
+fn a_stalled_disk_holds_producers_back_and_counts_the_requests_of_those_that_left() {
+    // Producers were disconnected and came back. Their old requests stayed in memory, but no longer counted.
+    on_each_backend(async || {
+        let limits = Limits {
+            memory_wait_max: Duration::from_millis(500),
+            ..Limits::default()
+        };
+        let broker = Broker::start_with(limits, Budget::keeping(1 << 20, 256 << 10));
+        *broker.toy.hold_until.borrow_mut() = usize::MAX;
+        let gone = broker.client().await;
+        let _unanswered = gone.send_produce(long_produce(0, 200_000)).await.unwrap();
+        until(|| broker.toy.log.borrow().len() == 1).await;
+        let (_, id) = broker.connections.longest_idle("").unwrap();
+        broker.connections.displace(id).await;
+        assert!(broker.connections.memory_bytes().0 > 200_000);
+
+        let mut producers = Vec::new();
+        for record in 1..=10 {
+            let client = broker.client().await;
+            producers.push(reactor::spawn(async move {
+                let pending = client.send_produce(long_produce(record, 200_000)).await;
+                pending.unwrap().unwrap().answer().await.is_ok()
+            }));
+        }
+        until(|| broker.budget.has_waiters()).await;
+        reactor::sleep(3 * limits.memory_wait_max).await;
+        assert!(broker.toy.log.borrow().len() <= 5);
+        broker.client().await.call(&metadata_request(1)).await.unwrap();
+
+        *broker.toy.hold_until.borrow_mut() = 0;
+        broker.toy.arrived.notify_waiters();
+        for producer in producers {
+            assert!(producer.await);
+        }
+        assert_eq!(broker.closed("no_memory"), 0);
+        broker.settled().await;
+        assert_eq!(broker.connections.memory_bytes(), (0, 0));
+    });
+}
+
+#[test]
+fn half_read_requests_that_fill_the_memory_all_finish() {
+    // They waited for each other, until the broker closed some of these healthy connections.
+    on_each_backend(async || {
+        let limits = Limits {
+            memory_wait_max: Duration::from_secs(3600),
+            ..Limits::default()
+        };
+        let broker = Broker::start_with(limits, Budget::keeping(1 << 20, 256 << 10));
+        let header = net::header::RequestHeader {
+            api_key: 0,
+            api_version: 7,
+            correlation_id: 1,
+            client_id: "".into(),
+        };
+        let pieces = long_produce(1, 250_000).to_pieces(7, &header);
+        let request = SendChunk::gather(&pieces).await.unwrap().freeze();
+        let mut sockets = Vec::new();
+        for _ in 0..20 {
+            let socket = Transport::connect(broker.address).await.unwrap();
+            let first = vec![SendChunk::Bytes(request.slice(..38_000))];
+            socket.send(first).await.unwrap();
+            sockets.push(socket);
+        }
+        until(|| broker.connections.memory_bytes().0 == 20 * 38_000).await;
+        for socket in &sockets {
+            let (socket, rest) = (socket.clone(), vec![SendChunk::Bytes(request.slice(38_000..))]);
+            reactor::spawn(async move { socket.send(rest).await.unwrap() }).detach();
+        }
+        until(|| broker.toy.log.borrow().len() == 20).await;
+        drop(sockets);
+        broker.settled().await;
+        assert_eq!(broker.connections.memory_bytes(), (0, 0));
+    });
+}
+
+#[test]
+fn answers_that_nobody_reads_have_a_common_limit() {
+    // Each connection had its own limit, so a hundred of them took a hundred times as much.
+    const ANSWER_BYTES: usize = 32_000;
+    on_each_backend(async || {
+        let limits = Limits {
+            work_bytes_max: 1 << 20,
+            memory_wait_max: Duration::from_millis(100),
+            ..Limits::default()
+        };
+        let broker = Broker::start(limits, 1 << 20);
+        let bystander = broker.client().await;
+        let mut request = BytesMut::from(&[0, 0, 0, 21, 0, 3, 0, 2, 0, 0, 0, 1, 0xff, 0xff][..]);
+        request.extend_from_slice(&[0, 0, 0, 1, 0, 5]);
+        request.extend_from_slice(ANSWER_BYTES.to_string().as_bytes());
+        let requests = Bytes::from(request.repeat(1000));
+        let mut greedy = Vec::new();
+        for _ in 0..3 {
+            let socket = Transport::connect(broker.address).await.unwrap();
+            socket
+                .send(vec![SendChunk::Bytes(requests.clone())])
+                .await
+                .unwrap();
+            greedy.push(socket);
+        }
+        until(|| {
+            assert!(broker.connections.memory_bytes().1 < limits.work_bytes_max + 2 * ANSWER_BYTES);
+            broker.closed("no_memory") == 3
+        })
+        .await;
+        bystander.call(&metadata_request(1)).await.unwrap();
+        drop((bystander, greedy));
+        broker.settled().await;
+        assert_eq!(broker.connections.memory_bytes(), (0, 0));
+    });
+}
+
 #[test]
 fn a_login_reserves_only_bytes_that_have_arrived_and_never_waits_for_memory() {
     // Forty clients that had sent four bytes each kept all others from logging in.

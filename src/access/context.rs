@@ -264,6 +264,7 @@ pub mod tests {
             client_id: RefCell::default(),
             client_software: RefCell::default(),
             throttle: Default::default(),
+            memory: Default::default(),
             session: Default::default(),
             member_proof: Default::default(),
         })

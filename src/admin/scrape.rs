@@ -296,6 +296,30 @@ fn connections(shard: &Shard, out: &mut Snapshot) {
         &[],
         counters.requests_in_flight.get() as f64,
     );
+    let (name, plan) = (shard.id().0.to_string(), &shard.node.memory);
+    let (request_bytes, work_bytes) = connections.memory_bytes();
+    for (used_for, bytes, bytes_max) in [
+        (
+            "requests",
+            request_bytes,
+            plan.request_bytes + 2 * plan.kept_request_bytes,
+        ),
+        ("responses", work_bytes, plan.work_bytes),
+    ] {
+        let labels = [("shard", name.as_str()), ("use", used_for)];
+        out.gauge(
+            "client_memory_bytes",
+            "Memory for requests, and for responses that are being made or not sent yet.",
+            &labels,
+            bytes as f64,
+        );
+        out.gauge(
+            "client_memory_limit_bytes",
+            "Memory for requests or responses at which clients have to wait.",
+            &labels,
+            bytes_max as f64,
+        );
+    }
     for (reason, count) in counters.closed() {
         out.counter(
             "connections_closed",

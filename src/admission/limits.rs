@@ -11,10 +11,11 @@ use super::admissions::Admissions;
 use super::connection_rates::RateLimits;
 use super::quota::Limits;
 use crate::machine::descriptors;
+use crate::machine::memory_plan::MemoryPlan;
 
 /// Sets the limits. Needs a reactor. Hosts with their own limit may be names; those limits apply once the
 /// names are resolved.
-pub fn apply_config(admissions: &Arc<Admissions>, dynamic: &BrokerDynamic) {
+pub fn apply_config(admissions: &Arc<Admissions>, memory: &MemoryPlan, dynamic: &BrokerDynamic) {
     let mut by_ip = BTreeMap::new();
     let mut names = Vec::new();
     for (host, count) in &dynamic.connection_count_by_host {
@@ -25,7 +26,9 @@ pub fn apply_config(admissions: &Arc<Admissions>, dynamic: &BrokerDynamic) {
     }
     let limits = Limits {
         // The logs need descriptors, too.
-        connections: dynamic.connection_count.min(descriptors::connections_max()),
+        connections: memory
+            .connection_count(dynamic)
+            .min(descriptors::connections_max()),
         connections_per_ip: dynamic.connection_count_per_ip,
         connections_by_ip: by_ip,
         creation_rate: dynamic.connection_creation_rate,

@@ -8,6 +8,7 @@ use kafka_protocol::messages::describe_configs_response::{
     DescribeConfigsResourceResult, DescribeConfigsResult, DescribeConfigsSynonym,
 };
 use kafka_protocol::messages::{DescribeConfigsRequest, DescribeConfigsResponse};
+use kafka_protocol::protocol::StrBytes;
 use metadata::image::{ClusterImage, ConfigResource, ResourceKind};
 use types::{AclOperation, ErrorCode, ResourceType};
 
@@ -30,6 +31,7 @@ pub static API: Api = Api::new(32, "DescribeConfigs", (1, 4), |shard, call| {
 async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
     let request: DescribeConfigsRequest = call.decode()?;
     let image = shard.image();
+    let mut left_bytes = shard.node.memory.work_bytes;
     let results = request.resources.iter().map(|resource| {
         let answer = DescribeConfigsResult::default()
             .with_resource_type(resource.resource_type)
@@ -37,6 +39,13 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
         let permitted = config_permission::authorize(&call, resource.resource_type, &resource.resource_name);
         if let Err(code) = permitted {
             return answer.with_error_code(code.code());
+        }
+        if left_bytes == 0 {
+            let why =
+                "The response is too large for the memory of this broker. Describe fewer resources at once.";
+            return answer
+                .with_error_code(ErrorCode::InvalidRequest.code())
+                .with_error_message(Some(StrBytes::from_static_str(why)));
         }
         let names = asked_names(resource);
         let detail = Detail {
@@ -52,7 +61,10 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
                 .map(|rows| rows.into_iter().map(result).collect()),
         };
         match described {
-            Ok(configs) => answer.with_configs(configs),
+            Ok(configs) => {
+                left_bytes = left_bytes.saturating_sub(configs.iter().map(memory_bytes).sum());
+                answer.with_configs(configs)
+            }
             Err((code, message)) => answer
                 .with_error_code(code.code())
                 .with_error_message(Some(text(message))),
@@ -60,6 +72,13 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
     });
     let results = results.collect();
     call.reply(&DescribeConfigsResponse::default().with_results(results))
+}
+
+/// The memory of one config in a response, decoded and encoded. A name of a few bytes asks for hundreds of configs.
+fn memory_bytes(config: &DescribeConfigsResourceResult) -> usize {
+    let length = |text: &Option<StrBytes>| text.as_deref().map_or(0, str::len);
+    let of_value = size_of_val(config) + 2 * (config.name.len() + length(&config.value));
+    of_value * (1 + config.synonyms.len()) + 2 * length(&config.documentation)
 }
 
 /// `None` for all: Kafka treats an empty list of names like null.

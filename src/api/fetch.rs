@@ -1,6 +1,7 @@
 //! Fetch: sends records to consumers, by fetch session, as slices of files without copying.
 
 use net::connection::Wait;
+use std::collections::{HashMap, HashSet};
 use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,12 +18,14 @@ use uuid::Uuid;
 
 use super::Api;
 use crate::access::RequestContext;
+use crate::fetch::allowance::Allowance;
 use crate::fetch::read::{FetchBounds, PartitionRead};
 use crate::fetch::session::{
     FetchKey, FetchSpec, LastSent, Plan, PlanKind, SessionError, SessionRequest, TopicRef,
 };
 use crate::handling::locate;
 use crate::handling::read_partitions::{self, Target};
+use crate::machine::memory_plan::ENTRY_BYTES;
 use crate::quotas::delivery::Delivery;
 use crate::replication::{self, FollowerCall};
 use crate::request::{Call, Outcome, bytes_at_once};
@@ -36,6 +39,10 @@ const TOPIC_ID_SINCE: i16 = 13;
 const READ_COMMITTED: i8 = 1;
 /// Versions whose clients can also read from followers (KIP-392).
 const FROM_FOLLOWERS_SINCE: i16 = 11;
+/// Pause before a response that lacks its records because memory is short. The client asks again at once.
+const SHORTAGE_PAUSE: Duration = Duration::from_millis(50);
+/// A fetch with more partitions is searched for repeated ones: each repetition would take memory for a list of batches.
+const REPEATED_PARTITIONS_MAX: usize = 256;
 
 async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
     let (version, correlation_id) = (call.version(), call.request.header.correlation_id);
@@ -63,11 +70,13 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
     let limit = quota
         .as_ref()
         .map_or(limit, |quota| limit.min(bytes_at_once(quota)));
+    let memory = call.context.connection.memory.clone();
     let bounds = FetchBounds {
         min_bytes: request.min_bytes,
         max_bytes: u32::try_from(request.max_bytes).unwrap_or(0).min(limit),
         max_wait: Duration::from_millis(u64::try_from(request.max_wait_ms).unwrap_or(0)),
         read_committed: request.isolation_level == READ_COMMITTED,
+        prefer: Allowance::now(&shard.node.memory, &memory).prefer(),
         rack: (shard.node.config.replication.is_rack_aware && !request.rack_id.is_empty())
             .then(|| Arc::from(&*request.rack_id)),
     };
@@ -86,14 +95,21 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
             return Ok(Reply::Frame(response.into_pieces(version, correlation_id)));
         }
     };
+    // The partitions of a session were not in the request, so nobody has counted them yet.
+    let is_incremental = plan.kind == PlanKind::Incremental;
+    let _entries =
+        is_incremental.then(|| memory.charge(plan.partitions.len() * ENTRY_BYTES, API.conduct.order));
     let acls = call.context.acls();
     let targets: Vec<Target> = plan
         .partitions
         .iter()
         .map(|(key, spec)| (locate_key(&shard, &call.context, key), *spec))
         .collect();
-    let read_committed = bounds.read_committed;
+    let (read_committed, max_wait) = (bounds.read_committed, bounds.max_wait);
     let mut reads = read_partitions::read(&shard, &targets, bounds).await?;
+    if Allowance::now(&shard.node.memory, &memory).cut(&mut reads) {
+        reactor::sleep(SHORTAGE_PAUSE.min(max_wait)).await;
+    }
     if let Some(quota) = &quota {
         let bytes = reads.iter().map(|read| u64::from(read.bytes)).sum();
         if Box::pin(call.fetched(&shard, quota, bytes)).await == Delivery::Nothing {
@@ -162,13 +178,20 @@ fn session_request(version: i16, request: FetchRequest) -> SessionRequest {
         if version >= TOPIC_ID_SINCE {
             TopicRef::Id(id)
         } else {
-            TopicRef::Name(name.to_string())
+            TopicRef::Name(Arc::from(&**name))
         }
     };
-    let mut partitions = Vec::new();
+    let count: usize = request.topics.iter().map(|topic| topic.partitions.len()).sum();
+    let mut named = (count > REPEATED_PARTITIONS_MAX).then(HashMap::<TopicRef, HashSet<i32>>::new);
+    let mut partitions = Vec::with_capacity(count);
     for topic in &request.topics {
         let topic_ref = topic_ref(&topic.name, topic.topic_id);
-        partitions.extend(topic.partitions.iter().map(|partition| {
+        let mut named = named
+            .as_mut()
+            .map(|named| named.entry(topic_ref.clone()).or_default());
+        let new = topic.partitions.iter();
+        let new = new.filter(|partition| named.as_mut().is_none_or(|named| named.insert(partition.index)));
+        partitions.extend(new.map(|partition| {
             let spec = FetchSpec {
                 fetch_offset: partition.fetch_offset,
                 max_bytes: partition.partition_max_bytes,
@@ -258,8 +281,8 @@ fn push(
     read_committed: bool,
 ) {
     let (name, topic_id) = match &key.topic {
-        TopicRef::Name(name) => (StrBytes::from_string(name.clone()), Uuid::nil()),
-        TopicRef::Id(id) => (StrBytes::new(), *id),
+        TopicRef::Name(name) => (&**name, Uuid::nil()),
+        TopicRef::Id(id) => ("", *id),
     };
     let wrong_leader = matches!(
         read.code,
@@ -280,9 +303,9 @@ fn push(
         ..FetchPartitionResponse::failed(key.partition, read.code)
     };
     match response.topics.last_mut() {
-        Some(topic) if topic.name == name && topic.topic_id == topic_id => topic.partitions.push(partition),
+        Some(topic) if *topic.name == *name && topic.topic_id == topic_id => topic.partitions.push(partition),
         _ => response.topics.push(FetchTopicResponse {
-            name,
+            name: StrBytes::from_string(name.to_owned()),
             topic_id,
             partitions: vec![partition],
         }),

@@ -15,6 +15,7 @@ use uuid::Uuid;
 
 use super::Api;
 use crate::coordinators::groups;
+use crate::fetch::allowance::Allowance;
 use crate::handling::{locate, share_acknowledgements, share_version};
 use crate::request::{Call, Outcome};
 use crate::shard::Shard;
@@ -62,7 +63,10 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
         let _ended = connections::end(&shard, &key, partitions).await;
     } else {
         let partitions = wanted(&shard, &call, &request, &key, &mut reads);
+        // Records are locked once they are read, so they cannot be cut afterwards.
+        let allowed = Allowance::now(&shard.node.memory, &call.context.connection.memory).bytes();
         let limit = shard.node.config.fetch.answer_max_bytes;
+        let limit = limit.min(u32::try_from(allowed).unwrap_or(u32::MAX));
         // Acknowledgements that failed are news for the client.
         let has_news = !reads.is_empty() || acknowledged.values().any(|code| !code.is_ok());
         let max_wait_ms = if has_news { 0 } else { request.max_wait_ms };

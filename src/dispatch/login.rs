@@ -32,9 +32,6 @@ use crate::shard::Shard;
 /// has a descriptor.
 const PATIENCE: Duration = Duration::from_secs(30);
 
-/// Memory for long messages of all logins of a shard. Short ones need none of it.
-pub const ROOM_BYTES: usize = 16 * 1024 * 1024;
-
 /// Returns when the client may send requests: at once, if the listener has no logins.
 ///
 /// # Errors

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use metadata::client_quota::QuotaKey;
 use net::connection::{
-    CloseReason, Conduct, ConnectionContext, Connections, Limits, Reply, Request, Service,
+    Charge, CloseReason, Conduct, ConnectionContext, Connections, Limits, Reply, Request, Service, Wait,
 };
 use net::member_proof::MEMBER_PROOF;
 use net::sasl::Session;
@@ -21,8 +21,12 @@ use super::login;
 use crate::access::{RequestContext, WorkQuota, answer_proof};
 use crate::admission::Rejected;
 use crate::api::{Answer, Api, TABLE, api_versions, find, sasl_authenticate, sasl_handshake};
+use crate::machine::memory_plan::ENTRY_BYTES;
 use crate::request::{Call, ChargedWork, Hangup};
 use crate::shard::{Clients, Shard};
+
+/// The entries of a shorter request are not counted: they are few, and most requests are that short.
+const UNCOUNTED_BYTES_MAX: usize = 2048;
 
 /// The service that `net` calls for every request of this shard's connections.
 pub struct Dispatch {
@@ -34,7 +38,7 @@ pub struct Dispatch {
 
 /// Creates the client connections of a shard. They serve the APIs of this folder.
 pub fn connect_clients(shard: &Rc<Shard>) -> Box<dyn Clients> {
-    let requests = &shard.node.config.requests;
+    let (requests, memory) = (&shard.node.config.requests, &shard.node.memory);
     let limits = Limits {
         request_bytes_max: requests.request_max_bytes as usize,
         in_flight_max: requests.connection_inflight_count as usize,
@@ -42,16 +46,15 @@ pub fn connect_clients(shard: &Rc<Shard>) -> Box<dyn Clients> {
         idle_max: requests
             .connection_idle_ms
             .map_or(Duration::MAX, Duration::from_millis),
+        held_back_bytes_max: memory.held_back_bytes,
+        work_bytes_max: memory.work_bytes,
         ..Limits::default()
     };
-    let memory_bytes = usize::try_from(requests.memory_bytes).unwrap_or(usize::MAX);
-    let budget = Budget::keeping(
-        memory_bytes,
-        kept_for_small_requests(memory_bytes, limits.request_bytes_max),
-    );
+    let kept_bytes = memory.kept_request_bytes;
+    let budget = Budget::keeping(memory.request_bytes + kept_bytes, kept_bytes);
     let dispatch = Dispatch {
         shard: Rc::downgrade(shard),
-        login_room: Budget::keeping(login::ROOM_BYTES, login::ROOM_BYTES / 2),
+        login_room: Budget::keeping(memory.login_bytes, memory.login_bytes / 2),
     };
     shard
         .metrics
@@ -64,11 +67,6 @@ pub fn connect_clients(shard: &Rc<Shard>) -> Box<dyn Clients> {
         id,
         shard_count,
     ))
-}
-
-/// Memory reserved for small requests: an eighth (a guess), as long as the largest request fits in the rest.
-fn kept_for_small_requests(memory_bytes: usize, request_bytes_max: usize) -> usize {
-    (memory_bytes / 8).min(memory_bytes.saturating_sub(request_bytes_max))
 }
 
 impl Service for Dispatch {
@@ -124,6 +122,7 @@ struct Begun {
     version: i16,
     received: Instant,
     answer: Answer,
+    _entries: Option<Charge>,
 }
 
 impl Dispatch {
@@ -165,6 +164,7 @@ impl Dispatch {
                 Reply::refuse(not_served(key, version))
             });
         };
+        let entries = charge_entries(&shard, api, &request)?;
         let mut context = RequestContext::new(&request, api.permissions(), shard.permissions.clone());
         let charged = if shard.quotas.limits(QuotaKey::RequestPercentage) && !api.is_of_cluster() {
             ChargedWork::of(&shard, &context, &request.header.client_id)
@@ -183,8 +183,32 @@ impl Dispatch {
             version,
             received,
             answer,
+            _entries: entries,
         })
     }
+}
+
+/// Counts the memory that the handler will need. An entry of a few bytes takes a hundred times as much there.
+fn charge_entries(shard: &Shard, api: &Api, request: &Request) -> Result<Option<Charge>, Reply> {
+    if request.body.len() <= UNCOUNTED_BYTES_MAX {
+        return Ok(None);
+    }
+    let count = net::shape::count_elements(api.key, request.header.api_version, &request.body);
+    let count_max = shard.node.memory.entry_count_max();
+    if count > count_max {
+        return Err(Reply::refuse(format!(
+            "{} with {count} entries: the memory of this broker allows {count_max}",
+            api.name
+        )));
+    }
+    // A request that waits for other clients outlives its connection, perhaps for weeks. Nobody could free its charge.
+    let is_charged = api.conduct.wait != Wait::ForOthers;
+    Ok(is_charged.then(|| {
+        request
+            .connection
+            .memory
+            .charge(count * ENTRY_BYTES, api.conduct.order)
+    }))
 }
 
 impl Begun {

@@ -1,4 +1,5 @@
 //! Fetches: their sessions, and the read of one partition.
 
+pub mod allowance;
 pub mod read;
 pub mod session;

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use engine::log::{AbortedTransaction, Absent, ReadError, ReadFrom, ReadSlice};
+use engine::log::{AbortedTransaction, Absent, Prefer, ReadError, ReadFrom, ReadSlice};
 use engine::planted::{self, Bug};
 use reactor::SendChunk;
 use types::{ErrorCode, LeaderEpoch, Offset};
@@ -18,6 +18,7 @@ pub struct FetchBounds {
     pub max_bytes: u32,
     pub max_wait: Duration,
     pub read_committed: bool,
+    pub prefer: Prefer,
     /// The client's rack, if consumers may read from a replica in their rack (KIP-392).
     pub rack: Option<Arc<str>>,
 }
@@ -81,6 +82,15 @@ impl PartitionRead {
         self.bytes = 0;
     }
 
+    /// The client gets the first chunks of the records, and the others later.
+    pub fn keep_chunks(&mut self, count: usize) {
+        if count == 0 {
+            return self.remove_records();
+        }
+        self.records.truncate(count);
+        self.bytes = self.records.iter().map(SendChunk::len).sum::<usize>() as u32; // less than before
+    }
+
     /// Whether the client should get the result now instead of after `max_wait`.
     pub fn is_urgent(&self) -> bool {
         self.code != ErrorCode::None || self.diverging.is_some() || self.preferred_replica.is_some()
@@ -135,7 +145,7 @@ pub fn read_here(
         return Ok(read);
     }
     let slice = partition
-        .read(read_from, from, max_bytes, below)
+        .read(bounds.prefer, read_from, from, max_bytes, below)
         .and_then(|slice| {
             let aborted = if bounds.read_committed && slice.bytes > 0 {
                 log.aborted_transactions(from, slice.next_offset)?

@@ -7,10 +7,11 @@
 //! - `max.incremental.fetch.session.cache.slots`, in equal shares for the shards. A new session evicts the
 //!   one unused for longest, but only after [`MIN_EVICTION_IDLE`]. Otherwise many new sessions would keep
 //!   evicting each other.
-//! - [`REMEMBERED_BYTES_MAX`] for all sessions of a shard, because a session may have any number of
+//! - A limit of memory for all sessions of a shard, because a session may have any number of
 //!   partitions. A fetch that would exceed it gets a full response without a session.
 
 use std::collections::HashMap;
+use std::sync::Arc;
 use std::time::Duration;
 
 use reactor::Instant;
@@ -19,10 +20,7 @@ use uuid::Uuid;
 /// Kafka's `min.incremental.fetch.session.eviction.ms`.
 const MIN_EVICTION_IDLE: Duration = Duration::from_millis(120_000);
 
-/// Memory for the sessions of one shard: about 250,000 partitions. A guess; Kafka has no such bound.
-const REMEMBERED_BYTES_MAX: usize = 64 << 20;
-
-/// Memory for a partition in a session, without its topic name, which is stored twice. Measured: 60 sessions
+/// Memory for a partition in a session, without its topic name, which counts twice. Measured: 60 sessions
 /// of 100,000 partitions take 1.3 GB.
 const REMEMBERED_PARTITION_BYTES: usize = 220;
 
@@ -43,7 +41,8 @@ pub struct FetchKey {
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub enum TopicRef {
-    Name(String),
+    /// Shared, because a request may have a million partitions of a name of 32 KiB.
+    Name(Arc<str>),
     Id(Uuid),
 }
 
@@ -124,12 +123,12 @@ pub struct FetchSessions {
 }
 
 impl FetchSessions {
-    pub fn new(slots: usize) -> FetchSessions {
+    pub fn new(slots: usize, bytes_max: usize) -> FetchSessions {
         FetchSessions {
             slots,
             sessions: HashMap::new(),
             bytes: 0,
-            bytes_max: REMEMBERED_BYTES_MAX,
+            bytes_max,
         }
     }
 
@@ -343,7 +342,7 @@ mod tests {
     #[test]
     fn a_session_remembers_updates_and_forgets_partitions() {
         let now = reactor::Instant::default();
-        let mut sessions = FetchSessions::new(10);
+        let mut sessions = FetchSessions::new(10, 1 << 20);
         let full = sessions
             .plan(now, request(0, 0, &[(0, 5), (1, 7)], &[]), 42)
             .unwrap();
@@ -370,7 +369,7 @@ mod tests {
     #[test]
     fn slots_are_a_bound_and_only_idle_sessions_are_evicted() {
         let now = reactor::Instant::default();
-        let mut sessions = FetchSessions::new(1);
+        let mut sessions = FetchSessions::new(1, 1 << 20);
         assert_eq!(
             sessions
                 .plan(now, request(0, 0, &[(0, 0)], &[]), 1)
@@ -400,7 +399,7 @@ mod tests {
     #[test]
     fn the_memory_of_sessions_is_bounded() {
         let now = reactor::Instant::default();
-        let mut sessions = FetchSessions::new(10);
+        let mut sessions = FetchSessions::new(10, 1 << 20);
         sessions.bytes_max = 3 * remembered_bytes(&key(0));
         assert_eq!(
             sessions
@@ -443,7 +442,7 @@ mod tests {
     #[test]
     fn partitions_with_data_move_to_the_end() {
         let now = reactor::Instant::default();
-        let mut sessions = FetchSessions::new(1);
+        let mut sessions = FetchSessions::new(1, 1 << 20);
         sessions
             .plan(now, request(0, 0, &[(0, 0), (1, 0), (2, 0)], &[]), 9)
             .unwrap();
@@ -458,7 +457,7 @@ mod tests {
     #[test]
     fn an_incremental_answer_names_only_what_changed() {
         let now = reactor::Instant::default();
-        let mut sessions = FetchSessions::new(1);
+        let mut sessions = FetchSessions::new(1, 1 << 20);
         sessions.plan(now, request(0, 0, &[(0, 0)], &[]), 9).unwrap();
         let sent = LastSent {
             high_watermark: 3,

@@ -39,6 +39,7 @@ pub async fn read(
         withheld.for_each(PartitionRead::withhold);
         return Ok(reads);
     }
+    drop(reads); // their records would stay in memory for as long as the client wants to wait
     {
         let _waiting = Waiting::new(shard);
         let _woken_or_late = reactor::timeout(deadline.saturating_since(reactor::now()), woken).await;
@@ -87,7 +88,7 @@ async fn read_once(
         // Each partition was read with the full limit. Records that exceed the rest of the limit wait for the
         // next fetch.
         if read.bytes > left && has_records {
-            read.records.clear();
+            read.records = Vec::new();
             read.bytes = 0;
         }
         has_records |= read.bytes > 0;

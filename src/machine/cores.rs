@@ -12,8 +12,8 @@ pub struct Cores {
     pub origin: &'static str,
 }
 
-/// Memory that a shard may use at most with default settings: requests, the tails of its logs, reads of old
-/// data, and ring buffers. A container with less memory per shard may be killed under load.
+/// The least memory for a shard. [`MemoryPlan`](super::memory_plan::MemoryPlan) divides it. A container with less
+/// memory per shard may be killed under load.
 pub(super) const MEMORY_PER_SHARD: u64 = 256 << 20;
 
 impl Cores {

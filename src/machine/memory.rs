@@ -6,15 +6,11 @@ use std::time::Duration;
 
 use reactor::FreeMemory;
 
-use super::cores::MEMORY_PER_SHARD;
+use super::memory_plan::CACHE_BYTES_MIN;
 
 const LOOK_EVERY: Duration = Duration::from_secs(1);
-/// The default, in percent of the memory that the shards do not need otherwise.
-const DEFAULT_PERCENT: u64 = 60;
 /// Between two looks the cache may take this part of the spare memory. Other brokers on the machine may do the same.
 const PART_OF_SPARE: u64 = 4;
-/// For each shard. Consumers at the end of a log must find the last writes in memory.
-const LEAST_BYTES: u64 = 16 << 20;
 
 /// The limit for all shards together. Lower than configured while the machine runs short of memory.
 #[derive(Debug)]
@@ -25,16 +21,8 @@ pub struct CacheLimit {
 }
 
 impl CacheLimit {
-    /// `None`: most of the memory that this process may use. Records that are written directly are not in the page cache,
-    /// so nothing else needs that memory. Only records take it.
-    pub fn new(configured: Option<u64>, shard_count: usize) -> CacheLimit {
-        let least = LEAST_BYTES * shard_count as u64;
-        let wanted = configured
-            .unwrap_or_else(|| {
-                let others = MEMORY_PER_SHARD * shard_count as u64;
-                reactor::memory_bytes().saturating_sub(others) / 100 * DEFAULT_PERCENT
-            })
-            .max(least);
+    pub fn new(wanted: u64, shard_count: usize) -> CacheLimit {
+        let least = CACHE_BYTES_MIN * shard_count as u64;
         CacheLimit {
             least,
             wanted,

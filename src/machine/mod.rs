@@ -5,4 +5,5 @@ pub mod cores;
 pub mod descriptors;
 pub mod kernel;
 pub mod memory;
+pub mod memory_plan;
 pub mod withheld_cpu;

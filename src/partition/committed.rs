@@ -3,7 +3,7 @@
 use std::rc::Rc;
 use std::sync::Arc;
 
-use engine::log::{DiskFault, ReadError, ReadFrom, ReadSlice};
+use engine::log::{DiskFault, Prefer, ReadError, ReadFrom, ReadSlice};
 use types::Offset;
 
 use super::partition::{Partition, add};
@@ -79,12 +79,15 @@ impl Partition {
     /// Reads whole batches below `below`, at least one if there is any. The bytes count as sent.
     pub fn read(
         &self,
+        prefer: Prefer,
         read_from: ReadFrom,
         from: Offset,
         max_bytes: u32,
         below: Offset,
     ) -> Result<ReadSlice, ReadError> {
-        let slice = self.log.read_within(read_from, from, max_bytes, below, true)?;
+        let slice = self
+            .log
+            .read_preferring(prefer, read_from, from, max_bytes, below)?;
         self.count_sent(from, &slice);
         Ok(slice)
     }

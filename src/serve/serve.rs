@@ -44,6 +44,7 @@ use crate::machine::cores::Cores;
 use crate::machine::descriptors;
 use crate::machine::kernel;
 use crate::machine::memory::CacheLimit;
+use crate::machine::memory_plan::MemoryPlan;
 use crate::machine::withheld_cpu::WithheldCpu;
 use crate::shard::{self, Mesh, Node, Router, Setup, Shard, ShardId};
 use crate::shard::{join_all, topic_config};
@@ -123,6 +124,19 @@ pub(super) fn reactor_config(backend: BackendChoice, name: String, core: Option<
         name,
         ..reactor::Config::default()
     }
+}
+
+fn plan_memory(config: &BrokerConfig, shard_count: usize, dir_count: usize) -> MemoryPlan {
+    let memory_bytes = reactor::memory_bytes();
+    let plan = MemoryPlan::new(config, memory_bytes, shard_count, dir_count);
+    if plan.request_bytes < config.requests.request_max_bytes as usize {
+        tracing::info!(
+            memory_bytes,
+            request_bytes_max = plan.request_bytes,
+            "the memory lowers socket.request.max.bytes; set ringlog.memory.request.bytes for longer requests"
+        );
+    }
+    plan
 }
 
 /// Runs the broker on the reactor of its first thread, until it is asked to stop or cannot continue. A
@@ -207,6 +221,7 @@ pub async fn run<G>(
 
     // Start the shards.
     life.enter(Stage::Opening);
+    let memory = plan_memory(&config, cores.len(), directories.set().iter().count());
     let node = Arc::new(Node {
         id: BrokerId(config.node_id),
         cluster_id: directories.cluster_id().to_owned(),
@@ -224,11 +239,13 @@ pub async fn run<G>(
         secret,
         withheld_cpu: WithheldCpu::default(),
         client_metrics: ClientMetrics::default(),
-        cache_limit: CacheLimit::new(config.journal.cache_bytes, cores.len()),
+        memory,
+        cache_limit: CacheLimit::new(memory.cache_bytes, cores.len()),
         config: config.clone(),
     });
     admission::apply_config(
         &node.admissions,
+        &memory,
         &topic_config::view(&node, &started.image).dynamic(),
     );
     topic_config::configure_listeners(&node, &started.image);

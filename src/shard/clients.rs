@@ -36,6 +36,9 @@ pub trait Clients {
     fn revoke_logins(&self, image: &ClusterImage);
 
     fn counters(&self) -> &ConnectionCounters;
+
+    /// Memory in use: for the bytes of requests, and for unsent responses and decoded entries.
+    fn memory_bytes(&self) -> (usize, usize);
 }
 
 impl<S: Service> Clients for Connections<S> {
@@ -67,5 +70,9 @@ impl<S: Service> Clients for Connections<S> {
 
     fn counters(&self) -> &ConnectionCounters {
         Connections::counters(self)
+    }
+
+    fn memory_bytes(&self) -> (usize, usize) {
+        Connections::memory_bytes(self)
     }
 }

@@ -402,9 +402,9 @@ async fn delete_partitions(
         return;
     }
     let log_config = topic_config::log_config(
+        shard,
         &topic_config::resolve(shard, &shard.image(), &topic.name),
         &shard.dynamic(),
-        shard.router.shard_count(),
     );
     if let Err(error) = closed_log::delete(closed, log_config.file_delete_delay_ms).await {
         tracing::warn!(topic = %topic.name, %error, "cannot delete the topic's logs");

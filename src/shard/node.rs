@@ -14,6 +14,7 @@ use crate::cluster::connector::Connector;
 use crate::listeners::Listeners;
 use crate::log_dirs::LogDirs;
 use crate::machine::memory::CacheLimit;
+use crate::machine::memory_plan::MemoryPlan;
 use crate::machine::withheld_cpu::WithheldCpu;
 use crate::tls::Certificates;
 
@@ -41,6 +42,7 @@ pub struct Node {
     /// To the other brokers' control listeners.
     pub control_connector: Connector,
     pub withheld_cpu: WithheldCpu,
+    pub memory: MemoryPlan,
     pub cache_limit: CacheLimit,
     pub client_metrics: ClientMetrics,
 }

@@ -210,11 +210,7 @@ async fn open(
         }
     }
     let config = topic_config::resolve(shard, &shard.image(), &topic.name);
-    let log_config = Rc::new(topic_config::log_config(
-        &config,
-        &shard.dynamic(),
-        shard.router.shard_count(),
-    ));
+    let log_config = Rc::new(topic_config::log_config(shard, &config, &shard.dynamic()));
     let journal = shard.directory(dir).journal().await;
     let log = open_log(&path, topic.id, log_config, state, journal.as_ref()).await?;
     // The cluster may have changed while the log was opening. Read the image again: from here on the
@@ -222,9 +218,9 @@ async fn open(
     let topic = topic_of(shard, key)?;
     let config = topic_config::resolve(shard, &shard.image(), &topic.name);
     log.set_config(Rc::new(topic_config::log_config(
+        shard,
         &config,
         &shard.dynamic(),
-        shard.router.shard_count(),
     )));
     let image = shard.image();
     let facts = topic

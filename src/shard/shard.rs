@@ -102,7 +102,7 @@ impl Shard {
             cache,
             directories,
             coordinators: Coordinators::new(&node.connector),
-            fetch_sessions: RefCell::new(FetchSessions::new(slots)),
+            fetch_sessions: RefCell::new(FetchSessions::new(slots, node.memory.fetch_session_bytes)),
             share_partitions: SharePartitions::default(),
             share_sessions: RefCell::new(ShareSessions::new(share_slots)),
             has_share_watch: Cell::new(false),
@@ -149,7 +149,7 @@ impl Shard {
     }
 
     pub fn set_dynamic(&self, dynamic: BrokerDynamic) {
-        admission::apply_config(&self.node.admissions, &dynamic);
+        admission::apply_config(&self.node.admissions, &self.node.memory, &dynamic);
         self.permissions.audit.select(dynamic.audited);
         *self.dynamic.borrow_mut() = dynamic;
     }
@@ -237,6 +237,8 @@ fn journal_config(node: &Node, shard_count: usize, cache: RecordCache) -> Journa
         reserved_bytes: reserved_bytes(shard_count),
         writes_in_flight_max: limits.inflight_write_count as usize,
         write_interval_us: node.withheld_cpu.write_interval_us(),
+        unwritten_bytes_max: node.memory.unwritten_bytes,
+        kept_bytes_max: node.memory.kept_tail_bytes,
         cache,
         ..JournalConfig::default()
     }

@@ -50,7 +50,7 @@ pub(super) fn is_outdated(shard: &Shard, partition: &Partition) -> bool {
 /// Gives one partition its current configuration.
 pub(super) fn update(shard: &Shard, partition: &Partition) {
     let config = resolve(shard, &shard.image(), &partition.topic);
-    let log_config = log_config(&config, &shard.dynamic(), shard.router.shard_count());
+    let log_config = log_config(shard, &config, &shard.dynamic());
     partition.set_config(config, Rc::new(log_config));
 }
 
@@ -72,7 +72,7 @@ pub fn refresh(shard: &Rc<Shard>, image: &ClusterImage, changed: &BTreeSet<Confi
         if all || topics.contains(&*partition.topic) {
             let (config, log_config) = resolved.entry(partition.id.topic_id).or_insert_with(|| {
                 let config = resolve(shard, image, &partition.topic);
-                let log_config = Rc::new(log_config(&config, &dynamic, shard.router.shard_count()));
+                let log_config = Rc::new(log_config(shard, &config, &dynamic));
                 (config, log_config)
             });
             partition.set_config(config.clone(), log_config.clone());
@@ -91,7 +91,8 @@ pub fn refresh(shard: &Rc<Shard>, image: &ClusterImage, changed: &BTreeSet<Confi
 
 /// The configuration of the log of a topic's partition. Each shard compacts one log at a time, with its share
 /// of the broker's rate.
-pub fn log_config(config: &TopicConfig, dynamic: &BrokerDynamic, shard_count: usize) -> LogConfig {
+pub fn log_config(shard: &Shard, config: &TopicConfig, dynamic: &BrokerDynamic) -> LogConfig {
+    let shard_count = shard.router.shard_count();
     LogConfig {
         segment_bytes: config.segment_bytes,
         segment_ms: ms(config.segment_ms),
@@ -118,8 +119,7 @@ pub fn log_config(config: &TopicConfig, dynamic: &BrokerDynamic, shard_count: us
             Outlives::PageCache => Durability::PageCache,
         },
         producer_id_expiration_ms: ms(dynamic.producer_id_expiration_ms),
-        cleaner_dedupe_buffer_bytes: usize::try_from(dynamic.cleaner_dedupe_buffer_bytes)
-            .unwrap_or(usize::MAX),
+        cleaner_dedupe_buffer_bytes: shard.node.memory.cleaner_bytes(dynamic),
         cleaner_load_factor: dynamic.cleaner_load_factor,
         cleaner_bytes_per_second: dynamic.cleaner_bytes_per_second / shard_count.max(1) as f64,
     }

@@ -126,6 +126,8 @@ pub struct RequestLimits {
     pub connection_idle_ms: Option<u64>,
     /// Memory per core for requests in progress; at least `request_max_bytes`.
     pub memory_bytes: u64,
+    /// Otherwise, a broker with little memory takes less.
+    pub is_memory_set: bool,
     /// Unanswered requests of one connection.
     pub connection_inflight_count: u32,
     /// Bytes of answers that one connection may leave unread.
@@ -447,6 +449,7 @@ pub(super) fn read(settings: Settings) -> BrokerConfig {
                 .limit("connections.max.idle.ms")
                 .filter(|idle_ms| *idle_ms > 0),
             memory_bytes: reader.amount("ringlog.memory.request.bytes"),
+            is_memory_set: reader.is_set("ringlog.memory.request.bytes"),
             connection_inflight_count: reader.count("ringlog.connection.max.inflight"),
             connection_unanswered_bytes: reader.amount("ringlog.connection.max.unanswered.bytes"),
             decompressed_batch_bytes: reader.count("ringlog.max.decompressed.batch.bytes"),

@@ -20,6 +20,8 @@ pub struct BrokerDynamic {
     pub cleaner_backoff_ms: u64,
     /// Memory for one compaction's map of keys.
     pub cleaner_dedupe_buffer_bytes: u64,
+    /// Otherwise, a broker with little memory takes less.
+    pub is_cleaner_dedupe_buffer_set: bool,
     /// Maximum fill level of that map.
     pub cleaner_load_factor: f64,
     /// Limit for the reads and writes of all compactions together.
@@ -64,6 +66,7 @@ impl BrokerDynamic {
             producer_id_expiration_ms: reader.amount("producer.id.expiration.ms"),
             cleaner_backoff_ms: reader.amount("log.cleaner.backoff.ms"),
             cleaner_dedupe_buffer_bytes: reader.amount("log.cleaner.dedupe.buffer.size"),
+            is_cleaner_dedupe_buffer_set: reader.is_set("log.cleaner.dedupe.buffer.size"),
             cleaner_load_factor: reader.ratio("log.cleaner.io.buffer.load.factor"),
             leader_throttled_bytes_per_second: reader.amount("leader.replication.throttled.rate"),
             follower_throttled_bytes_per_second: reader.amount("follower.replication.throttled.rate"),

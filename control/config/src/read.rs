@@ -89,6 +89,11 @@ impl<'a> Reader<'a> {
         }
     }
 
+    /// Whether somebody has chosen the broker's value, even if it equals the default.
+    pub(super) fn is_set(&self, name: &'static str) -> bool {
+        self.layers.iter().any(|(_, layer)| layer.contains_key(name))
+    }
+
     pub(super) fn boolean(&self, name: &'static str) -> bool {
         matches!(self.value(name), Some(Value::Boolean(true)))
     }

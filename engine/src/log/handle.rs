@@ -13,7 +13,7 @@ use super::append::{AppendContext, AppendError, Appended};
 use super::config::LogConfig;
 use super::fault::{DiskFault, is_disk_failure};
 use super::file_name::{FileKind, FileName, Suffix};
-use super::read::{ReadError, ReadSlice, Span};
+use super::read::{Prefer, ReadError, ReadSlice, Span};
 use super::read_from::ReadFrom;
 use super::retention::Retained;
 use super::state::State;
@@ -198,6 +198,27 @@ impl Log {
             at_least_one,
         };
         state.read(span, read_from)
+    }
+
+    /// [`Log::read_within`] with a choice of the source. Returns at least one batch, if there is any.
+    pub fn read_preferring(
+        &self,
+        prefer: Prefer,
+        read_from: ReadFrom,
+        from: Offset,
+        max_bytes: u32,
+        below: Offset,
+    ) -> Result<ReadSlice, ReadError> {
+        let span = Span {
+            from,
+            max_bytes,
+            below,
+            at_least_one: true,
+        };
+        self.inner
+            .state
+            .borrow_mut()
+            .read_preferring(prefer, span, read_from)
     }
 
     /// The first record from log start on whose timestamp is not older than `timestamp`.

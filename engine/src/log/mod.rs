@@ -63,7 +63,7 @@ pub use config::{CleanupPolicy, Durability, LogConfig};
 pub use fault::{DiskFault, FaultScope, is_disk_failure, is_disk_full};
 pub use handle::{DeleteRecordsError, FollowerAppendError, Log, ProducerInfo};
 pub use producer_state::ProducerError;
-pub use read::{ReadError, ReadSlice};
+pub use read::{Prefer, ReadError, ReadSlice};
 pub use read_from::{Absent, ReadFrom};
 pub use record_cache::{CacheMetrics, RecordCache};
 pub use recovery::{OpenError, OpenState, RecoveryReport, Truncation};

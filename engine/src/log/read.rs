@@ -60,6 +60,14 @@ impl Span {
     }
 }
 
+/// Where a reader gets the batches that are both in memory and in a segment's file.
+#[derive(Copy, Clone, Debug, PartialEq, Eq)]
+pub enum Prefer {
+    Memory,
+    /// A slice of a file keeps no memory while it waits to be sent.
+    File,
+}
+
 #[derive(Clone, Debug, Error)]
 pub enum ReadError {
     #[error(transparent)]
@@ -146,6 +154,15 @@ impl ReadMemos {
 impl State {
     /// Returns whole batches of one segment, of the tail cache, or of both.
     pub(crate) fn read(&mut self, span: Span, read_from: ReadFrom) -> Result<ReadSlice, ReadError> {
+        self.read_preferring(Prefer::Memory, span, read_from)
+    }
+
+    pub(crate) fn read_preferring(
+        &mut self,
+        prefer: Prefer,
+        span: Span,
+        read_from: ReadFrom,
+    ) -> Result<ReadSlice, ReadError> {
         self.check_online()?;
         let from = span.from;
         if from < self.log_start || from > self.end_offset {
@@ -161,7 +178,14 @@ impl State {
         if from >= below || (span.max_bytes == 0 && !span.at_least_one) {
             return Ok(ReadSlice::empty(from));
         }
-        if let Some(tail) = self.active.tail.slice(&span) {
+        let is_written = || {
+            self.active
+                .tail
+                .first_unwritten_offset()
+                .is_none_or(|first| from < first)
+        };
+        let skips_tail = prefer == Prefer::File && is_written();
+        if !skips_tail && let Some(tail) = self.active.tail.slice(&span) {
             self.count_read(tail.bytes, true);
             return Ok(ReadSlice {
                 pieces: tail.pieces.into_iter().map(SendChunk::Bytes).collect(),
@@ -169,7 +193,7 @@ impl State {
                 next_offset: tail.next_offset,
             });
         }
-        // `from` is before the tail cache, so the rest of the span is not empty.
+        // `from` is before the batches that the file lacks, so the rest of the span is not empty.
         let unwritten = self.active.tail.first_unwritten_offset();
         let below = unwritten.map_or(below, |unwritten| below.min(unwritten));
         let written = Span { below, ..span };

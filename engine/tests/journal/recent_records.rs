@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use engine::journal::JournalConfig;
-use engine::log::{Log, LogConfig, RecordCache};
+use engine::log::{Log, LogConfig, Prefer, ReadFrom, RecordCache};
 use reactor::SendChunk;
 use types::Offset;
 
@@ -161,6 +161,35 @@ fn deleted_records_leave_the_memory_before_older_ones() {
         assert_eq!(offsets(&bytes(&short)), (35..40).collect::<Vec<_>>());
         let metrics = cache.metrics();
         assert_eq!((metrics.bytes, metrics.read_from_files), (readable, 0));
+    });
+}
+
+#[test]
+fn a_reader_that_must_keep_no_memory_gets_the_same_records_from_the_files() {
+    // Otherwise responses that nobody reads keep records that the cache has dropped.
+    run(async {
+        let (cache, journal) = with_cache(&Arc::new(AtomicU64::new(1 << 20)));
+        let directory = Directory::new();
+        let journal = directory.journal_with(journal).await;
+        let log = directory.log("t", config(), &journal).await;
+        fill(&log, 60).await;
+        let (mut from, mut read) = (Offset(0), Vec::new());
+        while from < Offset(60) {
+            let slice = log.read_preferring(Prefer::File, ReadFrom::Disk, from, u32::MAX, Offset(60));
+            let slice = slice.expect("a read");
+            assert!(matches!(slice.pieces[..], [SendChunk::File { .. }]));
+            read.extend_from_slice(&SendChunk::gather(&slice.pieces).await.expect("bytes"));
+            from = slice.next_offset;
+        }
+        assert_eq!(cache.metrics().read_from_memory, 0);
+        assert!(bytes(&log) == read, "the files have other bytes than memory has");
+
+        append(&log, batch(1, 100, None));
+        let unwritten = log.read_preferring(Prefer::File, ReadFrom::Disk, from, u32::MAX, Offset(61));
+        assert!(matches!(
+            unwritten.expect("a read").pieces[..],
+            [SendChunk::Bytes(_)]
+        ));
     });
 }
 

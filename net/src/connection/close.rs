@@ -18,7 +18,7 @@ pub enum CloseReason {
     Header(#[from] HeaderError),
     #[error("idle")]
     Idle,
-    #[error("no memory for its requests within the limit")]
+    #[error("no memory for its requests and answers within the limit")]
     NoMemory,
     /// To make room for a connection of another broker.
     #[error(

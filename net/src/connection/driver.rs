@@ -3,7 +3,7 @@
 //! A connection has three tasks: one receives, one sends, one watches the deadlines. A handler that does not answer
 //! at once gets its own.
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::future::{Future, poll_fn};
 use std::io;
@@ -13,15 +13,18 @@ use std::task::{Context, Poll};
 use std::time::Duration;
 
 use bytes::BytesMut;
-use reactor::sync::{Budget, Notify, Reservation};
+use reactor::sync::Notify;
 use reactor::{Instant, SendChunk, Task, now};
 
 use super::counters::add;
+use super::relief::Holder;
+use super::request_memory::{Arrival, Begun, Intake, RequestMemory};
 use super::set::Shared;
 use super::{
-    Action, CloseReason, Conduct, ConnectionContext, ConnectionCounters, Frame, Limits, Peer, Reading, Reply,
-    Request, RequestNumber, Wait,
+    Action, CloseReason, Conduct, ConnectionContext, ConnectionCounters, Frame, Limits, Order, Peer, Reading,
+    Reply, Request, RequestNumber, Wait,
 };
+use crate::frame::missing_bytes;
 use crate::transport::Transport;
 
 /// Answers requests. The futures of `call` begin in request order: each has its first poll before the next one. So work
@@ -47,14 +50,16 @@ pub trait Service: 'static {
 
 /// The most bytes of a long request that are received, and then accounted, at once.
 const RECEIVE_BYTES: usize = 256 * 1024;
+/// The same while memory is short: a connection keeps these bytes while it waits for their room.
+const RATIONED_RECEIVE_BYTES: usize = 64 * 1024;
 /// Room that a long request gets at once.
 const ROOM_BYTES: usize = 1024 * 1024;
 /// Of the length before each request.
 const LENGTH_BYTES: usize = 4;
 /// A shorter rest of a request comes with the ordinary receive (one buffer of the kernel's ring holds it).
 const EXACT_RECEIVE_BYTES_MIN: usize = 16 * 1024;
-/// A connection gets this much before all that wait. So small requests continue while large ones compete for memory.
-const OVERTAKING_BYTES_MAX: usize = 16 * 1024;
+/// The most that TLS buffers of a long answer, which it reads from its file and encrypts part by part.
+const ENCRYPTING_BYTES_MAX: usize = 256 * 1024;
 /// The longest time until received bytes are accounted, however slowly the rest of a long request arrives.
 const ACCOUNTING_DELAY_MAX: Duration = Duration::from_millis(100);
 
@@ -66,9 +71,11 @@ pub(super) struct Connection<S: Service> {
     pub(super) context: Rc<ConnectionContext>,
     counters: Rc<ConnectionCounters>,
     limits: Limits,
-    budget: Budget,
-    /// For the bytes of requests without an answer yet.
-    reserved: RefCell<Option<Reservation>>,
+    intake: Rc<Intake>,
+    /// When it last got memory after a wait.
+    admitted: Cell<Instant>,
+    /// A task waits until the shard's memory lets the next request begin.
+    is_parked: Cell<bool>,
     peer: RefCell<Peer>,
     /// The next send, for the sending task.
     outgoing: RefCell<Option<Vec<SendChunk>>>,
@@ -119,7 +126,7 @@ impl<S: Service> Drop for End<'_, S> {
         for helper in &self.helpers {
             helper.abort();
         }
-        connection.reserved.borrow_mut().take();
+        connection.release_memory();
         connection.counters.ended(&reason);
         connection.service.ended(&connection.context, &reason);
         let ConnectionContext { id, peer, .. } = &*connection.context;
@@ -134,11 +141,11 @@ impl<S: Service> Connection<S> {
         transport: Transport,
         context: ConnectionContext,
         mut limits: Limits,
-        budget: Budget,
+        memory: &Rc<RequestMemory>,
         counters: Rc<ConnectionCounters>,
     ) -> Connection<S> {
         // a frame larger than the budget would only end by a timeout, at every attempt
-        limits.request_bytes_max = limits.request_bytes_max.min(budget.reservable());
+        limits.request_bytes_max = limits.request_bytes_max.min(memory.budget().reservable());
         Connection {
             service,
             neighbours,
@@ -146,8 +153,9 @@ impl<S: Service> Connection<S> {
             context: Rc::new(context),
             counters,
             limits,
-            budget,
-            reserved: RefCell::new(None),
+            intake: memory.intake(),
+            admitted: Cell::new(now()),
+            is_parked: Cell::new(false),
             peer: RefCell::new(Peer::new(limits, S::conduct, now())),
             outgoing: RefCell::new(None),
             send_wanted: Notify::new(),
@@ -158,24 +166,32 @@ impl<S: Service> Connection<S> {
     }
 
     async fn receive_requests(self: &Rc<Self>) {
-        let mut pace = Pace::Quick;
+        // The bytes that a request lacked when its client turned out to be slow.
+        let mut slow_rest = 0;
         loop {
             let changed = self.changed.notified();
             if self.closed.borrow().is_some() {
                 return;
             }
             let reading = self.peer.borrow().reading();
-            pace = match reading {
+            let is_rationed = self.intake.is_rationed();
+            let (receive, rest) = match reading {
                 Reading::Paused | Reading::Ended => {
                     changed.await;
-                    pace
+                    continue;
                 }
-                Reading::Length => self.receive(Receive::Length).await,
-                Reading::Exactly(n) if n >= EXACT_RECEIVE_BYTES_MIN && pace == Pace::Quick => {
-                    self.receive(Receive::Exactly(n)).await
+                Reading::Length => (Receive::Length, 0),
+                Reading::Any if is_rationed => (Receive::Length, 0),
+                Reading::Any => (Receive::Any, 0),
+                Reading::Exactly(n) if is_rationed => (Receive::Rationed(n), n),
+                Reading::Exactly(n) if n >= EXACT_RECEIVE_BYTES_MIN && n > slow_rest => {
+                    (Receive::Exactly(n), n)
                 }
-                Reading::Any | Reading::Exactly(_) => self.receive(Receive::Any).await,
-            }
+                Reading::Exactly(n) => (Receive::Any, n),
+            };
+            let is_still_slow = rest <= slow_rest;
+            let is_slow = self.receive(receive).await == Pace::Slow;
+            slow_rest = if is_slow || is_still_slow { rest } else { 0 };
         }
     }
 
@@ -187,36 +203,31 @@ impl<S: Service> Connection<S> {
         let mut pace = Pace::Quick;
         let result = match receive {
             Receive::Any => self.transport.recv(&mut buffer).await.map(|n| n > 0),
-            Receive::Length => self
-                .transport
-                .recv_exact(&mut buffer, LENGTH_BYTES)
-                .await
-                .map(|()| true),
+            Receive::Length => {
+                let n = LENGTH_BYTES.saturating_sub(before).max(1);
+                self.transport.recv_exact(&mut buffer, n).await.map(|()| true)
+            }
             Receive::Exactly(rest) => {
                 let n = rest.min(RECEIVE_BYTES);
                 // Growing in small steps would copy the request at each step.
                 if buffer.capacity() - buffer.len() < n {
                     buffer.reserve(rest.min(ROOM_BYTES));
                 }
-                let exactly = self.transport.recv_exact(&mut buffer, n);
-                match reactor::timeout(ACCOUNTING_DELAY_MAX, exactly).await {
-                    Ok(result) => result.map(|()| true),
-                    Err(_) => {
-                        pace = Pace::Slow;
-                        // The allocator may use huge pages: a client that sends no more must not keep the whole room.
-                        if buffer.len() < EXACT_RECEIVE_BYTES_MIN {
-                            buffer = BytesMut::from(&buffer[..]);
-                        }
-                        Ok(true)
-                    }
-                }
+                self.receive_exactly(&mut buffer, n, &mut pace).await
+            }
+            Receive::Rationed(rest) => {
+                let n = rest.min(RATIONED_RECEIVE_BYTES);
+                self.receive_exactly(&mut buffer, n, &mut pace).await
             }
         };
         let received = buffer.len() - before;
         add(&self.counters.bytes_in, received as u64);
-        if received > 0 && !self.reserve(before, received).await {
-            self.fail(CloseReason::NoMemory).await;
-            return pace;
+        if let Err(arrival) = self.intake.try_take(self.arrival(&buffer, before)) {
+            shrink(&mut buffer);
+            if !self.wait_for_room(arrival).await {
+                self.fail(CloseReason::NoMemory).await;
+                return pace;
+            }
         }
         match result {
             Ok(true) => self.peer.borrow_mut().handle_received(now(), buffer),
@@ -240,48 +251,56 @@ impl<S: Service> Connection<S> {
         }
     }
 
-    /// Reserves memory for received bytes, which follow `before` bytes of the same request. False if the connection was closed
-    /// while it waited.
-    async fn reserve(&self, before: usize, bytes: usize) -> bool {
-        // A request may be as large as the budget, and has its length in front.
-        let bytes = bytes.min(self.budget.reservable().saturating_sub(before));
-        let may_overtake = self.held_bytes() + bytes <= OVERTAKING_BYTES_MAX;
-        let at_once = self.budget.try_reserve(bytes);
-        let at_once = at_once.or_else(|| may_overtake.then(|| self.budget.try_overtake(bytes)).flatten());
-        let reservation = match at_once {
-            Some(reservation) => reservation,
-            None => match self.wait_for_room(bytes).await {
-                Some(reservation) => reservation,
-                None => return false,
-            },
+    /// Receives `n` bytes, or those that arrive in time.
+    async fn receive_exactly(&self, buffer: &mut BytesMut, n: usize, pace: &mut Pace) -> io::Result<bool> {
+        let exactly = self.transport.recv_exact(buffer, n);
+        let in_time = reactor::timeout(ACCOUNTING_DELAY_MAX, exactly).await;
+        let Ok(result) = in_time else {
+            *pace = Pace::Slow;
+            shrink(buffer);
+            return Ok(true);
         };
-        match &mut *self.reserved.borrow_mut() {
-            Some(reserved) => reserved.merge(reservation),
-            none => *none = Some(reservation),
-        }
-        true
+        result.map(|()| true)
     }
 
-    /// Waits for its turn. If that takes too long, the connections that hold most memory are closed, and this may be
-    /// one of them. Otherwise clients that have each sent half a request could wait for ever.
-    async fn wait_for_room(&self, bytes: usize) -> Option<Reservation> {
-        let mut room = pin!(self.budget.reserve(bytes));
+    /// Describes the bytes of `buffer` from `before` on.
+    fn arrival(&self, buffer: &BytesMut, before: usize) -> Arrival {
+        let missing = missing_bytes(buffer, self.limits.request_bytes_max);
+        let api_key = buffer.get(LENGTH_BYTES..).and_then(<[u8]>::first_chunk);
+        Arrival {
+            before,
+            bytes: buffer.len() - before,
+            missing: missing.ok().flatten().unwrap_or(0),
+            order: api_key.map_or(Order::Alone, |key| S::conduct(i16::from_be_bytes(*key)).order),
+        }
+    }
+
+    /// Waits for its turn. If that takes too long, connections that keep memory are closed, and this may be one of them.
+    /// False if the connection gets no memory.
+    async fn wait_for_room(&self, arrival: Arrival) -> bool {
+        let Some(held_back) = self.intake.hold_back(arrival) else {
+            return false;
+        };
+        let mut room = pin!(held_back.take(arrival));
         let mut patience_ends = now() + self.limits.memory_wait_max;
         loop {
             let mut changed = pin!(self.changed.notified());
             if self.closed.borrow().is_some() {
-                return None;
+                return false;
             }
             let room_or_change = poll_fn(|cx| match room.as_mut().poll(cx) {
-                Poll::Ready(reservation) => Poll::Ready(Some(reservation)),
-                Poll::Pending => changed.as_mut().poll(cx).map(|()| None),
+                Poll::Ready(()) => Poll::Ready(true),
+                Poll::Pending => changed.as_mut().poll(cx).map(|()| false),
             });
             match reactor::timeout(patience_ends.saturating_since(now()), room_or_change).await {
-                Ok(Some(reservation)) => return Some(reservation),
-                Ok(None) => {}
+                Ok(true) => {
+                    self.admitted.set(now());
+                    return true;
+                }
+                Ok(false) => {}
                 Err(_) => {
                     if let Some(neighbours) = self.neighbours.upgrade() {
-                        neighbours.give_up_largest().await;
+                        neighbours.relieve().await;
                     }
                     patience_ends = now() + self.limits.memory_wait_max;
                 }
@@ -289,8 +308,18 @@ impl<S: Service> Connection<S> {
         }
     }
 
-    pub(super) fn held_bytes(&self) -> usize {
-        self.reserved.borrow().as_ref().map_or(0, Reservation::bytes)
+    pub(super) fn holder(&self) -> Holder {
+        let (peer, memory) = (self.peer.borrow(), &self.context.memory);
+        let moved = peer.last_progress().max(self.admitted.get());
+        let waits_for_long = !self.waiting.borrow().is_empty();
+        Holder {
+            request_bytes: self.intake.closable_bytes(),
+            work_bytes: memory.answer_bytes() + if waits_for_long { memory.entry_bytes() } else { 0 },
+            is_still: now().saturating_since(moved) >= self.limits.memory_wait_max,
+            waits_for_broker: self.intake.is_running() || peer.lacks_room().is_some(),
+            is_in_lane: self.intake.is_in_lane(),
+            queue: self.intake.queue(),
+        }
     }
 
     async fn send_answers(self: Rc<Self>) {
@@ -334,7 +363,13 @@ impl<S: Service> Connection<S> {
     pub(super) async fn give_up_for_room(self: &Rc<Self>) {
         self.fail(CloseReason::NoMemory).await;
         // at once, not when its task runs: the caller counts this memory as free
-        self.reserved.borrow_mut().take();
+        self.abandon_waiting();
+        self.release_memory();
+    }
+
+    fn release_memory(&self) {
+        self.intake.release_all();
+        self.context.memory.set_answer_bytes(0);
     }
 
     pub(super) async fn cut_off(self: &Rc<Self>, reason: CloseReason) {
@@ -357,6 +392,7 @@ impl<S: Service> Connection<S> {
     /// Carries out the peer's actions. To be called after every `handle_*`.
     fn pump(self: &Rc<Self>, cx: &mut Context<'_>) {
         loop {
+            self.count_answers();
             let action = self.peer.borrow_mut().poll_action(now());
             match action {
                 Some(Action::Start(number, frame)) => self.start(number, frame, cx),
@@ -372,10 +408,50 @@ impl<S: Service> Connection<S> {
             }
         }
         let freed = self.peer.borrow_mut().take_freed_bytes();
-        if let Some(reserved) = &mut *self.reserved.borrow_mut() {
-            reserved.release(freed);
+        self.intake.release(freed);
+        if self.peer.borrow().lacks_room().is_some() && !self.is_parked.replace(true) {
+            // boxed: its type would contain itself
+            let parked: Pin<Box<dyn Future<Output = ()>>> = Box::pin(self.clone().wait_for_work_memory());
+            reactor::spawn(parked).detach();
         }
         self.changed.notify_waiters();
+    }
+
+    /// Counts the memory of the unsent answers, and tells the peer which requests may begin beside it.
+    fn count_answers(&self) {
+        let mut peer = self.peer.borrow_mut();
+        let (bytes, mut memory_bytes) = peer.unsent_bytes();
+        if self.transport.is_encrypted() {
+            memory_bytes += bytes.min(ENCRYPTING_BYTES_MAX);
+        }
+        self.context.memory.set_answer_bytes(memory_bytes);
+        peer.handle_room(self.context.memory.shard().room());
+    }
+
+    /// Begins the next request when the shard's answers and decoded entries leave room for it.
+    async fn wait_for_work_memory(self: Rc<Self>) {
+        let memory = self.context.memory.shard();
+        let mut patience_ends = now() + self.limits.memory_wait_max;
+        loop {
+            self.pump_now().await;
+            let Some(order) = self.peer.borrow().lacks_room() else {
+                break;
+            };
+            let mut room = pin!(memory.room_for(order).notified());
+            let mut changed = pin!(self.changed.notified());
+            let room_or_change = poll_fn(|cx| match room.as_mut().poll(cx) {
+                Poll::Ready(()) => Poll::Ready(()),
+                Poll::Pending => changed.as_mut().poll(cx),
+            });
+            let patience = patience_ends.saturating_since(now());
+            if reactor::timeout(patience, room_or_change).await.is_err() {
+                if let Some(neighbours) = self.neighbours.upgrade() {
+                    neighbours.relieve().await;
+                }
+                patience_ends = now() + self.limits.memory_wait_max;
+            }
+        }
+        self.is_parked.set(false);
     }
 
     /// Begins a request with the first poll of its handler, so that handlers begin in request order.
@@ -385,7 +461,10 @@ impl<S: Service> Connection<S> {
             header,
             body,
             received,
+            bytes,
         } = frame;
+        let wait = S::conduct(api_key).wait;
+        let memory = self.intake.begin(bytes, wait);
         let answer = Answer {
             connection: Rc::downgrade(self),
             counters: self.counters.clone(),
@@ -406,8 +485,15 @@ impl<S: Service> Connection<S> {
             Poll::Ready(reply) => answer.give(reply),
             Poll::Pending => {
                 let connection = Rc::downgrade(self);
+                // A handler that runs to its end keeps its request, also after the connection has closed. Otherwise
+                // producers that connect again would fill the memory while the disk stalls.
+                let (running, parked) = match wait {
+                    Wait::Short => (Some(memory), None),
+                    Wait::ForData | Wait::ForOthers => (None, Some(memory)),
+                };
                 let task = reactor::spawn(async move {
                     let reply = handler.await;
+                    drop(running);
                     answer.give(reply);
                     let Some(connection) = connection.upgrade() else {
                         return;
@@ -415,10 +501,10 @@ impl<S: Service> Connection<S> {
                     connection.waiting.borrow_mut().remove(&number);
                     connection.pump_now().await;
                 });
-                let waiting = match S::conduct(api_key).wait {
-                    Wait::Short => return,
-                    Wait::ForData => Waiting::Droppable(task),
-                    Wait::ForOthers => Waiting::GoesOn,
+                let Some(memory) = parked else { return };
+                let waiting = Waiting {
+                    droppable: (wait == Wait::ForData).then_some(task),
+                    _memory: memory,
                 };
                 self.waiting.borrow_mut().insert(number, waiting);
             }
@@ -432,17 +518,27 @@ impl<S: Service> Connection<S> {
     }
 }
 
+/// Gives up room for bytes that have not arrived. The allocator may have taken it from memory that is resident.
+fn shrink(buffer: &mut BytesMut) {
+    // A receive that was cancelled may have split the room off, so the capacity does not show it.
+    if buffer.len() < RECEIVE_BYTES && buffer.capacity() == buffer.len()
+        || buffer.capacity() > 2 * buffer.len()
+    {
+        *buffer = BytesMut::from(&buffer[..]);
+    }
+}
+
 /// A handler that may wait for long. Its answer is of no use when the client is gone.
-enum Waiting {
-    Droppable(Task<()>),
-    GoesOn,
+struct Waiting {
+    /// `None`: the handler goes on without the connection.
+    droppable: Option<Task<()>>,
+    _memory: Begun,
 }
 
 impl Waiting {
     fn abandon(self) {
-        match self {
-            Waiting::Droppable(task) => task.abort(),
-            Waiting::GoesOn => {}
+        if let Some(task) = self.droppable {
+            task.abort();
         }
     }
 }
@@ -454,9 +550,11 @@ enum Receive {
     Length,
     /// Straight into the buffer, without a copy from the kernel's ring.
     Exactly(usize),
+    /// The same in small steps, and without room for the bytes that are only announced.
+    Rationed(usize),
 }
 
-/// Whether the last long receive was complete in time. If not, the next one takes any bytes that arrive.
+/// Whether the last long receive was complete in time. If not, the rest of its request comes with ordinary receives.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Pace {
     Quick,

@@ -15,10 +15,13 @@ pub struct Limits {
     pub unsent_bytes_max: usize,
     /// `connections.max.idle.ms`: the longest time without a whole request or answer while no request is being handled.
     pub idle_max: Duration,
-    /// How long received bytes may wait for room in the shared budget. Then the connections that hold most of it are
-    /// closed. Otherwise clients that have each sent half a request could fill the budget, and wait for each other
-    /// for ever.
+    /// How long a connection waits for memory. Then the connections are closed whose clients keep most of it, with
+    /// requests that they do not complete or answers that they do not read.
     pub memory_wait_max: Duration,
+    /// Received bytes of all connections of a shard that wait for room in the budget. A further connection is closed.
+    pub held_back_bytes_max: usize,
+    /// Memory of all connections of a shard for unsent answers and decoded entries, at which no request begins.
+    pub work_bytes_max: usize,
 }
 
 impl Default for Limits {
@@ -30,6 +33,8 @@ impl Default for Limits {
             unsent_bytes_max: 4 * 1024 * 1024,
             idle_max: Duration::from_secs(600),
             memory_wait_max: Duration::from_secs(1),
+            held_back_bytes_max: 64 * 1024 * 1024,
+            work_bytes_max: 128 * 1024 * 1024,
         }
     }
 }

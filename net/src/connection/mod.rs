@@ -15,10 +15,13 @@ mod counters;
 mod driver;
 mod limits;
 mod peer;
+mod relief;
 mod request;
+mod request_memory;
 mod set;
 #[cfg(test)]
 mod transcript;
+mod work_memory;
 
 pub use close::CloseReason;
 pub use conduct::{Conduct, Order, Wait};
@@ -28,3 +31,4 @@ pub use limits::Limits;
 pub use peer::{Action, Frame, Peer, Reading, RequestNumber};
 pub use request::{ConnectionContext, ConnectionId, Reply, Request, Throttle};
 pub use set::{Connections, Drained};
+pub use work_memory::{Account, Charge};

@@ -16,6 +16,7 @@ use std::collections::VecDeque;
 use bytes::BytesMut;
 use reactor::{Instant, SendChunk};
 
+use super::work_memory::Room;
 use super::{CloseReason, Conduct, Limits, Order, Reply};
 use crate::frame::{missing_bytes, next_frame};
 use crate::header::RequestHeader;
@@ -38,6 +39,8 @@ pub struct Frame {
     pub header: RequestHeader,
     pub body: BytesMut,
     pub received: Instant,
+    /// Size on the wire. From [`Action::Start`] on, the driver accounts for these bytes.
+    pub bytes: usize,
 }
 
 /// What the driver must do.
@@ -68,14 +71,10 @@ pub enum Reading {
 }
 
 enum Slot {
-    /// Received, but not begun. Its bytes are freed with the answer.
-    Waiting {
-        frame: Frame,
-        frame_bytes: usize,
-    },
+    /// Received, but not begun.
+    Waiting(Frame),
     Running {
         is_pipelined: bool,
-        frame_bytes: usize,
     },
     Answered(Reply),
 }
@@ -104,9 +103,14 @@ pub struct Peer {
     running_pipelined: usize,
     running_alone: usize,
     unsent_bytes: usize,
-    /// Bytes of the send in progress.
-    sending: Option<usize>,
-    /// Bytes of requests that were answered since the last [`Peer::take_freed_bytes`].
+    /// The part of the unsent answers that is in memory.
+    unsent_memory_bytes: usize,
+    /// Bytes of the send in progress: all, and those in memory.
+    sending: Option<(usize, usize)>,
+    room: Room,
+    /// The order of the next request, if only `room` keeps it from beginning.
+    lacks_room: Option<Order>,
+    /// Bytes of requests that were dropped before they began, since the last [`Peer::take_freed_bytes`].
     freed_bytes: usize,
     last_progress: Instant,
     /// No receive and no request begins before this time.
@@ -128,7 +132,10 @@ impl Peer {
             running_pipelined: 0,
             running_alone: 0,
             unsent_bytes: 0,
+            unsent_memory_bytes: 0,
             sending: None,
+            room: Room::ForAll,
+            lacks_room: None,
             freed_bytes: 0,
             last_progress: now,
             muted_until: None,
@@ -141,6 +148,21 @@ impl Peer {
         if self.phase == Phase::Open {
             self.muted_until = self.muted_until.max(Some(until));
         }
+    }
+
+    /// The shard's memory allows these requests to begin.
+    pub(super) fn handle_room(&mut self, room: Room) {
+        self.room = room;
+    }
+
+    /// The order of the request that waits for [`Peer::handle_room`], as of the last [`Peer::poll_action`].
+    pub(super) fn lacks_room(&self) -> Option<Order> {
+        self.lacks_room
+    }
+
+    /// Bytes of the answers that are not sent: all, and those in memory.
+    pub(super) fn unsent_bytes(&self) -> (usize, usize) {
+        (self.unsent_bytes, self.unsent_memory_bytes)
     }
 
     /// What to read next.
@@ -196,7 +218,7 @@ impl Peer {
     }
 
     fn take_frame(&mut self, now: Instant, mut body: BytesMut) {
-        let frame_bytes = body.len() + 4;
+        let bytes = body.len() + 4;
         match RequestHeader::split_from(&mut body) {
             Ok(header) => {
                 self.last_progress = now;
@@ -204,8 +226,9 @@ impl Peer {
                     header,
                     body,
                     received: now,
+                    bytes,
                 };
-                self.slots.push_back(Slot::Waiting { frame, frame_bytes });
+                self.slots.push_back(Slot::Waiting(frame));
             }
             Err(error) => self.drain(error.into()),
         }
@@ -228,6 +251,7 @@ impl Peer {
         if self.phase != Phase::Closed {
             self.give_up(0);
             self.sending = None;
+            (self.unsent_bytes, self.unsent_memory_bytes) = (0, 0);
             self.phase = Phase::Draining(reason);
         }
     }
@@ -240,11 +264,7 @@ impl Peer {
         let Some(slot) = self.slots.get_mut(index) else {
             return;
         };
-        let Slot::Running {
-            is_pipelined,
-            frame_bytes,
-        } = *slot
-        else {
+        let Slot::Running { is_pipelined } = *slot else {
             return;
         };
         self.last_progress = now;
@@ -255,8 +275,8 @@ impl Peer {
             return;
         }
         self.unsent_bytes += reply.len();
+        self.unsent_memory_bytes += reply.memory_bytes();
         *slot = Slot::Answered(reply);
-        self.freed_bytes += frame_bytes;
         self.stop_running(is_pipelined);
     }
 
@@ -280,15 +300,12 @@ impl Peer {
     fn give_up(&mut self, index: usize) {
         for slot in self.slots.split_off(index.min(self.slots.len())) {
             match slot {
-                Slot::Waiting { frame_bytes, .. } => self.freed_bytes += frame_bytes,
-                Slot::Running {
-                    is_pipelined,
-                    frame_bytes,
-                } => {
-                    self.freed_bytes += frame_bytes;
-                    self.stop_running(is_pipelined);
+                Slot::Waiting(frame) => self.freed_bytes += frame.bytes,
+                Slot::Running { is_pipelined } => self.stop_running(is_pipelined),
+                Slot::Answered(reply) => {
+                    self.unsent_bytes -= reply.len();
+                    self.unsent_memory_bytes -= reply.memory_bytes();
                 }
-                Slot::Answered(reply) => self.unsent_bytes -= reply.len(),
             }
         }
     }
@@ -303,7 +320,8 @@ impl Peer {
 
     /// The last [`Action::Send`] is done.
     pub fn handle_sent(&mut self, now: Instant) {
-        if let Some(bytes) = self.sending.take() {
+        if let Some((bytes, memory_bytes)) = self.sending.take() {
+            self.unsent_memory_bytes -= memory_bytes;
             self.unsent_bytes -= bytes;
             self.last_progress = now;
         }
@@ -331,7 +349,7 @@ impl Peer {
         }
     }
 
-    /// Bytes of requests that have left memory since the last call.
+    /// Bytes of requests that were dropped before they began, since the last call.
     pub fn take_freed_bytes(&mut self) -> usize {
         std::mem::take(&mut self.freed_bytes)
     }
@@ -352,10 +370,11 @@ impl Peer {
             return None;
         }
         let mut gathered = Vec::new();
-        let mut bytes = 0;
-        while let Some(Slot::Answered(_)) = self.slots.front()
+        let (mut bytes, mut memory_bytes) = (0, 0);
+        while let Some(Slot::Answered(reply)) = self.slots.front()
             && bytes < SEND_BYTES
         {
+            memory_bytes += reply.memory_bytes();
             if let Some(Slot::Answered(Reply::Frame(pieces))) = self.slots.pop_front() {
                 bytes += pieces.iter().map(SendChunk::len).sum::<usize>();
                 if gathered.is_empty() {
@@ -369,32 +388,34 @@ impl Peer {
         if gathered.is_empty() {
             return None;
         }
-        self.sending = Some(bytes);
+        self.sending = Some((bytes, memory_bytes));
         Some(Action::Send(gathered))
     }
 
     fn poll_start(&mut self, now: Instant) -> Option<Action> {
+        self.lacks_room = None;
         let is_held = self.muted_until.is_some() || self.unsent_bytes >= self.limits.unsent_bytes_max;
         if self.phase == Phase::Closed || is_held {
             return None;
         }
         self.cut_frames(now); // some may have arrived while there was no free slot
-        let begun = |slot: &Slot| !matches!(slot, Slot::Waiting { .. });
+        let begun = |slot: &Slot| !matches!(slot, Slot::Waiting(_));
         let index = self.slots.partition_point(begun); // requests begin in order: the waiting ones are the last
         let slot = self.slots.get_mut(index)?;
-        let Slot::Waiting { frame, frame_bytes } = slot else {
+        let Slot::Waiting(frame) = slot else {
             return None;
         };
-        let is_pipelined = (self.conduct)(frame.header.api_key).order == Order::Pipelined;
+        let order = (self.conduct)(frame.header.api_key).order;
+        let is_pipelined = order == Order::Pipelined;
         let may_begin = self.running_alone == 0 && (is_pipelined || self.running_pipelined == 0);
         if !may_begin {
             return None;
         }
-        let running = Slot::Running {
-            is_pipelined,
-            frame_bytes: *frame_bytes,
-        };
-        let Slot::Waiting { frame, .. } = std::mem::replace(slot, running) else {
+        if !self.room.admits(order) {
+            self.lacks_room = Some(order);
+            return None;
+        }
+        let Slot::Waiting(frame) = std::mem::replace(slot, Slot::Running { is_pipelined }) else {
             return None;
         };
         if is_pipelined {

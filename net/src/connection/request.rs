@@ -12,7 +12,7 @@ use kafka_protocol::protocol::StrBytes;
 use reactor::{Instant, SendChunk};
 use types::Principal;
 
-use super::CloseReason;
+use super::{Account, CloseReason};
 use crate::header::RequestHeader;
 use crate::member_proof::ProofServer;
 use crate::sasl::Session;
@@ -53,6 +53,18 @@ impl Reply {
         }
     }
 
+    /// The part of it that is in memory, not in files.
+    pub(super) fn memory_bytes(&self) -> usize {
+        let of_chunk = |chunk: &SendChunk| match chunk {
+            SendChunk::Bytes(bytes) => size_of::<SendChunk>() + bytes.len(),
+            SendChunk::File { .. } => size_of::<SendChunk>(),
+        };
+        match self {
+            Reply::Frame(pieces) => pieces.iter().map(of_chunk).sum(),
+            Reply::None | Reply::Close(_) => 0,
+        }
+    }
+
     pub fn is_empty(&self) -> bool {
         self.len() == 0
     }
@@ -88,6 +100,8 @@ pub struct ConnectionContext {
     /// Name and version of the client's software, if it has sent them with ApiVersions.
     pub client_software: RefCell<Option<(StrBytes, StrBytes)>>,
     pub throttle: Throttle,
+    /// The memory that its requests cause beyond their own bytes.
+    pub memory: Account,
     /// The login, if the listener has logins.
     pub session: RefCell<Option<Session>>,
     /// Another broker may prove that it belongs to the cluster.

@@ -1,7 +1,7 @@
 //! The connections of one shard.
 
 use std::cell::{Cell, RefCell};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -9,6 +9,9 @@ use reactor::sync::{Budget, Notify};
 use reactor::{Instant, now};
 
 use super::driver::{Connection, serve};
+use super::relief;
+use super::request_memory::RequestMemory;
+use super::work_memory::{Room, WorkMemory};
 use super::{CloseReason, ConnectionContext, ConnectionCounters, ConnectionId, Limits, Service};
 use crate::sasl::Session;
 use crate::transport::Transport;
@@ -22,14 +25,15 @@ pub struct Connections<S: Service>(Rc<Shared<S>>);
 pub(super) struct Shared<S: Service> {
     service: Rc<S>,
     limits: Limits,
-    budget: Budget,
+    requests: Rc<RequestMemory>,
+    work: Rc<WorkMemory>,
     counters: Rc<ConnectionCounters>,
     open: RefCell<BTreeMap<ConnectionId, Rc<Connection<S>>>>,
     next_id: Cell<u64>,
     id_step: u64,
     draining: Cell<bool>,
     ended: Notify,
-    /// When connections were last closed for lack of memory.
+    /// When [`Shared::relieve`] last acted.
     relieved: Cell<Option<Instant>>,
 }
 
@@ -47,8 +51,8 @@ impl<S: Service> Clone for Connections<S> {
 }
 
 impl<S: Service> Connections<S> {
-    /// `budget` bounds the bytes of requests without an answer, over all connections. `shard` and `shard_count` make
-    /// connection ids unique in the process.
+    /// `budget` bounds the bytes of requests without an answer, over all connections. The part that it keeps is
+    /// needed a second time, to complete half-read requests. `shard` and `shard_count` make connection ids unique in the process.
     pub fn new(
         service: Rc<S>,
         limits: Limits,
@@ -59,7 +63,8 @@ impl<S: Service> Connections<S> {
         Connections(Rc::new(Shared {
             service,
             limits,
-            budget,
+            requests: RequestMemory::new(budget, limits.held_back_bytes_max),
+            work: WorkMemory::new(limits.work_bytes_max),
             counters: Rc::default(),
             open: RefCell::default(),
             next_id: Cell::new(shard),
@@ -72,6 +77,11 @@ impl<S: Service> Connections<S> {
 
     pub fn counters(&self) -> &Rc<ConnectionCounters> {
         &self.0.counters
+    }
+
+    /// Memory in use: for the bytes of requests, and for unsent answers and decoded entries.
+    pub fn memory_bytes(&self) -> (usize, usize) {
+        (self.0.requests.used_bytes(), self.0.work.bytes())
     }
 
     pub fn len(&self) -> usize {
@@ -99,6 +109,7 @@ impl<S: Service> Connections<S> {
             client_id: RefCell::default(),
             client_software: RefCell::new(None),
             throttle: Default::default(),
+            memory: shared.work.account(),
             session: Default::default(),
             member_proof: Default::default(),
         };
@@ -108,7 +119,7 @@ impl<S: Service> Connections<S> {
             transport,
             context,
             shared.limits,
-            shared.budget.clone(),
+            &shared.requests,
             shared.counters.clone(),
         ));
         shared.open.borrow_mut().insert(id, connection.clone());
@@ -222,14 +233,10 @@ impl<S: Service> Connections<S> {
     }
 }
 
-/// One part in so many of the budget is freed at once when slow clients have used it up. A smaller part closes fewer
-/// connections, a larger one lets the others wait for fewer rounds. A guess.
-const RELIEF_SHARE: usize = 8;
-
 impl<S: Service> Shared<S> {
-    /// Closes the connections that hold most of the budget, largest first, until a share of it is free. All waiting
-    /// connections call this at about the same time, so it acts only once in a [`Limits::memory_wait_max`].
-    pub(super) async fn give_up_largest(&self) {
+    /// Closes connections whose clients keep the memory that others wait for. All waiting connections call this at about
+    /// the same time, so it acts only once in a [`Limits::memory_wait_max`].
+    pub(super) async fn relieve(&self) {
         let now = now();
         let relieved_before = self.relieved.get();
         if relieved_before.is_some_and(|before| now.saturating_since(before) < self.limits.memory_wait_max) {
@@ -237,29 +244,29 @@ impl<S: Service> Shared<S> {
         }
         self.relieved.set(Some(now));
         let open: Vec<Rc<Connection<S>>> = self.open.borrow().values().cloned().collect();
-        let mut holders: Vec<(usize, Rc<Connection<S>>)> = open
-            .into_iter()
-            .map(|connection| (connection.held_bytes(), connection))
-            .filter(|(held, _)| *held > 0)
-            .collect();
-        holders.sort_by_key(|(held, _)| std::cmp::Reverse(*held));
-        let wanted = self.budget.total() / RELIEF_SHARE;
-        let mut freed = 0;
-        let mut given_up = 0;
-        for (held, connection) in &holders {
-            if freed >= wanted {
-                break;
-            }
-            connection.give_up_for_room().await;
-            freed += held;
-            given_up += 1;
+        let holders: Vec<_> = open.iter().map(|connection| connection.holder()).collect();
+        let mut chosen = BTreeSet::new();
+        let budget = self.requests.budget();
+        if budget.has_waiters() {
+            let running_bytes = self.requests.running_bytes();
+            chosen.extend(relief::for_requests(&holders, budget.total(), running_bytes));
         }
-        tracing::warn!(
-            given_up,
-            freed_bytes = freed,
-            holders = holders.len(),
-            "no memory for requests: closed the connections that held most of it"
-        );
+        if self.work.room() == Room::ForNone {
+            let bytes_max = self.limits.work_bytes_max;
+            chosen.extend(relief::for_work(&holders, bytes_max, self.work.bytes()));
+        }
+        let mut freed_bytes = 0;
+        for index in &chosen {
+            open[*index].give_up_for_room().await;
+            freed_bytes += holders[*index].request_bytes + holders[*index].work_bytes;
+        }
+        if !chosen.is_empty() {
+            tracing::warn!(
+                given_up = chosen.len(),
+                freed_bytes,
+                "no memory for requests: closed the connections that held most of it"
+            );
+        }
     }
 }
 

@@ -184,6 +184,16 @@ impl Reservation {
         self.budget.wake_first();
     }
 
+    /// Moves some of the bytes, at most all of them, to a reservation of their own.
+    pub fn split(&mut self, bytes: usize) -> Reservation {
+        let bytes = bytes.min(self.bytes);
+        self.bytes -= bytes;
+        Reservation {
+            budget: self.budget.clone(),
+            bytes,
+        }
+    }
+
     /// Joins another reservation to this one.
     ///
     /// # Panics

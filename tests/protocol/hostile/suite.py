@@ -491,6 +491,15 @@ def slowness(h):
         for reader in readers:
             reader.close()
 
+    with h.case("a fetch that repeats a partition of a long name"):
+        # Each repetition had its own copy of the name: 600 MB for this request of 350 KB.
+        partitions = int32(20_000) + (int32(0) + wire.int64(0) + int32(1 << 20)) * 20_000
+        with h.connect() as connection:
+            rest = connection.call(wire.FETCH, 4, int32(-1) + int32(0) + int32(1) + int32(1 << 20) + int8(0) + int32(1)
+                                   + string("x" * 30_000) + partitions)
+            count, _, error = struct.unpack(">iih", rest[30_010:30_020])  # after the throttle time and the topic
+            assert (count, error) == (1, wire.UNKNOWN_TOPIC_OR_PARTITION), (count, error)
+
     with h.case("Metadata that repeats a topic describes it once"):
         with h.connect() as connection:
             once = connection.call(wire.METADATA, 1, wire.metadata_body("hostile"))

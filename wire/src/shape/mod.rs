@@ -10,7 +10,7 @@ mod field;
 mod walk;
 
 pub use field::{Api, Field, Kind};
-pub use walk::{ShapeError, check};
+pub use walk::{ShapeError, check, count_elements};
 
 /// The table of an API.
 pub fn api(key: i16) -> Option<&'static Api> {

@@ -29,7 +29,7 @@ pub fn check(key: i16, version: i16, body: &[u8]) -> Result<usize, ShapeError> {
             version,
         });
     }
-    let mut walk = Walk { version, field: "" };
+    let mut walk = Walk::new(version);
     let mut reader = Reader::new(body, encoding(api, version));
     match walk.fields(api.fields, &mut reader) {
         Ok(()) => Ok(reader.position()),
@@ -42,6 +42,15 @@ pub fn check(key: i16, version: i16, body: &[u8]) -> Result<usize, ShapeError> {
     }
 }
 
+/// The elements of all arrays of a message, as far as it is well-formed. A decoder needs memory for each.
+pub fn count_elements(key: i16, version: i16, body: &[u8]) -> usize {
+    let mut walk = Walk::new(version);
+    if let Some(api) = super::api(key).filter(|api| api.serves(version)) {
+        let _reported_by_check = walk.fields(api.fields, &mut Reader::new(body, encoding(api, version)));
+    }
+    walk.element_count
+}
+
 fn encoding(api: &Api, version: i16) -> Encoding {
     Encoding::of(version, api.flexible_since)
 }
@@ -50,9 +59,18 @@ struct Walk {
     version: i16,
     /// The field being read, for the error.
     field: &'static str,
+    element_count: usize,
 }
 
 impl Walk {
+    fn new(version: i16) -> Walk {
+        Walk {
+            version,
+            field: "",
+            element_count: 0,
+        }
+    }
+
     fn fields(&mut self, fields: &'static [Field], reader: &mut Reader<'_>) -> Result<(), WireError> {
         for field in fields {
             if field.tag.is_none() && field.is_in(self.version) {
@@ -99,6 +117,7 @@ impl Walk {
                 let least = least_bytes(*element, self.version, reader.encoding());
                 let announced = reader.nullable_array_count(least)?;
                 let count = announced.unwrap_or(0);
+                self.element_count += count;
                 match *element {
                     Kind::I8 | Kind::I16 | Kind::I32 | Kind::I64 | Kind::Uuid => {
                         reader.take(count * least).map(|_| ())?

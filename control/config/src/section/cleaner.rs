@@ -23,7 +23,7 @@ pub(super) const SECTION: Section = Section {
             .cluster_wide()
             .doc(
                 "Memory for one compaction's map of keys. A log with more keys is compacted in several \
-                 passes.",
+                 passes. If it is not set, a broker with little memory takes less.",
             ),
         int("log.cleaner.threads")
             .default("1")

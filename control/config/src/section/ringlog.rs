@@ -127,7 +127,8 @@ pub(super) const SECTION: Section = Section {
             .doc(
                 "Memory per core for requests that are being received or answered. While it is used up, no \
                  further requests are read. At least socket.request.max.bytes, because the largest request \
-                 must fit.",
+                 must fit. If it is not set, a broker with little memory takes less, and accepts only requests \
+                 that fit.",
             ),
         // Guess to be measured: clients pipeline 5 by default; 64 leaves room for impatient ones.
         int("ringlog.connection.max.inflight")
@@ -196,8 +197,8 @@ pub(super) const SECTION: Section = Section {
             .doc(
                 "Memory for recent records of busy partitions, from which consumers that are behind are \
                  served. It fills with use, and shrinks while memory is short. Each core gets an equal part, at \
-                 least 16 MiB. Responses that clients leave unread come on top. -1: 60 % of the \
-                 memory that the process may use, after 256 MiB for each core.",
+                 least 16 MiB. -1: 60 % of the memory that the process may use, after 256 MiB for each core, \
+                 or less if requests and responses need the rest.",
             ),
         long("ringlog.journal.file.bytes")
             .default("33554432")
