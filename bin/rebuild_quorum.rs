@@ -196,7 +196,7 @@ impl RebuildQuorum {
         }
         settings.resolve(&config::Environment::of_process(reactor::disk::read))?;
         ringlog::excuse_earlier_release(&mut settings);
-        Ok(BrokerConfig::from_settings(settings)?.0)
+        Ok(BrokerConfig::for_directory(settings, &ringlog::directory_use)?.0)
     }
 }
 

@@ -82,7 +82,7 @@ impl Serve {
         }
         settings.resolve(&Environment::of_process(reactor::disk::read))?;
         ringlog::excuse_earlier_release(&mut settings);
-        let (config, warnings) = BrokerConfig::from_settings(settings)?;
+        let (config, warnings) = BrokerConfig::for_directory(settings, &ringlog::directory_use)?;
         for warning in warnings {
             tracing::warn!("{warning}");
         }

@@ -34,4 +34,4 @@ pub use cluster::store::cluster_secret;
 // for the commands that read the configuration of a broker
 pub use log_dirs::excuse_earlier_release;
 // for `cluster rebuild-quorum`, which uses the log directories of a stopped broker
-pub use log_dirs::{DirectoryError, Locked, adopt_node_id, has_metadata};
+pub use log_dirs::{DirectoryError, Locked, adopt_node_id, directory_use, has_metadata};

@@ -5,6 +5,7 @@
 
 use std::path::Path;
 
+use config::DirectoryUse;
 use metadata::store::embedded::LOG_DIR;
 
 use super::error::DirectoryError;
@@ -40,7 +41,7 @@ pub(super) fn check(dir: &Path, configured: &str) -> Result<(), DirectoryError> 
         Err(error) if error.kind() == std::io::ErrorKind::NotFound => {
             let log = dir.join(LOG_DIR);
             let is_voters = reactor::disk::exists(&log.join(QUORUM_STATE));
-            if !reactor::disk::exists(&log) || (is_voters && configured == QUORUM) {
+            if !reactor::disk::exists(&log) || (configured == QUORUM && (is_voters || !has_records(&log))) {
                 return Ok(());
             }
             // A broker without a store writes its identity first. So this was a voter of an earlier release,
@@ -64,6 +65,44 @@ pub(super) fn check(dir: &Path, configured: &str) -> Result<(), DirectoryError> 
         return Ok(());
     }
     Err(other_store(dir, found, configured))
+}
+
+/// What has happened to the directory so far. An unreadable one counts as used; opening it reports the error.
+pub fn directory_use(dir: &Path) -> DirectoryUse {
+    let of_store = |store: &str| match store {
+        QUORUM => DirectoryUse::Quorum,
+        _ => DirectoryUse::OtherStore,
+    };
+    match first_start::read(dir) {
+        Ok(Some(begun))
+            if begun.store != QUORUM && matches!(first_start::has_value(dir, &begun.store), Ok(false)) =>
+        {
+            return DirectoryUse::New;
+        }
+        Ok(Some(begun)) => return of_store(&begun.store),
+        Ok(None) => {}
+        Err(_) => return DirectoryUse::OtherStore,
+    }
+    match reactor::disk::read(&dir.join(FILE)) {
+        Ok(bytes) => of_store(String::from_utf8_lossy(&bytes).trim()),
+        Err(error) if error.kind() != std::io::ErrorKind::NotFound => DirectoryUse::OtherStore,
+        Err(_) if has_records(&dir.join(LOG_DIR)) => DirectoryUse::OtherStore,
+        Err(_) if reactor::disk::exists(&dir.join(META_PROPERTIES)) => DirectoryUse::Formatted,
+        Err(_) => DirectoryUse::New,
+    }
+}
+
+/// Whether a metadata log has more than the snapshot at offset 0 that `kafka-storage format` writes, or is unreadable.
+fn has_records(log: &Path) -> bool {
+    let entries = match reactor::disk::read_dir(log) {
+        Ok(entries) => entries,
+        Err(error) => return error.kind() != std::io::ErrorKind::NotFound,
+    };
+    entries.iter().any(|entry| {
+        let is_later_snapshot =
+            entry.name.ends_with(".checkpoint") && !entry.name.starts_with("00000000000000000000-");
+        is_later_snapshot || entry.name.ends_with(".log")
+    })
 }
 
 pub(super) fn other_store(dir: &Path, found: String, configured: &str) -> DirectoryError {
@@ -96,6 +135,24 @@ mod tests {
         assert_eq!(std::fs::read_to_string(temp.path().join(FILE)).unwrap(), golden);
         std::fs::write(temp.path().join(FILE), golden).unwrap();
         assert!(check(temp.path(), "etcd").is_ok() && check(temp.path(), QUORUM).is_err());
+    }
+
+    /// Breaks in production: formatted directories of one cluster start several, or a used one changes its store.
+    #[test]
+    fn only_an_unused_directory_may_become_a_voter() {
+        let temp = tempfile::tempdir().unwrap();
+        let (dir, log) = (temp.path(), temp.path().join(LOG_DIR));
+        assert_eq!(directory_use(&dir.join("missing")), DirectoryUse::New);
+        std::fs::create_dir(&log).unwrap();
+        std::fs::write(dir.join(META_PROPERTIES), "").unwrap();
+        std::fs::write(log.join("00000000000000000000-0000000000.checkpoint"), "").unwrap();
+        assert_eq!(directory_use(dir), DirectoryUse::Formatted);
+        assert!(check(dir, QUORUM).is_ok());
+        std::fs::write(log.join("00000000000000000000.log"), "x").unwrap();
+        assert_eq!(directory_use(dir), DirectoryUse::OtherStore);
+        assert!(check(dir, QUORUM).is_err());
+        write(dir, QUORUM).unwrap();
+        assert_eq!(directory_use(dir), DirectoryUse::Quorum);
     }
 
     /// Breaks in production: every partition of the broker is renamed as a stray.

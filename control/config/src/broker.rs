@@ -374,7 +374,7 @@ impl BrokerConfig {
     }
 }
 
-fn reader(settings: &Settings) -> Reader<'_> {
+pub(super) fn reader(settings: &Settings) -> Reader<'_> {
     Reader::broker(Layers::started_with(settings.values()))
 }
 

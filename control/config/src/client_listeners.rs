@@ -15,7 +15,6 @@ use super::rules;
 use super::scope;
 use super::security::{self, DEFAULT_CONTROLLER, ListenerSecurity};
 use super::settings::Warning;
-use super::tls::ClientAuth;
 use super::view::ConfigView;
 
 /// Addresses and security of the listeners.
@@ -84,11 +83,7 @@ impl ClientListeners {
     pub(super) fn open(&self) -> impl Iterator<Item = String> {
         let asks = |listener: &Listener| {
             let security = self.security.get(&listener.name);
-            security.is_some_and(|ListenerSecurity { sasl, tls, .. }| {
-                let tls = tls.as_ref();
-                let shows_certificate = tls.is_some_and(|tls| tls.client_auth == ClientAuth::Required);
-                sasl.is_some() || shows_certificate
-            })
+            security.is_some_and(ListenerSecurity::needs_login)
         };
         let open = self.remote().filter(move |listener| !asks(listener));
         open.map(ToString::to_string)

@@ -62,6 +62,7 @@ mod topic;
 mod url;
 mod value;
 mod view;
+mod voters;
 
 pub use admin::{ADMIN_LISTENER, AdminSecurity};
 pub use alter::{Change, Resource, Write};
@@ -104,3 +105,4 @@ pub use url::{HttpUrl, Url, UrlError};
 pub(crate) use value::EMPTY_ELEMENT;
 pub use value::{Kind, Value};
 pub use view::ConfigView;
+pub use voters::DirectoryUse;

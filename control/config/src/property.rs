@@ -138,6 +138,8 @@ impl Property {
         let value = Value::parse(self.kind, text).map_err(|reason| invalid(text.to_owned(), reason))?;
         if self.applies == Applies::Yes
             && self.bounds != Bounds::ThrottledReplicas
+            // Directories with another store start with any list of voters.
+            && !self.name.starts_with("controller.quorum.")
             && value.has_empty_element()
         {
             return Err(invalid(text.to_owned(), EMPTY_ELEMENT.to_owned()));

@@ -224,10 +224,12 @@ pub(super) mod tests {
         // The documentation must not claim that an unread property has an effect. `cargo xtask verify` checks
         // whether the fields of the structs are used.
         let elsewhere = [
-            "broker.id",         // becomes node.id before the views are built
-            "process.roles",     // is only checked at the start
-            "ringlog.jaas.file", // becomes ringlog.jaas.text before the views are built
-            "config.providers",  // changes other values before the views are built
+            "broker.id",                           // becomes node.id before the views are built
+            "process.roles",                       // is only checked at the start
+            "ringlog.jaas.file",                   // becomes ringlog.jaas.text before the views are built
+            "controller.quorum.voters",            // becomes ringlog.store before the views are built
+            "controller.quorum.bootstrap.servers", // is only checked at the start
+            "config.providers",                    // changes other values before the views are built
         ];
         READ.with_borrow_mut(BTreeSet::clear);
         let mut settings = Settings::default();

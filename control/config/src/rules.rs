@@ -375,7 +375,7 @@ pub(super) fn controller_names(broker: &Reader<'_>) -> Vec<String> {
     names.into_iter().map(|name| name.to_ascii_uppercase()).collect()
 }
 
-fn parsed(broker: &Reader<'_>, name: &'static str) -> Result<Vec<Listener>, ConfigError> {
+pub(super) fn parsed(broker: &Reader<'_>, name: &'static str) -> Result<Vec<Listener>, ConfigError> {
     let texts = broker.list(name).unwrap_or_default();
     let listener = |text: &String| {
         Listener::parse(text).map_err(|error: ListenerError| ConfigError::InvalidValue {

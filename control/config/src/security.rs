@@ -8,7 +8,7 @@ use super::read::Reader;
 use super::rules;
 use super::sasl::SaslSettings;
 use super::store_url::StoreUrl;
-use super::tls::ListenerTls;
+use super::tls::{ClientAuth, ListenerTls};
 
 /// How a listener protects its connections.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -77,6 +77,17 @@ impl fmt::Display for SecurityProtocol {
 }
 
 impl ListenerSecurity {
+    /// Whether clients need a password, a token or a certificate.
+    pub(super) fn needs_login(&self) -> bool {
+        self.sasl.is_some() || self.needs_certificate()
+    }
+
+    pub(super) fn needs_certificate(&self) -> bool {
+        self.tls
+            .as_ref()
+            .is_some_and(|tls| tls.client_auth == ClientAuth::Required)
+    }
+
     /// The part that an open listener keeps: all but its keystore and truststore.
     pub fn without_stores(&self) -> ListenerSecurity {
         let mut kept = self.clone();

@@ -218,6 +218,10 @@ impl Settings {
         self.values.insert(name, value);
     }
 
+    pub(super) fn origin(&self, name: &str) -> Origin {
+        self.origins.get(name).copied().unwrap_or(Origin::Derived)
+    }
+
     pub fn values(&self) -> &Overrides {
         &self.values
     }
@@ -316,7 +320,7 @@ impl Settings {
     }
 
     fn warning(&self, name: &str, value: &str) -> Option<Warning> {
-        let origin = self.origins.get(name).copied().unwrap_or(Origin::Derived);
+        let origin = self.origin(name);
         let no_effect = |reason| {
             Some(Warning::NoEffect {
                 name: name.to_owned(),

@@ -153,7 +153,7 @@ fn extra_comma_is_named_in_the_error() {
     }
     assert!(
         start("controller.quorum.voters=1@a:9093,").is_ok(),
-        "it has no effect"
+        "it had no effect in earlier releases"
     );
 }
 

@@ -71,21 +71,24 @@ pub(super) const SECTION: Section = Section {
             .high()
             .kafka_default("unset", "the embedded store needs no listener")
             .doc(
-                "Names of listeners for the controller quorum. They are accepted, but not opened: the \
-                 controller runs inside this process. The first one, or CONTROLLER, is the name of the control \
-                 listener in other properties. Its entry in listener.security.protocol.map is not used: \
-                 ringlog.control.tls encrypts the control listener.",
+                "Names of listeners for the controller quorum; clients cannot use them. The first one, or CONTROLLER, is \
+                 the name of the control listener in other properties. If controller.quorum.voters selects the store, its \
+                 address in listeners is the default of ringlog.control.listener.",
             ),
         list("controller.quorum.bootstrap.servers")
             .default("")
             .high()
-            .no_effect(reason::VOTERS_IN_STORE)
-            .doc("Addresses at which a node finds the controller quorum."),
+            .doc(
+                "Addresses at which a node of Kafka finds its quorum. With one address and the role controller, the broker is a \
+                 cluster of its own. Otherwise a new directory needs controller.quorum.voters or ringlog.store instead.",
+            ),
         list("controller.quorum.voters")
             .default("")
             .high()
-            .no_effect(reason::VOTERS_IN_STORE)
-            .doc("Fixed list of the voters of the controller quorum, as id@host:port."),
+            .doc(
+                "First voters of a quorum, as ID@HOST:PORT. For a new directory it means ringlog.store=quorum://..., unless \
+                 that is set. An existing directory keeps its store.",
+            ),
         boolean("controller.quorum.auto.join.enable")
             .default("false")
             .low()

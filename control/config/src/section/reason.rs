@@ -8,7 +8,7 @@ pub(crate) const DIRECTORY_FAILURES: &str = "every heartbeat reports directories
 pub(crate) const NO_IDLE_RECORDS: &str = "the metadata log needs no no-op records";
 pub(crate) const PATIENT_START: &str = "a broker waits for its store and its controller without a time limit";
 pub(crate) const ALWAYS_CONTROLLED: &str = "a stopping broker always moves its leaderships first";
-pub(crate) const VOTERS_IN_STORE: &str = "ringlog.store=quorum://ID@HOST:PORT,... names the voters";
+pub(crate) const VOTERS_IN_STORE: &str = "controller.quorum.voters or ringlog.store names the voters";
 pub(crate) const ZOOKEEPER_IN_STORE: &str = "ringlog.store=zookeeper://HOST:PORT,... names the servers";
 pub(crate) const VOTERS_BY_HAND: &str = "ringlog cluster add-voter adds voters";
 pub(crate) const ELECTION_LOTS: &str = "the pause is random, within the election timeout";

@@ -1,0 +1,249 @@
+//! Kafka's way to name a quorum: `controller.quorum.voters`. It selects the store unless `ringlog.store` is set, or the
+//! directory belongs to a cluster with another store.
+
+use std::path::Path;
+
+use super::broker::{BrokerConfig, reader};
+use super::error::ConfigError;
+use super::listener::Endpoint;
+use super::read::Reader;
+use super::rules;
+use super::settings::{Origin, Problem, Settings, StartError, Warning};
+use super::store_url::StoreUrl;
+
+const VOTERS: &str = "controller.quorum.voters";
+const BOOTSTRAP: &str = "controller.quorum.bootstrap.servers";
+const STORE: &str = "ringlog.store";
+const CONTROL_LISTENER: &str = "ringlog.control.listener";
+
+/// What has happened to the first of `log.dirs` so far.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum DirectoryUse {
+    New,
+    /// `kafka-storage format` has prepared it, and no broker has used it.
+    Formatted,
+    /// It belongs to a quorum of ringlog.
+    Quorum,
+    /// It belongs to a cluster with another store, or Kafka has used it.
+    OtherStore,
+}
+
+/// A configuration, and the warnings about it.
+type Configured = (BrokerConfig, Vec<Warning>);
+
+impl BrokerConfig {
+    /// Like [`BrokerConfig::from_settings`], with the store that Kafka's properties ask for. `look_at` gets the first of
+    /// `log.dirs`.
+    pub fn for_directory(
+        settings: Settings,
+        look_at: &dyn Fn(&Path) -> DirectoryUse,
+    ) -> Result<(BrokerConfig, Vec<Warning>), StartError> {
+        let (config, mut warnings) = BrokerConfig::from_settings(settings.clone())?;
+        let broker = reader(&settings);
+        let Some(property) = [VOTERS, BOOTSTRAP]
+            .into_iter()
+            .find(|name| !elements(&broker, name).is_empty())
+        else {
+            return Ok((config, warnings));
+        };
+        let used = config
+            .log_dirs
+            .first()
+            .map_or(DirectoryUse::New, |dir| look_at(dir));
+        let is_alone = elements(&broker, property).len() == 1 && is_controller(&broker);
+        let ignored = match used {
+            _ if settings.values().contains_key(STORE) => Some("ringlog.store names the store, and has precedence"),
+            DirectoryUse::Quorum if property == VOTERS => return with_quorum(&settings, used),
+            // The start fails, and names the store of the directory.
+            DirectoryUse::Quorum => None,
+            DirectoryUse::OtherStore if !is_alone => Some(
+                "the directory keeps its store, so this broker stays a cluster of its own. To form one cluster, start all \
+                 brokers on empty directories with controller.quorum.voters, and copy the topics into it. To stay alone, remove \
+                 the property",
+            ),
+            _ if property == BOOTSTRAP && !is_alone => return Err(refused(NO_IDS.to_owned())),
+            DirectoryUse::New | DirectoryUse::Formatted if property == BOOTSTRAP => {
+                (!is_own_address(&broker)).then_some(
+                    "this broker founds a cluster of its own. To join others, name all voters in controller.quorum.voters",
+                )
+            }
+            // Kafka can take such a directory back.
+            DirectoryUse::OtherStore | DirectoryUse::Formatted if is_alone => None,
+            DirectoryUse::New if is_alone && config.checks_clients() && config.cluster_secret.is_none() => Some(
+                "without ringlog.cluster.secret, a control listener would let strangers in. So this broker is a cluster of its \
+                 own, which no other broker can join",
+            ),
+            DirectoryUse::New | DirectoryUse::Formatted | DirectoryUse::OtherStore => {
+                return with_quorum(&settings, used);
+            }
+        };
+        warnings.extend(ignored.map(|reason| Warning::NoEffect {
+            name: property.to_owned(),
+            origin: settings.origin(property),
+            reason,
+        }));
+        Ok((config, warnings))
+    }
+
+    /// Whether some clients have to log in, or need permissions.
+    fn checks_clients(&self) -> bool {
+        let mut listeners = self.listeners.security.values();
+        self.authorization.is_some() || listeners.any(|security| security.needs_login())
+    }
+}
+
+const NO_IDS: &str = "controller.quorum.bootstrap.servers names no node ids, so each broker would found a cluster of its \
+                      own. Replace it by controller.quorum.voters=ID@HOST:PORT,... with the same voters on all brokers.";
+
+fn with_quorum(given: &Settings, used: DirectoryUse) -> Result<Configured, StartError> {
+    let broker = reader(given);
+    let url = format!("quorum://{}", elements(&broker, VOTERS).join(","));
+    StoreUrl::parse(&url).map_err(|error| refused(format!("{VOTERS}: {error}")))?;
+    let mut settings = given.clone();
+    settings.insert(STORE.to_owned(), url, Origin::Derived);
+    if let Some(endpoint) = controller_endpoint(&broker, "listeners")
+        && !given.values().contains_key(CONTROL_LISTENER)
+    {
+        settings.insert(CONTROL_LISTENER.to_owned(), endpoint.to_string(), Origin::Derived);
+    }
+    let (config, warnings) = BrokerConfig::from_settings(settings)?;
+    if used == DirectoryUse::Quorum {
+        return Ok((config, warnings));
+    }
+    let id = config.node_id;
+    let is_voter =
+        matches!(&config.store, StoreUrl::Quorum(voters) if voters.iter().any(|(voter, _)| *voter == id));
+    if is_voter && !is_controller(&broker) {
+        return Err(refused(format!(
+            "{VOTERS} names this node, {id}, but process.roles lacks controller."
+        )));
+    }
+    Ok((config, warnings))
+}
+
+/// An extra comma is ignored: directories with another store start with any list.
+fn elements(broker: &Reader<'_>, name: &'static str) -> Vec<String> {
+    let mut elements = broker.list(name).unwrap_or_default();
+    elements.retain(|element| !element.is_empty());
+    elements
+}
+
+fn is_controller(broker: &Reader<'_>) -> bool {
+    elements(broker, "process.roles")
+        .iter()
+        .any(|role| role == "controller")
+}
+
+/// The address of the first of `controller.listener.names` in a list of listeners.
+fn controller_endpoint(broker: &Reader<'_>, list: &'static str) -> Option<Endpoint> {
+    let name = rules::controller_names(broker).into_iter().next()?;
+    let mut listeners = rules::parsed(broker, list).ok()?.into_iter();
+    Some(listeners.find(|listener| listener.name == name)?.endpoint)
+}
+
+/// Whether the only bootstrap server is this node, as in the file that Kafka's distribution contains.
+fn is_own_address(broker: &Reader<'_>) -> bool {
+    let first = elements(broker, BOOTSTRAP).into_iter().next();
+    let Some(server) = first.and_then(|text| Endpoint::parse(&text).ok()) else {
+        return false;
+    };
+    let own = ["listeners", "advertised.listeners"].map(|list| controller_endpoint(broker, list));
+    let mut own = own.into_iter().flatten();
+    own.any(|own| own == server || (server.is_loopback() && own.port == server.port))
+}
+
+fn refused(text: String) -> StartError {
+    StartError {
+        problems: vec![Problem {
+            origin: None,
+            error: ConfigError::Conflict(text),
+        }],
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use DirectoryUse::{Formatted, New, OtherStore, Quorum};
+
+    const LISTENERS: &str =
+        "listeners=PLAINTEXT://127.0.0.1:1,CONTROLLER://127.0.0.1:2\ncontroller.listener.names=CONTROLLER\n";
+    const THREE: &str = "controller.quorum.voters=1@a:2,2@b:2,3@c:2";
+
+    fn start(file: &str, used: DirectoryUse) -> Result<(BrokerConfig, String), String> {
+        let mut settings = Settings::default();
+        settings
+            .add_file(format!("{LISTENERS}{file}").as_bytes())
+            .unwrap();
+        let (config, warnings) =
+            BrokerConfig::for_directory(settings, &|_| used).map_err(|error| error.to_string())?;
+        Ok((config, warnings.iter().map(ToString::to_string).collect()))
+    }
+
+    /// Breaks in production: the files of one cluster start three, and all are ready.
+    #[test]
+    fn a_new_directory_takes_the_voters() {
+        for used in [New, Formatted, Quorum] {
+            let (config, said) = start(THREE, used).unwrap();
+            assert_eq!(
+                config.store,
+                StoreUrl::parse("quorum://1@a:2,2@b:2,3@c:2").unwrap()
+            );
+            assert_eq!(config.control_listener, Endpoint::parse("127.0.0.1:2").ok());
+            assert_eq!(said, "");
+        }
+        let observer = start(
+            "controller.quorum.voters=1@a:2\nnode.id=4\nprocess.roles=broker",
+            Formatted,
+        );
+        assert_eq!(observer.unwrap().0.store.scheme(), "quorum");
+        for (file, error) in [
+            (
+                format!("{THREE}\nprocess.roles=broker"),
+                "process.roles lacks controller",
+            ),
+            ("controller.quorum.voters=a:2,b:2".to_owned(), "ID@HOST:PORT"),
+            (
+                "controller.quorum.bootstrap.servers=a:2,b:2".to_owned(),
+                "Replace it by",
+            ),
+        ] {
+            assert!(start(&file, New).unwrap_err().contains(error), "{file}");
+            assert!(start(&file, OtherStore).is_ok(), "{file}");
+        }
+    }
+
+    /// Breaks in production: after an upgrade, a broker with unchanged files does not start.
+    #[test]
+    fn an_existing_directory_keeps_its_store() {
+        let (config, said) = start(THREE, OtherStore).unwrap();
+        assert_eq!(config.store, StoreUrl::Embedded);
+        assert!(said.contains("start all brokers on empty directories"), "{said}");
+        let (config, said) = start(&format!("{THREE}\nringlog.store=etcd://e:1"), New).unwrap();
+        assert_eq!((config.store.scheme(), config.control_listener), ("etcd", None));
+        assert!(said.contains("precedence"), "{said}");
+    }
+
+    #[test]
+    fn a_single_voter_opens_no_port_that_bypasses_its_logins() {
+        let store = |file: &str, used| {
+            let (config, said) = start(file, used).unwrap();
+            (config.store.scheme(), said.is_empty())
+        };
+        let one = "controller.quorum.voters=1@127.0.0.1:2";
+        assert_eq!(store(one, New), ("quorum", true));
+        assert_eq!(store(one, Formatted), ("embedded", true));
+        assert_eq!(store(one, OtherStore), ("embedded", true));
+        let checked =
+            format!("{one}\nauthorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer");
+        assert_eq!(store(&checked, New), ("embedded", false));
+        assert_eq!(
+            store("controller.quorum.bootstrap.servers=localhost:2", New),
+            ("embedded", true)
+        );
+        assert_eq!(
+            store("controller.quorum.bootstrap.servers=other:2", New),
+            ("embedded", false)
+        );
+    }
+}
