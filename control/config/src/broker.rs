@@ -7,6 +7,7 @@ use super::admin::{ADMIN_LISTENER, AdminSecurity};
 use super::authorization::{self, Authorization};
 use super::client_listeners::ClientListeners;
 use super::delegation_tokens::DelegationTokenSettings;
+use super::inter_broker;
 use super::layers::Layers;
 use super::read::Reader;
 use super::rules;
@@ -307,9 +308,15 @@ impl BrokerConfig {
         }
         let config = read(settings);
         warnings.extend(config.security_warnings());
+        warnings.extend(config.unmet().into_iter().map(Warning::BetweenBrokers));
         let without_certificates = config.listeners_without_certificates().into_iter();
         warnings.extend(without_certificates.map(|listener| Warning::NoCertificates { listener }));
         Ok((config, warnings))
+    }
+
+    /// Protection between brokers that the settings ask for, and that they cannot have.
+    pub(super) fn unmet(&self) -> Vec<String> {
+        Vec::from_iter(inter_broker::unmet(&reader(&self.settings)))
     }
 
     /// The warnings about the security of all listeners, the admin port included.
@@ -399,7 +406,6 @@ fn set_both_node_ids(settings: &mut Settings) {
 
 pub(super) fn read(settings: Settings) -> BrokerConfig {
     let reader = reader(&settings);
-    let inter_broker = rules::inter_broker_name(&reader).unwrap_or_default();
     let log_dirs = reader
         .list("log.dirs")
         .or_else(|| reader.list("log.dir"))
@@ -566,7 +572,7 @@ pub(super) fn read(settings: Settings) -> BrokerConfig {
             is_rack_aware: reader
                 .text("replica.selector.class")
                 .is_some_and(|class| class.ends_with("RackAwareReplicaSelector")),
-            listener: inter_broker,
+            listener: inter_broker::name(&reader).unwrap_or_default(),
         },
         metadata_snapshot_bytes: reader.amount("metadata.log.max.record.bytes.between.snapshots"),
         settings,

@@ -7,6 +7,7 @@ use types::SaslMechanism;
 use super::admin::ADMIN_LISTENER;
 use super::describe::ConfigSource;
 use super::error::ConfigError;
+use super::inter_broker;
 use super::layers::{Layers, Overrides};
 use super::listener::Listener;
 use super::oauthbearer::TokenSettings;
@@ -129,7 +130,7 @@ impl ConfigView<'_> {
         let at_start = Reader::broker(Layers::started_with(
             self.layers.layer(ConfigSource::StaticBroker),
         ));
-        let between_brokers = rules::inter_broker_name(&at_start);
+        let between_brokers = inter_broker::name(&at_start);
         rules::listeners(&broker, between_brokers.as_deref())?;
         let mut listeners = ClientListeners::read(&broker);
         let earlier = rules::served_listeners(&at_start);

@@ -34,6 +34,7 @@ mod formerly_ignored;
 mod group;
 mod help;
 mod host_counts;
+mod inter_broker;
 mod iso_duration;
 mod jaas;
 mod kerberos;

@@ -105,6 +105,12 @@ impl<'a> Reader<'a> {
         }
     }
 
+    /// `None` also if it only has its default.
+    pub(super) fn text_if_set(&self, name: &'static str) -> Option<String> {
+        let text = self.text(name);
+        self.layers.set_as(name, table::known(self.owner, name)).and(text)
+    }
+
     pub(super) fn password(&self, name: &'static str) -> Option<String> {
         match self.value(name) {
             Some(Value::Password(text)) => Some(text),

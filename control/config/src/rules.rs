@@ -9,6 +9,7 @@ use super::admin::AdminSecurity;
 use super::authorization;
 use super::error::ConfigError;
 use super::host_counts;
+use super::inter_broker;
 use super::listener::{Listener, ListenerError};
 use super::read::Reader;
 use super::security::{self, ControlTls, SecurityProtocol};
@@ -18,7 +19,7 @@ use crate::store_url::StoreUrl;
 pub(super) fn at_start(broker: &Reader<'_>) -> Vec<ConfigError> {
     let mut errors = Vec::new();
     errors.extend(node(broker).err());
-    errors.extend(listeners(broker, inter_broker_name(broker).as_deref()).err());
+    errors.extend(listeners(broker, inter_broker::name(broker).as_deref()).err());
     errors.extend(ControlTls::read(broker).err());
     errors.extend(authorization::read(broker).err());
     errors.extend(AdminSecurity::read(broker).err());
@@ -328,12 +329,6 @@ pub(super) fn listeners(broker: &Reader<'_>, between_brokers: Option<&str>) -> R
         })?;
     }
     Ok(())
-}
-
-/// The listener that brokers use between each other.
-pub(super) fn inter_broker_name(broker: &Reader<'_>) -> Option<String> {
-    let first = || Some(served_listeners(broker).first()?.name.clone());
-    broker.text("inter.broker.listener.name").or_else(first)
 }
 
 /// Rules for the listener to which the other brokers of a cluster connect.

@@ -103,6 +103,8 @@ pub enum Warning {
     Unsigned {
         listener: String,
     },
+    /// Connections between brokers are less protected than they should be. The text says why.
+    BetweenBrokers(String),
     /// `ssl.client.auth` has no effect on this listener, because its clients log in.
     NoCertificates {
         listener: String,
@@ -519,6 +521,7 @@ impl fmt::Display for Warning {
                     "listener {listener}: it accepts unsigned tokens, so everybody can log in as anybody"
                 )
             }
+            Warning::BetweenBrokers(text) => f.write_str(text),
             Warning::NoCertificates { listener } => {
                 let prefix = scope::listener_prefix(listener);
                 write!(

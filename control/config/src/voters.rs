@@ -110,6 +110,11 @@ fn with_quorum(given: &Settings, used: DirectoryUse) -> Result<Configured, Start
     if used == DirectoryUse::Quorum {
         return Ok((config, warnings));
     }
+    // No running cluster depends on these settings yet.
+    if let Some(unmet) = config.unmet().into_iter().next() {
+        let (why, _consequence) = unmet.split_once(". ").unwrap_or((&unmet, ""));
+        return Err(refused(format!("{why}.")));
+    }
     let id = config.node_id;
     let is_voter =
         matches!(&config.store, StoreUrl::Quorum(voters) if voters.iter().any(|(voter, _)| *voter == id));
@@ -201,6 +206,10 @@ mod tests {
             (
                 format!("{THREE}\nprocess.roles=broker"),
                 "process.roles lacks controller",
+            ),
+            (
+                format!("{THREE}\nsecurity.inter.broker.protocol=SSL"),
+                "no such listener.",
             ),
             ("controller.quorum.voters=a:2,b:2".to_owned(), "ID@HOST:PORT"),
             (

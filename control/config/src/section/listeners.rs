@@ -34,12 +34,14 @@ pub(super) const SECTION: Section = Section {
             .doc("Which security protocol each listener name uses, as NAME:PROTOCOL."),
         string("inter.broker.listener.name")
             .doc("Name of the listener through which brokers replicate, with TLS if its protocol is SSL or SASL_SSL; \
-             unset: the first of listeners."),
+             unset: as security.inter.broker.protocol says."),
         string("security.inter.broker.protocol")
             .default("PLAINTEXT")
             .one_of(&["PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"])
-            .no_effect(reason::BROKER_LISTENER)
-            .doc("Security protocol used between brokers."),
+            .doc(
+                "Without inter.broker.listener.name, brokers replicate through the listener with this protocol; if it is \
+                 not set, through the first of listeners. With SASL, they prove the cluster's secret instead of logging in.",
+            ),
         list("early.start.listeners")
             .high()
             .no_effect(reason::METADATA_FIRST)

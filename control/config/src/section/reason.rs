@@ -34,8 +34,6 @@ pub(crate) const NO_TWO_PHASE_COMMIT: &str = "two-phase commit is not supported"
 pub(crate) const FIXED_SAMPLES: &str = "client quotas always count eleven samples of one second";
 pub(crate) const NO_TIERED: &str = "tiered storage is not supported";
 pub(crate) const TLS_VERSIONS: &str = "ssl.enabled.protocols names the versions";
-pub(crate) const BROKER_LISTENER: &str =
-    "brokers replicate over TLS if the listener in inter.broker.listener.name has it";
 pub(crate) const ANY_CERTIFICATE: &str = "a changed certificate may have any names";
 pub(crate) const NO_OWN_LOGIN: &str = "brokers recognise each other by the cluster's secret, without a login";
 pub(crate) const NO_TICKET: &str = "a broker needs its keytab only, and no ticket";
