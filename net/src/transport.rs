@@ -103,7 +103,7 @@ impl Transport {
         }
     }
 
-    pub(crate) fn is_encrypted(&self) -> bool {
+    pub fn is_encrypted(&self) -> bool {
         matches!(self.0, Layer::Tls(_))
     }
 

@@ -4,11 +4,14 @@ use std::io;
 use std::net::SocketAddr;
 
 use config::{BrokerConfig, Endpoint};
+use metadata::image::ClusterImage;
 use metadata::store::ClusterSecret;
 use net::member_proof;
 use net::tls::ClientTlsError;
 use net::transport::Transport;
+use types::BrokerId;
 
+use crate::cluster::transition::Transition;
 use crate::machine::address;
 use crate::tls::BrokerTls;
 
@@ -18,13 +21,18 @@ use crate::tls::BrokerTls;
 pub struct Connector {
     secret: ClusterSecret,
     tls: Option<BrokerTls>,
+    transition: Transition,
 }
 
 impl Connector {
     /// To other brokers' listeners for brokers.
     pub fn to_brokers(config: &BrokerConfig, secret: ClusterSecret) -> Result<Connector, ClientTlsError> {
         let tls = BrokerTls::of_brokers(config)?;
-        Ok(Connector { secret, tls })
+        Ok(Connector {
+            secret,
+            tls,
+            ..Connector::default()
+        })
     }
 
     /// To other brokers' control listeners.
@@ -37,7 +45,28 @@ impl Connector {
             .as_ref()
             .map(BrokerTls::of_control)
             .transpose()?;
-        Ok(Connector { secret, tls })
+        Ok(Connector {
+            secret,
+            tls,
+            ..Connector::default()
+        })
+    }
+
+    /// For a running broker. Its connectors share this state.
+    pub(crate) fn sharing(self, transition: &Transition) -> Connector {
+        Connector {
+            transition: transition.clone(),
+            ..self
+        }
+    }
+
+    pub(crate) fn transition(&self) -> &Transition {
+        &self.transition
+    }
+
+    /// Takes the registrations of the first image, or of one in which they have changed.
+    pub(crate) fn follow(&self, image: &ClusterImage, own: BrokerId) {
+        self.transition.follow(image, own);
     }
 
     pub fn secret(&self) -> &ClusterSecret {
@@ -73,7 +102,9 @@ impl Connector {
         match &self.tls {
             Some(tls) => match Transport::connect_tls(address, &endpoint.host, &tls.client()).await {
                 // The other broker takes the handshake for a request that is too long.
-                Err(error) if !tls.is_required && is_closed(&error) => Transport::connect(address).await,
+                Err(error) if is_closed(&error) && !self.transition.needs_tls(tls.demand) => {
+                    Transport::connect(address).await
+                }
                 connected => connected,
             },
             None => Transport::connect(address).await,

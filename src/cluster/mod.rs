@@ -6,3 +6,4 @@ pub mod connector;
 pub mod control_channel;
 pub mod quorum_wire;
 pub mod store;
+pub mod transition;

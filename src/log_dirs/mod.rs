@@ -33,4 +33,4 @@ pub use free_space::{metadata_lost, watch_free_space};
 pub use locked::Locked;
 pub use replay::{ReplayProgress, replay_journals};
 pub use set::{Assigned, DirIndex, LogDir, LogDirs, reserved_bytes};
-pub use store_mark::directory_use;
+pub use store_mark::{directory_use, was_member};

@@ -92,6 +92,11 @@ pub fn directory_use(dir: &Path) -> DirectoryUse {
     }
 }
 
+/// Whether the directory has completed a start in a cluster of several brokers.
+pub fn was_member(dir: &Path) -> bool {
+    reactor::disk::exists(&dir.join(FILE)) && matches!(first_start::read(dir), Ok(None))
+}
+
 /// Whether a metadata log has more than the snapshot at offset 0 that `kafka-storage format` writes, or is unreadable.
 fn has_records(log: &Path) -> bool {
     let entries = match reactor::disk::read_dir(log) {

@@ -24,8 +24,13 @@ impl Publish for ShardPublisher {
     fn publish(&mut self, image: Arc<ClusterImage>, delta: Arc<Delta>) -> LocalBoxFuture<'_, ()> {
         let applied = (0..self.router.shard_count()).map(|index| {
             let (image, delta) = (image.clone(), delta.clone());
-            self.router
-                .send(ShardId(index), move |shard| shard::apply(shard, image, delta))
+            self.router.send(ShardId(index), move |shard| {
+                // All threads share the connectors' state, so one shard updates it.
+                if index == 0 && !delta.brokers.is_empty() {
+                    shard.node.connector.follow(&image, shard.node.id);
+                }
+                shard::apply(shard, image, delta)
+            })
         });
         let applied: Vec<_> = applied.collect();
         Box::pin(async move {

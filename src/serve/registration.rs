@@ -4,6 +4,7 @@ use metadata::controller::{FEATURE_RANGES, PreviousShutdown};
 use metadata::record::{BrokerEndpoint, FeatureRange};
 use metadata::service::{CONTROL_LISTENER, Registration};
 
+use crate::cluster::transition;
 use crate::listeners::Advertised;
 use crate::log_dirs::Directories;
 use crate::shard::Node;
@@ -37,6 +38,7 @@ pub fn of(node: &Node, directories: &Directories) -> Registration {
                     ..FeatureRange::default()
                 },
             )
+            .chain(transition::features(&node.config))
             .collect(),
         rack: node.config.rack.clone(),
         log_dirs: directories.online_ids(),

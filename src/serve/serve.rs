@@ -36,6 +36,7 @@ use crate::cluster::connector::Connector;
 use crate::cluster::control_channel::{self, Protection};
 use crate::cluster::quorum_wire::{Meeting, QuorumApis};
 use crate::cluster::store::{self, StoreConfigError};
+use crate::cluster::transition::Transition;
 use crate::dispatch;
 use crate::listeners::{Listeners, OpenError};
 use crate::log_dirs::{self, Checkpoint, Directories, FoundPartitions, Locked, ReplayProgress};
@@ -165,8 +166,9 @@ pub async fn run<G>(
     let locked = Locked::open_after_predecessor(&config, config.store.scheme(), PREDECESSOR_PATIENCE).await?;
     let meeting = Meeting::new();
     let secret = store::cluster_secret(&config);
-    let connector = Connector::to_brokers(&config, secret.clone())?;
-    let control_connector = Connector::to_control_threads(&config, secret.clone())?;
+    let transition = Transition::resume(&config, locked.first(), log_dirs::was_member(locked.first()));
+    let connector = Connector::to_brokers(&config, secret.clone())?.sharing(&transition);
+    let control_connector = Connector::to_control_threads(&config, secret.clone())?.sharing(&transition);
     let store = match store {
         Some(store) => store,
         None => store::configured(
@@ -216,6 +218,7 @@ pub async fn run<G>(
         Either::Right((started, _)) => started?,
     };
     let directories = locked.complete(&started.image)?;
+    connector.follow(&started.image, BrokerId(config.node_id));
     let last_run = recover(&directories, &started.image, &config, &life).await?;
     listeners.apply_stored(&started.image, &config).await;
 

@@ -2,7 +2,7 @@
 
 use std::sync::{Arc, Mutex, PoisonError};
 
-use config::{BrokerConfig, ControlTls, ListenerTls, StoreUrl};
+use config::{BrokerConfig, ControlTls, ListenerTls, StoreUrl, TlsDemand};
 use net::tls::{ClientTlsError, Files, HostNameCheck, TlsClient, client_with};
 
 /// The current TLS client. Clones share it.
@@ -10,19 +10,19 @@ use net::tls::{ClientTlsError, Files, HostNameCheck, TlsClient, client_with};
 pub struct BrokerTls {
     client: Arc<Mutex<TlsClient>>,
     /// Whether to give up if the other broker has no TLS.
-    pub is_required: bool,
+    pub demand: TlsDemand,
 }
 
 impl BrokerTls {
     /// For the other control threads.
     pub fn of_control(settings: &ControlTls) -> Result<BrokerTls, ClientTlsError> {
-        BrokerTls::new(&settings.tls, settings.is_required)
+        BrokerTls::new(&settings.tls, settings.demand)
     }
 
-    fn new(settings: &ListenerTls, is_required: bool) -> Result<BrokerTls, ClientTlsError> {
+    fn new(settings: &ListenerTls, demand: TlsDemand) -> Result<BrokerTls, ClientTlsError> {
         Ok(BrokerTls {
             client: Arc::new(Mutex::new(client(settings, &Files::read(&settings.stores)?)?)),
-            is_required,
+            demand,
         })
     }
 
@@ -35,7 +35,7 @@ impl BrokerTls {
         let Some(settings) = listener.and_then(|security| security.tls.as_ref()) else {
             return Ok(None);
         };
-        Ok(Some(BrokerTls::new(settings, true)?))
+        Ok(Some(BrokerTls::new(settings, TlsDemand::Required)?))
     }
 
     pub fn client(&self) -> TlsClient {

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use config::{ClientAuth, ClientListeners, ControlTls, ListenerTls, TlsSettings};
+use config::{ClientAuth, ClientListeners, ControlTls, ListenerTls, TlsDemand, TlsSettings};
 use net::listener::Listener;
 use net::tls::{
     self, CertificateDer, ClientTlsError, Files, LoadError, Loaded, Offer, PrincipalRules,
@@ -70,9 +70,10 @@ pub fn secure_control(
     brokers: &BrokerTls,
 ) -> Result<Listener, ListenerTlsError> {
     let server = offer(&settings.listener, &settings.tls, certificates, Some(brokers))?;
-    Ok(match settings.is_required {
-        true => listener.with_tls(server),
-        false => listener.with_optional_tls(server),
+    Ok(match settings.demand {
+        TlsDemand::Required => listener.with_tls(server),
+        // The gate of each connection decides whether it may lack TLS.
+        TlsDemand::Optional | TlsDemand::OnceAllHaveIt => listener.with_optional_tls(server),
     })
 }
 

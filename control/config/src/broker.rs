@@ -6,12 +6,13 @@ use std::path::PathBuf;
 use super::admin::{ADMIN_LISTENER, AdminSecurity};
 use super::authorization::{self, Authorization};
 use super::client_listeners::ClientListeners;
+use super::control_tls::{self, ControlTls};
 use super::delegation_tokens::DelegationTokenSettings;
 use super::inter_broker;
 use super::layers::Layers;
 use super::read::Reader;
 use super::rules;
-use super::security::{ControlTls, ListenerSecurity, SecurityProtocol};
+use super::security::{ListenerSecurity, SecurityProtocol};
 use super::settings::{Origin, Problem, Settings, StartError, Warning};
 use super::value::EMPTY_ELEMENT;
 use crate::store_url::StoreUrl;
@@ -316,7 +317,11 @@ impl BrokerConfig {
 
     /// Protection between brokers that the settings ask for, and that they cannot have.
     pub(super) fn unmet(&self) -> Vec<String> {
-        Vec::from_iter(inter_broker::unmet(&reader(&self.settings)))
+        let broker = reader(&self.settings);
+        inter_broker::unmet(&broker)
+            .into_iter()
+            .chain(control_tls::unmet(&broker))
+            .collect()
     }
 
     /// The warnings about the security of all listeners, the admin port included.

@@ -7,12 +7,13 @@ use types::Principal;
 
 use super::admin::AdminSecurity;
 use super::authorization;
+use super::control_tls::ControlTls;
 use super::error::ConfigError;
 use super::host_counts;
 use super::inter_broker;
 use super::listener::{Listener, ListenerError};
 use super::read::Reader;
-use super::security::{self, ControlTls, SecurityProtocol};
+use super::security::{self, SecurityProtocol};
 use crate::store_url::StoreUrl;
 
 /// Rules for the start of a broker.

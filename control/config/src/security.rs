@@ -5,9 +5,7 @@ use std::fmt;
 
 use super::error::ConfigError;
 use super::read::Reader;
-use super::rules;
 use super::sasl::SaslSettings;
-use super::store_url::StoreUrl;
 use super::tls::{ClientAuth, ListenerTls};
 
 /// How a listener protects its connections.
@@ -118,34 +116,6 @@ pub(super) fn of_listener(broker: &Reader<'_>, listener: &str) -> Result<Listene
         tls: tls.transpose()?,
         sasl: sasl.transpose()?,
     })
-}
-
-/// The TLS of the control listener.
-#[derive(Clone, Debug)]
-pub struct ControlTls {
-    /// In upper case.
-    pub listener: String,
-    pub tls: ListenerTls,
-    /// Connections without TLS are refused.
-    pub is_required: bool,
-}
-
-impl ControlTls {
-    /// `None`: a single broker, which has no such listener, or one without TLS.
-    pub(super) fn read(broker: &Reader<'_>) -> Result<Option<ControlTls>, ConfigError> {
-        let mode = broker.text("ringlog.control.tls").unwrap_or_default();
-        if StoreUrl::of(broker) == StoreUrl::Embedded || mode == "none" {
-            return Ok(None);
-        }
-        let first = rules::controller_names(broker).into_iter().next();
-        let listener = first.unwrap_or_else(|| DEFAULT_CONTROLLER.to_owned());
-        let tls = ListenerTls::of_listener(broker, &listener, SecurityProtocol::Ssl)?;
-        Ok(Some(ControlTls {
-            listener,
-            tls,
-            is_required: mode == "required",
-        }))
-    }
 }
 
 /// The name of the control listener, if `controller.listener.names` is empty.

@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use thiserror::Error;
 
 use super::admin::ADMIN_LISTENER;
+use super::control_tls::ControlTls;
 use super::environment::Environment;
 use super::error::ConfigError;
 use super::formerly_ignored;
@@ -21,7 +22,7 @@ use super::rules;
 use super::sasl;
 use super::scope::{self, Scope, ScopedName};
 use super::section::reason;
-use super::security::{ControlTls, SecurityProtocol};
+use super::security::SecurityProtocol;
 use super::table;
 
 /// Origin of a setting.

@@ -112,7 +112,7 @@ fn with_quorum(given: &Settings, used: DirectoryUse) -> Result<Configured, Start
     }
     // No running cluster depends on these settings yet.
     if let Some(unmet) = config.unmet().into_iter().next() {
-        let (why, _consequence) = unmet.split_once(". ").unwrap_or((&unmet, ""));
+        let (why, _consequence) = unmet.rsplit_once(". ").unwrap_or((&unmet, ""));
         return Err(refused(format!("{why}.")));
     }
     let id = config.node_id;

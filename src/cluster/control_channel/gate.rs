@@ -1,15 +1,19 @@
 //! Who may use the control listener: it takes changes of the cluster's metadata.
 
 use std::cell::Cell;
+use std::rc::Rc;
 use std::time::Duration;
 
 use super::FRAME_BYTES_MAX;
 use bytes::{Bytes, BytesMut};
+use config::TlsDemand;
 use kafka_protocol::messages::{ApiVersionsRequest, DescribeClusterRequest, DescribeQuorumRequest};
 use kafka_protocol::protocol::Request;
 use metadata::store::ClusterSecret;
 use net::header::RequestHeader;
 use net::member_proof::{Judged, ProofServer, is_member_proof, new_nonce};
+
+use crate::cluster::transition::Transition;
 
 /// The longest time until the next whole request of a member.
 const IDLE_MAX: Duration = Duration::from_secs(600);
@@ -24,9 +28,18 @@ const OPEN_TO_ALL: [i16; 3] = [
     DescribeClusterRequest::KEY,
 ];
 
+/// What the listener demands of all connections.
+#[derive(Default)]
+pub(super) struct Demands {
+    pub(super) secret: ClusterSecret,
+    pub(super) tls: Option<TlsDemand>,
+    pub(super) transition: Transition,
+}
+
 /// The gate of one connection.
 pub(super) struct Gate {
-    secret: ClusterSecret,
+    demands: Rc<Demands>,
+    has_tls: bool,
     proof: ProofServer,
     is_member: Cell<bool>,
 }
@@ -41,24 +54,39 @@ pub(super) enum Admitted {
 }
 
 impl Gate {
-    pub(super) fn new(secret: ClusterSecret) -> Gate {
+    pub(super) fn new(demands: Rc<Demands>, has_tls: bool) -> Gate {
         Gate {
-            secret,
+            demands,
+            has_tls,
             proof: ProofServer::default(),
             is_member: Cell::new(false),
         }
     }
 
+    /// Whether the connection may change the metadata.
+    fn is_trusted(&self) -> bool {
+        self.is_member.get() || !self.demands.secret.is_required()
+    }
+
     /// The longest request, and the longest time until it is complete. Strangers get little of both, or they could use up the
     /// memory and the connections that brokers need.
     pub(super) fn limits(&self) -> (usize, Duration) {
-        match self.is_member.get() || !self.secret.is_required() {
+        match self.is_trusted() && !self.lacks_tls() {
             true => (FRAME_BYTES_MAX, IDLE_MAX),
             false => (STRANGER_BYTES_MAX, STRANGER_PATIENCE),
         }
     }
 
+    /// Asked for each request: a connection must not outlast the upgrade that allowed it.
+    fn lacks_tls(&self) -> bool {
+        let Demands { tls, transition, .. } = &*self.demands;
+        !self.has_tls && tls.is_some_and(|demand| transition.needs_tls(demand))
+    }
+
     pub(super) fn admit(&self, mut frame: BytesMut) -> Admitted {
+        if self.lacks_tls() {
+            return Admitted::Refused("it does not speak TLS");
+        }
         if is_member_proof(&frame) {
             return match RequestHeader::split_from(&mut frame) {
                 Ok(header) => self.judge(header.correlation_id, &frame),
@@ -67,7 +95,7 @@ impl Gate {
         }
         let key = frame.first_chunk::<2>().map(|key| i16::from_be_bytes(*key));
         let is_open = key.is_some_and(|key| OPEN_TO_ALL.contains(&key));
-        if self.is_member.get() || is_open || !self.secret.is_required() {
+        if is_open || self.is_trusted() {
             return Admitted::Request(frame);
         }
         Admitted::Refused("it does not prove that it belongs to this cluster")
@@ -76,7 +104,7 @@ impl Gate {
     fn judge(&self, correlation_id: i32, body: &[u8]) -> Admitted {
         match self
             .proof
-            .judge(self.secret.bytes(), correlation_id, body, new_nonce())
+            .judge(self.demands.secret.bytes(), correlation_id, body, new_nonce())
         {
             Judged::Begun(answer) => Admitted::Answered(answer),
             Judged::Proven(answer) => {
@@ -100,11 +128,46 @@ mod tests {
         frame
     }
 
+    fn with_secret(is_required: bool) -> Gate {
+        let secret = ClusterSecret::configured(secret_of("s"), is_required);
+        Gate::new(
+            Rc::new(Demands {
+                secret,
+                ..Demands::default()
+            }),
+            false,
+        )
+    }
+
+    /// Breaks in production: the port takes plain text although all brokers have TLS.
+    #[test]
+    fn plain_text_ends_when_tls_is_needed() {
+        let admitted = |demand, has_tls| {
+            let demands = Demands {
+                tls: Some(demand),
+                ..Demands::default()
+            };
+            Gate::new(Rc::new(demands), has_tls).admit(frame(ApiVersionsRequest::KEY))
+        };
+        assert_eq!(
+            admitted(TlsDemand::OnceAllHaveIt, false),
+            Admitted::Refused("it does not speak TLS")
+        );
+        assert!(matches!(
+            admitted(TlsDemand::OnceAllHaveIt, true),
+            Admitted::Request(_)
+        ));
+        assert!(matches!(
+            admitted(TlsDemand::Optional, false),
+            Admitted::Request(_)
+        ));
+    }
+
     /// Breaks in production: whoever reaches the port deletes all topics.
     #[test]
     fn strangers_may_only_ask_who_is_there() {
         let is_admitted = |gate: &Gate, key| matches!(gate.admit(frame(key)), Admitted::Request(_));
-        let gate = Gate::new(ClusterSecret::configured(secret_of("s"), true));
+        let gate = with_secret(true);
         for key in OPEN_TO_ALL {
             assert!(is_admitted(&gate, key));
         }
@@ -119,7 +182,7 @@ mod tests {
         gate.is_member.set(true);
         assert!(is_admitted(&gate, member));
         // brokers of an earlier version are still in the cluster
-        let open = Gate::new(ClusterSecret::configured(secret_of("s"), false));
+        let open = with_secret(false);
         assert!(is_admitted(&open, member));
     }
 }

@@ -10,14 +10,13 @@ use std::time::Duration;
 use bytes::{Bytes, BytesMut};
 use futures_util::future::LocalBoxFuture;
 use metadata::service::{RemoteCalls, RemoteConnection};
-use metadata::store::ClusterSecret;
 use net::frame_receiver::{FrameReceiver, LostConnection};
 use net::listener::Listener;
 use net::transport::Transport;
 use reactor::sync::Notify;
 use reactor::{Instant, SendChunk};
 
-use super::gate::{Admitted, Gate};
+use super::gate::{Admitted, Demands, Gate};
 use super::{FRAME_BYTES_MAX, UNANSWERED_MAX, frame};
 
 /// Kafka's APIs of controllers.
@@ -41,7 +40,7 @@ const CONNECTIONS_MAX: usize = 4096;
 pub(super) async fn accept<A: ControllerApis>(
     listener: Listener,
     calls: Rc<RemoteCalls>,
-    secret: ClusterSecret,
+    demands: Rc<Demands>,
     apis: Rc<A>,
 ) {
     let warned = Rc::new(Cell::new(None));
@@ -55,17 +54,18 @@ pub(super) async fn accept<A: ControllerApis>(
             continue;
         }
         let (open, calls, apis) = (open.clone(), calls.clone(), apis.clone());
-        let (gate, warned) = (Gate::new(secret.clone()), warned.clone());
+        let (demands, warned) = (demands.clone(), warned.clone());
         open.set(open.get() + 1);
         reactor::spawn(async move {
             let peer = incoming.peer_addr();
             match incoming.accept().await {
                 Ok(transport) => {
+                    let gate = Gate::new(demands, transport.is_encrypted());
                     if let Err(why) = serve(transport, &calls, &gate, apis).await {
                         warn_of_stranger(peer, why, &warned);
                     }
                 }
-                Err(error) => tracing::warn!(%peer, %error, "a member's connection"),
+                Err(error) => warn_of_stranger(peer, &error.to_string(), &warned),
             }
             open.set(open.get() - 1);
         })

@@ -11,6 +11,7 @@ mod gate;
 mod listener;
 
 use std::io;
+use std::rc::Rc;
 use std::sync::Arc;
 
 use config::{ControlTls, Endpoint};
@@ -74,8 +75,12 @@ pub fn network(
                 .await
                 .map_err(|error| io::Error::new(error.source.kind(), taken(&error)))?;
             let listener = protection.of_listener(listener).map_err(io::Error::other)?;
-            let Protection { connector, .. } = protection;
-            let secret = connector.secret().clone();
+            let Protection { connector, tls, .. } = protection;
+            let demands = Rc::new(gate::Demands {
+                secret: connector.secret().clone(),
+                tls: tls.map(|tls| tls.demand),
+                transition: connector.transition().clone(),
+            });
             let host = if listen.is_wildcard() || listen.host.is_empty() {
                 advertised_host
             } else {
@@ -87,10 +92,9 @@ pub fn network(
             };
             Ok(ControlNetwork {
                 endpoint,
-                peers: std::rc::Rc::new(client::MemberPeers { connector }),
+                peers: Rc::new(client::MemberPeers { connector }),
                 serve: Box::new(move |calls| {
-                    reactor::spawn(listener::accept(listener, calls, secret, std::rc::Rc::new(apis)))
-                        .detach();
+                    reactor::spawn(listener::accept(listener, calls, demands, Rc::new(apis))).detach();
                 }),
             })
         })

@@ -94,8 +94,9 @@ pub(super) const SECTION: Section = Section {
             .default("none")
             .one_of(&["none", "optional", "required"])
             .doc(
-                "TLS between the brokers' control threads. optional: brokers without it are accepted, too. For the first of \
-                 two rolling restarts that bring TLS to a running cluster.",
+                "TLS between the brokers' control threads. If it is not set, the controller's entry in \
+                 listener.security.protocol.map decides, and TLS is required as soon as all registered brokers have it. optional: \
+                 brokers without it are always accepted, too.",
             ),
         password("ringlog.cluster.secret").high().doc(
             "A text that only the brokers of this cluster know, at least 16 characters. Brokers prove to each other that \

@@ -1,0 +1,149 @@
+//! The TLS of the control listener.
+
+use super::error::ConfigError;
+use super::read::Reader;
+use super::rules;
+use super::security::{self, DEFAULT_CONTROLLER, SecurityProtocol};
+use super::store_url::StoreUrl;
+use super::tls::ListenerTls;
+
+const MODE: &str = "ringlog.control.tls";
+
+/// The TLS of the control listener.
+#[derive(Clone, Debug)]
+pub struct ControlTls {
+    /// In upper case.
+    pub listener: String,
+    pub tls: ListenerTls,
+    pub demand: TlsDemand,
+}
+
+/// Whether connections between brokers may lack TLS.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum TlsDemand {
+    Optional,
+    Required,
+    /// Required unless a registered broker has no TLS. For settings that earlier releases ignore.
+    OnceAllHaveIt,
+}
+
+impl ControlTls {
+    /// `None`: a single broker, which has no such listener, or one without TLS.
+    pub(super) fn read(broker: &Reader<'_>) -> Result<Option<ControlTls>, ConfigError> {
+        let mode = broker.text_if_set(MODE);
+        if StoreUrl::of(broker) == StoreUrl::Embedded {
+            return Ok(None);
+        }
+        let listener = name(broker);
+        let own = |protocol| ListenerTls::of_listener(broker, &listener, protocol);
+        let chosen = match mode.as_deref() {
+            Some("none") => return Ok(None),
+            Some("required") => Some((own(SecurityProtocol::Ssl)?, TlsDemand::Required)),
+            Some(_) => Some((own(SecurityProtocol::Ssl)?, TlsDemand::Optional)),
+            // Earlier releases start without a key, so `unmet` reports the error.
+            None => protocol(broker)
+                .filter(|protocol| protocol.has_tls())
+                .and_then(|protocol| own(protocol).ok())
+                .map(|tls| (tls, TlsDemand::OnceAllHaveIt)),
+        };
+        Ok(chosen.map(|(tls, demand)| ControlTls {
+            listener,
+            tls,
+            demand,
+        }))
+    }
+}
+
+/// Why the control listener of a cluster does not have the protocol that the map gives it.
+pub(super) fn unmet(broker: &Reader<'_>) -> Option<String> {
+    let store = StoreUrl::of(broker);
+    let protocol = protocol(broker).filter(|_| store != StoreUrl::Embedded)?;
+    let listener = name(broker);
+    let setting = format!("listener.security.protocol.map has {listener}:{protocol}");
+    if protocol.has_tls() {
+        if broker.text_if_set(MODE).as_deref() == Some("none") {
+            return Some(format!(
+                "{setting}, but {MODE} is none. The control listener has no TLS."
+            ));
+        }
+        if let Err(error) = ListenerTls::of_listener(broker, &listener, protocol) {
+            return Some(format!("{setting}: {error}. The control listener has no TLS."));
+        }
+    }
+    let lacks_secret =
+        matches!(store, StoreUrl::Quorum(_)) && broker.password("ringlog.cluster.secret").is_none();
+    (protocol.has_sasl() && lacks_secret).then(|| {
+        format!("{setting}, for which the brokers of a quorum need ringlog.cluster.secret. The control listener asks for no login.")
+    })
+}
+
+fn name(broker: &Reader<'_>) -> String {
+    let first = rules::controller_names(broker).into_iter().next();
+    first.unwrap_or_else(|| DEFAULT_CONTROLLER.to_owned())
+}
+
+/// `None` if the map lacks the control listener. A listener for clients may have its default name.
+fn protocol(broker: &Reader<'_>) -> Option<SecurityProtocol> {
+    let name = name(broker);
+    let is_for_clients = rules::served_listeners(broker)
+        .iter()
+        .any(|listener| listener.name == name);
+    security::protocols(broker)
+        .ok()?
+        .remove(&name)
+        .filter(|_| !is_for_clients)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::{BrokerConfig, Settings};
+    use super::*;
+
+    const KEYS: &str = "ssl.keystore.type=PEM\nssl.keystore.location=k\nssl.truststore.type=PEM\nssl.truststore.location=t\n";
+
+    fn start(file: &str) -> (Option<ControlTls>, String) {
+        let mut settings = Settings::default();
+        settings
+            .add_file(format!("ringlog.store=quorum://1@127.0.0.1:9\n{file}").as_bytes())
+            .unwrap();
+        let (config, warnings) = BrokerConfig::from_settings(settings).unwrap();
+        (
+            config.control_tls,
+            warnings.iter().map(ToString::to_string).collect(),
+        )
+    }
+
+    /// Breaks in production: the metadata crosses the network in plain text, although the file asks for TLS.
+    #[test]
+    fn the_map_of_protocols_gives_the_control_listener_tls() {
+        let demand = |protocol: &str, more: &str| {
+            let (tls, said) = start(&format!(
+                "controller.listener.names=C\nlistener.security.protocol.map=PLAINTEXT:PLAINTEXT,C:{protocol}\n{more}"
+            ));
+            (tls.map(|tls| tls.demand), said)
+        };
+        let quiet = |demand| (demand, String::new());
+        assert_eq!(demand("PLAINTEXT", KEYS), quiet(None));
+        assert_eq!(demand("SSL", KEYS), quiet(Some(TlsDemand::OnceAllHaveIt)));
+        assert_eq!(
+            demand("SSL", &format!("{KEYS}{MODE}=optional")),
+            quiet(Some(TlsDemand::Optional))
+        );
+        for (protocol, more, expected, why) in [
+            (
+                "SASL_SSL",
+                KEYS,
+                Some(TlsDemand::OnceAllHaveIt),
+                "ringlog.cluster.secret",
+            ),
+            ("SSL", "", None, "ssl.keystore.location"),
+            ("SSL", &format!("{KEYS}{MODE}=none"), None, "is none"),
+        ] {
+            let (found, said) = demand(protocol, more);
+            assert!(
+                found == expected && said.contains(why),
+                "{protocol}: {found:?}, {said}"
+            );
+        }
+    }
+}

@@ -1,0 +1,215 @@
+//! Protections between brokers that begin during a rolling restart.
+//!
+//! A protection is complete when every other registered broker has it. Until then this broker also accepts the weaker way.
+//! A voter has to reach the others before it can read the registrations. So a file names the protections that were
+//! complete in its last run. A new directory begins with all of them complete.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use config::{BrokerConfig, StoreUrl, TlsDemand};
+use metadata::image::ClusterImage;
+use metadata::record::FeatureRange;
+use types::BrokerId;
+
+const FILE: &str = "ringlog-protections";
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Protection {
+    /// The control listener has TLS.
+    ControlTls,
+}
+
+impl Protection {
+    const ALL: [Protection; 1] = [Protection::ControlTls];
+
+    /// Its line in the file, and the feature that a broker registers if it has the protection.
+    const fn name(self) -> &'static str {
+        match self {
+            Protection::ControlTls => "ringlog.control.tls",
+        }
+    }
+
+    const fn weaker_way(self) -> &'static str {
+        match self {
+            Protection::ControlTls => "control connections without TLS",
+        }
+    }
+
+    fn is_offered(self, config: &BrokerConfig) -> bool {
+        match self {
+            Protection::ControlTls => config.control_tls.is_some(),
+        }
+    }
+
+    /// Whether this broker closes something when the protection is complete.
+    fn matters(self, config: &BrokerConfig) -> bool {
+        match self {
+            Protection::ControlTls => config
+                .control_tls
+                .as_ref()
+                .is_some_and(|tls| tls.demand == TlsDemand::OnceAllHaveIt),
+        }
+    }
+}
+
+/// The features by which other brokers learn the protections of this one.
+pub fn features(config: &BrokerConfig) -> impl Iterator<Item = FeatureRange> {
+    let offered = Protection::ALL
+        .into_iter()
+        .filter(|protection| config.store != StoreUrl::Embedded && protection.is_offered(config));
+    offered.map(|protection| FeatureRange {
+        name: protection.name().to_owned(),
+        max_supported_version: 1,
+        ..FeatureRange::default()
+    })
+}
+
+/// All threads of a broker share it. By default, all protections are complete.
+#[derive(Clone, Debug, Default)]
+pub struct Transition(Arc<Shared>);
+
+#[derive(Debug, Default)]
+struct Shared {
+    /// Those that matter to this broker.
+    wanted: Vec<Protection>,
+    /// With the brokers that lack each; none before the registrations are known.
+    incomplete: Mutex<BTreeMap<Protection, Vec<i32>>>,
+    /// The file and its content. `None`: there is nothing to remember or to forget.
+    file: Option<(PathBuf, Mutex<String>)>,
+}
+
+impl Transition {
+    /// `dir` is the first of `log.dirs`. `was_member`: it has been a part of this cluster before.
+    pub fn resume(config: &BrokerConfig, dir: &Path, was_member: bool) -> Transition {
+        let path = dir.join(FILE);
+        let stored = String::from_utf8(reactor::disk::read(&path).unwrap_or_default()).unwrap_or_default();
+        let mut wanted = Protection::ALL.to_vec();
+        wanted.retain(|protection| protection.matters(config));
+        let mut incomplete = wanted.clone();
+        incomplete.retain(|protection| was_member && !stored.lines().any(|line| line == protection.name()));
+        Transition(Arc::new(Shared {
+            file: (!wanted.is_empty() || !stored.is_empty()).then(|| (path, Mutex::new(stored))),
+            wanted,
+            incomplete: Mutex::new(
+                incomplete
+                    .into_iter()
+                    .map(|protection| (protection, Vec::new()))
+                    .collect(),
+            ),
+        }))
+    }
+
+    /// Whether connections without TLS are refused now.
+    pub fn needs_tls(&self, demand: TlsDemand) -> bool {
+        match demand {
+            TlsDemand::Optional => false,
+            TlsDemand::Required => true,
+            TlsDemand::OnceAllHaveIt => self.is_complete(Protection::ControlTls),
+        }
+    }
+
+    /// Takes the registrations of the first image, or of one in which they have changed.
+    pub fn follow(&self, image: &ClusterImage, own: BrokerId) {
+        let lacking = |protection: Protection| -> Vec<i32> {
+            let others = image.brokers().values().filter(|broker| broker.id != own);
+            let lacking = others.filter(|broker| {
+                !broker
+                    .features
+                    .iter()
+                    .any(|feature| feature.name == protection.name())
+            });
+            lacking.map(|broker| broker.id.0).collect()
+        };
+        self.update(&lacking);
+        if self.0.file.is_some() {
+            let transition = self.clone();
+            reactor::spawn(reactor::background(move || transition.remember())).detach();
+        }
+    }
+
+    /// `lacking` returns the brokers without a protection.
+    fn update(&self, lacking: &dyn Fn(Protection) -> Vec<i32>) {
+        let mut incomplete = lock(&self.0.incomplete);
+        for protection in Protection::ALL {
+            let (brokers, what) = (lacking(protection), protection.weaker_way());
+            let is_logged = self.0.wanted.contains(&protection);
+            if brokers.is_empty() {
+                if incomplete.remove(&protection).is_some() && is_logged {
+                    tracing::info!("{what} are refused from now on");
+                }
+            } else if incomplete.get(&protection) != Some(&brokers) {
+                if is_logged {
+                    tracing::warn!(
+                        ?brokers,
+                        "{what} are accepted until these brokers are upgraded or unregistered"
+                    );
+                }
+                incomplete.insert(protection, brokers);
+            }
+        }
+    }
+
+    /// After a failure, the next start accepts the weaker way until it has read the registrations.
+    fn remember(&self) {
+        let Some((path, stored)) = &self.0.file else {
+            return;
+        };
+        let mut stored = lock(stored);
+        let mut text = String::new();
+        for protection in self
+            .0
+            .wanted
+            .iter()
+            .filter(|protection| self.is_complete(**protection))
+        {
+            text.extend([protection.name(), "\n"]);
+        }
+        if text != *stored {
+            match reactor::disk::write_atomic(path, text.as_bytes()) {
+                Ok(()) => *stored = text,
+                Err(error) => tracing::warn!(path = %path.display(), %error, "cannot write the file"),
+            }
+        }
+    }
+
+    fn is_complete(&self, protection: Protection) -> bool {
+        !lock(&self.0.incomplete).contains_key(&protection)
+    }
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+#[cfg(test)]
+mod tests {
+    use config::Settings;
+
+    use super::*;
+
+    /// Breaks in production: an upgraded voter cannot reach the others, or each restart opens plain text again.
+    #[test]
+    fn the_weaker_way_is_open_only_while_a_broker_needs_it() {
+        let mut settings = Settings::default();
+        let file = "ringlog.store=quorum://1@a:1\nlistener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:SSL\n\
+                    ssl.keystore.type=PEM\nssl.keystore.location=k\nringlog.cluster.secret=known to three brokers";
+        settings.add_file(file.as_bytes()).unwrap();
+        let (config, _) = BrokerConfig::from_settings(settings).unwrap();
+        let temp = tempfile::tempdir().unwrap();
+        let resume = |was_member| Transition::resume(&config, temp.path(), was_member);
+        let is_closed = |transition: &Transition| transition.needs_tls(TlsDemand::OnceAllHaveIt);
+        assert!(is_closed(&resume(false)), "a new directory");
+        let upgraded = resume(true);
+        assert!(!is_closed(&upgraded));
+        upgraded.update(&|_| vec![3]);
+        upgraded.remember();
+        assert!(!is_closed(&upgraded) && !is_closed(&resume(true)));
+        upgraded.update(&|_| Vec::new());
+        upgraded.remember();
+        assert!(is_closed(&upgraded) && is_closed(&resume(true)));
+        let stored = std::fs::read_to_string(temp.path().join(FILE)).unwrap();
+        assert_eq!(stored, "ringlog.control.tls\n");
+    }
+}
