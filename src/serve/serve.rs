@@ -194,6 +194,7 @@ pub async fn run<G>(
     let protection = Protection {
         connector: control_connector.clone(),
         tls: config.control_tls.clone(),
+        hosts: config.control_hosts(),
         certificates: certificates.clone(),
     };
     let network = control_network(&config, &store, protection, meeting);
@@ -370,7 +371,7 @@ fn control_network(
     protection: Protection,
     meeting: Meeting,
 ) -> Option<OpenNetwork> {
-    let (listener, host) = (control_listener(config), advertised_host(config));
+    let (listener, host) = (config.control_endpoint(), config.advertised_control_host());
     match store {
         StoreConfig::Embedded { .. } => None,
         StoreConfig::Quorum(_) => Some(control_channel::network(
@@ -526,35 +527,6 @@ fn member(config: &BrokerConfig, locked: &Locked, secret: &ClusterSecret) -> Mem
         cluster_id: locked.cluster_id().map(str::to_owned),
         secret: secret.clone(),
     }
-}
-
-/// The endpoint of the control thread: as configured, or as in the list of quorum voters, or any port on the
-/// interface of the first listener.
-fn control_listener(config: &BrokerConfig) -> Endpoint {
-    let as_voter = match &config.store {
-        StoreUrl::Quorum(voters) => voters.iter().find(|(id, _)| *id == config.node_id),
-        StoreUrl::Embedded | StoreUrl::Etcd(_) | StoreUrl::ZooKeeper(_) => None,
-    };
-    let configured = config.control_listener.clone();
-    configured
-        .or(as_voter.map(|(_, endpoint)| endpoint.clone()))
-        .unwrap_or_else(|| Endpoint {
-            host: config
-                .listeners
-                .bound
-                .first()
-                .map_or_else(String::new, |listener| listener.endpoint.host.clone()),
-            port: 0,
-        })
-}
-
-/// The host at which other members reach a control thread that listens on all interfaces: the one that
-/// clients use.
-fn advertised_host(config: &BrokerConfig) -> String {
-    config.listeners.advertised.first().map_or_else(
-        || "localhost".to_owned(),
-        |listener| listener.endpoint.host.clone(),
-    )
 }
 
 fn announcement(node: &Node, probe: &reactor::Probe, shard_count: usize, took: Duration) -> String {

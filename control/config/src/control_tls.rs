@@ -1,11 +1,12 @@
 //! The TLS of the control listener.
 
 use super::error::ConfigError;
+use super::inter_broker;
 use super::read::Reader;
 use super::rules;
-use super::security::{self, DEFAULT_CONTROLLER, SecurityProtocol};
+use super::security::{self, DEFAULT_CONTROLLER, ListenerSecurity, SecurityProtocol};
 use super::store_url::StoreUrl;
-use super::tls::ListenerTls;
+use super::tls::{ClientAuth, ListenerTls};
 
 const MODE: &str = "ringlog.control.tls";
 
@@ -46,12 +47,53 @@ impl ControlTls {
                 .and_then(|protocol| own(protocol).ok())
                 .map(|tls| (tls, TlsDemand::OnceAllHaveIt)),
         };
+        let chosen = match certificates_between_brokers(broker) {
+            Some(between) => Some(with_certificates(broker, chosen, between)),
+            None => chosen,
+        };
         Ok(chosen.map(|(tls, demand)| ControlTls {
             listener,
             tls,
             demand,
         }))
     }
+}
+
+/// The TLS of the listener between brokers, if its certificates are all that tells a quorum's brokers from strangers.
+fn certificates_between_brokers(broker: &Reader<'_>) -> Option<ListenerTls> {
+    let needs_secret = has_secret(broker) && broker.boolean("ringlog.cluster.secret.required");
+    if needs_secret || !matches!(StoreUrl::of(broker), StoreUrl::Quorum(_)) {
+        return None;
+    }
+    let security = security::of_listener(broker, &inter_broker::name(broker)?).ok();
+    security.filter(ListenerSecurity::needs_certificate)?.tls
+}
+
+/// Makes the control listener ask for certificates, as the listener `between` brokers does.
+fn with_certificates(
+    broker: &Reader<'_>,
+    own: Option<(ListenerTls, TlsDemand)>,
+    mut between: ListenerTls,
+) -> (ListenerTls, TlsDemand) {
+    let Some((mut tls, demand)) = own else {
+        // Nobody has asked for certificates that name the hosts of the voters.
+        between.checks_host_names = false;
+        // While a secret is introduced, some brokers still demand TLS, and later some have given it up.
+        let demand = match has_secret(broker) {
+            true => TlsDemand::Optional,
+            false => TlsDemand::OnceAllHaveIt,
+        };
+        return (between, demand);
+    };
+    if !has_secret(broker) {
+        tls.client_auth = ClientAuth::Required;
+        tls.stores.truststore = tls.stores.truststore.or(between.stores.truststore);
+    }
+    (tls, demand)
+}
+
+fn has_secret(broker: &Reader<'_>) -> bool {
+    broker.password("ringlog.cluster.secret").is_some()
 }
 
 /// Why the control listener of a cluster does not have the protocol that the map gives it.
@@ -70,8 +112,7 @@ pub(super) fn unmet(broker: &Reader<'_>) -> Option<String> {
             return Some(format!("{setting}: {error}. The control listener has no TLS."));
         }
     }
-    let lacks_secret =
-        matches!(store, StoreUrl::Quorum(_)) && broker.password("ringlog.cluster.secret").is_none();
+    let lacks_secret = matches!(store, StoreUrl::Quorum(_)) && !has_secret(broker);
     (protocol.has_sasl() && lacks_secret).then(|| {
         format!("{setting}, for which the brokers of a quorum need ringlog.cluster.secret. The control listener asks for no login.")
     })
@@ -111,6 +152,29 @@ mod tests {
             config.control_tls,
             warnings.iter().map(ToString::to_string).collect(),
         )
+    }
+
+    /// Breaks in production: a stranger removes a voter, although clients need certificates.
+    #[test]
+    fn without_a_secret_the_control_listener_asks_for_the_certificates_of_brokers() {
+        let asked = |more: &str| {
+            let file =
+                format!("{KEYS}listeners=SSL://:1\nlistener.name.ssl.ssl.client.auth=required\n{more}");
+            start(&file)
+                .0
+                .map(|control| (control.tls.client_auth, control.demand))
+        };
+        let secret = "ringlog.cluster.secret=known to three brokers";
+        assert_eq!(asked(""), Some((ClientAuth::Required, TlsDemand::OnceAllHaveIt)));
+        assert_eq!(
+            asked("ringlog.control.tls=required"),
+            Some((ClientAuth::Required, TlsDemand::Required))
+        );
+        assert_eq!(
+            asked(&format!("{secret}\nringlog.cluster.secret.required=false")),
+            Some((ClientAuth::Required, TlsDemand::Optional))
+        );
+        assert_eq!(asked(secret), None);
     }
 
     /// Breaks in production: the metadata crosses the network in plain text, although the file asks for TLS.

@@ -25,6 +25,7 @@ mod broker;
 mod broker_dynamic;
 mod client;
 mod client_listeners;
+mod control_listener;
 mod control_tls;
 mod delegation_tokens;
 mod describe;

@@ -1,6 +1,7 @@
 //! Who may use the control listener: it takes changes of the cluster's metadata.
 
 use std::cell::Cell;
+use std::net::IpAddr;
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -33,12 +34,15 @@ const OPEN_TO_ALL: [i16; 3] = [
 pub(super) struct Demands {
     pub(super) secret: ClusterSecret,
     pub(super) tls: Option<TlsDemand>,
+    /// The only addresses beside loopback that may change the metadata. `None`: the address does not count.
+    pub(super) addresses: Option<Vec<IpAddr>>,
     pub(super) transition: Transition,
 }
 
 /// The gate of one connection.
 pub(super) struct Gate {
     demands: Rc<Demands>,
+    is_from_elsewhere: bool,
     has_tls: bool,
     proof: ProofServer,
     is_member: Cell<bool>,
@@ -54,8 +58,14 @@ pub(super) enum Admitted {
 }
 
 impl Gate {
-    pub(super) fn new(demands: Rc<Demands>, has_tls: bool) -> Gate {
+    pub(super) fn new(demands: Rc<Demands>, peer: IpAddr, has_tls: bool) -> Gate {
+        let peer = peer.to_canonical();
+        let is_unlisted = demands
+            .addresses
+            .as_ref()
+            .is_some_and(|addresses| !addresses.contains(&peer));
         Gate {
+            is_from_elsewhere: is_unlisted && !peer.is_loopback(),
             demands,
             has_tls,
             proof: ProofServer::default(),
@@ -65,7 +75,7 @@ impl Gate {
 
     /// Whether the connection may change the metadata.
     fn is_trusted(&self) -> bool {
-        self.is_member.get() || !self.demands.secret.is_required()
+        self.is_member.get() || !(self.demands.secret.is_required() || self.is_from_elsewhere)
     }
 
     /// The longest request, and the longest time until it is complete. Strangers get little of both, or they could use up the
@@ -122,6 +132,8 @@ mod tests {
 
     use super::*;
 
+    const PEER: IpAddr = IpAddr::V4(std::net::Ipv4Addr::new(10, 0, 0, 1));
+
     fn frame(key: i16) -> BytesMut {
         let mut frame = BytesMut::from(&key.to_be_bytes()[..]);
         frame.extend_from_slice(&[0; 8]);
@@ -135,6 +147,7 @@ mod tests {
                 secret,
                 ..Demands::default()
             }),
+            PEER,
             false,
         )
     }
@@ -147,7 +160,7 @@ mod tests {
                 tls: Some(demand),
                 ..Demands::default()
             };
-            Gate::new(Rc::new(demands), has_tls).admit(frame(ApiVersionsRequest::KEY))
+            Gate::new(Rc::new(demands), PEER, has_tls).admit(frame(ApiVersionsRequest::KEY))
         };
         assert_eq!(
             admitted(TlsDemand::OnceAllHaveIt, false),
@@ -161,6 +174,26 @@ mod tests {
             admitted(TlsDemand::Optional, false),
             Admitted::Request(_)
         ));
+    }
+
+    /// Breaks in production: a stranger removes a voter, although clients of other machines have to log in.
+    #[test]
+    fn other_machines_change_nothing_if_addresses_count() {
+        let demands = Rc::new(Demands {
+            addresses: Some(vec![PEER]),
+            ..Demands::default()
+        });
+        let remove_voter = 81;
+        for (peer, is_admitted) in [
+            ("10.0.0.1", true),
+            ("::ffff:10.0.0.1", true),
+            ("::1", true),
+            ("10.0.0.2", false),
+        ] {
+            let admitted =
+                Gate::new(demands.clone(), peer.parse().unwrap(), false).admit(frame(remove_voter));
+            assert_eq!(matches!(admitted, Admitted::Request(_)), is_admitted, "{peer}");
+        }
     }
 
     /// Breaks in production: whoever reaches the port deletes all topics.

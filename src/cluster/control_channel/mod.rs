@@ -11,6 +11,7 @@ mod gate;
 mod listener;
 
 use std::io;
+use std::net::IpAddr;
 use std::rc::Rc;
 use std::sync::Arc;
 
@@ -47,6 +48,8 @@ fn taken(error: &crate::machine::address::ListenError) -> String {
 pub struct Protection {
     pub connector: Connector,
     pub tls: Option<ControlTls>,
+    /// The only hosts beside loopback that may change the metadata. `None`: the address does not count.
+    pub hosts: Option<Vec<String>>,
     pub certificates: Arc<Certificates>,
 }
 
@@ -59,6 +62,16 @@ impl Protection {
             _ => Ok(listener),
         }
     }
+}
+
+/// Leaves out hosts whose names do not resolve.
+async fn addresses_of(hosts: &[String]) -> Vec<IpAddr> {
+    let mut addresses = Vec::new();
+    for host in hosts {
+        let resolved = reactor::resolve(host, 0).await.unwrap_or_default();
+        addresses.extend(resolved.iter().map(|address| address.ip().to_canonical()));
+    }
+    addresses
 }
 
 /// Opens the listener at `listen` when the control thread wants it. Other members connect to `advertised_host` if
@@ -75,10 +88,19 @@ pub fn network(
                 .await
                 .map_err(|error| io::Error::new(error.source.kind(), taken(&error)))?;
             let listener = protection.of_listener(listener).map_err(io::Error::other)?;
-            let Protection { connector, tls, .. } = protection;
+            let Protection {
+                connector,
+                tls,
+                hosts,
+                ..
+            } = protection;
             let demands = Rc::new(gate::Demands {
                 secret: connector.secret().clone(),
                 tls: tls.map(|tls| tls.demand),
+                addresses: match hosts {
+                    Some(hosts) => Some(addresses_of(&hosts).await),
+                    None => None,
+                },
                 transition: connector.transition().clone(),
             });
             let host = if listen.is_wildcard() || listen.host.is_empty() {

@@ -1,0 +1,147 @@
+//! Where the control listener is, and who may use it.
+
+use super::broker::BrokerConfig;
+use super::control_tls::TlsDemand;
+use super::listener::{Endpoint, Listener};
+use super::security::ListenerSecurity;
+use super::settings::Warning;
+use super::store_url::StoreUrl;
+use super::tls::ClientAuth;
+
+impl BrokerConfig {
+    /// The address to bind: as configured, or as in the list of voters, or any port on the interface of a listener.
+    pub fn control_endpoint(&self) -> Endpoint {
+        let fixed = self.control_listener.as_ref().or(self.as_voter()).cloned();
+        fixed.unwrap_or_else(|| Endpoint {
+            host: self
+                .listeners
+                .bound
+                .first()
+                .map(|listener| listener.endpoint.host.clone())
+                .unwrap_or_default(),
+            port: 0,
+        })
+    }
+
+    /// The host at which other members reach a control listener that is bound to all interfaces.
+    pub fn advertised_control_host(&self) -> String {
+        self.listeners.advertised.first().map_or_else(
+            || "localhost".to_owned(),
+            |listener| listener.endpoint.host.clone(),
+        )
+    }
+
+    /// The only hosts beside loopback from which the control listener takes changes. `None`: the address does not count.
+    ///
+    /// Without a secret and certificates, only its address tells a broker from a stranger. That is enough if the brokers
+    /// replicate through loopback, and all clients of other machines have to log in.
+    pub fn control_hosts(&self) -> Option<Vec<String>> {
+        let StoreUrl::Quorum(voters) = &self.store else {
+            return None;
+        };
+        let between = self.between_brokers(&self.listeners.bound)?;
+        let has_logins = self
+            .listeners
+            .security
+            .values()
+            .any(ListenerSecurity::needs_login);
+        let is_closed = has_logins && self.listeners.open().next().is_none();
+        let voters = voters.iter().map(|(_, endpoint)| endpoint.host.clone());
+        let own = [self.control_endpoint().host, self.advertised_control_host()];
+        (self.cluster_secret.is_none() && between.endpoint.is_loopback() && is_closed)
+            .then(|| voters.chain(own).filter(|host| !host.is_empty()).collect())
+    }
+
+    pub(super) fn control_warnings(&self) -> Vec<Warning> {
+        let mut said = Vec::new();
+        let endpoint = self.control_endpoint();
+        let needs_secret = self.cluster_secret.is_some() && self.cluster_secret_required;
+        let needs_certificate = self.control_tls.as_ref().is_some_and(|control| {
+            control.tls.client_auth == ClientAuth::Required && control.demand != TlsDemand::Optional
+        });
+        if matches!(self.store, StoreUrl::Quorum(_)) && !endpoint.is_loopback() && !needs_secret {
+            let who = match (needs_certificate, self.control_hosts()) {
+                (true, _) => "every client with a trusted certificate",
+                (false, Some(_)) => "everybody on the machines of the voters",
+                (false, None) => "everybody who reaches it",
+            };
+            let remedy = match self.cluster_secret {
+                Some(_) => "Remove ringlog.cluster.secret.required=false when all brokers have the secret",
+                None => "Set ringlog.cluster.secret",
+            };
+            said.push(format!(
+                "the control listener {endpoint} lets {who} read and change the cluster's metadata. {remedy}. See docs/SECURITY.md"
+            ));
+        }
+        said.into_iter().map(Warning::BetweenBrokers).collect()
+    }
+
+    fn as_voter(&self) -> Option<&Endpoint> {
+        match &self.store {
+            StoreUrl::Quorum(voters) => voters
+                .iter()
+                .find(|(id, _)| *id == self.node_id)
+                .map(|(_, endpoint)| endpoint),
+            StoreUrl::Embedded | StoreUrl::Etcd(_) | StoreUrl::ZooKeeper(_) => None,
+        }
+    }
+
+    fn between_brokers<'a>(&self, listeners: &'a [Listener]) -> Option<&'a Listener> {
+        listeners
+            .iter()
+            .find(|listener| listener.name == self.replication.listener)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::Settings;
+    use super::*;
+
+    const LOGINS: &str = "listener.security.protocol.map=A:PLAINTEXT,B:SASL_PLAINTEXT\nsasl.enabled.mechanisms=SCRAM-SHA-512\n";
+
+    fn start(file: &str) -> (BrokerConfig, String) {
+        let mut settings = Settings::default();
+        settings.add_file(file.as_bytes()).unwrap();
+        let (config, warnings) = BrokerConfig::from_settings(settings).unwrap();
+        (config, warnings.iter().map(ToString::to_string).collect())
+    }
+
+    /// Breaks in production: everybody on the network can remove voters, and the operator does not know it.
+    #[test]
+    fn a_quorum_beyond_loopback_warns_without_a_secret() {
+        let secret = "ringlog.cluster.secret=0123456789abcdef0123456789abcdef";
+        for (file, part) in [
+            ("1@10.0.0.1:9", "Set ringlog.cluster.secret"),
+            (
+                "1@127.0.0.1:9\nringlog.control.listener=0.0.0.0:9",
+                "everybody who reaches it",
+            ),
+            (
+                &format!("1@10.0.0.1:9\n{secret}\nringlog.cluster.secret.required=false"),
+                "Remove",
+            ),
+        ] {
+            let (_, said) = start(&format!("ringlog.store=quorum://{file}"));
+            assert!(said.contains(part), "{file}: {said}");
+        }
+        for quiet in ["1@127.0.0.1:9", &format!("1@10.0.0.1:9\n{secret}")] {
+            assert_eq!(start(&format!("ringlog.store=quorum://{quiet}")).1, "");
+        }
+    }
+
+    /// Breaks in production: strangers bypass the logins through the control listener, or brokers are locked out.
+    #[test]
+    fn addresses_count_only_if_no_other_machine_gets_in_without_a_login() {
+        let hosts = |listeners| {
+            start(&format!(
+                "ringlog.store=quorum://1@h:9\n{LOGINS}listeners={listeners}"
+            ))
+            .0
+            .control_hosts()
+        };
+        assert!(hosts("A://127.0.0.1:1,B://:2").unwrap().contains(&"h".to_owned()));
+        assert_eq!(hosts("A://:1,B://:2"), None);
+        assert_eq!(hosts("A://127.0.0.1:1"), None);
+    }
+}
