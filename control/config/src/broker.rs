@@ -30,7 +30,7 @@ pub struct BrokerConfig {
     /// Address of metrics and health; `None`: not served.
     pub admin_listener: Option<super::Endpoint>,
     pub admin_security: AdminSecurity,
-    /// Address of the control thread in a cluster; `None`: any port on the first listener's interface.
+    /// Address of the control thread in a cluster; `None`: see [`BrokerConfig::control_endpoint`].
     pub control_listener: Option<super::Endpoint>,
     pub control_tls: Option<ControlTls>,
     pub store: StoreUrl,

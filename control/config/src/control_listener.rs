@@ -13,22 +13,28 @@ impl BrokerConfig {
     pub fn control_endpoint(&self) -> Endpoint {
         let fixed = self.control_listener.as_ref().or(self.as_voter()).cloned();
         fixed.unwrap_or_else(|| Endpoint {
-            host: self
-                .listeners
-                .bound
-                .first()
-                .map(|listener| listener.endpoint.host.clone())
-                .unwrap_or_default(),
+            host: self.host_for_brokers(&self.listeners.bound).unwrap_or_default(),
             port: 0,
         })
     }
 
     /// The host at which other members reach a control listener that is bound to all interfaces.
     pub fn advertised_control_host(&self) -> String {
-        self.listeners.advertised.first().map_or_else(
-            || "localhost".to_owned(),
-            |listener| listener.endpoint.host.clone(),
-        )
+        let as_voter = self
+            .as_voter()
+            .filter(|voter| !voter.is_wildcard())
+            .map(|voter| voter.host.clone());
+        let host = as_voter.or_else(|| self.host_for_brokers(&self.listeners.advertised));
+        host.unwrap_or_else(|| "localhost".to_owned())
+    }
+
+    /// The host of the first listener. If that is for this machine only, that of the listener between brokers.
+    fn host_for_brokers(&self, listeners: &[Listener]) -> Option<String> {
+        let first = listeners.first()?;
+        let between = self.between_brokers(listeners);
+        let instead =
+            between.filter(|between| first.endpoint.is_loopback() && !between.endpoint.is_loopback());
+        Some(instead.unwrap_or(first).endpoint.host.clone())
     }
 
     /// The only hosts beside loopback from which the control listener takes changes. `None`: the address does not count.
@@ -73,6 +79,19 @@ impl BrokerConfig {
                 "the control listener {endpoint} lets {who} read and change the cluster's metadata. {remedy}. See docs/SECURITY.md"
             ));
         }
+        let is_store_remote = match &self.store {
+            StoreUrl::Embedded => false,
+            StoreUrl::Etcd(members) | StoreUrl::ZooKeeper(members) => {
+                members.iter().any(|member| !member.is_loopback())
+            }
+            StoreUrl::Quorum(voters) => voters.iter().any(|(_, voter)| !voter.is_loopback()),
+        };
+        if endpoint.is_loopback() && is_store_remote {
+            said.push(format!(
+                "the control listener is on {}, which brokers on other machines cannot reach. Set ringlog.control.listener",
+                endpoint.host
+            ));
+        }
         said.into_iter().map(Warning::BetweenBrokers).collect()
     }
 
@@ -105,6 +124,27 @@ mod tests {
         settings.add_file(file.as_bytes()).unwrap();
         let (config, warnings) = BrokerConfig::from_settings(settings).unwrap();
         (config, warnings.iter().map(ToString::to_string).collect())
+    }
+
+    /// Breaks in production: brokers on several machines depose each other once a second.
+    #[test]
+    fn the_control_listener_is_where_other_brokers_reach_it() {
+        let etcd = format!(
+            "ringlog.store=etcd://store:1\n{LOGINS}listeners=A://127.0.0.1:1,B://0.0.0.0:2\n\
+                            advertised.listeners=A://127.0.0.1:1,B://b:2\n"
+        );
+        let (config, said) = start(&format!("{etcd}inter.broker.listener.name=B"));
+        assert_eq!(
+            (
+                &*config.control_endpoint().host,
+                &*config.advertised_control_host(),
+                &*said
+            ),
+            ("0.0.0.0", "b", "")
+        );
+        assert!(start(&etcd).1.contains("Set ringlog.control.listener"));
+        let (voter, _) = start("ringlog.store=quorum://1@v:9\nringlog.control.listener=0.0.0.0:9");
+        assert_eq!(voter.advertised_control_host(), "v");
     }
 
     /// Breaks in production: everybody on the network can remove voters, and the operator does not know it.

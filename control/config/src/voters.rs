@@ -173,7 +173,7 @@ mod tests {
 
     const LISTENERS: &str =
         "listeners=PLAINTEXT://127.0.0.1:1,CONTROLLER://127.0.0.1:2\ncontroller.listener.names=CONTROLLER\n";
-    const THREE: &str = "controller.quorum.voters=1@a:2,2@b:2,3@c:2";
+    const THREE: &str = "controller.quorum.voters=1@localhost:2,2@localhost:3,3@localhost:4";
 
     fn start(file: &str, used: DirectoryUse) -> Result<(BrokerConfig, String), String> {
         let mut settings = Settings::default();
@@ -192,7 +192,7 @@ mod tests {
             let (config, said) = start(THREE, used).unwrap();
             assert_eq!(
                 config.store,
-                StoreUrl::parse("quorum://1@a:2,2@b:2,3@c:2").unwrap()
+                StoreUrl::parse("quorum://1@localhost:2,2@localhost:3,3@localhost:4").unwrap()
             );
             assert_eq!(config.control_listener, Endpoint::parse("127.0.0.1:2").ok());
             assert_eq!(said, "");

@@ -88,7 +88,8 @@ pub(super) const SECTION: Section = Section {
             .endpoint_or_none()
             .doc(
                 "HOST:PORT for connections between the brokers' control threads; none: this node's address \
-                 among the voters in ringlog.store, otherwise any port on the first listener's interface.",
+                 among the voters in ringlog.store, otherwise any port on the first listener's interface. If that is \
+                 loopback, on the interface of the listener between brokers.",
             ),
         string("ringlog.control.tls")
             .default("none")
