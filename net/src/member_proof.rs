@@ -87,7 +87,7 @@ pub async fn prove(transport: &Transport, secret: &[u8; SECRET_BYTES]) -> io::Re
     if !is_proof(secret, Side::Server, &client, server, its_proof) {
         return Err(io::Error::new(
             io::ErrorKind::PermissionDenied,
-            "it does not know the secret of this cluster",
+            "it has another secret: is ringlog.cluster.secret the same on all brokers?",
         ));
     }
     let ours = proof(secret, Side::Client, &client, server);

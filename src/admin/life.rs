@@ -118,6 +118,9 @@ impl Life {
             start: self.start(),
             is_fenced: self.session.is_fenced(),
             has_session: self.session.is_live(now),
+            isolation: self
+                .running()
+                .and_then(|running| running.node.connector.reachability().isolation(now)),
             failed_directories: failed.unwrap_or_default(),
             log_refusal: refusal.map(|refusal| (refusal.reason, now.saturating_since(refusal.since))),
         })
@@ -128,6 +131,8 @@ struct Facts {
     start: Option<String>,
     is_fenced: bool,
     has_session: bool,
+    /// The other live brokers, if none of them can be reached.
+    isolation: Option<String>,
     failed_directories: Vec<String>,
     /// Why the metadata log cannot be written, and since how long.
     log_refusal: Option<(String, Duration)>,
@@ -144,6 +149,10 @@ fn judge(facts: &Facts) -> Readiness {
         } else if !facts.has_session {
             reasons.push("no session: no controller has answered for too long".to_owned());
         }
+    }
+    // Without a writable metadata log, dead brokers are not fenced, and look alive.
+    if let Some(others) = facts.isolation.as_ref().filter(|_| facts.log_refusal.is_none()) {
+        reasons.push(format!("cannot connect to any other broker: {others}"));
     }
     let is_ready = reasons.is_empty();
     if is_ready {
@@ -172,6 +181,7 @@ mod tests {
             start: None,
             is_fenced: false,
             has_session: true,
+            isolation: None,
             failed_directories: Vec::new(),
             log_refusal: None,
         }
@@ -213,6 +223,12 @@ mod tests {
         };
         let reading = "starting: reading the metadata log\n";
         assert_eq!(said(&starting), (false, format!("{reading}{told}")));
+        let isolated = Facts {
+            isolation: Some("broker 2 at h:1: no answer".to_owned()),
+            ..well()
+        };
+        let alone = "cannot connect to any other broker: broker 2 at h:1: no answer\n";
+        assert_eq!(said(&isolated), (false, alone.to_owned()));
         let one_disk_less = Facts {
             failed_directories: vec!["/d2: input/output error".to_owned()],
             ..well()

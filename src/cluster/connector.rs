@@ -11,9 +11,12 @@ use net::tls::ClientTlsError;
 use net::transport::Transport;
 use types::BrokerId;
 
+use crate::cluster::reachability::Reachability;
 use crate::cluster::transition::Transition;
 use crate::machine::address;
 use crate::tls::BrokerTls;
+
+const CLOSED: &str = "it closes the connection: has it the same settings of TLS and ringlog.cluster.secret?";
 
 /// How this broker connects to other members of its cluster. All connections between brokers and between control threads
 /// begin here.
@@ -22,6 +25,7 @@ pub struct Connector {
     secret: ClusterSecret,
     tls: Option<BrokerTls>,
     transition: Transition,
+    reachability: Reachability,
 }
 
 impl Connector {
@@ -53,11 +57,16 @@ impl Connector {
     }
 
     /// For a running broker. Its connectors share this state.
-    pub(crate) fn sharing(self, transition: &Transition) -> Connector {
+    pub(crate) fn sharing(self, transition: &Transition, reachability: &Reachability) -> Connector {
         Connector {
             transition: transition.clone(),
+            reachability: reachability.clone(),
             ..self
         }
+    }
+
+    pub(crate) fn reachability(&self) -> &Reachability {
+        &self.reachability
     }
 
     pub(crate) fn transition(&self) -> &Transition {
@@ -67,6 +76,7 @@ impl Connector {
     /// Takes the registrations of the first image, or of one in which they have changed.
     pub(crate) fn follow(&self, image: &ClusterImage, own: BrokerId) {
         self.transition.follow(image, own);
+        self.reachability.follow(reactor::now(), image, own);
     }
 
     pub fn secret(&self) -> &ClusterSecret {
@@ -79,6 +89,22 @@ impl Connector {
 
     /// Both sides prove that they belong to the cluster.
     pub async fn connect(&self, endpoint: &Endpoint) -> io::Result<Transport> {
+        self.reachability.attempting(reactor::now(), endpoint);
+        let connected = self
+            .open_and_prove(endpoint)
+            .await
+            .map_err(|error| match is_closed(&error) {
+                true => io::Error::new(io::ErrorKind::ConnectionAborted, CLOSED),
+                false => error,
+            });
+        match &connected {
+            Ok(_) => self.reachability.connected(endpoint),
+            Err(error) => self.reachability.failed(reactor::now(), endpoint, error),
+        }
+        connected
+    }
+
+    async fn open_and_prove(&self, endpoint: &Endpoint) -> io::Result<Transport> {
         let (addresses, secret) = (address::resolve(endpoint).await?, &self.secret);
         let transport = reactor::connect_to_any(&addresses, |address| self.open(address, endpoint)).await?;
         let address = transport.peer_addr();
@@ -89,12 +115,7 @@ impl Connector {
             Ok(()) => Ok(transport),
             // A broker of an earlier version has closed the connection.
             Err(error) if is_closed(&error) && !secret.is_required() => self.open(address, endpoint).await,
-            Err(error) => {
-                if error.kind() == io::ErrorKind::PermissionDenied {
-                    secret.doubt(&endpoint.to_string());
-                }
-                Err(error)
-            }
+            Err(error) => Err(error),
         }
     }
 

@@ -5,5 +5,6 @@ pub mod connection_pool;
 pub mod connector;
 pub mod control_channel;
 pub mod quorum_wire;
+pub mod reachability;
 pub mod store;
 pub mod transition;

@@ -35,6 +35,7 @@ use crate::client_metrics::ClientMetrics;
 use crate::cluster::connector::Connector;
 use crate::cluster::control_channel::{self, Protection};
 use crate::cluster::quorum_wire::{Meeting, QuorumApis};
+use crate::cluster::reachability::Reachability;
 use crate::cluster::store::{self, StoreConfigError};
 use crate::cluster::transition::Transition;
 use crate::dispatch;
@@ -167,8 +168,10 @@ pub async fn run<G>(
     let meeting = Meeting::new();
     let secret = store::cluster_secret(&config);
     let transition = Transition::resume(&config, locked.first(), log_dirs::was_member(locked.first()));
-    let connector = Connector::to_brokers(&config, secret.clone())?.sharing(&transition);
-    let control_connector = Connector::to_control_threads(&config, secret.clone())?.sharing(&transition);
+    let reachability = Reachability::new(Duration::from_millis(config.cluster.session_timeout_ms));
+    let connector = Connector::to_brokers(&config, secret.clone())?.sharing(&transition, &reachability);
+    let control_connector =
+        Connector::to_control_threads(&config, secret.clone())?.sharing(&transition, &reachability);
     let store = match store {
         Some(store) => store,
         None => store::configured(

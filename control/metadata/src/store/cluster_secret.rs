@@ -18,7 +18,6 @@ struct Shared {
     is_required: AtomicBool,
     /// The operator decides whether it is required.
     is_configured: bool,
-    has_doubted: AtomicBool,
 }
 
 impl ClusterSecret {
@@ -28,7 +27,6 @@ impl ClusterSecret {
             bytes: bytes.into(),
             is_required: is_required.into(),
             is_configured: true,
-            has_doubted: AtomicBool::new(false),
         }))
     }
 
@@ -39,17 +37,6 @@ impl ClusterSecret {
     /// Whether this broker refuses others that do not prove that they know it.
     pub fn is_required(&self) -> bool {
         self.0.is_required.load(Ordering::Relaxed)
-    }
-
-    /// Tells the operator, once, that another broker has another secret, or none. Without this line, a broker with a wrong
-    /// secret would only wait.
-    pub fn doubt(&self, other: &str) {
-        if !self.0.has_doubted.swap(true, Ordering::Relaxed) {
-            tracing::warn!(
-                other,
-                "another broker does not know the secret of this cluster: is ringlog.cluster.secret the same on all of them?"
-            );
-        }
     }
 
     /// Takes over the secret of the store. The first one counts.
