@@ -1,22 +1,28 @@
 //! Brokers of a cluster prove to each other that they know its secret, before any other request on a connection.
 //!
 //! ```text
-//! client  -> its nonce
-//! server  <- its nonce, its proof
-//! client  -> its proof
-//! server  <- nothing but a header: accepted. Otherwise it closes the connection
+//! version 1                            version 0, of earlier releases
+//! client  -> its nonce                 client  -> its nonce
+//! server  <- its nonce                 server  <- its nonce, its proof
+//! client  -> its proof                 client  -> its proof
+//! server  <- its proof, or nothing     server  <- nothing. If the proof is wrong, it closes the connection
 //! ```
 //! A proof is an HMAC of both nonces under the secret, and names its side. So nobody can send a proof back to its sender, or
 //! use it again. It protects no later byte: on a network that others can change, connections between brokers need TLS.
 //!
-//! The frames are Kafka's, with an API key that Kafka does not use. A broker of an earlier version closes the connection.
+//! Whoever has a proof can test guesses of the secret against it. So a server gives its proof only to a member, and the key is
+//! stretched. Version 0 does neither, and is answered only during an upgrade. An earlier server ignores the version; the
+//! length of its answer shows it. A client may always continue with that server, because the server has to prove first.
+//!
+//! The frames are Kafka's, with an API key that Kafka does not use. A broker without secrets closes the connection.
 
 use std::cell::Cell;
 use std::io;
+use std::num::NonZeroU32;
 
-use bytes::{BufMut, Bytes, BytesMut};
+use bytes::{Buf, BufMut, Bytes, BytesMut};
 use reactor::SendChunk;
-use ring::hmac;
+use ring::{hmac, pbkdf2};
 
 use crate::transport::Transport;
 
@@ -35,8 +41,38 @@ const PROOF_BYTES: usize = 32;
 
 type Nonce = [u8; NONCE_BYTES];
 
-/// The secret that an operator's text stands for.
+/// The version in which the client proves first.
+const CLIENT_FIRST: i16 = 1;
+const SERVER_FIRST: i16 = 0;
+
+/// OWASP's advice for PBKDF2 with SHA-256.
+const ITERATIONS: NonZeroU32 = NonZeroU32::new(600_000).unwrap();
+/// Brokers need the key before they know anything else about their cluster.
+const SALT: &[u8] = b"ringlog.cluster.secret";
+
+/// The keys of a cluster's secret.
+#[derive(Clone, Copy)]
+pub struct Keys<'a> {
+    pub current: &'a [u8; SECRET_BYTES],
+    /// For version 0. `None`: that version is refused.
+    pub earlier: Option<&'a [u8; SECRET_BYTES]>,
+}
+
+/// The key that an operator's text stands for. Takes about a tenth of a second.
 pub fn secret_of(text: &str) -> [u8; SECRET_BYTES] {
+    let mut secret = [0; SECRET_BYTES];
+    pbkdf2::derive(
+        pbkdf2::PBKDF2_HMAC_SHA256,
+        ITERATIONS,
+        SALT,
+        text.as_bytes(),
+        &mut secret,
+    );
+    secret
+}
+
+/// The key that an operator's text stands for in version 0.
+pub fn earlier_secret_of(text: &str) -> [u8; SECRET_BYTES] {
     let digest = ring::digest::digest(&ring::digest::SHA256, text.as_bytes());
     let mut secret = [0; SECRET_BYTES];
     secret.copy_from_slice(digest.as_ref());
@@ -76,88 +112,129 @@ pub fn new_nonce() -> [u8; NONCE_BYTES] {
 /// The client's half, on a connection without other requests.
 ///
 /// # Errors
-/// `PermissionDenied` if the server does not know the secret. If it does not accept ours, or has an earlier version, it
-/// closes the connection.
-pub async fn prove(transport: &Transport, secret: &[u8; SECRET_BYTES]) -> io::Result<()> {
+/// `PermissionDenied` if the server has another secret. If it has none, it closes the connection.
+pub async fn prove(transport: &Transport, keys: Keys<'_>) -> io::Result<()> {
+    let denied = || {
+        let why = "it has another secret: is ringlog.cluster.secret the same on all brokers?";
+        io::Error::new(io::ErrorKind::PermissionDenied, why)
+    };
     let client = new_nonce();
-    let answer = ask(transport, 0, &client, NONCE_BYTES + PROOF_BYTES).await?;
-    let (server, its_proof) = answer
+    let answer = ask(transport, CLIENT_FIRST, 0, &client).await?;
+    let (server, early_proof) = answer
         .split_first_chunk::<NONCE_BYTES>()
         .ok_or(io::ErrorKind::InvalidData)?;
-    if !is_proof(secret, Side::Server, &client, server, its_proof) {
-        return Err(io::Error::new(
-            io::ErrorKind::PermissionDenied,
-            "it has another secret: is ringlog.cluster.secret the same on all brokers?",
-        ));
+    if early_proof.is_empty() {
+        let ours = proof(keys.current, Side::Client, &client, server);
+        let theirs = ask(transport, CLIENT_FIRST, 1, ours.as_ref()).await?;
+        return is_proof(keys.current, Side::Server, &client, server, &theirs)
+            .then_some(())
+            .ok_or_else(denied);
     }
-    let ours = proof(secret, Side::Client, &client, server);
-    ask(transport, 1, ours.as_ref(), 0).await.map(drop)
+    let key = keys
+        .earlier
+        .filter(|key| is_proof(key, Side::Server, &client, server, early_proof));
+    let ours = proof(key.ok_or_else(denied)?, Side::Client, &client, server);
+    ask(transport, SERVER_FIRST, 1, ours.as_ref()).await.map(drop)
 }
 
-/// Sends one request, and returns its answer of exactly `expected` bytes.
-async fn ask(transport: &Transport, number: i32, body: &[u8], expected: usize) -> io::Result<BytesMut> {
+/// Sends one request, and returns the body of its answer.
+async fn ask(transport: &Transport, version: i16, number: i32, body: &[u8]) -> io::Result<BytesMut> {
     let mut frame = BytesMut::with_capacity(14 + body.len());
     frame.put_i32(10 + body.len() as i32);
     frame.put_i16(MEMBER_PROOF);
-    frame.put_i16(0); // version
+    frame.put_i16(version);
     frame.put_i32(number);
     frame.put_i16(-1); // no client id
     frame.put_slice(body);
     transport.send(vec![SendChunk::Bytes(frame.freeze())]).await?;
     let mut answer = BytesMut::new();
-    transport.recv_exact(&mut answer, 8 + expected).await?;
-    let header = answer.split_to(8);
-    let mut wanted = BytesMut::with_capacity(8);
-    wanted.put_i32(4 + expected as i32);
-    wanted.put_i32(number);
-    match header == wanted {
-        true => Ok(answer),
-        false => Err(io::ErrorKind::InvalidData.into()),
+    transport.recv_exact(&mut answer, 8).await?;
+    let (length, correlation_id) = (answer.get_u32() as usize, answer.get_i32());
+    if correlation_id != number || !(4..=4 + NONCE_BYTES + PROOF_BYTES).contains(&length) {
+        let why = "its answer is not that of a broker without TLS";
+        return Err(io::Error::new(io::ErrorKind::InvalidData, why));
     }
+    if length > 4 {
+        transport.recv_exact(&mut answer, length - 4).await?;
+    }
+    Ok(answer)
 }
 
 /// The server's half, for one connection.
 #[derive(Debug, Default)]
-pub struct ProofServer {
-    /// Of the client and of the server, after the first request.
-    nonces: Cell<Option<(Nonce, Nonce)>>,
+pub struct ProofServer(Cell<Step>);
+
+#[derive(Clone, Copy, Debug, Default)]
+enum Step {
+    #[default]
+    Nonce,
+    Proof {
+        client: Nonce,
+        server: Nonce,
+    },
+    /// A connection has one guess.
+    Failed,
 }
 
 /// The server's decision about a request.
 #[derive(Debug, PartialEq, Eq)]
 pub enum Judged {
-    /// The answer. The next request must bring the proof.
-    Begun(Bytes),
+    /// The answer. The client is no member so far.
+    Unproven(Bytes),
     /// The client belongs to the cluster.
     Proven(Bytes),
     Refused(&'static str),
 }
 
 impl ProofServer {
-    /// `nonce` is a new one. Without `secret`, this broker knows none.
+    /// `nonce` is a new one. Without `keys`, this broker knows no secret.
     pub fn judge(
         &self,
-        secret: Option<&[u8; SECRET_BYTES]>,
+        keys: Option<Keys<'_>>,
+        version: i16,
         correlation_id: i32,
         body: &[u8],
         nonce: Nonce,
     ) -> Judged {
-        let Some(secret) = secret else {
+        const UNKNOWN: &str = "it does not know the secret of this cluster";
+        let Some(keys) = keys else {
             return Judged::Refused("this broker has no secret of its cluster");
         };
-        match self.nonces.take() {
-            None => {
+        let is_earlier = version == SERVER_FIRST;
+        let Some(key) = (if is_earlier {
+            keys.earlier
+        } else {
+            Some(keys.current)
+        }) else {
+            return Judged::Refused("it has an earlier version than all registered brokers");
+        };
+        let reply = |body: &[u8]| answer(correlation_id, body);
+        match self.0.replace(Step::Failed) {
+            Step::Nonce => {
                 let Ok(client) = Nonce::try_from(body) else {
                     return Judged::Refused("it begins to prove its membership with a wrong length");
                 };
-                self.nonces.set(Some((client, nonce)));
-                let ours = proof(secret, Side::Server, &client, &nonce);
-                Judged::Begun(answer(correlation_id, &[&nonce, ours.as_ref()].concat()))
+                self.0.set(Step::Proof {
+                    client,
+                    server: nonce,
+                });
+                Judged::Unproven(match is_earlier {
+                    true => reply(&[&nonce, proof(key, Side::Server, &client, &nonce).as_ref()].concat()),
+                    false => reply(&nonce),
+                })
             }
-            Some((client, server)) if is_proof(secret, Side::Client, &client, &server, body) => {
-                Judged::Proven(answer(correlation_id, &[]))
+            Step::Proof { client, server } => {
+                match (is_proof(key, Side::Client, &client, &server, body), is_earlier) {
+                    (true, true) => Judged::Proven(reply(&[])),
+                    (true, false) => {
+                        Judged::Proven(reply(proof(key, Side::Server, &client, &server).as_ref()))
+                    }
+                    // An earlier client would take an empty answer for success.
+                    (false, true) => Judged::Refused(UNKNOWN),
+                    (false, false) => Judged::Unproven(reply(&[])),
+                }
             }
-            Some(_) => Judged::Refused("it does not know the secret of this cluster"),
+            Step::Failed => Judged::Refused(UNKNOWN),
         }
     }
 }
@@ -177,22 +254,58 @@ mod tests {
     const SECRET: [u8; SECRET_BYTES] = [7; SECRET_BYTES];
     const CLIENT: Nonce = [1; NONCE_BYTES];
     const SERVER: Nonce = [2; NONCE_BYTES];
+    const EARLIER: [u8; SECRET_BYTES] = [9; SECRET_BYTES];
+    const UPGRADING: Option<Keys<'static>> = Some(Keys {
+        current: &SECRET,
+        earlier: Some(&EARLIER),
+    });
+    const UPGRADED: Option<Keys<'static>> = Some(Keys {
+        current: &SECRET,
+        earlier: None,
+    });
 
-    fn begun(server: &ProofServer) -> Bytes {
-        match server.judge(Some(&SECRET), 5, &CLIENT, SERVER) {
-            Judged::Begun(answer) => answer,
+    fn begun(version: i16, nonce: Nonce) -> (ProofServer, Bytes) {
+        let server = ProofServer::default();
+        match server.judge(UPGRADING, version, 5, &CLIENT, nonce) {
+            Judged::Unproven(answer) => (server, answer),
             other => panic!("{other:?}"),
         }
     }
 
+    /// Breaks in production: everybody who reaches the port gets something to test guesses against.
     #[test]
-    fn only_who_knows_the_secret_is_a_member() {
-        let server = ProofServer::default();
-        let answer = begun(&server);
-        assert_eq!(answer[..8], [0, 0, 0, 68, 0, 0, 0, 5]);
-        assert!(is_proof(&SECRET, Side::Server, &CLIENT, &SERVER, &answer[40..]));
+    fn only_a_member_gets_the_proof_of_the_server() {
+        let (server, first) = begun(CLIENT_FIRST, SERVER);
+        assert_eq!(first, answer(5, &SERVER));
         let good = proof(&SECRET, Side::Client, &CLIENT, &SERVER);
-        let accepted = server.judge(Some(&SECRET), 6, good.as_ref(), SERVER);
+        let servers = proof(&SECRET, Side::Server, &CLIENT, &SERVER);
+        let accepted = server.judge(UPGRADED, CLIENT_FIRST, 6, good.as_ref(), SERVER);
+        assert_eq!(accepted, Judged::Proven(answer(6, servers.as_ref())));
+
+        let unstretched = proof(&EARLIER, Side::Client, &CLIENT, &SERVER);
+        for wrong in [
+            unstretched.as_ref(),
+            servers.as_ref(),
+            &[][..],
+            &good.as_ref()[..31],
+        ] {
+            let (server, _) = begun(CLIENT_FIRST, SERVER);
+            let judge = |body: &[u8]| server.judge(UPGRADING, CLIENT_FIRST, 6, body, SERVER);
+            assert_eq!(judge(wrong), Judged::Unproven(answer(6, &[])));
+            assert!(
+                matches!(judge(good.as_ref()), Judged::Refused(_)),
+                "a second guess"
+            );
+        }
+    }
+
+    #[test]
+    fn earlier_brokers_are_members_during_an_upgrade() {
+        let (server, answer) = begun(SERVER_FIRST, SERVER);
+        assert_eq!(answer[..8], [0, 0, 0, 68, 0, 0, 0, 5]);
+        assert!(is_proof(&EARLIER, Side::Server, &CLIENT, &SERVER, &answer[40..]));
+        let good = proof(&EARLIER, Side::Client, &CLIENT, &SERVER);
+        let accepted = server.judge(UPGRADING, SERVER_FIRST, 6, good.as_ref(), SERVER);
         assert_eq!(
             accepted,
             Judged::Proven(Bytes::from_static(&[0, 0, 0, 4, 0, 0, 0, 6]))
@@ -202,31 +315,42 @@ mod tests {
         // the server's own proof, sent back
         let reflected = &answer[40..];
         for wrong in [foreign.as_ref(), reflected, &[][..], &good.as_ref()[..31]] {
-            let server = ProofServer::default();
-            begun(&server);
+            let (server, _) = begun(SERVER_FIRST, SERVER);
             assert!(matches!(
-                server.judge(Some(&SECRET), 6, wrong, SERVER),
+                server.judge(UPGRADING, SERVER_FIRST, 6, wrong, SERVER),
                 Judged::Refused(_)
             ));
         }
+        let afterwards = ProofServer::default().judge(UPGRADED, SERVER_FIRST, 5, &CLIENT, SERVER);
+        assert!(matches!(afterwards, Judged::Refused(_)));
     }
 
     #[test]
     fn a_proof_counts_once() {
         // Whoever has recorded a connection could use it again.
-        let good = proof(&SECRET, Side::Client, &CLIENT, &SERVER);
-        let server = ProofServer::default();
-        assert!(matches!(
-            server.judge(Some(&SECRET), 0, &CLIENT, [3; NONCE_BYTES]),
-            Judged::Begun(_)
-        ));
-        assert!(matches!(
-            server.judge(Some(&SECRET), 1, good.as_ref(), SERVER),
-            Judged::Refused(_)
-        ));
-        assert!(matches!(
-            server.judge(None, 0, &CLIENT, SERVER),
-            Judged::Refused(_)
-        ));
+        let replayed = |version, key: &[u8; SECRET_BYTES]| {
+            let good = proof(key, Side::Client, &CLIENT, &SERVER);
+            begun(version, [3; NONCE_BYTES])
+                .0
+                .judge(UPGRADING, version, 1, good.as_ref(), SERVER)
+        };
+        assert_eq!(replayed(CLIENT_FIRST, &SECRET), Judged::Unproven(answer(1, &[])));
+        assert!(matches!(replayed(SERVER_FIRST, &EARLIER), Judged::Refused(_)));
+        let without_secret = ProofServer::default().judge(None, CLIENT_FIRST, 0, &CLIENT, SERVER);
+        assert!(matches!(without_secret, Judged::Refused(_)));
+    }
+
+    /// Breaks in production: brokers of two releases take the same text for different secrets.
+    #[test]
+    fn the_keys_of_a_text_stay_the_same() {
+        // Python's hashlib gives these.
+        assert_eq!(
+            secret_of("known to three brokers")[..8],
+            [168, 108, 84, 229, 35, 63, 156, 56]
+        );
+        assert_eq!(
+            earlier_secret_of("known to three brokers")[..8],
+            [144, 219, 135, 20, 55, 203, 157, 25]
+        );
     }
 }

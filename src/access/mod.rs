@@ -3,7 +3,6 @@
 mod context;
 pub mod first_user;
 pub mod kerberos;
-mod member;
 mod permissions;
 mod revocation;
 mod token_logins;
@@ -11,7 +10,6 @@ mod token_logins;
 #[cfg(test)]
 pub use context::tests;
 pub use context::{Needs, RequestContext, WorkQuota};
-pub use member::answer_proof;
 pub use permissions::Permissions;
 pub use revocation::{REVOKED, is_revoked};
 pub use token_logins::TokenLogins;

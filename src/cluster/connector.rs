@@ -6,7 +6,7 @@ use std::net::SocketAddr;
 use config::{BrokerConfig, Endpoint};
 use metadata::image::ClusterImage;
 use metadata::store::ClusterSecret;
-use net::member_proof;
+use net::member_proof::{self, Keys};
 use net::tls::ClientTlsError;
 use net::transport::Transport;
 use types::BrokerId;
@@ -108,10 +108,11 @@ impl Connector {
         let (addresses, secret) = (address::resolve(endpoint).await?, &self.secret);
         let transport = reactor::connect_to_any(&addresses, |address| self.open(address, endpoint)).await?;
         let address = transport.peer_addr();
-        let Some(bytes) = secret.bytes() else {
+        let Some(current) = secret.bytes() else {
             return Ok(transport);
         };
-        match member_proof::prove(&transport, bytes).await {
+        let earlier = secret.unstretched();
+        match member_proof::prove(&transport, Keys { current, earlier }).await {
             Ok(()) => Ok(transport),
             // A broker of an earlier version has closed the connection.
             Err(error) if is_closed(&error) && !secret.is_required() => self.open(address, endpoint).await,

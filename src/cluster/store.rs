@@ -15,7 +15,7 @@ use metadata::store::kv::zookeeper::ZooKeeperConfig;
 #[cfg(any(feature = "etcd", feature = "zookeeper"))]
 use metadata::store::shared::SharedConfig;
 use metadata::store::{ClusterSecret, StoreConfig};
-use net::member_proof::secret_of;
+use net::member_proof::{earlier_secret_of, secret_of};
 use types::BrokerId;
 
 use crate::cluster::connector::Connector;
@@ -40,7 +40,11 @@ pub enum StoreConfigError {
 /// The secret that the operator has configured. Otherwise it is empty: etcd and ZooKeeper keep one for the cluster.
 pub fn cluster_secret(config: &BrokerConfig) -> ClusterSecret {
     match &config.cluster_secret {
-        Some(text) => ClusterSecret::configured(secret_of(text), config.cluster_secret_required),
+        Some(text) => ClusterSecret::configured(
+            secret_of(text),
+            earlier_secret_of(text),
+            config.cluster_secret_required,
+        ),
         None => ClusterSecret::default(),
     }
 }

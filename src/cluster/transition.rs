@@ -9,8 +9,10 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use config::{BrokerConfig, StoreUrl, TlsDemand};
-use metadata::image::ClusterImage;
+use metadata::image::{BrokerImage, ClusterImage};
 use metadata::record::FeatureRange;
+use metadata::store::ClusterSecret;
+use net::member_proof::Keys;
 use types::BrokerId;
 
 const FILE: &str = "ringlog-protections";
@@ -19,37 +21,46 @@ const FILE: &str = "ringlog-protections";
 enum Protection {
     /// The control listener has TLS.
     ControlTls,
+    /// The connecting side proves the secret first, with a stretched key.
+    Proof,
 }
 
 impl Protection {
-    const ALL: [Protection; 1] = [Protection::ControlTls];
+    const ALL: [Protection; 2] = [Protection::ControlTls, Protection::Proof];
 
     /// Its line in the file, and the feature that a broker registers if it has the protection.
     const fn name(self) -> &'static str {
         match self {
             Protection::ControlTls => "ringlog.control.tls",
+            Protection::Proof => "ringlog.member.proof",
         }
     }
 
     const fn weaker_way(self) -> &'static str {
         match self {
             Protection::ControlTls => "control connections without TLS",
+            Protection::Proof => "earlier proofs of the cluster's secret",
         }
     }
 
     fn is_offered(self, config: &BrokerConfig) -> bool {
         match self {
             Protection::ControlTls => config.control_tls.is_some(),
+            Protection::Proof => true,
         }
     }
 
-    /// Whether this broker closes something when the protection is complete.
+    /// Whether the log and the file have to follow the protection.
     fn matters(self, config: &BrokerConfig) -> bool {
         match self {
             Protection::ControlTls => config
                 .control_tls
                 .as_ref()
                 .is_some_and(|tls| tls.demand == TlsDemand::OnceAllHaveIt),
+            // The secret of a store cannot be guessed, and its brokers read the registrations without each other.
+            Protection::Proof => {
+                matches!(config.store, StoreUrl::Quorum(_)) && config.cluster_secret.is_some()
+            }
         }
     }
 }
@@ -64,6 +75,19 @@ pub fn features(config: &BrokerConfig) -> impl Iterator<Item = FeatureRange> {
         max_supported_version: 1,
         ..FeatureRange::default()
     })
+}
+
+/// The listener through which a broker connects to others: the first that it registers. Earlier releases do not tell it.
+pub fn inter_broker_listener(broker: &BrokerImage) -> Option<&str> {
+    let tells = broker
+        .features
+        .iter()
+        .any(|feature| feature.name == Protection::Proof.name());
+    broker
+        .endpoints
+        .first()
+        .filter(|_| tells)
+        .map(|endpoint| endpoint.name.as_str())
 }
 
 /// All threads of a broker share it. By default, all protections are complete.
@@ -99,6 +123,16 @@ impl Transition {
                     .collect(),
             ),
         }))
+    }
+
+    /// The keys with which this broker answers a proof now.
+    pub fn keys<'a>(&self, secret: &'a ClusterSecret) -> Option<Keys<'a>> {
+        Some(Keys {
+            current: secret.bytes()?,
+            earlier: secret
+                .unstretched()
+                .filter(|_| !self.is_complete(Protection::Proof)),
+        })
     }
 
     /// Whether connections without TLS are refused now.
@@ -199,7 +233,12 @@ mod tests {
         let (config, _) = BrokerConfig::from_settings(settings).unwrap();
         let temp = tempfile::tempdir().unwrap();
         let resume = |was_member| Transition::resume(&config, temp.path(), was_member);
-        let is_closed = |transition: &Transition| transition.needs_tls(TlsDemand::OnceAllHaveIt);
+        let secret = ClusterSecret::configured([1; 32], [2; 32], true);
+        let is_closed = |transition: &Transition| {
+            let needs_tls = transition.needs_tls(TlsDemand::OnceAllHaveIt);
+            assert_eq!(transition.keys(&secret).unwrap().earlier.is_none(), needs_tls);
+            needs_tls
+        };
         assert!(is_closed(&resume(false)), "a new directory");
         let upgraded = resume(true);
         assert!(!is_closed(&upgraded));
@@ -210,6 +249,6 @@ mod tests {
         upgraded.remember();
         assert!(is_closed(&upgraded) && is_closed(&resume(true)));
         let stored = std::fs::read_to_string(temp.path().join(FILE)).unwrap();
-        assert_eq!(stored, "ringlog.control.tls\n");
+        assert_eq!(stored, "ringlog.control.tls\nringlog.member.proof\n");
     }
 }

@@ -20,7 +20,8 @@ use reactor::SendChunk;
 use reactor::sync::Budget;
 use types::{ErrorCode, Principal, SaslMechanism};
 
-use crate::access::{REVOKED, answer_proof, is_revoked};
+use super::member::answer_proof;
+use crate::access::{REVOKED, is_revoked};
 use crate::api::{api_versions, find, sasl_authenticate, sasl_handshake};
 use crate::handling::known_users::KnownUsers;
 use crate::handling::reply::text;
@@ -151,7 +152,7 @@ impl Login<'_> {
             received: reactor::now(),
             connection: self.connection.clone(),
         };
-        match answer_proof(&self.shard.node.secret, &request) {
+        match answer_proof(self.shard, &request) {
             Reply::Frame(chunks) => {
                 let sent = self.transport.send(chunks).await;
                 Ok(sent.map_err(|error| CloseReason::Io(error.kind()))?)

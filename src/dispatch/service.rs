@@ -18,7 +18,8 @@ use reactor::Instant;
 use reactor::sync::Budget;
 
 use super::login;
-use crate::access::{RequestContext, WorkQuota, answer_proof};
+use super::member::answer_proof;
+use crate::access::{RequestContext, WorkQuota};
 use crate::admission::Rejected;
 use crate::api::{Answer, Api, TABLE, api_versions, find, sasl_authenticate, sasl_handshake};
 use crate::machine::memory_plan::ENTRY_BYTES;
@@ -135,7 +136,7 @@ impl Dispatch {
             request.received,
         );
         if key == MEMBER_PROOF {
-            return Err(answer_proof(&shard.node.secret, &request));
+            return Err(answer_proof(&shard, &request));
         }
         let has_ended = |session: &Session| session.has_ended(received);
         let is_renewal = key == sasl_handshake::API.key || key == sasl_authenticate::API.key;

@@ -63,15 +63,18 @@ impl Credentials for KnownUsers<'_> {
         })
     }
 
-    /// A key that all brokers know, and no client. A single broker has no cluster's secret, and takes the key of the first
-    /// user. Without users there is nothing to disguise.
+    /// A key that all brokers know, and no client. Strangers see salts that are made from it, and could test guesses of an
+    /// operator's secret against them. So only the random secret of a store is used alone; otherwise the key of the first user
+    /// is a part. Without users there is nothing to disguise.
     fn disguise(&self) -> Vec<u8> {
-        if let Some(secret) = self.shard.node.secret.bytes() {
+        let cluster = &self.shard.node.secret;
+        let secret = cluster.bytes().map_or(&[][..], |bytes| &bytes[..]);
+        if !secret.is_empty() && !cluster.is_configured() {
             return secret.to_vec();
         }
         let image = self.shard.image();
         let first = image.scram_credentials().next();
-        first.map_or_else(Vec::new, |first| first.server_key.to_vec())
+        first.map_or_else(Vec::new, |first| [secret, &first.server_key[..]].concat())
     }
 
     fn kerberos(&self) -> Option<&KerberosService> {

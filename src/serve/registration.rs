@@ -9,7 +9,7 @@ use crate::listeners::Advertised;
 use crate::log_dirs::Directories;
 use crate::shard::Node;
 
-/// The addresses for clients.
+/// The addresses for clients. The first is that of the listener between brokers, so that the others accept this broker there.
 pub fn endpoints(node: &Node) -> Vec<BrokerEndpoint> {
     let advertised = node.listeners.advertised();
     let endpoints = advertised.iter().map(|Advertised { listener, protocol }| {
@@ -22,7 +22,9 @@ pub fn endpoints(node: &Node) -> Vec<BrokerEndpoint> {
             ..BrokerEndpoint::default()
         }
     });
-    endpoints.collect()
+    let mut endpoints: Vec<BrokerEndpoint> = endpoints.collect();
+    endpoints.sort_by_key(|endpoint| endpoint.name != node.config.replication.listener);
+    endpoints
 }
 
 pub fn of(node: &Node, directories: &Directories) -> Registration {

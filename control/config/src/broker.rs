@@ -288,6 +288,8 @@ pub struct Replication {
     pub is_rack_aware: bool,
     /// The listener that brokers use between each other.
     pub listener: String,
+    /// The listener that brokers of earlier releases use with the same settings.
+    pub earlier_listener: String,
 }
 
 impl BrokerConfig {
@@ -579,6 +581,7 @@ pub(super) fn read(settings: Settings) -> BrokerConfig {
                 .text("replica.selector.class")
                 .is_some_and(|class| class.ends_with("RackAwareReplicaSelector")),
             listener: inter_broker::name(&reader).unwrap_or_default(),
+            earlier_listener: inter_broker::earlier_name(&reader).unwrap_or_default(),
         },
         metadata_snapshot_bytes: reader.amount("metadata.log.max.record.bytes.between.snapshots"),
         settings,

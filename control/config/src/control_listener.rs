@@ -8,6 +8,9 @@ use super::settings::Warning;
 use super::store_url::StoreUrl;
 use super::tls::ClientAuth;
 
+/// 128 bits in hexadecimal digits.
+const SECRET_CHARACTERS_ADVISED: usize = 32;
+
 impl BrokerConfig {
     /// The address to bind: as configured, or as in the list of voters, or any port on the interface of a listener.
     pub fn control_endpoint(&self) -> Endpoint {
@@ -77,6 +80,13 @@ impl BrokerConfig {
             };
             said.push(format!(
                 "the control listener {endpoint} lets {who} read and change the cluster's metadata. {remedy}. See docs/SECURITY.md"
+            ));
+        }
+        let is_short = |secret: &String| secret.chars().count() < SECRET_CHARACTERS_ADVISED;
+        if self.store != StoreUrl::Embedded && self.cluster_secret.as_ref().is_some_and(is_short) {
+            said.push(format!(
+                "ringlog.cluster.secret has fewer than {SECRET_CHARACTERS_ADVISED} characters. Whoever records a connection between \
+                 brokers can try to guess it: use the output of `openssl rand -hex 32`"
             ));
         }
         let is_store_remote = match &self.store {
@@ -149,9 +159,13 @@ mod tests {
 
     /// Breaks in production: everybody on the network can remove voters, and the operator does not know it.
     #[test]
-    fn a_quorum_beyond_loopback_warns_without_a_secret() {
+    fn a_quorum_warns_of_a_missing_or_short_secret() {
         let secret = "ringlog.cluster.secret=0123456789abcdef0123456789abcdef";
         for (file, part) in [
+            (
+                "1@127.0.0.1:9\nringlog.cluster.secret=known to three brokers",
+                "fewer than 32",
+            ),
             ("1@10.0.0.1:9", "Set ringlog.cluster.secret"),
             (
                 "1@127.0.0.1:9\nringlog.control.listener=0.0.0.0:9",

@@ -6,7 +6,7 @@ use bytes::{Bytes, BytesMut};
 use kafka_protocol::protocol::Request;
 use net::fetch::FetchRequest;
 use net::header::RequestHeader;
-use net::member_proof::{Judged, MEMBER_PROOF, ProofServer, secret_of};
+use net::member_proof::{Judged, Keys, MEMBER_PROOF, ProofServer, earlier_secret_of};
 use net::message::decode_request;
 use net::messages::{WithRequest, with_request_type};
 use net::produce::ProduceRequest;
@@ -47,9 +47,15 @@ impl WithRequest for IsDecoded {
 
 /// Sends `body` as the client's nonce, and then as its proof.
 fn prove_without_secret(correlation_id: i32, body: &[u8]) {
-    let (server, secret) = (ProofServer::default(), secret_of("not in any input"));
-    for _ in 0..2 {
-        let judged = server.judge(Some(&secret), correlation_id, body, [7; 32]);
+    let secret = earlier_secret_of("not in any input");
+    let keys = Keys {
+        current: &secret,
+        earlier: Some(&secret),
+    };
+    let servers = [ProofServer::default(), ProofServer::default()];
+    for version in [0, 0, 1, 1] {
+        let judged =
+            servers[usize::from(version == 1)].judge(Some(keys), version, correlation_id, body, [7; 32]);
         assert!(
             !matches!(judged, Judged::Proven(_)),
             "nobody becomes a member without the secret"

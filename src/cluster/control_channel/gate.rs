@@ -99,7 +99,7 @@ impl Gate {
         }
         if is_member_proof(&frame) {
             return match RequestHeader::split_from(&mut frame) {
-                Ok(header) => self.judge(header.correlation_id, &frame),
+                Ok(header) => self.judge(&header, &frame),
                 Err(_) => Admitted::Refused("it sends half a proof"),
             };
         }
@@ -111,12 +111,13 @@ impl Gate {
         Admitted::Refused("it does not prove that it belongs to this cluster")
     }
 
-    fn judge(&self, correlation_id: i32, body: &[u8]) -> Admitted {
+    fn judge(&self, header: &RequestHeader, body: &[u8]) -> Admitted {
+        let keys = self.demands.transition.keys(&self.demands.secret);
         match self
             .proof
-            .judge(self.demands.secret.bytes(), correlation_id, body, new_nonce())
+            .judge(keys, header.api_version, header.correlation_id, body, new_nonce())
         {
-            Judged::Begun(answer) => Admitted::Answered(answer),
+            Judged::Unproven(answer) => Admitted::Answered(answer),
             Judged::Proven(answer) => {
                 self.is_member.set(true);
                 Admitted::Answered(answer)
@@ -128,8 +129,6 @@ impl Gate {
 
 #[cfg(test)]
 mod tests {
-    use net::member_proof::secret_of;
-
     use super::*;
 
     const PEER: IpAddr = IpAddr::V4(std::net::Ipv4Addr::new(10, 0, 0, 1));
@@ -141,7 +140,7 @@ mod tests {
     }
 
     fn with_secret(is_required: bool) -> Gate {
-        let secret = ClusterSecret::configured(secret_of("s"), is_required);
+        let secret = ClusterSecret::configured([1; 32], [2; 32], is_required);
         Gate::new(
             Rc::new(Demands {
                 secret,

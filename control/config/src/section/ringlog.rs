@@ -100,7 +100,7 @@ pub(super) const SECTION: Section = Section {
                  brokers without it are always accepted, too.",
             ),
         password("ringlog.cluster.secret").high().doc(
-            "A text that only the brokers of this cluster know, at least 16 characters. Brokers prove to each other that \
+            "A text that only the brokers of this cluster know, at least 16 characters, better 32. Brokers prove to each other that \
              they know it, and others cannot use the control listener. For a quorum only: with etcd and ZooKeeper, the brokers \
              keep a secret in the store.",
         ),

@@ -16,22 +16,36 @@ pub struct ClusterSecret(Arc<Shared>);
 struct Shared {
     bytes: OnceLock<[u8; SECRET_BYTES]>,
     is_required: AtomicBool,
-    /// The operator decides whether it is required.
-    is_configured: bool,
+    /// Of a secret that the operator has configured, who also decides whether it is required.
+    unstretched: Option<[u8; SECRET_BYTES]>,
 }
 
 impl ClusterSecret {
     /// A secret that the operator has given to each broker. Without `is_required`, brokers without it are accepted, too.
-    pub fn configured(bytes: [u8; SECRET_BYTES], is_required: bool) -> ClusterSecret {
+    pub fn configured(
+        bytes: [u8; SECRET_BYTES],
+        unstretched: [u8; SECRET_BYTES],
+        is_required: bool,
+    ) -> ClusterSecret {
         ClusterSecret(Arc::new(Shared {
             bytes: bytes.into(),
             is_required: is_required.into(),
-            is_configured: true,
+            unstretched: Some(unstretched),
         }))
     }
 
     pub fn bytes(&self) -> Option<&[u8; SECRET_BYTES]> {
         self.0.bytes.get()
+    }
+
+    /// The key of earlier releases. The random secret of a store needs no stretching.
+    pub fn unstretched(&self) -> Option<&[u8; SECRET_BYTES]> {
+        self.0.unstretched.as_ref().or(self.bytes())
+    }
+
+    /// Whether an operator has chosen it, so that it may be guessed.
+    pub fn is_configured(&self) -> bool {
+        self.0.unstretched.is_some()
     }
 
     /// Whether this broker refuses others that do not prove that they know it.
@@ -46,7 +60,7 @@ impl ClusterSecret {
 
     /// Brokers of earlier versions do not know the secret. As soon as every broker does, it is required.
     pub(super) fn require(&self, does_everybody_know: bool) {
-        if !self.0.is_configured && self.is_required() != does_everybody_know {
+        if !self.is_configured() && self.is_required() != does_everybody_know {
             self.0.is_required.store(does_everybody_know, Ordering::Relaxed);
             match does_everybody_know {
                 true => tracing::info!("brokers prove to each other that they belong to this cluster"),
