@@ -13,6 +13,7 @@ sys.path.append(str(Path(__file__).resolve().parent))  # after the harness, whic
 from broker import RINGLOG, free_port, java
 from certificates import PASSWORD, Certificates
 from cluster import STEADY, Cluster
+from kafka_files import kafka_files
 from recipes import recipes
 from suite import CACHE, PATIENCE_SECONDS, TARGET, command, wait_until
 from wire import API_VERSIONS, Wire, batch, record, request
@@ -148,6 +149,7 @@ def run(t):
             opened.sendall(request(API_VERSIONS, 0, 1, b""))
             assert opened.recv(4), "the open connection has ended"
     between_brokers(t)
+    kafka_files(t)
 
 
 def between_brokers(t):
