@@ -84,7 +84,10 @@ impl Serve {
         ringlog::excuse_earlier_release(&mut settings);
         let (config, warnings) = BrokerConfig::for_directory(settings, &ringlog::directory_use)?;
         for warning in warnings {
-            tracing::warn!("{warning}");
+            match warning.is_error() {
+                true => tracing::error!("{warning}"),
+                false => tracing::warn!("{warning}"),
+            }
         }
         // The only line on standard output. Scripts wait for it.
         let out = Console::start("ready", Stream(std::io::stdout()), |_| {}).map_err(CommandError::Log)?;

@@ -27,6 +27,7 @@ CLUSTERS = [
     ("quorum", "Kafka's TLS and a secret", KAFKAS_TLS | SECRET | AUTHORIZER | FOREIGN),
     ("quorum", "Kafka's TLS and no secret", KAFKAS_TLS),
     ("quorum", "ringlog's TLS and a secret", KAFKAS_TLS | SECRET | {"inter.broker.listener.name": "SSL", "ringlog.control.tls": "required"}),
+    ("quorum", "a protocol that no listener has", KAFKAS_TLS | SECRET | {"security.inter.broker.protocol": "SASL_SSL"}),
     ("etcd", "Kafka's TLS", KAFKAS_TLS | AUTHORIZER),
 ]
 

@@ -312,7 +312,7 @@ impl BrokerConfig {
         let config = read(settings);
         warnings.extend(config.security_warnings());
         warnings.extend(config.control_warnings());
-        warnings.extend(config.unmet().into_iter().map(Warning::BetweenBrokers));
+        warnings.extend(config.unmet().into_iter().map(Warning::Unmet));
         let without_certificates = config.listeners_without_certificates().into_iter();
         warnings.extend(without_certificates.map(|listener| Warning::NoCertificates { listener }));
         Ok((config, warnings))

@@ -45,6 +45,8 @@ pub struct Settings {
     duplicates: Vec<(String, u32)>,
     /// Lines of the file that are no properties. Their text is not kept: it may be a part of a secret.
     stray_lines: Vec<u32>,
+    /// An earlier release made the directory, so what it accepted must not prevent the start.
+    pub(super) is_of_earlier_release: bool,
 }
 
 /// An argument or file that cannot be parsed.
@@ -106,10 +108,19 @@ pub enum Warning {
     },
     /// Connections between brokers are less protected than they should be. The text says why.
     BetweenBrokers(String),
+    /// The settings ask for a protection between brokers that they cannot have. The text says why.
+    Unmet(String),
     /// `ssl.client.auth` has no effect on this listener, because its clients log in.
     NoCertificates {
         listener: String,
     },
+}
+
+impl Warning {
+    /// Whether it would prevent the start on a directory that no earlier release has made.
+    pub fn is_error(&self) -> bool {
+        matches!(self, Warning::Unmet(_))
+    }
 }
 
 /// A rejected setting.
@@ -234,8 +245,10 @@ impl Settings {
         formerly_ignored::first_log_dir(&self.values)
     }
 
-    /// Removes the settings that earlier releases ignored and this one rejects. Returns the errors that they would cause.
+    /// For a directory of an earlier release: removes the settings that it ignored and this one rejects. Returns the errors
+    /// that they would cause. Those that only fail together stay, and cause a [`Warning::Unmet`].
     pub fn remove_formerly_ignored(&mut self) -> Vec<Problem> {
+        self.is_of_earlier_release = true;
         let file = self.values.clone();
         let mut problems = Vec::new();
         for (name, value) in &file {
@@ -522,7 +535,7 @@ impl fmt::Display for Warning {
                     "listener {listener}: it accepts unsigned tokens, so everybody can log in as anybody"
                 )
             }
-            Warning::BetweenBrokers(text) => f.write_str(text),
+            Warning::BetweenBrokers(text) | Warning::Unmet(text) => f.write_str(text),
             Warning::NoCertificates { listener } => {
                 let prefix = scope::listener_prefix(listener);
                 write!(

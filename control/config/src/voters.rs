@@ -33,11 +33,27 @@ type Configured = (BrokerConfig, Vec<Warning>);
 
 impl BrokerConfig {
     /// Like [`BrokerConfig::from_settings`], with the store that Kafka's properties ask for. `look_at` gets the first of
-    /// `log.dirs`.
+    /// `log.dirs`. Protection between brokers that the settings cannot have is an error, unless
+    /// [`Settings::remove_formerly_ignored`] has excused them.
     pub fn for_directory(
         settings: Settings,
         look_at: &dyn Fn(&Path) -> DirectoryUse,
     ) -> Result<(BrokerConfig, Vec<Warning>), StartError> {
+        let is_excused = settings.is_of_earlier_release;
+        let (config, warnings) = BrokerConfig::with_store(settings, look_at)?;
+        match config.unmet().first() {
+            Some(unmet) if !is_excused => {
+                let (why, _consequence) = unmet.rsplit_once(". ").unwrap_or((unmet, ""));
+                Err(refused(format!("{why}.")))
+            }
+            Some(_) | None => Ok((config, warnings)),
+        }
+    }
+
+    fn with_store(
+        settings: Settings,
+        look_at: &dyn Fn(&Path) -> DirectoryUse,
+    ) -> Result<Configured, StartError> {
         let (config, mut warnings) = BrokerConfig::from_settings(settings.clone())?;
         let broker = reader(&settings);
         let Some(property) = [VOTERS, BOOTSTRAP]
@@ -111,10 +127,6 @@ fn with_quorum(given: &Settings, used: DirectoryUse) -> Result<Configured, Start
         return Ok((config, warnings));
     }
     // No running cluster depends on these settings yet.
-    if let Some(unmet) = config.unmet().into_iter().next() {
-        let (why, _consequence) = unmet.rsplit_once(". ").unwrap_or((&unmet, ""));
-        return Err(refused(format!("{why}.")));
-    }
     let id = config.node_id;
     let is_voter =
         matches!(&config.store, StoreUrl::Quorum(voters) if voters.iter().any(|(voter, _)| *voter == id));
@@ -231,6 +243,34 @@ mod tests {
         let (config, said) = start(&format!("{THREE}\nringlog.store=etcd://e:1"), New).unwrap();
         assert_eq!((config.store.scheme(), config.control_listener), ("etcd", None));
         assert!(said.contains("precedence"), "{said}");
+    }
+
+    /// Breaks in production: a new cluster replicates in plain text although its files ask for TLS, or an old one stays down.
+    #[test]
+    fn only_an_earlier_release_excuses_missing_protection() {
+        for store in [
+            "ringlog.store=etcd://e:1",
+            "ringlog.store=quorum://1@127.0.0.1:2",
+            THREE,
+        ] {
+            for asked in [
+                "security.inter.broker.protocol=SSL",
+                "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:SSL",
+            ] {
+                let file = format!("{store}\n{asked}");
+                let refusal = start(&file, New).map(drop).expect_err(&file);
+                assert!(start(&file, Quorum).is_err(), "{file}");
+                let mut settings = Settings::default();
+                settings
+                    .add_file(format!("{LISTENERS}{file}").as_bytes())
+                    .unwrap();
+                assert_eq!(settings.remove_formerly_ignored(), []);
+                let (_, warnings) = BrokerConfig::for_directory(settings, &|_| Quorum).unwrap();
+                let is_logged =
+                    |warning: &Warning| warning.is_error() && warning.to_string().starts_with(&refusal);
+                assert!(warnings.iter().any(is_logged), "{refusal}: {warnings:?}");
+            }
+        }
     }
 
     #[test]
