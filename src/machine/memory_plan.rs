@@ -33,6 +33,8 @@ const CONNECTION_BYTES: u64 = 8 << 10;
 pub const ENTRY_BYTES: usize = 1024;
 /// The part of the memory for requests that is kept for small ones. As much again completes half-read ones. A guess.
 const KEPT_PART: u64 = 16;
+/// The default of `socket.request.max.bytes`.
+const KAFKA_REQUEST_BYTES: u64 = 100 * MIB;
 
 /// Limits in bytes, for each shard.
 #[derive(Clone, Copy, Debug)]
@@ -137,7 +139,8 @@ fn with_pinned(cache_bytes: u64) -> u64 {
 fn requests(config: &BrokerConfig, affordable_bytes: u64) -> (u64, u64) {
     let configured = config.requests.memory_bytes;
     let longest = u64::from(config.requests.request_max_bytes);
-    let (all, must_fit) = if config.requests.is_memory_set {
+    // Kafka's own file sets the default, so only a higher limit shows that somebody has such requests.
+    let (all, must_fit) = if config.requests.is_memory_set || longest > KAFKA_REQUEST_BYTES {
         (configured, longest)
     } else {
         let none = Overrides::new();
@@ -225,5 +228,11 @@ mod tests {
         let (small, dynamic) = plan("", 512, 2, 1);
         assert!(small.request_bytes < 32 << 20 && small.cleaner_bytes(&dynamic) < 32 << 20);
         assert!(plan("message.max.bytes=60000000\n", 512, 2, 1).0.request_bytes > 60_000_000);
+        assert!(
+            plan("socket.request.max.bytes=120000000\n", 512, 2, 1)
+                .0
+                .request_bytes
+                >= 120_000_000
+        );
     }
 }
