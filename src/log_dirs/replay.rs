@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use config::BrokerConfig;
 use engine::journal::{JournalError, Owner, Replayed, replay};
-use engine::log::is_disk_failure;
+use engine::log::{is_disk_failure, is_disk_full};
 use metadata::image::{ClusterImage, ConfigResource, ResourceKind};
 use types::{Offset, PartitionId, TopicIdPartition};
 
@@ -121,14 +121,26 @@ async fn resume_when_room(set: Arc<LogDirs>, index: DirIndex) {
         match resumed {
             Ok(replayed) => return report(&replayed),
             Err(JournalError::NoRoom(_)) => {}
-            // The broker is running, and may be short of descriptors.
-            Err(JournalError::Io { source, .. }) if !is_disk_failure(&source) => {
-                tracing::warn!(dir = %dir.path().display(), error = %source, "cannot replay the journal yet");
+            Err(error) if may_retry(&error) => {
+                tracing::warn!(dir = %dir.path().display(), %error, "cannot replay the journal yet");
             }
             Err(error) => dir.fail(&error),
         }
         tried_at = reactor::now();
     }
+}
+
+/// The broker is running, and may be short of descriptors. But a sync that found no space may have dropped its pages. The
+/// next attempt would find their records in the page cache, and invalidate the journals that have the only durable copy.
+fn may_retry(error: &JournalError) -> bool {
+    let JournalError::Io {
+        operation, source, ..
+    } = error
+    else {
+        return false;
+    };
+    let has_dropped_pages = operation.starts_with("sync") && is_disk_full(source);
+    !has_dropped_pages && !is_disk_failure(source)
 }
 
 type Ends = Vec<(Arc<str>, PartitionId, Offset)>;
@@ -183,4 +195,23 @@ fn is_compacted(config: &BrokerConfig, image: &ClusterImage, topic: &str) -> boo
     view.topic(of_topic.map_or(&none, |own| own))
         .cleanup_policy
         .compact
+}
+
+#[cfg(test)]
+mod tests {
+    use std::io;
+
+    use super::*;
+
+    /// Breaks in production: a thin volume fails the sync of a replay, the next sync succeeds, and the records are on no disk.
+    #[test]
+    fn a_failed_sync_of_a_replay_is_not_tried_again() {
+        let no_space = |operation| JournalError::Io {
+            path: "/data".into(),
+            operation,
+            source: Arc::new(io::ErrorKind::StorageFull.into()),
+        };
+        assert!(may_retry(&no_space("open directory")));
+        assert!(!may_retry(&no_space("sync file system")));
+    }
 }
