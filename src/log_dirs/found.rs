@@ -1,9 +1,9 @@
 //! Finds the partitions in the log directories at the start.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
-use engine::directory::{DataDirectory, stray_dir};
+use engine::directory::{DataDirectory, closed_log, stray_dir};
 use engine::log::OpenState;
 use metadata::image::{ClusterImage, TopicImage};
 use metadata::store::embedded::LOG_DIR;
@@ -44,8 +44,9 @@ impl Directories {
         retention_check_ms: i64,
     ) -> Result<FoundPartitions, DirectoryError> {
         let mut found: HashMap<String, BTreeMap<PartitionId, Found>> = HashMap::new();
+        let contested = self.contested();
         for (index, directory) in self.online() {
-            let result = self.find_in(index, &lock(&directory), image, own, &mut found);
+            let result = self.find_in(index, &lock(&directory), (image, own), &contested, &mut found);
             match result {
                 Err(error) if index != DirIndex::FIRST => self.set().get(index).fail(&error),
                 result => result?,
@@ -61,12 +62,31 @@ impl Directories {
         })
     }
 
+    /// The partitions that are in several directories, or may also be in one that is offline.
+    fn contested(&self) -> BTreeSet<TopicPartition> {
+        let (mut seen, mut contested) = (BTreeSet::new(), BTreeSet::new());
+        if self.set().len() == 1 {
+            return contested;
+        }
+        for (_, directory) in self.online() {
+            // The search itself reports a directory that cannot be listed.
+            for partition in lock(&directory).directory.partitions().unwrap_or_default() {
+                contested.extend(seen.replace(partition));
+            }
+        }
+        if self.set().offline_count() > 0 {
+            seen
+        } else {
+            contested
+        }
+    }
+
     fn find_in(
         &self,
         index: DirIndex,
         directory: &Directory,
-        image: &ClusterImage,
-        own: BrokerId,
+        (image, own): (&ClusterImage, BrokerId),
+        contested: &BTreeSet<TopicPartition>,
         found: &mut HashMap<String, BTreeMap<PartitionId, Found>>,
     ) -> Result<(), DirectoryError> {
         for partition in directory.directory.partitions()? {
@@ -78,7 +98,11 @@ impl Directories {
                 let image = topic.partitions.get(&partition.partition);
                 image.is_some_and(|image| image.replicas.contains(&own))
             });
-            let Some(topic) = topic else {
+            // The metadata may still name the directory in which a move was deleting the original. An unreadable directory
+            // fails when its log is opened.
+            let is_remnant = contested.contains(&partition)
+                && closed_log::is_remnant(&directory.directory.partition_dir(&partition)).unwrap_or(false);
+            let Some(topic) = topic.filter(|_| !is_remnant) else {
                 match rename_stray(&directory.directory, &partition) {
                     // Nothing uses the directory under its old name either.
                     Err(error) if error.is_disk_full() => {

@@ -5,7 +5,7 @@
 //! | copy closed segments to `*-future` in the new directory, in rounds, until little is left | a part of the copy | the copy is removed; the partition is in the old directory |
 //! | make new requests wait; close the log; copy and sync the rest | a complete copy, still named `*-future` | the same |
 //! | add the partition to the new directory's checkpoints; rename the copy | two equal directories | the one named by the metadata is used, the other is renamed |
-//! | delete the original | the copy | the copy is used |
+//! | delete the original | the copy; on a full disk also a disowned or empty original | the copy is used |
 //! | tell the controller the new directory | | the copy is used |
 
 use std::cell::{Cell, RefCell};
@@ -334,7 +334,9 @@ async fn swap(
     let original: PathBuf = shard.partition_path(partition.dir(), &partition.topic, key.partition);
     let delay_ms = partition.log.config().file_delete_delay_ms;
     if let Err(error) = closed_log::delete(vec![original], delay_ms).await {
-        tracing::warn!(topic = %partition.topic, partition = key.partition.0, %error, "cannot delete the original: the next start will do it");
+        tracing::warn!(topic = %partition.topic, partition = key.partition.0, %error, "cannot delete the original: the next start renames it");
+        // Until the metadata names the copy, a start prefers the original. So requests wait for that, too.
+        assign(shard, key, moving.to).await;
     }
     Ok(())
 }

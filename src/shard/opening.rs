@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
 
-use engine::directory::stray_dir;
+use engine::directory::{closed_log, stray_dir};
 use engine::journal::Journal;
 use engine::log::file_name::PARTITION_METADATA;
 use engine::log::{DiskFault, Log, LogConfig, OpenError, OpenState, partition_metadata};
@@ -205,7 +205,10 @@ async fn open(
         let had_records =
             state.recovery_point.max(high_watermark) > Some(state.log_start.unwrap_or(Offset::ZERO));
         let seen = path.clone();
-        if reactor::background(move || is_missing(&seen, is_shared && had_records)).await? {
+        let is_gone = move || -> std::io::Result<bool> {
+            Ok(is_missing(&seen, is_shared && had_records)? || is_shared && closed_log::is_disowned(&seen)?)
+        };
+        if reactor::background(is_gone).await? {
             return Err(OpenFailure::Missing(path));
         }
     }

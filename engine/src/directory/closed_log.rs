@@ -5,9 +5,10 @@ use std::path::{Path, PathBuf};
 
 use reactor::disk;
 
+pub use crate::log::close::disown;
 use crate::log::close::{aside_dir_name, remove_dir_later, remove_in_place};
-use crate::log::file_name::{FileKind, FileName, Suffix};
-use crate::log::is_disk_full;
+use crate::log::file_name::{FileKind, FileName, PARTITION_METADATA, Suffix};
+use crate::log::{is_disk_full, partition_metadata};
 
 /// Size of all segments. Blocking.
 pub fn size_bytes(dir: &Path) -> io::Result<u64> {
@@ -20,6 +21,20 @@ pub fn size_bytes(dir: &Path) -> io::Result<u64> {
         }
     }
     Ok(bytes)
+}
+
+/// Whether [`disown`] has marked the directory. Blocking.
+pub fn is_disowned(dir: &Path) -> io::Result<bool> {
+    match disk::read(&dir.join(PARTITION_METADATA)) {
+        Ok(bytes) => Ok(partition_metadata::parse(&bytes) == Ok(partition_metadata::DISOWNED)),
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(false),
+        Err(error) => Err(error),
+    }
+}
+
+/// Whether the directory may be what a deletion on a full disk has left: it is disowned or empty. Blocking.
+pub fn is_remnant(dir: &Path) -> io::Result<bool> {
+    Ok(is_disowned(dir)? || disk::read_dir(dir)?.is_empty())
 }
 
 /// Deletes partitions as [`crate::log::Log::delete`] does, with one sync of each data directory for all of them.
@@ -56,6 +71,8 @@ fn rename_all(dirs: &[PathBuf]) -> io::Result<Vec<PathBuf>> {
 
 #[cfg(test)]
 mod tests {
+    use reactor::sim::{Halt, HaltAfter, Outcome, SimConfig, SimDisk};
+
     use super::*;
 
     #[test]
@@ -78,5 +95,47 @@ mod tests {
             assert!(left.len() == 1 && left[0].name.ends_with("-delete"), "{left:?}");
         })
         .unwrap();
+    }
+
+    /// Breaks in production: a crash shortens the original of a moved partition, and the next start prefers it to the copy.
+    #[test]
+    fn a_removal_in_place_leaves_the_whole_log_or_a_remnant() {
+        const NAMES: [&str; 3] = [
+            "00000000000000000000.log",
+            "00000000000000000100.log",
+            PARTITION_METADATA,
+        ];
+        let dir = Path::new("/data/t-0");
+        let full = SimDisk::new();
+        let create = async {
+            disk::create_dir_all(dir).unwrap();
+            let text = partition_metadata::encode(uuid::Uuid::from_u128(7));
+            for name in NAMES {
+                disk::write_atomic(&dir.join(name), text.as_bytes()).unwrap();
+            }
+            dir.ancestors().for_each(|dir| disk::sync_dir(dir).unwrap());
+        };
+        reactor::sim::run(&full, SimConfig::new(0), create).unwrap();
+        full.set_limit(Some(full.used_bytes()));
+        let mut remnant_count = 0;
+        for seed in 0..200 {
+            let machine = full.fork();
+            let (halt, operation) = (Halt::PowerCut, seed % 10);
+            let config = SimConfig {
+                halt_after: Some(HaltAfter { halt, operation }),
+                ..SimConfig::new(seed)
+            };
+            let _halted_or_done = reactor::sim::run(&machine, config, async { remove_in_place(dir) });
+            let check = async {
+                if disk::exists(dir) && is_remnant(dir).unwrap() {
+                    remnant_count += 1;
+                } else if disk::exists(dir) {
+                    assert_eq!(machine.names(dir), NAMES, "seed {seed}");
+                }
+            };
+            let checked = reactor::sim::run(&machine, SimConfig::new(seed), check);
+            assert!(matches!(checked, Ok(Outcome::Done(()))), "{checked:?}");
+        }
+        assert!(remnant_count > 0);
     }
 }

@@ -5,12 +5,13 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use reactor::disk;
+use reactor::{File, OpenMode, disk};
 use uuid::Uuid;
 
 use super::fault::{DiskFault, FaultScope, is_disk_full};
-use super::file_name::{FileKind, FileName};
+use super::file_name::{FileKind, PARTITION_METADATA};
 use super::handle::Log;
+use super::partition_metadata;
 use super::segment::write_whole;
 use super::state::State;
 use super::synced_segments;
@@ -194,15 +195,28 @@ pub(crate) fn aside_dir_name(partition: &str) -> String {
     format!("{topic}{suffix}")
 }
 
-/// Removes a partition's directory that could not be renamed, because its parent needs a new block for the longer name. The
-/// last segment goes first, so a crash leaves a log without holes. Blocking.
+/// Removes a partition's directory that could not be renamed, because its parent needs a new block for the longer name. After a
+/// crash it is whole, disowned or empty. Blocking.
 pub(crate) fn remove_in_place(dir: &Path) -> io::Result<()> {
-    for entry in disk::read_dir(dir)?.iter().rev() {
-        if FileName::parse(&entry.name).is_some() {
-            disk::remove_file(&dir.join(&entry.name))?;
+    disown(dir)?;
+    for entry in disk::read_dir(dir)? {
+        let path = dir.join(&entry.name);
+        if entry.is_dir {
+            disk::remove_dir_all(&path)?;
+        } else if entry.name != PARTITION_METADATA {
+            disk::remove_file(&path)?;
         }
     }
+    disk::sync_dir(dir)?;
     disk::remove_dir_all(dir)
+}
+
+/// Marks a partition's directory as no replica. Overwrites the topic id with one of the same length, which needs no space. Blocking.
+pub fn disown(dir: &Path) -> io::Result<()> {
+    let file = File::open(&dir.join(PARTITION_METADATA), OpenMode::Create)?;
+    let text = partition_metadata::encode(partition_metadata::DISOWNED);
+    file.write_all_at(text.as_bytes(), 0)?;
+    file.sync_data_blocking()
 }
 
 pub(crate) fn remove_dir_later(dir: PathBuf, delay_ms: i64) {

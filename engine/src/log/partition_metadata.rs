@@ -10,6 +10,9 @@ use thiserror::Error;
 use types::UuidText;
 use uuid::Uuid;
 
+/// Replaces the topic id in a directory that is no replica any more, if the disk is too full to rename it. No topic has this id.
+pub const DISOWNED: Uuid = Uuid::max();
+
 /// Why bytes are not a valid partition metadata file.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum PartitionMetadataError {
