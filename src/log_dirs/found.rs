@@ -1,10 +1,12 @@
 //! Finds the partitions in the log directories at the start.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::io;
+use std::path::Path;
 use std::sync::Arc;
 
 use engine::directory::{DataDirectory, closed_log, stray_dir};
-use engine::log::OpenState;
+use engine::log::{OpenState, is_disk_full};
 use metadata::image::{ClusterImage, TopicImage};
 use metadata::store::embedded::LOG_DIR;
 use types::{BrokerId, DirectoryId, Offset, PartitionId, TopicIdPartition, TopicPartition};
@@ -103,20 +105,14 @@ impl Directories {
             let is_remnant = contested.contains(&partition)
                 && closed_log::is_remnant(&directory.directory.partition_dir(&partition)).unwrap_or(false);
             let Some(topic) = topic.filter(|_| !is_remnant) else {
-                match rename_stray(&directory.directory, &partition) {
-                    // Nothing uses the directory under its old name either.
-                    Err(error) if error.is_disk_full() => {
-                        tracing::warn!(%error, "the next start tries again")
-                    }
-                    renamed => renamed?,
-                }
+                rename_stray(&directory.directory, &partition, Stray::Unused)?;
                 continue;
             };
             let assigned = assigned(topic, partition.partition, own);
             let of_topic = found.entry(partition.topic.clone()).or_default();
             let other = of_topic.get(&partition.partition);
             if is_stray(self.set(), directory, &partition, topic, (index, assigned), other)? {
-                rename_stray(&directory.directory, &partition)?;
+                rename_stray(&directory.directory, &partition, Stray::Unused)?;
                 continue;
             }
             of_topic.insert(partition.partition, read(index, directory, &partition, topic));
@@ -174,7 +170,7 @@ impl Directories {
                     .get(&partition.topic)
                     .and_then(|of_topic| of_topic.get(&partition.partition));
                 if chosen.is_some_and(|chosen| chosen.dir != index) {
-                    rename_stray(&directory.directory, &partition)?;
+                    rename_stray(&directory.directory, &partition, Stray::ExtraCopy)?;
                 }
             }
         }
@@ -229,11 +225,42 @@ fn assigned(topic: &TopicImage, partition: PartitionId, own: BrokerId) -> Direct
     directory.unwrap_or(DirectoryId::UNASSIGNED)
 }
 
-fn rename_stray(directory: &DataDirectory, partition: &TopicPartition) -> Result<(), DirectoryError> {
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Stray {
+    Unused,
+    /// Another directory has the replica. This copy falls behind, so no later start may take it.
+    ExtraCopy,
+}
+
+fn rename_stray(
+    directory: &DataDirectory,
+    partition: &TopicPartition,
+    stray: Stray,
+) -> Result<(), DirectoryError> {
     let from = directory.partition_dir(partition);
     let to = stray_dir(&from);
-    tracing::warn!(partition = %from.display(), stray = %to.display(), "renamed the directory of a partition that does not belong here");
-    reactor::disk::rename(&from, &to).map_err(|source| DirectoryError::Stray { path: from, source })
+    match reactor::disk::rename(&from, &to) {
+        Ok(()) => {
+            tracing::warn!(partition = %from.display(), stray = %to.display(), "renamed the directory of a partition that does not belong here")
+        }
+        Err(error) => {
+            leave_stray(&from, stray, error).map_err(|source| DirectoryError::Stray { path: from, source })?
+        }
+    }
+    Ok(())
+}
+
+/// After a failed rename. A full disk must not stop the start, so the directory keeps its name until the next one.
+fn leave_stray(dir: &Path, stray: Stray, error: io::Error) -> io::Result<()> {
+    if !is_disk_full(&error) {
+        return Err(error);
+    }
+    tracing::warn!(partition = %dir.display(), %error, "cannot rename the directory of a partition that does not belong here; the next start tries again");
+    match (stray == Stray::ExtraCopy).then(|| closed_log::disown(dir)) {
+        // A file system that copies on write has no room for the mark either.
+        Some(Err(error)) if !is_disk_full(&error) => Err(error),
+        _ => Ok(()),
+    }
 }
 
 fn last_state(found: &Found) -> LastState {
@@ -327,5 +354,19 @@ mod tests {
         assert_eq!(closed(&half, id(1001)), None);
         assert_eq!(closed(&half, DirectoryId::UNASSIGNED), None, "it may be in /b");
         assert_eq!(closed(&half, id(1000)).map(DirIndex::index), Some(0));
+    }
+
+    /// Breaks in production: a stray directory on a full disk stops the start, or an old copy is served later.
+    #[test]
+    fn a_stray_stays_on_a_full_disk_and_an_extra_copy_is_disowned() {
+        let temp = tempfile::tempdir().unwrap();
+        let dir = temp.path();
+        let text = engine::log::partition_metadata::encode(Uuid::from_u128(9));
+        reactor::disk::write_atomic(&dir.join("partition.metadata"), text.as_bytes()).unwrap();
+        assert!(leave_stray(dir, Stray::ExtraCopy, io::ErrorKind::PermissionDenied.into()).is_err());
+        leave_stray(dir, Stray::Unused, io::ErrorKind::StorageFull.into()).unwrap();
+        assert!(!closed_log::is_remnant(dir).unwrap(), "it may be the only copy");
+        leave_stray(dir, Stray::ExtraCopy, io::ErrorKind::StorageFull.into()).unwrap();
+        assert!(closed_log::is_remnant(dir).unwrap());
     }
 }
