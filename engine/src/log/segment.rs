@@ -12,7 +12,7 @@ use super::damage::{Damage, DamageAt};
 use super::fault::is_disk_full;
 use super::file_name::{FileKind, FileName, Suffix};
 use super::offset_index::IndexDamage;
-use super::offset_index::{OffsetIndexFile, damaged, relative};
+use super::offset_index::{IndexEntry, OffsetIndex, OffsetIndexFile, damaged, relative};
 use super::read_from::{ReadFrom, Within};
 use super::segment_index::{LargestTimestamp, SegmentIndex};
 use super::time_index;
@@ -35,6 +35,8 @@ pub(crate) struct Segment {
     /// Bytes from this position on may still change. `u64::MAX`: none.
     final_bytes: u64,
     offset_index: Option<OffsetIndexFile>,
+    /// Rebuilt indexes that found no space. They stay as long as open files would.
+    pub(super) unwritten_index: Option<Box<SegmentIndex>>,
     largest: Option<LargestTimestamp>,
     last_used: Instant,
 }
@@ -51,6 +53,7 @@ impl Segment {
             direct: None,
             final_bytes: u64::MAX,
             offset_index: None,
+            unwritten_index: None,
             largest: None,
             last_used: Instant::default(),
         }
@@ -131,6 +134,7 @@ impl Segment {
         self.file = None;
         self.direct = None;
         self.offset_index = None;
+        self.unwritten_index = None;
     }
 
     /// The first batch that ends at or after `from`, found through the offset index. For closed segments.
@@ -171,9 +175,13 @@ impl Segment {
         let Some(relative_offset) = relative(self.base_offset, from) else {
             return Ok(0);
         };
-        self.with_index(dir, interval_bytes, read_from, |index| {
-            index.floor(relative_offset, read_from)
-        })
+        self.with_index(
+            dir,
+            interval_bytes,
+            read_from,
+            |index| index.floor(relative_offset, read_from),
+            |index| index.floor(relative_offset),
+        )
     }
 
     /// The start of a batch at or before `position`, from the index file.
@@ -185,9 +193,13 @@ impl Segment {
         read_from: ReadFrom,
     ) -> Result<u64, ScanError> {
         let position = u32::try_from(position).unwrap_or(u32::MAX);
-        self.with_index(dir, interval_bytes, read_from, |index| {
-            index.floor_by_position(position, read_from)
-        })
+        self.with_index(
+            dir,
+            interval_bytes,
+            read_from,
+            |index| index.floor_by_position(position, read_from),
+            |index| index.floor_by_position(position),
+        )
     }
 
     /// Asks the index file, and checks that the log has such a batch at the position. Rebuilds a missing or wrong index
@@ -197,9 +209,13 @@ impl Segment {
         dir: &Path,
         interval_bytes: u32,
         read_from: ReadFrom,
-        ask: impl Fn(&OffsetIndexFile) -> io::Result<Option<super::offset_index::IndexEntry>>,
+        ask: impl Fn(&OffsetIndexFile) -> io::Result<Option<IndexEntry>>,
+        ask_unwritten: impl Fn(&OffsetIndex) -> Option<IndexEntry>,
     ) -> Result<u64, ScanError> {
         for attempt in 0..2 {
+            if let Some(index) = &self.unwritten_index {
+                return Ok(ask_unwritten(&index.offsets).map_or(0, |entry| entry.position.into()));
+            }
             let answer = self.open_index(dir).and_then(|index| ask(&index));
             match answer.and_then(|entry| self.confirm(dir, entry, read_from)) {
                 Ok(position) => return Ok(position),
@@ -216,11 +232,10 @@ impl Segment {
                     tracing::warn!(index = %path.display(), %error, "rebuilding an index from the log");
                     self.rebuild(dir, interval_bytes)?;
                 }
-                Err(error) if error.kind() == io::ErrorKind::NotFound => break,
                 Err(error) => return Err(error.into()),
             }
         }
-        Ok(0) // the rebuilt index is wrong again, or found no space: a scan from the start is always correct
+        Ok(0) // the rebuilt index is wrong again: a scan from the start is always correct
     }
 
     fn open_index(&mut self, dir: &Path) -> io::Result<OffsetIndexFile> {
@@ -237,7 +252,7 @@ impl Segment {
     pub(super) fn confirm(
         &mut self,
         dir: &Path,
-        entry: Option<super::offset_index::IndexEntry>,
+        entry: Option<IndexEntry>,
         read_from: ReadFrom,
     ) -> io::Result<u64> {
         let Some(entry) = entry else {
@@ -261,14 +276,17 @@ impl Segment {
         }
     }
 
-    /// Builds both indexes from the batches, and overwrites the index files. On a full disk it removes them instead: reads and
-    /// retention must continue.
+    /// Builds both indexes from the batches, and overwrites the index files. On a full disk it removes them and keeps
+    /// the indexes in memory: reads and retention must continue.
     pub(crate) fn rebuild(&mut self, dir: &Path, interval_bytes: u32) -> Result<SegmentIndex, ScanError> {
         let file = self.file(dir)?;
         let mut index = scan_index(&file, self.base_offset, self.size_bytes, interval_bytes)?;
         index.finish();
         match self.write_index(dir, &index) {
-            Err(error) if is_disk_full(&error) => remove_indexes(dir, self.base_offset)?,
+            Err(error) if is_disk_full(&error) => {
+                remove_indexes(dir, self.base_offset)?;
+                self.unwritten_index = Some(Box::new(index.clone()));
+            }
             written => written?,
         }
         Ok(index)
@@ -278,6 +296,7 @@ impl Segment {
     pub(crate) fn write_index(&mut self, dir: &Path, index: &SegmentIndex) -> io::Result<()> {
         self.largest = Some(index.largest());
         self.offset_index = None;
+        self.unwritten_index = None;
         for (kind, bytes) in [
             (FileKind::OffsetIndex, index.offsets.encode()),
             (FileKind::TimeIndex, index.times.encode()),

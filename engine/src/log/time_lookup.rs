@@ -135,6 +135,9 @@ impl State {
         let Some(segment) = self.closed.get_mut(&base_offset) else {
             return Ok(None);
         };
+        if let Some(index) = &segment.unwritten_index {
+            return Ok(index.times.floor(before).map(|entry| entry.relative_offset));
+        }
         let entry =
             time_index::load(&segment.path(&self.dir, FileKind::TimeIndex)).map(|times| times.floor(before));
         let is_confirmed = match entry {

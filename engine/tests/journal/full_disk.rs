@@ -294,6 +294,12 @@ fn a_log_is_read_and_retained_without_room_for_its_indexes() {
 
         let log = open("a", None).await;
         assert_eq!(offsets(&bytes(&log)), Vec::from_iter(0..20));
+        // A rebuild at each lookup would stall the shard. With space, it would leave an index file.
+        machine.set_limit(None);
+        let names = machine.names(&dir("a"));
+        assert_eq!(offsets(&bytes(&log)), Vec::from_iter(0..20));
+        assert_eq!(machine.names(&dir("a")), names);
+        machine.set_limit(Some(machine.used_bytes()));
         log.set_config(Rc::new(LogConfig {
             retention_ms: 1,
             ..config()
