@@ -16,6 +16,7 @@ use net::connection::{Conduct, Connections, Drained, Limits, Order, Reply, Reque
 use net::fetch::{FetchPartitionResponse, FetchResponse, FetchTopicResponse};
 use net::frame_receiver::{LostConnection, receive_single};
 use net::listener::Listener;
+use net::member_proof::MEMBER_PROOF;
 use net::message::{decode_request, encode_response};
 use net::messages::{ApiVersionsRequest, ApiVersionsResponse};
 use net::produce::{
@@ -38,6 +39,7 @@ struct Toy {
     hold_until: RefCell<usize>,
     arrived: Notify,
     fetches: Rc<RefCell<usize>>,
+    proofs: RefCell<usize>,
 }
 
 struct ToyService(Rc<Toy>);
@@ -78,6 +80,15 @@ impl Service for ToyService {
                     std::future::pending().await
                 }
                 (11, _) => std::future::pending().await,
+                (13, _) => {
+                    let _all = request.connection.memory.charge(1 << 30, Order::Alone);
+                    std::future::pending().await
+                }
+                (MEMBER_PROOF, _) => {
+                    request.connection.memory.grant_to_broker();
+                    *toy.proofs.borrow_mut() += 1;
+                    Reply::None
+                }
                 (3, _) => metadata(version, correlation_id, body.freeze()),
                 (18, _) => api_versions(version, correlation_id, body.freeze()),
                 (12, _) => panic!("a handler's bug"),
@@ -565,6 +576,52 @@ fn a_stalled_disk_holds_producers_back_and_counts_the_requests_of_those_that_lef
         assert_eq!(broker.closed("no_memory"), 0);
         broker.settled().await;
         assert_eq!(broker.connections.memory_bytes(), (0, 0));
+    });
+}
+
+#[test]
+fn a_broker_waits_for_no_memory_that_clients_hold() {
+    // Producers kept all memory while they waited for followers and coordinators, whose requests waited for that memory.
+    on_each_backend(async || {
+        let limits = Limits {
+            memory_wait_max: Duration::from_secs(3600),
+            ..Limits::default()
+        };
+        let broker = Broker::start_with(limits, Budget::keeping(1 << 20, 256 << 10));
+        *broker.toy.hold_until.borrow_mut() = usize::MAX;
+        let empty_request = |key: i16| {
+            let frame = [
+                &[0, 0, 0, 10][..],
+                &key.to_be_bytes(),
+                &[0, 0, 0, 0, 0, 1, 0xff, 0xff],
+            ]
+            .concat();
+            vec![SendChunk::Bytes(frame.into())]
+        };
+        let producer = broker.client().await;
+        let _unanswered = producer.send_produce(long_produce(1, 780_000)).await.unwrap();
+        until(|| broker.toy.log.borrow().len() == 1).await;
+        let greedy = Transport::connect(broker.address).await.unwrap();
+        greedy.send(empty_request(13)).await.unwrap();
+        until(|| broker.connections.memory_bytes().1 >= limits.work_bytes_max).await;
+
+        let header = net::header::RequestHeader {
+            api_key: 0,
+            api_version: 7,
+            correlation_id: 2,
+            client_id: "".into(),
+        };
+        let client = Transport::connect(broker.address).await.unwrap();
+        client.send(produce(-1, 2).to_pieces(7, &header)).await.unwrap();
+        let member = Transport::connect(broker.address).await.unwrap();
+        member.send(empty_request(MEMBER_PROOF)).await.unwrap();
+        until(|| *broker.toy.proofs.borrow() == 1).await;
+        member
+            .send(long_produce(3, 500_000).to_pieces(7, &header))
+            .await
+            .unwrap();
+        until(|| broker.toy.log.borrow().len() == 2).await;
+        assert_eq!(*broker.toy.log.borrow(), [1, 3]);
     });
 }
 

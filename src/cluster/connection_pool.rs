@@ -18,6 +18,9 @@ use reactor::{Instant, now};
 
 use crate::cluster::connector::Connector;
 
+/// The client id of a broker's requests to other brokers. That of a follower's fetches continues after it.
+pub const BROKER_CLIENT_ID: &str = "ringlog-replica";
+
 /// Requests that may wait for each other. A broker answers the requests of one connection in order: a vote behind a
 /// fetch would wait until there are records.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -64,6 +67,7 @@ fn options(purpose: Purpose) -> ClientOptions {
             }
             Purpose::Elections | Purpose::MetadataLog | Purpose::Transactions => QUORUM_TIMEOUT,
         },
+        client_id: BROKER_CLIENT_ID.into(),
         ..ClientOptions::default()
     }
 }

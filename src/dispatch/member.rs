@@ -1,11 +1,22 @@
 //! Other brokers of the cluster, as clients of this one.
 
+use config::StoreUrl;
 use net::connection::{Reply, Request};
 use net::member_proof::{Judged, new_nonce};
-use types::Principal;
+use types::{AclOperation, CLUSTER_NAME, Principal, ResourceType};
 
+use crate::access::RequestContext;
+use crate::cluster::connection_pool::BROKER_CLIENT_ID;
 use crate::cluster::transition::inter_broker_listener;
 use crate::shard::Shard;
+
+/// Whether the client counts as another broker although it has not proved it. Only a cluster that requires no secret has such brokers.
+pub(super) fn passes_for_broker(shard: &Shard, context: &RequestContext, client_id: &str) -> bool {
+    client_id.starts_with(BROKER_CLIENT_ID)
+        && shard.node.config.store != StoreUrl::Embedded
+        && !shard.node.secret.is_required()
+        && context.allows(AclOperation::ClusterAction, ResourceType::Cluster, CLUSTER_NAME)
+}
 
 /// Answers a client that proves that it is a broker of this cluster.
 pub(super) fn answer_proof(shard: &Shard, request: &Request) -> Reply {
@@ -26,6 +37,7 @@ pub(super) fn answer_proof(shard: &Shard, request: &Request) -> Reply {
         Judged::Unproven(answer) => answer.into(),
         Judged::Proven(answer) => {
             connection.principal.replace(Principal::member());
+            connection.memory.grant_to_broker();
             answer.into()
         }
         Judged::Refused(why) => Reply::refuse(why),

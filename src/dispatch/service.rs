@@ -18,7 +18,7 @@ use reactor::Instant;
 use reactor::sync::Budget;
 
 use super::login;
-use super::member::answer_proof;
+use super::member::{answer_proof, passes_for_broker};
 use crate::access::{RequestContext, WorkQuota};
 use crate::admission::Rejected;
 use crate::api::{Answer, Api, TABLE, api_versions, find, sasl_authenticate, sasl_handshake};
@@ -167,6 +167,9 @@ impl Dispatch {
         };
         let entries = charge_entries(&shard, api, &request)?;
         let mut context = RequestContext::new(&request, api.permissions(), shard.permissions.clone());
+        if passes_for_broker(&shard, &context, &request.header.client_id) {
+            request.connection.memory.grant_to_broker();
+        }
         let charged = if shard.quotas.limits(QuotaKey::RequestPercentage) && !api.is_of_cluster() {
             ChargedWork::of(&shard, &context, &request.header.client_id)
         } else {

@@ -29,6 +29,7 @@ use super::link::{Link, LinkError};
 use super::repair::repair;
 use super::room;
 use super::session::is_on_shard;
+use crate::cluster::connection_pool::BROKER_CLIENT_ID;
 use crate::partition::Partition;
 use crate::shard::Shard;
 use types::TopicIdPartition;
@@ -171,7 +172,7 @@ impl LeaderSession<'_> {
             .ok_or(FetchError::NoAddress)?;
         let answer_bytes_max = rules.fetch_response_max_bytes as usize + ANSWER_BYTES_EXTRA;
         let link = Link::connect(endpoint, &shard.node.connector, answer_bytes_max).await?;
-        let name = format!("ringlog-replica-{}-{}", shard.node.id, shard.id().0);
+        let name = format!("{BROKER_CLIENT_ID}-{}-{}", shard.node.id, shard.id().0);
         let mut session = LeaderSession {
             shard,
             fetcher,

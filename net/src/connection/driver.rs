@@ -174,7 +174,7 @@ impl<S: Service> Connection<S> {
                 return;
             }
             let reading = self.peer.borrow().reading();
-            let is_rationed = self.intake.is_rationed();
+            let is_rationed = self.intake.is_rationed() && !self.context.memory.is_of_broker();
             let (receive, rest) = match reading {
                 Reading::Paused | Reading::Ended => {
                     changed.await;
@@ -222,7 +222,9 @@ impl<S: Service> Connection<S> {
         };
         let received = buffer.len() - before;
         add(&self.counters.bytes_in, received as u64);
-        if let Err(arrival) = self.intake.try_take(self.arrival(&buffer, before)) {
+        if !self.context.memory.is_of_broker()
+            && let Err(arrival) = self.intake.try_take(self.arrival(&buffer, before))
+        {
             shrink(&mut buffer);
             if !self.wait_for_room(arrival).await {
                 self.fail(CloseReason::NoMemory).await;
@@ -425,7 +427,7 @@ impl<S: Service> Connection<S> {
             memory_bytes += bytes.min(ENCRYPTING_BYTES_MAX);
         }
         self.context.memory.set_answer_bytes(memory_bytes);
-        peer.handle_room(self.context.memory.shard().room());
+        peer.handle_room(self.context.memory.room());
     }
 
     /// Begins the next request when the shard's answers and decoded entries leave room for it.

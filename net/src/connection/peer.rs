@@ -20,6 +20,7 @@ use super::work_memory::Room;
 use super::{CloseReason, Conduct, Limits, Order, Reply};
 use crate::frame::{missing_bytes, next_frame};
 use crate::header::RequestHeader;
+use crate::member_proof::MEMBER_PROOF;
 
 /// Answers are gathered into one send until they reach this size: one system call of the reactor moves as much.
 const SEND_BYTES: usize = 256 * 1024;
@@ -411,7 +412,8 @@ impl Peer {
         if !may_begin {
             return None;
         }
-        if !self.room.admits(order) {
+        // Until its proof, a broker looks like any client. The answers have less than a hundred bytes.
+        if !self.room.admits(order) && frame.header.api_key != MEMBER_PROOF {
             self.lacks_room = Some(order);
             return None;
         }

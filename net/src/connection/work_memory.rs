@@ -51,6 +51,7 @@ struct Balance {
     memory: Rc<WorkMemory>,
     answer_bytes: Cell<usize>,
     entry_bytes: Cell<usize>,
+    is_of_broker: Cell<bool>,
 }
 
 /// Memory of a handler. It is counted until this is dropped.
@@ -78,6 +79,7 @@ impl WorkMemory {
             memory: self.clone(),
             answer_bytes: Cell::new(0),
             entry_bytes: Cell::new(0),
+            is_of_broker: Cell::new(false),
         }))
     }
 
@@ -138,6 +140,25 @@ impl Account {
     /// Memory of the unsent answers of all connections of the shard. Slices of files are not in memory.
     pub fn answer_bytes_of_shard(&self) -> usize {
         self.0.memory.answer_bytes.get()
+    }
+
+    /// The client is another broker of the cluster, so its requests wait for no memory from now on. Producers keep theirs until
+    /// followers have fetched and coordinators have confirmed. A broker sends one fetch at a time, and most other requests on
+    /// behalf of one that its own limits count.
+    pub fn grant_to_broker(&self) {
+        self.0.is_of_broker.set(true);
+    }
+
+    pub(super) fn is_of_broker(&self) -> bool {
+        self.0.is_of_broker.get()
+    }
+
+    /// The requests of this connection that may begin.
+    pub(super) fn room(&self) -> Room {
+        match self.is_of_broker() {
+            true => Room::ForAll,
+            false => self.0.memory.room(),
+        }
     }
 
     pub(super) fn shard(&self) -> &WorkMemory {
