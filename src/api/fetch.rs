@@ -106,7 +106,7 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
         .map(|(key, spec)| (locate_key(&shard, &call.context, key), *spec))
         .collect();
     let (read_committed, max_wait) = (bounds.read_committed, bounds.max_wait);
-    let mut reads = read_partitions::read(&shard, &targets, bounds).await?;
+    let mut reads = read_partitions::read(&shard, &call.context.connection, &targets, bounds).await?;
     if Allowance::now(&shard.node.memory, &memory).cut(&mut reads) {
         reactor::sleep(SHORTAGE_PAUSE.min(max_wait)).await;
     }

@@ -3,17 +3,26 @@
 use std::cell::Cell;
 use std::rc::Rc;
 use std::sync::Arc;
+use std::time::Duration;
 
 use engine::log::ReadFrom;
+use net::connection::ConnectionContext;
 use types::{ErrorCode, Offset, TopicIdPartition};
 
 use crate::fetch::read::{FetchBounds, PartitionRead, read_here};
-use crate::fetch::session::FetchSpec;
+use crate::fetch::session::{FetchKey, FetchSpec};
 use crate::partition::{FetchWaiter, Partition};
 use crate::shard::{Shard, ShardGone, scatter};
 
 /// A partition to read, or the error for it.
 pub type Target = (Result<TopicIdPartition, ErrorCode>, FetchSpec);
+
+/// What a waiting fetch keeps for a partition: its entries in the plan and in the targets, and a place among the partition's
+/// waiters. That list grows by doubling, and up to half of it are fetches that have ended.
+const IDLE_ENTRY_BYTES: usize =
+    size_of::<(FetchKey, FetchSpec)>() + size_of::<Target>() + 4 * size_of::<Arc<FetchWaiter>>();
+/// A fetch that finds no memory to wait in is answered at once. The next one of its client begins after this time.
+const POLL_EVERY: Duration = Duration::from_millis(100);
 
 /// Reads all `targets`. If they have less than `min_bytes` and no result is urgent, waits up to `max_wait`
 /// for more and reads again. Results are in the order of `targets`. They have at most `max_bytes`, unless the
@@ -23,6 +32,7 @@ pub type Target = (Result<TopicIdPartition, ErrorCode>, FetchSpec);
 /// into `max_bytes`. Repeating until there were enough would then never end, and block other tasks.
 pub async fn read(
     shard: &Rc<Shard>,
+    connection: &ConnectionContext,
     targets: &[Target],
     bounds: FetchBounds,
 ) -> Result<Vec<PartitionRead>, ShardGone> {
@@ -34,16 +44,24 @@ pub async fn read(
     let (waiter, woken) = FetchWaiter::new(wanted_bytes);
     let mut reads = read_once(shard, targets, &bounds, Some(waiter.clone())).await?;
     let found: i64 = reads.iter().map(|read| i64::from(read.bytes)).sum();
-    if found >= wanted_bytes || reads.iter().any(PartitionRead::is_urgent) {
+    let mut idle = None;
+    if found < wanted_bytes && !reads.iter().any(PartitionRead::is_urgent) {
+        idle = connection.memory.idle(targets.len() * IDLE_ENTRY_BYTES);
+        if idle.is_none() {
+            connection.throttle.delay(POLL_EVERY.min(bounds.max_wait));
+        }
+    }
+    let Some(idle) = idle else {
         let withheld = reads.iter_mut().filter(|read| read.is_withheld);
         withheld.for_each(PartitionRead::withhold);
         return Ok(reads);
-    }
+    };
     drop(reads); // their records would stay in memory for as long as the client wants to wait
     {
         let _waiting = Waiting::new(shard);
         let _woken_or_late = reactor::timeout(deadline.saturating_since(reactor::now()), woken).await;
     }
+    idle.end().await;
     read_once(shard, targets, &bounds, None).await
 }
 

@@ -5,6 +5,7 @@
 use std::cell::Cell;
 use std::fmt;
 use std::rc::Rc;
+use std::time::Duration;
 
 use reactor::sync::Notify;
 
@@ -12,6 +13,12 @@ use super::Order;
 
 /// Pipelined requests may use one part in so many. A guess.
 const PIPELINED_SHARE: usize = 4;
+/// The same for requests that wait for data.
+const IDLE_SHARE: usize = 4;
+/// A request that keeps no more than this may always wait for data. It counts as a part of its connection.
+const UNCOUNTED_IDLE_BYTES_MAX: usize = 4096;
+/// How long a request that has its data waits for room. It has begun, so it must end, whatever other clients do.
+const WAKE_PATIENCE: Duration = Duration::from_millis(500);
 
 /// The requests that may begin.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -39,6 +46,9 @@ pub(super) struct WorkMemory {
     /// Of requests that run alone, and of pipelined ones.
     entry_bytes: Cell<usize>,
     pipelined_bytes: Cell<usize>,
+    /// What requests keep while they wait for data, and their part of `entry_bytes`, which they do not use meanwhile.
+    idle_bytes: Cell<usize>,
+    unused_bytes: Cell<usize>,
     room_for_alone: Notify,
     room_for_all: Notify,
 }
@@ -51,6 +61,8 @@ struct Balance {
     memory: Rc<WorkMemory>,
     answer_bytes: Cell<usize>,
     entry_bytes: Cell<usize>,
+    /// Counts in place of `entry_bytes` while the request waits for data.
+    idle_bytes: Cell<Option<usize>>,
     is_of_broker: Cell<bool>,
 }
 
@@ -62,6 +74,14 @@ pub struct Charge {
     order: Order,
 }
 
+/// A request that waits for data. When this is dropped, its charges count again.
+#[must_use = "a dropped Idle counts no longer"]
+pub struct Idle {
+    account: Account,
+    bytes: usize,
+    unused_bytes: usize,
+}
+
 impl WorkMemory {
     pub(super) fn new(bytes_max: usize) -> Rc<WorkMemory> {
         Rc::new(WorkMemory {
@@ -69,6 +89,8 @@ impl WorkMemory {
             answer_bytes: Cell::new(0),
             entry_bytes: Cell::new(0),
             pipelined_bytes: Cell::new(0),
+            idle_bytes: Cell::new(0),
+            unused_bytes: Cell::new(0),
             room_for_alone: Notify::new(),
             room_for_all: Notify::new(),
         })
@@ -79,12 +101,14 @@ impl WorkMemory {
             memory: self.clone(),
             answer_bytes: Cell::new(0),
             entry_bytes: Cell::new(0),
+            idle_bytes: Cell::new(None),
             is_of_broker: Cell::new(false),
         }))
     }
 
     pub(super) fn bytes(&self) -> usize {
-        self.answer_bytes.get() + self.entry_bytes.get() + self.pipelined_bytes.get()
+        let used_bytes = self.entry_bytes.get().saturating_sub(self.unused_bytes.get());
+        self.answer_bytes.get() + used_bytes + self.pipelined_bytes.get() + self.idle_bytes.get()
     }
 
     pub(super) fn room(&self) -> Room {
@@ -137,6 +161,29 @@ impl Account {
         }
     }
 
+    /// Counts `bytes` in place of the charges of a request that runs alone, while it waits for data. `None`: such requests have
+    /// used their part, and this one must not wait. So idle consumers never keep other requests from beginning.
+    pub fn idle(&self, bytes: usize) -> Option<Idle> {
+        let memory = &self.0.memory;
+        let bytes = if bytes > UNCOUNTED_IDLE_BYTES_MAX {
+            bytes
+        } else {
+            0
+        };
+        if memory.idle_bytes.get() + bytes > memory.bytes_max / IDLE_SHARE {
+            return None;
+        }
+        let unused_bytes = self.0.entry_bytes.get();
+        self.0.idle_bytes.set(Some(bytes));
+        memory.replace(&memory.idle_bytes, 0, bytes);
+        memory.replace(&memory.unused_bytes, 0, unused_bytes);
+        Some(Idle {
+            account: self.clone(),
+            bytes,
+            unused_bytes,
+        })
+    }
+
     /// Memory of the unsent answers of all connections of the shard. Slices of files are not in memory.
     pub fn answer_bytes_of_shard(&self) -> usize {
         self.0.memory.answer_bytes.get()
@@ -170,11 +217,36 @@ impl Account {
     }
 
     pub(super) fn entry_bytes(&self) -> usize {
-        self.0.entry_bytes.get()
+        self.0.idle_bytes.get().unwrap_or(self.0.entry_bytes.get())
     }
 
     pub(super) fn set_answer_bytes(&self, bytes: usize) {
         self.0.set_answer_bytes(bytes);
+    }
+}
+
+impl Idle {
+    /// Waits for room to go on. One append wakes all consumers of a partition, and their entries may not fit together.
+    pub async fn end(self) {
+        let memory = self.account.shard();
+        if self.unused_bytes == 0 || memory.room() != Room::ForNone {
+            return;
+        }
+        let room = async {
+            while memory.room() == Room::ForNone {
+                memory.room_for_alone.notified().await;
+            }
+        };
+        let _room_or_late = reactor::timeout(WAKE_PATIENCE, room).await;
+    }
+}
+
+impl Drop for Idle {
+    fn drop(&mut self) {
+        let memory = self.account.shard();
+        self.account.0.idle_bytes.set(None);
+        memory.replace(&memory.unused_bytes, self.unused_bytes, 0);
+        memory.replace(&memory.idle_bytes, self.bytes, 0);
     }
 }
 
@@ -239,6 +311,26 @@ mod tests {
         drop((producer, consumer));
         assert_eq!(memory.bytes(), 74, "a handler outlives its connection");
         drop(entries);
+        assert_eq!(memory.bytes(), 0);
+    }
+
+    /// Breaks in production: a few dozen idle consumers of a thousand partitions stop producers and heartbeats.
+    #[test]
+    fn requests_that_wait_for_data_have_a_part_of_their_own() {
+        let memory = WorkMemory::new(30 << 20);
+        let mut waiting = Vec::new();
+        for _ in 0..100 {
+            let consumer = memory.account();
+            let entries = consumer.charge(1000 * 1024, Order::Alone);
+            waiting.extend(consumer.idle(160_000).map(|idle| (entries, idle)));
+            assert_eq!(memory.room(), Room::ForAll);
+        }
+        assert_eq!((waiting.len(), memory.bytes()), (49, 49 * 160_000));
+        assert!(memory.account().idle(UNCOUNTED_IDLE_BYTES_MAX).is_some());
+        let (woken, idle) = waiting.pop().unwrap();
+        drop(idle);
+        assert_eq!(memory.bytes(), 48 * 160_000 + 1000 * 1024);
+        drop((woken, waiting));
         assert_eq!(memory.bytes(), 0);
     }
 }
