@@ -30,7 +30,7 @@ pub(super) fn for_requests(holders: &[Holder], budget_bytes: usize, running_byte
     let share = budget_bytes / SHARE;
     let is_stuck = |holder: &Holder| match holder.queue {
         None => holder.is_still && !holder.waits_for_broker,
-        Some(Queue::Budget) => running_bytes < share,
+        Some(Queue::Budget) => running_bytes < share && !holder.waits_for_broker,
         Some(Queue::BudgetOrLane) => holder.is_in_lane && running_bytes == 0,
     };
     let kept = |holder: &Holder| if is_stuck(holder) { holder.request_bytes } else { 0 };
@@ -103,6 +103,11 @@ mod tests {
             still(1),
         ];
         assert_eq!(for_requests(&holders, 800, 199), NOBODY);
+        let served_and_queued = Holder {
+            queue: Some(Queue::Budget),
+            ..served
+        };
+        assert_eq!(for_requests(&[served_and_queued; 3], 800, 30), NOBODY);
         assert_eq!(for_work(&[still(1), still(50)], 800, 700), NOBODY);
     }
 
