@@ -135,7 +135,7 @@ impl Peer {
             unsent_bytes: 0,
             unsent_memory_bytes: 0,
             sending: None,
-            room: Room::ForAll,
+            room: Room::All,
             lacks_room: None,
             freed_bytes: 0,
             last_progress: now,

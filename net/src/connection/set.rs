@@ -251,7 +251,7 @@ impl<S: Service> Shared<S> {
             let running_bytes = self.requests.running_bytes();
             chosen.extend(relief::for_requests(&holders, budget.total(), running_bytes));
         }
-        if self.work.room() == Room::ForNone {
+        if self.work.room() == Room::Nothing {
             let bytes_max = self.limits.work_bytes_max;
             chosen.extend(relief::for_work(&holders, bytes_max, self.work.bytes()));
         }

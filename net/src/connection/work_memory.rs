@@ -23,18 +23,18 @@ const WAKE_PATIENCE: Duration = Duration::from_millis(500);
 /// The requests that may begin.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Room {
-    ForAll,
+    All,
     /// Pipelined requests have used their part. They pile up while a disk stalls, and must not stop the others then.
-    ForAlone,
-    ForNone,
+    Alone,
+    Nothing,
 }
 
 impl Room {
     pub(super) fn admits(self, order: Order) -> bool {
         match self {
-            Room::ForAll => true,
-            Room::ForAlone => order == Order::Alone,
-            Room::ForNone => false,
+            Room::All => true,
+            Room::Alone => order == Order::Alone,
+            Room::Nothing => false,
         }
     }
 }
@@ -113,9 +113,9 @@ impl WorkMemory {
 
     pub(super) fn room(&self) -> Room {
         match self.bytes() {
-            bytes if bytes >= self.bytes_max => Room::ForNone,
-            _ if self.pipelined_bytes.get() > self.bytes_max / PIPELINED_SHARE => Room::ForAlone,
-            _ => Room::ForAll,
+            bytes if bytes >= self.bytes_max => Room::Nothing,
+            _ if self.pipelined_bytes.get() > self.bytes_max / PIPELINED_SHARE => Room::Alone,
+            _ => Room::All,
         }
     }
 
@@ -203,7 +203,7 @@ impl Account {
     /// The requests of this connection that may begin.
     pub(super) fn room(&self) -> Room {
         match self.is_of_broker() {
-            true => Room::ForAll,
+            true => Room::All,
             false => self.0.memory.room(),
         }
     }
@@ -229,11 +229,11 @@ impl Idle {
     /// Waits for room to go on. One append wakes all consumers of a partition, and their entries may not fit together.
     pub async fn end(self) {
         let memory = self.account.shard();
-        if self.unused_bytes == 0 || memory.room() != Room::ForNone {
+        if self.unused_bytes == 0 || memory.room() != Room::Nothing {
             return;
         }
         let room = async {
-            while memory.room() == Room::ForNone {
+            while memory.room() == Room::Nothing {
                 memory.room_for_alone.notified().await;
             }
         };
@@ -301,12 +301,12 @@ mod tests {
         let memory = WorkMemory::new(100);
         let (producer, consumer) = (memory.account(), memory.account());
         let waiting_fetch = consumer.charge(99, Order::Alone);
-        assert_eq!(memory.room(), Room::ForAll);
+        assert_eq!(memory.room(), Room::All);
         drop(waiting_fetch);
         let entries = producer.charge(74, Order::Pipelined);
-        assert_eq!(memory.room(), Room::ForAlone);
+        assert_eq!(memory.room(), Room::Alone);
         consumer.set_answer_bytes(26);
-        assert_eq!(memory.room(), Room::ForNone);
+        assert_eq!(memory.room(), Room::Nothing);
         assert_eq!(producer.answer_bytes_of_shard(), 26);
         drop((producer, consumer));
         assert_eq!(memory.bytes(), 74, "a handler outlives its connection");
@@ -323,7 +323,7 @@ mod tests {
             let consumer = memory.account();
             let entries = consumer.charge(1000 * 1024, Order::Alone);
             waiting.extend(consumer.idle(160_000).map(|idle| (entries, idle)));
-            assert_eq!(memory.room(), Room::ForAll);
+            assert_eq!(memory.room(), Room::All);
         }
         assert_eq!((waiting.len(), memory.bytes()), (49, 49 * 160_000));
         assert!(memory.account().idle(UNCOUNTED_IDLE_BYTES_MAX).is_some());
