@@ -14,9 +14,9 @@ def create_topics(broker, *topics, partitions=4):
 
 
 def write(broker, topic, pairs):
-    """Produces these keys and values."""
+    """Produces these keys and values, to the partitions in which Java's clients expect the keys."""
     text = "".join(f"{key}\t{value}\n" for key, value in pairs).encode()
-    command(["kcat", "-b", broker.bootstrap, "-P", "-t", topic, "-K", "\t"], input=text)
+    command(["kcat", "-b", broker.bootstrap, "-P", "-t", topic, "-K", "\t", "-X", "partitioner=murmur2"], input=text)
 
 
 def read(broker, topic, isolation="read_committed"):
