@@ -47,8 +47,11 @@ class Groups:
 
     def await_stable(self, group, count):
         def is_stable():
-            described = [found for found in self.json("list") if found["group"] == group and found["state"] == "Stable"]
-            return described and self.json("describe", group)["member_count"] == count
+            if group not in [found["group"] for found in self.json("list")]:
+                return False
+            # one answer: a member may join between two
+            described = self.json("describe", group)
+            return (described["state"], described["member_count"]) == ("Stable", count)
         wait_until(is_stable, f"{count} members in group {group}")
 
 
