@@ -267,6 +267,7 @@ pub mod tests {
             memory: Default::default(),
             session: Default::default(),
             member_proof: Default::default(),
+            produce_refusals: Default::default(),
         })
     }
 

@@ -63,6 +63,10 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
     let items = slots.resolve(&shard, &call.context, acks, patience, &claim);
     let results = scatter(&shard, items, append).await?;
     let mut response = slots.fill(&shard, call.listener(), results);
+    call.context
+        .connection
+        .produce_refusals
+        .apply(call.request.received, &mut response);
     if let Some(quota) = &quota {
         Box::pin(call.transferred(&shard, quota, request_bytes)).await;
     }

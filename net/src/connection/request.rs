@@ -15,6 +15,7 @@ use types::Principal;
 use super::{Account, CloseReason};
 use crate::header::RequestHeader;
 use crate::member_proof::ProofServer;
+use crate::produce::Refusals;
 use crate::sasl::Session;
 
 /// A request with its header decoded.
@@ -106,6 +107,7 @@ pub struct ConnectionContext {
     pub session: RefCell<Option<Session>>,
     /// Another broker may prove that it belongs to the cluster.
     pub member_proof: ProofServer,
+    pub produce_refusals: Refusals,
 }
 
 /// Delays a client that has used up a quota (KIP-219). The answer leaves at once, and the next request waits.

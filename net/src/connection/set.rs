@@ -112,6 +112,7 @@ impl<S: Service> Connections<S> {
             memory: shared.work.account(),
             session: Default::default(),
             member_proof: Default::default(),
+            produce_refusals: Default::default(),
         };
         let connection = Rc::new(Connection::new(
             shared.service.clone(),

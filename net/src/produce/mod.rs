@@ -1,8 +1,10 @@
 //! Produce without copying records: v3 to v13.
 
+mod refusals;
 mod request;
 mod response;
 
+pub use refusals::Refusals;
 pub use request::{ProducePartition, ProduceRequest, ProduceTopic};
 pub use response::{BatchIndexError, ProducePartitionResponse, ProduceResponse, ProduceTopicResponse};
 pub use wire::messages::LeaderIdAndEpoch;
