@@ -41,18 +41,19 @@ impl Recovery {
                 .map_err(|source| self.io("read segment", source))?,
         };
         // A compacted segment may end earlier: compaction wrote and synced a new file.
-        let Some(end) = end.filter(|end| *end < size_bytes) else {
-            return Ok(());
-        };
-        tracing::warn!(partition = %self.partition, segment = %segment.base_offset, end, size_bytes,
-            "bytes behind the end of a segment truncated");
-        file.set_len(end).map_err(|source| self.io("truncate", source))?;
-        if let Some(segment) = self.segments.get_mut(before) {
-            segment.size_bytes = end;
+        if let Some(end) = end.filter(|end| *end < size_bytes) {
+            tracing::warn!(partition = %self.partition, segment = %segment.base_offset, end, size_bytes,
+                "bytes behind the end of a segment truncated");
+            file.set_len(end).map_err(|source| self.io("truncate", source))?;
+            if let Some(segment) = self.segments.get_mut(before) {
+                segment.size_bytes = end;
+            }
         }
         if self.purpose == Purpose::Replay {
             return Ok(()); // the replay syncs everything at once at its end
         }
+        // Also if the length is right. The last process may have truncated the file without a sync. A power cut would
+        // bring the bytes back when the recovery point has moved on, and no start would look at them again.
         file.sync_data_blocking()
             .map_err(|source| self.io("sync segment", source))
     }
