@@ -20,6 +20,9 @@ fn replay_batch<C: Hosted>(
     partition: &Partition,
     batch: &Batch<'_>,
 ) -> Result<(), BatchError> {
+    if host.is_stopped() {
+        return Ok(()); // unloaded while the log was read
+    }
     let attributes = batch.attributes();
     let records = batch.records(MAX_DECOMPRESSED_BYTES)?;
     let producer = batch.producer().map(|producer| producer.id);
