@@ -18,6 +18,7 @@
 //!   records anyway.
 //! - The same in a closed segment that was synced after the checkpoint of the recovery point (`super::synced_segments`):
 //!   quarantine the bad range, as the scrubber does, and keep all other batches. The disk lost acknowledged data.
+//! - The last segment has a quarantine: remove that. The log was truncated, and the scrubber finds what is left of the damage.
 //! - A segment at or after the recovery point begins after the end of the previous one: remove it and all later ones.
 //!   The missing batches come first and were not synced, see above.
 //! - A file is longer than its batches (zeros, preallocated blocks): truncate it. Zeros are no batch, see the first
@@ -323,6 +324,7 @@ impl Recovery {
             self.begin_at(log_start)?;
             (active_index, end_offset) = (SegmentIndex::new(log_start), log_start);
         }
+        self.release_active()?;
         let base_offsets: Vec<Offset> = self.segments.iter().map(|segment| segment.base_offset).collect();
         self.report.orphans_removed = leftovers::remove_orphans(&self.dir, &base_offsets)
             .map_err(|source| self.io("remove orphans", source))?;
@@ -593,7 +595,8 @@ impl Recovery {
                 index_before,
             )
             .map_err(|source| self.io("check segment", source))?;
-            if let Some(damage) = &checked.damage
+            let has_all_batches = self.was_closed_at(at, checked.next_offset);
+            if let Some(damage) = checked.damage.as_ref().filter(|_| !has_all_batches)
                 && let Some(next) = self.quarantine_if_synced(at, damage)?
             {
                 end_offset = next;
@@ -616,7 +619,7 @@ impl Recovery {
             }
             index = checked.index;
             if let Some(damage) = checked.damage {
-                if !self.is_padding(at, &file, checked.valid_bytes, end_offset)? {
+                if !has_all_batches && !self.is_padding(at, &file, checked.valid_bytes, end_offset)? {
                     self.cut(at + 1, damage, end_offset, checked.valid_bytes)?;
                 }
                 if let Some(segment) = self.segments.get_mut(at) {

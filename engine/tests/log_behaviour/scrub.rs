@@ -324,3 +324,20 @@ fn a_rate_is_kept() {
         log.close().await.unwrap();
     });
 }
+
+#[test]
+fn a_truncation_takes_the_quarantine_of_the_segment_that_it_cuts() {
+    // The next start would hide the batches that have taken the place of the damaged ones.
+    run(async {
+        let fixture = Fixture::new();
+        let log = filled(&fixture, small_config()).await;
+        let first = &segments(&fixture)[0];
+        let size = std::fs::metadata(fixture.path(first)).unwrap().len();
+        flip(&fixture, first, (size - 10) * 8);
+        scrub(&log, NOW.0).await;
+        let has_quarantine = || fixture.names().iter().any(|name| name.ends_with(".quarantine"));
+        assert!(has_quarantine());
+        assert_eq!(log.truncate(Offset(1)).await.unwrap(), Offset(1));
+        assert!(!has_quarantine());
+    });
+}

@@ -89,6 +89,26 @@ impl Recovery {
         Some(offset) < self.start.recovery_point.max(self.synced)
     }
 
+    /// Whether segment number `at` was closed and synced with batches up to `end_offset`. Bytes behind these are no damage: the
+    /// sync may be older than the roll that removed them.
+    pub(super) fn was_closed_at(&self, at: usize, end_offset: Offset) -> bool {
+        let next = self.segments.get(at + 1);
+        next.is_some_and(|next| next.base_offset == end_offset) && self.synced >= Some(end_offset)
+    }
+
+    /// Removes the quarantine of a segment that a truncation has made the active one. It would hide the next batches.
+    /// Does not sync the directory.
+    pub(super) fn release_active(&mut self) -> Result<(), OpenError> {
+        let Some(active) = self.segments.last().map(|active| active.base_offset) else {
+            return Ok(());
+        };
+        self.quarantines.remove(&active);
+        match disk::remove_file(&self.path(active, FileKind::Quarantine)) {
+            Err(error) if error.kind() != io::ErrorKind::NotFound => Err(self.io("remove quarantine", error)),
+            _ => Ok(()),
+        }
+    }
+
     /// Quarantines the damage in segment number `at`, if that segment was closed and synced. Then returns the base offset of
     /// the next segment, where the check continues.
     pub(super) fn quarantine_if_synced(
