@@ -76,8 +76,6 @@ types::planted_bugs! {
         UndecidedCompacted,
         /// For compaction an aborted record takes the place of a committed one.
         AbortedRecordsMapped,
-        /// Compaction takes a marker before the batches of its transaction.
-        MarkerBeforeBatches,
     }
 
     /// Each has a schedule in `engine/tests/journal/planted.rs`.
@@ -92,6 +90,8 @@ types::planted_bugs! {
         SnapshotBehindReplay,
         /// A start does not sync a segment that has no batch behind the recovery point.
         TruncationNotSyncedAtStart,
+        /// Compaction takes a marker before the batches of its transaction.
+        MarkerBeforeBatches,
     }
 
     /// The scenario `faults` of clusters finds these.

@@ -3,13 +3,16 @@
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
 
+use engine::batch::{Batches, ControlRecordType};
 use engine::journal::{Journal, JournalConfig, Owner, Replayed, replay};
-use engine::log::{Log, LogConfig, OpenState, partition_metadata};
+use engine::log::{CleanupPolicy, Log, LogConfig, OpenState, partition_metadata};
 use reactor::sim::{Faults, Halt, HaltAfter, Latency, Outcome, SimConfig, SimDisk, run};
 use reactor::{File, OpenMode, disk};
 use types::{LeaderEpoch, Offset, Timestamp};
 
-use super::support::{NOW, append, batch, config, offsets, produce, small_journal, topic_id};
+use super::support::{
+    NOW, append, append_marker, batch, bytes, config, offsets, produce, small_journal, topic_id, transaction,
+};
 
 const LOG_DIR: &str = "/data";
 const TOPIC: &str = "t";
@@ -323,4 +326,37 @@ fn a_start_knows_the_epochs_or_fails() {
         }
     }
     assert!(opened > 0 && opened < 300, "{opened} starts of 300 had no error");
+}
+
+#[test]
+pub fn compaction_keeps_a_marker_as_long_as_its_batches() {
+    // A replica that copies the batches without their marker holds its readers of committed records back for ever.
+    let outcome = run(&SimDisk::new(), SimConfig::new(7), async {
+        create_log_dir();
+        let compacted = LogConfig {
+            cleanup_policy: CleanupPolicy::COMPACT,
+            delete_retention_ms: 0,
+            min_cleanable_dirty_ratio: 0.0,
+            ..config()
+        };
+        let log = open(compacted, None).await;
+        append(&log, transaction(7, 0));
+        append_marker(&log, 7, ControlRecordType::Commit);
+        for pass in 1..=4 {
+            let now = Timestamp(NOW.0 + pass * 1000);
+            produce(&log, batch(1, 10, None)).await;
+            log.roll(now).await.unwrap();
+            log.sync().await.unwrap();
+            assert!(log.compact(now).await.unwrap().is_some());
+        }
+        bytes(&log)
+    });
+    let Outcome::Done(bytes) = outcome.unwrap() else {
+        panic!("the machine has halted");
+    };
+    let of_transaction = Batches::new(&bytes).flatten().take(2);
+    let records: Vec<_> = of_transaction
+        .map(|batch| (batch.base_offset().0, batch.record_count()))
+        .collect();
+    assert_eq!(records, [(0, 2), (2, 1)], "a committed transaction has no end");
 }

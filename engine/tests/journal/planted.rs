@@ -28,6 +28,10 @@ fn each_planted_bug_fails_its_schedule() {
                 interrupted::a_start_syncs_the_length_of_a_segment_without_new_batches,
                 "truncated records can come back",
             ),
+            Bug::MarkerBeforeBatches => (
+                interrupted::compaction_keeps_a_marker_as_long_as_its_batches,
+                "a committed transaction has no end",
+            ),
             _ => panic!("{bug:?} has no schedule"),
         };
         assert_found(*bug, schedule, loss);
