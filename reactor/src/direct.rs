@@ -75,10 +75,23 @@ impl DirectFile {
     /// Like [`DirectFile::write_synced`], but the bytes are on stable storage only after a sync of the file. If `buf` ends
     /// with a partial block, that block is not written.
     pub async fn write_whole_blocks(&self, buf: AlignedBuf, offset: u64) -> (AlignedBuf, io::Result<()>) {
+        self.write_front(buf, offset, Sync::No).await
+    }
+
+    /// Like [`DirectFile::write_whole_blocks`], with the sync.
+    pub async fn write_whole_blocks_synced(
+        &self,
+        buf: AlignedBuf,
+        offset: u64,
+    ) -> (AlignedBuf, io::Result<()>) {
+        self.write_front(buf, offset, Sync::Data).await
+    }
+
+    async fn write_front(&self, buf: AlignedBuf, offset: u64, sync: Sync) -> (AlignedBuf, io::Result<()>) {
         let (len, mut buf) = (buf.len(), buf);
         buf.truncate(len - len % BLOCK_BYTES);
         let (mut buf, result) = match check_blocks(buf.len(), offset) {
-            Ok(()) if !buf.is_empty() => self.write_blocks(buf, offset, Sync::No).await,
+            Ok(()) if !buf.is_empty() => self.write_blocks(buf, offset, sync).await,
             checked => (buf, checked),
         };
         buf.set_len(len);

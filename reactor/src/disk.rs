@@ -10,6 +10,7 @@ use crate::file::{File, OpenMode};
 pub use crate::file_error::FileError;
 use crate::file_error::of_sync;
 pub use crate::filesystem::FileSystem;
+pub use crate::overwrite::{DurableBy, Overwritable, overwritable};
 use crate::sim::{SimLock, current_disk};
 use crate::sys;
 

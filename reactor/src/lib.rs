@@ -38,6 +38,7 @@ pub mod mailbox;
 mod metrics;
 pub mod oneshot;
 mod opened;
+mod overwrite;
 mod process;
 mod quota;
 mod read_ahead;

@@ -1,6 +1,7 @@
 //! Direct writes. The bytes are readable when a write resolves, and durable after a sync. A power cut before that tears
 //! them.
 
+use std::collections::BTreeMap;
 use std::io;
 
 use super::config::Halt;
@@ -19,6 +20,8 @@ pub(super) struct InFlight {
     offset: usize,
     bytes: Vec<u8>,
     sync: Sync,
+    /// Changes of other files that become durable with it.
+    flushed: BTreeMap<NodeId, u64>,
 }
 
 impl Machine {
@@ -41,6 +44,10 @@ impl Machine {
             offset: offset as usize,
             bytes: bytes.to_vec(),
             sync,
+            flushed: match sync {
+                Sync::Data => self.in_device(),
+                Sync::No => BTreeMap::new(),
+            },
         };
         self.in_flight.insert(number, write);
         Ok(number)
@@ -55,6 +62,11 @@ impl Machine {
             Sync::Data => self.may_fail(Fallible::Sync),
             Sync::No => Ok(()),
         });
+        match (&failed, write.sync) {
+            (Ok(()), Sync::Data) => self.flush_device(&write.flushed),
+            (Ok(()), Sync::No) => self.note_direct_write(write.node, write.offset + write.bytes.len())?,
+            (Err(_), _) => {}
+        }
         let mut chance = self.chance.clone();
         let content = self.file(write.node)?;
         match failed {

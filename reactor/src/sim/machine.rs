@@ -8,6 +8,7 @@ use super::config::{Faults, Halt, HaltAfter, Latency, SimConfig};
 use super::content::{Content, Fate};
 use super::direct::InFlight;
 use super::directory::{Directory, NodeId};
+use super::overwrite::InPlace;
 use super::trace::Trace;
 
 /// Counters of all runs so far.
@@ -61,6 +62,7 @@ pub(super) struct Machine {
     pub(super) locked: BTreeSet<NodeId>,
     pub(super) in_flight: BTreeMap<u64, InFlight>,
     pub(super) next_in_flight: u64,
+    pub(super) in_place: Option<InPlace>,
     /// Number of the current run; in a world, of the process that runs now. Handles of other runs no longer work.
     pub(super) boot: u64,
     boots: u64,
@@ -90,6 +92,7 @@ impl Machine {
             locked: BTreeSet::new(),
             in_flight: BTreeMap::new(),
             next_in_flight: 0,
+            in_place: None,
             boot: 0,
             boots: 0,
             chance: Chance::new(0),

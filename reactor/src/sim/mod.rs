@@ -20,6 +20,7 @@
 //! - [`crate::DirectFile::write_synced`] is durable when it resolves. A power cut before that tears it at sector
 //!   boundaries.
 //! - [`crate::DirectFile::write_whole_blocks`] behaves the same until it resolves. Its bytes are durable after a sync.
+//!   On a disk that [writes in place](SimDisk::write_in_place), a later synced write to any file may suffice.
 //! - A failed write wrote nothing or a part.
 //!
 //! **Directories** have durable entries, cached entries, and an ordered list of the creations, renames and removals
@@ -51,6 +52,7 @@ mod file;
 mod machine;
 mod namespace;
 mod net;
+mod overwrite;
 mod run;
 pub mod seeds;
 #[cfg(test)]

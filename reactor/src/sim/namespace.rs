@@ -234,15 +234,18 @@ impl SimDisk {
     }
 
     pub(crate) fn open(&self, path: &Path, mode: OpenMode) -> io::Result<SimFile> {
+        let name = Arc::from(path.to_string_lossy());
         let (node, boot) = self.run("open", path, |machine| {
-            Ok((machine.open(path, mode)?, machine.boot))
+            let node = machine.open(path, mode)?;
+            machine.note_opened(node, &name);
+            Ok((node, machine.boot))
         })?;
         Ok(SimFile {
             disk: self.clone(),
             node,
             boot,
             is_writable: mode != OpenMode::Read,
-            name: Arc::from(path.to_string_lossy()),
+            name,
         })
     }
 

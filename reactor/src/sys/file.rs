@@ -56,6 +56,36 @@ pub(crate) fn open_unshared(path: &Path) -> io::Result<Option<std::fs::File>> {
     Ok(granted.then_some(file))
 }
 
+/// The position of the first block that was never written, or the length. Blocks that are only reserved count as holes,
+/// unless the page cache has them.
+pub(crate) fn first_hole(fd: &impl AsRawFd) -> io::Result<u64> {
+    // SAFETY: no pointers.
+    let position = unsafe { libc::lseek(fd.as_raw_fd(), 0, libc::SEEK_HOLE) };
+    u64::try_from(position).map_err(|_| io::Error::last_os_error())
+}
+
+/// Whether O_DIRECT really bypasses the page cache. ext4 ignores it for some encrypted files. False before Linux 6.1, which
+/// does not say.
+pub(crate) fn takes_direct_io(fd: &impl AsRawFd) -> bool {
+    /// From `linux/stat.h`: the request for the alignment of direct I/O, and its place among the words of `struct statx`.
+    const STATX_DIOALIGN: u32 = 0x2000;
+    const OFFSET_ALIGN_WORD: usize = 39;
+    let mut words = [0u32; 64];
+    // SAFETY: the path is an empty C string, and `words` has the 256 bytes of `struct statx`.
+    let result = unsafe {
+        let (fd, path, stat) = (fd.as_raw_fd(), c"".as_ptr(), words.as_mut_ptr());
+        libc::syscall(
+            libc::SYS_statx,
+            fd,
+            path,
+            libc::AT_EMPTY_PATH,
+            STATX_DIOALIGN,
+            stat,
+        )
+    };
+    result == 0 && words[0] & STATX_DIOALIGN != 0 && words[OFFSET_ALIGN_WORD] != 0
+}
+
 /// One `pread`.
 pub(crate) fn read_at(fd: &impl AsRawFd, buf: &mut [u8], offset: u64) -> io::Result<usize> {
     // SAFETY: writes at most `buf.len()` bytes into `buf`.
