@@ -92,6 +92,18 @@ types::planted_bugs! {
         TruncationNotSyncedAtStart,
         /// Compaction takes a marker before the batches of its transaction.
         MarkerBeforeBatches,
+        /// A reused segment keeps the old bytes behind its batches, and a start checks only their CRCs.
+        FormerLifeKept,
+        /// A start believes a receipt whose bytes have not reached the disk.
+        ReceiptNotVerified,
+        /// A receipt is written without the sync that the disk needs for the batches.
+        ReceiptBeforeSync,
+        /// A spare gets its new name before the file of the length is on the disk.
+        ReuseBeginsBeforeSync,
+        /// The file of the length is removed before the cut segment is on the disk.
+        ReuseEndsBeforeSync,
+        /// A sync of a reused segment lets the journal forget its receipts, and does not note the length.
+        LengthNotNoted,
     }
 
     /// The scenario `faults` of clusters finds these.

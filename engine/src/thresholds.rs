@@ -19,6 +19,10 @@ pub enum Guarded {
     LateReaderForgotten,
     /// A log with one epoch is large enough for an epoch checkpoint.
     EpochsOfLargeLog,
+    /// A spare becomes the active segment.
+    SegmentReused,
+    /// A write gets a receipt instead of a sync.
+    Receipt,
     /// A checkpoint syncs the whole file system.
     FileSystemSync,
 }

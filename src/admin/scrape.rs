@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use engine::journal::JournalMetrics;
 use metadata::image::PartitionImage;
@@ -99,6 +100,12 @@ fn directories(dirs: &LogDirs, out: &mut Snapshot) {
             "Free space on that file system for the broker.",
             &label,
             space.free as f64,
+        );
+        out.gauge(
+            "log_directory_reusable_bytes",
+            "Blocks of deleted segments that wait to be written over. They come back when the disk fills.",
+            &label,
+            dir.reusable_bytes().load(Ordering::Relaxed) as f64,
         );
     }
 }
@@ -200,6 +207,7 @@ fn journals(shard: &Shard, out: &mut Snapshot) {
         sum.writes += metrics.writes;
         sum.entries += metrics.entries;
         sum.bytes += metrics.bytes;
+        sum.receipted_bytes += metrics.receipted_bytes;
         sum.checkpoints += metrics.checkpoints;
         sum.unwritten_bytes += metrics.unwritten_bytes;
     }
@@ -211,6 +219,12 @@ fn journals(shard: &Shard, out: &mut Snapshot) {
         sum.entries,
     );
     out.counter("journal_bytes", "Bytes written to journals.", &label, sum.bytes);
+    out.counter(
+        "journal_receipted_bytes",
+        "Bytes written to reused segments, for which journals wrote only receipts.",
+        &label,
+        sum.receipted_bytes,
+    );
     out.counter(
         "journal_checkpoints",
         "Times that a journal's segments were synced.",

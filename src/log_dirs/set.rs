@@ -56,6 +56,7 @@ pub struct LogDir {
     total_bytes: AtomicU64,
     free_bytes: AtomicU64,
     claims: Claims,
+    reusable_bytes: Arc<AtomicU64>,
     replay: PendingReplay,
     /// Partitions assigned to the directory, with or without files.
     partition_count: AtomicUsize,
@@ -72,6 +73,7 @@ impl LogDir {
             is_full: AtomicBool::new(false),
             total_bytes: AtomicU64::new(0),
             free_bytes: AtomicU64::new(0),
+            reusable_bytes: Arc::default(),
             claims: Claims::default(),
             replay: PendingReplay::default(),
             partition_count: AtomicUsize::new(0),
@@ -88,6 +90,7 @@ impl LogDir {
             is_full: AtomicBool::new(false),
             total_bytes: AtomicU64::new(0),
             free_bytes: AtomicU64::new(0),
+            reusable_bytes: Arc::default(),
             claims: Claims::default(),
             replay: PendingReplay::default(),
             partition_count: AtomicUsize::new(0),
@@ -165,6 +168,11 @@ impl LogDir {
     pub fn has_room(&self, bytes: u64, reserved_bytes: u64) -> bool {
         self.space()
             .is_none_or(|space| space.free.saturating_sub(self.claims.bytes()) >= bytes + reserved_bytes)
+    }
+
+    /// The blocks of deleted segments that wait for reuse, of all shards.
+    pub fn reusable_bytes(&self) -> &Arc<AtomicU64> {
+        &self.reusable_bytes
     }
 
     /// Like [`LogDir::has_room`], and counts the bytes as used if there is room.

@@ -26,6 +26,7 @@ pub struct LogDirectory {
 impl LogDirectory {
     pub fn new(index: DirIndex, dirs: Arc<LogDirs>, shard: usize, mut config: JournalConfig) -> LogDirectory {
         config.checkpoints_done = dirs.checkpoint_counter();
+        config.reuse = config.reuse.counted_in(dirs.get(index).reusable_bytes().clone());
         LogDirectory {
             index,
             dirs,

@@ -8,7 +8,7 @@ use std::time::Duration;
 use config::BrokerDynamic;
 use engine::journal::JournalConfig;
 use engine::journal::JournalMetrics;
-use engine::log::RecordCache;
+use engine::log::{RecordCache, ReuseSpace};
 use futures_util::future::Either;
 use metadata::controller::{ApiError, Request, Response};
 use metadata::image::{ClusterImage, PartitionImage};
@@ -240,6 +240,7 @@ fn journal_config(node: &Node, shard_count: usize, cache: RecordCache) -> Journa
         unwritten_bytes_max: node.memory.unwritten_bytes,
         kept_bytes_max: node.memory.kept_tail_bytes,
         cache,
+        reuse: ReuseSpace::new(limits.reuse_bytes),
         ..JournalConfig::default()
     }
 }

@@ -113,6 +113,7 @@ fn kind_name(kind: EntryKind) -> &'static str {
     match kind {
         EntryKind::Batch => "batch",
         EntryKind::Reset => "reset",
+        EntryKind::Receipt => "receipt",
     }
 }
 
@@ -152,7 +153,7 @@ fn entry_json(
             let (batch, _) = Batch::split_first(entry.body)?;
             dump_segment::to_json(file, entry.position as u64, &batch, detail)?
         }
-        EntryKind::Reset => Value::Null,
+        EntryKind::Reset | EntryKind::Receipt => Value::Null,
     };
     Ok(json!({
         "file": file.path.display().to_string(),

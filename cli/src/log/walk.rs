@@ -4,6 +4,8 @@ use std::io;
 use std::path::Path;
 
 use engine::batch::{Batch, BatchError, BatchHeader, HEADER_BYTES};
+use engine::log::file_name::FileName;
+use engine::log::reuse::length::Length;
 use reactor::{File, OpenMode};
 
 /// Bytes per read. A larger batch is read whole.
@@ -31,7 +33,11 @@ pub struct Walk {
 impl Walk {
     pub fn open(path: &Path) -> io::Result<Walk> {
         let file = File::open(path, OpenMode::Read)?;
-        let file_bytes = file.len()?;
+        // Behind its own bytes, a reused segment has batches that retention has deleted.
+        let name = path.file_name().and_then(|name| FileName::parse(name.to_str()?));
+        let is_reused = |length: &Length| name.is_some_and(|name| name.base_offset == length.base_offset);
+        let length = Length::read(path.parent().unwrap_or(Path::new("")))?.filter(is_reused);
+        let file_bytes = file.len()?.min(length.map_or(u64::MAX, |length| length.bytes));
         Ok(Walk {
             file,
             file_bytes,
@@ -152,6 +158,23 @@ mod tests {
         bytes.resize(bytes.len() + 2_500_000, 0);
         assert_eq!(positions(&bytes), (expected, None, end));
         assert_eq!(positions(b""), (vec![], None, 0));
+    }
+
+    #[test]
+    fn a_reused_segment_ends_at_its_length() {
+        // Otherwise a dump shows deleted records, and a check reports them as damage.
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("00000000000000000007.log");
+        std::fs::write(&path, [batch(7, 10), batch(8, 10)].concat()).unwrap();
+        let length = Length {
+            base_offset: Offset(7),
+            life: 1,
+            bytes: batch(7, 10).len() as u64,
+        };
+        std::fs::write(dir.path().join("ringlog-reused-segment"), length.encode()).unwrap();
+        let mut walk = Walk::open(&path).unwrap();
+        assert!(walk.next_batch().unwrap().is_some());
+        assert!(walk.next_batch().unwrap().is_none());
     }
 
     #[test]

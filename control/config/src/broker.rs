@@ -271,6 +271,8 @@ pub struct JournalLimits {
     pub inflight_write_count: u32,
     /// Memory for recent records, of all cores. `None`: a share of the machine's.
     pub cache_bytes: Option<u64>,
+    /// Disk space for deleted segments that wait for reuse, in each directory. `None`: a share of the disk.
+    pub reuse_bytes: Option<u64>,
 }
 
 /// Settings of followers, and the leaders' limits for them.
@@ -568,6 +570,7 @@ pub(super) fn read(settings: Settings) -> BrokerConfig {
             file_count: reader.count("ringlog.journal.file.count"),
             inflight_write_count: reader.count("ringlog.journal.inflight.writes"),
             cache_bytes: reader.limit("ringlog.cache.bytes"),
+            reuse_bytes: reader.limit("ringlog.log.reuse.bytes"),
         },
         replication: Replication {
             lag_max_ms: reader.amount("replica.lag.time.max.ms"),

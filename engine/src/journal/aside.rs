@@ -30,6 +30,7 @@ use super::owner::Owner;
 use super::replay::{Destination, replay_into_segments};
 use super::target::Target;
 use crate::log::file_name::{FileKind, FileName, Suffix};
+use crate::log::reuse::receipt::Receipt;
 use types::{Offset, PartitionId, TopicIdPartition};
 
 const DIR_PREFIX: &str = "aside-";
@@ -155,11 +156,11 @@ pub(crate) fn bring_back(
     let aside = dir_of(log_dir, key);
     let mut end = None;
     if has_segments(&log_dir.join(format!("{}-{}", owner.topic, key.partition)))? {
-        let open = |found| {
+        let open = |found, receipts: &[Receipt]| {
             if found != key {
                 return Ok(Destination::Nowhere);
             }
-            let target = Target::open(log_dir, key, owner)?;
+            let target = Target::open(log_dir, key, owner, receipts)?;
             Ok(Destination::Segments(Box::new(target)))
         };
         let (replayed, _) = replay_into_segments(log_dir, std::slice::from_ref(&aside), open)?;

@@ -10,6 +10,7 @@
 use std::rc::Rc;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use std::time::Duration;
 
 use super::shared::{Shared, State};
 use crate::log::flush::{Flush, FlushError, sync_all};
@@ -18,6 +19,10 @@ use crate::log::set_aside::rescue_all;
 
 /// Logs handled in a row before other tasks get a turn; about 10 us each.
 const LOGS_PER_TURN: usize = 16;
+/// Logs that sync themselves at the same time. Their flushes are shared. A guess.
+const SYNCED_AT_ONCE: usize = 4;
+/// A sync that takes longer probably waits for room. The checkpoint must go on, because other logs may free some.
+const SYNC_WAIT_MAX: Duration = Duration::from_secs(1);
 
 /// Runs until the journal is closed or fails.
 pub(super) async fn run(shared: Rc<Shared>) {
@@ -56,6 +61,7 @@ async fn once(shared: &Rc<Shared>) {
     let logs: Vec<Rc<LogInner>> = {
         let mut state = shared.state.borrow_mut();
         state.bytes_since_checkpoint = 0;
+        state.receipted_bytes = 0;
         state.dirty.retain(|log| log.strong_count() > 0);
         state.dirty.iter().filter_map(std::rc::Weak::upgrade).collect()
     };
@@ -79,9 +85,22 @@ async fn once(shared: &Rc<Shared>) {
         .await;
         finish(shared, &logs_begun, flushes, &result).await;
     }
+    sync_in_turns(&logs).await;
     // After the syncs, because they may find a log without a file.
     rescue(shared, &logs).await;
     release(shared, &logs);
+}
+
+/// Lets the logs with reused segments sync themselves, a few at a time. Each of them is held up only for its own sync.
+async fn sync_in_turns(logs: &[Rc<LogInner>]) {
+    let logs: Vec<_> = logs.iter().filter(|log| log.syncs_alone()).collect();
+    let mut is_waiting = true;
+    for turn in logs.chunks(SYNCED_AT_ONCE) {
+        let syncs: Vec<_> = turn.iter().map(|log| log.sync_alone()).collect();
+        for sync in syncs {
+            is_waiting = is_waiting && reactor::timeout(SYNC_WAIT_MAX, sync).await.is_ok();
+        }
+    }
 }
 
 /// Saves the records of logs that went offline alone to the disk, so that the ring does not wait for them.

@@ -4,10 +4,10 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 use std::time::Duration;
 
-use crate::log::RecordCache;
+use crate::log::{RecordCache, ReuseSpace};
 
-/// Sizes of a shard's journal, and the limits that start a checkpoint. The defaults were measured
-/// (`docs/PERFORMANCE.md`).
+/// Sizes of a shard's journal, and the limits that start a checkpoint. The records of decisions 4, 7 and 9 in `docs/adr`
+/// have the measurements behind the defaults.
 #[derive(Clone, Debug)]
 pub struct JournalConfig {
     /// Size of a file, a multiple of 4096. A frame must fit into one file. Smaller: the first start writes less before
@@ -37,6 +37,11 @@ pub struct JournalConfig {
     /// Size at which a sync of one log writes its batches directly to the segment file. A smaller rest goes through the
     /// page cache. Larger: more copies into the page cache. Smaller: readers that fall behind find less there.
     pub direct_write_bytes: u64,
+    /// In a reused segment, batches of at least this size bypass the journal. A direct write repeats and pads a block, so
+    /// smaller ones would save the disk few bytes, for a request each.
+    pub receipt_bytes: usize,
+    /// The space that may wait for reuse. Shared by the journals of a directory.
+    pub reuse: ReuseSpace,
     /// Bytes written to the journal before a checkpoint syncs the segments. Smaller: less to replay, more syncs.
     pub checkpoint_bytes: u64,
     /// Time after which a checkpoint syncs the segments even if little was written.
@@ -68,6 +73,8 @@ impl Default for JournalConfig {
             backlog_bytes: 512 << 10,
             direct_backlog_bytes: 256 << 10,
             direct_write_bytes: 64 << 10,
+            receipt_bytes: 12 << 10,
+            reuse: ReuseSpace::default(),
             checkpoint_bytes: 64 << 20,
             checkpoint_every: Duration::from_secs(5),
             unwritten_bytes_max: 64 << 20,

@@ -19,15 +19,15 @@
 //!            40  payload      u32   bytes of the entries
 //!            44  entries      u32   number of entries
 //!            48  entries, then zeros up to a multiple of 4096
-//! entry       0  kind         u8    1 batch, 2 reset
+//! entry       0  kind         u8    1 batch, 2 reset, 3 receipt
 //!             1  zeros        [3]
 //!             4  partition    i32
 //!             8  topic id     [16]
-//!            24  offset       i64   batch: its first record; reset: the end of the log
+//!            24  offset       i64   batch: its first record; others: the end of the log
 //!            32  body         u32   bytes of the body
 //!            36  gap          u32   offsets between the log's end before the append and the batch;
 //!                                   0 except in replicated compacted logs
-//!            40  body (a batch as in the segment), then zeros up to a multiple of 8
+//!            40  body (a batch as in the segment, or a receipt), then zeros up to a multiple of 8
 //! ```
 //! Every later version keeps the checksum of the file header at this place, over the same bytes. So a reader can
 //! distinguish a newer file from a damaged one.
@@ -77,7 +77,7 @@ pub enum FormatError {
     Crc { what: Part, stored: u32, computed: u32 },
     #[error("file size {found} is no multiple of {BLOCK_BYTES} of at least two blocks")]
     FileBytes { found: u64 },
-    #[error("entry at {position} of the payload has unknown kind {found}, expected 1 or 2")]
+    #[error("entry at {position} of the payload has unknown kind {found}, expected 1 to 3")]
     EntryKind { position: u64, found: u8 },
     #[error("entry at {position} of the payload has other bytes than zeros where it is padded")]
     EntryPadding { position: u64 },
@@ -359,6 +359,8 @@ pub enum EntryKind {
     /// Voids the partition's entries in earlier frames, because the log was truncated. Synced segments have all
     /// remaining records, up to the offset.
     Reset,
+    /// Vouches for a direct write to a reused segment, up to the offset. See [`crate::log::reuse`].
+    Receipt,
 }
 
 impl EntryKind {
@@ -366,6 +368,7 @@ impl EntryKind {
         match self {
             EntryKind::Batch => 1,
             EntryKind::Reset => 2,
+            EntryKind::Receipt => 3,
         }
     }
 
@@ -373,6 +376,7 @@ impl EntryKind {
         match id {
             1 => Some(EntryKind::Batch),
             2 => Some(EntryKind::Reset),
+            3 => Some(EntryKind::Receipt),
             _ => None,
         }
     }
@@ -689,12 +693,12 @@ mod tests {
             last_error(&long)
         );
         let mut kind = payload.clone();
-        kind[second] = 3;
+        kind[second] = 4;
         assert_eq!(
             last_error(&kind),
             FormatError::EntryKind {
                 position: 48,
-                found: 3
+                found: 4
             }
         );
         for at in [1, ENTRY_HEADER_BYTES + 5] {

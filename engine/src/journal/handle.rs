@@ -1,7 +1,7 @@
 //! The handle to a shard's journal in one log directory.
 
 use std::future::{Future, poll_fn};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::rc::{Rc, Weak};
 use std::sync::atomic::Ordering;
 use std::task::Poll;
@@ -29,6 +29,9 @@ const SYNCED_ALONE_MAX: usize = 16;
 
 /// Four logs with 76 KiB in flight each are as fast without the journal as with it, and the disk gets half of the bytes.
 const BACKLOG_PART_BESIDE_OTHERS: u64 = 4;
+
+/// Receipted bytes that start a checkpoint, for each log that it must sync. A start after a crash checks as much.
+const RECEIPTED_BYTES_PER_LOG: u64 = 4 << 20;
 
 /// How long a journal that closes waits for its last writes. On a full disk, they could wait for room for ever. Nobody
 /// waits for their records any more. A guess.
@@ -69,6 +72,33 @@ impl Journal {
     /// Adds an entry to the next write. Returns the sequence of this write, for [`Journal::durable`].
     pub(crate) fn push(&self, header: &EntryHeader, body: &[u8]) -> u64 {
         self.shared.push(header, body)
+    }
+
+    /// The same for a receipt that covers `bytes` of a segment.
+    pub(crate) fn push_receipt(&self, header: &EntryHeader, body: &[u8], bytes: u64) -> u64 {
+        let sequence = self.push(header, body);
+        let mut state = self.shared.state.borrow_mut();
+        state.metrics.receipted_bytes += bytes;
+        state.receipted_bytes += bytes;
+        let due_at = state.dirty.len() as u64 * RECEIPTED_BYTES_PER_LOG;
+        if state.receipted_bytes >= due_at.max(2 * self.shared.config.checkpoint_bytes) {
+            state.receipted_bytes = 0;
+            self.shared.checkpoint.notify_one();
+        }
+        sequence
+    }
+
+    pub(crate) fn is_durable(&self, sequence: u64) -> bool {
+        self.shared.is_durable(sequence)
+    }
+
+    pub(crate) fn config(&self) -> &JournalConfig {
+        &self.shared.config
+    }
+
+    /// The directory of the journal's files.
+    pub(crate) fn dir(&self) -> PathBuf {
+        self.shared.state.borrow().files.layout.dir.clone()
     }
 
     /// Whether a batch of this size goes through the journal. Larger batches go directly to their segment. The limit is

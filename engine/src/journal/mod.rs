@@ -10,6 +10,7 @@
 //!       \-> tail (memory) --settle--> segment (page cache) --checkpoint--> synced: recovery point, files free
 //!
 //! large batch -> tail (memory) --sync of the log--> segment (O_DIRECT, fdatasync) -> durable
+//!                            \--write--> reused segment (O_DIRECT) -> receipt in a group -> durable
 //! ```
 
 pub(crate) mod aside;

@@ -9,6 +9,7 @@
 //! | lost frame, later ones further ahead | replay what fits, report | the segments may have the lost records |
 //! | frame below the newest `replay_from` | skip | its entries were synced in segments before that |
 //! | reset of a partition | skip its entries in earlier frames | the log was truncated later, the rest was synced |
+//! | receipts of a partition | keep the bytes of its reused segment that match them | the disk had them before an acknowledgement |
 //! | entry of an unknown partition | skip | its topic was deleted |
 //! | entry of a partition with unusable files | set aside, see `aside` | the log gets it back before it opens |
 //! | entry of a partition with records set aside | skip | these include it, and the log took none since |
@@ -37,6 +38,7 @@ use super::format::{BLOCK_BYTES, Entry, EntryKind, FormatError, FrameHeader, ent
 use super::owner::Owner;
 use super::scan::{FrameAt, FrameReader, ScanEnd, ScanError, next_frame_behind, read_frame};
 use super::target::Target;
+use crate::log::reuse::receipt::Receipt;
 use crate::planted::{self, Bug};
 use types::{Offset, TopicIdPartition};
 
@@ -66,6 +68,32 @@ const IN_FLIGHT_MAX: u64 = 256;
 struct Found {
     file: usize,
     frame: FrameAt,
+}
+
+/// What must be known of a partition before its first entry is replayed.
+#[derive(Default)]
+struct Ahead {
+    /// The sequence of its last reset.
+    resets: HashMap<TopicIdPartition, u64>,
+    receipts: HashMap<TopicIdPartition, Vec<Receipt>>,
+}
+
+impl Ahead {
+    fn note(&mut self, entry: &Entry<'_>, sequence: u64) {
+        let key = entry.header.partition;
+        match entry.header.kind {
+            EntryKind::Batch => {}
+            EntryKind::Reset => {
+                let last = self.resets.entry(key).or_insert(sequence);
+                *last = sequence.max(*last);
+            }
+            EntryKind::Receipt => self
+                .receipts
+                .entry(key)
+                .or_default()
+                .extend(Receipt::parse(entry.body)),
+        }
+    }
 }
 
 struct Source {
@@ -123,7 +151,7 @@ fn replay_and_retire(
     journals: &[PathBuf],
     owner: impl Fn(TopicIdPartition) -> Option<Owner>,
 ) -> Result<Replayed, JournalError> {
-    let open = |key| destination(log_dir, key, owner(key));
+    let open = |key, receipts: &[Receipt]| destination(log_dir, key, owner(key), receipts);
     let (replayed, to_void) = replay_into_segments(log_dir, journals, open)?;
     for path in to_void {
         files::retire(&path)?;
@@ -150,6 +178,7 @@ fn destination(
     log_dir: &Path,
     key: TopicIdPartition,
     owner: Option<Owner>,
+    receipts: &[Receipt],
 ) -> Result<Destination, JournalError> {
     let Some(owner) = owner else {
         tracing::debug!(topic = %key.topic_id, partition = key.partition.0, "entries that no log needs");
@@ -159,7 +188,7 @@ fn destination(
         return Ok(Destination::Nowhere);
     }
     if !owner.is_away {
-        match Target::open(log_dir, key, &owner) {
+        match Target::open(log_dir, key, &owner, receipts) {
             Ok(target) => return Ok(Destination::Segments(Box::new(target))),
             Err(error) if error.is_of_disk() || error.is_disk_full() => return Err(error),
             Err(error) => {
@@ -177,7 +206,7 @@ fn destination(
 pub(super) fn replay_into_segments(
     log_dir: &Path,
     journals: &[PathBuf],
-    open: impl Fn(TopicIdPartition) -> Result<Destination, JournalError>,
+    open: impl Fn(TopicIdPartition, &[Receipt]) -> Result<Destination, JournalError>,
 ) -> Result<(Replayed, Vec<PathBuf>), JournalError> {
     let mut replayed = Replayed::default();
     // The kernel reports failed write-backs from here on.
@@ -276,13 +305,13 @@ fn journal_files(dir: &Path) -> Result<Vec<PathBuf>, JournalError> {
 /// Replays the files of one journal. Returns them in the order in which they may be invalidated.
 fn replay_journal(
     dir: &Path,
-    open: &impl Fn(TopicIdPartition) -> Result<Destination, JournalError>,
+    open: &impl Fn(TopicIdPartition, &[Receipt]) -> Result<Destination, JournalError>,
     destinations: &mut BTreeMap<TopicIdPartition, Destination>,
     replayed: &mut Replayed,
 ) -> Result<Vec<PathBuf>, JournalError> {
     let mut sources = Vec::new();
     let mut found = Vec::new();
-    let mut resets: HashMap<TopicIdPartition, u64> = HashMap::new();
+    let mut ahead = Ahead::default();
     for path in journal_files(dir)? {
         let failed = |operation| {
             let path = path.clone();
@@ -291,9 +320,11 @@ fn replay_journal(
         let file = File::open(&path, OpenMode::Read).map_err(failed("open"))?;
         let len = file.len().map_err(failed("measure"))?;
         let source = Source { path, file, len };
-        collect(&source, sources.len(), &mut found, &mut resets)?;
+        collect(&source, sources.len(), &mut found, &mut ahead)?;
         sources.push(source);
     }
+    let Ahead { resets, receipts } = ahead;
+    let open = |key| open(key, receipts.get(&key).map_or(&[], Vec::as_slice));
     found.sort_by_key(|found| found.frame.header.sequence);
     let replay_from = found
         .iter()
@@ -317,14 +348,14 @@ fn replay_journal(
             let key = entry.header.partition;
             let is_void = resets.get(&key).is_some_and(|sequence| {
                 frame.header.sequence <= *sequence
-                    && entry.header.kind == EntryKind::Batch
+                    && entry.header.kind != EntryKind::Reset
                     && !planted::is(Bug::JournalResetIgnored)
             });
             if is_void {
                 continue;
             }
             replayed.entries += 1;
-            let applied = apply(key, &entry, open, destinations, replayed);
+            let applied = apply(key, &entry, &open, destinations, replayed);
             if applied.is_err() {
                 destinations.insert(key, Destination::Nowhere); // later entries would follow a hole
             }
@@ -358,12 +389,12 @@ fn apply(
     }
 }
 
-/// Collects the frames of a file, and the resets in them.
+/// Collects the frames of a file, and the resets and receipts in them.
 fn collect(
     source: &Source,
     number: usize,
     found: &mut Vec<Found>,
-    resets: &mut HashMap<TopicIdPartition, u64>,
+    ahead: &mut Ahead,
 ) -> Result<(), JournalError> {
     let mut reader = match FrameReader::open(&source.file, source.len, &source.path) {
         Ok(reader) => reader,
@@ -376,11 +407,7 @@ fn collect(
         while let Some((frame, payload)) = reader.next_frame().map_err(from_scan)? {
             greatest = frame.header.sequence;
             for entry in entries(payload).flatten() {
-                if entry.header.kind == EntryKind::Reset {
-                    let key = entry.header.partition;
-                    let last = resets.entry(key).or_insert(greatest);
-                    *last = greatest.max(*last);
-                }
+                ahead.note(&entry, greatest);
             }
             found.push(Found { file: number, frame });
         }

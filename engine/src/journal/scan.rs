@@ -599,7 +599,7 @@ mod tests {
         let error = scan(&file(4, &[frame(ID, 1, 0), odd])).unwrap_err();
         assert_eq!(
             error.to_string(),
-            "d/00000001.journal: at 8192: entry at 0 of the payload has unknown kind 9, expected 1 or 2"
+            "d/00000001.journal: at 8192: entry at 0 of the payload has unknown kind 9, expected 1 to 3"
         );
         let mut miscounted = frame(ID, 1, 16);
         miscounted[44] = 2;

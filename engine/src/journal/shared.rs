@@ -23,7 +23,7 @@ use uuid::Uuid;
 use super::config::JournalConfig;
 use super::error::JournalFault;
 use super::files::Files;
-use super::format::{EntryHeader, FRAME_HEADER_BYTES, entry_bytes, frame_bytes};
+use super::format::{EntryHeader, EntryKind, FRAME_HEADER_BYTES, entry_bytes, frame_bytes};
 use super::group::Group;
 use crate::log::handle::Inner as LogInner;
 use crate::log::segment_syncs::SegmentSyncs;
@@ -73,6 +73,8 @@ pub(super) struct State {
     /// Bytes of appends that are not durable yet.
     backlog_bytes: u64,
     pub(super) bytes_since_checkpoint: u64,
+    /// Bytes that have got receipts since the last checkpoint.
+    pub(super) receipted_bytes: u64,
     /// Bytes that bypassed the journal since they last raised `checkpoints_done`.
     pub(super) direct_bytes: u64,
     pub(super) checkpoints: u64,
@@ -88,6 +90,8 @@ pub struct JournalMetrics {
     pub entries: u64,
     /// Bytes written, padding included.
     pub bytes: u64,
+    /// Bytes of batches in reused segments, for which the journal has written only receipts.
+    pub receipted_bytes: u64,
     pub checkpoints: u64,
     pub unwritten_bytes: u64,
 }
@@ -159,6 +163,7 @@ impl Shared {
                 unwritten_bytes: 0,
                 backlog_bytes: 0,
                 bytes_since_checkpoint: 0,
+                receipted_bytes: 0,
                 direct_bytes: 0,
                 checkpoints: 0,
                 is_checkpointing: false,
@@ -199,7 +204,7 @@ impl Shared {
             group.push(header, body);
             state.backlog_bytes += (group.len() - before) as u64;
         }
-        state.metrics.entries += 1;
+        state.metrics.entries += u64::from(header.kind != EntryKind::Receipt);
         if state.groups.len() == 1 && state.in_flight.len() < self.config.writes_in_flight_max {
             self.work.notify_one();
         }
@@ -380,6 +385,10 @@ impl Shared {
             wakers.push(waker.clone());
         }
         None
+    }
+
+    pub(super) fn is_durable(&self, sequence: u64) -> bool {
+        self.state.borrow().durable >= sequence
     }
 
     /// Whether all appends are durable.

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use reactor::{File, OpenMode, disk};
 
 use super::error::JournalError;
-use super::format::Entry;
+use super::format::{Entry, EntryKind};
 use super::owner::Owner;
 use super::replay::Replayed;
 use crate::batch::BatchHeader;
@@ -18,6 +18,7 @@ use crate::log::flush::write_epochs;
 use crate::log::partition_metadata;
 use crate::log::producer_recovery;
 use crate::log::recovery::{self, RecoveryRules};
+use crate::log::reuse::receipt::Receipt;
 use types::{Offset, Timestamp, TopicIdPartition};
 
 /// Entries are collected into writes of this size. Thousands of partitions may be open for replay at once.
@@ -41,7 +42,12 @@ pub(super) struct Target {
 
 impl Target {
     /// Opens a partition's directory and truncates incomplete data. Creates the directory if a power cut removed it.
-    pub(super) fn open(log_dir: &Path, key: TopicIdPartition, owner: &Owner) -> Result<Target, JournalError> {
+    pub(super) fn open(
+        log_dir: &Path,
+        key: TopicIdPartition,
+        owner: &Owner,
+        receipts: &[Receipt],
+    ) -> Result<Target, JournalError> {
         let topic_id = key.topic_id;
         let partition: Arc<str> = Arc::from(format!("{}-{}", owner.topic, key.partition));
         let dir = log_dir.join(&*partition);
@@ -69,7 +75,7 @@ impl Target {
             producer_id_expiration_ms: i64::MAX,
             now: Timestamp(reactor::wall_ms()),
         };
-        let found = recovery::find_end(&dir, &partition, owner.state, rules)?;
+        let found = recovery::find_end(&dir, &partition, owner.state, rules, receipts)?;
         if let Some((base_offset, _)) = found.last {
             // Check this before entries rely on the segment: a read-only file takes none.
             let path = FileName::new(base_offset, FileKind::Log, Suffix::Live).in_dir(&dir);
@@ -90,6 +96,9 @@ impl Target {
     }
 
     pub(super) fn append(&mut self, entry: &Entry<'_>, replayed: &mut Replayed) -> Result<(), JournalError> {
+        if entry.header.kind == EntryKind::Receipt {
+            return Ok(()); // the opening has used it
+        }
         let Some(header) = BatchHeader::peek(entry.body) else {
             return Ok(()); // the frame's checksum is correct, so no writer wrote this
         };

@@ -193,6 +193,9 @@ impl State {
         }
         let sequence = stored?;
         self.active.segment.size_bytes += size_bytes;
+        if sequence.is_none() || self.is_large(size_bytes as usize) {
+            self.active.large_bytes += size_bytes;
+        }
         self.active.index.push(
             self.config.index_interval_bytes,
             position,
@@ -370,7 +373,7 @@ impl State {
             .tail
             .push(base_offset, next_offset, gap, position, batch);
         journal.account_unwritten(size_bytes, 0);
-        if sequence.is_none() {
+        if sequence.is_none() && self.active.reused.is_none() {
             journal.account_direct(size_bytes);
         }
         // A sync that is due anyway writes the batch, directly if there are enough bytes.
@@ -389,10 +392,10 @@ impl State {
     }
 
     /// Whether a batch that bypasses the journal waits in memory for the next sync. With `ringlog.durability=page-cache`
-    /// it goes to the page cache at once, except during a direct write.
+    /// it goes to the page cache at once, except during a direct write or a reuse.
     fn is_written_by_syncs(&self) -> bool {
         let waits_for_sync = self.config.durability == Durability::Journal;
-        waits_for_sync || self.active.tail.is_being_written()
+        waits_for_sync || self.active.tail.is_being_written() || self.active.reused.is_some()
     }
 
     /// Keeps a batch in memory for readers at the end of the log, although the segment file has it. Without a journal

@@ -3,7 +3,6 @@
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::time::Duration;
 
 use reactor::{File, OpenMode, disk};
 use uuid::Uuid;
@@ -16,6 +15,7 @@ use super::segment::write_whole;
 use super::state::State;
 use super::synced_segments;
 use super::tail_cache::TailCache;
+use super::trash;
 
 /// Suffix of a partition directory that is being deleted.
 pub const DELETE_DIR_SUFFIX: &str = "-delete";
@@ -53,6 +53,8 @@ impl Log {
 
     /// Writes the derived files and syncs everything. Returns `false` if the log was truncated meanwhile.
     async fn sync_whole(&self) -> Result<bool, DiskFault> {
+        self.inner.state.borrow_mut().give_up_reuse();
+        self.inner.switch_if_due();
         self.wait_for_active_file().await;
         let truncations = {
             let mut state = self.inner.state.borrow_mut();
@@ -118,7 +120,10 @@ impl Log {
     /// Waits until nobody else writes to the active segment's file. A sync that waits for free space does not count: it
     /// could wait for ever.
     async fn wait_for_active_file(&self) {
-        self.wait_until(|state| !state.is_active_file_taken()).await;
+        // A sync ends the reuse of a segment, and a log that is offline has none.
+        let is_stuck = |state: &State| !state.flush.is_running() && state.check_online().is_err();
+        self.wait_until(|state| !state.is_active_file_taken() || is_stuck(state))
+            .await;
     }
 
     /// Waits until no sync is running.
@@ -169,6 +174,8 @@ impl State {
             port.journal.account_unwritten(0, unwritten);
         }
         self.leave_cache();
+        self.give_up_reuse();
+        self.active.reused = None;
         self.active.tail = TailCache::new(self.active.segment.size_bytes);
         self.flush.note_gone();
     }
@@ -220,9 +227,8 @@ pub fn disown(dir: &Path) -> io::Result<()> {
 }
 
 pub(crate) fn remove_dir_later(dir: PathBuf, delay_ms: i64) {
-    let delay = Duration::from_millis(u64::try_from(delay_ms).unwrap_or(0));
     reactor::spawn(async move {
-        reactor::sleep(delay).await;
+        reactor::sleep(trash::delay(delay_ms)).await;
         if let Err(error) = remove_dir(&dir).await {
             tracing::warn!(dir = %dir.display(), %error, "deleted partition stays until the next start");
         }

@@ -3,6 +3,7 @@
 //! With a journal, a record is committed once the journal has written its group (see [`crate::journal`]). A checkpoint
 //! syncs the segment later. The segment itself is synced if there is no journal, for large batches, and where
 //! `flush.messages` or `flush.ms` ask for it. One sync runs at a time. It covers everything appended before it started.
+//! In a reused segment, large batches wait for the journal's receipt instead ([`super::reuse`]).
 //!
 //! Each step of a sync prevents a loss of acknowledged records:
 //! - A segment is rolled. The new one is synced, the old one is not. Power fails: the log has a hole before
@@ -18,7 +19,6 @@
 //!   acknowledged. Power fails: the journal's batch cannot be replayed, because the batch before it is missing. So
 //!   after a batch that bypassed the journal, every commit waits for the segment, until a sync has closed the gap.
 
-use std::cell::RefCell;
 use std::io;
 use std::rc::Rc;
 use std::sync::Arc;
@@ -82,8 +82,12 @@ impl State {
     fn take_flush(&mut self, active: File, write: Option<SegmentWrite>) -> Flush {
         let taken = self.flush.begin();
         let epochs = || (self.dir.join(LEADER_EPOCH_CHECKPOINT), self.epochs.encode());
+        let bytes = write
+            .as_ref()
+            .map_or(self.active.tail.written(), SegmentWrite::end);
         Flush {
             target: self.end_offset,
+            length: self.length_to_note(bytes),
             active,
             write,
             closed: taken.closed,
@@ -146,14 +150,8 @@ impl State {
 /// The write or sync that a commit waits for.
 enum WaitsFor {
     Nothing(Result<(), DiskFault>),
-    Journal {
-        journal: Journal,
-        sequence: u64,
-        truncations: u64,
-    },
-    Segments {
-        truncations: u64,
-    },
+    Journal { journal: Journal, sequence: u64 },
+    Segments,
 }
 
 impl Log {
@@ -161,38 +159,39 @@ impl Log {
     /// returns, even if the future is never polled. An offset beyond the end of the log counts as the end.
     pub fn commit(&self, up_to: Offset) -> impl Future<Output = Result<(), DiskFault>> + use<> {
         let inner = self.inner.clone();
-        let (up_to, waits) = inner.state.borrow().waits(up_to);
-        if let WaitsFor::Segments { .. } = waits {
-            request(&inner, up_to);
+        let (up_to, truncations, mut waits) = {
+            let state = inner.state.borrow();
+            let up_to = up_to.min(state.end_offset);
+            (up_to, state.flush.truncations(), state.waits(up_to))
+        };
+        if let WaitsFor::Segments = waits {
+            request_commit(&inner, up_to);
         }
         async move {
-            match waits {
-                WaitsFor::Nothing(result) => result,
-                WaitsFor::Journal {
-                    journal,
-                    sequence,
-                    truncations,
-                } => {
-                    let written = journal.durable(sequence).await;
-                    let mut state = inner.state.borrow_mut();
-                    match written {
-                        Ok(()) => {
-                            state.check_not_cut(truncations)?;
-                            state.flush.note_committed(up_to);
-                            Ok(())
-                        }
-                        Err(fault) => Err(state.journal_failed(&fault)),
-                    }
-                }
-                WaitsFor::Segments { truncations } => loop {
-                    let synced = inner.synced.notified();
-                    inner.state.borrow().check_not_cut(truncations)?;
-                    if let Some(result) = standing(&inner.state, up_to) {
-                        return result;
-                    }
+            // The end of a write may leave the rest to the journal.
+            while let WaitsFor::Segments = waits {
+                let synced = inner.synced.notified();
+                waits = {
+                    let state = inner.state.borrow();
+                    state.check_not_cut(truncations)?;
+                    state.check_online()?;
+                    state.waits(up_to)
+                };
+                if let WaitsFor::Segments = waits {
                     synced.await;
-                },
+                }
             }
+            let (journal, sequence) = match waits {
+                WaitsFor::Journal { journal, sequence } => (journal, sequence),
+                WaitsFor::Nothing(result) => return result,
+                WaitsFor::Segments => unreachable!("the loop has ended"),
+            };
+            let written = journal.durable(sequence).await;
+            let mut state = inner.state.borrow_mut();
+            written.map_err(|fault| state.journal_failed(&fault))?;
+            state.check_not_cut(truncations)?;
+            state.flush.note_committed(up_to);
+            Ok(())
         }
     }
 
@@ -254,21 +253,17 @@ impl Log {
 }
 
 impl State {
-    fn waits(&self, up_to: Offset) -> (Offset, WaitsFor) {
-        let up_to = up_to.min(self.end_offset);
-        let truncations = self.flush.truncations();
-        let waits = match self.journal.as_ref().zip(self.flush.journaled_by()) {
+    fn waits(&self, up_to: Offset) -> WaitsFor {
+        match self.journal.as_ref().zip(self.flush.journaled_by(up_to)) {
             _ if self.fault.is_some() => WaitsFor::Nothing(self.check_online()),
             _ if self.flush.committed() >= up_to => WaitsFor::Nothing(Ok(())),
             _ if planted::is(Bug::AcknowledgeBeforeSync) => WaitsFor::Nothing(Ok(())),
             Some((port, sequence)) => WaitsFor::Journal {
                 journal: port.journal.clone(),
                 sequence,
-                truncations,
             },
-            None => WaitsFor::Segments { truncations },
-        };
-        (up_to, waits)
+            None => WaitsFor::Segments,
+        }
     }
 
     /// Whether the topic accepts records in the page cache as committed, and no sync is due.
@@ -277,6 +272,7 @@ impl State {
         self.config.durability == Durability::PageCache
             && unsynced < self.config.flush_messages
             && self.active.tail.unwritten_bytes() == 0
+            && self.active.reused.is_none()
     }
 
     /// Fails if the log was truncated since the commit began: its records may be gone.
@@ -305,12 +301,14 @@ fn request(inner: &Rc<Inner>, up_to: Offset) {
     }
 }
 
-fn standing(state: &RefCell<State>, up_to: Offset) -> Option<Result<(), DiskFault>> {
-    let state = state.borrow();
-    match state.check_online() {
-        Err(fault) => Some(Err(fault)),
-        Ok(()) if state.flush.committed() >= up_to => Some(Ok(())),
-        Ok(()) => None,
+/// Makes sure that a sync or a receipt covers `up_to`.
+fn request_commit(inner: &Rc<Inner>, up_to: Offset) {
+    let mut state = inner.state.borrow_mut();
+    if state.active.reused.is_none() {
+        drop(state);
+        request(inner, up_to);
+    } else if state.flush.want_no_gap() {
+        reactor::spawn(flush_loop(inner.clone())).detach();
     }
 }
 
@@ -328,52 +326,64 @@ const AIDED_BY_CHECKPOINT_BYTES: u64 = 4 << 20;
 /// Syncs until everything requested is on the disk. It is a task of its own, so that a dropped waiter does not cancel
 /// the sync for the others.
 async fn flush_loop(inner: Rc<Inner>) {
-    let port = inner.state.borrow().journal.clone();
-    let syncs = port.as_ref().map(|port| port.journal.segment_syncs());
     loop {
-        if let Some(syncs) = syncs {
-            syncs.gather(&inner).await;
-        }
-        let flush = {
-            let mut state = inner.state.borrow_mut();
-            let log_bytes = state.size_bytes();
-            let State { flush, epochs, .. } = &mut *state;
-            flush.call_epochs_due(epochs, log_bytes);
-            let flush = state.begin_flush(WritePath::Direct);
-            flush.map(|flush| Flush {
-                aids: state.recovery_aids(AIDED_BY_SYNC_BYTES),
-                ..flush
-            })
-        };
-        match flush {
-            Ok(flush) => {
-                let cache = inner.state.borrow().record_cache().cloned();
-                let running = syncs.filter(|_| flush.write.is_some()).map(SegmentSyncs::begin);
-                let (flush, result) = flush.run(cache.as_ref()).await;
-                if let Some(running) = running {
-                    running.end();
-                }
-                let is_put_off = inner.is_put_off(flush, result);
-                inner.report_cached();
-                if is_put_off {
-                    inner.synced.notify_waiters(); // the direct write has ended
-                    reactor::sleep(ROOM_RETRY).await;
-                    continue;
-                }
-            }
-            Err(NotBegun::Offline) => {}
-            Err(NotBegun::NoRoom) => {
-                inner.sync_files_alone().await;
-                inner.synced.notify_waiters();
-                reactor::sleep(ROOM_RETRY).await;
-                continue;
-            }
-        }
-        if inner.state.borrow_mut().end_flush() {
+        let has_receipt = inner.write_with_receipt().await;
+        if has_receipt {
             inner.synced.notify_waiters();
+        }
+        let needs_sync = !has_receipt || inner.state.borrow().must_end_reuse();
+        // Boxed, so that the task of a write with a receipt stays small.
+        if needs_sync && !Box::pin(sync_once(&inner)).await {
+            inner.synced.notify_waiters(); // the file is free again
+            reactor::sleep(ROOM_RETRY).await;
+            continue;
+        }
+        let is_done = inner.state.borrow_mut().end_flush();
+        inner.synced.notify_waiters();
+        if is_done {
             return;
         }
-        inner.synced.notify_waiters();
+    }
+}
+
+/// Runs a whole sync. Returns `false` if a resource was short, and it must run again.
+async fn sync_once(inner: &Rc<Inner>) -> bool {
+    let port = inner.state.borrow().journal.clone();
+    let syncs = port.as_ref().map(|port| port.journal.segment_syncs());
+    if let Some(syncs) = syncs {
+        syncs.gather(inner).await;
+    }
+    if !inner.switch_files().await {
+        return false;
+    }
+    let flush = {
+        let mut state = inner.state.borrow_mut();
+        let log_bytes = state.size_bytes();
+        let State { flush, epochs, .. } = &mut *state;
+        flush.call_epochs_due(epochs, log_bytes);
+        let flush = state.begin_flush(WritePath::Direct);
+        flush.map(|flush| Flush {
+            aids: state.recovery_aids(AIDED_BY_SYNC_BYTES),
+            ..flush
+        })
+    };
+    match flush {
+        Ok(flush) => {
+            let cache = inner.state.borrow().record_cache().cloned();
+            let running = syncs.filter(|_| flush.write.is_some()).map(SegmentSyncs::begin);
+            let (flush, result) = flush.run(cache.as_ref()).await;
+            if let Some(running) = running {
+                running.end();
+            }
+            let is_put_off = inner.is_put_off(flush, result);
+            inner.report_cached();
+            !is_put_off
+        }
+        Err(NotBegun::Offline) => true,
+        Err(NotBegun::NoRoom) => {
+            inner.sync_files_alone().await;
+            false
+        }
     }
 }
 
@@ -381,11 +391,22 @@ impl State {
     /// Ends a sync. Returns true if no other sync is wanted.
     fn end_flush(&mut self) -> bool {
         let is_online = self.check_online().is_ok();
+        if self.is_switch_due() {
+            self.flush.want_again();
+        }
         self.flush.end(is_online && !self.is_doomed)
     }
 }
 
 impl Inner {
+    /// Starts a sync if the reuse of the active segment must begin or end.
+    pub(super) fn switch_if_due(self: &Rc<Self>) {
+        let mut state = self.state.borrow_mut();
+        if state.is_switch_due() && state.flush.want_again() {
+            reactor::spawn(flush_loop(self.clone())).detach();
+        }
+    }
+
     /// For a disk that is too full for the segment. Retention makes room, but only after the directory and the files of
     /// the last roll are synced.
     async fn sync_files_alone(&self) {
@@ -420,6 +441,9 @@ impl Inner {
         if let (Ok(()), Some(aids)) = (&result, &flush.aids) {
             state.note_recovery_aids(aids);
         }
+        if let (Ok(()), Some(noted)) = (&result, &flush.length) {
+            state.length_noted(noted.length);
+        }
         state.finish_flush(flush.target, result);
         state.note_synced_segments(&flush);
         false
@@ -428,13 +452,32 @@ impl Inner {
 
 /// The journal's checkpoint syncs many logs at once.
 impl Inner {
-    /// Begins this log's part of a checkpoint. `None` if its own sync is running, there is no room, or the log is
-    /// offline.
+    /// Whether the log syncs itself for a checkpoint. As one of many, it would write through the page cache, and take no
+    /// large batch until all are synced.
+    pub(crate) fn syncs_alone(&self) -> bool {
+        let state = self.state.borrow();
+        state.active.reused.is_some() || state.awaits_spare()
+    }
+
+    /// Starts a sync of the log's own. The future resolves when that has ended.
+    pub(crate) fn sync_alone(self: &Rc<Self>) -> impl Future<Output = ()> + use<> {
+        let log = Log { inner: self.clone() };
+        let end_offset = log.end_offset();
+        request(self, end_offset);
+        async move {
+            let has_ended =
+                |state: &State| state.flush.recovery_point() >= end_offset || !state.flush.is_running();
+            log.wait_until(has_ended).await;
+        }
+    }
+
+    /// Begins this log's part of a checkpoint. `None` if it syncs alone, its own sync is running, there is no room, or the
+    /// log is offline.
     pub(crate) fn begin_checkpoint(&self) -> Option<Flush> {
-        let mut state = self.state.borrow_mut();
-        if state.flush.is_running() {
+        if self.syncs_alone() || self.state.borrow().flush.is_running() {
             return None;
         }
+        let mut state = self.state.borrow_mut();
         let log_bytes = state.size_bytes();
         let State { flush, epochs, .. } = &mut *state;
         flush.let_epochs_wait(epochs, log_bytes);

@@ -11,6 +11,7 @@ use reactor::{File, OpenMode};
 use super::fault::{copy_of, is_disk_failure, is_shortage};
 use super::flush_state::ClosedSync;
 use super::record_cache::RecordCache;
+use super::reuse::LengthToNote;
 use super::segment_write::SegmentWrite;
 use crate::planted::{self, Bug};
 use crate::thresholds::{self, Guarded};
@@ -22,6 +23,8 @@ pub(crate) struct Flush {
     pub(crate) active: File,
     /// A direct write of the batches that the active segment's file lacks. `None`: the file has them.
     pub(crate) write: Option<SegmentWrite>,
+    /// Only if the active segment is reused. Such a log is never one of many in a sync.
+    pub(crate) length: Option<LengthToNote>,
     pub(crate) closed: Vec<ClosedSync>,
     pub(crate) derived: Vec<PathBuf>,
     pub(crate) directory: Option<PathBuf>,
@@ -139,7 +142,14 @@ impl Flush {
                 .await
                 .map_err(failed("write segment"))?;
         }
-        self.active.sync_data().await.map_err(failed("sync"))
+        self.active.sync_data().await.map_err(failed("sync"))?;
+        match &self.length {
+            Some(LengthToNote { file, length }) if !planted::is(Bug::LengthNotNoted) => {
+                length.write(file).map_err(failed("write length"))?;
+                file.sync_data().await.map_err(failed("sync length"))
+            }
+            _ => Ok(()),
+        }
     }
 
     fn derived(&self) -> Vec<&PathBuf> {

@@ -22,7 +22,11 @@ pub(crate) struct FlushState {
     recovery_point: Offset,
     /// End of the last append that bypassed the journal.
     unjournaled_end: Offset,
-    /// Sequence of the journal's write that holds the last journaled append.
+    /// The journal has receipts for the appends below this offset, the last one in its write of this sequence.
+    receipted: (Offset, u64),
+    /// A commit waits for a receipt, or a sync, of the appends that bypassed the journal.
+    is_gap_awaited: bool,
+    /// Sequence of the journal's write that holds the last entry.
     sequence: u64,
     /// Sequence of the write that holds the oldest append which no completed sync of the segments covers.
     oldest_sequence: Option<u64>,
@@ -96,9 +100,10 @@ impl FlushState {
         self.oldest_sequence
     }
 
-    /// Some bytes below the end are neither in a journal nor synced.
+    /// Some bytes below the end are neither in a journal, nor synced, nor covered by a receipt.
     pub(crate) fn has_gap(&self) -> bool {
-        self.unjournaled_end > self.recovery_point && !planted::is(Bug::JournalGapIgnored)
+        self.unjournaled_end > self.recovery_point.max(self.receipted.0)
+            && !planted::is(Bug::JournalGapIgnored)
     }
 
     /// Records an append that only the segment has.
@@ -115,6 +120,12 @@ impl FlushState {
             self.oldest_since_sync.get_or_insert(sequence);
         }
         !std::mem::replace(&mut self.is_known_dirty, true)
+    }
+
+    /// The same for a receipt that covers all appends below `end_offset`.
+    pub(crate) fn note_receipt(&mut self, sequence: u64, end_offset: Offset) -> bool {
+        self.receipted = (end_offset, sequence);
+        self.note_journaled(sequence)
     }
 
     pub(crate) fn note_clean(&mut self) {
@@ -234,6 +245,23 @@ impl FlushState {
         !std::mem::replace(&mut self.is_running, true)
     }
 
+    /// Makes sure that a receipt or a sync closes the gap. Returns whether the caller must start the task for that.
+    pub(crate) fn want_no_gap(&mut self) -> bool {
+        self.is_gap_awaited = true;
+        !std::mem::replace(&mut self.is_running, true)
+    }
+
+    /// Asks for a sync that begins after this call. Returns whether the caller must start it.
+    pub(crate) fn want_again(&mut self) -> bool {
+        self.is_asked_again = true;
+        !std::mem::replace(&mut self.is_running, true)
+    }
+
+    /// Whether somebody waits for more than a receipt.
+    pub(crate) fn wants_sync(&self) -> bool {
+        self.recovery_point < self.wanted || self.is_asked_again
+    }
+
     /// Begins a sync. Returns everything that it must write.
     pub(crate) fn begin(&mut self) -> Taken {
         self.is_running = true;
@@ -284,7 +312,8 @@ impl FlushState {
 
     /// Ends a sync. Returns true if no other sync is wanted.
     pub(crate) fn end(&mut self, is_online: bool) -> bool {
-        let has_all = self.recovery_point >= self.wanted && !self.is_asked_again;
+        self.is_gap_awaited &= self.has_gap();
+        let has_all = !self.wants_sync() && !self.is_gap_awaited;
         let is_done = !is_online || has_all;
         self.is_running = !is_done;
         is_done
@@ -308,9 +337,13 @@ impl FlushState {
         }
     }
 
-    /// Sequence of the journal's write that holds the last journaled append. `None` after a gap, which makes that write
-    /// worthless.
-    pub(crate) fn journaled_by(&self) -> Option<u64> {
+    /// Sequence of a write of the journal after which the appends below `up_to` are durable. `None` after a gap, which
+    /// makes later entries worthless.
+    pub(crate) fn journaled_by(&self, up_to: Offset) -> Option<u64> {
+        let (receipted_end, sequence) = self.receipted;
+        if up_to <= receipted_end {
+            return Some(sequence);
+        }
         (!self.has_gap()).then_some(self.sequence)
     }
 

@@ -16,6 +16,7 @@ use super::file_name::{FileKind, FileName, Suffix};
 use super::read::{Prefer, ReadError, ReadSlice, Span};
 use super::read_from::ReadFrom;
 use super::retention::Retained;
+use super::reuse::spares;
 use super::state::State;
 use super::time_lookup::TimestampOffset;
 use super::trash;
@@ -107,14 +108,16 @@ impl Log {
         info: &BatchInfo,
         context: &AppendContext,
     ) -> Result<Appended, AppendError> {
-        let (appended, is_flush_due, is_cached) = {
+        let appended = self.inner.state.borrow_mut().append(batch, info, context);
+        self.inner.switch_if_due();
+        let appended = appended?;
+        let (is_flush_due, is_cached) = {
             let mut state = self.inner.state.borrow_mut();
-            let appended = state.append(batch, info, context)?;
-            self.tell_journal(&mut state);
+            self.inner.tell_journal(&mut state);
             let unsynced = state.end_offset.0 - state.flush.recovery_point().0;
             let is_flush_due = std::mem::take(&mut state.is_flush_due);
             let is_flush_due = is_flush_due || unsynced >= state.config.flush_messages;
-            (appended, is_flush_due, state.newly_cached.bytes > 0)
+            (is_flush_due, state.newly_cached.bytes > 0)
         };
         if is_cached {
             self.inner.report_cached();
@@ -152,17 +155,6 @@ impl Log {
             .journal
             .as_ref()
             .is_some_and(|port| port.journal.is_over_budget())
-    }
-
-    /// Registers the log with the journal if it has new data to sync or to write.
-    fn tell_journal(&self, state: &mut State) {
-        let Some(port) = &state.journal else { return };
-        if std::mem::take(&mut state.is_newly_dirty) {
-            port.journal.note_dirty(Rc::downgrade(&self.inner));
-        }
-        if std::mem::take(&mut state.is_newly_unsettled) {
-            port.journal.note_unsettled(Rc::downgrade(&self.inner));
-        }
     }
 
     /// Reads whole batches of one segment and of memory, from the one that holds `from` on. Returns at most `max_bytes`, and only
@@ -322,8 +314,14 @@ impl Log {
                 found: offset,
             });
         }
+        if offset > state.log_start {
+            state.give_up_reuse(); // whoever deletes records wants them off the disk
+        }
         state.advance_log_start(offset);
-        Ok(state.log_start)
+        let log_start = state.log_start;
+        drop(state);
+        self.inner.switch_if_due();
+        Ok(log_start)
     }
 
     /// Removes segments that lie before log start, exceed the size limit or are too old. If `is_pending`, call again
@@ -339,7 +337,16 @@ impl Log {
             let mut paths = Vec::new();
             for segment in &removed {
                 match trash::discard(&state.dir, segment) {
-                    Ok(discarded) => paths.extend(discarded),
+                    Ok(mut discarded) => {
+                        // Only retention feeds the reuse: records before the log start were deleted on request.
+                        if segment.base_offset >= log_start && state.wants_reuse() {
+                            let log = trash::deleted_path(&state.dir, segment, FileKind::Log);
+                            for log in discarded.extract_if(.., |path| *path == log) {
+                                spares::offer_later(&self.inner, log, state.config.file_delete_delay_ms);
+                            }
+                        }
+                        paths.extend(discarded);
+                    }
                     Err(error) if is_disk_failure(&error) => {
                         return Err(state.fail("rename deleted segment", error).into());
                     }
@@ -391,7 +398,7 @@ impl Log {
                 let mut state = self.inner.state.borrow_mut();
                 state.check_online()?;
                 let base_offset = state.active.segment.base_offset;
-                if base_offset != active {
+                if base_offset != active || base_offset == state.end_offset && state.active.reused.is_some() {
                     return Ok(base_offset);
                 }
                 if !state.is_active_file_taken() {
@@ -404,15 +411,18 @@ impl Log {
                 // The next write may begin before this task gets its turn.
                 state.active.is_roll_due = true;
             }
+            self.inner.switch_if_due();
             synced.await;
         }
     }
 
-    /// Does the work that is due by time: rolls the segment, syncs by `flush.ms`, closes idle files.
+    /// Does the work that is due by time: rolls the segment, syncs by `flush.ms`, closes idle files, frees spares.
     pub fn maintain(&self, now: Timestamp) -> Result<(), DiskFault> {
         self.roll_if_due(now)?;
         self.flush_if_due(now);
         self.inner.state.borrow_mut().close_idle_files(reactor::now());
+        self.inner.state.borrow_mut().review_reuse(reactor::now());
+        self.inner.switch_if_due();
         Ok(())
     }
 
@@ -506,6 +516,19 @@ impl Log {
     /// Why the log is offline, if it is.
     pub fn fault(&self) -> Option<DiskFault> {
         self.inner.state.borrow().fault.clone()
+    }
+}
+
+impl Inner {
+    /// Registers the log with the journal if it has new data to sync or to write.
+    pub(super) fn tell_journal(self: &Rc<Self>, state: &mut State) {
+        let Some(port) = &state.journal else { return };
+        if std::mem::take(&mut state.is_newly_dirty) {
+            port.journal.note_dirty(Rc::downgrade(self));
+        }
+        if std::mem::take(&mut state.is_newly_unsettled) {
+            port.journal.note_unsettled(Rc::downgrade(self));
+        }
     }
 }
 

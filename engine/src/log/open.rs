@@ -109,6 +109,8 @@ impl Identity {
             handed_to_disk: loaded.active.size_bytes,
             is_roll_due: false,
             read_behind_tail: None,
+            reused: None,
+            large_bytes: 0,
         };
         let mut flush = FlushState::new(loaded.end_offset);
         if loaded.has_epoch_file {
@@ -148,6 +150,7 @@ impl Identity {
             transactions: loaded.transactions,
             quarantines: loaded.quarantines,
             next_segment_id,
+            spares: Default::default(),
         };
         state.assert_invariants();
         state

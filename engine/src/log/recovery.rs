@@ -41,6 +41,8 @@
 //!   start. Records below it were deleted on purpose. The files stay, because the checkpoint that has the log start has
 //!   no checksum.
 //! - There is no segment: begin an empty one at the log start. An acknowledged record implies a synced directory entry.
+//! - The last segment is reused: first cut it to its own bytes, see [`super::reuse`]. Each acknowledged batch is below
+//!   its length, has a receipt, or is in the journal.
 //! - There are `.deleted`, `.cleaned`, `.swap` or `.tmp` files: see [`super::leftovers`].
 //!
 //! Recovery may be interrupted at any point: the next run has the same result. It removes segments from the end of the
@@ -74,6 +76,7 @@ use super::leftovers::{self, Leftovers};
 use super::partition_metadata::{self, PartitionMetadataError};
 use super::producer_recovery;
 use super::producer_state::ProducerStates;
+use super::reuse::{self, receipt::Receipt};
 use super::scrub::{self, Quarantine};
 use super::segment::{remove_indexes, scan_index, write_whole};
 use super::segment_index::SegmentIndex;
@@ -230,8 +233,10 @@ pub(crate) fn find_end(
     partition: &Arc<str>,
     start: OpenState,
     rules: RecoveryRules,
+    receipts: &[Receipt],
 ) -> Result<FoundEnd, OpenError> {
     let mut recovery = Recovery::new(dir, partition, start, rules, Purpose::Replay);
+    recovery.end_reuse(receipts)?;
     recovery.report.leftovers = leftovers::finish(dir).map_err(|error| recovery.scan_error(error))?;
     recovery.list_segments()?;
     recovery.read_epochs()?;
@@ -302,6 +307,7 @@ impl Recovery {
         self.create_dir()?;
         let topic_id = self.read_topic_id()?;
         self.bring_back(topic_id)?;
+        self.end_reuse(&[])?;
         self.report.leftovers = leftovers::finish(&self.dir).map_err(|error| self.scan_error(error))?;
         self.list_segments()?;
         self.read_epochs()?;
@@ -429,6 +435,10 @@ impl Recovery {
             self.start.recovery_point = end;
         }
         Ok(())
+    }
+
+    fn end_reuse(&self, receipts: &[Receipt]) -> Result<(), OpenError> {
+        reuse::length::recover(&self.dir, receipts).map_err(|source| self.io("cut reused segment", source))
     }
 
     fn list_segments(&mut self) -> Result<(), OpenError> {

@@ -39,7 +39,8 @@ impl State {
             || relative(segment.base_offset, last_offset).is_none();
         let is_old = segment.size_bytes > 0 && self.waited_ms(max_timestamp, now) > self.roll_after_ms();
         let end_bytes = segment.size_bytes + batch_bytes;
-        if self.active.tail.is_being_written() && (is_full || is_old || end_bytes > ROLL_BEFORE_BYTES) {
+        let must_wait = self.active.tail.is_being_written() || self.active.reused.is_some();
+        if must_wait && (is_full || is_old || end_bytes > ROLL_BEFORE_BYTES) {
             self.put_off_roll(last_offset, batch_bytes)
         } else if is_full || is_old {
             // The new segment begins at the end of the log, even if the batch has a later offset (replicated from a
@@ -53,7 +54,7 @@ impl State {
         }
     }
 
-    /// Lets the segment take more batches until its direct write has ended. It exceeds `segment.bytes` by what arrives in a
+    /// Lets the segment take more batches until its direct write or its reuse has ended. It exceeds `segment.bytes` by what arrives in a
     /// few milliseconds.
     fn put_off_roll(&mut self, last_offset: Offset, batch_bytes: u64) -> io::Result<()> {
         self.active.is_roll_due = true;
@@ -72,7 +73,7 @@ impl State {
     /// Closes the active segment if a direct write has delayed that. If it cannot be closed now, the next append tries
     /// again.
     pub(crate) fn roll_if_put_off(&mut self) -> io::Result<()> {
-        if !std::mem::take(&mut self.active.is_roll_due) {
+        if self.active.reused.is_some() || !std::mem::take(&mut self.active.is_roll_due) {
             return Ok(());
         }
         match self.roll_at(self.end_offset, State::now()) {
@@ -91,12 +92,12 @@ impl State {
         self.roll_unless_written(now)
     }
 
-    /// Whether a direct write or a truncation has the active segment's file to itself.
+    /// Whether a direct write or a truncation has the active segment's file to itself, or the file still has old bytes.
     pub(crate) fn is_active_file_taken(&self) -> bool {
-        self.active.tail.is_being_written() || self.flush.is_truncating()
+        self.active.tail.is_being_written() || self.flush.is_truncating() || self.active.reused.is_some()
     }
 
-    /// Closes the active segment. During a direct write, it closes after the write. Returns whether it is closed now.
+    /// Closes the active segment. If its file is taken, the next sync closes it. Returns whether it is closed now.
     pub(crate) fn roll_unless_written(&mut self, now: Timestamp) -> io::Result<bool> {
         if self.is_active_file_taken() {
             self.active.is_roll_due = true;
@@ -135,6 +136,7 @@ impl State {
             let _ = reactor::disk::remove_file(&segment.path(&self.dir, FileKind::Log));
             return Err(error);
         }
+        self.judge_reuse(now);
         let tail = self.active.tail.next_segment();
         let active = ActiveSegment {
             segment,
@@ -149,6 +151,8 @@ impl State {
             is_roll_due: false,
             // Readers of the old segment will continue in this one.
             read_behind_tail: self.active.read_behind_tail,
+            reused: None,
+            large_bytes: 0,
         };
         let closed = std::mem::replace(&mut self.active, active);
         // If the journal has this log in its queue, it will find the new tail instead of the old one.

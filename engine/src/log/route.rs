@@ -1,7 +1,7 @@
-//! Decides how a batch becomes durable: through the journal, or by a sync of its segment.
+//! Decides how a batch becomes durable: through the journal, by a sync of its segment, or by a receipt.
 //!
 //! One write of the journal serves all logs, but the disk gets its bytes a second time for the segments. A sync of a segment
-//! costs more requests to the disk, so it must cover enough bytes.
+//! costs more requests to the disk, so it must cover enough bytes. A reused segment needs no sync ([`super::reuse`]).
 
 use super::config::Durability;
 use super::state::State;
@@ -16,6 +16,7 @@ impl State {
         let port = self.journal.as_ref()?;
         let journal = &port.journal;
         if self.config.durability != Durability::Journal
+            || self.gets_receipt(batch.len())
             || journal.is_worth_own_syncs(self.active.tail.backlog_bytes())
             || !journal.takes(batch.len(), self.journals_only_small_batches(journal))
         {
@@ -31,6 +32,9 @@ impl State {
     }
 
     fn journals_only_small_batches(&self, journal: &Journal) -> bool {
+        if self.must_end_reuse() {
+            return false; // the segment takes nothing until its file is cut, and the next one begun
+        }
         // The segment of a busy log is written directly in any case. If its larger batches bypass the journal, the disk
         // gets them only once.
         let tail = &self.active.tail;

@@ -21,10 +21,12 @@
 //! write arrives and replaces it by zeros.
 
 use std::collections::VecDeque;
+use std::hash::Hasher;
 use std::io;
 
 use bytes::Bytes;
 use reactor::{AlignedBuf, BLOCK_BYTES, DirectFile, File};
+use twox_hash::XxHash3_64;
 
 use super::record_cache::RecordCache;
 use super::tail_cache::Unwritten;
@@ -37,7 +39,6 @@ const PIECE_BYTES_SIMULATED: u64 = BLOCK_BYTES as u64;
 /// A batch of up to this many pieces is written with one request. Kafka's default limit for a batch is just above 1 MiB.
 const UNSPLIT_PIECES_MAX: usize = 2;
 
-#[derive(Debug)]
 pub(crate) struct SegmentWrite {
     file: DirectFile,
     /// End of the batches in the file.
@@ -48,6 +49,10 @@ pub(crate) struct SegmentWrite {
     /// End of the batches after the write.
     end: u64,
     cached: Vec<CachedPiece>,
+    /// Of the batches, if a receipt needs it.
+    hasher: Option<Box<XxHash3_64>>,
+    keeps_length: bool,
+    syncs_pieces: bool,
     is_done: bool,
 }
 
@@ -84,8 +89,34 @@ impl SegmentWrite {
             batches: unwritten.batches,
             end: unwritten.position + bytes,
             cached: Vec::new(),
+            hasher: None,
+            keeps_length: false,
+            syncs_pieces: false,
             is_done: false,
         }
+    }
+
+    /// For a reused segment, whose file is longer than its batches.
+    pub(crate) fn keep_length(&mut self) {
+        self.keeps_length = true;
+    }
+
+    /// Makes the write durable by itself. Only for blocks that were written before, see [`SegmentWrite::run`].
+    pub(crate) fn sync_each_piece(&mut self) {
+        self.syncs_pieces = true;
+    }
+
+    pub(crate) fn hash_with(&mut self, seed: u64) {
+        self.hasher = Some(Box::new(XxHash3_64::with_seed(seed)));
+    }
+
+    pub(crate) fn hash(&self) -> Option<u64> {
+        self.hasher.as_ref().map(|hasher| hasher.finish())
+    }
+
+    /// End of the batches after the write.
+    pub(crate) fn end(&self) -> u64 {
+        self.end
     }
 
     /// Maximum length of the file from the start of the write on.
@@ -110,11 +141,12 @@ impl SegmentWrite {
     /// Resolves when no request to the disk is in flight. Does not sync the file. `segment` is the same file.
     /// `cache` will keep the batches.
     ///
-    /// `RWF_DSYNC` would spare the later sync, but these writes extend the file. Before Linux 6.7, ext4 then syncs the
+    /// `RWF_DSYNC` would spare the later sync, but most writes extend the file. Before Linux 6.7, ext4 then syncs the
     /// old length, and a power cut takes the batches.
     pub(crate) async fn run(&mut self, segment: &File, mut cache: Option<&RecordCache>) -> io::Result<()> {
         let mut last_block = self.read_last_block(segment).await?;
-        if (self.next_piece_bytes() as u64) < self.end - self.position && reactor::has_free_helper() {
+        let has_pieces = (self.next_piece_bytes() as u64) < self.end - self.position;
+        if has_pieces && !self.keeps_length && reactor::has_free_helper() {
             // File systems run writes that extend a file one after the other. Within its length, they are 11 % faster.
             let (segment, file_bytes) = (segment.clone(), self.file_bytes());
             reactor::background(move || segment.set_len(file_bytes)).await?;
@@ -135,22 +167,34 @@ impl SegmentWrite {
             let mut buf = cached.unwrap_or_else(|| AlignedBuf::with_capacity(new.end));
             buf.extend_from_slice(&last_block);
             self.fill(&mut buf, new.end);
+            if let Some(hasher) = &mut self.hasher {
+                hasher.write(&buf[new.clone()]);
+            }
             last_block = Bytes::copy_from_slice(&buf[new.end - new.end % BLOCK_BYTES..]);
             let end = position + new.len() as u64;
             // The next piece writes the block that both share. Zeros from this one could reach the disk after it.
             if end == self.end || planted::is(Bug::SharedBlockWrittenTwice) {
                 buf.pad_to_block();
             }
-            let file = self.file.clone();
-            writes.push(reactor::spawn(async move {
-                let (buf, result) = file.write_whole_blocks(buf, position - new.start as u64).await;
+            let (file, is_synced) = (self.file.clone(), self.syncs_pieces);
+            let write = async move {
+                let start = position - new.start as u64;
+                let (buf, result) = match is_synced {
+                    true => file.write_whole_blocks_synced(buf, start).await,
+                    false => file.write_whole_blocks(buf, start).await,
+                };
                 let new = match planted::is(Bug::RepeatedBlockServed) {
                     true => 0..new.len(),
                     false => new,
                 };
                 let cached = is_cached.then(|| buf.into_bytes().slice(new));
                 result.map(|()| cached.map(|bytes| CachedPiece { position, bytes }))
-            }));
+            };
+            if has_pieces {
+                writes.push(reactor::spawn(write));
+            } else {
+                self.cached.extend(write.await?);
+            }
             position = end;
         }
         self.last_block = Some(last_block);

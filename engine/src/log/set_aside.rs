@@ -17,6 +17,7 @@ use reactor::disk::FileSystem;
 use super::fault::{FaultScope, is_disk_failure};
 use super::flush_state::Taken;
 use super::handle::{Inner, Log};
+use super::reuse::LengthToNote;
 use super::state::State;
 use crate::journal::aside::AsideWriter;
 use crate::journal::format::{EntryHeader, EntryKind};
@@ -37,6 +38,7 @@ impl Log {
 pub(crate) struct Rescue {
     taken: Taken,
     active: Option<File>,
+    length: Option<LengthToNote>,
     log_dir: PathBuf,
     /// Batches that the segment lacks and cannot take.
     left: Vec<(EntryHeader, Bytes)>,
@@ -48,6 +50,14 @@ impl Rescue {
     fn sync(&self) -> io::Result<()> {
         let closed = self.taken.closed.iter().map(|closed| &closed.log);
         closed.chain(&self.active).try_for_each(File::sync_data_blocking)
+    }
+
+    /// The journal will forget the receipts of a reused segment.
+    fn note_length(&self) -> io::Result<()> {
+        let Some(LengthToNote { file, length }) = &self.length else {
+            return Ok(());
+        };
+        length.write(file).and_then(|()| file.sync_data_blocking())
     }
 
     fn put_aside(&self) -> io::Result<()> {
@@ -69,7 +79,7 @@ pub(crate) fn rescue_all(rescues: &mut [Rescue], file_system: &FileSystem) -> io
     // This includes directory entries, and files that an earlier, failed sync of these logs had taken.
     file_system.sync_all_blocking()?;
     for rescue in rescues {
-        match rescue.put_aside() {
+        match rescue.note_length().and_then(|()| rescue.put_aside()) {
             Err(error) if is_disk_failure(&error) => return Err(error),
             result => rescue.failure = result.err(),
         }
@@ -126,6 +136,7 @@ impl Inner {
             taken: state.flush.begin(),
             // The descriptor of the writes since the last sync. It stays open as long as there is unsynced data.
             active: state.active.segment.opened(),
+            length: state.length_to_note(state.active.tail.written()),
             log_dir: state.dir.parent().unwrap_or(Path::new(".")).to_owned(),
             left: state.unwritten_entries(),
             failure: None,

@@ -61,8 +61,8 @@ impl State {
     }
 
     /// Whether syncs write the tail with O_DIRECT if it has enough bytes.
-    fn is_written_directly(&self) -> bool {
-        // Late readers are faster if the page cache has the next records.
+    pub(super) fn is_written_directly(&self) -> bool {
+        // Without the record cache, late readers are faster if the page cache has the next records.
         let remembered_ms = thresholds::pick(READERS_REMEMBERED_MS, READERS_REMEMBERED_MS_SIMULATED);
         let has_late_readers = self.active.read_behind_tail.is_some_and(|read| {
             reactor::now().saturating_since(read).as_millis() < u128::from(remembered_ms)
@@ -73,11 +73,11 @@ impl State {
     /// Prepares a direct write of everything that the active segment's file lacks. `None`: use the page cache.
     pub(super) fn begin_direct_write(&mut self) -> Option<SegmentWrite> {
         let unwritten = self.active.tail.unwritten_bytes();
-        let is_worth = self
-            .journal
-            .as_ref()?
-            .journal
-            .writes_directly(unwritten, self.active.tail.backlog_bytes());
+        let journal = &self.journal.as_ref()?.journal;
+        let is_worth = match self.active.reused {
+            Some(_) => unwritten > 0,
+            None => journal.writes_directly(unwritten, self.active.tail.backlog_bytes()),
+        };
         if !is_worth || !self.is_written_directly() {
             return None;
         }
@@ -87,7 +87,10 @@ impl State {
             thresholds::reached(Guarded::LateReaderForgotten);
         }
         self.allocate_ahead(&file, self.active.tail.written() + unwritten);
-        let write = SegmentWrite::new(direct, self.active.tail.begin_direct_write());
+        let mut write = SegmentWrite::new(direct, self.active.tail.begin_direct_write());
+        if self.active.reused.is_some() {
+            write.keep_length();
+        }
         self.active.allocated_bytes = self.active.allocated_bytes.max(write.file_bytes());
         self.active.segment.set_final_bytes(self.active.tail.written());
         Some(write)
@@ -126,14 +129,16 @@ impl State {
             let mut slices: Vec<io::IoSlice<'_>> = tail.unwritten(SLICES_MAX).map(io::IoSlice::new).collect();
             let bytes: u64 = slices.iter().map(|slice| slice.len() as u64).sum();
             // The page cache lacks the last block of a direct write. The kernel would read it from the disk, and this
-            // thread would wait, unless the write covers the whole block.
+            // thread would wait, unless the write covers the whole block. In a reused segment, every block is on the disk.
             let last_block = tail.last_block();
             let position = tail.written() - last_block.len() as u64;
-            let padded_end = tail.written().next_multiple_of(BLOCK_BYTES as u64);
-            let padding = match last_block.is_empty() {
-                true => 0,
-                false => padded_end.saturating_sub(tail.written() + bytes) as usize,
+            let on_disk_to = match self.active.reused {
+                Some(_) => tail.written() + bytes,
+                None if last_block.is_empty() => 0,
+                None => tail.written(),
             };
+            let padded_end = on_disk_to.next_multiple_of(BLOCK_BYTES as u64);
+            let padding = padded_end.saturating_sub(tail.written() + bytes) as usize;
             slices.insert(0, io::IoSlice::new(last_block));
             slices.push(io::IoSlice::new(&ZEROS[..padding]));
             file.write_all_vectored_at(&mut slices, position)?;
@@ -154,7 +159,8 @@ impl State {
     /// Whether a busy log leaves its tail for the next direct write. A write through the page cache in between would
     /// make the direct write wait for the write-back of its first block.
     fn waits_for_direct_write(&self) -> bool {
-        self.active.tail.is_past_page_cache() && self.may_leave_tail_to_sync()
+        let is_direct = self.active.tail.is_past_page_cache() || self.active.reused.is_some();
+        (is_direct || self.awaits_spare()) && self.may_leave_tail_to_sync()
     }
 
     /// Starts the write-back of the file as soon as enough bytes are written. Otherwise, the checkpoint would queue
@@ -184,7 +190,9 @@ impl Inner {
             }
             let is_idle = state.active.tail.is_idle();
             if is_idle && state.active.tail.unwritten_bytes() == 0 {
-                state.active.tail.forget_last_write();
+                if state.active.reused.is_none() {
+                    state.active.tail.forget_last_write();
+                }
                 if state.active.tail.is_cached() {
                     state.keep_recent();
                 } else {

@@ -17,6 +17,8 @@ use super::flush_state::FlushState;
 use super::producer_state::ProducerStates;
 use super::read::ReadMemos;
 use super::record_cache::{CacheShare, Kept};
+use super::reuse::Reused;
+use super::reuse::spares::Spares;
 use super::scrub::Quarantine;
 use super::segment::Segment;
 use super::segment_index::SegmentIndex;
@@ -44,10 +46,14 @@ pub(crate) struct ActiveSegment {
     pub(crate) aided_bytes: u64,
     /// Bytes of the file whose write-back was started.
     pub(crate) handed_to_disk: u64,
-    /// The segment became due to close during a direct write.
+    /// The segment became due to close during a direct write, or while it is reused.
     pub(crate) is_roll_due: bool,
     /// When a reader last needed records from the file because the tail no longer had them.
     pub(crate) read_behind_tail: Option<Instant>,
+    /// `None`: the file has nothing but zeros behind its batches.
+    pub(crate) reused: Option<Box<Reused>>,
+    /// Bytes of the batches that bypassed the journal, or would in a reused segment.
+    pub(crate) large_bytes: u64,
 }
 
 /// The journal of the log's directory and shard, and the log's partition in it.
@@ -120,6 +126,7 @@ pub(crate) struct State {
     /// The bad ranges of closed segments.
     pub(crate) quarantines: BTreeMap<Offset, Quarantine>,
     pub(crate) next_segment_id: u64,
+    pub(crate) spares: Spares,
 }
 
 /// Closed segments whose files stay open. More readers at different old offsets reopen their file for each read (2.8

@@ -247,6 +247,11 @@ impl TailCache {
         }
     }
 
+    /// Keeps others from writing to the file, like a direct write of nothing.
+    pub(crate) fn hold_file(&mut self) {
+        self.in_flight_to = Some(self.written);
+    }
+
     /// Returns the number of bytes that the write has added to the file.
     pub(crate) fn end_direct_write(&mut self, written: Option<Written>) -> u64 {
         let is_own = self.in_flight_to.take().is_some();

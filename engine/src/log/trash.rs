@@ -15,7 +15,7 @@ pub(crate) fn discard(dir: &Path, segment: &Segment) -> io::Result<Vec<PathBuf>>
     let mut discarded = Vec::new();
     for kind in FileKind::OF_SEGMENT {
         let path = segment.path(dir, kind);
-        let gone = FileName::new(segment.base_offset, kind, Suffix::Deleted).in_dir(dir);
+        let gone = deleted_path(dir, segment, kind);
         match reactor::disk::rename(&path, &gone) {
             Ok(()) => discarded.push(gone),
             Err(error) if error.kind() == io::ErrorKind::NotFound => {}
@@ -26,22 +26,33 @@ pub(crate) fn discard(dir: &Path, segment: &Segment) -> io::Result<Vec<PathBuf>>
     Ok(discarded)
 }
 
+pub(crate) fn deleted_path(dir: &Path, segment: &Segment, kind: FileKind) -> PathBuf {
+    FileName::new(segment.base_offset, kind, Suffix::Deleted).in_dir(dir)
+}
+
 /// Unlinks files after a delay. If the process stops before, the next start unlinks them.
 pub(crate) fn unlink_later(paths: Vec<PathBuf>, delay_ms: i64) {
     if paths.is_empty() {
         return;
     }
-    let delay = Duration::from_millis(u64::try_from(delay_ms).unwrap_or(0));
     reactor::spawn(async move {
-        reactor::sleep(delay).await;
+        reactor::sleep(delay(delay_ms)).await;
         for path in paths {
-            match reactor::remove_gently(path.clone()).await {
-                Ok(()) => {}
-                // the partition was deleted meanwhile
-                Err(error) if error.kind() == io::ErrorKind::NotFound => {}
-                Err(error) => tracing::warn!(path = %path.display(), %error, "deleted segment file stays"),
-            }
+            unlink(path).await;
         }
     })
     .detach();
+}
+
+pub(crate) fn delay(delay_ms: i64) -> Duration {
+    Duration::from_millis(u64::try_from(delay_ms).unwrap_or(0))
+}
+
+pub(crate) async fn unlink(path: PathBuf) {
+    match reactor::remove_gently(path.clone()).await {
+        Ok(()) => {}
+        // the partition was deleted meanwhile
+        Err(error) if error.kind() == io::ErrorKind::NotFound => {}
+        Err(error) => tracing::warn!(path = %path.display(), %error, "deleted segment file stays"),
+    }
 }

@@ -7,6 +7,7 @@ mod interrupted;
 mod planted;
 mod recent_records;
 mod replay;
+mod reuse;
 mod set_aside;
 mod support;
 mod truncate;

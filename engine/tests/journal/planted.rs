@@ -2,7 +2,7 @@
 
 use engine::planted::{Bug, assert_found};
 
-use super::{interrupted, replay};
+use super::{interrupted, replay, reuse};
 
 #[test]
 fn each_planted_bug_fails_its_schedule() {
@@ -31,6 +31,17 @@ fn each_planted_bug_fails_its_schedule() {
             Bug::MarkerBeforeBatches => (
                 interrupted::compaction_keeps_a_marker_as_long_as_its_batches,
                 "a committed transaction has no end",
+            ),
+            Bug::FormerLifeKept
+            | Bug::ReceiptNotVerified
+            | Bug::ReuseBeginsBeforeSync
+            | Bug::ReuseEndsBeforeSync => (
+                reuse::a_start_finds_all_that_was_acknowledged_and_nothing_of_the_deleted_segment,
+                "bytes of a deleted segment are served",
+            ),
+            Bug::ReceiptBeforeSync | Bug::LengthNotNoted => (
+                reuse::a_start_finds_all_that_was_acknowledged_and_nothing_of_the_deleted_segment,
+                "acknowledged records are lost",
             ),
             _ => panic!("{bug:?} has no schedule"),
         };

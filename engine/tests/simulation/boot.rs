@@ -330,7 +330,8 @@ pub async fn live(world: Rc<World>, plan: BootPlan) {
     {
         return boot.check_fault(&error.to_string());
     }
-    boot.steps_left.set(plan.steps);
+    boot.steps_left
+        .set(plan.steps * if world.is_reusing { 3 } else { 1 });
     let boot = Rc::new(boot);
     workload::run(&boot).await;
     if plan.must_live {

@@ -5,10 +5,12 @@ use std::time::Duration;
 
 use engine::batch::TimestampType;
 use engine::journal::JournalConfig;
-use engine::log::{CleanupPolicy, Durability, LogConfig, RecordCache};
+use engine::log::{CleanupPolicy, Durability, LogConfig, RecordCache, ReuseSpace};
+use reactor::disk::DurableBy;
 use reactor::sim::{Chance, Faults, Halt, HaltAfter, Latency};
 
 use crate::boot::BootPlan;
+use crate::world::World;
 
 /// The mix of one seed.
 #[derive(Clone, Copy, Debug)]
@@ -145,5 +147,34 @@ pub fn config(chance: &mut Chance) -> LogConfig {
         producer_id_expiration_ms: i64::MAX,
         cleaner_dedupe_buffer_bytes: chance.pick(&[1 << 10, 1 << 16]),
         ..LogConfig::default()
+    }
+}
+
+/// Gives the world a journal, and a disk that writes in place.
+pub fn reuse_segments(world: &mut World, chance: &mut Chance) {
+    while world.journal.is_none() {
+        world.journal = journal(chance);
+    }
+    if let Some(journal) = &mut world.journal {
+        journal.receipt_bytes = chance.pick(&[1, 1, 200]);
+        journal.reuse = ReuseSpace::new(chance.pick(&[None, None, Some(30_000)]));
+    }
+    let durable_by = chance.pick(&[DurableBy::AnyFlush, DurableBy::AnyFlush, DurableBy::OwnSync]);
+    world.disk.write_in_place(durable_by);
+    world.is_reusing = true;
+}
+
+/// The same rules, for a log that deletes as much as it writes.
+pub fn reusing_log(config: LogConfig, chance: &mut Chance) -> LogConfig {
+    LogConfig {
+        segment_bytes: chance.pick(&[5_000, 9_000, 13_000]),
+        segment_ms: chance.pick(&[1_000, i64::MAX]),
+        segment_index_bytes: 10 << 20,
+        retention_bytes: chance.pick(&[1, 6_000]),
+        cleanup_policy: CleanupPolicy::DELETE,
+        durability: Durability::Journal,
+        flush_messages: i64::MAX,
+        file_delete_delay_ms: chance.pick(&[0, 0, 10]),
+        ..config
     }
 }

@@ -18,6 +18,8 @@ use crate::world::{Figures, World};
 /// One in this many seeds keeps the thresholds of the product. The others lower them, so that their small logs reach the
 /// paths of large ones.
 const PRODUCT_THRESHOLDS_EVERY: u64 = 9;
+/// In one of this many seeds, logs are busy enough to reuse their segments.
+const REUSE_EVERY: u64 = 7;
 
 /// Runs one seed, on a thread that has run no other.
 pub fn run_seed(seed: u64, trace: bool) -> Report<Figures> {
@@ -27,10 +29,23 @@ pub fn run_seed(seed: u64, trace: bool) -> Report<Figures> {
     }
     let mut chance = Chance::new(seed);
     let mix = Mix::of(&mut chance);
+    // With a chance of its own, so that the other seeds stay what they were when they found a fault.
+    let mut reuse = (seed % REUSE_EVERY == 1).then(|| Chance::new(!seed));
     let logs = (0..1 + chance.below(3) as i32)
-        .map(|number| LogModel::new(number, faults::config(&mut chance), chance.below(4) != 0))
+        .map(|number| {
+            let config = faults::config(&mut chance);
+            let config = match &mut reuse {
+                Some(reuse) => faults::reusing_log(config, reuse),
+                None => config,
+            };
+            LogModel::new(number, config, chance.below(4) != 0)
+        })
         .collect();
-    let world = Rc::new(World::new(seed, logs, faults::journal(&mut chance)));
+    let mut world = World::new(seed, logs, faults::journal(&mut chance));
+    if let Some(reuse) = &mut reuse {
+        faults::reuse_segments(&mut world, reuse);
+    }
+    let world = Rc::new(world);
     world.disk.note(&format!("{mix:?}"));
     world.disk.note(&format!("{:?}", world.journal));
     for log in &world.logs {
@@ -68,6 +83,8 @@ pub fn run_seed(seed: u64, trace: bool) -> Report<Figures> {
         figures.direct_writes_behind = thresholds::count(Guarded::DirectBehind);
         figures.readers_forgotten = thresholds::count(Guarded::LateReaderForgotten);
         figures.epochs_of_large_logs = thresholds::count(Guarded::EpochsOfLargeLog);
+        figures.segments_reused = thresholds::count(Guarded::SegmentReused);
+        figures.receipts = thresholds::count(Guarded::Receipt);
         figures.file_system_syncs = thresholds::count(Guarded::FileSystemSync);
     });
     let figures = *world.figures.borrow();
@@ -95,7 +112,10 @@ impl Lives {
         assert!(matches!(prepared, Ok(Outcome::Done(Ok(())))), "a data directory");
         for _ in 0..self.mix.boots {
             let plan = self.mix.boot(&mut self.chance);
-            let halt = self.mix.halt(&mut self.chance);
+            let mut halt = self.mix.halt(&mut self.chance);
+            if let Some(halt) = halt.as_mut().filter(|_| self.world.is_reusing) {
+                halt.operation += self.chance.below(900);
+            }
             self.world.may_be_full.set(self.mix.full_disk);
             let was_cut = self.life(plan, halt);
             if self.world.is_violated() {

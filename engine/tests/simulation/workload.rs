@@ -517,7 +517,11 @@ async fn upkeep_steps(boot: Rc<Boot>) {
 
 async fn upkeep(boot: &Boot, number: usize, log: &Log) {
     let world = &boot.world;
-    let failed = match world.chance(|chance| chance.below(11)) {
+    let step = match world.chance(|chance| chance.below(11)) {
+        0 | 5 | 6 | 7 | 8 if world.is_reusing && !world.one_in(6) => 3,
+        step => step,
+    };
+    let failed = match step {
         0 => {
             world.count(|figures| figures.rolls += 1);
             log.roll(now()).await.err().map(|fault| fault.to_string())

@@ -13,6 +13,8 @@ pub struct World {
     pub logs: Vec<RefCell<LogModel>>,
     /// How the shard's journal is built, if there is one.
     pub journal: Option<JournalConfig>,
+    /// Logs reuse their segments, so lives are longer, and what ends a reuse is rarer.
+    pub is_reusing: bool,
     chance: RefCell<Chance>,
     violation: RefCell<Option<Violation>>,
     /// Whether this run's disk may fail operations, or is full.
@@ -87,6 +89,8 @@ figures! {
     readers_forgotten,
     epochs_of_large_logs,
     file_system_syncs,
+    segments_reused,
+    receipts,
 }
 
 impl World {
@@ -95,6 +99,7 @@ impl World {
             disk: SimDisk::new(),
             logs: logs.into_iter().map(RefCell::new).collect(),
             journal,
+            is_reusing: false,
             chance: RefCell::new(Chance::new(seed ^ 0x5eed)),
             violation: RefCell::new(None),
             may_fail: Cell::new(false),

@@ -221,6 +221,15 @@ pub(super) const SECTION: Section = Section {
             .default("4")
             .between(1, 256)
             .doc("Maximum number of concurrent journal writes of one core."),
+        long("ringlog.log.reuse.bytes")
+            .default("-1")
+            .at_least(-1)
+            .bytes()
+            .doc(
+                "Space in each of log.dirs for segments that retention has deleted, and that busy partitions \
+                 write their next segments over. Never more than is free. -1: a tenth of the disk. 0: deleted \
+                 segments always leave the disk after file.delete.delay.ms.",
+            ),
         // Guess to be measured: a log that is opened again costs about a millisecond.
         long("ringlog.log.idle.ms")
             .default("300000")

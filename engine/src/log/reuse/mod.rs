@@ -1,0 +1,59 @@
+//! A busy log writes its next segment over one that retention has deleted.
+//!
+//! A write to blocks that were written before changes no metadata, so it needs no sync of its file. The disk gets each byte
+//! once, and one flush serves all logs. But the file then has old bytes behind its batches, and a producer can have put a
+//! valid batch anywhere among them. So a start believes only these bytes of a reused segment:
+//!
+//! - those below the [`length`] that the last sync of the log has noted in a file beside it;
+//! - those behind it for which the journal has a [`receipt`].
+//!
+//! ```text
+//! retention -> spare -> active segment, reused --(file cut to its batches)--> active segment -> closed segment
+//!              `spares`  `switch`, `write`        `switch`
+//! ```
+//!
+//! Invariants: only the active segment is reused, and it does not roll meanwhile. The file of the length is on the disk
+//! before the segment has an old byte, and is removed only when the disk has the segment without any. The recovery point is
+//! never above the length.
+
+pub mod length;
+pub(crate) mod receipt;
+mod space;
+pub(super) mod spares;
+mod switch;
+mod write;
+
+use reactor::disk::DurableBy;
+use reactor::{File, Instant};
+
+use length::Length;
+use space::Claim;
+pub use space::ReuseSpace;
+
+/// What the log knows of its active segment while that has the bytes of a former one.
+#[derive(Debug)]
+pub(crate) struct Reused {
+    /// Random. Tells this use of the file from all others, and is the seed of its hashes.
+    life: u64,
+    length_file: File,
+    /// Direct writes below this position change no metadata.
+    capacity: u64,
+    durable_by: DurableBy,
+    /// The length and the receipts cover all bytes below. `None` until the file has its name on the disk.
+    covered: Option<u64>,
+    /// Everything below is on stable storage.
+    durable_bytes: u64,
+    /// A receipt that will raise `durable_bytes`: the sequence of its journal write, and its end.
+    awaited: Option<(u64, u64)>,
+    /// The bytes that are not written over yet.
+    claim: Claim,
+    since: Instant,
+    is_given_up: bool,
+}
+
+/// The length that a sync notes once the segment has all bytes below it on stable storage.
+#[derive(Debug)]
+pub(crate) struct LengthToNote {
+    pub(crate) file: File,
+    pub(crate) length: Length,
+}
