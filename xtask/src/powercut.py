@@ -25,14 +25,19 @@ Place = tuple[str, int]  # topic, partition
 BOOTSTRAP, ACK_LOG = sys.argv[1:3]
 QUIET: dict[str, Any] = {"bootstrap.servers": BOOTSTRAP, "log_level": 0}
 # small segments, so that power cuts also hit segment rolls and their directory entries
-TOPICS = {"small": 6, "large": 3, "packed": 2}
-SEGMENT_BYTES = 4 << 20
+TOPICS = {"small": 6, "large": 3, "packed": 2, "reused": 2}
+KEPT = {"segment.bytes": str(4 << 20), "retention.ms": "-1"}
+# the topic that writes its segments over deleted ones
+REUSED = {"segment.bytes": str(1 << 20), "retention.bytes": str(3 << 20), "file.delete.delay.ms": "0"}
+RETENTION_SETTLES_S = 0.5
 PRODUCERS: list[tuple[str, int, int, dict[str, Any]]] = [
     ("small", 1, 0, {"linger.ms": 0}),
     ("small", 50, 1200, {"linger.ms": 5}),
     ("small", 50, 1200, {"linger.ms": 1, "max.in.flight.requests.per.connection": 1}),
     ("large", 50_000, 400_000, {"linger.ms": 5, "batch.size": 900_000}),
     ("packed", 50, 3000, {"linger.ms": 20, "compression.codec": "lz4", "batch.num.messages": 500}),
+    # a short queue, so that retention still has the records around a cut when the queue is empty
+    ("reused", 13_000, 60_000, {"linger.ms": 0, "queue.buffering.max.kbytes": 1024}),
 ]
 # for each producer: a hundred rounds must fit into the image, because a full disk would end the load
 BYTES_PER_SECOND = 12_000_000
@@ -130,6 +135,13 @@ class Check:
     def __init__(self) -> None:
         self.next: Counter[Place] = Counter()  # offsets
         self.last: dict[tuple[str, int, int], int] = {}  # (topic, partition, producer) -> sequence
+        self.skipped: set[Place] = set()
+
+    def skip_to(self, place: Place, start: int) -> None:
+        """Retention has deleted records that were not read, so each producer may continue with any sequence."""
+        self.next[place] = start
+        self.last = {mine: sequence for mine, sequence in self.last.items() if mine[:2] != place}
+        self.skipped.add(place)
 
     def run(self) -> tuple[Counter[str], list[Any]]:
         found: Counter[str] = Counter()
@@ -148,7 +160,9 @@ class Check:
             for partition in range(count):
                 place = (topic, partition)
                 start, end = reader.get_watermark_offsets(TopicPartition(*place), timeout=30)
-                if start != 0:
+                if topic == "reused" and start > self.next[place]:
+                    self.skip_to(place, start)
+                elif topic != "reused" and start != 0:
                     wrong("log start moved", *place, start)
                 begin = self.next[place]
                 wanted = {offset: sum for offset, sum in acked[place].items() if offset >= begin}
@@ -172,7 +186,7 @@ class Check:
                         if value != value_of(int(me), int(of), int(sequence), len(value)):
                             wrong("wrong bytes", *place, offset)
                         mine = (topic, partition, int(me))
-                        before = self.last.get(mine, -1)
+                        before = self.last.get(mine, int(sequence) - 1 if place in self.skipped else -1)
                         if int(sequence) <= before:
                             wrong("duplicate", *mine, int(sequence), before)
                         elif int(sequence) != before + 1:
@@ -191,8 +205,8 @@ class Check:
 
 def main() -> None:
     admin = AdminClient(QUIET)
-    config = {"segment.bytes": str(SEGMENT_BYTES), "retention.ms": "-1"}
-    for future in admin.create_topics([NewTopic(t, n, config=config) for t, n in TOPICS.items()]).values():
+    topics = [NewTopic(t, n, config=REUSED if t == "reused" else KEPT) for t, n in TOPICS.items()]
+    for future in admin.create_topics(topics).values():
         future.result(30)
     for me, (topic, size_min, size_max, extra) in enumerate(PRODUCERS):
         threading.Thread(target=produce, args=(me, topic, size_min, size_max, extra), daemon=True).start()
@@ -205,6 +219,7 @@ def main() -> None:
         going.clear()
         for paused in pauses:
             paused.wait(FLUSH_S + 30)
+        time.sleep(RETENTION_SETTLES_S)
         if line.strip() == "verify all":
             check = Check()
         try:

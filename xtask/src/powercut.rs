@@ -108,7 +108,7 @@ pub fn run(arguments: &[String]) -> Done {
     let mut broker = host.start()?;
     let mut load = Load::start(&python, &kept, host.port)?;
     let mut slowest = Duration::ZERO;
-    let mut cuts = 0;
+    let (mut cuts, mut cuts_in_reuse) = (0, 0);
     let mut last = Verdict::default();
     let mut failed = 0;
     for round in 1..=options.rounds {
@@ -124,6 +124,7 @@ pub fn run(arguments: &[String]) -> Done {
         drop(broker);
         image.detach()?;
         image.attach()?;
+        cuts_in_reuse += u32::from(host.data.join("reused-0/ringlog-reused-segment").exists());
         let began = Instant::now();
         broker = host.start()?;
         let ready = began.elapsed();
@@ -148,10 +149,10 @@ pub fn run(arguments: &[String]) -> Done {
     drop(load);
     drop(broker);
     println!(
-        "| power cuts | records acknowledged | lost | otherwise wrong | slowest start |\n|---|---|---|---|---|"
+        "| power cuts | with a reused segment | records acknowledged | lost | otherwise wrong | slowest start |\n|---|---|---|---|---|---|"
     );
     println!(
-        "| {cuts} | {} | {} | {} | {:.2} s |",
+        "| {cuts} | {cuts_in_reuse} | {} | {} | {} | {:.2} s |",
         last.acknowledged,
         last.lost,
         last.wrong - last.lost + failed,
@@ -202,6 +203,7 @@ impl Host {
         command.arg("serve").arg("--data-dir").arg(&self.data);
         command.args(["--listen", &format!("127.0.0.1:{}", self.port)]);
         command.args(["--admin", &format!("127.0.0.1:{}", self.admin)]);
+        command.args(["--set", "log.retention.check.interval.ms=100"]);
         for pair in &self.set {
             command.args(["--set", pair]);
         }
