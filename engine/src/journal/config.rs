@@ -36,6 +36,7 @@ pub struct JournalConfig {
     pub direct_backlog_bytes: u64,
     /// Size at which a sync of one log writes its batches directly to the segment file. A smaller rest goes through the
     /// page cache. Larger: more copies into the page cache. Smaller: readers that fall behind find less there.
+    /// Above `direct_behind_bytes`, a write of one batch would send the next ones of its log through the journal.
     pub direct_write_bytes: u64,
     /// In a reused segment, batches of at least this size bypass the journal. A direct write repeats and pads a block, so
     /// smaller ones would save the disk few bytes, for a request each.
@@ -72,7 +73,7 @@ impl Default for JournalConfig {
             direct_behind_bytes: 32 << 10,
             backlog_bytes: 512 << 10,
             direct_backlog_bytes: 256 << 10,
-            direct_write_bytes: 64 << 10,
+            direct_write_bytes: 32 << 10,
             receipt_bytes: 12 << 10,
             reuse: ReuseSpace::default(),
             checkpoint_bytes: 64 << 20,
