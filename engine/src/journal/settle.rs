@@ -20,30 +20,37 @@ pub(super) async fn run(shared: Rc<Shared>) {
         if shared.state.borrow().is_closing || shared.fault().is_some() {
             return;
         }
-        let unwritten_before = shared.state.borrow().unwritten_bytes;
-        let is_urgent = unwritten_before > shared.config.unwritten_bytes_max / 2;
-        if shared.state.borrow().unsettled.is_empty() {
+        let count = shared.state.borrow().unsettled.len();
+        if count == 0 {
             shared.unwritten.notified().await;
             continue;
         }
-        if !is_urgent {
-            // Do not wait for `unwritten`: the first append after a round signals it, and the next round would start at
-            // once.
-            let _rung_or_not = reactor::timeout(SETTLE_AFTER, shared.pressure.notified()).await;
-        }
-        let count = shared.state.borrow().unsettled.len();
-        for number in 1..=count {
-            let log = shared.state.borrow_mut().unsettled.pop_front();
-            let Some(log) = log else { break };
-            if let Some(log) = log.upgrade() {
-                log.settle_in_turn();
-            }
-            if number % LOGS_PER_TURN == 0 {
+        let unwritten_before = shared.state.borrow().unwritten_bytes;
+        let is_urgent = || shared.state.borrow().unwritten_bytes > shared.config.unwritten_bytes_max / 2;
+        let was_urgent = is_urgent();
+        // The turns are spread over the delay. In a row, those of 1,000 logs would take half of the core for 40 ms.
+        let turns = count.div_ceil(LOGS_PER_TURN);
+        let began = reactor::now();
+        for turn in 1..=turns {
+            let due = began + SETTLE_AFTER.mul_f64(turn as f64 / turns as f64);
+            let wait = due.saturating_since(reactor::now());
+            if is_urgent() || wait.is_zero() {
                 reactor::yield_turn().await;
+            } else {
+                // Do not wait for `unwritten`: the first append after a round signals it, and the next round would start
+                // at once.
+                let _rung_or_not = reactor::timeout(wait, shared.pressure.notified()).await;
+            }
+            let waiting = shared.state.borrow().unsettled.len();
+            for _ in 0..waiting.div_ceil(turns).min(LOGS_PER_TURN) {
+                let log = shared.state.borrow_mut().unsettled.pop_front();
+                if let Some(log) = log.and_then(|log| log.upgrade()) {
+                    log.settle_in_turn();
+                }
             }
         }
         let went_nowhere = shared.state.borrow().unwritten_bytes >= unwritten_before;
-        if is_urgent && went_nowhere {
+        if was_urgent && went_nowhere {
             reactor::sleep(SETTLE_AFTER).await; // the disk is full, and faster retries free no space
         }
     }
