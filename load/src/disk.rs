@@ -14,13 +14,14 @@ use futures_util::future::try_join_all;
 use reactor::{AlignedBuf, DirectFile, File, OpenMode};
 use serde_json::json;
 
+use super::disk_files::{self, Files};
 use super::load::Text;
 use super::tally::{Result as Figures, Tally};
 use super::usage::own_seconds;
 
 /// Large enough that the timed writes rarely return to the same block within a second.
-const FILE_BYTES: u64 = 512 << 20;
-/// The shape with the highest synced bandwidth on the disk of docs/PERFORMANCE.md (fio).
+pub const FILE_BYTES: u64 = 512 << 20;
+/// The shape with the highest synced bandwidth on the disk of docs/PERFORMANCE.md, measured with fio.
 const WRITES: Shape = Shape {
     bytes: 128 << 10,
     at_a_time: 4,
@@ -45,15 +46,17 @@ const SMALL_WRITES: Shape = Shape {
 
 #[derive(Debug, Args)]
 pub struct Disk {
-    /// A directory on the disk. The command needs 512 MiB there while it runs.
+    /// A directory on the disk. The command needs 512 MiB there while it runs, or --files times --write-bytes if that is more.
     #[arg(value_name = "DIR")]
     dir: PathBuf,
     /// Also read this existing file once, for the bandwidth of data that no cache has. This and the next ones are read together.
     #[arg(long = "read-file", value_name = "FILE")]
     read_files: Vec<PathBuf>,
-    /// Seconds for each of four measurements: synced writes, reads, small synced writes, synced appends.
+    /// Seconds for each of seven measurements: synced writes, reads, small synced writes, synced appends, and three with many files.
     #[arg(long, value_name = "S", default_value_t = 1.0, value_parser = parse_seconds)]
     seconds: f64,
+    #[command(flatten)]
+    files: Files,
     /// Print JSON.
     #[arg(long)]
     json: bool,
@@ -80,6 +83,7 @@ struct Report {
     /// Processor time of this process for all small writes, and for all appends.
     small_writes_cpu_s: f64,
     appends_cpu_s: f64,
+    files: disk_files::Report,
     /// Of existing files.
     cold_reads: Option<Figures>,
     is_direct: bool,
@@ -128,6 +132,10 @@ impl Disk {
                 true => None,
                 false => Some(read_once(&self.read_files).await?),
             },
+            files: self
+                .files
+                .measure(&self.dir, Duration::from_secs_f64(self.seconds))
+                .await?,
             is_direct,
         })
     }
@@ -140,7 +148,7 @@ impl Disk {
         let until = start + Duration::from_secs_f64(self.seconds);
         let tally = RefCell::new(Tally::new(start));
         let lane = async || {
-            let (direct, file) = growing_file(&self.dir)?;
+            let (direct, file) = growing_file(&self.dir, GROWN_BYTES)?;
             let mut end = 0;
             while reactor::now() < until {
                 if end == GROWN_BYTES {
@@ -190,7 +198,9 @@ impl Disk {
 }
 
 /// Runs a measurement, and adds the processor time that this process has spent on it.
-async fn with_cpu_seconds(measure: impl Future<Output = io::Result<Figures>>) -> io::Result<(Figures, f64)> {
+pub async fn with_cpu_seconds(
+    measure: impl Future<Output = io::Result<Figures>>,
+) -> io::Result<(Figures, f64)> {
     let before = own_seconds();
     Ok((measure.await?, own_seconds() - before))
 }
@@ -230,12 +240,12 @@ fn unnamed_file(dir: &Path) -> io::Result<DirectFile> {
 }
 
 /// An empty file without a name, whose blocks are reserved like those of a segment.
-fn growing_file(dir: &Path) -> io::Result<(DirectFile, File)> {
+pub fn growing_file(dir: &Path, reserved_bytes: u64) -> io::Result<(DirectFile, File)> {
     let path = unused_path(dir);
     let file = File::open(&path, OpenMode::CreateNew)?;
     let direct = DirectFile::open(&path, OpenMode::ReadWrite);
     reactor::disk::remove_file(&path)?;
-    file.allocate(0, GROWN_BYTES)?;
+    file.allocate(0, reserved_bytes)?;
     Ok((direct?, file))
 }
 
@@ -243,7 +253,7 @@ fn unused_path(dir: &Path) -> PathBuf {
     dir.join(format!("ringlog-bench-{:016x}", reactor::random_u64()))
 }
 
-fn aligned(bytes: &[u8]) -> AlignedBuf {
+pub fn aligned(bytes: &[u8]) -> AlignedBuf {
     let mut buffer = AlignedBuf::with_capacity(bytes.len());
     buffer.extend_from_slice(bytes);
     buffer
@@ -259,7 +269,7 @@ impl Report {
     }
 
     fn to_json(&self) -> serde_json::Value {
-        json!({
+        let mut json = json!({
             "write_mb_per_s": self.writes.mb_per_s,
             "read_mb_per_s": self.reads.mb_per_s,
             "small_write_p50_us": self.small_writes.p50_us,
@@ -269,7 +279,9 @@ impl Report {
             "append_cpu_s_per_gb": self.append_cpu_s_per_gb(),
             "cold_read_mb_per_s": self.cold_reads.as_ref().map(|reads| reads.mb_per_s),
             "direct": self.is_direct,
-        })
+        });
+        self.files.add_to(&mut json);
+        json
     }
 
     fn to_text(&self) -> String {
@@ -282,7 +294,7 @@ impl Report {
             format!(", reads of the files {:.0} MB/s", reads.mb_per_s)
         });
         format!(
-            "synced writes {:.0} MB/s, synced appends {:.0} MB/s, reads {:.0} MB/s{files}\nsynced write of 4 KiB: p50 {}  p99 {}\nprocessor: {:.2} s per GB of appends, {:.0} us per write of 4 KiB{cached}",
+            "synced writes {:.0} MB/s, synced appends {:.0} MB/s, reads {:.0} MB/s{files}\nsynced write of 4 KiB: p50 {}  p99 {}\nprocessor: {:.2} s per GB of appends, {:.0} us per write of 4 KiB\n{}{cached}",
             self.writes.mb_per_s,
             self.appends.mb_per_s,
             self.reads.mb_per_s,
@@ -290,6 +302,7 @@ impl Report {
             number::micros(self.small_writes.p99_us),
             self.append_cpu_s_per_gb(),
             self.small_write_cpu_us(),
+            self.files.to_text(),
         )
     }
 }
@@ -298,7 +311,7 @@ impl Report {
 mod tests {
     use super::*;
 
-    /// A file that stays behind would fill the disk that is measured before every row of `cargo xtask compare`.
+    /// A file that stays behind would fill the disk that `cargo xtask compare` measures again and again.
     #[test]
     fn a_disk_has_figures_and_keeps_no_file() {
         let dir = tempfile::tempdir().unwrap();
@@ -308,6 +321,11 @@ mod tests {
             dir: dir.path().to_owned(),
             read_files: vec![existing.path().to_owned()],
             seconds: 0.02,
+            files: Files {
+                files: 7,
+                write_bytes: 16 << 10,
+                in_flight: 3,
+            },
             json: true,
         };
         let report = on_reactor(disk.measure()).unwrap().unwrap().to_json();
@@ -318,6 +336,9 @@ mod tests {
             "small_write_p99_us",
             "append_mb_per_s",
             "cold_read_mb_per_s",
+            "files_growing_mb_per_s",
+            "files_dsync_mb_per_s",
+            "files_fdatasync_mb_per_s",
         ] {
             assert!(report[key].as_f64().unwrap() > 0.0, "{key}: {report}");
         }

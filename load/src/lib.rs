@@ -7,13 +7,14 @@
 //! `pace` has the schedule and `load` builds batches. `produce_lane` and `fetch_lane` are connections
 //! that write and read frames themselves, because the general client would need more processor time than the
 //! broker. `tally` counts, and `usage` measures processor times. `first_ack` measures a start, and
-//! `ceiling` is a server without a broker's work, as an upper limit. `disk` measures a disk without a broker.
+//! `ceiling` is a server without a broker's work, as an upper limit. `disk` and `disk_files` measure a disk alone.
 //! `groups` and `transactions` measure coordinators, `connections` handshakes and logins.
 
 mod ceiling;
 mod connections;
 mod consume;
 mod disk;
+mod disk_files;
 mod fetch_lane;
 mod fetch_wire;
 mod first_ack;
@@ -59,7 +60,7 @@ enum Action {
     /// Run a server that receives and acknowledges batches without checking them, to measure the upper limit
     /// for any broker.
     Ceiling(ceiling::Ceiling),
-    /// Measure a disk without a broker: synced writes and appends, reads, small synced writes.
+    /// Measure a disk without a broker: synced writes and appends, reads, small synced writes, writes to many files.
     Disk(disk::Disk),
     /// Measure a large consumer group: the time until it is stable, heartbeats and commits.
     Groups(groups::Groups),

@@ -21,6 +21,7 @@ pub struct Tally {
     last: Instant,
     records: u64,
     bytes: u64,
+    warmup_bytes: u64,
     errors: u64,
     unsent: u64,
     first_error: Option<String>,
@@ -46,6 +47,7 @@ impl Tally {
             last: measured_from,
             records: 0,
             bytes: 0,
+            warmup_bytes: 0,
             errors: 0,
             unsent: 0,
             first_error: None,
@@ -73,6 +75,8 @@ impl Tally {
             self.records += records;
             self.bytes += bytes;
             self.last = self.last.max(now);
+        } else {
+            self.warmup_bytes += bytes;
         }
     }
 
@@ -115,6 +119,7 @@ impl Tally {
         Result {
             records: self.records,
             bytes: self.bytes,
+            warmup_bytes: self.warmup_bytes,
             seconds: (seconds * 1e6).round() / 1e6,
             mb_per_s: (per_second(self.bytes as f64) / 1e4).round() / 1e2,
             records_per_s: round1(per_second(self.records as f64)),
@@ -140,6 +145,8 @@ fn round1(value: f64) -> f64 {
 pub struct Result {
     pub records: u64,
     pub bytes: u64,
+    /// Bytes that were completed before the measurement. No other figure includes them.
+    pub warmup_bytes: u64,
     pub seconds: f64,
     pub mb_per_s: f64,
     pub records_per_s: f64,
@@ -160,6 +167,7 @@ impl Result {
         json!({
             "records": self.records,
             "bytes": self.bytes,
+            "warmup_bytes": self.warmup_bytes,
             "seconds": self.seconds,
             "mb_per_s": self.mb_per_s,
             "records_per_s": self.records_per_s,
@@ -227,7 +235,7 @@ mod tests {
 
     #[test]
     fn figures_follow_from_the_counts() {
-        // docs/PERFORMANCE.md and CI read these keys.
+        // `cargo xtask compare` and CI read these keys.
         let mut tally = Tally::new(ms(1000));
         tally.completed(ms(998), ms(999), 5, 5); // warm-up
         for i in 0..100 {
@@ -247,6 +255,7 @@ mod tests {
         assert!((result.p50_us - 2000.0).abs() < 3.0, "{}", result.p50_us);
         assert!((result.max_us - 900_000.0).abs() < 1000.0, "{}", result.max_us);
         let json = result.to_json();
+        assert_eq!(json["warmup_bytes"], 5);
         for key in [
             "records",
             "bytes",
