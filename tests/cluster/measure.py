@@ -1,6 +1,6 @@
 """Measures for `cargo xtask cluster`: ringlog on each store, and three-node Apache Kafka, one cluster at a time.
 
-usage: measure.py [gaps | bandwidth | small | partitions]... [--rounds N] [--target LIST] [--quick] [--write]
+usage: measure.py [gaps | bandwidth | small | partitions]... [--rounds N] [--target LIST] [--quick]
 
 A gap is a time without acknowledgements on a partition. Idempotent producers with acks=all and default settings send to each
 partition all the time, so a gap is what an application sees.
@@ -28,7 +28,7 @@ from load import Load  # noqa: E402
 from suite import wait_until  # noqa: E402
 from wire import CREATE_TOPICS, Wire, create_topic_body  # noqa: E402
 
-DOCUMENT = ROOT / "docs/PERFORMANCE.md"
+REPORT = ROOT / "target/compare/cluster.md"
 ROWS = ["gaps", "bandwidth", "small", "partitions"]
 TARGETS = ["etcd", "quorum", "zookeeper", "kafka"]
 # the options of Kafka's own start scripts
@@ -46,25 +46,24 @@ IMPATIENT = {"java": {"producer.request.timeout.ms": 500}, "librdkafka": {"produ
 
 
 class Figures:
-    """what -> unit, goal, values by target."""
+    """(row, what, unit) -> values by target."""
 
     def __init__(self):
         self.lines = {}
 
-    def add(self, row, what, unit, target, value, goal=None):
-        line = self.lines.setdefault((row, what, unit), (goal, defaultdict(list)))
-        line[1][target].append(value)
+    def add(self, row, what, unit, target, value):
+        self.lines.setdefault((row, what, unit), defaultdict(list))[target].append(value)
         print(f"   {target}: {what}: {shown(value)} {unit}", file=sys.stderr, flush=True)
 
     def table(self, row, targets):
-        out = [f"| what | | {' | '.join(title(target) for target in targets)} | target | verdict |",
-               "|---|---" + "|---" * len(targets) + "|---|---|"]
-        for (of, what, unit), (goal, values) in self.lines.items():
+        out = [f"| what | | {' | '.join(title(target) for target in targets)} | ratio |",
+               "|---|---" + "|---" * len(targets) + "|---|"]
+        for (of, what, unit), values in self.lines.items():
             if of != row:
                 continue
             medians = {target: statistics.median(found) for target, found in values.items()}
             cells = [shown(medians[target]) if target in medians else "" for target in targets]
-            out.append(f"| {what} | {unit} | {' | '.join(cells)} | {goal or ''} | {verdict(goal, medians)} |")
+            out.append(f"| {what} | {unit} | {' | '.join(cells)} | {ratios(medians)} |")
         return "\n".join(out)
 
 
@@ -78,19 +77,11 @@ def shown(value):
     return f"{value:.3g}"
 
 
-def verdict(goal, medians):
-    """Compares with a target such as `< 0.5`, `>= 2.5x Kafka` or `<= 0.333x Kafka`. The worst store decides."""
-    ours = [value for target, value in medians.items() if target != "kafka"]
-    if not goal or not ours:
+def ratios(medians):
+    """The figure of ringlog on each store, divided by that of Kafka."""
+    if not medians.get("kafka"):
         return ""
-    relation, figure, times = re.fullmatch(r"(<|<=|>=) ([0-9.]+)(x Kafka)?", goal).groups()
-    worst = min(ours) if relation == ">=" else max(ours)
-    if times:
-        if not medians.get("kafka"):
-            return ""
-        worst /= medians["kafka"]
-    reached = {"<": worst < float(figure), "<=": worst <= float(figure), ">=": worst >= float(figure)}[relation]
-    return f"reached: {shown(worst)}" + ("x" if times else "") if reached else f"**missed: {shown(worst)}{'x' if times else ''}**"
+    return "; ".join(shown(value / medians["kafka"]) for target, value in medians.items() if target != "kafka")
 
 
 class Session:
@@ -114,8 +105,8 @@ class Session:
                         print(f"   failed: {note}", file=sys.stderr, flush=True)
                         self.notes.append(note)
             print(self.report(), flush=True)
-        if self.options.write:
-            self.write()
+            REPORT.parent.mkdir(parents=True, exist_ok=True)
+            REPORT.write_text(self.report() + "\n")
         return 1 if self.notes else 0
 
     def head(self):
@@ -126,16 +117,6 @@ class Session:
     def report(self):
         tables = [f"### {row}\n\n{self.figures.table(row, self.options.targets)}" for row in self.options.rows]
         return "\n\n".join([self.head(), *tables, *(f"- {note}" for note in self.notes)])
-
-    def write(self):
-        text = DOCUMENT.read_text()
-        for row in self.options.rows:
-            begin = f"<!-- cluster {row} -->\n"
-            assert begin in text, f"{DOCUMENT} has no marks for {row}"
-            before, rest = text.split(begin, 1)
-            _, after = rest.split("<!-- end -->", 1)
-            text = f"{before}{begin}\n{self.head()}\n\n{self.figures.table(row, self.options.targets)}\n\n<!-- end -->{after}"
-        DOCUMENT.write_text(text)
 
 
 # -- gaps -------------------------------------------------------------------------------------------------------
@@ -164,10 +145,10 @@ class Fault:
         time.sleep(max(0.0, (until_us - time.time_ns() // 1000) / 1e6))
         for kind, load in self.loads.items():
             found = history.acks(load.acks())
-            for name, (partitions, goal) in groups.items():
+            for name, partitions in groups.items():
                 if partitions:
                     gap, _ = history.longest_gap(found, partitions, self.at_us, until_us)
-                    session.figures.add("gaps", f"{what}: {name}; {kind}", "s", target, gap, goal)
+                    session.figures.add("gaps", f"{what}: {name}; {kind}", "s", target, gap)
 
     def remove(self):
         for load in self.loads.values():
@@ -197,10 +178,10 @@ def gaps(session, target, cluster):
             cluster.start_all()
 
 
-def groups_of(fault, victim, led_goal, others_goal):
+def groups_of(fault, victim):
     """The partitions that the broker led, and those that it only followed."""
     others = [number for leader, numbers in fault.led.items() if leader != victim for number in numbers]
-    return {"partitions it led": (fault.led[victim], led_goal), "partitions it only followed": (others, others_goal)}
+    return {"partitions it led": fault.led[victim], "partitions it only followed": others}
 
 
 def gap_of_a_leader(session, target, cluster, topic, window):
@@ -208,7 +189,7 @@ def gap_of_a_leader(session, target, cluster, topic, window):
         victim = next(number for number in fault.led if number != cluster.controller())
         fault.at_us = time.time_ns() // 1000
         cluster.kill(victim)
-        fault.end(session, target, "kill -9 of a leader", groups_of(fault, victim, "< 0.5", "< 0.5"), window)
+        fault.end(session, target, "kill -9 of a leader", groups_of(fault, victim), window)
     cluster[victim].start()
     cluster.await_in_sync(topic, seconds=120)
 
@@ -234,35 +215,35 @@ def gap_of_the_controller(session, target, cluster, topic, window):
         cluster.kill(victim)
         watcher = threading.Thread(target=watch)
         watcher.start()
-        groups = groups_of(fault, victim, "< 0.5", "< 0.5")
+        groups = groups_of(fault, victim)
         fault.end(session, target, "kill -9 of the controller", groups, window)
         watcher.join()
         if took:
-            session.figures.add("gaps", "kill -9 of the controller: until another one is active", "s", target, took[0], "< 0.5")
+            session.figures.add("gaps", "kill -9 of the controller: until another one is active", "s", target, took[0])
     cluster[victim].start()
     cluster.await_in_sync(topic, seconds=120)
 
 
-def gap_of_a_pause(session, target, cluster, topic, window, config=None, how="clients' defaults", goal="< 2"):
+def gap_of_a_pause(session, target, cluster, topic, window, config=None, how="clients' defaults"):
     with Fault(cluster, topic, config) as fault:
         victim = next(number for number in fault.led if number != cluster.controller())
         fault.at_us = time.time_ns() // 1000
         cluster.pause(victim)
         time.sleep(10)
         cluster.resume(victim)
-        fault.end(session, target, f"SIGSTOP of a leader for 10 s, {how}", groups_of(fault, victim, goal, goal), 10 + window)
+        fault.end(session, target, f"SIGSTOP of a leader for 10 s, {how}", groups_of(fault, victim), 10 + window)
     cluster.await_in_sync(topic, seconds=120)
 
 
 def gap_of_an_impatient_pause(session, target, cluster, topic, window):
-    gap_of_a_pause(session, target, cluster, topic, window, IMPATIENT, "request timeout 0.5 s", "< 2")
+    gap_of_a_pause(session, target, cluster, topic, window, IMPATIENT, "request timeout 0.5 s")
 
 
 def gap_of_the_stores_leader(session, target, cluster, topic, window):
     with Fault(cluster, topic) as fault:
         fault.at_us = time.time_ns() // 1000
         repair = cluster.kill_store_leader()
-        fault.end(session, target, "kill -9 of the store's leader", {"all partitions": (range(PARTITIONS), "< 0.5")}, window)
+        fault.end(session, target, "kill -9 of the store's leader", {"all partitions": range(PARTITIONS)}, window)
         repair()
     wait_until(lambda: all(cluster.store.serves(member) for member in cluster.store.members), "the store's member", 60)
 
@@ -272,7 +253,7 @@ def gap_without_store(session, target, cluster, topic, window):
     with Fault(cluster, topic) as fault:
         fault.at_us = time.time_ns() // 1000
         cluster.store.pause()
-        fault.end(session, target, f"the store stopped for {seconds} s", {"all partitions": (range(PARTITIONS), "< 0.5")}, seconds)
+        fault.end(session, target, f"the store stopped for {seconds} s", {"all partitions": range(PARTITIONS)}, seconds)
         cluster.store.resume()
     cluster.await_in_sync(topic, seconds=120)
 
@@ -306,8 +287,8 @@ def bandwidth(session, target, cluster):
     words = "--record-bytes 1024 --batch-records 64 --partitions 6 --connections 2 --in-flight 5"
     report, cpu = steady(session, cluster, f"{words} {RETENTION}")
     what = "RF 3, acks=all, batches of 64 KiB"
-    session.figures.add("bandwidth", what, "MB/s", target, report["mb_per_s"], ">= 3x Kafka")
-    session.figures.add("bandwidth", what, "CPU s/GB, all brokers", target, cpu / (report["bytes"] / 1e9), "<= 0.25x Kafka")
+    session.figures.add("bandwidth", what, "MB/s", target, report["mb_per_s"])
+    session.figures.add("bandwidth", what, "CPU s/GB, all brokers", target, cpu / (report["bytes"] / 1e9))
     for key in ["p50", "p99"]:
         session.figures.add("bandwidth", what, f"{key} ms", target, report[f"{key}_us"] / 1e3)
 
@@ -316,8 +297,8 @@ def small(session, target, cluster):
     words = "--record-bytes 1024 --batch-records 1 --partitions 6 --connections 4 --in-flight 1"
     report, cpu = steady(session, cluster, words)
     what = "RF 3, acks=all, one record of 1 KiB a batch, 12 connections, one in flight"
-    session.figures.add("small", what, "CPU us/record, all brokers", target, cpu * 1e6 / report["records"], "<= 0.2x Kafka")
-    session.figures.add("small", what, "p50 ms", target, report["p50_us"] / 1e3, "<= 0.5x Kafka")
+    session.figures.add("small", what, "CPU us/record, all brokers", target, cpu * 1e6 / report["records"])
+    session.figures.add("small", what, "p50 ms", target, report["p50_us"] / 1e3)
     session.figures.add("small", what, "p99 ms", target, report["p99_us"] / 1e3)
     session.figures.add("small", what, "records/s", target, report["records_per_s"])
 
@@ -358,7 +339,7 @@ def partitions(session, target, cluster):
         assert error in (0, 7), f"CreateTopics: error {error}"  # 7: the request's timeout is over, but the creation continues
     wait_until(lambda: led("many", cluster.nodes, 3), "all partitions to be led and in sync", 900)
     session.figures.add("partitions", f"create {name}, until every broker says all are led and in sync", "s", target,
-                        time.monotonic() - began, "< 10")
+                        time.monotonic() - began)
     if before is not None:
         after = store_counts(cluster)
         session.figures.add("partitions", f"create {name}", "store appends", target, after[0] - before[0])
@@ -394,15 +375,11 @@ def main():
     options.add_argument("--rounds", type=int)
     options.add_argument("--target", default=",".join(TARGETS))
     options.add_argument("--quick", action="store_true")
-    options.add_argument("--write", action="store_true")
     options = options.parse_args()
     options.targets = options.target.split(",")
     options.rows = options.rows or ROWS
     for word in [*(row for row in options.rows if row not in ROWS), *(one for one in options.targets if one not in TARGETS)]:
         print(f"{word}: rows are {', '.join(ROWS)}; targets {', '.join(TARGETS)}")
-        return 2
-    if options.write and options.quick:
-        print("--quick figures are no figures: not with --write")
         return 2
     options.rounds = options.rounds or (1 if options.quick else 3)
     return Session(options).run()

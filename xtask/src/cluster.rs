@@ -18,7 +18,8 @@ rows (all of them if none is named):
   --target LIST   of etcd, quorum, zookeeper, kafka (default: all of them)
   --quick         short runs and one round, to test the command; the figures mean nothing
   --binary FILE   the ringlog to measure (default: build the profile dist)
-  --write         write the tables into docs/PERFORMANCE.md";
+
+The tables go to target/compare/cluster.md. A ratio is the figure of ringlog divided by that of Kafka.";
 
 pub fn run(arguments: &[String]) -> Done {
     let mut binary = None;
@@ -37,7 +38,7 @@ pub fn run(arguments: &[String]) -> Done {
                     .ok_or_else(|| format!("{argument} needs a value\n\n{USAGE}"))?;
                 passed.extend([argument.clone(), value.clone()]);
             }
-            "gaps" | "bandwidth" | "small" | "partitions" | "--quick" | "--write" => {
+            "gaps" | "bandwidth" | "small" | "partitions" | "--quick" => {
                 passed.push(argument.clone());
             }
             other => return Err(format!("{other}: no such row or option\n\n{USAGE}")),
