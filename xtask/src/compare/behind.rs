@@ -1,6 +1,5 @@
 //! A consumer that starts a minute behind a fast stream.
 
-use super::figures::Goal;
 use super::load::{Length, Load};
 use super::process;
 use super::session::{Run, Session};
@@ -31,30 +30,14 @@ pub fn measure(run: &Run<'_>, session: &mut Session) -> Done {
     let consumed = Load::new("consume --connections 4").run(session, &broker, TOPIC, Length::All)?;
     let from_disk = process::bytes_read(broker.pid())?.saturating_sub(before);
     let produced = running.finish()?;
-    run.add(
-        session,
-        "the stream",
-        "MB/s",
-        Goal::None,
-        produced.number("mb_per_s")?,
-    );
-    run.add(
-        session,
-        "the stream",
-        "broker CPU s/GB",
-        Goal::None,
-        produced.cpu_seconds_per_gb()?,
-    );
+    run.add(session, "the stream", "MB/s", produced.number("mb_per_s")?);
+    run.add(session, "the stream", "CPU s/GB", produced.cpu_seconds_per_gb()?);
     let name = format!("a consumer {} s behind", lag.as_secs());
     let bytes = consumed.number("bytes")?;
-    let mut add = |unit, goal, value| run.add(session, &name, unit, goal, value);
-    add("GB", Goal::None, bytes / 1e9);
-    add("MB/s", Goal::None, consumed.number("mb_per_s")?);
+    let mut add = |unit, value| run.add(session, &name, unit, value);
+    add("GB", bytes / 1e9);
+    add("MB/s", consumed.number("mb_per_s")?);
     // not 0: the file system reads its own bitmaps for the stream
-    add(
-        "bytes from the disk per byte",
-        Goal::AtMost(0.001),
-        from_disk as f64 / bytes,
-    );
+    add("bytes from the disk per byte", from_disk as f64 / bytes);
     Ok(())
 }

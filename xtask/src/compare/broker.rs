@@ -24,19 +24,31 @@ pub const LOAD_CORE: &str = "1";
 pub enum Contender {
     Ringlog,
     Kafka,
+    /// A second ringlog: another build, or other settings.
+    Other,
     /// A server that receives requests and answers them unchecked. No broker on this machine can be faster.
     Ceiling,
 }
 
 impl Contender {
-    pub const ALL: [Contender; 3] = [Contender::Ringlog, Contender::Kafka, Contender::Ceiling];
+    pub const ALL: [Contender; 4] = [
+        Contender::Ringlog,
+        Contender::Kafka,
+        Contender::Other,
+        Contender::Ceiling,
+    ];
 
     pub fn name(self) -> &'static str {
         match self {
             Contender::Ringlog => "ringlog",
             Contender::Kafka => "Kafka",
+            Contender::Other => "other",
             Contender::Ceiling => "ceiling",
         }
+    }
+
+    pub fn is_ringlog(self) -> bool {
+        matches!(self, Contender::Ringlog | Contender::Other)
     }
 }
 
@@ -56,14 +68,20 @@ pub struct Home {
 impl Home {
     /// Creates an empty one below `place`.
     pub fn make(session: &Session, contender: Contender, place: &Path) -> Done<Home> {
+        let options = &session.options;
+        let (mut binary, mut settings) = (&session.binary, options.settings.clone());
+        if contender == Contender::Other {
+            binary = options.other_binary.as_ref().unwrap_or(binary);
+            settings.extend_from_slice(&options.other_settings);
+        }
         let home = Home {
             contender,
             port: free_port()?,
             second_port: free_port()?,
             folder: Folder::make(place, contender.name())?,
             jars: session.jars.clone(),
-            binary: session.binary.clone(),
-            settings: Vec::new(),
+            binary: binary.clone(),
+            settings,
             tls: None,
         };
         if contender == Contender::Kafka {
@@ -84,12 +102,15 @@ impl Home {
         self
     }
 
-    /// Both brokers apply retention every second, not every five minutes.
+    /// Both brokers apply retention every second, not every five minutes. The files of a deleted topic stay for a second, not a minute.
     pub fn with_prompt_retention(mut self) -> Done<Home> {
-        let property = "log.retention.check.interval.ms=1000";
+        let properties = [
+            "log.retention.check.interval.ms=1000",
+            "log.segment.delete.delay.ms=1000",
+        ];
         match self.contender {
-            Contender::Kafka => kafka::add_properties(self.path(), property)?,
-            _ => self.settings.push(property.to_owned()),
+            Contender::Kafka => kafka::add_properties(self.path(), &properties.join("\n"))?,
+            _ => self.settings.extend(properties.map(str::to_owned)),
         }
         Ok(self)
     }
@@ -126,7 +147,7 @@ impl Home {
         let mut command = pinned(BROKER_CORE);
         let address = format!("127.0.0.1:{}", self.port);
         match self.contender {
-            Contender::Ringlog => {
+            Contender::Ringlog | Contender::Other => {
                 let listen = match &self.tls {
                     Some(tls) => tls.beside(&format!("PLAINTEXT://{address}")),
                     None => address,
@@ -174,7 +195,15 @@ pub struct Broker<'home> {
     pub spawned_at: SystemTime,
 }
 
-impl Broker<'_> {
+impl<'home> Broker<'home> {
+    pub fn home(&self) -> &'home Home {
+        self.home
+    }
+
+    pub fn is_running(&mut self) -> bool {
+        matches!(self.child.try_wait(), Ok(None))
+    }
+
     pub fn pid(&self) -> u32 {
         self.child.id() // taskset and setpriv replace themselves with the broker
     }
@@ -191,7 +220,7 @@ impl Broker<'_> {
 
     fn wait_until_ready(mut self) -> Done<Self> {
         let marker = match self.home.contender {
-            Contender::Ringlog => "ringlog ready:",
+            Contender::Ringlog | Contender::Other => "ringlog ready:",
             Contender::Ceiling => "ready on",
             Contender::Kafka => kafka::READY,
         };

@@ -1,14 +1,13 @@
 //! Cost of a large group, and latency of small transactions.
 
 use super::broker::Contender;
-use super::figures::{Goal, number};
+use super::figures::number;
 use super::load::{Length, Load, Report};
 use super::produce::KAFKA_SYNCED;
 use super::session::{Run, Session};
 use crate::shell::{self, Done};
 
 const PRODUCERS: [u32; 2] = [1, 16];
-const SYNCED: &str = "synced";
 
 /// A heartbeat or a commit is one record of the report.
 pub fn groups(run: &Run<'_>, session: &mut Session) -> Done {
@@ -34,21 +33,12 @@ pub fn groups(run: &Run<'_>, session: &mut Session) -> Done {
         let name = format!("{} members, {protocol} protocol", number(members.into()));
         let heartbeats = report.part("heartbeats")?;
         let commits = report.part("commits")?;
-        let mut add = |unit, goal, value| run.add(session, &name, unit, goal, value);
-        add(
-            "s until all have their partitions",
-            Goal::None,
-            report.number("stable_s")?,
-        );
-        add(
-            "broker CPU us/heartbeat",
-            Goal::None,
-            heartbeats.cpu_us_per_record()?,
-        );
-        add("offset commits/s", Goal::None, commits.number("records_per_s")?);
+        let mut add = |unit, value| run.add(session, &name, unit, value);
+        add("s until all have their partitions", report.number("stable_s")?);
+        add("broker CPU us/heartbeat", heartbeats.cpu_us_per_record()?);
+        add("offset commits/s", commits.number("records_per_s")?);
         add(
             "offset commits per CPU second",
-            Goal::TimesKafkaAtLeast(3.0),
             1e6 / commits.cpu_us_per_record()?,
         );
     }
@@ -77,7 +67,7 @@ pub fn transactions(run: &Run<'_>, session: &mut Session) -> Done {
     for producers in PRODUCERS {
         let load = load(producers).topic_config(KAFKA_SYNCED);
         let report = run.timed(session, &broker, &load, &format!("synced-{producers}"))?;
-        add_transactions(run, session, producers, SYNCED, &report)?;
+        add_transactions(run, session, producers, "synced", &report)?;
     }
     Ok(())
 }
@@ -90,18 +80,10 @@ fn add_transactions(
     report: &Report,
 ) -> Done {
     let name = format!("transactions of one record, producers: {producers}, {durability}");
-    let p50 = match durability {
-        SYNCED => Goal::TimesKafkaAtMost(0.5),
-        _ => Goal::None,
-    };
-    let mut add = |unit, goal, value| run.add(session, &name, unit, goal, value);
-    add("transactions/s", Goal::None, report.number("records_per_s")?);
-    add("commit p50 ms", p50, report.milliseconds("p50_us")?);
-    add("commit p99 ms", Goal::None, report.milliseconds("p99_us")?);
-    add(
-        "broker CPU us/transaction",
-        Goal::None,
-        report.cpu_us_per_record()?,
-    );
+    let mut add = |unit, value| run.add(session, &name, unit, value);
+    add("transactions/s", report.number("records_per_s")?);
+    add("commit p50 ms", report.milliseconds("p50_us")?);
+    add("commit p99 ms", report.milliseconds("p99_us")?);
+    add("broker CPU us/transaction", report.cpu_us_per_record()?);
     Ok(())
 }

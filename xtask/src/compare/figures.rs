@@ -1,19 +1,40 @@
-//! Measured figures and their targets.
+//! Measured figures, and their ratios.
 
 use super::broker::Contender;
 use super::row::Row;
 
-/// The target of a figure.
-#[derive(Debug, Clone, Copy, PartialEq)]
-pub enum Goal {
-    /// At least this multiple of Kafka's figure.
-    TimesKafkaAtLeast(f64),
-    /// At most this fraction of Kafka's figure.
-    TimesKafkaAtMost(f64),
-    AtLeast(f64),
-    AtMost(f64),
-    /// No target.
-    None,
+/// Units that the summary looks for.
+pub const RATE: &str = "MB/s";
+pub const CPU: &str = "CPU s/GB";
+pub const P99: &str = "p99 ms";
+pub const TIME: &str = "ms";
+pub const WRITTEN: &str = "bytes written per byte";
+pub const MEMORY: &str = "MiB resident";
+
+/// A reason why a broker may be better than its figure.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Mark {
+    Saturated,
+    Unsteady,
+}
+
+impl Mark {
+    pub const ALL: [Mark; 2] = [Mark::Saturated, Mark::Unsteady];
+
+    /// As markdown.
+    pub fn sign(self) -> &'static str {
+        match self {
+            Mark::Saturated => "\\*",
+            Mark::Unsteady => "\\+",
+        }
+    }
+
+    pub fn meaning(self) -> &'static str {
+        match self {
+            Mark::Saturated => "The load used its whole core: the broker may be faster.",
+            Mark::Unsteady => "The broker was still warming up: it may become faster.",
+        }
+    }
 }
 
 /// One line of the table.
@@ -22,23 +43,20 @@ pub struct Figure {
     pub row: Row,
     pub what: String,
     pub unit: &'static str,
-    pub goal: Goal,
     values: Vec<(Contender, f64)>,
-    /// Contenders whose load used its whole core in at least one round.
-    saturated: Vec<Contender>,
-    /// Contenders whose warm-up reached its longest time in at least one round.
-    unsteady: Vec<Contender>,
+    marks: Vec<(Contender, Mark)>,
 }
 
 impl Figure {
+    /// The values of all rounds, in their order.
+    pub fn rounds(&self, contender: Contender) -> Vec<f64> {
+        let own = self.values.iter().filter(|(who, _)| *who == contender);
+        own.map(|(_, value)| *value).collect()
+    }
+
     /// Median over the rounds.
     pub fn median(&self, contender: Contender) -> Option<f64> {
-        let mut values: Vec<f64> = self
-            .values
-            .iter()
-            .filter(|(who, _)| *who == contender)
-            .map(|(_, value)| *value)
-            .collect();
+        let mut values = self.rounds(contender);
         values.sort_by(f64::total_cmp);
         let middle = values.len() / 2;
         match values.len() % 2 {
@@ -47,47 +65,39 @@ impl Figure {
         }
     }
 
-    pub fn is_saturated(&self, contender: Contender) -> bool {
-        self.saturated.contains(&contender)
+    /// A mark counts if at least half of the rounds have it. Fewer rounds do not decide the median.
+    pub fn has(&self, contender: Contender, mark: Mark) -> bool {
+        let marked = self
+            .marks
+            .iter()
+            .filter(|found| **found == (contender, mark))
+            .count();
+        marked > 0 && marked * 2 >= self.rounds(contender).len()
     }
 
-    pub fn is_unsteady(&self, contender: Contender) -> bool {
-        self.unsteady.contains(&contender)
+    /// The median with its marks, as markdown.
+    pub fn cell(&self, contender: Contender) -> Option<String> {
+        let marks = Mark::ALL.into_iter().filter(|mark| self.has(contender, *mark));
+        Some(number(self.median(contender)?) + &marks.map(Mark::sign).collect::<String>())
     }
 
-    /// Whether the target is reached, and the deciding value. `None` if there is nothing to compare.
-    pub fn verdict(&self) -> Option<(bool, String)> {
-        let ours = self.median(Contender::Ringlog)?;
-        let against_kafka = || {
-            let kafka = self.median(Contender::Kafka)?;
-            (kafka > 0.0).then_some(ours / kafka)
-        };
-        match self.goal {
-            Goal::None => None,
-            Goal::AtLeast(least) => Some((ours >= least, number(ours))),
-            Goal::AtMost(most) => Some((ours <= most, number(ours))),
-            Goal::TimesKafkaAtLeast(least) => {
-                let ratio = against_kafka()?;
-                Some((ratio >= least, format!("{}x", number(ratio))))
-            }
-            Goal::TimesKafkaAtMost(most) => {
-                let ratio = against_kafka()?;
-                Some((ratio <= most, format!("{}x", number(ratio))))
-            }
-        }
+    /// ringlog's median divided by that of Kafka, or of the second ringlog.
+    pub fn ratio(&self) -> Option<f64> {
+        let rival = self.median(Contender::Kafka).or(self.median(Contender::Other))?;
+        (rival > 0.0).then_some(self.median(Contender::Ringlog)? / rival)
     }
 }
 
-impl std::fmt::Display for Goal {
-    fn fmt(&self, out: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        match self {
-            Goal::TimesKafkaAtLeast(times) => write!(out, ">= {}x Kafka", number(*times)),
-            Goal::TimesKafkaAtMost(times) => write!(out, "<= {}x Kafka", number(*times)),
-            Goal::AtLeast(least) => write!(out, ">= {}", number(*least)),
-            Goal::AtMost(most) => write!(out, "<= {}", number(*most)),
-            Goal::None => Ok(()),
-        }
-    }
+/// Explains the marks that these figures have, a paragraph each.
+pub fn legend(figures: &[&Figure]) -> String {
+    let is_used = |mark: &Mark| {
+        figures
+            .iter()
+            .any(|figure| Contender::ALL.iter().any(|who| figure.has(*who, *mark)))
+    };
+    let used = Mark::ALL.into_iter().filter(is_used);
+    used.map(|mark| format!("\n{} {}\n", mark.sign(), mark.meaning()))
+        .collect()
 }
 
 /// Rounds to three significant digits, but keeps all digits before the point.
@@ -130,19 +140,21 @@ pub struct Figures {
 
 impl Figures {
     /// Adds a round's value to its line.
-    pub fn add(&mut self, row: Row, what: &str, unit: &'static str, goal: Goal, who: Contender, value: f64) {
-        self.line(row, what, unit, goal).values.push((who, value));
+    pub fn add(&mut self, row: Row, what: &str, unit: &'static str, who: Contender, value: f64) {
+        self.line(row, what, unit).values.push((who, value));
     }
 
-    pub fn add_saturated(&mut self, row: Row, what: &str, unit: &'static str, who: Contender) {
-        self.line(row, what, unit, Goal::None).saturated.push(who);
+    pub fn mark(&mut self, row: Row, what: &str, unit: &'static str, who: Contender, mark: Mark) {
+        self.line(row, what, unit).marks.push((who, mark));
     }
 
-    pub fn add_unsteady(&mut self, row: Row, what: &str, unit: &'static str, who: Contender) {
-        self.line(row, what, unit, Goal::None).unsteady.push(who);
+    pub fn find(&self, what: &str, unit: &str) -> Option<&Figure> {
+        self.lines
+            .iter()
+            .find(|figure| figure.what == what && figure.unit == unit)
     }
 
-    fn line(&mut self, row: Row, what: &str, unit: &'static str, goal: Goal) -> &mut Figure {
+    fn line(&mut self, row: Row, what: &str, unit: &'static str) -> &mut Figure {
         let known = |figure: &Figure| figure.row == row && figure.what == what && figure.unit == unit;
         let at = self.lines.iter().position(known).unwrap_or(self.lines.len());
         if at == self.lines.len() {
@@ -150,10 +162,8 @@ impl Figures {
                 row,
                 what: what.to_owned(),
                 unit,
-                goal,
                 values: Vec::new(),
-                saturated: Vec::new(),
-                unsteady: Vec::new(),
+                marks: Vec::new(),
             });
         }
         &mut self.lines[at]
@@ -164,36 +174,42 @@ impl Figures {
 mod tests {
     use super::*;
 
-    fn figure(goal: Goal, ours: &[f64], kafka: &[f64]) -> Figure {
+    fn figure(ours: &[f64], rival: Contender, theirs: &[f64]) -> Figure {
         let mut figures = Figures::default();
-        for value in ours {
-            figures.add(Row::Produce, "x", "MB/s", goal, Contender::Ringlog, *value);
-        }
-        for value in kafka {
-            figures.add(Row::Produce, "x", "MB/s", goal, Contender::Kafka, *value);
+        for (who, values) in [(Contender::Ringlog, ours), (rival, theirs)] {
+            for value in values {
+                figures.add(Row::Produce, "x", RATE, who, *value);
+            }
         }
         figures.lines.remove(0)
     }
 
-    /// A customer would find a verdict that is too kind.
+    /// One lucky round must not decide a ratio.
     #[test]
-    fn verdicts_compare_medians() {
-        let judged = |goal, ours: &[f64], kafka: &[f64]| figure(goal, ours, kafka).verdict();
-        let goal = Goal::TimesKafkaAtLeast(1.5);
+    fn ratios_compare_medians() {
         assert_eq!(
-            judged(goal, &[900.0, 1.0, 800.0], &[500.0]),
-            Some((true, "1.6x".into()))
+            figure(&[900.0, 1.0, 800.0], Contender::Kafka, &[500.0]).ratio(),
+            Some(1.6)
         );
         assert_eq!(
-            judged(goal, &[700.0], &[500.0, 500.0]),
-            Some((false, "1.4x".into()))
+            figure(&[700.0], Contender::Other, &[400.0, 600.0]).ratio(),
+            Some(1.4)
         );
-        assert_eq!(judged(goal, &[700.0], &[]), None);
-        assert_eq!(
-            judged(Goal::AtMost(1.0), &[0.4, 2.0], &[]),
-            Some((false, "1.2".into()))
-        );
-        assert_eq!(judged(Goal::None, &[1.0], &[1.0]), None);
+        assert_eq!(figure(&[700.0], Contender::Ceiling, &[900.0]).ratio(), None);
+        assert_eq!(figure(&[700.0], Contender::Kafka, &[0.0]).ratio(), None);
+        assert_eq!(figure(&[], Contender::Kafka, &[1.0]).ratio(), None);
+    }
+
+    #[test]
+    fn a_mark_needs_half_of_the_rounds() {
+        let mut figure = figure(&[1.0], Contender::Kafka, &[2.0, 3.0, 4.0]);
+        figure.marks.push((Contender::Kafka, Mark::Unsteady));
+        assert_eq!(figure.cell(Contender::Kafka).as_deref(), Some("3"));
+        assert_eq!(legend(&[&figure]), "");
+        figure.marks.push((Contender::Kafka, Mark::Unsteady));
+        assert_eq!(figure.cell(Contender::Kafka).as_deref(), Some("3\\+"));
+        assert_eq!(figure.cell(Contender::Ringlog).as_deref(), Some("1"));
+        assert!(legend(&[&figure]).contains("warming up"));
     }
 
     #[test]

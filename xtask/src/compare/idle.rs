@@ -1,7 +1,6 @@
 //! Cost of an idle broker, and of idle partitions.
 
 use super::broker::Broker;
-use super::figures::Goal;
 use super::load::FirstAck;
 use super::process::{fds, rss_kib};
 use super::session::{Run, Session};
@@ -19,54 +18,23 @@ pub fn partitions(run: &Run<'_>, session: &mut Session) -> Done {
     let (rss_before, fds_before) = settled(session, &broker)?;
 
     let created = FirstAck::begin(session, home.port, TOPIC, count)?.since_asked()?;
-    run.add(
-        session,
-        &name,
-        "s to create, to a record in the last",
-        Goal::AtMost(5.0),
-        created,
-    );
+    run.add(session, &name, "s to create, to a record in the last", created);
     let (rss, fds) = settled(session, &broker)?;
     let each = |sum: f64| sum / f64::from(count);
-    run.add(
-        session,
-        &name,
-        "KiB of RSS each",
-        Goal::AtMost(4.0),
-        each(rss - rss_before),
-    );
-    run.add(
-        session,
-        &name,
-        "fds each",
-        Goal::AtMost(0.001),
-        each(fds - fds_before),
-    );
+    run.add(session, &name, "KiB of RSS each", each(rss - rss_before));
+    run.add(session, &name, "fds each", each(fds - fds_before));
 
     broker.stop()?;
     let again = restarted(run, session, &home)?;
-    run.add(
-        session,
-        &name,
-        "s to restart after a stop",
-        Goal::AtMost(2.0),
-        again.0,
-    );
+    run.add(session, &name, "s to restart after a stop", again.0);
     run.add(
         session,
         &name,
         "KiB of RSS each, restarted",
-        Goal::AtMost(4.0),
         each(again.1 - rss_before),
     );
     let after_kill = restarted(run, session, &home)?;
-    run.add(
-        session,
-        &name,
-        "s to restart after kill -9",
-        Goal::AtMost(2.0),
-        after_kill.0,
-    );
+    run.add(session, &name, "s to restart after kill -9", after_kill.0);
     Ok(())
 }
 
@@ -88,21 +56,9 @@ pub fn start(run: &Run<'_>, session: &mut Session) -> Done {
     let seconds = probe.since_start_of(&broker)?;
     let (rss, fds) = settled(session, &broker)?;
     let name = "start on an empty directory";
-    run.add(
-        session,
-        name,
-        "s to the first acknowledgement",
-        Goal::AtMost(0.3),
-        seconds,
-    );
-    run.add(
-        session,
-        name,
-        "MiB of RSS, idle",
-        Goal::AtMost(32.0),
-        rss / 1024.0,
-    );
-    run.add(session, name, "fds, idle", Goal::None, fds);
+    run.add(session, name, "s to the first acknowledgement", seconds);
+    run.add(session, name, "MiB of RSS, idle", rss / 1024.0);
+    run.add(session, name, "fds, idle", fds);
     Ok(())
 }
 

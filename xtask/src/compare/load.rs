@@ -9,7 +9,9 @@ use std::process::Stdio;
 use std::time::{Duration, UNIX_EPOCH};
 
 /// Above this share of its core, the load is the limit and not the broker.
-const SATURATED: f64 = 0.97;
+pub const SATURATED: f64 = 0.97;
+/// The line of the disk in the summary.
+pub const DISK_RATE: &str = "the disk alone: synced writes of 64 KiB to written blocks of 100 files";
 
 /// Arguments of the load, without those for broker, topic and length.
 #[derive(Debug, Clone, Default)]
@@ -269,41 +271,33 @@ pub fn disk_report(session: &Session, place: &Path, each: Duration) -> Done<Repo
 }
 
 /// Bandwidth and latency of the disk without a broker: name, unit and value of each figure.
-pub fn disk(session: &Session, place: &Path) -> Done<[(&'static str, &'static str, f64); 7]> {
-    let report = disk_report(session, place, Duration::from_secs(1))?;
-    Ok([
+pub fn disk(session: &Session, place: &Path) -> Done<Vec<(&'static str, &'static str, f64)>> {
+    const APPENDS: &str = "the disk alone: synced appends to four files";
+    const SMALL: &str = "the disk alone: synced write of 4 KiB";
+    let report = disk_report(session, place, session.options.scale.disk_each)?;
+    let figures = [
+        (DISK_RATE, "MB/s", "files_dsync_mb_per_s"),
         (
-            "the disk alone: synced writes",
+            "the disk alone: the same with fdatasync",
             "MB/s",
-            report.number("write_mb_per_s")?,
+            "files_fdatasync_mb_per_s",
         ),
         (
-            "the disk alone: synced appends to four files",
+            "the disk alone: the same to growing files",
             "MB/s",
-            report.number("append_mb_per_s")?,
+            "files_growing_mb_per_s",
         ),
-        (
-            "the disk alone: synced appends to four files",
-            "CPU s/GB",
-            report.number("append_cpu_s_per_gb")?,
-        ),
-        ("the disk alone: reads", "MB/s", report.number("read_mb_per_s")?),
-        (
-            "the disk alone: synced write of 4 KiB",
-            "p50 ms",
-            report.milliseconds("small_write_p50_us")?,
-        ),
-        (
-            "the disk alone: synced write of 4 KiB",
-            "p99 ms",
-            report.milliseconds("small_write_p99_us")?,
-        ),
-        (
-            "the disk alone: synced write of 4 KiB",
-            "CPU us",
-            report.number("small_write_cpu_us")?,
-        ),
-    ])
+        ("the disk alone: synced writes", "MB/s", "write_mb_per_s"),
+        (APPENDS, "MB/s", "append_mb_per_s"),
+        (APPENDS, "CPU s/GB", "append_cpu_s_per_gb"),
+        ("the disk alone: reads", "MB/s", "read_mb_per_s"),
+        (SMALL, "p50 us", "small_write_p50_us"),
+        (SMALL, "p99 us", "small_write_p99_us"),
+        (SMALL, "CPU us", "small_write_cpu_us"),
+    ];
+    // --binary may name an earlier release, which lacks some keys
+    let found = figures.map(|(what, unit, key)| Some((what, unit, report.number(key).ok()?)));
+    Ok(found.into_iter().flatten().collect())
 }
 
 #[cfg(test)]

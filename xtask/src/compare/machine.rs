@@ -13,13 +13,14 @@ use std::time::Duration;
 /// Empties the page cache, returns deleted blocks to the disk, and waits until the host has taken free memory back. Returns what this
 /// machine or user does not allow.
 pub fn reset(place: &Path, memory_settles: Duration) -> Vec<String> {
-    let steps = [
-        shell::output(shell::program("sync").arg("-f").arg(place)).map(|_| ()),
-        trim(place),
-        drop_page_cache(),
-    ];
+    let steps = [sync(place), trim(place), drop_page_cache()];
     std::thread::sleep(memory_settles);
     steps.into_iter().filter_map(Result::err).collect()
+}
+
+/// Writes back all dirty pages of the file system.
+pub fn sync(place: &Path) -> Done {
+    shell::output(shell::program("sync").arg("-f").arg(place)).map(|_| ())
 }
 
 /// A file system with the mount option `discard` returns blocks as soon as their file is deleted.
@@ -51,11 +52,20 @@ fn drop_page_cache() -> Done {
 
 /// Seconds of processor time that the host has given to other machines, all processors together.
 pub fn withheld_seconds() -> f64 {
+    seconds_of("cpu", 8)
+}
+
+/// Seconds in which a core has had nothing to do.
+pub fn idle_seconds(core: &str) -> f64 {
+    let name = format!("cpu{core}");
+    seconds_of(&name, 4) + seconds_of(&name, 5)
+}
+
+/// A column of the line `name` in `/proc/stat`.
+fn seconds_of(name: &str, column: usize) -> f64 {
     let text = fs::read_to_string("/proc/stat").unwrap_or_default();
-    let ticks = text
-        .lines()
-        .next()
-        .and_then(|line| line.split_whitespace().nth(8)?.parse::<f64>().ok());
+    let line = text.lines().find(|line| line.split(' ').next() == Some(name));
+    let ticks = line.and_then(|line| line.split_whitespace().nth(column)?.parse::<f64>().ok());
     ticks.unwrap_or(0.0) / 100.0
 }
 

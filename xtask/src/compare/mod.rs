@@ -1,19 +1,27 @@
-//! `cargo xtask compare`: measures ringlog and Apache Kafka and writes markdown tables for `docs/PERFORMANCE.md`.
+//! `cargo xtask compare`: measures ringlog beside Apache Kafka, or beside a second ringlog.
 //!
-//! The broker is pinned to core 0, the load (`ringlog bench`) to core 1. Only one broker runs at a time. Because the speed of a shared
-//! machine changes, both brokers are measured in each round, and every other round begins with Kafka. Tables show medians.
+//! The broker is pinned to core 0, the load (`ringlog bench`) to core 1. Only one broker is under load at a time. Because the speed of a
+//! shared machine changes, both brokers are measured in each round, and every other round begins with the second one. Tables show medians.
 //!
-//! [`options`] is the command line, [`row`] lists the measurements, and [`session`] is what they share. [`place`] creates data directories,
-//! [`broker`] and [`kafka`] start brokers there, [`load`] runs the load. [`warming`] decides when a broker is warm. [`machine`] gives every
-//! broker the same memory and disk, with [`caches`] and [`process`]. The measurements are in [`produce`], [`latency`], [`reading`], [`behind`],
-//! [`partitions`], [`restart`], [`idle`], [`coordinators`] and [`security`], which uses [`encryption`]. [`figures`] compares figures with targets, [`report`] prints tables,
-//! [`profile`] shows where the broker spends its time.
+//! [`options`] is the command line, [`row`] lists the measurements, [`estimate`] adds up their durations, and [`session`] is what they share.
+//! [`place`] creates data directories, [`broker`] and [`kafka`] start brokers there, [`load`] runs the load.
+//!
+//! Most rows of the summary share two brokers, which [`turns`] starts and warms once. A [`stage`] is the topic of some rows, and a [`turn`]
+//! is one measurement on it. Their loads are in [`spread`], [`latency`] and [`perf_test`].
+//!
+//! The other rows start their own brokers. [`warming`] decides when these are warm. [`machine`] gives each the same memory and disk, with
+//! [`caches`] and [`process`]. The measurements are in [`produce`], [`reading`], [`behind`], [`partitions`], [`restart`], [`idle`],
+//! [`coordinators`] and [`security`], which uses [`encryption`].
+//!
+//! [`figures`] holds the results. [`report`] writes them, with [`summary`] and [`chart`]. [`profile`] shows where the broker spends its time.
 
 mod behind;
 mod broker;
 mod caches;
+mod chart;
 mod coordinators;
 mod encryption;
+mod estimate;
 mod figures;
 mod idle;
 mod kafka;
@@ -22,6 +30,7 @@ mod load;
 mod machine;
 mod options;
 mod partitions;
+mod perf_test;
 mod place;
 mod process;
 mod produce;
@@ -32,6 +41,11 @@ mod restart;
 mod row;
 mod security;
 mod session;
+mod spread;
+mod stage;
+mod summary;
+mod turn;
+mod turns;
 mod warming;
 
 pub use place::{LoopImage, remove_leftovers};

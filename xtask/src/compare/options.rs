@@ -1,5 +1,6 @@
 //! The command line of `compare`.
 
+use super::broker::Contender;
 use super::row::Row;
 use crate::shell::Done;
 use std::path::PathBuf;
@@ -8,32 +9,49 @@ use std::time::Duration;
 pub const USAGE: &str = "\
 usage: cargo xtask compare [ROW]... [OPTION]...
 
-rows (all of them if none is named):
-  produce batches small latency consume behind cold neighbour partitions restart idle start
+sets of rows:
+  summary             the rows of README.md and docs/PERFORMANCE.md (default; under 20 minutes)
+  spread              6x63 6x15 6x1000 100x63 100x15 1000x2 (partitions x records a batch)
+  all                 every row (some two hours)
+
+rows of the summary:
+  6x63 6x15 6x1000 lz4 perf-test 100x63 100x15 beside 100-paced 1000x2 1000-paced
+  small latency consume recover disk
+other rows:
+  produce batches behind cold neighbour partitions restart idle start
   groups transactions tls permissions ceiling
 
   --quick             small data and short runs, to test the command; the figures mean nothing
-  --rounds N          interleaved rounds, of which the table has the median (default 3)
+  --rounds N          interleaved rounds, of which the table has the median (default 3; without this option,
+                      the summary begins no second or third round after 18 minutes)
   --target BROKER     ringlog, kafka or both (default both)
+  --against FILE      compare with this ringlog instead of Kafka; its column is `other`
+  --against-set K=V   a property of that ringlog, e.g. ringlog.io.backend=epoll; without --against, it is the same build
+  --set K=V           a property of every ringlog
   --data-dir DIR      data directories of the brokers (default: the folder for temporary files)
   --loop-image SIZE   measure each row also on a default ext4 of that size (e.g. 40G) in a file, loop-mounted (root)
   --binary FILE       the ringlog for broker and load (default: build the profile dist)
   --perf              profile the broker during the measurement, and count its system calls afterwards
-  --write             write the tables into docs/PERFORMANCE.md, each into the section of its row";
+  --write             write the summary into docs/PERFORMANCE.md and README.md
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Targets {
-    Ringlog,
-    Kafka,
-    Both,
-}
+All figures go to target/compare/compare.md. A ratio is ringlog's figure divided by the other broker's.";
+
+/// Leaves two of the summary's twenty minutes for the first rounds of its last rows.
+const SUMMARY_LATE_AFTER: Duration = Duration::from_secs(18 * 60);
 
 #[derive(Debug)]
 pub struct Options {
     pub rows: Vec<Row>,
     pub scale: Scale,
     pub rounds: usize,
-    pub targets: Targets,
+    /// After this time, the remaining rows get one round only.
+    pub late_after: Option<Duration>,
+    pub contenders: Vec<Contender>,
+    /// Properties of every ringlog.
+    pub settings: Vec<String>,
+    /// Program and further properties of [`Contender::Other`].
+    pub other_binary: Option<PathBuf>,
+    pub other_settings: Vec<String>,
     pub data_dir: PathBuf,
     pub loop_image: Option<String>,
     pub binary: Option<PathBuf>,
@@ -53,6 +71,19 @@ pub struct Scale {
     pub warm_min: Duration,
     pub warm_max: Duration,
     pub measured: Duration,
+    /// The longest warm-up of a JVM that takes turns. Each row then warms it further.
+    pub shared_warm_max: Duration,
+    /// A turn has a part that is not measured, and then the measured one.
+    pub turn_warm: Duration,
+    pub turn: Duration,
+    /// What a topic of spread batches keeps.
+    pub kept_bytes: u64,
+    /// Amount of data in the row `consume`.
+    pub recent_bytes: u64,
+    /// Records of a run of `kafka-producer-perf-test`.
+    pub perf_test_records: u64,
+    /// Time of each measurement of `ringlog bench disk`.
+    pub disk_each: Duration,
     /// Pause after deletions, until the disk is idle.
     pub settle: Duration,
     /// Pause before each broker, until the host has taken free memory back.
@@ -76,6 +107,13 @@ impl Scale {
             warm_min: Duration::from_secs(70),
             warm_max: Duration::from_secs(120),
             measured: Duration::from_secs(10),
+            shared_warm_max: Duration::from_secs(90),
+            turn_warm: Duration::from_secs(1),
+            turn: Duration::from_secs(4),
+            kept_bytes: 2 << 30,
+            recent_bytes: 2_000_000_000,
+            perf_test_records: 300_000,
+            disk_each: Duration::from_millis(500),
             settle: Duration::from_secs(5),
             memory_settles: Duration::from_secs(60),
             read_bytes: 5_000_000_000,
@@ -94,6 +132,13 @@ impl Scale {
             warm_min: Duration::ZERO,
             warm_max: Duration::from_secs(3),
             measured: Duration::from_secs(2),
+            shared_warm_max: Duration::ZERO,
+            turn_warm: Duration::from_millis(200),
+            turn: Duration::from_millis(500),
+            kept_bytes: 32 << 20,
+            recent_bytes: 100_000_000,
+            perf_test_records: 20_000,
+            disk_each: Duration::from_millis(50),
             settle: Duration::from_millis(500),
             memory_settles: Duration::ZERO,
             read_bytes: 200_000_000,
@@ -112,7 +157,11 @@ impl Options {
             rows: Vec::new(),
             scale: Scale::full(),
             rounds: 0,
-            targets: Targets::Both,
+            late_after: None,
+            contenders: vec![Contender::Ringlog, Contender::Kafka],
+            settings: Vec::new(),
+            other_binary: None,
+            other_settings: Vec::new(),
             data_dir: std::env::temp_dir(),
             loop_image: None,
             binary: None,
@@ -139,38 +188,85 @@ impl Options {
                     options.rounds = rounds.ok_or_else(|| format!("--rounds {text}: expected 1 to 100"))?;
                 }
                 "--target" => {
-                    options.targets = match value()?.as_str() {
-                        "ringlog" => Targets::Ringlog,
-                        "kafka" => Targets::Kafka,
-                        "both" => Targets::Both,
+                    options.contenders = match value()?.as_str() {
+                        "ringlog" => vec![Contender::Ringlog],
+                        "kafka" => vec![Contender::Kafka],
+                        "both" => vec![Contender::Ringlog, Contender::Kafka],
                         other => return Err(format!("--target {other}: expected ringlog, kafka or both")),
                     }
                 }
-                "--data-dir" => options.data_dir = value()?.into(),
+                "--data-dir" => options.data_dir = options.path(&value()?, "DIR")?,
                 "--loop-image" => options.loop_image = Some(value()?),
-                "--binary" => {
-                    let path = value()?;
-                    options.line = options.line.replace(&path, "FILE"); // documents name no path of this machine
-                    options.binary = Some(path.into());
-                }
+                "--binary" => options.binary = Some(options.path(&value()?, "FILE")?),
+                "--against" => options.other_binary = Some(options.path(&value()?, "FILE")?),
+                "--against-set" => options.other_settings.push(property(value()?)?),
+                "--set" => options.settings.push(property(value()?)?),
                 "--perf" => options.perf = true,
                 "--write" => options.write = true,
                 name => match Row::named(name) {
-                    Some(row) => options.rows.push(row),
+                    Some(rows) => options.rows.extend(rows),
                     None => return Err(format!("{name}: no such row or option\n\n{USAGE}")),
                 },
             }
         }
-        if options.rows.is_empty() {
-            options.rows = Row::ALL.to_vec();
+        options.completed()
+    }
+
+    /// Adds the defaults that depend on other options, and rejects contradictions.
+    fn completed(mut self) -> Done<Options> {
+        if self.rows.is_empty() {
+            self.rows = Row::summary();
         }
-        if options.rounds == 0 {
-            options.rounds = if options.scale.is_quick { 1 } else { 3 };
+        let bases: Vec<Row> = self.rows.iter().filter_map(|row| row.paced_by()).collect();
+        self.rows.extend(bases);
+        self.rows.sort();
+        self.rows.dedup();
+        if self.rounds == 0 {
+            let is_plain_summary = self.rows == Row::summary() && !self.perf && self.loop_image.is_none();
+            self.late_after = is_plain_summary.then_some(SUMMARY_LATE_AFTER);
+            self.rounds = if self.scale.is_quick { 1 } else { 3 };
         }
-        if options.write && options.scale.is_quick {
-            return Err("--write needs a run without --quick".into());
+        if self.other_binary.is_some() || !self.other_settings.is_empty() {
+            if self.contenders.len() == 1 {
+                return Err("--against and --against-set compare two brokers: leave out --target".into());
+            }
+            self.contenders = vec![Contender::Ringlog, Contender::Other];
         }
-        Ok(options)
+        let is_summary = Row::summary().iter().all(|row| self.rows.contains(row))
+            && self.contenders == [Contender::Ringlog, Contender::Kafka];
+        if self.write && (!is_summary || self.scale.is_quick || self.perf || self.loop_image.is_some()) {
+            return Err("--write needs the whole summary with ringlog and Kafka, without --quick, --perf and --loop-image".into());
+        }
+        Ok(self)
+    }
+
+    /// Makes a path absolute, because programs run in the repository's root. Documents name no path of this machine, so the line
+    /// gets a placeholder.
+    fn path(&mut self, path: &str, placeholder: &str) -> Done<PathBuf> {
+        let words = self
+            .line
+            .split(' ')
+            .map(|word| if word == path { placeholder } else { word });
+        self.line = words.collect::<Vec<_>>().join(" ");
+        std::path::absolute(path).map_err(|why| format!("{path}: {why}"))
+    }
+
+    /// The brokers that a row measures.
+    pub fn contenders_of(&self, row: Row) -> Vec<Contender> {
+        let all = self.contenders.iter().copied();
+        match row {
+            Row::Ceiling => vec![Contender::Ceiling],
+            Row::Disk => all.take(1).collect(),
+            Row::Behind | Row::Permissions => all.filter(|who| who.is_ringlog()).collect(),
+            _ => all.collect(),
+        }
+    }
+}
+
+fn property(text: String) -> Done<String> {
+    match text.contains('=') {
+        true => Ok(text),
+        false => Err(format!("invalid property \"{text}\": expected KEY=VALUE")),
     }
 }
 
@@ -193,13 +289,55 @@ mod tests {
             "--rounds 0",
             "--target rabbit",
             "--quick --write",
+            "small --write",
+            "--against old --write",
+            "--against old --target kafka",
+            "--against-set epoll",
         ] {
             assert!(parse(wrong).is_err(), "{wrong}");
         }
         let options = parse("small --target ringlog restart --rounds 5").expect("a good line");
         assert_eq!(options.rows, [Row::Small, Row::Restart]);
-        assert_eq!((options.rounds, options.targets), (5, Targets::Ringlog));
-        assert_eq!(parse("").expect("an empty line").rows.len(), Row::ALL.len());
+        assert_eq!(
+            (options.rounds, options.contenders),
+            (5, vec![Contender::Ringlog])
+        );
+        assert_eq!(parse("--write").expect("a good line").rows, Row::summary());
         assert_eq!(parse("--quick").expect("a good line").rounds, 1);
+    }
+
+    #[test]
+    fn only_the_default_rounds_of_the_summary_have_a_time_limit() {
+        let is_limited = |line| parse(line).expect("a good line").late_after.is_some();
+        assert_eq!(
+            ["", "summary --write", "--rounds 3", "all"].map(is_limited),
+            [true, true, false, false]
+        );
+    }
+
+    /// A paced row has no rate without the row at full speed.
+    #[test]
+    fn rows_are_completed_and_ordered() {
+        let options = parse("small 1000-paced small").expect("a good line");
+        assert_eq!(options.rows, [Row::Spread1000x2, Row::Paced1000, Row::Small]);
+    }
+
+    #[test]
+    fn a_second_ringlog_replaces_kafka() {
+        for line in ["--against builds/old", "--against-set ringlog.io.backend=epoll"] {
+            let options = parse(line).expect("a good line");
+            assert_eq!(
+                options.contenders_of(Row::Behind),
+                [Contender::Ringlog, Contender::Other]
+            );
+            assert!(!options.line.contains("builds"));
+        }
+    }
+
+    #[test]
+    fn the_usage_names_every_row() {
+        for row in Row::named("all").expect("a set") {
+            assert!(USAGE.split_whitespace().any(|word| word == row.name()), "{row:?}");
+        }
     }
 }

@@ -1,7 +1,6 @@
 //! Many partitions with little load each.
 
 use super::broker::{Broker, Contender};
-use super::figures::Goal;
 use super::load::Load;
 use super::produce::KAFKA_SYNCED;
 use super::session::{Run, Session};
@@ -23,23 +22,13 @@ pub fn measure(run: &Run<'_>, session: &mut Session) -> Done {
         partitions.div_ceil(REQUESTS)
     ));
     let name = format!("{partitions} partitions, each a batch of 256 B per 10 ms");
-    // the target is for 1,000 partitions; --quick has fewer
-    let least = f64::from(rate) * 0.9;
     let synced = match run.contender {
         Contender::Kafka => load.clone().topic_config(KAFKA_SYNCED),
         _ => load.clone(),
     };
     let home = run.home(session)?;
     let broker = home.start()?;
-    batches(
-        run,
-        session,
-        &broker,
-        &synced,
-        &format!("{name}, synced"),
-        Goal::AtLeast(least),
-        Goal::AtMost(5.0),
-    )?;
+    batches(run, session, &broker, &synced, &format!("{name}, synced"))?;
     if run.contender == Contender::Kafka {
         drop(broker);
         drop(home);
@@ -51,47 +40,19 @@ pub fn measure(run: &Run<'_>, session: &mut Session) -> Done {
             &broker,
             &load,
             &format!("{name}, from the page cache"),
-            Goal::None,
-            Goal::None,
         )?;
     }
     Ok(())
 }
 
-fn batches(
-    run: &Run<'_>,
-    session: &mut Session,
-    broker: &Broker<'_>,
-    load: &Load,
-    name: &str,
-    rate: Goal,
-    p99: Goal,
-) -> Done {
+fn batches(run: &Run<'_>, session: &mut Session, broker: &Broker<'_>, load: &Load, name: &str) -> Done {
     run.warm(session, broker, load)?;
     let report = run.timed(session, broker, load, "many")?;
-    run.add(session, name, "batches/s", rate, report.number("records_per_s")?);
-    run.add(
-        session,
-        name,
-        "p50 ms",
-        Goal::None,
-        report.milliseconds("p50_us")?,
-    );
-    run.add(session, name, "p99 ms", p99, report.milliseconds("p99_us")?);
-    run.add(
-        session,
-        name,
-        "broker CPU us/batch",
-        Goal::None,
-        report.cpu_us_per_record()?,
-    );
-    run.add(
-        session,
-        name,
-        "given up unsent",
-        Goal::None,
-        report.number("unsent")?,
-    );
+    run.add(session, name, "batches/s", report.number("records_per_s")?);
+    run.add(session, name, "p50 ms", report.milliseconds("p50_us")?);
+    run.add(session, name, "p99 ms", report.milliseconds("p99_us")?);
+    run.add(session, name, "broker CPU us/batch", report.cpu_us_per_record()?);
+    run.add(session, name, "given up unsent", report.number("unsent")?);
     run.mark(run.row, session, name, "batches/s", &report);
     Ok(())
 }

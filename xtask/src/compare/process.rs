@@ -23,6 +23,36 @@ fn figure(pid: u32, file: &str, name: &str) -> Done<u64> {
         .ok_or_else(|| format!("{path} has no {name}"))
 }
 
+/// Processor time of a process so far, in seconds.
+pub fn cpu_seconds(pid: u32) -> Done<f64> {
+    let stat = shell::read(Path::new(&format!("/proc/{pid}/stat")))?;
+    seconds_in(&stat).ok_or_else(|| format!("no processor time in {stat}"))
+}
+
+/// Processor time of a JVM's compiler threads so far, in seconds. Other processes have none.
+pub fn compiler_seconds(pid: u32) -> f64 {
+    let threads = fs::read_dir(format!("/proc/{pid}/task"))
+        .into_iter()
+        .flatten()
+        .flatten();
+    threads
+        .filter_map(|thread| fs::read_to_string(thread.path().join("stat")).ok())
+        .filter(|stat| stat.contains(" CompilerThre")) // the kernel keeps 15 bytes of "C2 CompilerThread0"
+        .filter_map(|stat| seconds_in(&stat))
+        .fold(0.0, |sum, seconds| sum + seconds)
+}
+
+/// User and system time: fields 14 and 15 of a `stat` file, counted after the name in brackets.
+fn seconds_in(stat: &str) -> Option<f64> {
+    let mut ticks = stat
+        .rsplit(')')
+        .next()?
+        .split_whitespace()
+        .skip(11)
+        .map(|field| field.parse::<f64>().ok());
+    Some((ticks.next()?? + ticks.next()??) / 100.0)
+}
+
 /// Number of open file descriptors.
 pub fn fds(pid: u32) -> Done<f64> {
     let path = format!("/proc/{pid}/fd");
@@ -46,6 +76,13 @@ pub fn free_port() -> Done<u16> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn processor_time_follows_the_name() {
+        let stat = "12 (C2 (a) b) S 1 2 3 4 5 6 7 8 9 10 150 50 7 7";
+        assert_eq!(seconds_in(stat), Some(2.0));
+        assert_eq!(seconds_in("12 (short) S 1"), None);
+    }
 
     /// Wrong values here would make the idle row useless.
     #[test]

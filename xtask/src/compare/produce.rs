@@ -1,12 +1,13 @@
 //! Produces as fast as the broker accepts records.
 
 use super::broker::{Broker, Contender, Home};
-use super::figures::Goal;
+use super::figures::WRITTEN;
 use super::load::{self, Length, Load, Report};
 use super::machine;
 use super::row::Row;
 use super::session::{Run, Session};
-use crate::shell::{self, Done};
+use super::turn;
+use crate::shell::Done;
 use std::time::Duration;
 
 const PAGE_CACHE: &str = "ringlog.durability=page-cache";
@@ -20,22 +21,6 @@ const RETENTION: [&str; 3] = [
     "segment.bytes=268435456",
     "file.delete.delay.ms=100",
 ];
-
-const WRITTEN: &str = "bytes written per byte";
-const WRITTEN_ONCE: Goal = Goal::AtMost(1.1);
-
-/// Targets of a load.
-struct Goals {
-    mb_per_s: Goal,
-    cpu: Goal,
-    p999: Goal,
-}
-
-const NO_GOALS: Goals = Goals {
-    mb_per_s: Goal::None,
-    cpu: Goal::None,
-    p999: Goal::None,
-};
 
 fn batches_of(records: u32) -> Load {
     RETENTION
@@ -60,30 +45,18 @@ fn name_of(records: u32) -> String {
 pub fn large(run: &Run<'_>, session: &mut Session) -> Done {
     let home = home_with_retention(run, session)?;
     let broker = home.start()?;
-    let goals = Goals {
-        mb_per_s: Goal::TimesKafkaAtLeast(1.5),
-        cpu: Goal::TimesKafkaAtMost(0.4),
-        p999: Goal::TimesKafkaAtMost(0.5),
-    };
-    let mut report = bandwidth(run, Row::Produce, session, &broker, 64, &goals)?;
-    let cpu = report.cpu_seconds_per_gb()?;
-    if run.contender == Contender::Ringlog {
-        run.add(session, &name_of(64), "the same CPU s/GB", Goal::AtMost(0.8), cpu);
+    let mut report = bandwidth(run, Row::Produce, session, &broker, 64)?;
+    if run.contender.is_ringlog() {
         drop(broker);
         drop(home);
         report = unsynced(run, session)?;
     }
-    let goals = Goals {
-        p999: Goal::None,
-        ..goals
-    };
     tell(
         run,
         Row::Produce,
         session,
         "the same, both from the page cache",
         &report,
-        &goals,
     )
 }
 
@@ -111,30 +84,14 @@ fn steady(
 pub fn batches(run: &Run<'_>, session: &mut Session) -> Done {
     let home = home_with_retention(run, session)?;
     let broker = home.start()?;
-    let goals = Goals {
-        mb_per_s: Goal::TimesKafkaAtLeast(3.0),
-        cpu: Goal::TimesKafkaAtMost(0.35),
-        p999: Goal::None,
-    };
-    bandwidth(run, Row::Batches, session, &broker, 15, &goals)?;
+    bandwidth(run, Row::Batches, session, &broker, 15)?;
     let factor = written(run, session, &broker, 1, 15)?;
-    run.add(
-        session,
-        "the same to one partition",
-        WRITTEN,
-        WRITTEN_ONCE,
-        factor,
-    );
+    run.add(session, "the same to one partition", WRITTEN, factor);
     drop(broker);
     drop(home);
     let home = home_with_retention(run, session)?;
     let broker = home.start()?;
-    let goals = Goals {
-        mb_per_s: Goal::TimesKafkaAtLeast(1.5),
-        cpu: Goal::TimesKafkaAtMost(0.8),
-        p999: Goal::TimesKafkaAtMost(0.2),
-    };
-    bandwidth(run, Row::Batches, session, &broker, 1000, &goals).map(|_| ())
+    bandwidth(run, Row::Batches, session, &broker, 1000).map(|_| ())
 }
 
 fn bandwidth(
@@ -143,7 +100,6 @@ fn bandwidth(
     session: &mut Session,
     broker: &Broker<'_>,
     records: u32,
-    goals: &Goals,
 ) -> Done<Report> {
     let report = steady(
         run,
@@ -152,26 +108,22 @@ fn bandwidth(
         &batches_of(records),
         &format!("batches-of-{records}"),
     )?;
-    tell(run, row, session, &name_of(records), &report, goals)?;
+    tell(run, row, session, &name_of(records), &report)?;
     if run.contender == Contender::Ceiling {
         return Ok(report); // it writes nothing
     }
-    if run.contender == Contender::Ringlog && records >= 64 {
+    if run.contender.is_ringlog() && records >= 64 {
         let disk = load::disk_report(session, run.place, session.options.scale.measured / 4)?;
-        for (unit, key, goal) in [
-            (
-                "of the disk's synced writes",
-                "write_mb_per_s",
-                Goal::AtLeast(0.9),
-            ),
-            ("of the disk's synced appends", "append_mb_per_s", Goal::None),
+        for (unit, key) in [
+            ("of the disk's synced writes", "write_mb_per_s"),
+            ("of the disk's synced appends", "append_mb_per_s"),
         ] {
             let share = report.number("mb_per_s")? / disk.number(key)?;
-            run.add_to(row, session, &name_of(records), unit, goal, share);
+            run.add_to(row, session, &name_of(records), unit, share);
         }
     }
     let factor = written(run, session, broker, 4, records)?;
-    run.add_to(row, session, &name_of(records), WRITTEN, WRITTEN_ONCE, factor);
+    run.add_to(row, session, &name_of(records), WRITTEN, factor);
     Ok(report)
 }
 
@@ -183,27 +135,26 @@ fn written(
     partitions: u32,
     records: u32,
 ) -> Done<f64> {
-    let sync = || shell::output(shell::program("sync").arg("-f").arg(run.place));
-    sync()?;
+    machine::sync(run.place)?;
     let before = machine::bytes_written(run.place)?;
     let length = Length::Seconds(Duration::ZERO, session.options.scale.measured / 2);
     // without retention: Kafka would not write what it deletes in time
     let topic = format!("counted-{partitions}");
     let report = batches_to(partitions, records).run(session, broker, &topic, length)?;
     std::thread::sleep(session.options.scale.settle);
-    sync()?;
+    machine::sync(run.place)?;
     let bytes = machine::bytes_written(run.place)?.saturating_sub(before);
     Ok(bytes as f64 / report.number("bytes")?)
 }
 
-fn tell(run: &Run<'_>, row: Row, session: &mut Session, name: &str, report: &Report, goals: &Goals) -> Done {
-    let mut add = |unit, goal, value| run.add_to(row, session, name, unit, goal, value);
-    add("MB/s", goals.mb_per_s, report.number("mb_per_s")?);
-    add("broker CPU s/GB", goals.cpu, report.cpu_seconds_per_gb()?);
-    add("p50 ms", Goal::None, report.milliseconds("p50_us")?);
-    add("p99 ms", Goal::None, report.milliseconds("p99_us")?);
-    add("p99.9 ms", goals.p999, report.milliseconds("p999_us")?);
-    add("load's core busy %", Goal::None, report.load_busy() * 100.0);
+fn tell(run: &Run<'_>, row: Row, session: &mut Session, name: &str, report: &Report) -> Done {
+    let mut add = |unit, value| run.add_to(row, session, name, unit, value);
+    add("MB/s", report.number("mb_per_s")?);
+    add("CPU s/GB", report.cpu_seconds_per_gb()?);
+    add("p50 ms", report.milliseconds("p50_us")?);
+    add("p99 ms", report.milliseconds("p99_us")?);
+    add("p99.9 ms", report.milliseconds("p999_us")?);
+    add("load's core busy %", report.load_busy() * 100.0);
     run.mark(row, session, name, "MB/s", report);
     Ok(())
 }
@@ -214,47 +165,6 @@ pub fn one_record() -> Load {
     )
 }
 
-const SMALL: &str = "produce, 1 record of 1 KiB a request, 256 connections, one in flight, synced";
-
-pub fn small(run: &Run<'_>, session: &mut Session) -> Done {
-    let home = run.home(session)?;
-    let broker = home.start()?;
-    let load = match run.contender {
-        Contender::Kafka => one_record().topic_config(KAFKA_SYNCED),
-        _ => one_record(),
-    };
-    one_by_one(run, session, &broker, &load)
-}
-
-fn one_by_one(run: &Run<'_>, session: &mut Session, broker: &Broker<'_>, load: &Load) -> Done {
-    run.warm(session, broker, load)?;
-    let report = run.timed(session, broker, load, "one-by-one")?;
-    let mut add = |unit, goal, value| run.add_to(Row::Small, session, SMALL, unit, goal, value);
-    add(
-        "records/s",
-        Goal::TimesKafkaAtLeast(6.0),
-        report.number("records_per_s")?,
-    );
-    add(
-        "p50 ms",
-        Goal::TimesKafkaAtMost(0.125),
-        report.milliseconds("p50_us")?,
-    );
-    add(
-        "p99.9 ms",
-        Goal::TimesKafkaAtMost(0.125),
-        report.milliseconds("p999_us")?,
-    );
-    add(
-        "broker CPU us/record",
-        Goal::TimesKafkaAtMost(0.25),
-        report.cpu_us_per_record()?,
-    );
-    add("load's core busy %", Goal::None, report.load_busy() * 100.0);
-    run.mark(Row::Small, session, SMALL, "records/s", &report);
-    Ok(())
-}
-
 /// Measures the ceiling, for the column of that name in the other rows.
 pub fn ceiling(run: &Run<'_>, session: &mut Session) -> Done {
     if !run.suffix.is_empty() {
@@ -263,7 +173,12 @@ pub fn ceiling(run: &Run<'_>, session: &mut Session) -> Done {
     let home = run.home(session)?;
     let broker = home.start()?;
     for (row, records) in [(Row::Produce, 64), (Row::Batches, 15), (Row::Batches, 1000)] {
-        bandwidth(run, row, session, &broker, records, &NO_GOALS)?;
+        bandwidth(run, row, session, &broker, records)?;
     }
-    one_by_one(run, session, &broker, &one_record())
+    let report = run.timed(session, &broker, &one_record(), "one-by-one")?;
+    let small = Run {
+        row: Row::Small,
+        ..*run
+    };
+    turn::add_report(&small, session, &report)
 }

@@ -1,8 +1,7 @@
-//! Consumers of data in the page cache, of data on the disk, and their effect on other clients.
+//! Consumers of data on the disk, and their effect on other clients.
 
 use super::broker::{Broker, Home};
 use super::caches;
-use super::figures::Goal;
 use super::latency;
 use super::load::{self, Length, Load};
 use super::session::{Run, Session};
@@ -29,12 +28,17 @@ fn reader() -> Load {
     Load::new("consume --connections 4")
 }
 
+/// Reads a topic again and again.
+pub fn repeating_reader() -> Load {
+    Load::new("consume --connections 4 --again")
+}
+
 /// Writes the records that consumers read.
 pub fn fill(session: &Session, broker: &Broker<'_>) -> Done {
     write(session, broker, &[TOPIC], session.options.scale.read_bytes)
 }
 
-fn write(session: &Session, broker: &Broker<'_>, topics: &[&str], bytes: u64) -> Done {
+pub fn write(session: &Session, broker: &Broker<'_>, topics: &[&str], bytes: u64) -> Done {
     let load =
         Load::new("produce --record-bytes 1024 --batch-records 64 --partitions 4 --connections 4 --acks all");
     let records = Length::Records(bytes / 1024);
@@ -46,12 +50,7 @@ fn write(session: &Session, broker: &Broker<'_>, topics: &[&str], bytes: u64) ->
 }
 
 fn warm(run: &Run<'_>, session: &mut Session, broker: &Broker<'_>, topic: &str) -> Done {
-    run.warm_on(
-        session,
-        broker,
-        &Load::new("consume --connections 4 --again"),
-        topic,
-    )
+    run.warm_on(session, broker, &repeating_reader(), topic)
 }
 
 /// Writes the records, and warms the broker with others.
@@ -66,43 +65,6 @@ fn fill_unread(run: &Run<'_>, session: &mut Session, broker: &Broker<'_>, topics
     write(session, broker, topics, session.options.scale.read_bytes)
 }
 
-pub fn hot(run: &Run<'_>, session: &mut Session) -> Done {
-    let home = run.home(session)?;
-    let broker = home.start()?;
-    fill(session, &broker)?;
-    warm(run, session, &broker, TOPIC)?;
-    let report = run.timed(
-        session,
-        &broker,
-        &Load::new("consume --connections 4 --again"),
-        TOPIC,
-    )?;
-    let name = "consume, hot (in memory)";
-    run.add(
-        session,
-        name,
-        "MB/s",
-        Goal::TimesKafkaAtLeast(1.5),
-        report.number("mb_per_s")?,
-    );
-    run.add(
-        session,
-        name,
-        "broker CPU s/GB",
-        Goal::TimesKafkaAtMost(0.9),
-        report.cpu_seconds_per_gb()?,
-    );
-    run.add(
-        session,
-        name,
-        "load's core busy %",
-        Goal::None,
-        report.load_busy() * 100.0,
-    );
-    run.mark(run.row, session, name, "MB/s", &report);
-    Ok(())
-}
-
 pub fn cold(run: &Run<'_>, session: &mut Session) -> Done {
     let home = run.home(session)?.without_cache();
     let broker = home.start()?;
@@ -111,41 +73,21 @@ pub fn cold(run: &Run<'_>, session: &mut Session) -> Done {
     let report = reader().run(session, &broker, TOPIC, Length::All)?;
     let gb = session.options.scale.read_bytes as f64 / 1e9;
     let name = format!("consume, cold ({gb} GB, not in the page cache)");
-    run.add(
-        session,
-        &name,
-        "MB/s",
-        Goal::TimesKafkaAtLeast(1.0),
-        report.number("mb_per_s")?,
-    );
-    run.add(
-        session,
-        &name,
-        "broker CPU s/GB",
-        Goal::None,
-        report.cpu_seconds_per_gb()?,
-    );
-    run.add(
-        session,
-        &name,
-        "load's core busy %",
-        Goal::None,
-        report.load_busy() * 100.0,
-    );
+    run.add(session, &name, "MB/s", report.number("mb_per_s")?);
+    run.add(session, &name, "CPU s/GB", report.cpu_seconds_per_gb()?);
+    run.add(session, &name, "load's core busy %", report.load_busy() * 100.0);
     run.mark(run.row, session, &name, "MB/s", &report);
     let disk = load::cold_reads(session, &caches::segments_of(home.path(), TWIN))?;
     run.add(
         session,
         "files of the same age, read without a broker",
         "MB/s",
-        Goal::None,
         disk,
     );
     run.add(
         session,
         "consumers against the disk alone",
         "times",
-        Goal::AtLeast(0.95),
         report.number("mb_per_s")? / disk,
     );
     Ok(())
@@ -171,36 +113,27 @@ pub fn neighbour(run: &Run<'_>, session: &mut Session) -> Done {
         .run(session, &broker, TOPIC, Length::All)?;
     let beside = running.finish()?;
     let name = "10,000 records/s end to end";
-    run.add(session, &format!("{name}, alone"), "p99.9 ms", Goal::None, alone);
+    run.add(session, &format!("{name}, alone"), "p99.9 ms", alone);
     let with = beside.milliseconds("p999_us")?;
     run.add(
         session,
         &format!("{name}, beside a cold reader"),
         "p99.9 ms",
-        Goal::None,
         with,
     );
     run.add(
         session,
         &format!("{name}, beside against alone"),
         "times",
-        Goal::AtMost(1.5),
         with / alone,
     );
     run.add(
         session,
         "the cold reader meanwhile",
         "MB/s",
-        Goal::None,
         read.number("mb_per_s")?,
     );
-    run.add(
-        session,
-        "the cold reader meanwhile",
-        "s",
-        Goal::None,
-        read.number("seconds")?,
-    );
+    run.add(session, "the cold reader meanwhile", "s", read.number("seconds")?);
     run.mark(
         run.row,
         session,

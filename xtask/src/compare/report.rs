@@ -1,18 +1,22 @@
-//! Prints the tables, and writes them into `docs/PERFORMANCE.md`.
+//! The report of a run: all figures for `target/compare`, and the summary for the documents.
 
 use super::broker::Contender;
-use super::figures::{Figure, number};
-use super::place;
-use super::row::Row;
+use super::figures::{Figure, Figures, legend, number};
 use super::session::Session;
+use super::{chart, place, profile, summary};
 use crate::shell::{self, Done};
 use std::fs;
 use std::path::Path;
 
 const DOCUMENT: &str = "docs/PERFORMANCE.md";
+const README: &str = "README.md";
+/// Beside the document, and in `target/compare`.
+const CHART: &str = "performance.svg";
+const BEGIN: &str = "<!-- compare summary -->\n";
+const END: &str = "<!-- end -->";
 
 /// Describes the run and the machine. Figures are useless without both.
-pub fn head(session: &Session) -> String {
+fn head(session: &Session) -> String {
     let one_line = |program: &str, arguments: &[&str]| {
         let text = shell::output(shell::program(program).args(arguments)).unwrap_or_default();
         text.trim().to_owned()
@@ -41,9 +45,19 @@ pub fn head(session: &Session) -> String {
         .iter()
         .map(|what| format!(" Not equal for both brokers: {what}."))
         .collect();
+    let shortened: String = session
+        .shortened
+        .iter()
+        .map(|row| format!(" `{}` had fewer rounds.", row.name()))
+        .collect();
+    let kafka = if session.jars.is_some() {
+        ", Kafka 4.3.1"
+    } else {
+        ""
+    };
     format!(
-        "`{}`: median of {} interleaved rounds; ringlog {}, Kafka 4.3.1; broker on core 0, load on core 1, loopback TCP.{quick}\n\
-         Machine: {cores} cores ({}), {memory}, Linux {}; data on {}. {}.{not_done}\n",
+        "`{}`: median of {} rounds in turns; ringlog {}{kafka}; broker on core 0, load on core 1, loopback TCP.{quick}\n\
+         Machine: {cores} cores ({}), {memory}, Linux {}; data on {}. {}.{not_done}{shortened}\n",
         session.options.line,
         session.options.rounds,
         session.commit,
@@ -54,115 +68,127 @@ pub fn head(session: &Session) -> String {
     )
 }
 
-/// The lines of the selected rows.
-pub fn table(session: &Session, wanted: impl Fn(Row) -> bool) -> String {
-    let figures: Vec<&Figure> = session
-        .figures
-        .lines
-        .iter()
-        .filter(|figure| wanted(figure.row))
-        .collect();
+/// Every figure, with the values of its rounds.
+fn table(figures: &Figures) -> String {
+    let mut figures: Vec<&Figure> = figures.lines.iter().collect();
+    figures.sort_by_key(|figure| figure.row);
     let columns: Vec<Contender> = Contender::ALL
         .into_iter()
         .filter(|who| figures.iter().any(|figure| figure.median(*who).is_some()))
         .collect();
     let names: Vec<&str> = columns.iter().map(|who| who.name()).collect();
-    let mut out = format!("| what | | {} | target | verdict |\n|---|---|", names.join(" | "));
-    out += &"---|".repeat(columns.len() + 2);
-    out.push('\n');
-    let (mut any_saturated, mut any_unsteady) = (false, false);
-    for figure in figures {
+    let mut out = format!(
+        "| row | what | | {} | ratio |\n|{}\n",
+        names.join(" | "),
+        "---|".repeat(columns.len() + 4)
+    );
+    for figure in &figures {
         let cell = |who: &Contender| {
-            let star = if figure.is_saturated(*who) { "*" } else { "" };
-            let plus = if figure.is_unsteady(*who) { "+" } else { "" };
-            figure
-                .median(*who)
-                .map_or("-".to_owned(), |value| number(value) + star + plus)
+            let rounds: Vec<String> = figure.rounds(*who).into_iter().map(number).collect();
+            match figure.cell(*who) {
+                None => "-".to_owned(),
+                Some(median) if rounds.len() == 1 => median,
+                Some(median) => format!("{median} ({})", rounds.join("; ")),
+            }
         };
-        any_saturated |= columns.iter().any(|who| figure.is_saturated(*who));
-        any_unsteady |= columns.iter().any(|who| figure.is_unsteady(*who));
         let cells: Vec<String> = columns.iter().map(cell).collect();
-        let verdict = match figure.verdict() {
-            Some((true, what)) => format!("reached: {what}"),
-            Some((false, what)) => format!("**missed: {what}**"),
-            None => String::new(),
-        };
+        let ratio = figure.ratio().map(number).unwrap_or_default();
         out += &format!(
-            "| {} | {} | {} | {} | {verdict} |\n",
+            "| {} | {} | {} | {} | {ratio} |\n",
+            figure.row.name(),
             figure.what,
             figure.unit,
-            cells.join(" | "),
-            figure.goal
+            cells.join(" | ")
         );
     }
-    if any_saturated {
-        out += "\n\\* the load used its whole core: the broker may be faster.\n";
-    }
-    if any_unsteady {
-        out += "\n\\+ the warm-up reached its longest time: the broker's figures still changed by 5 % or more.\n";
-    }
-    out
+    out + &legend(&figures)
 }
 
-/// Measurements that failed.
-pub fn notes(session: &Session) -> String {
-    let mut out = String::new();
+/// Saves the figures so far in `target/compare`, so that an interrupted run has a result. Returns the text.
+pub fn save(session: &Session) -> Done<String> {
+    let folder = profile::folder()?;
+    let mut text = format!("{}\n{}", head(session), table(&session.figures));
+    let lines = summary::lines(&session.figures);
+    if let (&[_, rival], false) = (&session.options.contenders[..], lines.is_empty()) {
+        text += &format!("\n{}", summary::table(&lines, rival));
+        put(&folder.join(CHART), &chart::svg(&lines, rival))?;
+    }
     for note in &session.notes {
-        out += &format!("- {note}\n");
+        text += &format!("\n- failed: {note}\n");
     }
-    out
+    put(&folder.join("compare.md"), &text)?;
+    Ok(text)
 }
 
-/// Replaces the text between the marks of each measured row in the document.
+/// Writes the summary and its chart into the document, and the short table into the README.
 pub fn write(session: &Session) -> Done {
-    let path = shell::root().join(DOCUMENT);
-    let mut text = shell::read(&path)?;
-    for row in &session.options.rows {
-        // the ceiling has no section: it is a column in other rows
-        if session.figures.lines.iter().any(|figure| figure.row == *row) {
-            // Each table names its run, because a later run may replace only some.
-            let section = format!("{}\n{}", table(session, |of| of == *row), head(session));
-            text = filled(&text, row.name(), &section)?;
-        }
-    }
-    save(&path, &text)
+    let lines = summary::lines(&session.figures);
+    let document = shell::root().join(DOCUMENT);
+    put(
+        &document.with_file_name(CHART),
+        &chart::svg(&lines, Contender::Kafka),
+    )?;
+    let section = format!(
+        "{}\n![The ratios of the table as bars]({CHART})\n\n{}",
+        summary::table(&lines, Contender::Kafka),
+        head(session)
+    );
+    fill(&document, &section)?;
+    fill(&shell::root().join(README), &summary::short_table(&lines))
 }
 
-pub fn save(path: &Path, text: &str) -> Done {
+fn fill(path: &Path, content: &str) -> Done {
+    let text = filled(&shell::read(path)?, content);
+    put(
+        path,
+        &text.ok_or_else(|| format!("{} has no marks for the summary", path.display()))?,
+    )
+}
+
+fn put(path: &Path, text: &str) -> Done {
     fs::write(path, text).map_err(|why| format!("{}: {why}", path.display()))
 }
 
-fn filled(text: &str, name: &str, content: &str) -> Done<String> {
-    let (begin, end) = (format!("<!-- compare {name} -->\n"), "<!-- end -->");
-    let parts = text
-        .split_once(&begin)
-        .and_then(|(before, rest)| Some((before, rest.split_once(end)?.1)));
-    let (before, after) = parts.ok_or_else(|| format!("{DOCUMENT} has no marks for {name}"))?;
-    Ok(format!("{before}{begin}\n{content}\n{end}{after}"))
+fn filled(text: &str, content: &str) -> Option<String> {
+    let (before, rest) = text.split_once(BEGIN)?;
+    let (_, after) = rest.split_once(END)?;
+    Some(format!("{before}{BEGIN}\n{content}\n{END}{after}"))
 }
 
 #[cfg(test)]
 mod tests {
+    use super::super::row::Row;
     use super::*;
 
     #[test]
-    fn only_text_between_its_marks_is_replaced() {
-        let text = "a\n<!-- compare cold -->\nold\n<!-- end -->\nb\n<!-- compare idle -->\n<!-- end -->\n";
-        let text = filled(text, "cold", "new").expect("marks");
-        let text = filled(&text, "idle", "too").expect("marks");
+    fn only_text_between_the_marks_is_replaced() {
+        let text = "a\n<!-- compare summary -->\nold\n<!-- end -->\nb\n<!-- end -->\n";
         assert_eq!(
-            text,
-            "a\n<!-- compare cold -->\n\nnew\n<!-- end -->\nb\n<!-- compare idle -->\n\ntoo\n<!-- end -->\n"
+            filled(text, "new\n").as_deref(),
+            Some("a\n<!-- compare summary -->\n\nnew\n\n<!-- end -->\nb\n<!-- end -->\n")
         );
-        assert!(filled(&text, "small", "x").is_err());
+        assert_eq!(filled("a\n", "new"), None);
     }
 
-    /// `--write` must find every section when the run ends after hours.
+    /// `--write` must find its places when the run ends.
     #[test]
-    fn the_document_has_a_section_for_every_row() {
-        let text = shell::read(&shell::root().join(DOCUMENT)).expect("the document");
-        for row in Row::ALL.into_iter().filter(|row| *row != Row::Ceiling) {
-            assert!(filled(&text, row.name(), "").is_ok(), "{}", row.name());
+    fn the_documents_have_their_marks() {
+        for document in [DOCUMENT, README] {
+            let text = shell::read(&shell::root().join(document)).expect("the document");
+            assert!(filled(&text, "").is_some(), "{document}");
         }
+    }
+
+    #[test]
+    fn the_table_has_medians_rounds_and_ratios() {
+        let mut figures = Figures::default();
+        for value in [30.0, 10.0, 20.0] {
+            figures.add(Row::Cold, "x", "MB/s", Contender::Ringlog, value);
+        }
+        figures.add(Row::Cold, "x", "MB/s", Contender::Other, 40.0);
+        assert_eq!(
+            table(&figures),
+            "| row | what | | ringlog | other | ratio |\n|---|---|---|---|---|---|\n| cold | x | MB/s | 20 (30; 10; 20) | 40 | 0.5 |\n"
+        );
     }
 }

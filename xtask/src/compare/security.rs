@@ -1,7 +1,6 @@
 //! What security costs: encrypted connections, their handshakes, and permissions.
 
 use super::broker::{Broker, LOAD_CORE, pinned};
-use super::figures::Goal;
 use super::load::{Length, Load, Report, Running, start};
 use super::reading::{TOPIC, fill};
 use super::session::{Run, Session};
@@ -25,10 +24,10 @@ pub fn tls(run: &Run<'_>, session: &mut Session) -> Done {
     run.warm_on(session, &broker, &reader, TOPIC)?;
     let report = run.timed(session, &broker, &reader, TOPIC)?;
     let name = "consume through TLS 1.3, hot";
-    let mut add = |unit, goal, value| run.add(session, name, unit, goal, value);
-    add("MB/s", Goal::TimesKafkaAtLeast(2.0), report.number("mb_per_s")?);
-    add("broker CPU s/GB", Goal::None, report.cpu_seconds_per_gb()?);
-    add("load's core busy %", Goal::None, report.load_busy() * 100.0);
+    let mut add = |unit, value| run.add(session, name, unit, value);
+    add("MB/s", report.number("mb_per_s")?);
+    add("CPU s/GB", report.cpu_seconds_per_gb()?);
+    add("load's core busy %", report.load_busy() * 100.0);
     run.mark(run.row, session, name, "MB/s", &report);
     handshakes(run, session, &broker)
 }
@@ -45,7 +44,7 @@ fn handshakes(run: &Run<'_>, session: &mut Session, broker: &Broker<'_>) -> Done
     let report = connect(session, broker, session.options.scale.measured, false)?.finish()?;
     let name = "connections with a full handshake, 8 at a time";
     let cpu = report.broker_seconds()? * 1e6 / report.number("connections")?;
-    let mut add = |unit, value| run.add(session, name, unit, Goal::None, value);
+    let mut add = |unit, value| run.add(session, name, unit, value);
     add("connections/s", report.number("connections_per_s")?);
     add("p99 ms", report.milliseconds("p99_us")?);
     add("broker CPU us/connection", cpu);
@@ -63,16 +62,10 @@ fn handshakes(run: &Run<'_>, session: &mut Session, broker: &Broker<'_>) -> Done
     let name = "10,000 records/s end to end, without TLS";
     for (when, report) in [("alone", alone), ("during the handshakes", beside)] {
         let p99 = report.milliseconds("p99_us")?;
-        run.add(session, &format!("{name}, {when}"), "p99 ms", Goal::None, p99);
+        run.add(session, &format!("{name}, {when}"), "p99 ms", p99);
     }
     let rate = connected.number("connections_per_s")?;
-    run.add(
-        session,
-        "the handshakes meanwhile",
-        "connections/s",
-        Goal::None,
-        rate,
-    );
+    run.add(session, "the handshakes meanwhile", "connections/s", rate);
     Ok(())
 }
 
@@ -122,16 +115,16 @@ pub fn permissions(run: &Run<'_>, session: &mut Session) -> Done {
         change(session, &broker, "remove")?;
     }
     let name = "with access control entries against without";
-    run.add(session, name, "times", Goal::AtLeast(0.95), with / without);
+    run.add(session, name, "times", with / without);
     Ok(())
 }
 
 fn tell(run: &Run<'_>, session: &mut Session, state: &str, report: &Report) -> Done<f64> {
     let name = format!("produce, 1 record of 1 KiB a request, {state}");
     let rate = report.number("records_per_s")?;
-    run.add(session, &name, "records/s", Goal::None, rate);
+    run.add(session, &name, "records/s", rate);
     let cpu = report.cpu_us_per_record()?;
-    run.add(session, &name, "broker CPU us/record", Goal::None, cpu);
+    run.add(session, &name, "broker CPU us/record", cpu);
     Ok(rate)
 }
 

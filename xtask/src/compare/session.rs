@@ -1,15 +1,15 @@
 //! One run of `compare`: options, programs and results.
 
 use super::broker::{Broker, Contender, Home};
-use super::figures::{Figures, Goal};
+use super::figures::{Figures, Mark};
 use super::load::{self, Length, Load, Report};
-use super::options::{Options, Targets};
+use super::options::Options;
 use super::place::{LoopImage, remove_leftovers};
 use super::row::Row;
 use super::warming::Warming;
 use super::{
-    behind, coordinators, idle, latency, machine, partitions, produce, profile, reading, report, restart,
-    security,
+    behind, coordinators, estimate, idle, machine, partitions, produce, profile, reading, report, restart,
+    security, turns,
 };
 use crate::build;
 use crate::install;
@@ -33,23 +33,22 @@ pub struct Session {
     /// Data directories, each with a suffix for the names of its lines.
     places: Vec<(PathBuf, &'static str)>,
     image: Option<LoopImage>,
-    round: usize,
-    /// A warm-up of the current run has reached its longest time.
-    is_unsteady: bool,
+    pub round: usize,
+    /// The broker of the current run was not warm yet.
+    pub is_unsteady: bool,
+    began: Instant,
+    /// Rows that got fewer rounds, because the run was late.
+    pub shortened: BTreeSet<Row>,
     /// The commit of the sources at the start of the run. Its own tables change them.
     pub commit: String,
 }
 
 impl Session {
     pub fn open(options: Options) -> Done<Session> {
-        let jars = match options.targets {
-            Targets::Ringlog => None,
-            Targets::Kafka | Targets::Both => Some(install::kafka()?),
-        };
+        let has_kafka = options.contenders.contains(&Contender::Kafka);
+        let jars = has_kafka.then(install::kafka).transpose()?;
         let binary = match &options.binary {
-            Some(binary) => binary
-                .canonicalize()
-                .map_err(|why| format!("{}: {why}", binary.display()))?,
+            Some(binary) => binary.clone(),
             None => build::dist_broker()?,
         };
         remove_leftovers(&options.data_dir);
@@ -73,6 +72,8 @@ impl Session {
             image,
             round: 0,
             is_unsteady: false,
+            began: Instant::now(),
+            shortened: BTreeSet::new(),
             commit: shell::output(shell::program("git").args(["describe", "--always", "--dirty"]))
                 .unwrap_or_default()
                 .trim()
@@ -81,77 +82,72 @@ impl Session {
     }
 
     pub fn run(mut self) -> Done {
+        let minutes = estimate::duration(&self.options).as_secs_f64() / 60.0;
+        shell::step(&format!("this run takes about {} minutes", minutes.ceil()));
+        let (in_turns, alone): (Vec<Row>, Vec<Row>) =
+            self.options.rows.iter().partition(|row| row.stage().is_some());
+        for (place, suffix) in self.places.clone() {
+            if let Err(why) = turns::run(&mut self, &in_turns, &place, suffix) {
+                self.fail(format!("brokers in turns{suffix}: {why}"));
+            }
+        }
         for round in 0..self.options.rounds {
             self.round = round;
-            for row in self.options.rows.clone() {
+            for &row in &alone {
                 for (place, suffix) in self.places.clone() {
                     for contender in self.contenders(row) {
-                        shell::step(&format!(
-                            "round {} of {}: {}{suffix}, {}",
-                            round + 1,
-                            self.options.rounds,
-                            row.name(),
-                            contender.name()
-                        ));
                         let run = Run {
                             row,
                             contender,
                             place: &place,
                             suffix,
                         };
-                        self.reset_machine(&place);
-                        let began = (Instant::now(), machine::withheld_seconds());
-                        // one failed row must not discard the figures of an hour
-                        let measured = run.measure(&mut self);
-                        run.add_withheld(&mut self, began);
-                        if let Err(why) = measured {
-                            let why = format!("{}{suffix}, {}: {why}", row.name(), contender.name());
-                            eprintln!("   failed: {why}");
-                            self.notes.push(why);
-                        }
-                        run.measure_disk(&mut self);
+                        run.alone(&mut self);
                     }
                 }
-                // An interrupted run has the figures of its rows.
-                if self.options.write {
-                    report::write(&self)?;
-                }
+                report::save(&self)?;
             }
-            self.print()?;
         }
         drop(self.image.take());
+        println!("\n{}", report::save(&self)?);
+        self.progress("done");
+        if self.options.write {
+            report::write(&self)?;
+        }
         match self.notes.is_empty() {
             true => Ok(()),
             false => Err(format!("{} measurements failed, see above", self.notes.len())),
         }
     }
 
-    /// Prints and saves the tables after every round, so that an interrupted run has a result.
-    fn print(&self) -> Done {
-        let text = format!(
-            "{}\n{}\n{}",
-            report::head(self),
-            report::table(self, |_| true),
-            report::notes(self)
-        );
-        println!("\n{text}");
-        let folder = profile::folder()?;
-        report::save(&folder.join("compare.md"), &text)
+    /// Announces a step, with the time since the start.
+    pub fn progress(&self, what: &str) {
+        let seconds = self.began.elapsed().as_secs();
+        shell::step(&format!("{}:{:02} {what}", seconds / 60, seconds % 60));
     }
 
-    fn contenders(&self, row: Row) -> Vec<Contender> {
-        if row == Row::Ceiling {
-            return vec![Contender::Ceiling];
+    /// Notes a failure. The run continues, so that the other rows get their figures.
+    pub fn fail(&mut self, why: String) {
+        eprintln!("   failed: {why}");
+        self.notes.push(why);
+    }
+
+    /// The brokers of a row in this round. Every other round begins with the second one. A late run has none after the first round.
+    pub fn contenders(&mut self, row: Row) -> Vec<Contender> {
+        if self.round > 0
+            && self
+                .options
+                .late_after
+                .is_some_and(|limit| self.began.elapsed() > limit)
+        {
+            self.shortened.insert(row);
+            return Vec::new();
         }
-        match (row, self.options.targets) {
-            (Row::Behind | Row::Permissions, Targets::Kafka) => vec![],
-            (Row::Behind | Row::Permissions, _) | (_, Targets::Ringlog) => {
-                vec![Contender::Ringlog]
-            }
-            (_, Targets::Kafka) => vec![Contender::Kafka],
-            (_, Targets::Both) if self.round.is_multiple_of(2) => vec![Contender::Ringlog, Contender::Kafka],
-            (_, Targets::Both) => vec![Contender::Kafka, Contender::Ringlog],
+        let mut contenders = self.options.contenders_of(row);
+        if !self.round.is_multiple_of(2) {
+            contenders.reverse();
         }
+        contenders
     }
 
     /// Gives the next broker the same memory and disk as the one before.
@@ -172,14 +168,46 @@ pub struct Run<'a> {
 }
 
 impl Run<'_> {
+    /// Announces a measurement, runs it and notes its failure.
+    pub fn attempt(&self, session: &mut Session, measure: impl FnOnce(&mut Session) -> Done) {
+        let name = format!("{}{}, {}", self.row.name(), self.suffix, self.contender.name());
+        session.progress(&format!(
+            "{name}, round {} of {}",
+            session.round + 1,
+            session.options.rounds
+        ));
+        let began = (Instant::now(), machine::withheld_seconds());
+        if let Err(why) = measure(session) {
+            session.fail(format!("{name}: {why}"));
+        }
+        self.add_withheld(session, began);
+    }
+
+    /// Measures a row that starts its own brokers.
+    fn alone(&self, session: &mut Session) {
+        // These rows take seconds, and the reset of the machine takes a minute.
+        let is_brief = self.row.is_in_summary();
+        if !is_brief {
+            session.reset_machine(self.place);
+        }
+        self.attempt(session, |session| self.measure(session));
+        if !is_brief && self.contender != Contender::Ceiling {
+            std::thread::sleep(session.options.scale.settle);
+            if let Err(why) = self.measure_disk(session) {
+                session
+                    .not_done
+                    .insert(format!("the disk was not measured ({why})"));
+            }
+        }
+    }
+
     fn measure(&self, session: &mut Session) -> Done {
         match self.row {
+            Row::Recover => restart::recover(self, session),
+            Row::Disk => self.measure_disk(session),
             Row::Produce => produce::large(self, session),
             Row::Batches => produce::batches(self, session),
-            Row::Small => produce::small(self, session),
             Row::Ceiling => produce::ceiling(self, session),
-            Row::Latency => latency::measure(self, session),
-            Row::Consume => reading::hot(self, session),
             Row::Behind => behind::measure(self, session),
             Row::Cold => reading::cold(self, session),
             Row::Neighbour => reading::neighbour(self, session),
@@ -191,6 +219,7 @@ impl Run<'_> {
             Row::Transactions => coordinators::transactions(self, session),
             Row::Tls => security::tls(self, session),
             Row::Permissions => security::permissions(self, session),
+            row => Err(format!("{} is measured in turns", row.name())),
         }
     }
 
@@ -201,25 +230,19 @@ impl Run<'_> {
     }
 
     /// Adds a figure to a line of this row.
-    pub fn add(&self, session: &mut Session, what: &str, unit: &'static str, goal: Goal, value: f64) {
-        self.add_to(self.row, session, what, unit, goal, value);
+    pub fn add(&self, session: &mut Session, what: &str, unit: &'static str, value: f64) {
+        self.add_to(self.row, session, what, unit, value);
     }
 
     /// Adds a figure to a line of another row.
-    pub fn add_to(
-        &self,
-        row: Row,
-        session: &mut Session,
-        what: &str,
-        unit: &'static str,
-        goal: Goal,
-        value: f64,
-    ) {
+    pub fn add_to(&self, row: Row, session: &mut Session, what: &str, unit: &'static str, value: f64) {
         let what = format!("{what}{}", self.suffix);
         eprintln!("   {what}: {} {unit}", super::figures::number(value));
-        session.figures.add(row, &what, unit, goal, self.contender, value);
+        session.figures.add(row, &what, unit, self.contender, value);
         if session.is_unsteady {
-            session.figures.add_unsteady(row, &what, unit, self.contender);
+            session
+                .figures
+                .mark(row, &what, unit, self.contender, Mark::Unsteady);
         }
     }
 
@@ -227,7 +250,9 @@ impl Run<'_> {
     pub fn mark(&self, row: Row, session: &mut Session, what: &str, unit: &'static str, report: &Report) {
         if report.is_load_saturated() {
             let what = format!("{what}{}", self.suffix);
-            session.figures.add_saturated(row, &what, unit, self.contender);
+            session
+                .figures
+                .mark(row, &what, unit, self.contender, Mark::Saturated);
         }
     }
 
@@ -241,30 +266,16 @@ impl Run<'_> {
             session,
             "processor time withheld by the host",
             "% of a core",
-            Goal::None,
             share,
         );
     }
 
-    /// Measures the disk without a broker, in the same minute as the row.
-    fn measure_disk(&self, session: &mut Session) {
-        if self.contender == Contender::Ceiling {
-            return; // it writes nothing
+    /// Measures the disk without a broker.
+    fn measure_disk(&self, session: &mut Session) -> Done {
+        for (what, unit, value) in load::disk(session, self.place)? {
+            self.add(session, what, unit, value);
         }
-        session.is_unsteady = false;
-        std::thread::sleep(session.options.scale.settle);
-        match load::disk(session, self.place) {
-            Ok(figures) => {
-                for (what, unit, value) in figures {
-                    self.add(session, what, unit, Goal::None, value);
-                }
-            }
-            Err(why) => {
-                session
-                    .not_done
-                    .insert(format!("the disk was not measured ({why})"));
-            }
-        }
+        Ok(())
     }
 
     /// Warms the broker with the load, on a topic of its own. That stays: its deletion would also free the memory that the broker has
@@ -314,7 +325,26 @@ impl Run<'_> {
         topic: &str,
     ) -> Done<Report> {
         let warmup = SHORT_WARM_UP.min(session.options.scale.measured);
-        let measured = session.options.scale.measured;
+        self.timed_for(
+            session,
+            broker,
+            load,
+            topic,
+            warmup,
+            session.options.scale.measured,
+        )
+    }
+
+    /// Like [`Run::timed`], with other durations.
+    pub fn timed_for(
+        &self,
+        session: &Session,
+        broker: &Broker<'_>,
+        load: &Load,
+        topic: &str,
+        warmup: Duration,
+        measured: Duration,
+    ) -> Done<Report> {
         let length = Length::Seconds(warmup, measured);
         if !session.options.perf || session.round > 0 {
             return load.run(session, broker, topic, length);
