@@ -56,12 +56,11 @@ pub(crate) fn offer(mapping: &Mapping) {
     regions.insert(mapping.start.addr().get(), usage);
 }
 
-/// Ends the offer. Returns the memory if it may be written again, and unmaps it otherwise.
-pub(crate) fn withdraw(mapping: Mapping) -> Option<Mapping> {
+/// Ends the offer. Returns whether the memory may be written again. Otherwise it must be unmapped.
+pub(crate) fn withdraw(mapping: &Mapping) -> bool {
     let mut regions = REGIONS.write().unwrap_or_else(PoisonError::into_inner);
     let usage = regions.remove(&mapping.start.addr().get());
-    drop(regions);
-    usage.is_some_and(|usage| !usage.is_lent()).then_some(mapping)
+    usage.is_some_and(|usage| !usage.is_lent())
 }
 
 /// Like [`sys::socket::send`]. The slices must be immutable for the rest of their lives, as those of `Bytes` are.

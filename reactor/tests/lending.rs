@@ -8,7 +8,7 @@ use reactor::{Arena, SendChunk, metrics, spawn};
 
 /// Memory of a whole region that has been sent often enough to be lent.
 async fn popular(arena: &Arena, content: &[u8]) -> Bytes {
-    let mut buf = arena.take(content.len(), arena.region_bytes()).expect("room");
+    let mut buf = arena.take(0, content.len(), arena.region_bytes()).expect("room");
     buf.extend_from_slice(content);
     let bytes = buf.into_bytes();
     let (client, server) = pair().await;
@@ -26,13 +26,13 @@ on_both! {
     /// Breaks in production: a slow consumer gets the records of another topic, which were written to the same memory.
     async fn a_late_reader_gets_the_bytes_that_were_sent() {
         const BYTES: usize = 32 << 10; // fits into the buffers of a socket
-        let arena = Arena::new(BYTES);
+        let arena = Arena::new(BYTES, BYTES);
         let bytes = popular(&arena, &[1; BYTES]).await;
         let (client, server) = pair().await;
         server.send(vec![SendChunk::Bytes(bytes)]).await.expect("sent");
         drop(server);
         assert!(metrics().lent_bytes >= BYTES as u64);
-        let mut next = arena.take(BYTES, BYTES as u64).expect("room");
+        let mut next = arena.take(0, BYTES, BYTES as u64).expect("room");
         next.extend_from_slice(&[2; BYTES]);
         assert_same(&drain(&client).await, &[1; BYTES]);
     }
@@ -42,7 +42,7 @@ on_both! {
     /// Breaks in production: a full or closed socket leaves bytes in the reactor's pipe, and the next client gets them.
     async fn clients_with_full_sockets_get_only_their_own_bytes() {
         const BYTES: usize = 1 << 20;
-        let arena = Arena::new(BYTES);
+        let arena = Arena::new(BYTES, BYTES);
         let bytes = popular(&arena, &pattern(BYTES)).await;
         let mut clients = Vec::new();
         for number in 0..3 {

@@ -260,6 +260,7 @@ pub mod tests {
             id: ConnectionId(1),
             listener: "PLAINTEXT".into(),
             peer: ([127, 0, 0, 1], 5000).into(),
+            presence: Default::default(),
             principal: RefCell::new(Principal::anonymous()),
             client_id: RefCell::default(),
             client_software: RefCell::default(),

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use engine::log::{AbortedTransaction, Absent, Prefer, ReadError, ReadFrom, ReadSlice};
+use engine::log::{AbortedTransaction, Absent, Prefer, ReadError, ReadFrom, ReadSlice, ReaderId};
 use engine::planted::{self, Bug};
 use reactor::SendChunk;
 use types::{ErrorCode, LeaderEpoch, Offset};
@@ -18,6 +18,7 @@ pub struct FetchBounds {
     pub max_bytes: u32,
     pub max_wait: Duration,
     pub read_committed: bool,
+    pub reader: ReaderId,
     pub prefer: Prefer,
     /// The client's rack, if consumers may read from a replica in their rack (KIP-392).
     pub rack: Option<Arc<str>>,
@@ -147,6 +148,7 @@ pub fn read_here(
     let slice = partition
         .read(bounds.prefer, read_from, from, max_bytes, below)
         .and_then(|slice| {
+            log.note_read(&bounds.reader, from..slice.next_offset);
             let aborted = if bounds.read_committed && slice.bytes > 0 {
                 log.aborted_transactions(from, slice.next_offset)?
             } else {

@@ -9,7 +9,7 @@ use std::collections::{HashMap, HashSet, VecDeque};
 use std::rc::Rc;
 use std::sync::Arc;
 
-use engine::log::{Absent, ReadError, ReadFrom};
+use engine::log::{Absent, ReadError, ReadFrom, ReaderId};
 use engine::planted::{self, Bug};
 use engine::replica::FollowerFetch;
 use reactor::Instant;
@@ -60,6 +60,8 @@ pub struct FollowedPartitions {
     broker_epoch: BrokerEpoch,
     shard: usize,
     signal: Arc<Signal>,
+    /// Logs keep records in memory for the follower while this exists.
+    presence: Arc<()>,
     followed: RefCell<HashMap<TopicIdPartition, Followed>>,
     /// Partitions with records, an error or a diverging epoch to send.
     ready: RefCell<VecDeque<TopicIdPartition>>,
@@ -141,6 +143,7 @@ impl Followers {
             awaiting_metadata: RefCell::default(),
             throttled: RefCell::default(),
             unconfirmed: RefCell::default(),
+            presence: Arc::default(),
             is_closed: Cell::new(false),
             sends_watermarks_at_once,
         });
@@ -471,6 +474,8 @@ impl FollowedPartitions {
             .read_within(ReadFrom::Memory, from, max_bytes, end, true)
         {
             Ok(slice) => {
+                let reader = ReaderId::of(&self.presence);
+                partition.log.note_read(&reader, from..slice.next_offset);
                 let moved = position.log_start < partition.log.start_offset().0;
                 if slice.bytes == 0 && !moved {
                     return ReadResult::Nothing;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use coordinator::share::AcquiredRecords;
-use engine::log::{ReadError, ReadFrom, ReadSlice};
+use engine::log::{ReadError, ReadFrom, ReadSlice, ReaderId};
 use reactor::SendChunk;
 use types::{ErrorCode, Offset, TopicIdPartition};
 
@@ -207,7 +207,11 @@ async fn next_records(
         false => log.high_watermark(),
     };
     let next = share.rules.borrow().next_fetch_offset().map(Offset);
+    let reader = ReaderId::of(&share.presence);
     let Some(from) = next.filter(|from| *from < below) else {
+        if let Some(end) = next {
+            log.note_read(&reader, end..end);
+        }
         return Ok(None);
     };
     let wanted = fetch.max_records.min(share.rules.borrow().portion_max());
@@ -218,6 +222,7 @@ async fn next_records(
         source: Arc::new(error),
     };
     let mut slice = read(from, wanted, fetch.max_bytes)?;
+    log.note_read(&reader, from..slice.next_offset);
     if slice.next_offset <= from {
         return Ok(None);
     }

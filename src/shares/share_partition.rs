@@ -63,6 +63,8 @@ pub struct SharePartition {
     /// (state epoch, leader epoch): writes with older ones are rejected.
     epochs: (i32, i32),
     pub(super) rules: RefCell<InFlight>,
+    /// The log keeps records in memory for the group while this exists. All members count as one reader.
+    pub(super) presence: Arc<()>,
     /// Fetches that wait until records are available again.
     pub(super) watchers: RefCell<Watchers>,
     is_storing: Cell<bool>,
@@ -274,6 +276,7 @@ impl SharePartition {
             key,
             epochs,
             rules: RefCell::new(rules),
+            presence: Arc::default(),
             watchers: RefCell::default(),
             is_storing: Cell::new(false),
             stored: Notify::new(),

@@ -189,7 +189,7 @@ impl Log {
             below,
             at_least_one,
         };
-        state.read(span, read_from)
+        state.read(Prefer::Memory, span, read_from)
     }
 
     /// [`Log::read_within`] with a choice of the source. Returns at least one batch, if there is any.
@@ -207,10 +207,7 @@ impl Log {
             below,
             at_least_one: true,
         };
-        self.inner
-            .state
-            .borrow_mut()
-            .read_preferring(prefer, span, read_from)
+        self.inner.state.borrow_mut().read(prefer, span, read_from)
     }
 
     /// The first record from log start on whose timestamp is not older than `timestamp`.

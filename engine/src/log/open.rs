@@ -139,6 +139,7 @@ impl Identity {
             is_led: false,
             newly_cached: Default::default(),
             cache_share: None,
+            readers: Default::default(),
             is_flush_due: false,
             fault: None,
             is_doomed: false,

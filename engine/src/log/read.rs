@@ -153,11 +153,7 @@ impl ReadMemos {
 
 impl State {
     /// Returns whole batches of one segment, of the tail cache, or of both.
-    pub(crate) fn read(&mut self, span: Span, read_from: ReadFrom) -> Result<ReadSlice, ReadError> {
-        self.read_preferring(Prefer::Memory, span, read_from)
-    }
-
-    pub(crate) fn read_preferring(
+    pub(crate) fn read(
         &mut self,
         prefer: Prefer,
         span: Span,
@@ -290,7 +286,8 @@ impl State {
         );
         let bytes = u32::try_from(end - start.position)
             .map_err(|_| io::Error::new(io::ErrorKind::InvalidData, "a segment above 4 GiB"))?;
-        if start.base_offset == self.active.segment.base_offset {
+        // The record cache keeps the next records for this reader. Without it, only the page cache can.
+        if start.base_offset == self.active.segment.base_offset && self.record_cache().is_none() {
             self.active.read_behind_tail = Some(reactor::now());
         }
         let Some((segment, dir)) = self.segment_mut(start.base_offset) else {

@@ -1,20 +1,36 @@
-//! Decides which written batches of a log stay in memory: a few, or all that the shard's [`RecordCache`] has room for.
+//! Decides which written batches of a log stay in memory: a few, or those that the shard's [`RecordCache`] keeps for readers.
 //!
 //! Invariant: the bytes that the tail cache counts as cached are those of the log's share and of `newly_cached`.
 
+use std::ops::Range;
 use std::rc::Rc;
 
-use super::handle::Inner;
-use super::record_cache::{Kept, RecordCache};
+use types::Offset;
+
+use super::handle::{Inner, Log};
+use super::readers::{Claim, ReaderId};
+use super::record_cache::{CHUNKS_PER_TURN, CacheShare, Kept, RecordCache};
 use super::segment_write::CachedPiece;
 use super::state::State;
 
+impl Log {
+    /// Records that a consumer or follower got the offsets `read`, or waits at the end of the log if there are none. The
+    /// log then keeps the records from there on in memory, as far as the shard's [`RecordCache`] has room.
+    pub fn note_read(&self, reader: &ReaderId, read: Range<Offset>) {
+        let mut state = self.inner.state.borrow_mut();
+        state.readers.note_read(reactor::now(), reader, read);
+        state.drop_passed_chunks();
+    }
+}
+
 impl State {
-    /// The cache, if it keeps the batches of this log. It does not for followers, which have few readers, nor for compacted
-    /// logs: readers would get records that compaction has removed.
+    /// The cache, if it keeps the batches of this log. It does not for followers without readers, nor for compacted logs:
+    /// readers would get records that compaction has removed.
     pub(super) fn record_cache(&self) -> Option<&RecordCache> {
-        let cache = self.journal.as_ref()?.journal.cache();
-        (self.is_led && !self.config.cleanup_policy.compact && cache.is_enabled()).then_some(cache)
+        let of_shard = self.journal.as_ref()?.journal.cache();
+        let cache = self.cache_share.as_ref().map_or(of_shard, CacheShare::cache);
+        let may_be_read = self.is_led || self.readers.has_any(reactor::now());
+        (may_be_read && !self.config.cleanup_policy.compact && cache.is_enabled()).then_some(cache)
     }
 
     /// Lets the record cache take over the batches of a direct write, because the page cache lacks them.
@@ -33,8 +49,17 @@ impl State {
             }
             self.leave_cache();
         }
-        let kept_bytes = self.journal.as_ref().map_or(0, |port| port.journal.kept_bytes());
-        self.active.tail.shrink_to(kept_bytes);
+        let tail = &mut self.active.tail;
+        let Some(port) = &self.journal else {
+            return tail.shrink_to(0);
+        };
+        let kept_bytes = port.journal.kept_bytes();
+        tail.shrink_to(kept_bytes);
+        // What no reader waits for must not grow with the number of shards.
+        let first = tail.first_offset();
+        let wanted = first.and_then(|first| self.readers.next_wanted(reactor::now(), first));
+        let unwanted_bytes = kept_bytes / port.journal.cache().shard_count();
+        tail.shrink_below(wanted.unwrap_or(self.end_offset), unwanted_bytes);
     }
 
     fn hand_over(&mut self, pieces: &[CachedPiece]) {
@@ -56,14 +81,41 @@ impl State {
         self.cache_share.take_if(|share| share.is_empty());
     }
 
-    /// The same, if these batches are before the log start. Returns whether they were.
-    pub(super) fn drop_deleted_chunk(&mut self) -> bool {
-        let share = self.cache_share.as_ref();
-        let is_deleted = share.is_some_and(|share| share.has_chunk_below(self.log_start));
-        if is_deleted {
-            self.drop_oldest_chunk();
+    /// Drops the batches of the oldest write that the record cache keeps, unless they have a claim. Returns whether it did.
+    pub(super) fn drop_unclaimed_chunk(&mut self) -> bool {
+        let claim = self.claim_of_oldest_chunk();
+        match (&mut self.cache_share, claim) {
+            (None, _) => return false,
+            (Some(share), Some(claim)) => share.keep(claim),
+            (Some(_), None) => self.drop_oldest_chunk(),
         }
-        is_deleted
+        claim.is_none()
+    }
+
+    fn claim_of_oldest_chunk(&self) -> Option<Claim> {
+        let share = self.cache_share.as_ref()?;
+        let (cache, oldest, now) = (share.cache(), share.oldest()?, reactor::now());
+        if oldest.end_offset <= self.log_start || oldest.has_expired(now) {
+            return None;
+        }
+        if cache.is_newest(&oldest) {
+            return Some(Claim::Newest);
+        }
+        let offsets = self.active.tail.first_offset()?..oldest.end_offset;
+        self.readers
+            .claim(now, offsets, oldest.written, cache.bytes_max())
+    }
+
+    /// Drops some of the batches that stayed for readers, if these have passed them or are gone. The cache drops the rest.
+    fn drop_passed_chunks(&mut self) {
+        let share = self.cache_share.as_ref();
+        if share.is_some_and(CacheShare::is_kept_for_reader) {
+            for _ in 0..CHUNKS_PER_TURN {
+                if !self.drop_unclaimed_chunk() {
+                    break;
+                }
+            }
+        }
     }
 }
 
@@ -82,7 +134,10 @@ impl Inner {
             .first_unwritten_offset()
             .unwrap_or(state.end_offset);
         let share = state.cache_share.get_or_insert_with(|| cache.share(self));
-        share.push(kept, end_offset);
+        let now = reactor::now();
+        share.push(now, kept, end_offset);
+        state.readers.note_write(now, end_offset, kept.bytes);
+        state.drop_passed_chunks();
         drop(state);
         cache.make_room();
     }

@@ -1,10 +1,11 @@
-//! Keeps recent records in memory for consumers that are behind: the records that direct writes bring to the segments,
-//! around the page cache.
+//! Keeps recent records in memory for readers: the records that direct writes bring to the segments, around the page cache.
 //!
 //! A direct write copies its batches into a buffer of this cache, and the tail cache of the log keeps slices of it. This
-//! file decides how long. All logs of a shard share one limit. Records that retention has deleted go first. Then the oldest
-//! ones go, whatever log they belong to: consumers that are seconds or minutes behind need the newer ones, and one that is
-//! hours behind does not come here at all.
+//! file decides how long. The newest records of the shard stay for readers that arrive. Older ones stay while a reader of
+//! their log has a [`Claim`] on them. So without readers that are behind, the writes reuse a few regions.
+//!
+//! All logs of a shard share one limit. At the limit, the records of readers that need the files anyway go first, then
+//! the oldest ones. Each claim has its own regions. Otherwise a few records of a slow reader would keep every region in use.
 //!
 //! The limit covers the arena with its padding, the lists of batches, and batches outside of the arena: those that were
 //! written through the page cache, and huge ones.
@@ -19,28 +20,40 @@ use std::time::Duration;
 use reactor::{AlignedBuf, Arena, Instant};
 
 use super::handle::Inner as LogInner;
+use super::readers::{AGE_MAX, Claim};
 use crate::thresholds::{self, Guarded};
 use types::Offset;
 
-/// Older records are dropped even if there is room, so that an idle broker becomes small again. A guess.
-const AGE_MAX: Duration = Duration::from_secs(600);
-/// Interval of looking for records that are deleted or too old, and for a lower limit.
+/// Memory for the newest records of all shards together, which need no reader. It lasts 30 ms at 1 GB/s.
+const NEWEST_BYTES: u64 = 32 << 20;
+const NEWEST_BYTES_SIMULATED: u64 = 64 << 10;
+/// The least of it for one shard: a write of Kafka's largest default batch.
+const NEWEST_BYTES_MIN: u64 = 1 << 20;
+/// The newest records take at most this part of the limit. The rest is for readers that are behind.
+const PART_FOR_NEWEST_MAX: u64 = 4;
+/// Interval of looking for records that are deleted, too old or without a reader, and for a lower limit.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
 /// Step in which the memory grows and is reused. Writes of 1 MiB leave 6 % of it unused on average.
 const REGION_BYTES: u64 = 8 << 20;
 const REGION_BYTES_SIMULATED: u64 = 16 << 10;
-/// A smaller cache leaves the batches in the buffers that received them. Partly used regions would take most of its room.
+/// The least step while the cache is small. With full regions, 32 shards would take a gigabyte for their newest records.
+const SMALL_REGION_BYTES_MIN: u64 = 256 << 10;
+/// A cache for fewer regions leaves the batches outside of the arena, and the newest records fill at least as many small
+/// ones. Partly used regions would otherwise take most of the room.
 const REGIONS_MIN: u64 = 4;
-/// Unused memory that returns to the kernel at each look. Gigabytes at once stopped a virtual machine for 0.4 s.
-const RETURNED_BYTES_MAX: u64 = 64 << 20;
-/// Responses that clients do not read keep their regions in use. Even then, records may fill this part of the limit.
-const PART_FOR_RECORDS_MIN: u64 = 4;
-/// Writes whose records are dropped in a row before other tasks get a turn; some 10 us each.
-const CHUNKS_PER_TURN: usize = 16;
+/// Unused memory returns to the kernel at this rate. The host of a virtual machine may stop it while it takes memory back:
+/// for 0.4 s after gigabytes at once. With 64 MiB each second, other streams had a p99 of 70 to 170 ms.
+const RETURNED_BYTES_PER_SECOND: u64 = 16 << 20;
+/// Chunks that are examined or dropped in a row before other tasks get a turn; up to 10 us each.
+pub(super) const CHUNKS_PER_TURN: usize = 32;
 
 /// The recent records of one shard. Cheap to clone; all clones share them.
 #[derive(Clone, Debug)]
-pub struct RecordCache(Rc<Shared>);
+pub struct RecordCache {
+    shared: Rc<Shared>,
+    /// The claim that the buffers of this handle will probably get. It selects their regions.
+    expected: Claim,
+}
 
 #[derive(Debug)]
 struct Shared {
@@ -48,9 +61,12 @@ struct Shared {
     limit: Arc<AtomicU64>,
     shard_count: u64,
     arena: Arena,
-    /// The logs that have chunks, by the number of their oldest one.
-    logs: RefCell<BTreeMap<u64, Listed>>,
+    /// For each claim, the logs whose oldest chunk has it, by the number of that chunk. A chunk is listed as
+    /// [`Claim::Newest`] until its log has examined it.
+    logs: [RefCell<BTreeMap<u64, Listed>>; 3],
     chunks_added: Cell<u64>,
+    /// All memory that records have ever taken. The newest records are those of the last bytes.
+    taken_bytes: Cell<u64>,
     /// Sum of the chunks of all logs.
     kept: Cell<Kept>,
     is_watched: Cell<bool>,
@@ -60,19 +76,20 @@ struct Shared {
 #[derive(Clone, Debug)]
 struct Listed {
     log: Weak<LogInner>,
-    /// Time of its oldest chunk.
-    written: Instant,
+    oldest: Chunk,
 }
 
 /// The records that one write has brought to a segment.
-#[derive(Debug)]
-struct Chunk {
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Chunk {
     /// Order among the chunks of all logs.
     number: u64,
     kept: Kept,
+    /// [`Shared::taken_bytes`] after the write.
+    taken_bytes: u64,
     /// All of its records are below this offset.
-    end_offset: Offset,
-    written: Instant,
+    pub(super) end_offset: Offset,
+    pub(super) written: Instant,
 }
 
 /// The part of one log in the cache. The cache has room for others as soon as this is dropped.
@@ -81,6 +98,10 @@ pub(crate) struct CacheShare {
     cache: RecordCache,
     log: Weak<LogInner>,
     chunks: VecDeque<Chunk>,
+    /// Sum of `chunks`.
+    kept: Kept,
+    /// The claim under which the oldest chunk is listed.
+    listed: Claim,
 }
 
 /// An amount of cached records.
@@ -136,29 +157,55 @@ impl Default for RecordCache {
 impl RecordCache {
     /// The cache of one of `shard_count` shards, which share a limit in bytes.
     pub fn new(limit: Arc<AtomicU64>, shard_count: usize) -> RecordCache {
-        RecordCache(Rc::new(Shared {
+        let shard_count = shard_count.max(1) as u64;
+        let region_bytes = thresholds::pick(REGION_BYTES, REGION_BYTES_SIMULATED);
+        let newest_bytes = newest_bytes(limit.load(Ordering::Relaxed) / shard_count, shard_count);
+        let small_bytes = (newest_bytes / REGIONS_MIN).max(SMALL_REGION_BYTES_MIN);
+        let small_bytes = small_bytes.next_power_of_two().min(region_bytes);
+        let shared = Rc::new(Shared {
             limit,
-            shard_count: shard_count.max(1) as u64,
-            arena: Arena::new(thresholds::pick(REGION_BYTES, REGION_BYTES_SIMULATED) as usize),
-            logs: RefCell::default(),
+            shard_count,
+            arena: Arena::new(small_bytes as usize, region_bytes as usize),
+            logs: Default::default(),
             chunks_added: Cell::default(),
+            taken_bytes: Cell::default(),
             kept: Cell::default(),
             is_watched: Cell::default(),
             metrics: Cell::default(),
-        }))
+        });
+        RecordCache {
+            shared,
+            expected: Claim::Newest,
+        }
     }
 
     pub(super) fn is_enabled(&self) -> bool {
-        self.0.bytes_max() > 0
+        self.bytes_max() > 0
+    }
+
+    /// The limit of this shard.
+    pub(super) fn bytes_max(&self) -> u64 {
+        self.shared.bytes_max()
+    }
+
+    pub(super) fn shard_count(&self) -> u64 {
+        self.shared.shard_count
+    }
+
+    /// Whether a chunk stays although its log has no reader.
+    pub(super) fn is_newest(&self, chunk: &Chunk) -> bool {
+        self.shared.is_newest(chunk)
     }
 
     /// Memory for a direct write whose batches the cache will keep. `None` if the limit allows no more.
     pub(super) fn buffer(&self, bytes: usize) -> Option<AlignedBuf> {
-        if self.0.bytes_max() < REGIONS_MIN * self.0.arena.region_bytes() {
+        let (shared, class) = (&self.shared, self.expected as u8);
+        if shared.bytes_max() < REGIONS_MIN * shared.arena.region_bytes() {
             return None;
         }
         self.start_watching();
-        let buffer = self.0.arena.take(bytes, self.0.arena_bytes_max())?;
+        let buffer = shared.arena.take(class, bytes, shared.arena_bytes_max())?;
+        shared.count_taken(buffer.capacity() as u64);
         thresholds::reached(Guarded::ArenaBuffer);
         Some(buffer)
     }
@@ -169,36 +216,42 @@ impl RecordCache {
             cache: self.clone(),
             log: Rc::downgrade(log),
             chunks: VecDeque::new(),
+            kept: Kept::default(),
+            listed: Claim::Newest,
         }
     }
 
     /// Makes room after a share has grown. May drop records of any log, so no log's state may be borrowed.
     pub(super) fn make_room(&self) {
-        self.0.evict();
+        self.shared.evict();
         self.start_watching();
     }
 
     fn start_watching(&self) {
-        if !self.0.is_watched.replace(true) {
-            reactor::spawn(watch(self.0.clone())).detach();
+        if !self.shared.is_watched.replace(true) {
+            reactor::spawn(watch(self.shared.clone())).detach();
         }
     }
 
     pub(crate) fn count_read(&self, bytes: u32, is_from_memory: bool) {
-        let mut reads = self.0.metrics.get();
+        let mut reads = self.shared.metrics.get();
         match is_from_memory {
             true => reads.from_memory += u64::from(bytes),
             false => reads.from_files += u64::from(bytes),
         }
-        self.0.metrics.set(reads);
+        self.shared.metrics.set(reads);
     }
 
     pub fn metrics(&self) -> CacheMetrics {
-        let reads = self.0.metrics.get();
+        let reads = self.shared.metrics.get();
+        let oldest = self.shared.logs.iter().filter_map(|logs| {
+            let logs = logs.borrow();
+            logs.values().next().map(|listed| listed.oldest.age())
+        });
         CacheMetrics {
-            bytes: self.0.kept.get().bytes,
-            memory_bytes: self.0.arena.bytes() + self.0.kept.get().heap_bytes,
-            oldest: self.0.oldest().map_or(Duration::ZERO, |oldest| oldest.age()),
+            bytes: self.shared.kept.get().bytes,
+            memory_bytes: self.shared.arena.bytes() + self.shared.kept.get().heap_bytes,
+            oldest: oldest.max().unwrap_or_default(),
             read_from_memory: reads.from_memory,
             read_from_files: reads.from_files,
         }
@@ -206,37 +259,60 @@ impl RecordCache {
 }
 
 impl CacheShare {
+    /// The handle from which the log's writes take their buffers.
+    pub(super) fn cache(&self) -> &RecordCache {
+        &self.cache
+    }
+
     /// Takes over the decision about records below `end_offset` that the tail cache of the log has newly kept.
-    pub(super) fn push(&mut self, kept: Kept, end_offset: Offset) {
-        let shared = &self.cache.0;
+    pub(super) fn push(&mut self, now: Instant, kept: Kept, end_offset: Offset) {
+        let shared = &self.cache.shared;
         shared.kept.set(shared.kept.get().with(kept));
+        shared.count_taken(kept.heap_bytes);
+        self.kept = self.kept.with(kept);
         self.chunks.push_back(Chunk {
             number: shared.chunks_added.replace(shared.chunks_added.get() + 1),
             kept,
+            taken_bytes: shared.taken_bytes.get(),
             end_offset,
-            written: reactor::now(),
+            written: now,
         });
         if self.chunks.len() == 1 {
-            self.list();
+            self.list(Claim::Newest);
         }
     }
 
-    /// Whether all records of the oldest chunk are below this offset.
-    pub(super) fn has_chunk_below(&self, offset: Offset) -> bool {
-        self.chunks
-            .front()
-            .is_some_and(|oldest| oldest.end_offset <= offset)
+    pub(super) fn oldest(&self) -> Option<Chunk> {
+        self.chunks.front().copied()
+    }
+
+    /// Whether the oldest chunk stays only because of a reader.
+    pub(super) fn is_kept_for_reader(&self) -> bool {
+        self.listed != Claim::Newest
+    }
+
+    /// Records why the oldest chunk stays. The next writes of the log will probably stay for the same reason.
+    pub(super) fn keep(&mut self, claim: Claim) {
+        self.cache.expected = claim;
+        if claim != self.listed {
+            self.unlist();
+            self.list(claim);
+        }
     }
 
     /// Removes the oldest chunk. Returns the bytes that the tail cache must drop.
     pub(super) fn pop(&mut self) -> u64 {
+        self.unlist();
         let Some(oldest) = self.chunks.pop_front() else {
             return 0;
         };
-        let shared = &self.cache.0;
-        shared.logs.borrow_mut().remove(&oldest.number);
+        let shared = &self.cache.shared;
         shared.kept.set(shared.kept.get().without(oldest.kept));
-        self.list();
+        self.kept = self.kept.without(oldest.kept);
+        if self.chunks.len() < self.chunks.capacity() / 8 {
+            self.chunks.shrink_to(2 * self.chunks.len());
+        }
+        self.list(Claim::Newest);
         oldest.kept.bytes
     }
 
@@ -244,39 +320,44 @@ impl CacheShare {
         self.chunks.is_empty()
     }
 
-    fn list(&self) {
+    fn list(&mut self, claim: Claim) {
+        self.listed = claim;
+        if let Some(oldest) = self.oldest() {
+            let log = self.log.clone();
+            let mut logs = self.cache.shared.logs[claim as usize].borrow_mut();
+            logs.insert(oldest.number, Listed { log, oldest });
+        }
+    }
+
+    fn unlist(&self) {
         if let Some(oldest) = self.chunks.front() {
-            let listed = Listed {
-                log: self.log.clone(),
-                written: oldest.written,
-            };
-            self.cache.0.logs.borrow_mut().insert(oldest.number, listed);
+            let mut logs = self.cache.shared.logs[self.listed as usize].borrow_mut();
+            logs.remove(&oldest.number);
         }
     }
 }
 
 impl Drop for CacheShare {
     fn drop(&mut self) {
-        let shared = &self.cache.0;
-        if let Some(oldest) = self.chunks.front() {
-            shared.logs.borrow_mut().remove(&oldest.number);
-        }
-        let chunks = self.chunks.iter();
-        shared
-            .kept
-            .set(chunks.fold(shared.kept.get(), |all, chunk| all.without(chunk.kept)));
+        self.unlist();
+        let shared = &self.cache.shared;
+        shared.kept.set(shared.kept.get().without(self.kept));
     }
 }
 
-impl Listed {
+impl Chunk {
     fn age(&self) -> Duration {
         reactor::now().saturating_since(self.written)
+    }
+
+    pub(super) fn has_expired(&self, now: Instant) -> bool {
+        now.saturating_since(self.written) > AGE_MAX
     }
 }
 
 impl Shared {
-    fn oldest(&self) -> Option<Listed> {
-        self.logs.borrow().values().next().cloned()
+    fn oldest(&self, claim: Claim) -> Option<Listed> {
+        self.logs[claim as usize].borrow().values().next().cloned()
     }
 
     fn bytes_max(&self) -> u64 {
@@ -287,57 +368,100 @@ impl Shared {
         self.bytes_max().saturating_sub(self.kept.get().heap_bytes)
     }
 
-    /// Whether old records must make room. The next writes need a free region.
-    fn is_full(&self) -> bool {
-        let (kept, used) = (self.kept.get(), self.arena.used_bytes());
-        let bytes = kept.bytes.max(kept.heap_bytes);
-        let lacks_region = used > 0 && used + self.arena.region_bytes() > self.arena_bytes_max();
-        bytes > self.bytes_max() || lacks_region && bytes > self.bytes_max() / PART_FOR_RECORDS_MIN
+    fn count_taken(&self, bytes: u64) {
+        self.taken_bytes.set(self.taken_bytes.get() + bytes);
     }
 
-    /// Drops old records. Returns whether there are more to drop.
+    fn is_newest(&self, chunk: &Chunk) -> bool {
+        self.taken_bytes.get() - chunk.taken_bytes < newest_bytes(self.bytes_max(), self.shard_count)
+    }
+
+    /// The log whose oldest chunk must go because of the limit.
+    fn in_excess(&self) -> Option<Listed> {
+        let (kept, used) = (self.kept.get(), self.arena.used_bytes());
+        let is_over = kept.bytes.max(kept.heap_bytes) > self.bytes_max();
+        // Regions count in full, however few records keep them in use. The next writes need a free one.
+        let lacks_region = used > 0 && used + self.arena.region_bytes() > self.arena_bytes_max();
+        if !is_over && !lacks_region {
+            return None;
+        }
+        // Responses that clients do not read may keep all regions in use. The newest records stay even then.
+        let claimed = self.oldest(Claim::Later).or_else(|| self.oldest(Claim::Next));
+        claimed.or_else(|| self.oldest(Claim::Newest).filter(|_| is_over))
+    }
+
+    /// Drops records without a claim, and those beyond the limit. Returns whether there may be more to drop.
     fn evict(&self) -> bool {
+        let log_of = |listed: Option<Listed>| listed?.log.upgrade();
         for _ in 0..CHUNKS_PER_TURN {
-            let due = self
-                .oldest()
-                .filter(|oldest| self.is_full() || oldest.age() > AGE_MAX);
-            let Some(log) = due.and_then(|oldest| oldest.log.upgrade()) else {
+            let oldest = self.oldest(Claim::Newest);
+            if let Some(log) = log_of(oldest.filter(|listed| !self.is_newest(&listed.oldest))) {
+                log.state.borrow_mut().drop_unclaimed_chunk();
+            } else if let Some(log) = log_of(self.in_excess()) {
+                log.state.borrow_mut().drop_oldest_chunk();
+            } else {
                 return false;
-            };
-            log.state.borrow_mut().drop_oldest_chunk();
+            }
         }
         true
     }
 
-    /// Drops the records that are before the start of their log. No reader can get them.
-    async fn evict_deleted(&self) {
-        let logs: Vec<Listed> = self.logs.borrow().values().cloned().collect();
-        let drop_one = |log: Rc<LogInner>| log.state.borrow_mut().drop_deleted_chunk();
-        let mut dropped = 0usize;
-        for listed in logs {
-            while listed.log.upgrade().is_some_and(drop_one) {
-                dropped += 1;
-                if dropped.is_multiple_of(CHUNKS_PER_TURN) {
+    /// Examines every log, because claims also end without a read or a write: by time, by retention, or with a connection.
+    async fn evict_unclaimed(&self) {
+        let mut logs = Vec::new();
+        for listed in &self.logs {
+            logs.extend(listed.borrow().values().map(|listed| listed.log.clone()));
+        }
+        let drop_one = |log: Rc<LogInner>| log.state.borrow_mut().drop_unclaimed_chunk();
+        let mut examined = 0usize;
+        for log in logs {
+            loop {
+                examined += 1;
+                if examined.is_multiple_of(CHUNKS_PER_TURN) {
                     reactor::yield_turn().await;
                 }
+                if !log.upgrade().is_some_and(drop_one) {
+                    break;
+                }
+            }
+        }
+    }
+
+    /// Returns the memory beyond `needed_bytes` to the kernel, region by region, until the `deadline`.
+    async fn shrink(&self, needed_bytes: u64, deadline: Instant) {
+        while reactor::now() < deadline {
+            let bytes_max = self.arena_bytes_max();
+            let returned = self.arena.return_region(needed_bytes.min(bytes_max)).await;
+            if returned == 0 {
+                return;
+            }
+            // A limit below the size means that the machine is short of memory, which cannot wait.
+            if self.arena.bytes() <= bytes_max {
+                reactor::sleep(Duration::from_millis(1000 * returned / RETURNED_BYTES_PER_SECOND)).await;
             }
         }
     }
 }
 
+/// Memory for the newest records of a shard whose limit is `bytes_max`.
+fn newest_bytes(bytes_max: u64, shard_count: u64) -> u64 {
+    let of_shard = (NEWEST_BYTES / shard_count).max(NEWEST_BYTES_MIN);
+    thresholds::pick(of_shard, NEWEST_BYTES_SIMULATED).min(bytes_max / PART_FOR_NEWEST_MAX)
+}
+
 /// Runs while the cache has records or memory.
 async fn watch(shared: Rc<Shared>) {
-    while !shared.logs.borrow().is_empty() || shared.arena.bytes() > 0 {
-        reactor::sleep(LOOK_EVERY).await;
-        let arena = &shared.arena;
+    let mut next_look = reactor::now() + LOOK_EVERY;
+    while shared.kept.get().bytes > 0 || shared.arena.bytes() > 0 {
+        reactor::sleep(next_look.saturating_since(reactor::now())).await;
         // Before the eviction: a busy log will fill the regions again that become free now.
-        let needed_bytes = arena.needed_bytes();
-        shared.evict_deleted().await;
+        let needed_bytes = shared.arena.needed_bytes();
+        shared.evict_unclaimed().await;
         while shared.evict() {
             reactor::yield_turn().await;
         }
-        let bytes = needed_bytes.max(arena.bytes().saturating_sub(RETURNED_BYTES_MAX));
-        arena.shrink_to(bytes.min(shared.arena_bytes_max())).await;
+        next_look = reactor::now() + LOOK_EVERY;
+        shared.shrink(needed_bytes, next_look).await;
     }
     shared.is_watched.set(false);
 }

@@ -16,6 +16,7 @@ use super::fault::{DiskFault, FaultScope, is_disk_failure};
 use super::flush_state::FlushState;
 use super::producer_state::ProducerStates;
 use super::read::ReadMemos;
+use super::readers::Readers;
 use super::record_cache::{CacheShare, Kept};
 use super::reuse::Reused;
 use super::reuse::spares::Spares;
@@ -117,6 +118,7 @@ pub(crate) struct State {
     /// The tail has enough bytes for a direct write, which a sync runs.
     pub(crate) is_flush_due: bool,
     pub(crate) memos: ReadMemos,
+    pub(crate) readers: Readers,
     /// Everything below has been compacted; `None`: nothing yet.
     pub(crate) cleaned_to: Option<Offset>,
     pub(crate) is_compacting: bool,

@@ -87,23 +87,31 @@ pub(crate) struct WrittenBatches(VecDeque<VecDeque<Held>>);
 
 /// Batches freed in a row before other tasks get a turn; about 50 ns each.
 const FREED_PER_TURN: usize = 1024;
+/// Bytes freed in a row. The allocator may return those of large batches to the kernel at once.
+const FREED_BYTES_PER_TURN: usize = 4 << 20;
 
 impl WrittenBatches {
     /// Frees them without blocking the thread: there can be a million.
     pub(crate) fn free(self) {
-        if self.0.iter().map(VecDeque::len).sum::<usize>() <= FREED_PER_TURN {
-            return;
-        }
-        reactor::spawn(async move {
-            for mut segment in self.0 {
-                while !segment.is_empty() {
-                    segment.drain(..FREED_PER_TURN.min(segment.len()));
+        let mut batches = self.0.into_iter().flatten();
+        if free_some(&mut batches) {
+            reactor::spawn(async move {
+                while free_some(&mut batches) {
                     reactor::yield_turn().await;
                 }
-            }
-        })
-        .detach();
+            })
+            .detach();
+        }
     }
+}
+
+/// Frees the batches of one turn. Returns whether there may be more.
+fn free_some(batches: &mut impl Iterator<Item = Held>) -> bool {
+    let mut bytes = 0;
+    batches.enumerate().any(|(index, batch)| {
+        bytes += batch.bytes.len();
+        index >= FREED_PER_TURN || bytes >= FREED_BYTES_PER_TURN
+    })
 }
 
 /// Batches for a reader.
@@ -400,15 +408,30 @@ impl TailCache {
         }
     }
 
+    /// Drops the oldest written batches while they are below `offset` and the cache has more than `kept_bytes` bytes.
+    pub(crate) fn shrink_below(&mut self, offset: Offset, kept_bytes: u64) {
+        while self.held_bytes > kept_bytes
+            && self.oldest().is_some_and(|oldest| oldest.next_offset <= offset)
+            && let Some(first) = self.pop_oldest()
+        {
+            self.held_bytes -= first.bytes.len() as u64;
+        }
+    }
+
+    fn oldest(&self) -> Option<&Held> {
+        let of_closed = self.closed.front().and_then(VecDeque::front);
+        of_closed.or(self.batches.front())
+    }
+
+    /// Base offset of the oldest batch.
+    pub(crate) fn first_offset(&self) -> Option<Offset> {
+        self.oldest().map(|oldest| oldest.base_offset)
+    }
+
     /// Whole batches for a reader. `None` if `from` is before the first batch of the cache.
     pub(crate) fn slice(&self, span: &Span) -> Option<TailSlice> {
         let from = span.from;
-        let first = self
-            .closed
-            .front()
-            .and_then(VecDeque::front)
-            .or(self.batches.front())?;
-        if from < first.base_offset {
+        if from < self.first_offset()? {
             return None;
         }
         let mut slice = TailSlice {
@@ -513,6 +536,17 @@ mod tests {
         assert!(request.is_unique());
         tail.drop_cached(kept.bytes);
         assert_eq!(tail.batches.capacity(), 0);
+    }
+
+    #[test]
+    fn a_batch_stays_for_a_reader_within_it() {
+        // Otherwise a consumer at the end of the log reads the file.
+        let mut tail = tail(4);
+        tail.note_written(40);
+        tail.shrink_below(Offset(120), 30);
+        assert_eq!(tail.first_offset(), Some(Offset(105)));
+        tail.shrink_below(Offset(114), 0);
+        assert_eq!(tail.first_offset(), Some(Offset(110)));
     }
 
     #[test]

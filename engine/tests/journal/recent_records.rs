@@ -1,14 +1,119 @@
-//! Records that direct writes brought to the segments stay in memory for consumers that are behind.
+//! Records that direct writes brought to the segments stay in memory for the readers that have yet to get them.
 
+use std::path::Path;
+use std::rc::Rc;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
 
-use engine::journal::JournalConfig;
-use engine::log::{Log, LogConfig, Prefer, ReadFrom, RecordCache};
-use reactor::SendChunk;
+use engine::journal::{Journal, JournalConfig};
+use engine::log::{Log, LogConfig, OpenState, Prefer, ReadFrom, ReaderId, RecordCache, partition_metadata};
+use reactor::sim::{self, Outcome, SimConfig, SimDisk};
+use reactor::{SendChunk, disk, sleep};
 use types::Offset;
 
 use super::support::*;
+
+const MIB: u64 = 1 << 20;
+const SECOND: Duration = Duration::from_secs(1);
+/// With so many shards, each keeps 1 MiB of newest records, in regions of 256 KiB.
+const SHARD_COUNT: u64 = 32;
+/// The memory of such a shard without readers that are behind: those regions, a partly used one, and spare ones.
+const SMALL_BYTES: u64 = 3 * MIB;
+/// Four such batches fill a small region.
+const LARGE_VALUE_BYTES: usize = 60_000;
+
+/// One of [`SHARD_COUNT`] shards, on a simulated machine.
+struct Shard {
+    cache: RecordCache,
+    journal: Journal,
+}
+
+fn on_shard(cache_bytes: u64, test: impl AsyncFnOnce(Shard)) {
+    let outcome = sim::run(&SimDisk::new(), SimConfig::new(1), async {
+        let limit = Arc::new(AtomicU64::new(cache_bytes * SHARD_COUNT));
+        let cache = RecordCache::new(limit.clone(), SHARD_COUNT as usize);
+        let config = JournalConfig {
+            cache: cache.clone(),
+            ..with_cache(&limit).1
+        };
+        disk::create_dir_all(Path::new("/logs")).expect("a directory");
+        let journal = Journal::open(Path::new("/logs"), 0, config).await;
+        let journal = journal.expect("a journal");
+        test(Shard { cache, journal }).await;
+    });
+    assert!(matches!(outcome, Ok(Outcome::Done(()))), "the machine has halted");
+}
+
+impl Shard {
+    async fn log(&self, topic: &str) -> Log {
+        let dir = Path::new("/logs").join(format!("{topic}-0"));
+        disk::create_dir_all(&dir).expect("a directory");
+        let metadata = partition_metadata::encode(topic_id(topic));
+        disk::write_atomic(&dir.join("partition.metadata"), metadata.as_bytes()).expect("a topic id");
+        let config = Rc::new(LogConfig {
+            segment_bytes: 1 << 20,
+            ..config()
+        });
+        let opened = Log::open(&dir, config, OpenState::default(), Some(&self.journal)).await;
+        opened.expect("the log opens").0
+    }
+
+    fn memory_bytes(&self) -> u64 {
+        self.cache.metrics().memory_bytes
+    }
+}
+
+/// Reads as a fetch does. Its connection closes when it is dropped.
+struct Consumer {
+    log: Log,
+    offset: Offset,
+    connection: Arc<()>,
+}
+
+impl Consumer {
+    fn at(log: &Log, offset: i64) -> Consumer {
+        Consumer {
+            log: log.clone(),
+            offset: Offset(offset),
+            connection: Arc::default(),
+        }
+    }
+
+    /// A consumer that has waited at the end of the log for long enough to be allowed a pause.
+    async fn waiting(log: &Log) -> Consumer {
+        let mut consumer = Consumer::at(log, log.end_offset().0);
+        consumer.fetch();
+        sleep(10 * SECOND).await;
+        consumer.fetch();
+        consumer
+    }
+
+    /// Reads one batch. Returns whether memory had it.
+    fn fetch(&mut self) -> bool {
+        let slice = self.log.read(self.offset, 1, self.log.high_watermark(), true);
+        let slice = slice.expect("a read");
+        let reader = ReaderId::of(&self.connection);
+        self.log.note_read(&reader, self.offset..slice.next_offset);
+        self.offset = slice.next_offset;
+        matches!(slice.pieces[..], [SendChunk::Bytes(_)])
+    }
+}
+
+async fn produce_large(log: &Log, count: usize) {
+    for _ in 0..count {
+        produce(log, batch(1, LARGE_VALUE_BYTES, None)).await;
+    }
+}
+
+/// Appends a batch as a follower does.
+async fn replicate_large(log: &Log) {
+    let mut batch = batch(1, LARGE_VALUE_BYTES, None);
+    batch[..8].copy_from_slice(&log.end_offset().0.to_be_bytes());
+    log.append_as_follower(batch, NOW).expect("an append");
+    log.commit(log.end_offset()).await.expect("a commit");
+    log.set_high_watermark(log.end_offset());
+}
 
 /// A cache of so many bytes, and a journal that leaves large batches to the segments.
 fn with_cache(limit: &Arc<AtomicU64>) -> (RecordCache, JournalConfig) {
@@ -31,7 +136,121 @@ async fn fill(log: &Log, count: usize) {
 }
 
 #[test]
-fn a_consumer_that_is_behind_reads_from_memory() {
+fn memory_stays_small_without_consumers_and_with_one_at_the_end() {
+    // The cache took gigabytes that nobody read, and new memory costs more processor time than the records do.
+    on_shard(256 * MIB, async |shard| {
+        let (unread, read) = (shard.log("unread").await, shard.log("read").await);
+        let mut consumer = Consumer::waiting(&read).await;
+        for _ in 0..100 {
+            produce_large(&read, 1).await;
+            produce_large(&unread, 1).await;
+            assert!(consumer.fetch());
+            assert!(shard.memory_bytes() <= SMALL_BYTES);
+        }
+        assert!(Consumer::at(&unread, 95).fetch(), "the newest records stay");
+    });
+}
+
+#[test]
+fn a_consumer_that_stays_a_minute_behind_reads_from_memory_once_it_is_known() {
+    // Otherwise it reads the disk while producers write to it, and both are slow.
+    on_shard(256 * MIB, async |shard| {
+        let (log, unread) = (shard.log("t").await, shard.log("unread").await);
+        let mut consumer = Consumer::at(&log, 0);
+        let mut from_files = Vec::new();
+        for second in 0..200 {
+            produce_large(&log, 1).await;
+            produce_large(&unread, 3).await;
+            if second >= 60 && !consumer.fetch() {
+                from_files.push(second - 60);
+            }
+            sleep(SECOND).await;
+        }
+        // Its second read has made it known. The newest records of that time were those from offset 58 on.
+        assert_eq!(from_files, (0..58).collect::<Vec<_>>());
+        // The other log has written three times as much, to other regions.
+        assert!(shard.memory_bytes() <= 4 * MIB + SMALL_BYTES);
+    });
+}
+
+#[test]
+fn memory_waits_for_a_consumer_that_pauses_and_returns_in_steps_when_it_has_gone() {
+    // A host stops its virtual machine while it takes much memory back.
+    on_shard(256 * MIB, async |shard| {
+        let log = shard.log("t").await;
+        let mut consumer = Consumer::waiting(&log).await;
+        produce_large(&log, 200).await;
+        sleep(60 * SECOND).await;
+        assert!(consumer.fetch());
+        drop(consumer);
+        let mut bytes = shard.memory_bytes();
+        assert!(bytes > 11 * MIB);
+        for _ in 0..2000 {
+            sleep(SECOND / 100).await;
+            let before = std::mem::replace(&mut bytes, shard.memory_bytes());
+            assert!(before - bytes <= MIB / 4);
+        }
+        assert!(bytes <= SMALL_BYTES);
+    });
+}
+
+#[test]
+fn a_consumer_that_needs_the_files_anyway_takes_no_memory_from_others() {
+    // A backfill would send consumers to the disk that are only a little behind.
+    on_shard(2 * MIB, async |shard| {
+        let (near, far) = (shard.log("near").await, shard.log("far").await);
+        produce_large(&far, 15).await;
+        let mut backfill = Consumer::at(&far, 0);
+        let mut consumer = Consumer::waiting(&near).await;
+        produce_large(&near, 20).await;
+        assert!(!backfill.fetch() && !backfill.fetch());
+        produce_large(&far, 17).await;
+        assert!(shard.memory_bytes() <= 2 * MIB);
+        assert!((0..20).all(|_| consumer.fetch()));
+    });
+}
+
+#[test]
+fn writes_get_regions_although_a_slow_consumer_has_a_record_in_each() {
+    // The records are far below the limit, but their regions are not. Each write would be copied once more.
+    const LIMIT: u64 = 32 * MIB;
+    on_shard(LIMIT, async |shard| {
+        let (slow, fast) = (shard.log("slow").await, shard.log("fast").await);
+        let (_paused, mut behind) = (Consumer::waiting(&slow).await, Consumer::waiting(&fast).await);
+        produce_large(&fast, 30).await;
+        for _ in 0..200 {
+            fill(&slow, 1).await;
+            produce_large(&fast, 3).await;
+            assert!((0..3).all(|_| behind.fetch()));
+            assert!(shard.memory_bytes() <= LIMIT);
+        }
+        assert!(!Consumer::at(&slow, 0).fetch() && Consumer::at(&slow, 150).fetch());
+    });
+}
+
+#[test]
+fn a_follower_uses_the_cache_only_while_it_has_consumers() {
+    // Consumers in the follower's rack would read the disk, or each replica would keep what only the leader serves.
+    on_shard(256 * MIB, async |shard| {
+        let log = shard.log("t").await;
+        for _ in 0..10 {
+            replicate_large(&log).await;
+        }
+        assert_eq!(shard.memory_bytes(), 0);
+        let mut consumer = Consumer::waiting(&log).await;
+        for _ in 0..50 {
+            replicate_large(&log).await;
+        }
+        assert!((0..50).all(|_| consumer.fetch()));
+        drop(consumer);
+        replicate_large(&log).await;
+        sleep(5 * SECOND).await;
+        assert_eq!((shard.cache.metrics().bytes, shard.memory_bytes()), (0, 0));
+    });
+}
+
+#[test]
+fn a_consumer_that_arrives_reads_the_newest_records_from_memory() {
     // Otherwise it reads the disk while producers write to it, and both are slow.
     run(async {
         let limit = Arc::new(AtomicU64::new(1 << 20));
@@ -68,7 +287,7 @@ fn no_reader_skips_a_record_when_memory_drops_others() {
     // A segment is closed with a batch that the cache has not counted. Then another log needs the memory. If a later batch
     // were dropped before the uncounted one, readers and followers would skip it.
     run(async {
-        let (_, journal) = with_cache(&Arc::new(AtomicU64::new(20_000)));
+        let (_, journal) = with_cache(&Arc::new(AtomicU64::new(80_000)));
         let directory = Directory::new();
         let journal = directory.journal_with(journal).await;
         let (log, other) = (
@@ -81,7 +300,7 @@ fn no_reader_skips_a_record_when_memory_drops_others() {
             log.roll(NOW).await.expect("a segment");
             fill(&other, 20).await;
             produce(&log, batch(1, 100, None)).await;
-            reactor::sleep(std::time::Duration::from_millis(500)).await; // quiet logs drop their batches
+            reactor::sleep(Duration::from_millis(500)).await; // quiet logs drop their batches
             produce(&log, batch(1, 100, None)).await;
             log.set_high_watermark(log.end_offset());
             assert_eq!(offsets(&bytes(&log)), (0..log.end_offset().0).collect::<Vec<_>>());
@@ -92,15 +311,9 @@ fn no_reader_skips_a_record_when_memory_drops_others() {
 #[test]
 fn logs_share_the_memory_and_give_it_back() {
     // A deleted partition must not keep memory that others need.
-    run(async {
-        let limit = Arc::new(AtomicU64::new(100_000));
-        let (cache, journal) = with_cache(&limit);
-        let directory = Directory::new();
-        let journal = directory.journal_with(journal).await;
-        let (old, new) = (
-            directory.log("old", config(), &journal).await,
-            directory.log("new", config(), &journal).await,
-        );
+    on_shard(100_000, async |shard| {
+        let (old, new, cache) = (shard.log("old").await, shard.log("new").await, &shard.cache);
+        let _consumers = (Consumer::waiting(&old).await, Consumer::waiting(&new).await);
         fill(&old, 30).await;
         fill(&new, 30).await;
         assert!(cache.metrics().bytes <= 100_000);
@@ -110,7 +323,8 @@ fn logs_share_the_memory_and_give_it_back() {
         old.delete().await.expect("deleted");
         new.delete().await.expect("deleted");
         assert_eq!(cache.metrics().bytes, 0);
-        let other = directory.log("other", config(), &journal).await;
+        let other = shard.log("other").await;
+        let _consumer = Consumer::waiting(&other).await;
         fill(&other, 50).await;
         assert!(cache.metrics().bytes <= 100_000);
     });
@@ -119,13 +333,12 @@ fn logs_share_the_memory_and_give_it_back() {
 #[test]
 fn a_log_that_leads_again_gets_all_of_the_memory() {
     // The cache still counted the records from before the truncation, and dropped new ones in their place.
-    run(async {
-        let (cache, journal) = with_cache(&Arc::new(AtomicU64::new(100_000)));
-        let directory = Directory::new();
-        let journal = directory.journal_with(journal).await;
-        let log = directory.log("t", config(), &journal).await;
+    on_shard(100_000, async |shard| {
+        let (log, cache) = (shard.log("t").await, &shard.cache);
+        let _before = Consumer::waiting(&log).await;
         fill(&log, 30).await;
         log.truncate(Offset(0)).await.expect("a truncation");
+        let _after = Consumer::waiting(&log).await;
         fill(&log, 30).await;
         let read = bytes(&log).len() as u64;
         let metrics = cache.metrics();
@@ -150,10 +363,10 @@ fn deleted_records_leave_the_memory_before_older_ones() {
         let readable = (bytes(&older).len() + bytes(&short).len()) as u64;
         let shrunk = async {
             while cache.metrics().bytes > readable {
-                reactor::sleep(std::time::Duration::from_millis(10)).await;
+                reactor::sleep(Duration::from_millis(10)).await;
             }
         };
-        let patience = std::time::Duration::from_secs(150);
+        let patience = Duration::from_secs(150);
         reactor::timeout(patience, shrunk)
             .await
             .expect("the deleted records leave");

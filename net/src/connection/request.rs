@@ -5,6 +5,7 @@ use std::cell::{Cell, RefCell};
 use std::fmt;
 use std::net::SocketAddr;
 use std::rc::Rc;
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
@@ -94,6 +95,8 @@ pub struct ConnectionContext {
     /// The listener's name, e.g. `PLAINTEXT`.
     pub listener: Rc<str>,
     pub peer: SocketAddr,
+    /// Dropped with the connection. A weak reference tells other threads whether the client is still there.
+    pub presence: Arc<()>,
     /// Who is logged in. Changes when the client authenticates.
     pub principal: RefCell<Principal>,
     /// Of the latest request.

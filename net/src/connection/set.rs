@@ -105,6 +105,7 @@ impl<S: Service> Connections<S> {
             id,
             listener: listener.clone(),
             peer: transport.peer_addr(),
+            presence: Default::default(),
             principal: RefCell::new(transport.principal()),
             client_id: RefCell::default(),
             client_software: RefCell::new(None),

@@ -4,7 +4,8 @@ import os
 from concurrent.futures import ThreadPoolExecutor
 
 from broker import TARGET
-from storage import consume, metric, produce, tool
+from storage import consume, kcat, metric, produce, tool
+from suite import wait_until
 
 # Room for one topic of this suite on each core, and not for two.
 CACHE_BYTES = (48 << 20) * len(os.sched_getaffinity(0))
@@ -25,21 +26,35 @@ def by_java(broker, topic):
                 "--max-messages", RECORDS).splitlines()
 
 
+def follow(broker, pool, topic):
+    """Produces the records while three consumers wait at the end of the topic. Returns what each of them got."""
+    first, *others = records(topic)
+    produce(broker, topic, 0, [first])
+    before = metric(broker, "read_bytes_total") if TARGET != "kafka" else None
+    readers = [pool.submit(kcat, broker, "-C", "-t", topic, "-p", "0", "-o", "beginning", "-c", str(RECORDS), "-q") for _ in range(3)]
+    if before is not None:
+        wait_until(lambda: metric(broker, "read_bytes_total") >= before + 3 * len(first), "three consumers have the first record")
+    produce(broker, topic, 0, others)
+    return [reader.result()[1].splitlines() for reader in readers]
+
+
 def run(t):
     is_ringlog = TARGET != "kafka"
     broker = t.broker({"ringlog.cache.bytes": str(CACHE_BYTES)} if is_ringlog else None)
 
-    with t.case("one consumer after the other gets the same records from memory"):
-        produce(broker, "a", 0, records("a"))
-        for read in [by_kcat, by_kcat, by_java]:
-            assert read(broker, "a") == records("a"), f"other records {read.__name__}"
+    with t.case("consumers that follow a topic get its records from memory"), ThreadPoolExecutor(3) as pool:
+        assert follow(broker, pool, "a") == [records("a")] * 3, "other records"
         if is_ringlog:
             assert metric(broker, 'read_bytes_total{.*"memory"}') > metric(broker, 'read_bytes_total{.*"file"}')
 
-    with t.case("consumers get their records while newer ones take the memory"), ThreadPoolExecutor(3) as pool:
+    with t.case("consumers that come later get the same records"):
+        for read in [by_kcat, by_kcat, by_java]:
+            assert read(broker, "a") == records("a"), f"other records {read.__name__}"
+
+    with t.case("consumers get their records while newer ones take the memory"), ThreadPoolExecutor(6) as pool:
         for old, new in zip("abcd", "bcde", strict=True):
             readers = [pool.submit(by_kcat, broker, old) for _ in range(3)]
-            produce(broker, new, 0, records(new))
+            assert follow(broker, pool, new) == [records(new)] * 3, f"other records in {new}"
             assert all(reader.result() == records(old) for reader in readers), f"other records in {old}"
         if is_ringlog:
             assert 0 < metric(broker, "cache_memory_bytes") <= CACHE_BYTES * 1.25

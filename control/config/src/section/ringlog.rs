@@ -197,10 +197,10 @@ pub(super) const SECTION: Section = Section {
             .at_least(-1)
             .bytes()
             .doc(
-                "Memory for recent records of busy partitions, from which consumers that are behind are \
-                 served. It fills with use, and shrinks while memory is short. Each core gets an equal part, at \
-                 least 16 MiB. -1: 60 % of the memory that the process may use, after 256 MiB for each core, \
-                 or less if requests and responses need the rest.",
+                "Most memory for recent records of busy partitions, from which consumers and followers are served. \
+                 It grows only while they are behind, and shrinks while memory is short. Each core gets an equal \
+                 part, at least 16 MiB. -1: 60 % of the memory that the process may use, after 256 MiB for each \
+                 core, or less if requests and responses need the rest.",
             ),
         long("ringlog.journal.file.bytes")
             .default("33554432")

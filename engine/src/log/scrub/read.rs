@@ -9,7 +9,7 @@ use super::quarantine::{BadRange, Stretch};
 use crate::log::damage::{Damage, DamageAt};
 use crate::log::file_name::FileKind;
 use crate::log::offset_index::{OffsetIndex, relative};
-use crate::log::read::{ReadError, ReadSlice, Span};
+use crate::log::read::{Prefer, ReadError, ReadSlice, Span};
 use crate::log::read_from::ReadFrom;
 use crate::log::state::State;
 use crate::log::window::{SCAN_BYTES, ScanError, Window};
@@ -53,7 +53,7 @@ impl State {
             // The segment has no batch after `from`.
             Ok(None) => {
                 let from = self.end_of_closed(base_offset);
-                Some(self.read(Span { from, ..span }, read_from))
+                Some(self.read(Prefer::Memory, Span { from, ..span }, read_from))
             }
             Ok(Some(slice)) => Some(Ok(slice)),
             Err(error) => Some(Err(self.read_error(from, error))),
