@@ -17,6 +17,8 @@ const IDLE_MAX: Duration = Duration::from_secs(10);
 const IDLE_THREADS_MAX: usize = 1;
 /// A few, so that one call that waits for a name server does not hold up all others. A guess.
 const FOREIGN_THREADS_MAX: usize = 4;
+/// Each waits for one write or sync that a client waits for, and a disk needs many at a time. A guess.
+const DISK_THREADS_MAX: usize = 32;
 /// Next to a busy shard, such a thread gets a tenth of the processor. At equal priority, a checkpoint of 1,000 files
 /// delayed the shard's requests until it was done.
 const LOW_PRIORITY_NICE: i32 = 10;
@@ -40,6 +42,8 @@ enum Class {
     Idle,
     /// Calls libraries of the system that may wait for other machines. Ordinary jobs, such as syncs, never wait behind it.
     Foreign,
+    /// Writes and syncs of the epoll driver. They never wait behind long jobs.
+    Disk,
 }
 
 struct Pool {
@@ -53,11 +57,13 @@ fn pool(class: Class) -> &'static Pool {
     static LOW_PRIORITY: OnceLock<Pool> = OnceLock::new();
     static IDLE: OnceLock<Pool> = OnceLock::new();
     static FOREIGN: OnceLock<Pool> = OnceLock::new();
+    static DISK: OnceLock<Pool> = OnceLock::new();
     let pool = match class {
         Class::Ordinary => &ORDINARY,
         Class::LowPriority => &LOW_PRIORITY,
         Class::Idle => &IDLE,
         Class::Foreign => &FOREIGN,
+        Class::Disk => &DISK,
     };
     pool.get_or_init(|| Pool {
         class,
@@ -84,6 +90,7 @@ impl Pool {
             Class::LowPriority => ("nice-helper", THREADS_MAX),
             Class::Idle => ("idle-helper", IDLE_THREADS_MAX),
             Class::Foreign => ("library-helper", FOREIGN_THREADS_MAX),
+            Class::Disk => ("disk-helper", DISK_THREADS_MAX),
         };
         if state.idle < state.queue.len() && state.threads < threads_max {
             let spawned = std::thread::Builder::new()
@@ -112,7 +119,7 @@ impl Pool {
             tracing::warn!(%error, "cannot unpin a helper thread");
         }
         let lowered = match self.class {
-            Class::Ordinary | Class::Foreign => Ok(()),
+            Class::Ordinary | Class::Foreign | Class::Disk => Ok(()),
             Class::LowPriority => sys::thread::set_nice(LOW_PRIORITY_NICE),
             Class::Idle => sys::thread::set_idle_priority(),
         };
@@ -185,6 +192,11 @@ pub async fn background_idle<T: Send + 'static>(f: impl FnOnce() -> T + Send + '
 /// With the panic of `f`, in the task that awaits.
 pub async fn background_foreign<T: Send + 'static>(f: impl FnOnce() -> T + Send + 'static) -> T {
     run_on(Class::Foreign, f).await
+}
+
+/// Like [`background`], for one write or sync.
+pub(crate) async fn background_disk<T: Send + 'static>(f: impl FnOnce() -> T + Send + 'static) -> T {
+    run_on(Class::Disk, f).await
 }
 
 /// Runs `f` like [`background_foreign`], and nobody waits for it. If the queue is full, it runs here.

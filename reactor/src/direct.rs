@@ -443,13 +443,7 @@ impl Driver {
         match self {
             Driver::Uring(driver) => driver.write_from(file, buf, range, offset, sync).await,
             Driver::Sim(_) => (buf, Err(sim_only(REAL_FILE))),
-            Driver::Epoll(_) => {
-                background(move || {
-                    let result = sys::file::write_at(&file, &buf[range], offset, sync);
-                    (buf, result)
-                })
-                .await
-            }
+            Driver::Epoll(driver) => driver.disk.write_from(file, buf, range, offset, sync).await,
         }
     }
 }

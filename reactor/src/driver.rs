@@ -69,7 +69,7 @@ impl Driver {
     pub(crate) fn finish(&self) {
         match self {
             Driver::Uring(driver) => driver.finish(),
-            Driver::Epoll(_) => {} // descriptors leave the epoll set as they close
+            Driver::Epoll(driver) => driver.finish(),
             Driver::Sim(_) => {}
         }
     }
@@ -115,7 +115,7 @@ impl Driver {
     pub(crate) async fn sync_data(&self, file: OsFile) -> io::Result<()> {
         match self {
             Driver::Uring(driver) => driver.sync_data(file).await,
-            Driver::Epoll(_) => background(move || crate::sys::file::sync_data(&file)).await,
+            Driver::Epoll(driver) => driver.disk.sync_data(file).await,
             Driver::Sim(_) => Err(sim_only(REAL_FILE)),
         }
     }

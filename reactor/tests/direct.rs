@@ -131,6 +131,43 @@ on_both! {
 }
 
 on_both! {
+    /// Writes to blocks that exist need no thread. There are more of them here than a driver gives the kernel at a time,
+    /// between syncs, writes that extend the file, and writes that fail. Each gets its own result.
+    async fn overwrites_syncs_and_failures_of_one_turn_keep_apart() {
+        const COUNT: usize = 700;
+        let dir = directory_on_disk();
+        let path = dir.path().join("file");
+        let file = DirectFile::open(&path, OpenMode::Create).expect("open");
+        file.write_synced(filled(&vec![0xff; 600 * BLOCK_BYTES]), 0).await.1.expect("write");
+        let read_only = DirectFile::open(&path, OpenMode::Read).expect("open");
+        let through = File::open(&path, OpenMode::ReadWrite).expect("open");
+        let block = |i: usize| vec![(i % 251) as u8; BLOCK_BYTES];
+        let writes: Vec<_> = (0..COUNT).map(|i| {
+            let (file, read_only, through) = (file.clone(), read_only.clone(), through.clone());
+            spawn(async move {
+                let at = (i * BLOCK_BYTES) as u64;
+                match i % 50 {
+                    7 => assert!(read_only.write_synced(filled(&block(0)), at).await.1.is_err()),
+                    8 => through.sync_data().await.expect("sync"),
+                    _ => {}
+                }
+                let (buf, written) = match i % 10 {
+                    0 => file.write_synced(filled(&block(i)), at).await,
+                    _ => file.write_whole_blocks(filled(&block(i)), at).await,
+                };
+                written.expect("write");
+                assert_same(&buf, &block(i));
+            })
+        }).collect();
+        for write in writes {
+            write.await;
+        }
+        let want: Vec<u8> = (0..COUNT).flat_map(block).collect();
+        assert_same(&file.read(0, 2 * want.len()).await.expect("read"), &want);
+    }
+}
+
+on_both! {
     /// A dropped write keeps its buffer until the kernel has finished. If the buffer were reused earlier, the disk
     /// would get the bytes of another write.
     async fn dropped_writes_and_reads_are_safe() {
@@ -173,11 +210,15 @@ fn a_reactor_ends_with_writes_in_flight() {
         let dir = directory_on_disk();
         common::run_with(common::config(backend), async {
             let file = DirectFile::open(&dir.path().join("file"), OpenMode::Create).expect("open");
+            // Half of the writes find their blocks, and half extend the file: epoll runs them in different ways.
+            let (_, written) = file.write_synced(filled(&vec![0; 4 << 20]), 0).await;
+            written.expect("write");
             for i in 0..8u64 {
                 let file = file.clone();
                 spawn(async move { file.write_synced(filled(&vec![1; 1 << 20]), i << 20).await.1 }).detach();
             }
             reactor::yield_now().await;
+            reactor::yield_turn().await;
         });
     }
 }

@@ -10,6 +10,7 @@ use std::sync::Arc;
 use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
+use super::disk_queue::DiskQueue;
 use crate::metrics::Metrics;
 use crate::remote::Remote;
 use crate::slab::{Key, Slab};
@@ -48,7 +49,7 @@ pub(crate) struct Driver {
     events_taken: Cell<u64>,
     /// False on kernels before 5.11, which lack `epoll_pwait2` with its timeout in nanoseconds.
     has_pwait2: Cell<bool>,
-    _remote: Arc<Remote>,
+    pub(crate) disk: DiskQueue,
 }
 
 impl Driver {
@@ -70,7 +71,7 @@ impl Driver {
             registered: Cell::new(0),
             events_taken: Cell::new(0),
             has_pwait2: Cell::new(true),
-            _remote: remote,
+            disk: DiskQueue::new(remote),
         }))
     }
 
@@ -98,6 +99,11 @@ impl Driver {
         self.wait(timeout)
     }
 
+    /// Descriptors leave the epoll set as they close, so only the disk is waited for.
+    pub(crate) fn finish(&self) {
+        self.disk.finish();
+    }
+
     pub(crate) fn measure(&self, metrics: &mut Metrics) {
         metrics.submissions = self.registered.get();
         metrics.completions = self.events_taken.get();
@@ -105,6 +111,12 @@ impl Driver {
     }
 
     fn wait(&self, timeout: Option<Duration>) -> io::Result<()> {
+        let has_ready_tasks = self.disk.submit();
+        let timeout = if has_ready_tasks {
+            Some(Duration::ZERO)
+        } else {
+            timeout
+        };
         let mut events = self.events.borrow_mut();
         events.clear();
         let count = match self.wait_once(&mut events, timeout) {
@@ -117,7 +129,10 @@ impl Driver {
         self.events_taken.set(self.events_taken.get() + count as u64);
         for event in events.iter() {
             let (flags, word) = (event.events, event.u64);
-            self.notice(Key::from_word(word), flags);
+            match Key::from_word(word) {
+                Key::NONE => self.disk.take_completions()?,
+                key => self.notice(key, flags),
+            }
         }
         Ok(())
     }
@@ -128,7 +143,7 @@ impl Driver {
         let writable = flags & (both | libc::EPOLLOUT as u32) != 0;
         let (read, write) = {
             let mut interests = self.interests.borrow_mut();
-            // no entry: the bell, or a descriptor that was removed meanwhile
+            // no entry: the descriptor was removed meanwhile
             let Some(interest) = interests.get_mut(key) else {
                 return;
             };

@@ -1,6 +1,7 @@
-//! The driver for kernels and containers that forbid io_uring: edge-triggered epoll for sockets, `pread` and `pwrite`
-//! for files, and helper threads for syncs.
+//! The driver for kernels and containers that forbid io_uring: edge-triggered epoll for sockets, the kernel's AIO for
+//! direct writes and syncs, and helper threads for reads and for what AIO refuses.
 
+mod disk_queue;
 mod driver;
 mod listener;
 mod stream;

@@ -2,6 +2,7 @@
 
 #![allow(unsafe_code, reason = "system calls")]
 
+pub(crate) mod aio;
 pub(crate) mod cache;
 pub(crate) mod fd;
 pub(crate) mod file;

@@ -1,0 +1,144 @@
+//! Linux's own asynchronous I/O (`io_submit`). The default seccomp profiles of Docker and containerd allow it.
+
+use std::io;
+use std::os::fd::{AsRawFd, RawFd};
+use std::time::Duration;
+
+use super::check_len;
+use crate::direct::Sync;
+
+// From the kernel's `linux/aio_abi.h`. The libc crate has a part of it, and only for glibc.
+const IOCB_CMD_PWRITE: u16 = 1;
+const IOCB_CMD_FDSYNC: u16 = 3;
+const IOCB_FLAG_RESFD: u32 = 1;
+
+/// The kernel's `struct iocb`.
+#[repr(C)]
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Command {
+    data: u64,
+    #[cfg(target_endian = "little")]
+    key: u32,
+    rw_flags: i32,
+    #[cfg(target_endian = "big")]
+    key: u32,
+    opcode: u16,
+    priority: i16,
+    fd: RawFd,
+    buf: u64,
+    bytes: u64,
+    offset: u64,
+    reserved: u64,
+    flags: u32,
+    bell: RawFd,
+}
+
+const _: () = assert!(size_of::<Command>() == 64 && size_of::<Event>() == 32);
+
+impl Command {
+    /// A write to a file with O_DIRECT. It ends with `EAGAIN` where the submitting thread would have to wait.
+    pub(crate) fn write(file: &impl AsRawFd, bytes: &[u8], offset: u64, sync: Sync) -> Command {
+        Command {
+            opcode: IOCB_CMD_PWRITE,
+            rw_flags: match sync {
+                Sync::No => libc::RWF_NOWAIT,
+                Sync::Data => libc::RWF_NOWAIT | libc::RWF_DSYNC,
+            },
+            fd: file.as_raw_fd(),
+            buf: bytes.as_ptr().expose_provenance() as u64,
+            bytes: bytes.len() as u64,
+            offset,
+            ..Command::default()
+        }
+    }
+
+    /// An `fdatasync` on a thread of the kernel. Since Linux 4.18.
+    pub(crate) fn sync_data(file: &impl AsRawFd) -> Command {
+        Command {
+            opcode: IOCB_CMD_FDSYNC,
+            fd: file.as_raw_fd(),
+            ..Command::default()
+        }
+    }
+
+    /// The command's event will have `data`, and will ring the eventfd `bell`.
+    pub(crate) fn reporting(self, data: u64, bell: &impl AsRawFd) -> Command {
+        Command {
+            data,
+            flags: IOCB_FLAG_RESFD,
+            bell: bell.as_raw_fd(),
+            ..self
+        }
+    }
+
+    pub(crate) fn data(&self) -> u64 {
+        self.data
+    }
+}
+
+/// The kernel's `struct io_event`.
+#[repr(C)]
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Event {
+    pub(crate) data: u64,
+    command: u64,
+    /// A count of bytes, or a negated error number.
+    pub(crate) result: i64,
+    second_result: i64,
+}
+
+/// Most commands per call of `io_submit`.
+const SUBMIT_MAX: usize = 128;
+
+/// Dropping it waits for the commands that are in the kernel, and for some ten milliseconds in any case.
+pub(crate) struct Context(libc::c_ulong);
+
+impl Context {
+    /// `capacity` counts against `fs.aio-max-nr`, which all processes of the machine share.
+    pub(crate) fn new(capacity: usize) -> io::Result<Context> {
+        let mut id: libc::c_ulong = 0;
+        // SAFETY: `id` is writable.
+        check_len(unsafe { libc::syscall(libc::SYS_io_setup, capacity, &raw mut id) } as isize)?;
+        Ok(Context(id))
+    }
+
+    /// Returns how many commands the kernel has taken, from the first on. An error concerns the first one.
+    ///
+    /// # Safety
+    /// The descriptors of the commands are open. Their memory stays valid until their events are taken, or until this
+    /// context is dropped.
+    pub(crate) unsafe fn submit(&self, commands: &mut [Command]) -> io::Result<usize> {
+        let count = commands.len().min(SUBMIT_MAX);
+        let mut pointers = [std::ptr::null_mut::<Command>(); SUBMIT_MAX];
+        for (pointer, command) in pointers.iter_mut().zip(commands) {
+            *pointer = command;
+        }
+        // SAFETY: `count` pointers lead to commands, which the kernel accesses only during the call. The rest is the
+        // caller's promise.
+        check_len(
+            unsafe { libc::syscall(libc::SYS_io_submit, self.0, count, pointers.as_mut_ptr()) } as isize,
+        )
+    }
+
+    /// Fills `events` from the start, and returns their number. Waits up to `patience` for the first one.
+    pub(crate) fn take_events(&self, events: &mut [Event], patience: Duration) -> io::Result<usize> {
+        let least = usize::from(!patience.is_zero());
+        let time = libc::timespec {
+            tv_sec: patience.as_secs().try_into().unwrap_or(1),
+            tv_nsec: patience.subsec_nanos().into(),
+        };
+        let (max, room) = (events.len(), events.as_mut_ptr());
+        // SAFETY: writes at most `max` events to `room`; `time` outlives the call.
+        check_len(
+            unsafe { libc::syscall(libc::SYS_io_getevents, self.0, least, max, room, &raw const time) }
+                as isize,
+        )
+    }
+}
+
+impl Drop for Context {
+    fn drop(&mut self) {
+        // SAFETY: no pointers; the context is ours, and is not used again.
+        unsafe { libc::syscall(libc::SYS_io_destroy, self.0) };
+    }
+}
