@@ -451,3 +451,18 @@ on_both! {
         reactor::background(move || shard.join()).await.expect("the shard ends");
     }
 }
+
+on_both! {
+    /// The last bytes and the end of the stream arrive with one event. A driver that waits for another event after a
+    /// short receive would keep the connection for ever.
+    async fn the_end_is_seen_behind_a_short_receive() {
+        let (client, server) = pair().await;
+        let mut buf = BytesMut::new();
+        client.send(piece(&pattern(10))).await.expect("send");
+        assert_eq!(server.recv(&mut buf).await.expect("recv"), 10);
+        client.send(piece(&pattern(20))).await.expect("send");
+        client.shutdown();
+        assert_same(&drain(&server).await, &pattern(20));
+        assert_eq!(server.recv(&mut buf).await.expect("recv"), 0);
+    }
+}

@@ -2,13 +2,15 @@
 
 #![allow(unsafe_code, reason = "system calls")]
 
-use std::cell::{Cell, RefCell};
+use std::cell::{Cell, RefCell, RefMut};
 use std::io;
 use std::os::fd::{AsRawFd, OwnedFd};
 use std::rc::Rc;
 use std::sync::Arc;
 use std::task::{Context, Poll, Waker};
 use std::time::Duration;
+
+use bytes::BytesMut;
 
 use super::disk_queue::DiskQueue;
 use crate::metrics::Metrics;
@@ -27,6 +29,11 @@ pub(crate) enum Direction {
 struct Interest {
     read: Option<Waker>,
     write: Option<Waker>,
+    /// A receive has taken all bytes, and no event has come since.
+    is_drained: bool,
+    /// An event has announced the end of the stream, an error or urgent data. A receive stops before each of them, and
+    /// no second event follows. So a short receive no longer shows that the socket is drained.
+    has_mark: bool,
 }
 
 impl Interest {
@@ -45,6 +52,7 @@ pub(crate) struct Driver {
     epoll: OwnedFd,
     interests: RefCell<Slab<Interest>>,
     events: RefCell<Vec<libc::epoll_event>>,
+    landing: RefCell<BytesMut>,
     registered: Cell<u64>,
     events_taken: Cell<u64>,
     /// False on kernels before 5.11, which lack `epoll_pwait2` with its timeout in nanoseconds.
@@ -68,6 +76,7 @@ impl Driver {
             epoll,
             interests: RefCell::new(Slab::new()),
             events: RefCell::new(Vec::with_capacity(EVENTS_MAX)),
+            landing: RefCell::default(),
             registered: Cell::new(0),
             events_taken: Cell::new(0),
             has_pwait2: Cell::new(true),
@@ -78,7 +87,7 @@ impl Driver {
     /// Registers a descriptor for both directions, once for its lifetime.
     pub(crate) fn register(self: &Rc<Self>, fd: Rc<OwnedFd>) -> io::Result<Registered> {
         let key = self.interests.borrow_mut().insert(Interest::default());
-        let events = libc::EPOLLIN | libc::EPOLLOUT | libc::EPOLLRDHUP;
+        let events = libc::EPOLLIN | libc::EPOLLOUT | libc::EPOLLRDHUP | libc::EPOLLPRI;
         if let Err(e) = control(&self.epoll, libc::EPOLL_CTL_ADD, &fd, events, key) {
             self.interests.borrow_mut().remove(key);
             return Err(e);
@@ -139,7 +148,8 @@ impl Driver {
 
     fn notice(&self, key: Key, flags: u32) {
         let both = (libc::EPOLLERR | libc::EPOLLHUP) as u32;
-        let readable = flags & (both | (libc::EPOLLIN | libc::EPOLLRDHUP) as u32) != 0;
+        let has_mark = flags & (both | (libc::EPOLLRDHUP | libc::EPOLLPRI) as u32) != 0;
+        let readable = has_mark || flags & libc::EPOLLIN as u32 != 0;
         let writable = flags & (both | libc::EPOLLOUT as u32) != 0;
         let (read, write) = {
             let mut interests = self.interests.borrow_mut();
@@ -147,6 +157,8 @@ impl Driver {
             let Some(interest) = interests.get_mut(key) else {
                 return;
             };
+            interest.has_mark |= has_mark;
+            interest.is_drained &= !readable;
             (
                 if readable { interest.read.take() } else { None },
                 if writable { interest.write.take() } else { None },
@@ -217,6 +229,26 @@ pub(crate) struct Registered {
 impl Registered {
     pub(crate) fn fd(&self) -> &OwnedFd {
         &self.fd
+    }
+
+    /// Notes that a receive got fewer bytes than it had room for. Further bytes will cause an event.
+    pub(super) fn note_short_receive(&self) {
+        if let Some(interest) = self.driver.interests.borrow_mut().get_mut(self.key) {
+            interest.is_drained = !interest.has_mark;
+        }
+    }
+
+    /// Whether the next bytes will come with an event, so that a receive before it is in vain.
+    pub(super) fn is_drained(&self) -> bool {
+        let mut interests = self.driver.interests.borrow_mut();
+        interests
+            .get_mut(self.key)
+            .is_some_and(|interest| interest.is_drained)
+    }
+
+    /// The buffer that all sockets of the reactor share for receives of unknown size.
+    pub(super) fn landing(&self) -> RefMut<'_, BytesMut> {
+        self.driver.landing.borrow_mut()
     }
 
     /// Waits for the next edge. If called immediately after `WouldBlock`, it misses none, because the reactor takes
