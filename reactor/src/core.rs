@@ -8,7 +8,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::pin::Pin;
 use std::rc::Rc;
 use std::sync::Arc;
-use std::task::{Context, Poll, Waker};
+use std::task::{Context, Poll, Wake, Waker};
 
 use crate::device::DeviceQueue;
 use crate::driver::Driver;
@@ -162,27 +162,35 @@ impl Core {
     }
 
     fn insert(&self, future: BoxedTask) -> Key {
+        let key = self.add(future);
+        if let Some(slot) = self.tasks.borrow_mut().get_mut(key) {
+            slot.header.wake_by_ref();
+        }
+        key
+    }
+
+    /// Adds a task and polls it, inside the poll of the calling task. Returns its key if it has not ended.
+    pub(crate) fn start(&self, future: BoxedTask) -> Option<Key> {
+        let key = self.add(future);
+        self.turn.as_other_task(|| self.poll(key));
+        self.tasks.borrow_mut().get_mut(key).map(|_| key)
+    }
+
+    /// Adds a task that is not ready.
+    fn add(&self, future: BoxedTask) -> Key {
         if self.closing.get() {
             drop(future); // its handle sees Lost::Aborted
             return Key::NONE;
         }
-        let mut waker = None;
-        let key = self.tasks.borrow_mut().insert_with(|key| {
+        self.tasks.borrow_mut().insert_with(|key| {
             let header = Header::new(key, self.remote.clone());
-            let first = waker.insert(Waker::from(header.clone()));
+            let waker = Waker::from(header.clone());
             Slot {
                 header,
-                running: Some(Running {
-                    future,
-                    waker: first.clone(),
-                }),
+                running: Some(Running { future, waker }),
                 aborted: false,
             }
-        });
-        if let Some(waker) = waker {
-            waker.wake();
-        }
-        key
+        })
     }
 
     fn abort(&self, key: Key) {
@@ -230,10 +238,12 @@ impl Core {
             slot.header.begin_poll();
             running
         };
-        let poll = running
-            .future
-            .as_mut()
-            .poll(&mut Context::from_waker(&running.waker));
+        let mut cx = Context::from_waker(&running.waker);
+        let poll = catch_unwind(AssertUnwindSafe(|| running.future.as_mut().poll(&mut cx)));
+        let poll = poll.unwrap_or_else(|panic| {
+            report_panic(&*panic);
+            Poll::Ready(())
+        });
         let finished = {
             let mut tasks = self.tasks.borrow_mut();
             match tasks.get_mut(key) {

@@ -89,6 +89,6 @@ pub use signal::{Signal, end_when_stuck, shutdown_signal};
 pub use sim::Chance;
 pub use skip::skip_test;
 pub use socket::Socket;
-pub use task::{Lost, Task, spawn};
+pub use task::{Lost, Task, Unfinished, spawn, spawn_now};
 pub use timers::{Elapsed, Sleep, sleep, sleep_until, timeout, yield_now, yield_turn};
 pub use withheld::{WithheldCpu, withheld_cpu};

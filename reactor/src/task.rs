@@ -5,6 +5,7 @@
 use std::cell::RefCell;
 use std::fmt;
 use std::future::Future;
+use std::marker::PhantomData;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::pin::Pin;
 use std::rc::Rc;
@@ -210,4 +211,32 @@ pub fn spawn<F: Future + 'static>(future: F) -> Task<F::Output> {
         join: join.clone(),
     }));
     Task { key, join }
+}
+
+/// Runs a future on this reactor, with its first poll inside this call. Returns `None` if that poll has ended it.
+///
+/// For work per request: it costs less than [`spawn`], and futures begin in the order of the calls. A panic ends only the
+/// future.
+///
+/// # Panics
+/// Outside of [`crate::run`].
+pub fn spawn_now(future: Pin<Box<dyn Future<Output = ()>>>) -> Option<Unfinished> {
+    core::current().start(future).map(|key| Unfinished {
+        key,
+        _local: PhantomData,
+    })
+}
+
+/// A future of [`spawn_now`] that had to wait. Dropping this lets it continue.
+pub struct Unfinished {
+    key: Key,
+    /// On another reactor the key would name another task.
+    _local: PhantomData<Rc<()>>,
+}
+
+impl Unfinished {
+    /// Drops the future now, or at the end of its current poll.
+    pub fn abort(&self) {
+        core::abort(self.key);
+    }
 }

@@ -31,6 +31,13 @@ impl Turn {
         self.task_ops_left.set(TASK_OPS);
     }
 
+    /// Gives `poll` the share of a task, and leaves the share of the calling task as it is.
+    pub(crate) fn as_other_task(&self, poll: impl FnOnce()) {
+        let left = self.task_ops_left.replace(TASK_OPS);
+        poll();
+        self.task_ops_left.set(left);
+    }
+
     /// Ends the turn after the current poll.
     pub(crate) fn end(&self) {
         self.socket_bytes_left.set(0);

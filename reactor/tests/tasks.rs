@@ -407,3 +407,44 @@ on_both! {
         assert_eq!(after.tasks_live, 0);
     }
 }
+
+on_both! {
+    /// Requests rely on this: they begin in order, and a wake during or after the first poll reaches their own task.
+    async fn a_future_begins_inside_spawn_now() {
+        let steps = Rc::new(RefCell::new(Vec::new()));
+        let (wake, woken) = oneshot::<()>();
+        let (end, ended) = oneshot::<()>();
+        let noted = steps.clone();
+        let waiting = reactor::spawn_now(Box::pin(async move {
+            noted.borrow_mut().push("begun");
+            yield_now().await;
+            woken.await.expect("a wake");
+            noted.borrow_mut().push("woken");
+            end.send(()).expect("a receiver");
+        }));
+        assert!(waiting.is_some());
+        steps.borrow_mut().push("returned");
+        yield_now().await;
+        wake.send(()).expect("a receiver");
+        ended.await.expect("the end");
+        assert_eq!(*steps.borrow(), ["begun", "returned", "woken"]);
+        assert!(reactor::spawn_now(Box::pin(async {})).is_none());
+        assert_eq!(reactor::metrics().tasks_live, 0);
+    }
+}
+
+on_both! {
+    /// One request must not end the task that has started it.
+    async fn a_future_of_spawn_now_ends_alone() {
+        assert!(reactor::spawn_now(Box::pin(async { panic!("on purpose") })).is_none());
+        assert_eq!(reactor::metrics().tasks_panicked, 1);
+        let is_dropped = Rc::new(Cell::new(false));
+        let flag = DropFlag(is_dropped.clone());
+        let waiting = reactor::spawn_now(Box::pin(async move {
+            let _flag = flag;
+            std::future::pending::<()>().await;
+        }));
+        waiting.expect("it waits").abort();
+        assert!(is_dropped.get());
+    }
+}

@@ -4,7 +4,9 @@
 //! in version 0 with error 35. Any other unknown API or version, and any malformed request, closes the
 //! connection.
 
+use std::future::poll_fn;
 use std::rc::{Rc, Weak};
+use std::task::Poll;
 use std::time::Duration;
 
 use metadata::client_quota::QuotaKey;
@@ -23,7 +25,7 @@ use crate::access::{RequestContext, WorkQuota};
 use crate::admission::Rejected;
 use crate::api::{Answer, Api, TABLE, api_versions, find, sasl_authenticate, sasl_handshake};
 use crate::machine::memory_plan::ENTRY_BYTES;
-use crate::request::{Call, ChargedWork, Hangup};
+use crate::request::{Call, ChargedWork, Hangup, Outcome};
 use crate::shard::{Clients, Shard};
 
 /// The entries of a shorter request are not counted: they are few, and most requests are that short.
@@ -76,13 +78,12 @@ impl Service for Dispatch {
     }
 
     fn call(&self, request: Request) -> impl Future<Output = Reply> + 'static {
-        let begun = self.begin(request);
-        async move {
-            match begun {
-                Ok(begun) => begun.reply().await,
-                Err(reply) => reply,
-            }
-        }
+        // Not an async block: it would hold three copies of its state, and each request moves and allocates that.
+        let mut begun = self.begin(request);
+        poll_fn(move |cx| match &mut begun {
+            Ok(begun) => begun.answer.as_mut().poll(cx).map(|outcome| begun.reply(outcome)),
+            Err(reply) => Poll::Ready(std::mem::replace(reply, Reply::None)),
+        })
     }
 
     fn log_in(
@@ -216,8 +217,7 @@ fn charge_entries(shard: &Shard, api: &Api, request: &Request) -> Result<Option<
 }
 
 impl Begun {
-    async fn reply(self) -> Reply {
-        let outcome = self.answer.await;
+    fn reply(&self, outcome: Outcome) -> Reply {
         self.shard
             .metrics
             .answered(self.api.key, reactor::now().saturating_since(self.received));

@@ -1,7 +1,6 @@
 //! Moves bytes between a transport, the rules of [`Peer`] and a service.
 //!
-//! A connection has three tasks: one receives, one sends, one watches the deadlines. A handler that does not answer
-//! at once gets its own.
+//! A connection has three tasks: one receives, one sends, one watches the deadlines. Each handler gets its own.
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
@@ -9,12 +8,12 @@ use std::future::{Future, poll_fn};
 use std::io;
 use std::pin::{Pin, pin};
 use std::rc::{Rc, Weak};
-use std::task::{Context, Poll};
+use std::task::Poll;
 use std::time::Duration;
 
 use bytes::BytesMut;
 use reactor::sync::Notify;
-use reactor::{Instant, SendChunk, Task, now};
+use reactor::{Instant, SendChunk, Task, Unfinished, now};
 
 use super::counters::add;
 use super::relief::Holder;
@@ -76,6 +75,8 @@ pub(super) struct Connection<S: Service> {
     admitted: Cell<Instant>,
     /// A task waits until the shard's memory lets the next request begin.
     is_parked: Cell<bool>,
+    /// A handler has its first poll, inside [`Connection::pump`].
+    is_starting: Cell<bool>,
     peer: RefCell<Peer>,
     /// The next send, for the sending task.
     outgoing: RefCell<Option<Vec<SendChunk>>>,
@@ -102,12 +103,12 @@ pub(super) async fn serve<S: Service>(connection: Rc<Connection<S>>) {
         .log_in(connection.transport.clone(), connection.context.clone());
     match login.await {
         Ok(()) => connection.receive_requests().await,
-        Err(reason) => connection.fail(reason).await,
+        Err(reason) => connection.fail(reason),
     }
     drop(end);
 }
 
-/// Cleans up, also when a handler's panic unwinds the receiving task.
+/// Cleans up, also when a panic of the service unwinds the receiving task.
 struct End<'a, S: Service> {
     connection: &'a Rc<Connection<S>>,
     helpers: [Task<()>; 2],
@@ -156,6 +157,7 @@ impl<S: Service> Connection<S> {
             intake: memory.intake(),
             admitted: Cell::new(now()),
             is_parked: Cell::new(false),
+            is_starting: Cell::new(false),
             peer: RefCell::new(Peer::new(limits, S::conduct, now())),
             outgoing: RefCell::new(None),
             send_wanted: Notify::new(),
@@ -227,7 +229,7 @@ impl<S: Service> Connection<S> {
         {
             shrink(&mut buffer);
             if !self.wait_for_room(arrival).await {
-                self.fail(CloseReason::NoMemory).await;
+                self.fail(CloseReason::NoMemory);
                 return pace;
             }
         }
@@ -240,7 +242,7 @@ impl<S: Service> Connection<S> {
                 .borrow_mut()
                 .handle_failure(CloseReason::Io(error.kind())),
         }
-        self.pump_now().await;
+        self.pump();
         pace
     }
 
@@ -302,7 +304,7 @@ impl<S: Service> Connection<S> {
                 Ok(false) => {}
                 Err(_) => {
                     if let Some(neighbours) = self.neighbours.upgrade() {
-                        neighbours.relieve().await;
+                        neighbours.relieve();
                     }
                     patience_ends = now() + self.limits.memory_wait_max;
                 }
@@ -335,9 +337,9 @@ impl<S: Service> Connection<S> {
                 Ok(()) => {
                     add(&self.counters.bytes_out, bytes as u64);
                     self.peer.borrow_mut().handle_sent(now());
-                    self.pump_now().await;
+                    self.pump();
                 }
-                Err(error) => return self.fail(CloseReason::Io(error.kind())).await,
+                Err(error) => return self.fail(CloseReason::Io(error.kind())),
             }
         }
     }
@@ -348,22 +350,22 @@ impl<S: Service> Connection<S> {
             let Some(deadline) = deadline else { return };
             reactor::sleep_until(deadline).await;
             self.peer.borrow_mut().handle_deadline(now());
-            self.pump_now().await;
+            self.pump();
         }
     }
 
-    async fn fail(self: &Rc<Self>, reason: CloseReason) {
+    pub(super) fn fail(self: &Rc<Self>, reason: CloseReason) {
         self.peer.borrow_mut().handle_failure(reason);
-        self.pump_now().await;
+        self.pump();
     }
 
-    pub(super) async fn drain(self: &Rc<Self>) {
+    pub(super) fn drain(self: &Rc<Self>) {
         self.peer.borrow_mut().handle_shutdown();
-        self.pump_now().await;
+        self.pump();
     }
 
-    pub(super) async fn give_up_for_room(self: &Rc<Self>) {
-        self.fail(CloseReason::NoMemory).await;
+    pub(super) fn give_up_for_room(self: &Rc<Self>) {
+        self.fail(CloseReason::NoMemory);
         // at once, not when its task runs: the caller counts this memory as free
         self.abandon_waiting();
         self.release_memory();
@@ -374,30 +376,17 @@ impl<S: Service> Connection<S> {
         self.context.memory.set_answer_bytes(0);
     }
 
-    pub(super) async fn cut_off(self: &Rc<Self>, reason: CloseReason) {
-        self.fail(reason).await;
-    }
-
     pub(super) fn last_progress(&self) -> Instant {
         self.peer.borrow().last_progress()
     }
 
-    /// Calls [`Connection::pump`] with the context of the calling task.
-    async fn pump_now(self: &Rc<Self>) {
-        poll_fn(|cx| {
-            self.pump(cx);
-            Poll::Ready(())
-        })
-        .await;
-    }
-
     /// Carries out the peer's actions. To be called after every `handle_*`.
-    fn pump(self: &Rc<Self>, cx: &mut Context<'_>) {
+    fn pump(self: &Rc<Self>) {
         loop {
             self.count_answers();
             let action = self.peer.borrow_mut().poll_action(now());
             match action {
-                Some(Action::Start(number, frame)) => self.start(number, frame, cx),
+                Some(Action::Start(number, frame)) => self.start(number, frame),
                 Some(Action::Send(pieces)) => {
                     *self.outgoing.borrow_mut() = Some(pieces);
                     self.send_wanted.notify_one();
@@ -435,7 +424,7 @@ impl<S: Service> Connection<S> {
         let memory = self.context.memory.shard();
         let mut patience_ends = now() + self.limits.memory_wait_max;
         loop {
-            self.pump_now().await;
+            self.pump();
             let Some(order) = self.peer.borrow().lacks_room() else {
                 break;
             };
@@ -448,7 +437,7 @@ impl<S: Service> Connection<S> {
             let patience = patience_ends.saturating_since(now());
             if reactor::timeout(patience, room_or_change).await.is_err() {
                 if let Some(neighbours) = self.neighbours.upgrade() {
-                    neighbours.relieve().await;
+                    neighbours.relieve();
                 }
                 patience_ends = now() + self.limits.memory_wait_max;
             }
@@ -457,7 +446,7 @@ impl<S: Service> Connection<S> {
     }
 
     /// Begins a request with the first poll of its handler, so that handlers begin in request order.
-    fn start(self: &Rc<Self>, number: RequestNumber, frame: Frame, cx: &mut Context<'_>) {
+    fn start(self: &Rc<Self>, number: RequestNumber, frame: Frame) {
         let api_key = frame.header.api_key;
         let Frame {
             header,
@@ -482,34 +471,33 @@ impl<S: Service> Connection<S> {
             received,
             connection: self.context.clone(),
         };
-        let mut handler: Pin<Box<_>> = Box::pin(self.service.call(request));
-        match handler.as_mut().poll(cx) {
-            Poll::Ready(reply) => answer.give(reply),
-            Poll::Pending => {
-                let connection = Rc::downgrade(self);
-                // A handler that runs to its end keeps its request, also after the connection has closed. Otherwise
-                // producers that connect again would fill the memory while the disk stalls.
-                let (running, parked) = match wait {
-                    Wait::Short => (Some(memory), None),
-                    Wait::ForData | Wait::ForOthers => (None, Some(memory)),
-                };
-                let task = reactor::spawn(async move {
-                    let reply = handler.await;
-                    drop(running);
-                    answer.give(reply);
-                    let Some(connection) = connection.upgrade() else {
-                        return;
-                    };
-                    connection.waiting.borrow_mut().remove(&number);
-                    connection.pump_now().await;
-                });
-                let Some(memory) = parked else { return };
-                let waiting = Waiting {
-                    droppable: (wait == Wait::ForData).then_some(task),
-                    _memory: memory,
-                };
-                self.waiting.borrow_mut().insert(number, waiting);
+        let handler = self.service.call(request);
+        // A handler that runs to its end keeps its request, also after the connection has closed. Otherwise
+        // producers that connect again would fill the memory while the disk stalls.
+        let (running, parked) = match wait {
+            Wait::Short => (Some(memory), None),
+            Wait::ForData | Wait::ForOthers => (None, Some(memory)),
+        };
+        let answering = Box::pin(async move {
+            let reply = handler.await;
+            drop(running);
+            let connection = answer.connection.upgrade();
+            answer.give(reply);
+            // In the first poll, the pump that has started this handler goes on. A second one would nest for each request.
+            if let Some(connection) = connection.filter(|connection| !connection.is_starting.get()) {
+                connection.waiting.borrow_mut().remove(&number);
+                connection.pump();
             }
+        });
+        let was_starting = self.is_starting.replace(true);
+        let task = reactor::spawn_now(answering);
+        self.is_starting.set(was_starting);
+        if let (Some(task), Some(memory)) = (task, parked) {
+            let waiting = Waiting {
+                droppable: (wait == Wait::ForData).then_some(task),
+                _memory: memory,
+            };
+            self.waiting.borrow_mut().insert(number, waiting);
         }
     }
 
@@ -533,7 +521,7 @@ fn shrink(buffer: &mut BytesMut) {
 /// A handler that may wait for long. Its answer is of no use when the client is gone.
 struct Waiting {
     /// `None`: the handler goes on without the connection.
-    droppable: Option<Task<()>>,
+    droppable: Option<Unfinished>,
     _memory: Begun,
 }
 
@@ -592,7 +580,7 @@ async fn go_on_at<S: Service>(until: Instant, connection: Weak<Connection<S>>) {
     reactor::sleep_until(until).await;
     if let Some(connection) = connection.upgrade() {
         connection.peer.borrow_mut().handle_deadline(now());
-        connection.pump_now().await;
+        connection.pump();
     }
 }
 

@@ -173,7 +173,7 @@ impl<S: Service> Connections<S> {
             for id in revoked {
                 let connection = shared.open.borrow().get(&id).cloned();
                 if let Some(connection) = connection {
-                    connection.cut_off(CloseReason::Login(why.to_owned())).await;
+                    connection.fail(CloseReason::Login(why.to_owned()));
                 }
             }
         })
@@ -183,7 +183,7 @@ impl<S: Service> Connections<S> {
     /// Returns how many had to be cut off.
     async fn close(&self, connections: &[Rc<Connection<S>>], patience: Duration) -> usize {
         for connection in connections {
-            connection.drain().await;
+            connection.drain();
         }
         let is_open =
             |connection: &&Rc<Connection<S>>| self.0.open.borrow().contains_key(&connection.context.id);
@@ -194,7 +194,7 @@ impl<S: Service> Connections<S> {
         let _some_may_be_late = reactor::timeout(patience, ended).await;
         let late: Vec<_> = connections.iter().filter(is_open).collect();
         for connection in &late {
-            connection.cut_off(CloseReason::Shutdown).await;
+            connection.fail(CloseReason::Shutdown);
         }
         late.len()
     }
@@ -214,7 +214,7 @@ impl<S: Service> Connections<S> {
     pub async fn displace(&self, id: ConnectionId) {
         let connection = self.0.open.borrow().get(&id).cloned();
         if let Some(connection) = connection {
-            connection.cut_off(CloseReason::Displaced).await;
+            connection.fail(CloseReason::Displaced);
         }
         self.wait_until(|open| !open.contains_key(&id)).await;
     }
@@ -238,7 +238,7 @@ impl<S: Service> Connections<S> {
 impl<S: Service> Shared<S> {
     /// Closes connections whose clients keep the memory that others wait for. All waiting connections call this at about
     /// the same time, so it acts only once in a [`Limits::memory_wait_max`].
-    pub(super) async fn relieve(&self) {
+    pub(super) fn relieve(&self) {
         let now = now();
         let relieved_before = self.relieved.get();
         if relieved_before.is_some_and(|before| now.saturating_since(before) < self.limits.memory_wait_max) {
@@ -259,7 +259,7 @@ impl<S: Service> Shared<S> {
         }
         let mut freed_bytes = 0;
         for index in &chosen {
-            open[*index].give_up_for_room().await;
+            open[*index].give_up_for_room();
             freed_bytes += holders[*index].request_bytes + holders[*index].work_bytes;
         }
         if !chosen.is_empty() {
