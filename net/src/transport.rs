@@ -154,6 +154,15 @@ impl Transport {
         }
     }
 
+    /// Sends the first bytes as far as that is possible now, and returns their number. [`Transport::send`] must send the rest.
+    pub(crate) fn try_send(&self, bytes: &[u8]) -> io::Result<usize> {
+        match &self.0 {
+            Layer::Plaintext(socket) => socket.try_send(bytes),
+            Layer::Recognized(begun) => begun.socket.try_send(bytes),
+            Layer::Tls(_) => Ok(0),
+        }
+    }
+
     /// Ends both directions at once. A waiting receive gets the bytes that came before and then 0, a waiting send an error.
     pub fn shutdown(&self) {
         match &self.0 {

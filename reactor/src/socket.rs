@@ -12,7 +12,7 @@ use crate::core;
 use crate::driver::{Driver, NO_NETWORK, sim_only};
 use crate::send_chunk::{Outgoing, SendChunk, send_all};
 use crate::sim::{SimEnd, SimSocket};
-use crate::{epoll, sys, uring};
+use crate::{epoll, sys, turn, uring};
 
 enum Kind {
     Uring(uring::Stream),
@@ -155,6 +155,23 @@ impl Socket {
                 .await
             }
             Kind::Sim(stream) => stream.send(pieces).await,
+        }
+    }
+
+    /// Sends the first bytes as far as that is possible now, and returns their number. It may be 0 for any reason:
+    /// [`Socket::send`] must send the rest.
+    pub fn try_send(&self, bytes: &[u8]) -> io::Result<usize> {
+        let fd = match &self.0.kind {
+            Kind::Uring(stream) => stream.fd(),
+            Kind::Epoll(stream) => stream.fd(),
+            Kind::Sim(_) => return Ok(0),
+        };
+        if self.0.sending.get() || core::with(|core| core.turn.may_proceed()) == Some(false) {
+            return Ok(0);
+        }
+        match sys::socket::send_one(fd.as_raw_fd(), bytes) {
+            Err(e) if matches!(e.kind(), io::ErrorKind::WouldBlock | io::ErrorKind::Interrupted) => Ok(0),
+            sent => sent.inspect(|n| turn::charge(*n)),
         }
     }
 

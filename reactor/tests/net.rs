@@ -466,3 +466,21 @@ on_both! {
         assert_eq!(server.recv(&mut buf).await.expect("recv"), 0);
     }
 }
+
+on_both! {
+    /// Breaks in production: a client that reads slowly loses a part of an answer, or gets it twice.
+    async fn a_send_continues_where_try_send_has_stopped() {
+        let (client, server) = pair().await;
+        let content = pattern(32 << 20);
+        let sent = server.try_send(&content).expect("send");
+        assert!(0 < sent && sent < content.len(), "{sent} bytes");
+        reactor::yield_turn().await;
+        let sent = sent + server.try_send(&content[sent..]).expect("a full socket is no error");
+        let receiver = spawn(async move { drain(&client).await });
+        server.send(piece(&content.slice(sent..))).await.expect("send");
+        server.shutdown();
+        assert_same(&receiver.await, &content);
+        reactor::yield_turn().await;
+        assert!(server.try_send(b"late").is_err());
+    }
+}

@@ -11,7 +11,7 @@ use std::rc::{Rc, Weak};
 use std::task::Poll;
 use std::time::Duration;
 
-use bytes::BytesMut;
+use bytes::{Buf, BytesMut};
 use reactor::sync::Notify;
 use reactor::{Instant, SendChunk, Task, Unfinished, now};
 
@@ -59,6 +59,8 @@ const LENGTH_BYTES: usize = 4;
 const EXACT_RECEIVE_BYTES_MIN: usize = 16 * 1024;
 /// The most that TLS buffers of a long answer, which it reads from its file and encrypts part by part.
 const ENCRYPTING_BYTES_MAX: usize = 256 * 1024;
+/// Beside the copy of a longer answer, the poll of the sending task costs little.
+const SEND_AT_ONCE_BYTES_MAX: usize = 8 * 1024;
 /// The longest time until received bytes are accounted, however slowly the rest of a long request arrives.
 const ACCOUNTING_DELAY_MAX: Duration = Duration::from_millis(100);
 
@@ -329,9 +331,14 @@ impl<S: Service> Connection<S> {
     async fn send_answers(self: Rc<Self>) {
         loop {
             self.send_wanted.notified().await;
-            let Some(pieces) = self.outgoing.borrow_mut().take() else {
+            let Some(mut pieces) = self.outgoing.borrow_mut().take() else {
                 continue;
             };
+            // One write to the disk ends many requests. The first has woken this task, and the others have answered since.
+            let is_extended = self.peer.borrow_mut().extend_send(&mut pieces);
+            if is_extended {
+                self.pump();
+            }
             let bytes: usize = pieces.iter().map(SendChunk::len).sum();
             match self.transport.send(pieces).await {
                 Ok(()) => {
@@ -382,15 +389,13 @@ impl<S: Service> Connection<S> {
 
     /// Carries out the peer's actions. To be called after every `handle_*`.
     fn pump(self: &Rc<Self>) {
+        let now = now();
         loop {
             self.count_answers();
-            let action = self.peer.borrow_mut().poll_action(now());
+            let action = self.peer.borrow_mut().poll_action(now);
             match action {
                 Some(Action::Start(number, frame)) => self.start(number, frame),
-                Some(Action::Send(pieces)) => {
-                    *self.outgoing.borrow_mut() = Some(pieces);
-                    self.send_wanted.notify_one();
-                }
+                Some(Action::Send(pieces)) => self.send(pieces, now),
                 Some(Action::Close(reason)) => {
                     *self.closed.borrow_mut() = Some(reason);
                     self.transport.shutdown(); // wakes the receiving task
@@ -406,6 +411,27 @@ impl<S: Service> Connection<S> {
             reactor::spawn(parked).detach();
         }
         self.changed.notify_waiters();
+    }
+
+    /// Sends a short answer at once if no other one can join it. Leaves all else to the sending task.
+    fn send(&self, mut pieces: Vec<SendChunk>, now: Instant) {
+        let mut peer = self.peer.borrow_mut();
+        if let [SendChunk::Bytes(answer)] = &mut pieces[..]
+            && answer.len() <= SEND_AT_ONCE_BYTES_MAX
+            && !peer.has_requests()
+        {
+            let sent = match self.transport.try_send(answer) {
+                Ok(sent) => sent,
+                Err(error) => return peer.handle_failure(CloseReason::Io(error.kind())),
+            };
+            add(&self.counters.bytes_out, sent as u64);
+            if sent == answer.len() {
+                return peer.handle_sent(now);
+            }
+            answer.advance(sent);
+        }
+        *self.outgoing.borrow_mut() = Some(pieces);
+        self.send_wanted.notify_one();
     }
 
     /// Counts the memory of the unsent answers, and tells the peer which requests may begin beside it.

@@ -371,7 +371,32 @@ impl Peer {
             return None;
         }
         let mut gathered = Vec::new();
-        let (mut bytes, mut memory_bytes) = (0, 0);
+        let sending = self.gather(&mut gathered, (0, 0));
+        if gathered.is_empty() {
+            return None;
+        }
+        self.sending = Some(sending);
+        Some(Action::Send(gathered))
+    }
+
+    /// Adds the answers that have come since an [`Action::Send`] to its chunks, of which none is sent yet. Returns whether
+    /// there were any. Then it counts as a `handle_*`.
+    pub(super) fn extend_send(&mut self, pieces: &mut Vec<SendChunk>) -> bool {
+        let first = self.first;
+        if let Some(sending) = self.sending {
+            self.sending = Some(self.gather(pieces, sending));
+        }
+        self.first != first
+    }
+
+    /// Whether it has requests whose answers are in no send yet.
+    pub(super) fn has_requests(&self) -> bool {
+        !self.slots.is_empty()
+    }
+
+    /// Moves the next answers to the end of a send. Takes and returns the send's bytes: all, and those in memory.
+    fn gather(&mut self, gathered: &mut Vec<SendChunk>, sending: (usize, usize)) -> (usize, usize) {
+        let (mut bytes, mut memory_bytes) = sending;
         while let Some(Slot::Answered(reply)) = self.slots.front()
             && bytes < SEND_BYTES
         {
@@ -379,18 +404,14 @@ impl Peer {
             if let Some(Slot::Answered(Reply::Frame(pieces))) = self.slots.pop_front() {
                 bytes += pieces.iter().map(SendChunk::len).sum::<usize>();
                 if gathered.is_empty() {
-                    gathered = pieces;
+                    *gathered = pieces;
                 } else {
                     gathered.extend(pieces);
                 }
             }
             self.first += 1;
         }
-        if gathered.is_empty() {
-            return None;
-        }
-        self.sending = Some((bytes, memory_bytes));
-        Some(Action::Send(gathered))
+        (bytes, memory_bytes)
     }
 
     fn poll_start(&mut self, now: Instant) -> Option<Action> {

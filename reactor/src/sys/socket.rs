@@ -174,6 +174,13 @@ pub(crate) fn send(socket: RawFd, slices: &[io::IoSlice<'_>], more: bool) -> io:
     })
 }
 
+/// Like [`send`] for one slice, which spares the kernel the copy of a header and a list.
+pub(crate) fn send_one(socket: RawFd, bytes: &[u8]) -> io::Result<usize> {
+    let flags = libc::MSG_NOSIGNAL | libc::MSG_DONTWAIT;
+    // SAFETY: only reads `bytes`, which are borrowed for the call.
+    check_len(unsafe { libc::send(socket, bytes.as_ptr().cast(), bytes.len(), flags) })
+}
+
 fn name_of(
     call: impl FnOnce(*mut libc::sockaddr, *mut libc::socklen_t) -> libc::c_int,
 ) -> io::Result<SocketAddr> {
