@@ -41,10 +41,15 @@ const PART_OF_FRAME_MIN: usize = 16;
 
 /// Gives short records memory of their own. A log may keep them for minutes, and would keep the memory of the whole frame.
 pub(crate) fn without_frame(records: BytesMut, frame_bytes: usize) -> BytesMut {
-    if records.len() < RECORDS_WITH_FRAME_MIN.max(frame_bytes / PART_OF_FRAME_MIN) {
+    if leave_frame(records.len(), frame_bytes) {
         return BytesMut::from(&records[..]);
     }
     records
+}
+
+/// Whether records are so short that they get memory of their own; see [`without_frame`].
+pub(crate) fn leave_frame(record_bytes: usize, frame_bytes: usize) -> bool {
+    record_bytes < RECORDS_WITH_FRAME_MIN.max(frame_bytes / PART_OF_FRAME_MIN)
 }
 
 fn announced(received: &BytesMut, bytes_max: usize) -> Result<Option<usize>, FrameError> {

@@ -16,10 +16,10 @@ use metadata::controller::InternalTopic;
 use metadata::image::TopicImage;
 use net::connection::Reply;
 use net::produce::{
-    LeaderIdAndEpoch, ProducePartitionResponse, ProduceRequest, ProduceResponse, ProduceTopic,
-    ProduceTopicResponse,
+    LeaderIdAndEpoch, ProducePartitionResponse, ProduceRequest, ProduceResponse, ProduceTopicResponse,
 };
 use types::{AclOperation, ErrorCode, Offset, ResourceType};
+use uuid::Uuid;
 
 use super::Api;
 use crate::access::RequestContext;
@@ -28,19 +28,22 @@ use crate::handling::locate;
 use crate::partition::ProduceError;
 use crate::partition::{Origin, Partition};
 use crate::request::{Call, Outcome};
-use crate::shard::{Shard, scatter};
+use crate::shard::{Shard, on_owner, scatter};
 use types::TopicIdPartition;
 
 /// Versions 0 to 2 are advertised because librdkafka before 2.11 checks for them (KAFKA-18659). They are
 /// rejected as in Kafka.
 pub static API: Api = Api {
     min_served: 3,
-    ..Api::new(0, "Produce", (0, 13), |shard, call| Box::pin(answer(shard, call)))
-        .needs(&[
-            (AclOperation::Write, ResourceType::Topic),
-            (AclOperation::Write, ResourceType::TransactionalId),
-        ])
-        .pipelined()
+    ..Api::new(0, "Produce", (0, 13), |shard, mut call| {
+        // Borrowed, because an async function would hold its arguments twice.
+        Box::pin(async move { answer(&shard, &mut call).await })
+    })
+    .needs(&[
+        (AclOperation::Write, ResourceType::Topic),
+        (AclOperation::Write, ResourceType::TransactionalId),
+    ])
+    .pipelined()
 };
 
 const ACKS_NONE: i16 = 0;
@@ -51,24 +54,28 @@ const TRANSACTIONS_SINCE: Since = Since {
     implicit_add: 12,
 };
 
-async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
+async fn answer(shard: &Rc<Shard>, call: &mut Call) -> Outcome {
     let (version, correlation_id) = (call.version(), call.request.header.correlation_id);
-    let quota = call.quota(&shard, QuotaKey::ProducerByteRate);
+    let quota = call.quota(shard, QuotaKey::ProducerByteRate).map(Box::new);
     let request_bytes = call.request_bytes();
     let request = ProduceRequest::parse(version, call.take_body())?;
     let acks = request.acks;
-    let patience = Duration::from_millis(u64::try_from(request.timeout_ms).unwrap_or(0));
-    let claim = claim(&call.context, request.transactional_id.as_deref());
-    let mut slots = Slots::new(request.topics);
-    let items = slots.resolve(&shard, &call.context, acks, patience, &claim);
-    let results = scatter(&shard, items, append).await?;
-    let mut response = slots.fill(&shard, call.listener(), results);
+    let (mut response, mut items) = resolve(shard, &call.context, request);
+    if items.len() == 1 {
+        let (key, work) = items.swap_remove(0);
+        drop(items);
+        let result = on_owner(shard, key, work, append).await?;
+        fill(shard, call.listener(), &mut response, [result]);
+    } else {
+        let results = scatter(shard, items, append).await?;
+        fill(shard, call.listener(), &mut response, results);
+    }
     call.context
         .connection
         .produce_refusals
         .apply(call.request.received, &mut response);
     if let Some(quota) = &quota {
-        Box::pin(call.transferred(&shard, quota, request_bytes)).await;
+        Box::pin(call.transferred(shard, quota, request_bytes)).await;
     }
     response.throttle_time_ms = call.context.throttle_time_ms();
     for partition in response
@@ -95,127 +102,86 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
     Ok(Reply::from(response.to_frame(version, correlation_id)))
 }
 
-/// The response in the order of the request, filled in as the partitions answer.
-struct Slots {
-    topics: Vec<(ProduceTopicResponse, Vec<(i32, Slot)>)>,
-}
-
-enum Slot {
-    Records(Option<BytesMut>),
-    /// Sent to its shard. The number is the position of the result.
-    Asked(usize),
-    Refused(ErrorCode),
-}
-
-impl Slots {
-    fn new(topics: Vec<ProduceTopic>) -> Slots {
-        let slots = topics.into_iter().map(|topic| {
-            let partitions = topic
-                .partitions
-                .into_iter()
-                .map(|partition| (partition.index, Slot::Records(partition.records)));
-            let partitions = partitions.collect();
-            (
-                ProduceTopicResponse {
-                    name: topic.name,
-                    topic_id: topic.topic_id,
-                    partitions: Vec::new(),
-                },
-                partitions,
-            )
-        });
-        Slots {
-            topics: slots.collect(),
-        }
-    }
-
-    /// Collects the records of all partitions that this broker leads, and rejects the others.
-    fn resolve(
-        &mut self,
-        shard: &Shard,
-        context: &RequestContext,
-        acks: i16,
-        patience: Duration,
-        claim: &Result<Option<Claim>, ErrorCode>,
-    ) -> Vec<(TopicIdPartition, Work)> {
-        let image = shard.image();
-        let mut items = Vec::new();
-        for (topic, slots) in &mut self.topics {
-            let found = if context.api_version >= TOPIC_ID_SINCE {
-                locate::by_id(context, &image, topic.topic_id)
-            } else {
-                locate::by_name(context, &image, &topic.name)
-            };
-            for (index, slot) in slots {
-                let Slot::Records(records) = slot else { continue };
-                let checked = claim.clone().and_then(|claim| {
-                    let key = found.and_then(|topic| admit(shard, context, topic, *index, acks))?;
-                    Ok((key, claim))
-                });
-                *slot = match checked {
-                    Ok((key, claim)) => {
-                        items.push((
-                            key,
-                            Work {
-                                records: records.take(),
-                                acks,
-                                patience,
-                                claim,
-                            },
-                        ));
-                        Slot::Asked(items.len() - 1)
-                    }
-                    Err(code) => Slot::Refused(code),
-                };
-            }
-        }
-        items
-    }
-
-    fn fill(
-        self,
-        shard: &Shard,
-        listener: &str,
-        results: Vec<Result<Done, ProduceError>>,
-    ) -> ProduceResponse {
-        let mut results: Vec<Option<Result<Done, ProduceError>>> = results.into_iter().map(Some).collect();
-        let mut response = ProduceResponse::default();
-        let mut points_elsewhere = false;
-        for (mut topic, slots) in self.topics {
-            for (index, slot) in slots {
-                let answer = match slot {
-                    Slot::Asked(position) => match results.get_mut(position).and_then(Option::take) {
-                        Some(Ok(done)) => ProducePartitionResponse::appended(
-                            index,
-                            done.base_offset.0,
-                            done.log_append_time_ms,
-                            done.log_start_offset.0,
-                        ),
-                        Some(Err(error)) => error.to_response(index),
-                        None => ProducePartitionResponse::refused(index, ErrorCode::UnknownServerError),
+/// Collects the records of all partitions that this broker leads, and rejects the others. The response has the order of the
+/// request. Its partitions without an error are those of the items, and wait for [`fill`].
+fn resolve(
+    shard: &Shard,
+    context: &RequestContext,
+    request: ProduceRequest,
+) -> (ProduceResponse, Vec<(TopicIdPartition, Work)>) {
+    let acks = request.acks;
+    let patience = Duration::from_millis(u64::try_from(request.timeout_ms).unwrap_or(0));
+    let claim = claim(context, request.transactional_id.as_deref());
+    let image = shard.image();
+    let mut items = Vec::with_capacity(request.topics.iter().map(|topic| topic.partitions.len()).sum());
+    let topics = request.topics.into_iter().map(|topic| {
+        let found = if context.api_version >= TOPIC_ID_SINCE {
+            locate::by_id(context, &image, topic.topic_id)
+        } else {
+            locate::by_name(context, &image, &topic.name)
+        };
+        let partitions = topic.partitions.into_iter().map(|partition| {
+            let admitted = claim.clone().and_then(|claim| {
+                let key = admit(shard, context, found?, partition.index, acks)?;
+                let records = partition.records;
+                items.push((
+                    key,
+                    Work {
+                        records,
+                        acks,
+                        patience,
+                        claim,
                     },
-                    Slot::Refused(code) => ProducePartitionResponse::refused(index, code),
-                    Slot::Records(_) => {
-                        ProducePartitionResponse::refused(index, ErrorCode::UnknownServerError)
-                    }
+                ));
+                Ok(())
+            });
+            ProducePartitionResponse::refused(partition.index, admitted.err().unwrap_or(ErrorCode::None))
+        });
+        ProduceTopicResponse {
+            partitions: partitions.collect(),
+            name: topic.name,
+            topic_id: topic.topic_id,
+        }
+    });
+    let response = ProduceResponse {
+        topics: topics.collect(),
+        ..ProduceResponse::default()
+    };
+    (response, items)
+}
+
+/// Completes the response of [`resolve`] with the results of its items.
+fn fill(
+    shard: &Shard,
+    listener: &str,
+    response: &mut ProduceResponse,
+    results: impl IntoIterator<Item = Result<Done, ProduceError>>,
+) {
+    let mut results = results.into_iter();
+    let mut points_elsewhere = false;
+    for topic in &mut response.topics {
+        for partition in &mut topic.partitions {
+            let index = partition.index;
+            if partition.error == ErrorCode::None {
+                *partition = match results.next() {
+                    Some(Ok(done)) => ProducePartitionResponse::appended(
+                        index,
+                        done.base_offset.0,
+                        done.log_append_time_ms,
+                        done.log_start_offset.0,
+                    ),
+                    Some(Err(error)) => error.to_response(index),
+                    None => ProducePartitionResponse::refused(index, ErrorCode::UnknownServerError),
                 };
-                topic.partitions.push(match answer.error {
-                    ErrorCode::NotLeaderOrFollower => {
-                        points_elsewhere = true;
-                        ProducePartitionResponse {
-                            current_leader: leader_of(shard, &topic, index),
-                            ..answer
-                        }
-                    }
-                    _ => answer,
-                });
             }
-            response.topics.push(topic);
+            if partition.error == ErrorCode::NotLeaderOrFollower {
+                points_elsewhere = true;
+                partition.current_leader = leader_of(shard, topic.topic_id, &topic.name, index);
+            }
         }
-        if points_elsewhere {
-            response.node_endpoints = shard.cluster.node_endpoints(listener);
-        }
-        response
+    }
+    if points_elsewhere {
+        response.node_endpoints = shard.cluster.node_endpoints(listener);
     }
 }
 
@@ -238,11 +204,9 @@ fn admit(
     locate::led_here(shard, topic, index)
 }
 
-fn leader_of(shard: &Shard, topic: &ProduceTopicResponse, index: i32) -> Option<LeaderIdAndEpoch> {
+fn leader_of(shard: &Shard, topic_id: Uuid, name: &str, index: i32) -> Option<LeaderIdAndEpoch> {
     let image = shard.image();
-    let topic = image
-        .topic(topic.topic_id)
-        .or_else(|| image.topic_by_name(&topic.name))?;
+    let topic = image.topic(topic_id).or_else(|| image.topic_by_name(name))?;
     let partition = locate::partition(topic, index)?;
     Some(LeaderIdAndEpoch {
         leader_id: partition.leader?.0,

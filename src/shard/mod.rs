@@ -39,5 +39,5 @@ pub use partitions::Partitions;
 pub use quota::Quota;
 pub use router::{Router, ShardGone, ShardId};
 pub use run::{Setup, adopt, apply, checkpoints, close, directories_failed, drain, end, run};
-pub use scatter::scatter;
+pub use scatter::{on_owner, scatter};
 pub use shard::Shard;

@@ -82,15 +82,8 @@ where
     let here = std::mem::take(&mut split[own.0]);
     let mut sent = Vec::with_capacity(split.len());
     for (owner, items) in split.into_iter().enumerate() {
-        sent.push((!items.is_empty()).then(|| {
-            let working = shard.quotas.working();
-            shard
-                .router
-                .send(ShardId(owner), move |shard: Rc<Shard>| match working {
-                    None => Either::Left(run(shard, items)),
-                    Some(working) => Either::Right(working.measure(shard.quotas.clone(), run(shard, items))),
-                })
-        }));
+        let work = (!items.is_empty()).then_some(move |shard| run(shard, items));
+        sent.push(work.map(|work| send(shard, ShardId(owner), work)));
     }
     // The other shards work meanwhile, so it costs nothing to wait for one after the other.
     let done_here = run(shard.clone(), here).await;
@@ -107,4 +100,42 @@ where
         results.push(done[owner.0].next().ok_or(ShardGone)?);
     }
     Ok(results)
+}
+
+/// [`scatter`] for one item, without its lists.
+pub async fn on_owner<I, T, W, Fut>(
+    shard: &Rc<Shard>,
+    key: TopicIdPartition,
+    item: I,
+    work: W,
+) -> Result<T, ShardGone>
+where
+    I: Send + 'static,
+    T: Send + 'static,
+    W: FnOnce(Rc<Shard>, TopicIdPartition, I) -> Fut + Send + 'static,
+    Fut: Future<Output = T> + 'static,
+{
+    let owner = shard.owner(&key);
+    if owner == shard.router.own() {
+        return Ok(work(shard.clone(), key, item).await);
+    }
+    send(shard, owner, move |shard| work(shard, key, item)).await
+}
+
+/// Sends `work` to another shard now. The time that it takes there counts for the client's quota.
+fn send<T, W, Fut>(
+    shard: &Shard,
+    to: ShardId,
+    work: W,
+) -> impl Future<Output = Result<T, ShardGone>> + use<T, W, Fut>
+where
+    T: Send + 'static,
+    W: FnOnce(Rc<Shard>) -> Fut + Send + 'static,
+    Fut: Future<Output = T> + 'static,
+{
+    let working = shard.quotas.working();
+    shard.router.send(to, move |shard: Rc<Shard>| match working {
+        None => Either::Left(work(shard)),
+        Some(working) => Either::Right(working.measure(shard.quotas.clone(), work(shard))),
+    })
 }

@@ -1,20 +1,17 @@
-//! ProduceRequest. The frame is split at the records, so that each partition owns its bytes exclusively.
+//! ProduceRequest. Each partition owns its records exclusively, so that they can be patched in place.
 //!
-//! ```text
-//! frame   transactional id, acks, ... topic "a", partition 0 | records | partition 1 ... | records | topic "b" ...
-//!         ^ frozen, names are slices of it                   ^ BytesMut, patched in place  ^ frozen
-//! ```
-//! `split_to` copies nothing: all parts share one allocation, which lives as long as any of them.
+//! Long records are split off the frame without a copy: they share its allocation, which lives as long as any of them.
+//! Short records and names are copied, so that they do not keep it.
 
 use std::ops::Range;
 
-use bytes::{BufMut, Bytes, BytesMut};
+use bytes::{Buf, BufMut, BytesMut};
 use kafka_protocol::protocol::StrBytes;
 use reactor::SendChunk;
 use uuid::Uuid;
 
 use super::{FLEXIBLE_SINCE, TOPIC_ID_SINCE};
-use crate::frame::{interleave, without_frame};
+use crate::frame::{interleave, leave_frame};
 use crate::header::RequestHeader;
 use crate::shape::ShapeError;
 use crate::wire::{Encoding, Reader, WireError, Writer};
@@ -39,7 +36,7 @@ pub struct ProduceTopic {
 #[derive(Debug, Default)]
 pub struct ProducePartition {
     pub index: i32,
-    /// A part of the frame, exclusively owned: base offset and leader epoch are patched in place.
+    /// Exclusively owned: base offset and leader epoch are patched in place.
     pub records: Option<BytesMut>,
 }
 
@@ -55,14 +52,27 @@ impl ProduceRequest {
                 version,
             });
         }
-        Plan::read(version, &body)
-            .map_err(|source| ShapeError::Malformed {
+        let mut long = Vec::new();
+        let mut reader = Reader::new(&body, Encoding::of(version, FLEXIBLE_SINCE));
+        let mut request =
+            read(version, &mut reader, &body, &mut long).map_err(|source| ShapeError::Malformed {
                 api: "Produce",
                 version,
                 field: "TopicData",
                 source,
-            })
-            .map(|plan| plan.cut(body))
+            })?;
+        let (mut rest, mut at) = (body, 0);
+        for LongRecords {
+            topic,
+            partition,
+            range,
+        } in long
+        {
+            rest.advance(range.start - at);
+            request.topics[topic].partitions[partition].records = Some(rest.split_to(range.len()));
+            at = range.end;
+        }
+        Ok(request)
     }
 
     /// Encodes the request as a frame, without copying the records.
@@ -99,162 +109,81 @@ impl ProduceRequest {
     }
 }
 
-/// Positions of all fields, found in one pass before the frame is split.
-struct Plan {
-    transactional_id: Option<Range<usize>>,
-    acks: i16,
-    timeout_ms: i32,
-    topics: Vec<TopicPlan>,
+/// Records that stay in the frame: the positions of their topic and partition in the request, and their bytes.
+struct LongRecords {
+    topic: usize,
+    partition: usize,
+    range: Range<usize>,
 }
 
-struct TopicPlan {
-    name: Range<usize>,
-    topic_id: Uuid,
-    partitions: Vec<(i32, Option<Range<usize>>)>,
-}
-
-impl Plan {
-    fn read(version: i16, body: &[u8]) -> Result<Plan, WireError> {
-        let encoding = Encoding::of(version, FLEXIBLE_SINCE);
-        let mut reader = Reader::new(body, encoding);
-        let transactional_id = read_name(&mut reader)?;
-        let acks = reader.i16()?;
-        let timeout_ms = reader.i32()?;
-        // a topic takes at least a name or an id and a count, a partition an index and a length
-        let topics = reader.array_of(2, |reader| {
-            let at = reader.position();
-            let (name, topic_id) = if version >= TOPIC_ID_SINCE {
-                (at..at, reader.uuid()?)
-            } else {
-                (
-                    read_name(reader)?.ok_or(WireError::UnexpectedNull { at })?,
-                    Uuid::nil(),
-                )
+/// Reads all but the long records. The frame can be split only when the reader has finished with it.
+fn read(
+    version: i16,
+    reader: &mut Reader<'_>,
+    body: &[u8],
+    long: &mut Vec<LongRecords>,
+) -> Result<ProduceRequest, WireError> {
+    let transactional_id = read_name(reader)?;
+    let acks = reader.i16()?;
+    let timeout_ms = reader.i32()?;
+    // a topic takes at least a name or an id and a count, a partition an index and a length
+    let topic_count = reader.array_count(2)?;
+    let mut topics = Vec::with_capacity(topic_count);
+    for topic in 0..topic_count {
+        let at = reader.position();
+        let (name, topic_id) = if version >= TOPIC_ID_SINCE {
+            (StrBytes::new(), reader.uuid()?)
+        } else {
+            (
+                read_name(reader)?.ok_or(WireError::UnexpectedNull { at })?,
+                Uuid::nil(),
+            )
+        };
+        let partition_count = reader.array_count(5)?;
+        let mut partitions = Vec::with_capacity(partition_count);
+        for partition in 0..partition_count {
+            let index = reader.i32()?;
+            let records = match reader.nullable_bytes_range()? {
+                Some(range) if leave_frame(range.len(), body.len()) => Some(BytesMut::from(&body[range])),
+                Some(range) => {
+                    long.push(LongRecords {
+                        topic,
+                        partition,
+                        range,
+                    });
+                    None
+                }
+                None => None,
             };
-            let partitions = reader.array_of(5, |reader| {
-                let partition = (reader.i32()?, reader.nullable_bytes_range()?);
-                reader.end_struct()?;
-                Ok(partition)
-            })?;
             reader.end_struct()?;
-            Ok(TopicPlan {
-                name,
-                topic_id,
-                partitions,
-            })
-        })?;
+            partitions.push(ProducePartition { index, records });
+        }
         reader.end_struct()?;
-        Ok(Plan {
-            transactional_id,
-            acks,
-            timeout_ms,
-            topics,
-        })
+        topics.push(ProduceTopic {
+            name,
+            topic_id,
+            partitions,
+        });
     }
-
-    fn cut(self, frame: BytesMut) -> ProduceRequest {
-        let mut cutter = Cutter::new(frame, &self);
-        let mut request = ProduceRequest {
-            transactional_id: self.transactional_id.map(|range| cutter.text(range)),
-            acks: self.acks,
-            timeout_ms: self.timeout_ms,
-            topics: Vec::with_capacity(self.topics.len()),
-        };
-        for topic in self.topics {
-            let name = cutter.text(topic.name);
-            let mut partitions = Vec::with_capacity(topic.partitions.len());
-            for (index, records) in topic.partitions {
-                partitions.push(ProducePartition {
-                    index,
-                    records: records.map(|range| cutter.records(range)),
-                });
-            }
-            request.topics.push(ProduceTopic {
-                name,
-                topic_id: topic.topic_id,
-                partitions,
-            });
-        }
-        request
-    }
+    reader.end_struct()?;
+    Ok(ProduceRequest {
+        transactional_id,
+        acks,
+        timeout_ms,
+        topics,
+    })
 }
 
-/// The range of a string. It is checked to be UTF-8 here, so that splitting cannot fail.
-fn read_name(reader: &mut Reader<'_>) -> Result<Option<Range<usize>>, WireError> {
+fn read_name(reader: &mut Reader<'_>) -> Result<Option<StrBytes>, WireError> {
     let name = reader.nullable_str()?;
-    let end = reader.position();
-    Ok(name.map(|name| end - name.len()..end))
-}
-
-/// Splits the frame from front to back. Strings are slices of the frozen part before the next records.
-struct Cutter {
-    frame_bytes: usize,
-    /// The rest of the frame. Its first byte is at `at` of the body.
-    rest: BytesMut,
-    at: usize,
-    /// The frozen part before the next records, and its position in the body.
-    text: Bytes,
-    text_at: usize,
-    /// The ends of the frozen parts, in reverse order.
-    records: Vec<Range<usize>>,
-}
-
-impl Cutter {
-    fn new(frame: BytesMut, plan: &Plan) -> Cutter {
-        let partitions = plan.topics.iter().flat_map(|topic| &topic.partitions);
-        let mut records: Vec<Range<usize>> = partitions.filter_map(|(_, records)| records.clone()).collect();
-        records.reverse();
-        let mut cutter = Cutter {
-            frame_bytes: frame.len(),
-            rest: frame,
-            at: 0,
-            text: Bytes::new(),
-            text_at: 0,
-            records,
-        };
-        cutter.freeze_to_next_records();
-        cutter
-    }
-
-    fn freeze_to_next_records(&mut self) {
-        let end = self
-            .records
-            .last()
-            .map_or(self.at + self.rest.len(), |range| range.start);
-        self.text_at = self.at;
-        self.text = self.split(end).freeze();
-    }
-
-    fn split(&mut self, end: usize) -> BytesMut {
-        let length = end.saturating_sub(self.at).min(self.rest.len());
-        self.at += length;
-        self.rest.split_to(length)
-    }
-
-    fn text(&mut self, range: Range<usize>) -> StrBytes {
-        if range.is_empty() {
-            return StrBytes::new();
-        }
-        debug_assert!(self.text_at <= range.start && range.end <= self.text_at + self.text.len());
-        let slice = self
-            .text
-            .slice(range.start - self.text_at..range.end - self.text_at);
-        StrBytes::from_utf8(slice).unwrap_or_default() // checked by `read_name`
-    }
-
-    fn records(&mut self, range: Range<usize>) -> BytesMut {
-        debug_assert_eq!(self.at, range.start);
-        let records = self.split(range.end);
-        self.records.pop();
-        self.freeze_to_next_records();
-        without_frame(records, self.frame_bytes)
-    }
+    Ok(name.map(|name| StrBytes::from_string(name.to_owned())))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::frame::set_frame_length;
+    use bytes::Bytes;
     use kafka_protocol::messages::ProduceRequest as Theirs;
     use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
     use kafka_protocol::protocol::Encodable;
