@@ -149,10 +149,10 @@ impl Lane {
     }
 }
 
-/// Starts the tasks of one mailbox in order of arrival. `reactor::spawn` polls new tasks first in, first out,
-/// so the ordered part of each task (up to its first wait) also runs in that order.
+/// Starts the tasks of one mailbox in order of arrival. So the ordered part of each task (up to its first wait)
+/// also runs in that order.
 pub async fn serve_mailbox(shard: Rc<Shard>, mut mailbox: mailbox::Receiver<ShardTask>) {
     while let Some(task) = mailbox.recv().await {
-        reactor::spawn(task(shard.clone())).detach();
+        reactor::spawn_now(task(shard.clone()));
     }
 }
