@@ -34,7 +34,8 @@ use crate::shard::Shard;
 
 pub static API: Api = Api::new(1, "Fetch", (4, 18), |shard, call| Box::pin(answer(shard, call)))
     .needs(&[(AclOperation::Read, ResourceType::Topic)])
-    .waiting(Wait::ForData);
+    .waiting(Wait::ForData)
+    .counting_entries();
 
 const TOPIC_ID_SINCE: i16 = 13;
 const READ_COMMITTED: i8 = 1;
@@ -47,8 +48,10 @@ const REPEATED_PARTITIONS_MAX: usize = 256;
 
 async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
     let (version, correlation_id) = (call.version(), call.request.header.correlation_id);
-    let body = call.take_body().freeze();
-    let request = FetchRequest::parse(version, &body)?;
+    let (request, _requested) =
+        call.parse_counting(&shard, API.conduct.order, |version, body, count_max| {
+            FetchRequest::parse_counting(version, &body.freeze(), count_max)
+        })?;
     if request.replica_id >= 0 {
         if let Err(code) = call.context.require_on_cluster(AclOperation::ClusterAction) {
             tracing::debug!(

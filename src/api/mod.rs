@@ -121,6 +121,8 @@ pub struct Api {
     pub is_telemetry: bool,
     /// Whether requests run in parallel, and whether they may wait.
     pub conduct: Conduct,
+    /// The handler counts the entries of a request while it decodes them: see `Call::parse_counting`.
+    pub counts_entries: bool,
     /// Permissions that a client needs, by the type of the resources that the request names.
     pub operations: &'static [(AclOperation, ResourceType)],
     /// Who may perform this operation on the cluster needs none of the others.
@@ -148,6 +150,7 @@ impl Api {
                 order: Order::Alone,
                 wait: Wait::Short,
             },
+            counts_entries: false,
             operations: &[],
             or_on_cluster: None,
             handler,
@@ -191,6 +194,12 @@ impl Api {
     /// Lets requests of one connection run in parallel.
     pub const fn pipelined(mut self) -> Api {
         self.conduct.order = Order::Pipelined;
+        self
+    }
+
+    /// Leaves it to the handler to count the entries of a request. That saves a pass over it.
+    pub const fn counting_entries(mut self) -> Api {
+        self.counts_entries = true;
         self
     }
 

@@ -44,6 +44,7 @@ pub static API: Api = Api {
         (AclOperation::Write, ResourceType::TransactionalId),
     ])
     .pipelined()
+    .counting_entries()
 };
 
 const ACKS_NONE: i16 = 0;
@@ -58,7 +59,8 @@ async fn answer(shard: &Rc<Shard>, call: &mut Call) -> Outcome {
     let (version, correlation_id) = (call.version(), call.request.header.correlation_id);
     let quota = call.quota(shard, QuotaKey::ProducerByteRate).map(Box::new);
     let request_bytes = call.request_bytes();
-    let request = ProduceRequest::parse(version, call.take_body())?;
+    let (request, _entries) =
+        call.parse_counting(shard, API.conduct.order, ProduceRequest::parse_counting)?;
     let acks = request.acks;
     let (mut response, mut items) = resolve(shard, &call.context, request);
     if items.len() == 1 {

@@ -25,11 +25,8 @@ use crate::access::{RequestContext, WorkQuota};
 use crate::admission::Rejected;
 use crate::api::{Answer, Api, TABLE, api_versions, find, sasl_authenticate, sasl_handshake};
 use crate::machine::memory_plan::ENTRY_BYTES;
-use crate::request::{Call, ChargedWork, Hangup, Outcome};
+use crate::request::{Call, ChargedWork, Hangup, Outcome, UNCOUNTED_BYTES_MAX};
 use crate::shard::{Clients, Shard};
-
-/// The entries of a shorter request are not counted: they are few, and most requests are that short.
-const UNCOUNTED_BYTES_MAX: usize = 2048;
 
 /// The service that `net` calls for every request of this shard's connections.
 pub struct Dispatch {
@@ -195,7 +192,7 @@ impl Dispatch {
 
 /// Counts the memory that the handler will need. An entry of a few bytes takes a hundred times as much there.
 fn charge_entries(shard: &Shard, api: &Api, request: &Request) -> Result<Option<Charge>, Reply> {
-    if request.body.len() <= UNCOUNTED_BYTES_MAX {
+    if api.counts_entries || request.body.len() <= UNCOUNTED_BYTES_MAX {
         return Ok(None);
     }
     let count = net::shape::count_elements(api.key, request.header.api_version, &request.body);
@@ -225,6 +222,7 @@ impl Begun {
             Hangup::Stopping => Reply::Close(CloseReason::Shutdown),
             Hangup::Malformed(_)
             | Hangup::InvalidShape(_)
+            | Hangup::TooManyEntries { .. }
             | Hangup::Unencodable(_)
             | Hangup::UnexpectedResponse => {
                 Reply::refuse(format!("{} version {}: {reason}", self.api.name, self.version))

@@ -20,6 +20,8 @@ pub enum Hangup {
     Malformed(#[from] message::DecodeError),
     #[error("the request does not parse: {0}")]
     InvalidShape(#[from] net::shape::ShapeError),
+    #[error("too many entries: the memory of this broker allows {count_max}")]
+    TooManyEntries { count_max: usize },
     #[error("the response cannot be encoded: {0}")]
     Unencodable(#[from] message::EncodeError),
     #[error("the shard has stopped")]

@@ -2,7 +2,9 @@
 
 mod call;
 mod control;
+mod entries;
 mod quota;
 
 pub use call::{Call, Hangup, Outcome};
+pub use entries::UNCOUNTED_BYTES_MAX;
 pub use quota::{ChargedWork, bytes_at_once};

@@ -357,6 +357,18 @@ impl<'a> Reader<'a> {
         }
     }
 
+    /// Runs `read` with at most `count_max` elements in all its arrays. Returns their number with its result.
+    pub fn counting_elements<T>(
+        &mut self,
+        count_max: usize,
+        read: impl FnOnce(&mut Self) -> Result<T>,
+    ) -> Result<(T, usize)> {
+        self.elements_allowed = self.elements_allowed.min(count_max);
+        let before = self.elements_allowed;
+        let value = read(self)?;
+        Ok((value, before - self.elements_allowed))
+    }
+
     /// The count of an array that must not be null. `element_bytes_min` is the shortest encoding of an element.
     #[inline]
     pub fn array_count(&mut self, element_bytes_min: usize) -> Result<usize> {

@@ -67,6 +67,16 @@ impl FetchRequest {
 
     /// Decodes the body of a Fetch request. Names are slices of it. Bytes after the message are ignored.
     pub fn parse(version: i16, body: &Bytes) -> Result<FetchRequest, ShapeError> {
+        Self::parse_counting(version, body, usize::MAX).map(|(request, _)| request)
+    }
+
+    /// Like [`FetchRequest::parse`], and counts the elements of all arrays. It fails before it allocates for more than
+    /// `count_max`.
+    pub fn parse_counting(
+        version: i16,
+        body: &Bytes,
+        count_max: usize,
+    ) -> Result<(FetchRequest, usize), ShapeError> {
         if !(Self::VERSION_MIN..=Self::VERSION_MAX).contains(&version) {
             return Err(ShapeError::UnsupportedVersion {
                 api: "Fetch",
@@ -74,7 +84,8 @@ impl FetchRequest {
             });
         }
         let mut reader = Reader::of_frame(body, Encoding::of(version, FLEXIBLE_SINCE));
-        read(version, &mut reader).map_err(|source| ShapeError::Malformed {
+        let counted = reader.counting_elements(count_max, |reader| read(version, reader));
+        counted.map_err(|source| ShapeError::Malformed {
             api: "Fetch",
             version,
             field: "Topics",

@@ -46,6 +46,16 @@ impl ProduceRequest {
 
     /// Decodes the body of a Produce request. Bytes after the message are ignored.
     pub fn parse(version: i16, body: BytesMut) -> Result<ProduceRequest, ShapeError> {
+        Self::parse_counting(version, body, usize::MAX).map(|(request, _)| request)
+    }
+
+    /// Like [`ProduceRequest::parse`], and counts the elements of all arrays. It fails before it allocates for more than
+    /// `count_max`.
+    pub fn parse_counting(
+        version: i16,
+        body: BytesMut,
+        count_max: usize,
+    ) -> Result<(ProduceRequest, usize), ShapeError> {
         if !(Self::VERSION_MIN..=Self::VERSION_MAX).contains(&version) {
             return Err(ShapeError::UnsupportedVersion {
                 api: "Produce",
@@ -54,13 +64,13 @@ impl ProduceRequest {
         }
         let mut long = Vec::new();
         let mut reader = Reader::new(&body, Encoding::of(version, FLEXIBLE_SINCE));
-        let mut request =
-            read(version, &mut reader, &body, &mut long).map_err(|source| ShapeError::Malformed {
-                api: "Produce",
-                version,
-                field: "TopicData",
-                source,
-            })?;
+        let counted = reader.counting_elements(count_max, |reader| read(version, reader, &body, &mut long));
+        let (mut request, count) = counted.map_err(|source| ShapeError::Malformed {
+            api: "Produce",
+            version,
+            field: "TopicData",
+            source,
+        })?;
         let (mut rest, mut at) = (body, 0);
         for LongRecords {
             topic,
@@ -72,7 +82,7 @@ impl ProduceRequest {
             request.topics[topic].partitions[partition].records = Some(rest.split_to(range.len()));
             at = range.end;
         }
-        Ok(request)
+        Ok((request, count))
     }
 
     /// Encodes the request as a frame, without copying the records.
@@ -287,6 +297,20 @@ mod tests {
                 sent.extend_from_slice(&bytes);
             }
             assert_eq!(sent, expected, "v{version}");
+        }
+    }
+
+    /// Breaks in production: the entries of a request take more memory than the broker counts or allows.
+    #[test]
+    fn entries_are_counted_and_limited() {
+        for version in 3..=13 {
+            let mut body = BytesMut::new();
+            theirs(version).encode(&mut body, version).unwrap();
+            let count = crate::shape::count_elements(0, version, &body);
+            let counted =
+                |max| ProduceRequest::parse_counting(version, body.clone(), max).map(|(_, count)| count);
+            assert_eq!((count, counted(count)), (7, Ok(7)), "v{version}");
+            assert!(counted(count - 1).is_err(), "v{version}");
         }
     }
 
