@@ -1,6 +1,7 @@
 """10,000 partitions: an unused partition costs almost nothing, also after it was used."""
 
 import subprocess
+import time
 
 from broker import TARGET
 from storage import admin, consume, metric, produce
@@ -10,6 +11,9 @@ COUNT = 10_000
 # The target is 4 KiB in a release build. This limit allows for any build and any allocator.
 BYTES_EACH_MAX = 8 << 10
 DESCRIPTORS_MAX = 24
+SHARDS = 32
+# The timers of an idle shard fire a few times a second. A shard that polls, or that wakes the others, is far above this.
+IDLE_WAKES_PER_SECOND_MAX = 20
 # Long lines, because kcat reads its input in large blocks and would hold back short ones.
 SLOW = [f"slow {i} " + "x" * 9000 for i in range(4)]
 
@@ -104,3 +108,17 @@ def run(t):
         assert admin(broker, "delete", "many") == ["done"]
         wait_until(lambda: partition_dirs(broker, "many") == [], "the deletion of the directories")
         wait_until(lambda: metric(broker, "partitions") < COUNT, "the removal of the partitions")
+
+    with t.case("32 idle shards write nothing and seldom wake up"):
+        # a shard whose core does not exist runs unpinned
+        wide = t.broker({"ringlog.cores": f"0-{SHARDS - 1}"})
+        produce(wide, "wide", 0, ["one"])
+        began = time.monotonic()
+        sleeps, writes = metric(wide, "reactor_sleeps_total"), metric(wide, "journal_writes_total")
+        time.sleep(2)
+        sleeps = metric(wide, "reactor_sleeps_total") - sleeps
+        # a slow machine lowers this rate
+        rate = sleeps / SHARDS / (time.monotonic() - began)
+        t.note(f"{rate:.1f} wake-ups a second for each shard, {wide.rss_bytes() >> 20} MiB")
+        assert rate < IDLE_WAKES_PER_SECOND_MAX, rate
+        assert metric(wide, "journal_writes_total") == writes
