@@ -29,7 +29,8 @@ STEADY = ["administration", "dataset", "adoption", "clients/kafkajs", "storage/c
           "clients/transactions", "clients/streams", "clients/groups", "clients/flink", "clients/connect", "storage/many",
           "storage/full_disk", "clients/confluent", "clients/authentication", "clients/kerberos", "clients/tokens", "clients/quotas",
           "clients/racks", "commands", "clients/permissions", "clients/listeners", "clients/oauthbearer", "protocol/hostile", "clients/kcat",
-          "clients/aiokafka", "storage/shortage", "storage/recent", "protocol/walk", "clients/telemetry", "clients/unserved", "gate"]
+          "clients/aiokafka", "storage/shortage", "storage/recent", "storage/reuse", "protocol/walk", "clients/telemetry",
+          "clients/unserved", "gate"]
 GROUPS = {"sensitive": SENSITIVE, "steady": STEADY}
 # Suites mostly wait: for elections, sessions, timers and JVMs.
 BESIDE = 3
