@@ -98,7 +98,7 @@ impl Partition {
             self.move_high_watermark(committed);
         }
         if log_start > self.log.start_offset() && log_start <= self.log.high_watermark() {
-            match self.log.delete_records_before(log_start) {
+            match self.log.follow_log_start(log_start) {
                 Ok(_) => self.wake_waiters(),
                 Err(error) => {
                     tracing::debug!(topic = %self.topic, partition = self.id.partition.0, %error, "cannot apply the leader's log start offset");

@@ -302,6 +302,15 @@ impl Log {
     /// Makes `offset` the start of the log (DeleteRecords). The next [`Log::apply_retention`] removes the files. The
     /// new start survives a crash once `log-start-offset-checkpoint` is written.
     pub fn delete_records_before(&self, offset: Offset) -> Result<Offset, DeleteRecordsError> {
+        let log_start = self.follow_log_start(offset)?;
+        // Whoever deletes records wants them off the disk, and all earlier ones.
+        self.inner.state.borrow_mut().give_up_reuse();
+        self.inner.switch_if_due();
+        Ok(log_start)
+    }
+
+    /// The same for a follower whose leader starts there. That is mostly the work of retention, so reuse goes on.
+    pub fn follow_log_start(&self, offset: Offset) -> Result<Offset, DeleteRecordsError> {
         let mut state = self.inner.state.borrow_mut();
         state.check_online()?;
         if offset > state.high_watermark {
@@ -311,14 +320,8 @@ impl Log {
                 found: offset,
             });
         }
-        if offset > state.log_start {
-            state.give_up_reuse(); // whoever deletes records wants them off the disk
-        }
         state.advance_log_start(offset);
-        let log_start = state.log_start;
-        drop(state);
-        self.inner.switch_if_due();
-        Ok(log_start)
+        Ok(state.log_start)
     }
 
     /// Removes segments that lie before log start, exceed the size limit or are too old. If `is_pending`, call again
@@ -332,11 +335,10 @@ impl Log {
                 .retain(now)
                 .map_err(|error| state.read_error(log_start, error))?;
             let mut paths = Vec::new();
-            for segment in &removed {
+            for (segment, may_be_reused) in &removed {
                 match trash::discard(&state.dir, segment) {
                     Ok(mut discarded) => {
-                        // Only retention feeds the reuse: records before the log start were deleted on request.
-                        if segment.base_offset >= log_start && state.wants_reuse() {
+                        if *may_be_reused {
                             let log = trash::deleted_path(&state.dir, segment, FileKind::Log);
                             for log in discarded.extract_if(.., |path| *path == log) {
                                 spares::offer_later(&self.inner, log, state.config.file_delete_delay_ms);

@@ -14,6 +14,7 @@
 //! removals are on the disk. The log starts again at offset 0.
 
 use super::fault::is_shortage;
+use super::segment::Segment;
 use super::state::State;
 use super::window::ScanError;
 use crate::planted::{self, Bug};
@@ -35,17 +36,16 @@ pub struct Retained {
 
 /// Segments to remove, from the front.
 struct Expired {
-    base_offsets: Vec<Offset>,
+    /// Each with whether `retention.bytes` or `retention.ms` removes it. Others are only before the log start.
+    base_offsets: Vec<(Offset, bool)>,
     /// The active segment expired as well.
     is_active: bool,
 }
 
 impl State {
-    /// Removes the expired segments from the log. The caller must delete the files of the returned segments.
-    pub(crate) fn retain(
-        &mut self,
-        now: Timestamp,
-    ) -> Result<(Retained, Vec<super::segment::Segment>), ScanError> {
+    /// Removes the expired segments from the log. The caller must delete the files of the returned segments. It may
+    /// keep those for reuse that come with `true`.
+    pub(crate) fn retain(&mut self, now: Timestamp) -> Result<(Retained, Vec<(Segment, bool)>), ScanError> {
         if self.flush.is_truncating() {
             // The truncation is reading the files of all segments. Nobody may wait for it: on a full disk it ends only when other logs
             // have removed theirs.
@@ -68,7 +68,7 @@ impl State {
             ..Retained::default()
         };
         let mut removed = Vec::new();
-        for base_offset in expired.base_offsets.into_iter().take(REMOVE_MAX) {
+        for (base_offset, is_by_policy) in expired.base_offsets.into_iter().take(REMOVE_MAX) {
             let end = self.end_of_closed(base_offset);
             if !self.flush.is_named(end) && !planted::is(Bug::RetentionBeforeDirectorySync) {
                 retained.is_pending = true;
@@ -77,7 +77,7 @@ impl State {
             if let Some(segment) = self.closed.remove(&base_offset) {
                 retained.segments_removed += 1;
                 retained.bytes_removed += segment.size_bytes;
-                removed.push(segment);
+                removed.push((segment, is_by_policy && self.wants_reuse()));
                 self.transactions.base_offsets.remove(&base_offset);
                 self.quarantines.remove(&base_offset);
                 self.compaction_stop.take_if(|stop| *stop <= base_offset);
@@ -139,9 +139,10 @@ impl State {
             }
             let is_before_start = !is_active && end <= self.log_start;
             let is_surplus = by_policy && surplus_bytes > 0 && size_bytes <= surplus_bytes;
+            // The log start of a follower moves with its leader's retention, before its own comes to the segment.
             let is_old = by_policy
                 && config.retention_ms >= 0
-                && !is_before_start
+                && (!is_before_start || self.wants_reuse())
                 && !is_surplus
                 && now.0.saturating_sub(self.youngest(base_offset)?.0) > config.retention_ms;
             if !(is_before_start || is_surplus || is_old) {
@@ -151,7 +152,7 @@ impl State {
             if is_active {
                 expired.is_active = true;
             } else {
-                expired.base_offsets.push(base_offset);
+                expired.base_offsets.push((base_offset, is_surplus || is_old));
             }
         }
         self.limit_open_files();

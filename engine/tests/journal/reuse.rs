@@ -294,6 +294,23 @@ fn a_clean_stop_and_delete_records_free_all_old_blocks() {
 }
 
 #[test]
+fn a_follower_reuses_what_its_own_retention_would_delete() {
+    // Its leader's retention comes first. Otherwise only a third of a cluster's writes would gain.
+    for (retention_bytes, spares) in [(1, 1), (-1, 0)] {
+        simulate(async move |_| {
+            let busy = Busy::new(forgery()).await;
+            busy.log.set_config(Rc::new(LogConfig {
+                retention_bytes,
+                ..log_config()
+            }));
+            busy.log.follow_log_start(Offset(1)).unwrap();
+            busy.retain().await;
+            assert_eq!(busy.space.waiting_bytes(), (spares * BLOCKS * BLOCK_BYTES) as u64);
+        });
+    }
+}
+
+#[test]
 fn a_deleted_partition_frees_its_spares() {
     simulate(async |_| {
         let busy = Busy::reusing().await;
