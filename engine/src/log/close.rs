@@ -51,10 +51,15 @@ impl Log {
         Ok(())
     }
 
-    /// Writes the derived files and syncs everything. Returns `false` if the log was truncated meanwhile.
+    /// Writes the derived files and syncs everything. Returns `false` if the log was truncated meanwhile, or has taken a
+    /// spare.
     async fn sync_whole(&self) -> Result<bool, DiskFault> {
-        self.inner.state.borrow_mut().give_up_reuse();
+        let spares = self.inner.state.borrow_mut().end_all_reuse();
         self.inner.switch_if_due();
+        if !spares.is_empty() {
+            // At once, because the process may end next. What stays is removed when the log opens again.
+            reactor::background(move || spares.iter().for_each(|path| drop(disk::remove_file(path)))).await;
+        }
         self.wait_for_active_file().await;
         let truncations = {
             let mut state = self.inner.state.borrow_mut();
@@ -71,7 +76,8 @@ impl Log {
         };
         self.sync().await?;
         self.wait_idle().await;
-        Ok(self.inner.state.borrow().flush.truncations() == truncations)
+        let state = self.inner.state.borrow();
+        Ok(state.flush.truncations() == truncations && state.active.reused.is_none())
     }
 
     /// Deletes the partition. Its directory gets a name that no start takes for a partition, and is removed after

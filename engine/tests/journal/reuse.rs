@@ -282,7 +282,6 @@ fn a_clean_stop_and_delete_records_free_all_old_blocks() {
         busy.retain().await;
         assert_eq!(busy.space.waiting_bytes(), (2 * BLOCKS * BLOCK_BYTES) as u64);
         busy.log.close().await.unwrap();
-        settle().await;
         busy.assert_no_old_block();
     });
     simulate(async |_| {

@@ -56,7 +56,7 @@ impl Spares {
     }
 
     fn remove_oldest(&mut self, count: usize) {
-        let removed = self.waiting.drain(..count.min(self.waiting.len()));
+        let removed = self.waiting.drain(..count);
         trash::unlink_later(removed.map(|spare| spare.path).collect(), 0);
     }
 }
@@ -86,11 +86,17 @@ impl State {
 
     /// Frees all blocks of deleted segments. Those of the active segment follow with its next sync.
     pub(crate) fn give_up_reuse(&mut self) {
+        trash::unlink_later(self.end_all_reuse(), 0);
+    }
+
+    /// The same, but the caller removes the files of the spares.
+    #[must_use]
+    pub(crate) fn end_all_reuse(&mut self) -> Vec<PathBuf> {
         self.spares.fill = None;
-        self.spares.remove_oldest(usize::MAX);
         if let Some(reused) = &mut self.active.reused {
             reused.is_given_up = true;
         }
+        self.spares.waiting.drain(..).map(|spare| spare.path).collect()
     }
 
     /// Gives up what has waited too long, or what the disk needs. Call it about every second.
