@@ -438,7 +438,8 @@ impl Recovery {
     }
 
     fn end_reuse(&self, receipts: &[Receipt]) -> Result<(), OpenError> {
-        reuse::length::recover(&self.dir, receipts).map_err(|source| self.io("cut reused segment", source))
+        reuse::length::recover(&self.dir, self.start.clean, receipts)
+            .map_err(|source| self.io("cut reused segment", source))
     }
 
     fn list_segments(&mut self) -> Result<(), OpenError> {

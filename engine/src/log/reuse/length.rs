@@ -92,13 +92,22 @@ fn forget(dir: &Path) -> io::Result<()> {
 }
 
 /// The first step of recovery: ends the reuse that a crash has interrupted. `receipts` are the journal's for this log.
-pub(crate) fn recover(dir: &Path, receipts: &[Receipt]) -> io::Result<()> {
+pub(crate) fn recover(dir: &Path, is_clean: bool, receipts: &[Receipt]) -> io::Result<()> {
     if !disk::is_there(&dir.join(REUSED_SEGMENT))? {
         return Ok(());
     }
     let Some(length) = Length::read(dir)? else {
         return forget(dir);
     };
+    // Kafka, or an earlier release, has used the log since the crash. It does not know the file, and may have appended.
+    let entries = disk::read_dir(dir)?;
+    let mut names = entries.iter().filter_map(|entry| FileName::parse(&entry.name));
+    let is_later = |name: FileName| {
+        (name.kind, name.suffix) == (FileKind::Log, Suffix::Live) && name.base_offset > length.base_offset
+    };
+    if is_clean || names.any(is_later) {
+        return forget(dir);
+    }
     let path = FileName::new(length.base_offset, FileKind::Log, Suffix::Live).in_dir(dir);
     match File::open(&path, OpenMode::ReadWrite) {
         Ok(segment) => cut_and_forget(dir, &segment, receipt::follow(&segment, length, receipts)?),
@@ -117,6 +126,25 @@ mod tests {
         life: 3,
         bytes: 0x0405,
     };
+
+    /// Breaks in production: the way back from Kafka cuts off what Kafka has appended.
+    #[test]
+    fn a_length_that_another_broker_has_ignored_cuts_nothing() {
+        for (is_clean, has_later, expected) in
+            [(false, false, 0x0405), (true, false, 5000), (false, true, 5000)]
+        {
+            let dir = tempfile::tempdir().unwrap();
+            let segment = |base| FileName::new(Offset(base), FileKind::Log, Suffix::Live).in_dir(dir.path());
+            std::fs::write(segment(0x0102), [7; 5000]).unwrap();
+            std::fs::write(dir.path().join(REUSED_SEGMENT), LENGTH.encode()).unwrap();
+            if has_later {
+                std::fs::write(segment(0x0200), []).unwrap();
+            }
+            recover(dir.path(), is_clean, &[]).unwrap();
+            assert_eq!(std::fs::metadata(segment(0x0102)).unwrap().len(), expected);
+            assert_eq!(Length::read(dir.path()).unwrap(), None);
+        }
+    }
 
     /// Breaks in production: a start cuts acknowledged batches off, or keeps those of a former segment.
     #[test]
