@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 
 use reactor::disk::{self, Stat};
 
-use crate::log::file_name::{FileKind, FileName, Suffix};
+use crate::log::file_name::{FileKind, FileName, REUSED_SEGMENT, Suffix};
 use types::Offset;
 
 /// The copy of a partition's directory. All methods block.
@@ -39,6 +39,10 @@ impl Mirror {
             if let (Some(below), Some(file)) = (below, FileName::parse(&name))
                 && file.base_offset >= below
             {
+                continue;
+            }
+            // It changes with each sync, and is gone when the writes have stopped.
+            if below.is_some() && name == REUSED_SEGMENT {
                 continue;
             }
             let path = self.from.join(&name);
@@ -133,8 +137,10 @@ mod tests {
         write(&from, "00000000000000000010.log", b"active");
         write(&from, "00000000000000000000.log.deleted", b"old");
         write(&from, "partition.metadata", b"version: 0");
+        write(&from, REUSED_SEGMENT, b"changes all the time");
         let mut mirror = Mirror::begin(&from, &to).unwrap();
         while mirror.copy_next(Some(Offset(10))).unwrap().is_some() {}
+        assert!(!disk::exists(&to.join(REUSED_SEGMENT)));
         assert_eq!((mirror.size_bytes(), mirror.copied_to()), (11, Offset(5)));
         assert!(!disk::exists(&to.join("00000000000000000010.log")));
         disk::remove_file(&from.join("00000000000000000000.log")).unwrap();
