@@ -270,6 +270,12 @@ impl FollowedPartitions {
             Some(partition) => {
                 if !self.acknowledge(&partition, &position) || self.has_data(&partition, &position) {
                     self.records_available(&key);
+                } else {
+                    // No read follows, so the cache would keep the last records for this follower.
+                    let offset = Offset(position.offset);
+                    partition
+                        .log
+                        .note_read(&ReaderId::of(&self.presence), offset..offset);
                 }
                 self.watermarks_changed(&key);
             }

@@ -153,8 +153,9 @@ impl Readers {
     /// The least offset from `first` on that a reader will ask for next.
     pub(super) fn next_wanted(&self, now: Instant, first: Offset) -> Option<Offset> {
         let present = self.readers.iter().filter(|reader| reader.is_present(now));
-        let offsets = present.map(|reader| reader.read.start);
-        offsets.filter(|from| *from >= first).min()
+        // One whose last read came from the file counts, too. Otherwise it would miss the memory again and again.
+        let near = present.filter(|reader| reader.read.end >= first);
+        near.map(|reader| reader.read.start.max(first)).min()
     }
 
     /// Why the oldest records in memory should stay, which have these offsets and were `written` then. `None`: no reader
@@ -258,7 +259,8 @@ mod tests {
             claims,
             [None, Some(Claim::Next), Some(Claim::Later), Some(Claim::Next)]
         );
-        assert_eq!(readers.next_wanted(at(100), Offset(41)), Some(Offset(99)));
+        assert_eq!(readers.next_wanted(at(100), Offset(41)), Some(Offset(41)));
+        assert_eq!(readers.next_wanted(at(100), Offset(42)), Some(Offset(99)));
     }
 
     /// Breaks in production: somebody looks at an old record, and the broker takes gigabytes.

@@ -4,6 +4,7 @@ use std::cell::{Cell, RefCell};
 use std::collections::HashMap;
 use std::path::Path;
 use std::rc::Rc;
+use std::sync::Arc;
 
 use engine::directory::{DataDirectory, DirectoryError, PartitionCheckpoint};
 use engine::journal::{Journal, Owner, Replayed, replay};
@@ -52,6 +53,8 @@ pub struct Boot {
     journal: Option<Journal>,
     directory: RefCell<Option<DataDirectory>>,
     pub steps_left: Cell<u32>,
+    /// The connection of the consumer that makes all reads.
+    pub consumer: Arc<()>,
 }
 
 /// Makes the data directory, as an administrator does.
@@ -107,6 +110,7 @@ impl Boot {
             journal,
             directory: RefCell::new(Some(directory)),
             steps_left: Cell::new(0),
+            consumer: Arc::default(),
         })
     }
 

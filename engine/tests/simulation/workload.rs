@@ -7,6 +7,7 @@ use bytes::{Bytes, BytesMut};
 use engine::batch::{Batch, Batches, ControlRecordType, Origin, validate};
 use engine::log::{
     Absent, AppendContext, AppendError, Durability, Log, ProducerError, ReadError, ReadFrom, ReadSlice,
+    ReaderId,
 };
 use reactor::sim::Chance;
 use types::{Offset, ProducerId, Timestamp};
@@ -435,7 +436,10 @@ fn read(boot: &Boot, number: usize, log: &Log) -> Option<Absent> {
     let from = Offset(start.0 + world.chance(|chance| chance.below(span + 1)) as i64);
     let max_bytes = world.chance(|chance| chance.pick(&[1, 500, 2000, 1 << 20]));
     let told = match log.read_within(ReadFrom::Memory, from, max_bytes, below, true) {
-        Ok(slice) => check_slice(boot, &model, log, (from, below), &slice, isolation),
+        Ok(slice) => {
+            log.note_read(&ReaderId::of(&boot.consumer), from..slice.next_offset);
+            check_slice(boot, &model, log, (from, below), &slice, isolation)
+        }
         Err(error) => Err(error),
     };
     match told {
