@@ -89,8 +89,14 @@ pub fn check_stable(world: &World, model: &LogModel, log: &Log) {
     // A snapshot of the producers does not tell which markers before it are replicated. And a load knows no transaction whose
     // batches are all before the log start.
     let is_stable_from = |known_from: Offset| known_from > high_watermark && found == stable(known_from);
-    let is_right =
-        found == expected || is_stable_from(model.loaded_snapshot) || is_stable_from(model.loaded_to);
+    // Without a snapshot at the log start, a transaction from before it begins with its first batch that is left.
+    let of_loaded = model
+        .transactions
+        .first_unstable_since(high_watermark, model.loaded_from);
+    let is_right = found == expected
+        || is_stable_from(model.loaded_snapshot)
+        || is_stable_from(model.loaded_to)
+        || of_loaded.is_some_and(|first| found == first.clamp(start, high_watermark));
     world.require(is_right || model.rotted, STABLE, || {
         format!(
             "{}: last stable offset {found}, expected {expected}; high watermark {high_watermark}, log start {start}",

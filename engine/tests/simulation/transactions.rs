@@ -108,6 +108,17 @@ impl Transactions {
         open.chain(ended.map(|ended| ended.first)).min()
     }
 
+    /// The same for a log that was loaded from `loaded_from` on, and knows nothing of the batches before.
+    pub fn first_unstable_since(&self, marker_from: Offset, loaded_from: Offset) -> Option<Offset> {
+        let open = self.open.values().map(|open| open.first);
+        let ended = self.ended.iter().filter(|ended| ended.marker >= marker_from);
+        let first_loaded = |ended: &EndedTransaction| {
+            let mut loaded = ended.batches.iter().filter(|batch| batch.1 >= loaded_from);
+            loaded.next().map(|batch| batch.0)
+        };
+        open.chain(ended.filter_map(first_loaded)).min()
+    }
+
     pub fn fate(&self, entry: &Entry) -> Fate {
         let Some(producer) = entry.producer.filter(|_| entry.role == Role::Transactional) else {
             return Fate::Plain;
