@@ -33,6 +33,9 @@ const BACKLOG_PART_BESIDE_OTHERS: u64 = 4;
 /// Receipted bytes that start a checkpoint, for each log that it must sync. A start after a crash checks as much.
 const RECEIPTED_BYTES_PER_LOG: u64 = 4 << 20;
 
+/// Time between the rolls of many logs. The files of one take the shard some 0.4 ms, and its helper threads as long.
+const ROLL_EVERY: Duration = Duration::from_millis(3);
+
 /// How long a journal that closes waits for its last writes. On a full disk, they could wait for room for ever. Nobody
 /// waits for their records any more. A guess.
 const LAST_WRITES_MAX: Duration = Duration::from_secs(5);
@@ -124,6 +127,17 @@ impl Journal {
     /// journal replaces many syncs.
     pub(crate) fn has_few_busy_logs(&self) -> bool {
         self.shared.state.borrow().unsettled.len() <= SYNCED_ALONE_MAX
+    }
+
+    /// Whether a log may roll now. If so, the next of many must wait.
+    pub(crate) fn take_turn_to_roll(&self) -> bool {
+        let (now, is_one_of_few) = (reactor::now(), self.has_few_busy_logs());
+        let mut state = self.shared.state.borrow_mut();
+        let may_roll = is_one_of_few || now >= state.next_roll;
+        if may_roll {
+            state.next_roll = now + ROLL_EVERY;
+        }
+        may_roll
     }
 
     /// Registers a log with entries that its synced segments may lack. A checkpoint will sync them.

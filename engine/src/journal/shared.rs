@@ -77,6 +77,7 @@ pub(super) struct State {
     pub(super) receipted_bytes: u64,
     /// Bytes that bypassed the journal since they last raised `checkpoints_done`.
     pub(super) direct_bytes: u64,
+    pub(super) next_roll: Instant,
     pub(super) checkpoints: u64,
     pub(super) is_checkpointing: bool,
     pub(super) is_closing: bool,
@@ -165,6 +166,7 @@ impl Shared {
                 bytes_since_checkpoint: 0,
                 receipted_bytes: 0,
                 direct_bytes: 0,
+                next_roll: Instant::default(),
                 checkpoints: 0,
                 is_checkpointing: false,
                 is_closing: false,

@@ -32,13 +32,16 @@ impl State {
         now: Timestamp,
     ) -> io::Result<()> {
         let segment = &self.active.segment;
-        let is_full = segment.size_bytes + batch_bytes > u64::from(self.config.segment_bytes)
-            // positions in the index have 31 bits
-            || segment.size_bytes + batch_bytes > i32::MAX as u64
+        let end_bytes = segment.size_bytes + batch_bytes;
+        // positions in the index have 31 bits
+        let has_no_place = end_bytes > i32::MAX as u64
             || self.active.index.is_full(&self.config)
             || relative(segment.base_offset, last_offset).is_none();
+        let is_full = has_no_place || end_bytes > u64::from(self.config.segment_bytes);
         let is_old = segment.size_bytes > 0 && self.waited_ms(max_timestamp, now) > self.roll_after_ms();
-        let end_bytes = segment.size_bytes + batch_bytes;
+        if (is_full || is_old) && !has_no_place && self.waits_for_turn(end_bytes) {
+            return Ok(());
+        }
         let must_wait = self.active.tail.is_being_written() || self.active.reused.is_some();
         if must_wait && (is_full || is_old || end_bytes > ROLL_BEFORE_BYTES) {
             self.put_off_roll(last_offset, batch_bytes)
@@ -52,6 +55,16 @@ impl State {
         } else {
             Ok(())
         }
+    }
+
+    /// Whether the segment stays open because another log has just rolled. Producers that go round the partitions fill all
+    /// segments at once, and would wait 40 ms for the files of a hundred.
+    fn waits_for_turn(&self, end_bytes: u64) -> bool {
+        let bytes_max = with_excess(self.config.segment_bytes.into()).min(ROLL_BEFORE_BYTES);
+        let port = self.journal.as_ref();
+        end_bytes <= bytes_max
+            && !self.active.is_roll_due
+            && port.is_some_and(|port| !port.journal.take_turn_to_roll())
     }
 
     /// Lets the segment take more batches until its direct write or its reuse has ended. It exceeds `segment.bytes` by what arrives in a
@@ -235,6 +248,11 @@ impl State {
             self.active.allocated_bytes = bytes;
         }
     }
+}
+
+/// The size that a segment of `bytes` may reach while it waits for its turn to roll.
+pub(super) fn with_excess(bytes: u64) -> u64 {
+    bytes + bytes / 8
 }
 
 /// A new, empty segment with its file open.

@@ -8,6 +8,7 @@ mod planted;
 mod recent_records;
 mod replay;
 mod reuse;
+mod rolls;
 mod set_aside;
 mod support;
 mod truncate;

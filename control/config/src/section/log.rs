@@ -38,7 +38,8 @@ pub(super) const SECTION: Section = Section {
             .cluster_wide()
             .doc(
                 "Size at which a segment is closed and a new one started. \
-                 A busy segment exceeds it by what arrives during one write to the disk.",
+                 A busy segment exceeds it by what arrives during one write to the disk, \
+                 or by an eighth among many busy ones.",
             ),
         long("log.roll.ms")
             .ms()

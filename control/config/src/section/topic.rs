@@ -188,7 +188,8 @@ pub(super) const SECTION: Section = Section {
             .synonyms(&[same("log.segment.bytes")])
             .doc(
                 "Size at which a segment is closed and a new one started. \
-                 A busy segment exceeds it by what arrives during one write to the disk.",
+                 A busy segment exceeds it by what arrives during one write to the disk, \
+                 or by an eighth among many busy ones.",
             ),
         int("segment.index.bytes")
             .default("10485760")

@@ -74,7 +74,8 @@ impl Length {
 
 /// Makes an ordinary segment of a reused one whose own bytes end at `bytes`. Can be interrupted and repeated. Blocking.
 pub(super) fn cut_and_forget(dir: &Path, segment: &File, bytes: u64) -> io::Result<()> {
-    if segment.len()? > bytes && !planted::is(Bug::FormerLifeKept) {
+    // At the same length, this frees the blocks that are reserved behind it.
+    if segment.len()? >= bytes && !planted::is(Bug::FormerLifeKept) {
         segment.set_len(bytes)?;
     }
     if !planted::is(Bug::ReuseEndsBeforeSync) {

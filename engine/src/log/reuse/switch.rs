@@ -23,6 +23,7 @@ use super::{LengthToNote, Reused};
 use crate::log::fault::{is_disk_failure, is_shortage};
 use crate::log::file_name::{FileKind, REUSED_SEGMENT};
 use crate::log::handle::Inner;
+use crate::log::roll::with_excess;
 use crate::log::state::State;
 use crate::log::trash;
 use crate::planted::{self, Bug};
@@ -36,7 +37,8 @@ impl State {
 
     pub(crate) fn must_end_reuse(&self) -> bool {
         self.active.reused.as_ref().is_some_and(|reused| {
-            let is_full = self.active.is_roll_due || self.active.segment.size_bytes > reused.capacity;
+            let is_full =
+                self.active.is_roll_due || self.active.segment.size_bytes > with_excess(reused.capacity);
             is_full || reused.is_given_up || !self.wants_reuse()
         })
     }
