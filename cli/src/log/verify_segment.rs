@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::vec::IntoIter;
 
 use engine::batch::{Batch, BatchError, Record};
-use engine::log::epoch_cache::EpochCache;
+use engine::log::epoch_cache::{EpochCache, EpochEntry};
 use types::{LeaderEpoch, Offset};
 
 use super::content::Content;
@@ -153,7 +153,12 @@ impl Segment<'_> {
                 batch.leader_epoch(),
             );
         }
-        if let Some(epochs) = self.epochs {
+        // The checkpoint begins at the log start, which may lie inside the first segment.
+        let is_deleted = |first: &EpochEntry| batch.base_offset() < first.start_offset;
+        if let Some(epochs) = self
+            .epochs
+            .filter(|epochs| !epochs.entries().first().is_some_and(is_deleted))
+        {
             let expected = epochs.epoch_of(batch.base_offset()).unwrap_or(LeaderEpoch::NONE);
             if expected != batch.leader_epoch() {
                 let of = "leader epoch according to the checkpoint";

@@ -157,6 +157,14 @@ fn decreasing_offsets_and_epochs_are_found() {
 }
 
 #[test]
+fn batches_before_the_log_start_need_no_epoch() {
+    // A follower has such batches whenever its segments end elsewhere than its leader's.
+    let partition = Partition::new();
+    partition.write("leader-epoch-checkpoint", b"0\n2\n0 15\n1 20\n");
+    assert_eq!(partition.findings(), [""; 0]);
+}
+
+#[test]
 fn unreadable_snapshots_and_checkpoints_are_found() {
     let partition = Partition::new();
     partition.write("00000000000000000030.snapshot", b"junk");
