@@ -5,7 +5,7 @@
 //! valid batch anywhere among them. So a start believes only these bytes of a reused segment:
 //!
 //! - those below the [`length`] that the last sync of the log has noted in a file beside it;
-//! - those behind it for which the journal has a [`receipt`].
+//! - those behind it for which the journal has a `receipt`.
 //!
 //! ```text
 //! retention -> spare -> active segment, reused --(file cut to its batches)--> active segment -> closed segment
