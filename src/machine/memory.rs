@@ -11,6 +11,9 @@ use super::memory_plan::CACHE_BYTES_MIN;
 const LOOK_EVERY: Duration = Duration::from_secs(1);
 /// Between two looks the cache may take this part of the spare memory. Other brokers on the machine may do the same.
 const PART_OF_SPARE: u64 = 4;
+/// If that is more, it may take all but these bytes, which other brokers will hardly fill between two looks. The cache keeps
+/// nothing for a reader whose lag exceeds the limit, so a low limit on a large machine would never grow.
+const SPARE_BYTES_LEFT: u64 = 4 << 30;
 
 /// The limit for all shards together. Lower than configured while the machine runs short of memory.
 #[derive(Debug)]
@@ -48,8 +51,8 @@ impl CacheLimit {
 }
 
 /// Shrinks while less than a tenth of the machine's memory is available, so that other programs and the page cache keep
-/// some. Grows again slowly. The limit stays close to the memory that the process has `held`: lowering a limit far
-/// above that would free nothing.
+/// some. Grows again slowly. It shrinks from the memory that the process has `held`: lowering a limit far above that
+/// would free nothing.
 fn next_limit(limit: u64, wanted: u64, held: u64, free: FreeMemory) -> u64 {
     if free.available < free.total / 10 {
         return limit.min(held) / 4 * 3;
@@ -58,9 +61,8 @@ fn next_limit(limit: u64, wanted: u64, held: u64, free: FreeMemory) -> u64 {
         return limit.min(held);
     }
     let spare = free.available - free.total / 7;
-    (limit + wanted / 16)
-        .min(wanted)
-        .min(held + spare / PART_OF_SPARE)
+    let growth = (spare / PART_OF_SPARE).max(spare.saturating_sub(SPARE_BYTES_LEFT));
+    (limit + wanted / 16).min(wanted).min(held + growth)
 }
 
 #[cfg(test)]
@@ -97,5 +99,15 @@ mod tests {
             next_limit(16 * GIB, 16 * GIB, 4 * GIB, FreeMemory { total, available })
         };
         assert_eq!([8 * GIB, 3 * GIB, GIB].map(with), [5 * GIB, 4 * GIB, 3 * GIB]);
+    }
+
+    /// Breaks in production: a consumer that is 6 GB behind reads the disk while 20 GB of memory are unused.
+    #[test]
+    fn an_empty_cache_may_use_most_of_a_large_machine() {
+        let with = |available| {
+            let total = 28 * GIB;
+            next_limit(16 * GIB, 16 * GIB, 0, FreeMemory { total, available })
+        };
+        assert_eq!([27 * GIB, 20 * GIB].map(with), [16 * GIB, 12 * GIB]);
     }
 }
