@@ -87,7 +87,7 @@ pub use run::{Current, Probe, ThreadHandle, current, probe, run, thread};
 pub use send_chunk::SendChunk;
 pub use signal::{Signal, end_when_stuck, shutdown_signal};
 pub use sim::Chance;
-pub use skip::skip_test;
+pub use skip::{backends_to_test, skip_test};
 pub use socket::Socket;
 pub use task::{Lost, Task, Unfinished, spawn, spawn_now};
 pub use timers::{Elapsed, Sleep, sleep, sleep_until, timeout, yield_now, yield_turn};

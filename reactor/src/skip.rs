@@ -3,6 +3,15 @@
 use std::fmt::Display;
 use std::io::Write;
 
+use crate::BackendChoice;
+
+/// The real backends that this machine allows. Each other one is reported by [`skip_test`].
+pub fn backends_to_test() -> Vec<BackendChoice> {
+    let is_allowed = |backend: &BackendChoice| crate::probe(*backend).map_err(skip_test).is_ok();
+    let backends = [BackendChoice::Epoll, BackendChoice::Uring];
+    backends.into_iter().filter(is_allowed).collect()
+}
+
 /// Reports that the calling test leaves out its checks.
 ///
 /// # Panics

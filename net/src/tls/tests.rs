@@ -9,7 +9,7 @@ use bytes::{Bytes, BytesMut};
 use futures_util::future::{LocalBoxFuture, join};
 use rcgen::{BasicConstraints, CertificateParams, DnType, IsCa, Issuer, KeyPair, PKCS_ED25519};
 use reactor::sim::{World, WorldConfig};
-use reactor::{BackendChoice, Config, File, OpenMode, SendChunk, Socket};
+use reactor::{Config, File, OpenMode, SendChunk, Socket};
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::version::{TLS12, TLS13};
 use rustls::{ClientConnection, Connection};
@@ -88,11 +88,7 @@ fn only(version: &'static rustls::SupportedProtocolVersion) -> Offer {
 
 /// Runs the test on every backend that the machine allows, and in the simulated network.
 fn on_each<F: Future<Output = ()> + 'static>(test: impl Fn() -> F) {
-    for backend in [BackendChoice::Epoll, BackendChoice::Uring] {
-        if let Err(why) = reactor::probe(backend) {
-            reactor::skip_test(why);
-            continue;
-        }
+    for backend in reactor::backends_to_test() {
         let config = Config {
             backend,
             name: "tls-test".into(),

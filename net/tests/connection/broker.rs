@@ -11,8 +11,8 @@ use net::client::{Client, ClientOptions};
 use net::connection::{Connections, Limits};
 use net::listener::Listener;
 use net::produce::{ProducePartition, ProduceRequest, ProduceTopic};
+use reactor::Config;
 use reactor::sync::Budget;
-use reactor::{BackendChoice, Config};
 
 use crate::toy::{Toy, ToyService};
 
@@ -84,11 +84,7 @@ pub async fn until(condition: impl Fn() -> bool) {
 
 /// Runs the test on every backend the machine allows.
 pub fn on_each_backend<F: Future<Output = ()>>(test: impl Fn() -> F) {
-    for backend in [BackendChoice::Epoll, BackendChoice::Uring] {
-        if let Err(why) = reactor::probe(backend) {
-            reactor::skip_test(why);
-            continue;
-        }
+    for backend in reactor::backends_to_test() {
         let config = Config {
             backend,
             name: "net-test".into(),
