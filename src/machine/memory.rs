@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
+use engine::log::RecordCache;
 use reactor::FreeMemory;
 
 use super::memory_plan::CACHE_BYTES_MIN;
@@ -11,9 +12,6 @@ use super::memory_plan::CACHE_BYTES_MIN;
 const LOOK_EVERY: Duration = Duration::from_secs(1);
 /// Between two looks the cache may take this part of the spare memory. Other brokers on the machine may do the same.
 const PART_OF_SPARE: u64 = 4;
-/// If that is more, it may take all but these bytes, which other brokers will hardly fill between two looks. The cache keeps
-/// nothing for a reader whose lag exceeds the limit, so a low limit on a large machine would never grow.
-const SPARE_BYTES_LEFT: u64 = 4 << 30;
 
 /// The limit for all shards together. Lower than configured while the machine runs short of memory.
 #[derive(Debug)]
@@ -21,6 +19,7 @@ pub struct CacheLimit {
     least: u64,
     wanted: u64,
     current: Arc<AtomicU64>,
+    attainable: Arc<AtomicU64>,
 }
 
 impl CacheLimit {
@@ -30,11 +29,13 @@ impl CacheLimit {
             least,
             wanted,
             current: Arc::new(wanted.into()),
+            attainable: Arc::new(wanted.into()),
         }
     }
 
-    pub fn current(&self) -> Arc<AtomicU64> {
-        self.current.clone()
+    /// The cache of one shard.
+    pub fn cache(&self, shard_count: usize) -> RecordCache {
+        RecordCache::growing(self.current.clone(), self.attainable.clone(), shard_count)
     }
 
     /// Adapts the limit for ever.
@@ -45,6 +46,8 @@ impl CacheLimit {
             if let Some((free, held)) = reactor::background(look).await {
                 let limit = next_limit(self.current.load(Ordering::Relaxed), self.wanted, held, free);
                 self.current.store(limit.max(self.least), Ordering::Relaxed);
+                self.attainable
+                    .store(attainable(self.wanted, held, free), Ordering::Relaxed);
             }
         }
     }
@@ -60,9 +63,18 @@ fn next_limit(limit: u64, wanted: u64, held: u64, free: FreeMemory) -> u64 {
     if free.available < free.total / 7 {
         return limit.min(held);
     }
-    let spare = free.available - free.total / 7;
-    let growth = (spare / PART_OF_SPARE).max(spare.saturating_sub(SPARE_BYTES_LEFT));
-    (limit + wanted / 16).min(wanted).min(held + growth)
+    (limit + wanted / 16)
+        .min(wanted)
+        .min(held + spare(free) / PART_OF_SPARE)
+}
+
+/// The bytes that the limit approaches while the cache fills.
+fn attainable(wanted: u64, held: u64, free: FreeMemory) -> u64 {
+    wanted.min(held + spare(free))
+}
+
+fn spare(free: FreeMemory) -> u64 {
+    free.available.saturating_sub(free.total / 7)
 }
 
 #[cfg(test)]
@@ -106,8 +118,8 @@ mod tests {
     fn an_empty_cache_may_use_most_of_a_large_machine() {
         let with = |available| {
             let total = 28 * GIB;
-            next_limit(16 * GIB, 16 * GIB, 0, FreeMemory { total, available })
+            attainable(16 * GIB, 0, FreeMemory { total, available })
         };
-        assert_eq!([27 * GIB, 20 * GIB].map(with), [16 * GIB, 12 * GIB]);
+        assert_eq!([27 * GIB, 10 * GIB, 3 * GIB].map(with), [16 * GIB, 6 * GIB, 0]);
     }
 }

@@ -103,7 +103,7 @@ impl State {
         }
         let offsets = self.active.tail.first_offset()?..oldest.end_offset;
         self.readers
-            .claim(now, offsets, oldest.written, cache.bytes_max())
+            .claim(now, offsets, oldest.written, cache.attainable_bytes())
     }
 
     /// Drops some of the batches that stayed for readers, if these have passed them or are gone. The cache drops the rest.

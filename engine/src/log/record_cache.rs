@@ -59,6 +59,8 @@ pub struct RecordCache {
 struct Shared {
     /// Maximum bytes of all shards together. May change at any time.
     limit: Arc<AtomicU64>,
+    /// The bytes to which `limit` would rise if the cache filled up.
+    attainable: Arc<AtomicU64>,
     shard_count: u64,
     arena: Arena,
     /// For each claim, the logs whose oldest chunk has it, by the number of that chunk. A chunk is listed as
@@ -157,6 +159,11 @@ impl Default for RecordCache {
 impl RecordCache {
     /// The cache of one of `shard_count` shards, which share a limit in bytes.
     pub fn new(limit: Arc<AtomicU64>, shard_count: usize) -> RecordCache {
+        RecordCache::growing(limit.clone(), limit, shard_count)
+    }
+
+    /// Like [`Self::new`], for a `limit` that rises up to `attainable` while the cache fills.
+    pub fn growing(limit: Arc<AtomicU64>, attainable: Arc<AtomicU64>, shard_count: usize) -> RecordCache {
         let shard_count = shard_count.max(1) as u64;
         let region_bytes = thresholds::pick(REGION_BYTES, REGION_BYTES_SIMULATED);
         let newest_bytes = newest_bytes(limit.load(Ordering::Relaxed) / shard_count, shard_count);
@@ -164,6 +171,7 @@ impl RecordCache {
         let small_bytes = small_bytes.next_power_of_two().min(region_bytes);
         let shared = Rc::new(Shared {
             limit,
+            attainable,
             shard_count,
             arena: Arena::new(small_bytes as usize, region_bytes as usize),
             logs: Default::default(),
@@ -186,6 +194,12 @@ impl RecordCache {
     /// The limit of this shard.
     pub(super) fn bytes_max(&self) -> u64 {
         self.shared.bytes_max()
+    }
+
+    /// The largest lag for which this shard keeps records. With its present limit instead, an empty cache would never grow.
+    pub(super) fn attainable_bytes(&self) -> u64 {
+        let attainable = self.shared.attainable.load(Ordering::Relaxed) / self.shared.shard_count;
+        attainable.max(self.bytes_max())
     }
 
     pub(super) fn shard_count(&self) -> u64 {

@@ -26,13 +26,16 @@ const LARGE_VALUE_BYTES: usize = 60_000;
 /// One of [`SHARD_COUNT`] shards, on a simulated machine.
 struct Shard {
     cache: RecordCache,
+    /// The present limit of all shards. It begins at the bytes that the cache may attain.
+    limit: Arc<AtomicU64>,
     journal: Journal,
 }
 
 fn on_shard(cache_bytes: u64, test: impl AsyncFnOnce(Shard)) {
     let outcome = sim::run(&SimDisk::new(), SimConfig::new(1), async {
         let limit = Arc::new(AtomicU64::new(cache_bytes * SHARD_COUNT));
-        let cache = RecordCache::new(limit.clone(), SHARD_COUNT as usize);
+        let attainable = Arc::new(AtomicU64::new(cache_bytes * SHARD_COUNT));
+        let cache = RecordCache::growing(limit.clone(), attainable, SHARD_COUNT as usize);
         let config = JournalConfig {
             cache: cache.clone(),
             ..with_cache(&limit).1
@@ -40,7 +43,12 @@ fn on_shard(cache_bytes: u64, test: impl AsyncFnOnce(Shard)) {
         disk::create_dir_all(Path::new("/logs")).expect("a directory");
         let journal = Journal::open(Path::new("/logs"), 0, config).await;
         let journal = journal.expect("a journal");
-        test(Shard { cache, journal }).await;
+        test(Shard {
+            cache,
+            limit,
+            journal,
+        })
+        .await;
     });
     assert!(matches!(outcome, Ok(Outcome::Done(()))), "the machine has halted");
 }
@@ -170,6 +178,26 @@ fn a_consumer_that_stays_a_minute_behind_reads_from_memory_once_it_is_known() {
         assert_eq!(from_files, (0..58).collect::<Vec<_>>());
         // The other log has written three times as much, to other regions.
         assert!(shard.memory_bytes() <= 4 * MIB + SMALL_BYTES);
+    });
+}
+
+#[test]
+fn a_limit_that_rises_with_the_cache_reaches_a_consumer_far_behind() {
+    // The broker keeps the limit close to the memory in use. A lag beyond that limit would never be cached.
+    on_shard(256 * MIB, async |shard| {
+        let log = shard.log("t").await;
+        let mut consumer = Consumer::at(&log, 0);
+        for second in 0..200 {
+            let limit = shard.cache.metrics().bytes + MIB;
+            shard.limit.store(limit * SHARD_COUNT, Ordering::Relaxed);
+            produce_large(&log, 1).await;
+            let is_from_memory = second >= 60 && consumer.fetch();
+            assert!(
+                is_from_memory || second < 130,
+                "the disk is read in second {second}"
+            );
+            sleep(SECOND).await;
+        }
     });
 }
 
