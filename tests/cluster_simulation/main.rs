@@ -6,6 +6,7 @@
 //! `invariants` names the rules.
 
 mod access;
+mod checkpoint;
 mod cluster;
 mod faults;
 mod first_requests;
@@ -45,9 +46,10 @@ use reactor::sim::seeds;
 use crate::scenario::Entry;
 
 /// The last one takes the most time.
-static SCENARIOS: [Entry; 12] = [
+static SCENARIOS: [Entry; 13] = [
     Entry::of::<first_requests::FirstRequests>(),
     Entry::of::<late_fetch::LateFetch>(),
+    Entry::of::<checkpoint::Checkpoint>(),
     Entry::of::<suspension::Suspension>(),
     Entry::of::<takeover::Takeover>(),
     Entry::of::<restarts::Restarts>(),

@@ -8,6 +8,7 @@ use engine::planted as broker;
 use metadata::quorum::planted as quorum;
 use reactor::sim::seeds;
 
+use crate::checkpoint::Checkpoint;
 use crate::faults::Faults;
 use crate::groups::Groups;
 use crate::late_fetch::LateFetch;
@@ -26,7 +27,6 @@ const OF_QUORUM: &[quorum::Bug] = &[quorum::Bug::UngrantedVoteCounts];
 const OF_ENGINE: &[broker::Bug] = &[
     broker::Bug::AcknowledgeBeforeSync,
     broker::Bug::CrcSkippedInRecovery,
-    broker::Bug::CheckpointWithoutSync,
     broker::Bug::DuplicateNotCommitted,
 ];
 
@@ -93,16 +93,18 @@ impl Hunt {
     }
 }
 
-fn late_fetch() -> Hunt {
-    Hunt::of::<LateFetch>(&[broker::Bug::OF_LATE_FETCH], &[])
+fn schedules() -> [Hunt; 2] {
+    [
+        Hunt::of::<LateFetch>(&[broker::Bug::OF_LATE_FETCH], &[]),
+        Hunt::of::<Checkpoint>(&[&[broker::Bug::CheckpointWithoutSync]], &[]),
+    ]
 }
 
-fn hunts() -> [Hunt; 5] {
+fn hunts() -> Vec<Hunt> {
     let mut faults = Hunt::of::<Faults>(&[broker::Bug::OF_CLUSTERS, OF_ENGINE], &[]);
     faults.bugs.extend(OF_QUORUM.iter().copied().map(Planted::Quorum));
-    [
+    let searches = [
         faults,
-        late_fetch(),
         Hunt::of::<Transactions>(
             &[broker::Bug::OF_TRANSACTIONS],
             coordinators::Bug::OF_TRANSACTIONS,
@@ -112,7 +114,8 @@ fn hunts() -> [Hunt; 5] {
             &[broker::Bug::OF_SHARE_GROUPS],
             coordinators::Bug::OF_SHARE_GROUPS,
         ),
-    ]
+    ];
+    searches.into_iter().chain(schedules()).collect()
 }
 
 /// Searches for all bugs, or for the one that `BUG=Name` selects.
@@ -127,8 +130,7 @@ pub fn hunt_all() -> ExitCode {
 
 /// A directed scenario needs no search: its first seed must find its bugs.
 pub fn run_schedules() -> ExitCode {
-    let hunt = late_fetch();
-    (hunt.run)(&hunt.bugs, 1)
+    crate::joined(schedules().iter().map(|hunt| (hunt.run)(&hunt.bugs, 1)))
 }
 
 /// A bug that no test switches on proves nothing. This test sees the bugs of all crates.
