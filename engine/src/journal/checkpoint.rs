@@ -5,7 +5,7 @@
 //! then raises `replay_from`.
 //!
 //! A checkpoint costs producers nothing but disk time. A helper thread syncs the files one by one if they are few, and
-//! with one `syncfs` if they are many.
+//! with one `syncfs` if they are many. It has a low priority as long as the checkpoint keeps pace with the producers.
 
 use std::rc::Rc;
 use std::sync::Arc;
@@ -13,12 +13,18 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use super::shared::{Shared, State};
-use crate::log::flush::{Flush, FlushError, sync_all};
+use crate::log::flush::{self, Flush, FlushError};
 use crate::log::handle::Inner as LogInner;
 use crate::log::set_aside::rescue_all;
+use crate::planted::{self, Bug};
+use crate::thresholds;
 
 /// Logs handled in a row before other tasks get a turn; about 10 us each.
 const LOGS_PER_TURN: usize = 16;
+/// Logs whose files are handed to the disk at once. With some 25 KiB from each of 1,000 logs in one go, the journal would
+/// wait behind them for 20 ms and more.
+const LOGS_PER_PORTION: u64 = 16;
+const LOGS_PER_PORTION_SIMULATED: u64 = 2;
 /// Logs that sync themselves at the same time. Their flushes are shared. A guess.
 const SYNCED_AT_ONCE: usize = 4;
 /// A sync that takes longer probably waits for room. The checkpoint must go on, because other logs may free some.
@@ -77,18 +83,70 @@ async fn once(shared: &Rc<Shared>) {
     }
     let (logs_begun, mut flushes): (Vec<_>, Vec<_>) = begun.into_iter().unzip();
     if !flushes.is_empty() {
-        let file_system = shared.file_system.clone();
-        let (flushes, result) = reactor::background_low_priority(move || {
-            let result = sync_all(&mut flushes, &file_system);
-            (flushes, result)
-        })
-        .await;
+        let result = sync_together(shared, &mut flushes).await.map_err(Arc::new);
         finish(shared, &logs_begun, flushes, &result).await;
     }
     sync_in_turns(&logs).await;
     // After the syncs, because they may find a log without a file.
     rescue(shared, &logs).await;
     release(shared, &logs);
+}
+
+/// Syncs the logs in portions. An error means that the disk failed, and affects all of them. `flushes` keeps its order.
+async fn sync_together(shared: &Shared, flushes: &mut Vec<Flush>) -> Result<(), FlushError> {
+    if planted::is(Bug::CheckpointWithoutSync) {
+        return Ok(());
+    }
+    let are_many = flush::are_many(flushes, &shared.file_system);
+    let step = if are_many {
+        flush::write_back
+    } else {
+        flush::sync_each
+    };
+    let portion_len = thresholds::pick(LOGS_PER_PORTION, LOGS_PER_PORTION_SIMULATED) as usize;
+    let count = flushes.len();
+    let mut waiting = std::mem::take(flushes).into_iter();
+    let mut result = Ok(());
+    while result.is_ok() && waiting.len() > 0 {
+        let mut portion: Vec<Flush> = waiting.by_ref().take(portion_len).collect();
+        let is_late = is_late(shared, count - waiting.len(), count);
+        result = on_helper(is_late, &mut portion, step).await;
+        flushes.append(&mut portion);
+    }
+    flushes.extend(waiting);
+    if result.is_err() || !are_many {
+        return result;
+    }
+    let file_system = shared.file_system.clone();
+    let sync = move |flushes: &mut [Flush]| flush::sync_file_system(flushes, &file_system);
+    on_helper(is_late(shared, count, count), flushes, sync).await
+}
+
+/// Whether the next checkpoint would be due before this one ends, which is about to have `done` of `count` logs. The ring
+/// then fills up, and producers wait for the whole rest of the checkpoint.
+fn is_late(shared: &Shared, done: usize, count: usize) -> bool {
+    let written = shared.state.borrow().bytes_since_checkpoint;
+    u128::from(written) * count as u128 > u128::from(shared.config.checkpoint_bytes) * done as u128
+}
+
+/// Only a checkpoint that is late competes with the shard for its core.
+async fn on_helper(
+    is_late: bool,
+    flushes: &mut Vec<Flush>,
+    step: impl FnOnce(&mut [Flush]) -> Result<(), FlushError> + Send + 'static,
+) -> Result<(), FlushError> {
+    let mut lent = std::mem::take(flushes);
+    let job = move || {
+        let result = step(&mut lent);
+        (lent, result)
+    };
+    let (returned, result) = if is_late {
+        reactor::background(job).await
+    } else {
+        reactor::background_low_priority(job).await
+    };
+    *flushes = returned;
+    result
 }
 
 /// Lets the logs with reused segments sync themselves, a few at a time. Each of them is held up only for its own sync.

@@ -58,7 +58,7 @@ enum NotBegun {
 impl State {
     /// Begins a sync of everything that is not on the disk yet.
     fn begin_flush(&mut self, path: WritePath) -> Result<Flush, NotBegun> {
-        if self.is_doomed || self.check_online().is_err() {
+        if !self.is_in_service() {
             return Err(NotBegun::Offline);
         }
         if let Err(error) = self.roll_if_put_off() {
@@ -96,6 +96,7 @@ impl State {
             epochs: taken.are_epochs_dirty.then(epochs),
             aids: None,
             failure: None,
+            staged: None,
         }
     }
 
@@ -137,7 +138,7 @@ impl State {
 
     /// Tells the next start about the closed segments of a finished sync, before its records are acknowledged.
     fn note_synced_segments(&self, flush: &Flush) {
-        if flush.closed.is_empty() || self.is_doomed || self.check_online().is_err() {
+        if flush.closed.is_empty() || !self.is_in_service() {
             return;
         }
         if let Err(error) = synced_segments::write(&self.dir, self.flush.recovery_point()) {

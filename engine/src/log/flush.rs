@@ -3,7 +3,6 @@
 
 use std::io;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
 
 use reactor::disk::FileSystem;
 use reactor::{File, OpenMode};
@@ -30,6 +29,8 @@ pub(crate) struct Flush {
     pub(crate) directory: Option<PathBuf>,
     /// Path and content of the leader epoch checkpoint.
     pub(crate) epochs: Option<(PathBuf, Vec<u8>)>,
+    /// In a sync of many logs: the leader epoch checkpoint whose replacement is written, and waits for its name.
+    pub(crate) staged: Option<PathBuf>,
     /// Files that spare the next start from reading the log below the target.
     pub(crate) aids: Option<RecoveryAids>,
     /// In a sync of many logs: the error of this log alone, while the disk works.
@@ -248,73 +249,59 @@ impl Flush {
 const SYNC_ALL_FROM: u64 = 64;
 const SYNC_ALL_FROM_SIMULATED: u64 = 4;
 
-/// Syncs many logs at once. An error means that the disk failed, and affects all of them. Blocking: for helper threads.
-pub(crate) fn sync_all(flushes: &mut [Flush], file_system: &FileSystem) -> Result<(), Arc<FlushError>> {
-    if planted::is(Bug::CheckpointWithoutSync) {
-        return Ok(());
-    }
+/// Whether one sync of the file system serves these logs better than a sync of each file.
+pub(crate) fn are_many(flushes: &[Flush], file_system: &FileSystem) -> bool {
     let files: usize = flushes.iter().map(Flush::file_count).sum();
-    let mut sync = || {
-        if (files as u64) < thresholds::pick(SYNC_ALL_FROM, SYNC_ALL_FROM_SIMULATED)
-            || !file_system.reports_errors()
-        {
-            return flushes.iter_mut().try_for_each(|flush| {
-                let synced = flush.sync_blocking();
-                flush.keep_own(synced)
-            });
-        }
-        thresholds::reached(Guarded::FileSystemSync);
-        sync_file_system(flushes, file_system)
-    };
-    sync().map_err(Arc::new)
+    files as u64 >= thresholds::pick(SYNC_ALL_FROM, SYNC_ALL_FROM_SIMULATED) && file_system.reports_errors()
 }
 
-/// Files handed to the disk at once. With some 25 KiB from each of 1,000 logs in one go, the journal would wait behind
-/// them for 20 ms and more.
-const WRITTEN_BACK_AT_ONCE: usize = 16;
+/// Syncs the files of some logs one by one. An error means that the disk failed, and affects all logs. Blocking.
+pub(crate) fn sync_each(flushes: &mut [Flush]) -> Result<(), FlushError> {
+    flushes.iter_mut().try_for_each(|flush| {
+        let synced = flush.sync_blocking();
+        flush.keep_own(synced)
+    })
+}
 
-/// Writes the records to the disk in small portions, so that the sync of the file system finds little left.
-fn write_back(flushes: &[Flush]) -> Result<(), FlushError> {
-    for portion in flushes.chunks(WRITTEN_BACK_AT_ONCE) {
-        for flush in portion {
-            // Only a hint: the wait below reports its errors.
-            let _hint = flush.active.start_writeback(0, i64::MAX as u64);
+/// Writes the files of some logs to the disk, so that [`sync_file_system`] finds little left. An error means that the disk
+/// failed, and affects all logs. Blocking.
+pub(crate) fn write_back(flushes: &mut [Flush]) -> Result<(), FlushError> {
+    for flush in flushes.iter_mut() {
+        // Only a hint: the wait below reports its errors.
+        let _hint = flush.active.start_writeback(0, i64::MAX as u64);
+    }
+    for flush in flushes.iter_mut() {
+        flush.write_aids();
+        match flush.stage_epochs() {
+            Ok(staged) => flush.staged = staged.map(Path::to_owned),
+            Err(error) => flush.keep_own(Err(error))?,
         }
-        for flush in portion {
-            match flush.active.wait_writeback_blocking() {
-                Err(_) if planted::is(Bug::WriteBackErrorIgnored) => {}
-                waited => waited.map_err(failed("write back"))?,
-            }
+    }
+    for flush in flushes {
+        match flush.active.wait_writeback_blocking() {
+            Err(_) if planted::is(Bug::WriteBackErrorIgnored) => {}
+            waited => waited.map_err(failed("write back"))?,
         }
     }
     Ok(())
 }
 
-/// Needs two syncs at most, however many files are replaced. The first makes the new files and everything else durable,
-/// the second the renames.
-fn sync_file_system(flushes: &mut [Flush], file_system: &FileSystem) -> Result<(), FlushError> {
-    let mut staged = Vec::new();
-    for (number, flush) in flushes.iter_mut().enumerate() {
-        flush.write_aids();
-        match flush.stage_epochs() {
-            Ok(Some(path)) => staged.push((number, path.to_owned())),
-            Ok(None) => {}
-            Err(error) => flush.keep_own(Err(error))?,
-        }
-    }
-    write_back(flushes)?;
+/// Ends the sync of logs that [`write_back`] has handled. Needs two syncs at most, however many files are replaced. The
+/// first makes the new files and everything else durable, the second the renames. Blocking.
+pub(crate) fn sync_file_system(flushes: &mut [Flush], file_system: &FileSystem) -> Result<(), FlushError> {
+    thresholds::reached(Guarded::FileSystemSync);
     let sync = || {
         file_system
             .sync_all_blocking()
             .map_err(failed("sync file system"))
     };
     sync()?;
-    if staged.is_empty() {
+    if flushes.iter().all(|flush| flush.staged.is_none()) {
         return Ok(());
     }
-    for (number, path) in staged {
-        let published = reactor::disk::publish_staged(&path).map_err(failed("replace leader epochs"));
-        if let Some(flush) = flushes.get_mut(number) {
+    for flush in flushes {
+        if let Some(path) = flush.staged.take() {
+            let published = reactor::disk::publish_staged(&path).map_err(failed("replace leader epochs"));
             flush.keep_own(published)?;
         }
     }

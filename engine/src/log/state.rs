@@ -193,6 +193,11 @@ impl State {
             .map_or(self.active.segment.base_offset, |(base, _)| *base)
     }
 
+    /// Whether the log may still write to its files: it has not failed, and is not being deleted.
+    pub(crate) fn is_in_service(&self) -> bool {
+        !self.is_doomed && self.check_online().is_ok()
+    }
+
     pub(crate) fn check_online(&self) -> Result<(), DiskFault> {
         if let Some(fault) = &self.fault {
             return Err(fault.clone());

@@ -32,7 +32,7 @@ use crate::thresholds::{self, Guarded};
 impl State {
     /// Whether the log's sync must begin or end the reuse of the active segment.
     pub(crate) fn is_switch_due(&self) -> bool {
-        (self.must_end_reuse() || self.awaits_spare()) && !self.is_doomed && self.check_online().is_ok()
+        (self.must_end_reuse() || self.awaits_spare()) && self.is_in_service()
     }
 
     pub(crate) fn must_end_reuse(&self) -> bool {
@@ -86,7 +86,7 @@ impl Inner {
     pub(crate) async fn switch_files(&self) -> bool {
         let is_due = |is: fn(&State) -> bool| {
             let state = self.state.borrow();
-            is(&state) && !state.is_doomed && state.check_online().is_ok()
+            is(&state) && state.is_in_service()
         };
         if is_due(State::must_end_reuse) && !self.end_reuse().await {
             return false;
@@ -132,13 +132,9 @@ impl Inner {
         state.active.tail.end_direct_write(None);
         let failure = match begun {
             Ok(Some(begun)) => state.reuse(begun, spare, length.life),
-            Ok(None) => {
+            unchanged => {
                 trash::unlink_later(vec![spare.path], 0);
-                None
-            }
-            Err(error) => {
-                trash::unlink_later(vec![spare.path], 0);
-                Some(error)
+                unchanged.err()
             }
         };
         match failure {

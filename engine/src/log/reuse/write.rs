@@ -53,7 +53,7 @@ impl State {
     /// so commits get a write before it.
     fn begin_receipted_write(&mut self) -> Option<ReceiptedWrite> {
         let is_due = self.flush.has_gap() && (!self.flush.wants_sync() || self.must_end_reuse());
-        if !is_due || !self.can_write_with_receipt() || self.is_doomed || self.check_online().is_err() {
+        if !is_due || !self.can_write_with_receipt() || !self.is_in_service() {
             return None;
         }
         let from = self.active.tail.written();
