@@ -19,6 +19,8 @@ const IDLE_THREADS_MAX: usize = 1;
 const FOREIGN_THREADS_MAX: usize = 4;
 /// Each waits for one write or sync that a client waits for, and a disk needs many at a time. A guess.
 const DISK_THREADS_MAX: usize = 32;
+/// A disk frees blocks one request after the other, and writes wait behind them. A few, for several disks. A guess.
+const REMOVAL_THREADS_MAX: usize = 4;
 /// Next to a busy shard, such a thread gets a tenth of the processor. At equal priority, a checkpoint of 1,000 files
 /// delayed the shard's requests until it was done.
 const LOW_PRIORITY_NICE: i32 = 10;
@@ -44,6 +46,8 @@ enum Class {
     Foreign,
     /// Writes and syncs of the epoll driver. They never wait behind long jobs.
     Disk,
+    /// Unlinks files. Retention may delete thousands at once, and no sync must wait behind them.
+    Removal,
 }
 
 struct Pool {
@@ -58,12 +62,14 @@ fn pool(class: Class) -> &'static Pool {
     static IDLE: OnceLock<Pool> = OnceLock::new();
     static FOREIGN: OnceLock<Pool> = OnceLock::new();
     static DISK: OnceLock<Pool> = OnceLock::new();
+    static REMOVAL: OnceLock<Pool> = OnceLock::new();
     let pool = match class {
         Class::Ordinary => &ORDINARY,
         Class::LowPriority => &LOW_PRIORITY,
         Class::Idle => &IDLE,
         Class::Foreign => &FOREIGN,
         Class::Disk => &DISK,
+        Class::Removal => &REMOVAL,
     };
     pool.get_or_init(|| Pool {
         class,
@@ -91,6 +97,7 @@ impl Pool {
             Class::Idle => ("idle-helper", IDLE_THREADS_MAX),
             Class::Foreign => ("library-helper", FOREIGN_THREADS_MAX),
             Class::Disk => ("disk-helper", DISK_THREADS_MAX),
+            Class::Removal => ("removal-helper", REMOVAL_THREADS_MAX),
         };
         if state.idle < state.queue.len() && state.threads < threads_max {
             let spawned = std::thread::Builder::new()
@@ -119,7 +126,7 @@ impl Pool {
             tracing::warn!(%error, "cannot unpin a helper thread");
         }
         let lowered = match self.class {
-            Class::Ordinary | Class::Foreign | Class::Disk => Ok(()),
+            Class::Ordinary | Class::Foreign | Class::Disk | Class::Removal => Ok(()),
             Class::LowPriority => sys::thread::set_nice(LOW_PRIORITY_NICE),
             Class::Idle => sys::thread::set_idle_priority(),
         };
@@ -149,7 +156,7 @@ impl Pool {
     }
 }
 
-/// Runs `f` on a helper thread. For recovery, unlinking and compaction, never for work per request. At most 8 jobs run
+/// Runs `f` on a helper thread. For recovery, syncs and compaction, never for work per request. At most 8 jobs run
 /// in the process and 1,024 wait. Beyond that, this call waits. Once `f` is queued, dropping the future does not stop
 /// it.
 ///
@@ -197,6 +204,11 @@ pub async fn background_foreign<T: Send + 'static>(f: impl FnOnce() -> T + Send 
 /// Like [`background`], for one write or sync.
 pub(crate) async fn background_disk<T: Send + 'static>(f: impl FnOnce() -> T + Send + 'static) -> T {
     run_on(Class::Disk, f).await
+}
+
+/// Like [`background`], for one step of the removal of a file.
+pub(crate) async fn background_removal<T: Send + 'static>(f: impl FnOnce() -> T + Send + 'static) -> T {
+    run_on(Class::Removal, f).await
 }
 
 /// Runs `f` like [`background_foreign`], and nobody waits for it. If the queue is full, it runs here.

@@ -2,12 +2,15 @@
 //!
 //! On a file system that is mounted with `discard`, a disk learns of every block that becomes free. For a file of 2 GiB that
 //! took a second, in which synced writes to other files had a p99 of 250 ms. In pieces it was 4 ms.
+//!
+//! Small files take some milliseconds each, too. Removals have their own helper threads: behind those of 1,000 partitions, a
+//! checkpoint waited for more than a second.
 
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 
-use crate::background::{background, background_low_priority};
+use crate::background::{background_low_priority, background_removal};
 use crate::clock::now;
 use crate::sim::current_disk;
 use crate::timers::sleep;
@@ -20,7 +23,7 @@ const PIECE_BYTES: u64 = 8 << 20;
 /// by a program that has it open, the file is only unlinked.
 pub async fn remove_gently(path: PathBuf) -> io::Result<()> {
     let own = path.clone();
-    let unshared = background(move || open_unshared(&own)).await;
+    let unshared = background_removal(move || open_unshared(&own)).await;
     if let Some((file, mut length)) = unshared {
         let file = std::sync::Arc::new(file);
         while length > PIECE_BYTES {
@@ -33,7 +36,7 @@ pub async fn remove_gently(path: PathBuf) -> io::Result<()> {
             sleep(now().saturating_since(began)).await;
         }
     }
-    background(move || disk::remove_file(&path)).await
+    background_removal(move || disk::remove_file(&path)).await
 }
 
 /// Opens a long file, and returns its length. `None` if others may use its content, or if the file is short.
@@ -71,6 +74,28 @@ mod tests {
         assert!(open_unshared(&path).is_none(), "a backup has the same content");
         fs::write(dir.path().join("short"), "x").unwrap();
         assert!(open_unshared(&dir.path().join("short")).is_none());
+    }
+
+    /// Breaks in production: syncs wait in one queue with thousands of deleted files, and producers stand still.
+    #[test]
+    fn removals_share_no_thread_with_other_jobs() {
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("short");
+        fs::write(&path, "x").unwrap();
+        crate::run(crate::Config::default(), async move {
+            let mut releases = Vec::new();
+            for _ in 0..64 {
+                let (release, released) = std::sync::mpsc::channel::<()>();
+                releases.push(release);
+                crate::spawn(crate::background(move || released.recv())).detach();
+            }
+            crate::yield_turn().await;
+            let patience = std::time::Duration::from_secs(300);
+            let removed = crate::timeout(patience, remove_gently(path.clone())).await;
+            removed.expect("the removal waits for other jobs").unwrap();
+            assert!(!path.exists());
+        })
+        .unwrap();
     }
 
     #[test]
