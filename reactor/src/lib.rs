@@ -81,7 +81,7 @@ pub use metrics::{Metrics, metrics};
 pub use oneshot::channel as oneshot;
 pub use process::{ProcessUsage, process_usage, resident_bytes};
 pub use quota::{FreeMemory, Quota, free_memory, memory_bytes, quota};
-pub use removal::remove_gently;
+pub use removal::{remove_dir_gently, remove_gently};
 pub use resolve::{canonical_name, host_name, resolve};
 pub use run::{Current, Probe, ThreadHandle, current, probe, run, thread};
 pub use send_chunk::SendChunk;

@@ -39,6 +39,16 @@ pub async fn remove_gently(path: PathBuf) -> io::Result<()> {
     background_removal(move || disk::remove_file(&path)).await
 }
 
+/// Removes a directory with its content. Files whose names contain `long` go first, each like [`remove_gently`].
+pub async fn remove_dir_gently(dir: PathBuf, long: &str) -> io::Result<()> {
+    let own = dir.clone();
+    let entries = background_removal(move || disk::read_dir(&own)).await?;
+    for entry in entries.iter().filter(|entry| entry.name.contains(long)) {
+        let _rest_is_removed_below = remove_gently(dir.join(&entry.name)).await;
+    }
+    background_removal(move || disk::remove_dir_all(&dir)).await
+}
+
 /// Opens a long file, and returns its length. `None` if others may use its content, or if the file is short.
 fn open_unshared(path: &Path) -> Option<(fs::File, u64)> {
     if current_disk().is_some() {
@@ -82,6 +92,11 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("short");
         fs::write(&path, "x").unwrap();
+        let partition = dir.path().join("orders-0");
+        fs::create_dir(&partition).unwrap();
+        for name in ["00.log", "00.index"] {
+            fs::write(partition.join(name), "x").unwrap();
+        }
         crate::run(crate::Config::default(), async move {
             let mut releases = Vec::new();
             for _ in 0..64 {
@@ -94,6 +109,9 @@ mod tests {
             let removed = crate::timeout(patience, remove_gently(path.clone())).await;
             removed.expect("the removal waits for other jobs").unwrap();
             assert!(!path.exists());
+            let removed = crate::timeout(patience, remove_dir_gently(partition.clone(), ".log")).await;
+            removed.expect("the removal waits for other jobs").unwrap();
+            assert!(!partition.exists());
         })
         .unwrap();
     }

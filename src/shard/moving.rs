@@ -205,8 +205,7 @@ async fn attempt(shard: &Rc<Shard>, key: &TopicIdPartition, moving: &Rc<Move>) -
     let future = base.join(future_dir_name(name, id));
     let outcome = copy_and_swap(shard, key, moving, partition, &from, &future).await;
     if outcome.is_err() {
-        let _left_for_the_next_start =
-            reactor::background(move || reactor::disk::remove_dir_all(&future)).await;
+        let _left_for_the_next_start = reactor::remove_dir_gently(future, ".log").await;
     }
     outcome
 }

@@ -235,21 +235,11 @@ pub fn disown(dir: &Path) -> io::Result<()> {
 pub(crate) fn remove_dir_later(dir: PathBuf, delay_ms: i64) {
     reactor::spawn(async move {
         reactor::sleep(trash::delay(delay_ms)).await;
-        if let Err(error) = remove_dir(&dir).await {
+        if let Err(error) = reactor::remove_dir_gently(dir.clone(), ".log").await {
             tracing::warn!(dir = %dir.display(), %error, "deleted partition stays until the next start");
         }
     })
     .detach();
-}
-
-async fn remove_dir(dir: &Path) -> io::Result<()> {
-    let path = dir.to_owned();
-    let entries = reactor::background(move || disk::read_dir(&path)).await?;
-    for entry in entries.iter().filter(|entry| entry.name.contains(".log")) {
-        let _rest_is_removed_below = reactor::remove_gently(dir.join(&entry.name)).await;
-    }
-    let path = dir.to_owned();
-    reactor::background(move || disk::remove_dir_all(&path)).await
 }
 
 #[cfg(test)]
