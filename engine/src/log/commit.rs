@@ -96,7 +96,7 @@ impl State {
             epochs: taken.are_epochs_dirty.then(epochs),
             aids: None,
             failure: None,
-            staged: None,
+            is_staged: false,
         }
     }
 

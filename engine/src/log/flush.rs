@@ -29,8 +29,8 @@ pub(crate) struct Flush {
     pub(crate) directory: Option<PathBuf>,
     /// Path and content of the leader epoch checkpoint.
     pub(crate) epochs: Option<(PathBuf, Vec<u8>)>,
-    /// In a sync of many logs: the leader epoch checkpoint whose replacement is written, and waits for its name.
-    pub(crate) staged: Option<PathBuf>,
+    /// In a sync of many logs: the new leader epoch checkpoint is written, and waits for its name.
+    pub(crate) is_staged: bool,
     /// Files that spare the next start from reading the log below the target.
     pub(crate) aids: Option<RecoveryAids>,
     /// In a sync of many logs: the error of this log alone, while the disk works.
@@ -175,19 +175,19 @@ impl Flush {
         Ok(())
     }
 
-    /// Writes the leader epochs to a temporary file, and returns the path of the file to replace. `None` if there are
-    /// no epochs to write. If the disk is full, the old file is removed, and the result is `None` too.
-    fn stage_epochs(&self) -> Result<Option<&Path>, FlushError> {
+    /// Writes the leader epochs to a temporary file, and returns whether it did. If the disk is full, the old file is
+    /// removed instead.
+    fn stage_epochs(&self) -> Result<bool, FlushError> {
         let Some((path, bytes)) = &self.epochs else {
-            return Ok(None);
+            return Ok(false);
         };
         if planted::is(Bug::EpochsNotWritten) {
-            return Ok(None);
+            return Ok(false);
         }
         match reactor::disk::stage(path, bytes) {
-            Ok(()) => Ok(Some(path)),
+            Ok(()) => Ok(true),
             Err(error) if is_shortage(&error) => without_epochs(path, &error)
-                .map(|()| None)
+                .map(|()| false)
                 .map_err(failed("remove leader epochs")),
             Err(error) => Err(failed("write leader epochs")(error)),
         }
@@ -273,7 +273,7 @@ pub(crate) fn write_back(flushes: &mut [Flush]) -> Result<(), FlushError> {
     for flush in flushes.iter_mut() {
         flush.write_aids();
         match flush.stage_epochs() {
-            Ok(staged) => flush.staged = staged.map(Path::to_owned),
+            Ok(is_staged) => flush.is_staged = is_staged,
             Err(error) => flush.keep_own(Err(error))?,
         }
     }
@@ -296,12 +296,12 @@ pub(crate) fn sync_file_system(flushes: &mut [Flush], file_system: &FileSystem) 
             .map_err(failed("sync file system"))
     };
     sync()?;
-    if flushes.iter().all(|flush| flush.staged.is_none()) {
+    if flushes.iter().all(|flush| !flush.is_staged) {
         return Ok(());
     }
     for flush in flushes {
-        if let Some(path) = flush.staged.take() {
-            let published = reactor::disk::publish_staged(&path).map_err(failed("replace leader epochs"));
+        if let Some((path, _)) = flush.epochs.as_ref().filter(|_| flush.is_staged) {
+            let published = reactor::disk::publish_staged(path).map_err(failed("replace leader epochs"));
             flush.keep_own(published)?;
         }
     }
