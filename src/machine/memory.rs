@@ -16,7 +16,7 @@ const PART_OF_SPARE: u64 = 4;
 /// The limit for all shards together. Lower than configured while the machine runs short of memory.
 #[derive(Debug)]
 pub struct CacheLimit {
-    least: u64,
+    shard_count: usize,
     wanted: u64,
     current: Arc<AtomicU64>,
     attainable: Arc<AtomicU64>,
@@ -24,9 +24,8 @@ pub struct CacheLimit {
 
 impl CacheLimit {
     pub fn new(wanted: u64, shard_count: usize) -> CacheLimit {
-        let least = CACHE_BYTES_MIN * shard_count as u64;
         CacheLimit {
-            least,
+            shard_count,
             wanted,
             current: Arc::new(wanted.into()),
             attainable: Arc::new(wanted.into()),
@@ -34,18 +33,19 @@ impl CacheLimit {
     }
 
     /// The cache of one shard.
-    pub fn cache(&self, shard_count: usize) -> RecordCache {
-        RecordCache::growing(self.current.clone(), self.attainable.clone(), shard_count)
+    pub fn cache(&self) -> RecordCache {
+        RecordCache::growing(self.current.clone(), self.attainable.clone(), self.shard_count)
     }
 
     /// Adapts the limit for ever.
     pub async fn watch(&self) {
+        let least = CACHE_BYTES_MIN * self.shard_count as u64;
         loop {
             reactor::sleep(LOOK_EVERY).await;
             let look = || Some((reactor::free_memory()?, reactor::resident_bytes().ok()?));
             if let Some((free, held)) = reactor::background(look).await {
                 let limit = next_limit(self.current.load(Ordering::Relaxed), self.wanted, held, free);
-                self.current.store(limit.max(self.least), Ordering::Relaxed);
+                self.current.store(limit.max(least), Ordering::Relaxed);
                 self.attainable
                     .store(attainable(self.wanted, held, free), Ordering::Relaxed);
             }

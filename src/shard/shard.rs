@@ -80,7 +80,7 @@ impl Shard {
         let slots = (node.config.fetch.session_count as usize).div_ceil(shard_count);
         let share_slots = (node.config.groups.share_session_count as usize).div_ceil(shard_count);
         let dynamic = topic_config::view(&node, &image).dynamic();
-        let cache = node.cache_limit.cache(shard_count);
+        let cache = node.cache_limit.cache();
         let directories = node.log_dirs.iter().map(|(index, _)| {
             LogDirectory::new(
                 index,
