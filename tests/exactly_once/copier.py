@@ -26,7 +26,7 @@ HANGS_SECONDS = 3 * CALL_SECONDS
 
 
 class Watch:
-    """Starts the program again if the block takes too long. librdkafka 2.16 waits forever for a coordinator that has left the cluster,
+    """Starts the program again if the block takes too long. librdkafka can wait forever for a coordinator that has left the cluster,
     and its calls may time out again and again (confluentinc/librdkafka#5511). If a broker stalls, the program fails."""
 
     def __init__(self, what):
@@ -118,7 +118,7 @@ def main():
         try:
             copy()
         except KafkaException as problem:
-            # A new producer aborts the transaction. If librdkafka 2.16 aborts it after an error, it may use sequence numbers again that
+            # A new producer aborts the transaction. If librdkafka aborts it after an error, it may use sequence numbers again that
             # the broker already has, and the broker would take the new records for old ones.
             print("starts again:", problem, file=sys.stderr, flush=True)
 

@@ -18,7 +18,7 @@ BOOTSTRAP, PARTITIONS, RECORDS = sys.argv[1], int(sys.argv[2]), int(sys.argv[3])
 COPIERS = sys.argv[4:]
 PATIENCE_SECONDS = 120
 PROGRESS_SECONDS = 0.2
-# With connections on demand, librdkafka 2.16 sometimes makes no further attempt after it has lost its last one.
+# With connections on demand, librdkafka sometimes makes no further attempt after it has lost its last one.
 CONNECTING = {"bootstrap.servers": BOOTSTRAP, "enable.sparse.connections": False}
 
 

@@ -89,7 +89,7 @@ def last_words(t, cluster, clients):
 
 
 def program(cluster, name, *arguments):
-    return Client(cluster[1].home, name, [CACHE / "python/bin/python", HERE / f"{name.split('-')[0]}.py", cluster.bootstrap, *arguments])
+    return Client(cluster[1].home, name, [CACHE / "python-drills/bin/python", HERE / f"{name.split('-')[0]}.py", cluster.bootstrap, *arguments])
 
 
 def feeder(cluster, records, rate):

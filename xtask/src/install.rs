@@ -174,8 +174,10 @@ pub fn linters() -> Done<PathBuf> {
     virtual_environment("linters", &[shell::root().join("xtask/requirements.txt")])
 }
 
-/// Installs confluent-kafka and aiokafka.
+/// Installs confluent-kafka and aiokafka, and the older confluent-kafka for clusters whose brokers are killed.
 fn python() -> Done {
+    let older = shell::root().join("tests/cluster/requirements.txt");
+    virtual_environment("python-drills", &[older])?;
     let requirements = [
         clients().join("confluent/requirements.txt"),
         clients().join("aiokafka/requirements.txt"),
