@@ -8,11 +8,13 @@ use super::environment::Environment;
 use super::error::ConfigError;
 use super::jaas::LoginModule;
 use super::layers::Overrides;
-use super::properties;
+use super::librdkafka;
+use super::properties::{self, PropertiesError};
 use super::providers::Providers;
 use super::sasl::{login_module_of, login_of};
 use super::security::SecurityProtocol;
 use super::settings::SettingsError;
+use super::text::decode_text;
 use super::tls::{Secret, TlsSettings};
 use super::url::{HttpUrl, Url, shown};
 
@@ -41,19 +43,38 @@ pub struct TokenIssuer {
     pub scope: Option<String>,
 }
 
-/// Reads the properties of a client's file that concern its security, and resolves the references of config providers in them.
+fn parse(content: &[u8]) -> Result<Overrides, PropertiesError> {
+    let (of_java, mut all) = librdkafka::split(&decode_text(content)?);
+    let entries = properties::parse(of_java.as_bytes())?.into_iter();
+    all.extend(entries.map(|entry| (entry.name, entry.value)));
+    Ok(all)
+}
+
+/// Whether a client's file itself has a password or a key. A reference of a config provider is none.
+pub fn has_client_secret(content: &[u8]) -> bool {
+    let all = parse(content).unwrap_or_default();
+    let has_providers = all.contains_key("config.providers");
+    all.iter().any(|(name, value)| {
+        let last = name.rsplit('.').next();
+        let is_secret = name == "sasl.jaas.config" || matches!(last, Some("password" | "secret" | "key"));
+        is_secret && !(value.is_empty() || has_providers && value.contains("${"))
+    })
+}
+
+/// Reads the properties of a client's file that concern its cluster and its security, and resolves the references of config
+/// providers in them. The file may have librdkafka's names.
 pub fn client_properties(content: &[u8], environment: &Environment) -> Result<Overrides, SettingsError> {
-    let entries = properties::parse(content)?.into_iter();
-    let all: Overrides = entries.map(|entry| (entry.name, entry.value)).collect();
+    let all = parse(content)?;
     let mut values = Overrides::new();
     for (name, value) in &all {
         if matches!(
             name.split('.').next(),
-            Some("security" | "ssl" | "sasl" | "ringlog")
+            Some("security" | "ssl" | "sasl" | "ringlog" | "bootstrap" | "metadata")
         ) {
             values.insert(name.clone(), Providers(&all).resolve(name, value, environment)?);
         }
     }
+    librdkafka::translate(&mut values, environment)?;
     Ok(values)
 }
 
@@ -84,9 +105,18 @@ pub fn client_login(values: &Overrides) -> Result<Option<ClientLogin>, SettingsE
         invalid("sasl.mechanism", text, "not supported", &allowed.join(", "))
     })?;
     let module = value("sasl.jaas.config").unwrap_or_default();
-    Ok(Some(match mechanism == SaslMechanism::OAuthBearer {
-        true => ClientLogin::Token(token_source(&value, module)?),
-        false => ClientLogin::Password(login_of(mechanism, module)?),
+    let user = value(librdkafka::USER).filter(|_| module.is_empty());
+    Ok(Some(match (mechanism, user) {
+        (SaslMechanism::OAuthBearer, _) => ClientLogin::Token(token_source(&value, module)?),
+        (_, None) => ClientLogin::Password(login_of(mechanism, module)?),
+        (_, Some(user)) => ClientLogin::Password(Login {
+            mechanism,
+            user: user.to_owned(),
+            password: value(librdkafka::PASSWORD)
+                .ok_or_else(|| required(librdkafka::PASSWORD))?
+                .to_owned(),
+            is_token: false,
+        }),
     }))
 }
 
@@ -101,7 +131,6 @@ fn token_source<'a>(
         "" => LoginModule::default(),
         module => login_module_of(SaslMechanism::OAuthBearer, module)?,
     };
-    let required = |name: &str| ConfigError::Conflict(format!("{name} is not set."));
     let url = value(TOKEN_URL).ok_or_else(|| required(TOKEN_URL))?;
     let parsed = Url::parse(url);
     let url = match parsed.map_err(|error| {
@@ -130,6 +159,10 @@ fn token_source<'a>(
         client_secret: Secret::new(credential("client.secret", "clientSecret")?),
         scope: either("sasl.oauthbearer.scope", "scope"),
     })))
+}
+
+fn required(name: &str) -> ConfigError {
+    ConfigError::Conflict(format!("{name} is not set."))
 }
 
 fn invalid(name: &str, value: &str, reason: &str, allowed: &str) -> ConfigError {
@@ -190,6 +223,28 @@ mod tests {
         for without_login in ["", "security.protocol=PLAINTEXT\nsasl.mechanism=x"] {
             assert!(client_login(without_login.as_bytes()).unwrap().is_none());
         }
+    }
+
+    #[test]
+    fn properties_of_kcat_are_read_without_escapes() {
+        let file = "\u{feff}security.protocol=sasl_ssl\r\nsasl.password=a\\u\\\r\nsasl.username=ann\r\n\
+                    sasl.mechanisms=PLAIN\r\nssl.ca.location=/ca.pem\r\n";
+        let Ok(Some(ClientLogin::Password(login))) = client_login(file.as_bytes()) else {
+            panic!("no login")
+        };
+        assert_eq!((login.user.as_str(), login.password.as_str()), ("ann", "a\\u\\"));
+        let trust = |file: &str| {
+            client_properties(file.as_bytes(), &ENVIRONMENT).unwrap()["ssl.truststore.location"].clone()
+        };
+        assert_eq!(trust(file), "/ca.pem");
+        assert_eq!(trust(&format!("{file}ssl.truststore.location=/java")), "/java");
+    }
+
+    #[test]
+    fn secrets_are_told_from_references_to_them() {
+        assert!(has_client_secret(b"sasl.password=${a}") && has_client_secret(b"sasl.jaas.config=x"));
+        assert!(!has_client_secret(b"ssl.key.location=/key\nssl.key.password="));
+        assert!(!has_client_secret(b"config.providers=e\nsasl.password=${e:WORD}"));
     }
 
     #[test]

@@ -41,6 +41,7 @@ mod iso_duration;
 mod jaas;
 mod kerberos;
 mod layers;
+mod librdkafka;
 mod listener;
 mod markdown;
 mod metrics_client;
@@ -75,7 +76,7 @@ pub use broker::{
     LogUpkeep, Migration, OffsetsTopic, QuorumTiming, Replication, RequestLimits, StoreAccess, TopicDefaults,
 };
 pub use broker_dynamic::{AuditedEvents, BrokerDynamic, ListenerConnectionLimits};
-pub use client::{ClientLogin, TokenIssuer, TokenSource, client_login, client_properties};
+pub use client::{ClientLogin, TokenIssuer, TokenSource, client_login, client_properties, has_client_secret};
 pub use client_listeners::{ClientListeners, changes_listeners};
 pub use control_tls::{ControlTls, TlsDemand};
 pub use delegation_tokens::DelegationTokenSettings;
