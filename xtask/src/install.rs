@@ -8,7 +8,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 /// Program and its Debian package.
-const PROGRAMS: [(&str, &str); 12] = [
+const PROGRAMS: [(&str, &str); 13] = [
     ("kcat", "kafkacat"),
     ("python3", "python3"),
     ("node", "nodejs"),
@@ -21,6 +21,7 @@ const PROGRAMS: [(&str, &str); 12] = [
     ("openssl", "openssl"),
     ("nft", "nftables"),
     ("ip", "iproute2"),
+    ("tmux", "tmux"),
 ];
 
 /// Debian's ZooKeeper has no program in PATH.
