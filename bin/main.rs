@@ -2,17 +2,22 @@
 //!
 //! This folder has the list of commands, and those that need the broker's code. The others are in the crates `cli` and `load`.
 
+use std::ffi::OsString;
 use std::io::Write;
 use std::process::ExitCode;
 
-use clap::{Parser, Subcommand};
-use cli::{CliError, output};
+use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
+use cli::CliError;
+use cli::output::{self, Cause};
 
 mod cluster;
 mod error;
+mod examples;
+mod help_files;
 mod other_voters;
 mod rebuild_quorum;
 mod serve;
+mod shared_flags;
 mod watchdog;
 
 use error::CommandError;
@@ -45,16 +50,29 @@ enum Command {
     Cluster(cluster::Cluster),
     Reassign(cli::Reassign),
     User(cli::User),
+    Profile(cli::Profile),
     Log(cli::Log),
     Bench(Box<load::Bench>),
+    Completion(help_files::Completion),
+    #[command(hide = true)]
+    Manual(help_files::Manual),
     #[command(hide = true)]
     Watchdog(watchdog::Watchdog),
 }
 
 /// Runs the command. A failure is one line on standard error and exit code 1.
 fn main() -> ExitCode {
-    let command = match Cli::try_parse() {
+    let words: Vec<OsString> = std::env::args_os().collect();
+    let wants_json = words
+        .iter()
+        .take_while(|word| *word != "--")
+        .any(|word| word == "--json");
+    if wants_json {
+        output::fail_as_json();
+    }
+    let command = match parse(words) {
         Ok(cli) => cli.command,
+        Err(answer) if wants_json && answer.use_stderr() => return print_usage_as_json(&answer),
         Err(answer) => return print_parser_output(&answer),
     };
     match run(command) {
@@ -67,8 +85,18 @@ fn main() -> ExitCode {
             }
             ExitCode::FAILURE
         }
-        Err(error) => output::fail(&error),
+        Err(error) => output::fail(&error, Cause::named("FAILED")),
     }
+}
+
+fn command_line() -> clap::Command {
+    examples::add(Cli::command())
+}
+
+fn parse(words: Vec<OsString>) -> Result<Cli, clap::Error> {
+    let line = command_line();
+    let words = shared_flags::move_behind_command(&line, words);
+    Cli::from_arg_matches(&line.try_get_matches_from(words)?)
 }
 
 fn run(command: Command) -> Result<(), CommandError> {
@@ -84,8 +112,11 @@ fn run(command: Command) -> Result<(), CommandError> {
         Command::Cluster(command) => command.run()?,
         Command::Reassign(command) => command.run()?,
         Command::User(command) => command.run()?,
+        Command::Profile(command) => command.run()?,
         Command::Log(command) => command.run()?,
         Command::Bench(command) => command.run()?,
+        Command::Completion(command) => command.run(command_line())?,
+        Command::Manual(command) => command.run(command_line())?,
         Command::Watchdog(command) => command.run()?,
     }
     // report the command's own error first, and only then an error of standard output
@@ -101,10 +132,17 @@ fn print_parser_output(answer: &clap::Error) -> ExitCode {
     }
 }
 
+/// The parser's first paragraph is the error. The rest is help for people.
+fn print_usage_as_json(answer: &clap::Error) -> ExitCode {
+    let text = answer.to_string();
+    let error = text.split("\n\n").next().unwrap_or_default();
+    let words: Vec<&str> = error.trim_start_matches("error: ").split_whitespace().collect();
+    output::fail(&words.join(" "), Cause::named("USAGE"));
+    ExitCode::from(2)
+}
+
 #[cfg(test)]
 mod tests {
-    use clap::CommandFactory;
-
     use super::*;
 
     #[test]

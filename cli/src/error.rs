@@ -2,6 +2,8 @@
 
 use std::path::PathBuf;
 
+use client::Cause;
+
 #[derive(Debug, thiserror::Error)]
 pub enum CliError {
     #[error("cannot read {path}: {source}")]
@@ -28,6 +30,10 @@ pub enum CliError {
     Uncommitted { group: String },
     #[error("{0}")]
     Usage(String),
+    #[error("other users can read the secret in {}: run `chmod 600` on it", .path.display())]
+    Exposed { path: PathBuf },
+    #[error("nothing was changed")]
+    Declined,
     /// Each failure has been printed already.
     #[error("{failed} of {total} {what} failed")]
     Some {
@@ -37,4 +43,22 @@ pub enum CliError {
     },
     #[error("{findings} problems in {files} files")]
     Damaged { findings: usize, files: usize },
+}
+
+impl CliError {
+    /// The names are listed in docs/RECIPES.md.
+    pub fn cause(&self) -> Cause {
+        Cause::named(match self {
+            CliError::Ask(error) => return error.cause(),
+            CliError::File { .. } | CliError::Input(_) => "CANNOT_READ",
+            CliError::Write { .. } | CliError::Output(_) => "CANNOT_WRITE",
+            CliError::Connection(_) => "UNREACHABLE",
+            CliError::Security(_) | CliError::Exposed { .. } => "BAD_PROFILE",
+            CliError::Usage(_) => "USAGE",
+            CliError::Declined => "DECLINED",
+            CliError::Some { .. } => "SOME_FAILED",
+            CliError::Damaged { .. } => "DAMAGED",
+            _ => "FAILED",
+        })
+    }
 }

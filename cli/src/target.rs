@@ -8,40 +8,107 @@ use client::{ClientConfig, Cluster, Security};
 use reactor::BackendChoice;
 
 use super::CliError;
+use super::profile::{self, ProfileFile};
+
+const DEFAULT_BOOTSTRAP: &str = "127.0.0.1:9092";
 
 #[derive(Debug, Clone, Args)]
 pub struct Target {
-    /// Addresses of one or more brokers, separated by commas.
-    #[arg(long, short = 'b', value_name = "HOST:PORT", default_value = "127.0.0.1:9092")]
-    pub bootstrap: String,
+    /// Addresses of one or more brokers, separated by commas [default: RINGLOG_BOOTSTRAP, the profile's, or 127.0.0.1:9092].
+    #[arg(long, short = 'b', value_name = "HOST:PORT")]
+    bootstrap: Option<String>,
+    /// A profile, or a file with bootstrap.servers and credentials such as kcat's [default: RINGLOG_PROFILE, or the profile in use].
+    #[arg(
+        long,
+        short = 'F',
+        value_name = "NAME|FILE",
+        conflicts_with = "command_config"
+    )]
+    profile: Option<String>,
     /// Properties of the connection, as for Kafka's tools: security.protocol, ssl.*, sasl.mechanism and sasl.jaas.config.
     #[arg(long, value_name = "FILE")]
-    pub command_config: Option<PathBuf>,
+    command_config: Option<PathBuf>,
     /// Print JSON.
     #[arg(long)]
     pub json: bool,
     /// How long to wait for a response, and how long to retry while the cluster is starting.
     #[arg(long, value_name = "MS", default_value_t = 30_000, value_parser = clap::value_parser!(u64).range(1..=3_600_000))]
     pub timeout_ms: u64,
+    /// The variables and the profile in use belong to a command's first cluster.
+    #[arg(skip)]
+    is_other: bool,
 }
 
 impl Target {
-    pub fn security(&self) -> Result<Security, CliError> {
-        match &self.command_config {
-            Some(path) => Ok(Security::read(path)?),
-            None => Ok(Security::default()),
+    /// A second cluster of the same command. It gets no credentials of the first.
+    pub fn other(
+        &self,
+        bootstrap: Option<String>,
+        profile: Option<String>,
+        command_config: Option<PathBuf>,
+    ) -> Target {
+        Target {
+            bootstrap,
+            profile,
+            command_config,
+            is_other: true,
+            ..*self
         }
+    }
+
+    /// Where the cluster is, and how to log in. Flags beat variables, and variables beat the profile in use.
+    pub fn config(&self) -> Result<ClientConfig, CliError> {
+        let profile = self.profile()?;
+        let of_profile = profile.as_ref().and_then(ProfileFile::bootstrap);
+        let of_variable = self.variable("RINGLOG_BOOTSTRAP");
+        let named = match self.profile {
+            Some(_) => of_profile.or(of_variable),
+            None => of_variable.or(of_profile),
+        };
+        let security = match (&self.command_config, &profile) {
+            (Some(path), _) => Security::read(path)?,
+            (None, Some(profile)) => profile.security()?,
+            (None, None) => Security::default(),
+        };
+        let timeout = Duration::from_millis(self.timeout_ms);
+        Ok(ClientConfig {
+            bootstrap: (self.bootstrap.clone().or(named)).unwrap_or_else(|| DEFAULT_BOOTSTRAP.to_owned()),
+            timeout,
+            patience: timeout,
+            security,
+        })
+    }
+
+    fn profile(&self) -> Result<Option<ProfileFile>, CliError> {
+        if self.command_config.is_some() {
+            return Ok(None);
+        }
+        let has_address = self.bootstrap.is_some() || self.variable("RINGLOG_BOOTSTRAP").is_some();
+        let name = match self.profile.clone().or_else(|| self.variable("RINGLOG_PROFILE")) {
+            // The password of the profile in use must not go to whichever address a script names.
+            None if !has_address && !self.is_other => profile::in_use()?,
+            named => named,
+        };
+        name.map(|name| ProfileFile::open(&name)).transpose()
+    }
+
+    fn variable(&self, name: &str) -> Option<String> {
+        let value = std::env::var(name).ok();
+        value.filter(|value| !value.is_empty() && !self.is_other)
+    }
+
+    pub fn security(&self) -> Result<Security, CliError> {
+        Ok(self.config()?.security)
+    }
+
+    /// Connects from inside a reactor.
+    pub async fn connect(&self) -> Result<Cluster, CliError> {
+        Ok(Cluster::connect(self.config()?).await?)
     }
 
     /// Connects to the cluster and runs the command.
     pub fn run<T>(&self, talk: impl AsyncFnOnce(Cluster) -> Result<T, CliError>) -> Result<T, CliError> {
-        let timeout = Duration::from_millis(self.timeout_ms);
-        let config = ClientConfig {
-            bootstrap: self.bootstrap.clone(),
-            timeout,
-            patience: timeout,
-            security: self.security()?,
-        };
+        let config = self.config()?;
         on_reactor(async { talk(Cluster::connect(config).await?).await })?
     }
 }

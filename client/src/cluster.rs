@@ -17,7 +17,7 @@ use net::produce::ProduceRequest;
 use net::tls::HandshakeError;
 use types::ErrorCode;
 
-use super::{AskError, Endpoint, Security, Topic, refused, retry, text};
+use super::{AskError, Endpoint, Security, Topic, mismatch, refused, retry, text};
 
 /// `key_type` of FindCoordinator.
 const OF_GROUPS: i8 = 0;
@@ -72,8 +72,35 @@ impl Cluster {
             controller: Cell::new(NO_CONTROLLER),
             connections: RefCell::default(),
         };
-        cluster.metadata(Some(&[])).await?;
+        retry(cluster.config.patience, async || {
+            match cluster.metadata_now(Some(&[])).await {
+                Err(error) if error.is_cut_off() => Err(cluster.mismatch().await.unwrap_or(error)),
+                answer => answer,
+            }
+        })
+        .await?;
         Ok(cluster)
+    }
+
+    /// Boxed for the same reason as [`Cluster::open`].
+    fn mismatch(&self) -> LocalBoxFuture<'_, Option<AskError>> {
+        Box::pin(async {
+            for address in &self.bootstrap {
+                let (host, _) = parse(address).ok()?;
+                for resolved in resolve(address).await.unwrap_or_default() {
+                    if let Some(mismatch) = mismatch::find(&self.config.security, resolved, host).await {
+                        let address = address.clone();
+                        return Some(AskError::Mismatch { address, mismatch });
+                    }
+                }
+            }
+            None
+        })
+    }
+
+    /// The addresses as the user gave them.
+    pub fn bootstrap(&self) -> &str {
+        &self.config.bootstrap
     }
 
     pub fn timeout(&self) -> Duration {
@@ -127,7 +154,7 @@ impl Cluster {
         for address in &addresses {
             match self.reach(address).await {
                 Ok(client) => return Ok(self.keep(Node::Bootstrap, client)),
-                Err(error) => failure = Some(error),
+                Err(error) => failure = Some(more_telling(failure, error)),
             }
         }
         let bootstrap = self.config.bootstrap.clone();
@@ -146,7 +173,7 @@ impl Cluster {
         for resolved in resolve(address).await? {
             match self.open(address, resolved).await {
                 Ok(client) => return Ok(client),
-                Err(error) => failure = Some(error),
+                Err(error) => failure = Some(more_telling(failure, error)),
             }
         }
         Err(failure.unwrap_or_else(|| no_address(address)))
@@ -412,6 +439,14 @@ impl Cluster {
             .or_insert(address);
         Ok(found.node_id.0)
     }
+}
+
+/// What a broker has answered says more than an address at which none listens.
+fn more_telling(earlier: Option<AskError>, later: AskError) -> AskError {
+    let has_answered = |error: &AskError| error.is_cut_off() || !error.is_retriable();
+    earlier
+        .filter(|earlier| has_answered(earlier) && !has_answered(&later))
+        .unwrap_or(later)
 }
 
 /// A topic that is not there yet is worth another try.

@@ -5,8 +5,11 @@ use std::io;
 use kafka_protocol::protocol::StrBytes;
 use net::client::ClientError;
 use net::frame_receiver::LostConnection;
+use net::sasl::LoginError;
 use net::tls::HandshakeError;
 use types::ErrorCode;
+
+use super::Mismatch;
 
 #[derive(Debug, thiserror::Error)]
 pub enum AskError {
@@ -23,6 +26,8 @@ pub enum AskError {
     Connection(#[from] ClientError),
     #[error("{address}: {cause}")]
     Handshake { address: String, cause: HandshakeError },
+    #[error("{address}: {mismatch}")]
+    Mismatch { address: String, mismatch: Mismatch },
     #[error("{what}: {}", explained(*.code, .message.as_deref()))]
     Refused {
         what: String,
@@ -93,6 +98,23 @@ impl AskError {
         match self {
             AskError::Connection(error) => is_lost(error),
             AskError::Resolve { .. } => true,
+            _ => false,
+        }
+    }
+
+    /// Whether a server took the connection, and then closed it or spoke another protocol.
+    pub(super) fn is_cut_off(&self) -> bool {
+        use io::ErrorKind::{
+            BrokenPipe, ConnectionAborted, ConnectionReset, PermissionDenied, UnexpectedEof,
+        };
+        match self {
+            AskError::Bootstrap { source, .. } => source.is_cut_off(),
+            AskError::Connection(ClientError::Lost(_)) => true,
+            AskError::Connection(ClientError::Connect { kind, .. }) => matches!(
+                kind,
+                BrokenPipe | ConnectionAborted | ConnectionReset | PermissionDenied | UnexpectedEof
+            ),
+            AskError::Connection(ClientError::Login { reason, .. }) => matches!(reason, LoginError::Lost(_)),
             _ => false,
         }
     }

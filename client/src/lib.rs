@@ -15,6 +15,7 @@
 
 mod assignment;
 mod batches;
+mod cause;
 mod cluster;
 mod configs;
 mod control;
@@ -27,6 +28,7 @@ mod group;
 mod health;
 mod http;
 mod membership;
+mod mismatch;
 mod new_topic;
 mod offsets;
 mod partitioner;
@@ -39,6 +41,7 @@ mod topic;
 
 pub use assignment::{TopicPartitions, decode_assignment, encode_assignment, encode_subscription};
 pub use batches::for_each_record;
+pub use cause::Cause;
 pub use cluster::{ClientConfig, Cluster};
 pub use configs::{ConfigEntry, ConfigSource};
 pub use described_topic::DescribedTopic;
@@ -51,6 +54,7 @@ pub use group::{
 };
 pub use health::{Broker, Health, MetadataLog};
 pub use membership::{Membership, MembershipConfig};
+pub use mismatch::Mismatch;
 pub use new_topic::NewTopic;
 pub use offsets::{OffsetSpec, list_offsets};
 pub use partitioner::partition_of_key;

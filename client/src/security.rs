@@ -5,7 +5,9 @@ use std::io;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
-use config::{ClientLogin, ConfigError, Environment, SecurityProtocol, SettingsError, TlsSettings};
+use config::{
+    ClientLogin, ConfigError, Environment, Overrides, SecurityProtocol, SettingsError, TlsSettings,
+};
 use net::sasl::log_in;
 use net::tls::{ClientTlsError, HostNameCheck, TlsClient, client_tls};
 use net::transport::Transport;
@@ -58,16 +60,16 @@ impl Security {
             path: path.to_owned(),
             source,
         })?;
-        let in_file = |source| SecurityError::Properties {
-            path: path.to_owned(),
-            source,
-        };
-        let environment = Environment::of_process(reactor::disk::read);
-        let values = config::client_properties(&bytes, &environment).map_err(in_file)?;
+        let values = config::client_properties(&bytes, &Environment::of_process(reactor::disk::read));
+        Security::of(path, &values.map_err(|source| in_file(path, source))?)
+    }
+
+    /// From the properties of a file that has been read.
+    pub fn of(path: &Path, values: &Overrides) -> Result<Security, SecurityError> {
         let set = |name: &str| values.get(name).map(|value| value.trim().to_owned());
         let get = |name: &'static str| set(name).filter(|value| !value.is_empty());
         // Rejects unknown protocols.
-        let login = config::client_login(&values).map_err(in_file)?;
+        let login = config::client_login(values).map_err(|source| in_file(path, source))?;
         let protocol = get("security.protocol").and_then(|name| SecurityProtocol::parse(&name));
         let tls = || -> Result<TlsClient, SecurityError> {
             let check = match set("ssl.endpoint.identification.algorithm").as_deref() {
@@ -105,9 +107,22 @@ impl Security {
         })
     }
 
+    pub(super) fn has_tls(&self) -> bool {
+        self.tls.is_some()
+    }
+
+    pub(super) fn has_login(&self) -> bool {
+        self.login.is_some()
+    }
+
+    /// Connects without logging in.
+    pub(super) async fn open(&self, address: SocketAddr, host: &str) -> io::Result<Transport> {
+        open(self.tls.as_ref(), address, host).await
+    }
+
     /// `host`: the name that the user or the cluster gave this address.
     pub async fn connect(&self, address: SocketAddr, host: &str) -> io::Result<Transport> {
-        let transport = open(self.tls.as_ref(), address, host).await?;
+        let transport = self.open(address, host).await?;
         match &self.login {
             None => {}
             Some(LogIn::Password(login)) => log_in(&transport, login).await?,
@@ -134,6 +149,13 @@ impl Security {
         let user = self.admin_user.as_ref().map(|user| user.0.as_str());
         let user = user.filter(|_| has_tls || address.ip().is_loopback());
         Ok((open(tls, address, host).await?, user))
+    }
+}
+
+fn in_file(path: &Path, source: SettingsError) -> SecurityError {
+    SecurityError::Properties {
+        path: path.to_owned(),
+        source,
     }
 }
 

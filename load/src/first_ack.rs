@@ -80,10 +80,8 @@ impl FirstAck {
         let begun = reactor::now();
         let deadline = begun + Duration::from_millis(self.target.timeout_ms);
         let config = ClientConfig {
-            bootstrap: self.target.bootstrap.clone(),
-            timeout: Duration::from_millis(self.target.timeout_ms),
             patience: Duration::ZERO, // the client's pauses between tries would be part of the result
-            security: self.target.security()?,
+            ..self.target.config()?
         };
         let cluster = retry_until(deadline, async || Ok(Cluster::connect(config.clone()).await?)).await?;
         let connected = reactor::now();

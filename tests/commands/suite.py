@@ -2,6 +2,7 @@
 
 import fcntl
 import json
+import os
 import re
 import struct
 import subprocess
@@ -51,6 +52,11 @@ PRINTING = {
     "user create": ["alice"],
     "user list": [],
     "user delete": ["alice"],
+    "profile create": ["mine", "--replace"],
+    "profile list": [],
+    "profile use": ["--none"],
+    "profile delete": ["mine"],
+    "completion": ["fish"],
     "consume": ["numbers", "--to-end"],
     "produce": ["numbers", "--json"],
     "log dump": ["{data}/numbers-0"],
@@ -67,9 +73,9 @@ PRINTING = {
 # Commands that run until they are stopped, or need several brokers.
 OTHERS = {"serve", "bench ceiling", "cluster quorum", "cluster unregister", "cluster add-voter", "cluster remove-voter",
           "cluster rebuild-quorum"}
-# Only the broker starts it, so `--help` does not list it.
-HIDDEN = {"watchdog"}
-WITHOUT_BROKER = {"log dump", "log verify", "bench disk"}
+# Only the broker or the build of a package starts them, so `--help` does not list them.
+HIDDEN = {"watchdog", "manual"}
+WITHOUT_BROKER = {"log dump", "log verify", "bench disk", "profile list", "profile use", "profile delete", "completion"}
 
 
 def leaves(command_words=()):
@@ -110,6 +116,8 @@ class Runner:
             command([RINGLOG, "topic", "delete", "new", "--if-exists", *bootstrap])
         elif name in {"user list", "user delete"}:
             command([RINGLOG, "user", "create", "alice", *bootstrap], input=b"secret")
+        elif name == "profile delete":
+            command(self.line("profile create"))
         elif name in {"group list", "group delete"}:
             command([RINGLOG, "consume", "numbers", "--to-end", "--group", "readers", *bootstrap])
 
@@ -143,6 +151,7 @@ def run(t):
     command([RINGLOG, "produce", "numbers", *bootstrap], input="".join(f"{i}\n" for i in range(1000)).encode())
     command([RINGLOG, "topic", "create", "grown", "--partitions", "1", *bootstrap])
     runner = Runner(broker)
+    os.environ["XDG_CONFIG_HOME"] = str(broker.home)
 
     with t.case("each command prints its result, and fails if the disk for its output is full"):
         assert leaves() == set(PRINTING) | OTHERS, leaves() ^ (set(PRINTING) | OTHERS)

@@ -25,6 +25,8 @@ TARGET = os.environ.get("RINGLOG_TEST_TARGET", "ringlog")
 RINGLOG = Path(os.environ.get("RINGLOG_TEST_BINARY", ROOT / "target/debug/ringlog"))
 # For suites that choose by chance. The soak sets other values.
 SEED = int(os.environ.get("RINGLOG_TEST_SEED", "1"))
+# No command of a test may reach the cluster of a developer's own profile.
+os.environ |= {"RINGLOG_BOOTSTRAP": "", "RINGLOG_PROFILE": "", "XDG_CONFIG_HOME": str(CACHE / "config")}
 
 # Limit for events that must happen at some time. It is not an expected duration: a shared machine may be several times slower than ours,
 # and stop for seconds.

@@ -30,7 +30,7 @@ STEADY = ["administration", "dataset", "adoption", "clients/kafkajs", "storage/c
           "storage/full_disk", "clients/confluent", "clients/authentication", "clients/kerberos", "clients/tokens", "clients/quotas",
           "clients/racks", "commands", "clients/permissions", "clients/listeners", "clients/oauthbearer", "protocol/hostile", "clients/kcat",
           "clients/aiokafka", "storage/shortage", "storage/recent", "storage/reuse", "protocol/walk", "clients/telemetry",
-          "clients/unserved", "gate"]
+          "clients/unserved", "profiles", "gate"]
 GROUPS = {"sensitive": SENSITIVE, "steady": STEADY}
 # Suites mostly wait: for elections, sessions, timers and JVMs.
 BESIDE = 3

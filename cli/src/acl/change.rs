@@ -12,6 +12,7 @@ use super::doubts::doubts;
 use super::resources::table;
 use super::rights::Rights;
 use crate::CliError;
+use crate::confirm::Confirm;
 use crate::output;
 use crate::target::Target;
 
@@ -30,6 +31,8 @@ pub struct Remove {
     /// Remove all entries of the named resources, whoever they are for.
     #[arg(long, conflicts_with_all = ["allow_principal", "deny_principal", "operation", "producer", "consumer"])]
     all: bool,
+    #[command(flatten)]
+    confirm: Confirm,
     #[command(flatten)]
     target: Target,
 }
@@ -62,9 +65,14 @@ impl Remove {
             let missing = "name a resource: --topic, --group, --cluster or --transactional-id";
             return Err(CliError::Usage(missing.to_owned()));
         }
-        let removed = self
-            .target
-            .run(async |cluster| Ok(delete(&cluster, filters).await?))?;
+        let removed = self.target.run(async |cluster| {
+            // Entries that the command names one by one can be added again.
+            if self.all {
+                self.confirm
+                    .ask(&cluster, "Remove all entries of these resources")?;
+            }
+            Ok(delete(&cluster, filters).await?)
+        })?;
         let table = table(removed);
         let text = || match table.is_empty() {
             true => "there were no such entries".to_owned(),

@@ -9,6 +9,7 @@ use types::ErrorCode;
 
 use crate::CliError;
 use crate::arguments::{TopicPartitions, parse_topic_partitions};
+use crate::confirm::Confirm;
 use crate::output::{self, Table};
 use crate::target::Target;
 
@@ -25,6 +26,8 @@ pub struct ElectLeaders {
     #[arg(long)]
     unclean: bool,
     #[command(flatten)]
+    confirm: Confirm,
+    #[command(flatten)]
     target: Target,
 }
 
@@ -35,6 +38,10 @@ impl ElectLeaders {
                 true => None,
                 false => Some(named(&cluster, &self.partitions).await?),
             };
+            if self.unclean {
+                self.confirm
+                    .ask(&cluster, "Elect leaders that may lack acknowledged records")?;
+            }
             let request = ElectLeadersRequest::default()
                 .with_election_type(if self.unclean { UNCLEAN } else { PREFERRED })
                 .with_topic_partitions(asked)

@@ -8,6 +8,7 @@ use serde_json::json;
 
 use crate::CliError;
 use crate::arguments::parse_pair;
+use crate::confirm::Confirm;
 use crate::output::{self, Table};
 use crate::target::Target;
 
@@ -25,6 +26,8 @@ pub struct Features {
     /// Only check whether --set would be accepted.
     #[arg(long, requires = "set")]
     dry_run: bool,
+    #[command(flatten)]
+    confirm: Confirm,
     #[command(flatten)]
     target: Target,
 }
@@ -104,6 +107,10 @@ impl Features {
                 .with_upgrade_type(upgrade_type)
         };
         self.target.run(async |cluster| {
+            if self.downgrade == Some(Downgrade::Unsafe) && !self.dry_run {
+                self.confirm
+                    .ask(&cluster, "Lower feature levels, even if metadata is lost,")?;
+            }
             let request = UpdateFeaturesRequest::default()
                 .with_feature_updates(self.set.iter().map(update).collect())
                 .with_validate_only(self.dry_run)

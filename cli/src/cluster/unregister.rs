@@ -6,6 +6,7 @@ use kafka_protocol::messages::{BrokerId, UnregisterBrokerRequest};
 use serde_json::json;
 use types::ErrorCode;
 
+use crate::confirm::Confirm;
 use crate::target::Target;
 use crate::{CliError, output};
 
@@ -15,12 +16,16 @@ pub struct Unregister {
     #[arg(value_name = "BROKER")]
     broker: i32,
     #[command(flatten)]
+    confirm: Confirm,
+    #[command(flatten)]
     target: Target,
 }
 
 impl Unregister {
     pub fn run(self) -> Result<(), CliError> {
         self.target.run(async |cluster| {
+            self.confirm
+                .ask(&cluster, &format!("Unregister broker {}", self.broker))?;
             let request = UnregisterBrokerRequest::default().with_broker_id(BrokerId(self.broker));
             let unregistered = change(cluster.timeout(), ErrorCode::BrokerIdNotRegistered, async || {
                 let answer = cluster.ask_controller(&request).await?;

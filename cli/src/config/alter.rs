@@ -10,7 +10,7 @@ use serde_json::json;
 use super::resource::ResourceArgs;
 use crate::arguments::parse_pair;
 use crate::target::Target;
-use crate::{CliError, output};
+use crate::{CliError, output, units};
 
 /// Kafka's codes of the operations.
 const SET: i8 = 0;
@@ -18,6 +18,7 @@ const DELETE: i8 = 1;
 
 #[derive(Debug, Args)]
 pub struct Set {
+    /// Times and sizes may have a unit: ms, s, m, h, d, w; kB, MB, GB, TB (powers of 1,000); KiB, MiB, GiB, TiB.
     #[arg(value_name = "KEY=VALUE", required = true, value_parser = parse_pair)]
     configs: Vec<(String, String)>,
     #[command(flatten)]
@@ -50,8 +51,17 @@ impl Set {
                 .with_config_operation(SET)
                 .with_value(Some(text(value)))
         };
-        let changes = self.configs.iter().map(set).collect();
-        change(&self.target, &self.resource.resource(), changes, self.dry_run)
+        let resource = self.resource.resource();
+        let configs = match owner(&resource) {
+            Some(owner) => units::plain_configs(owner, &self.configs)?,
+            None => self.configs,
+        };
+        change(
+            &self.target,
+            &resource,
+            configs.iter().map(set).collect(),
+            self.dry_run,
+        )
     }
 }
 
@@ -94,15 +104,20 @@ fn change(
     Ok(())
 }
 
+/// Loggers have no table of properties. The broker rejects unknown ones.
+fn owner(resource: &Resource) -> Option<Owner> {
+    match resource {
+        Resource::Topic(_) => Some(Owner::Topic),
+        Resource::Broker(_) => Some(Owner::Broker),
+        Resource::Group(_) => Some(Owner::Group),
+        Resource::BrokerLogger(_) => None,
+    }
+}
+
 /// Like Kafka, brokers store unknown properties of brokers, and accept the removal of any name.
 fn doubt(resource: &Resource, change: &AlterableConfig) -> Option<String> {
     let name = change.name.as_str();
-    let owner = match resource {
-        Resource::Topic(_) => Owner::Topic,
-        Resource::Broker(_) => Owner::Broker,
-        Resource::Group(_) => Owner::Group,
-        Resource::BrokerLogger(_) => return None, // the broker rejects unknown ones
-    };
+    let owner = owner(resource)?;
     let Some(row) = config::find(owner, name) else {
         let meant = config::suggestion(name).filter(|_| owner == Owner::Broker);
         let meant = meant

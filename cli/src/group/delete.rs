@@ -6,6 +6,7 @@ use serde_json::json;
 use super::list::State;
 use super::obsolete::Obsolete;
 use super::selection::Selection;
+use crate::confirm::{Confirm, listed};
 use crate::target::Target;
 use crate::{CliError, output};
 
@@ -17,6 +18,8 @@ pub struct Delete {
     #[arg(long)]
     delete_all_internal_topics: bool,
     #[command(flatten)]
+    confirm: Confirm,
+    #[command(flatten)]
     target: Target,
 }
 
@@ -25,6 +28,14 @@ impl Delete {
         let (deleted, topics) = self.target.run(async |cluster| {
             // --all leaves groups with members out
             let groups = self.selection.names(&cluster, &[State::Empty]).await?;
+            if !groups.is_empty() {
+                let with = match self.delete_all_internal_topics {
+                    true => "all offsets and internal topics",
+                    false => "all offsets",
+                };
+                let change = format!("Delete {} with {with}", listed("group", &groups));
+                self.confirm.ask(&cluster, &change)?;
+            }
             let mut topics = Vec::new();
             for group in &groups {
                 let obsolete = match self.delete_all_internal_topics {

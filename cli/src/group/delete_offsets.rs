@@ -8,6 +8,7 @@ use serde_json::json;
 
 use crate::CliError;
 use crate::arguments::{TopicPartitions, parse_topic_partitions};
+use crate::confirm::Confirm;
 use crate::output::{self, Table};
 use crate::target::Target;
 
@@ -21,6 +22,8 @@ pub struct DeleteOffsets {
     /// All topics for which the group has offsets. Of an application of Kafka Streams, only its inputs.
     #[arg(long, conflicts_with = "topics")]
     all_topics: bool,
+    #[command(flatten)]
+    confirm: Confirm,
     #[command(flatten)]
     target: Target,
 }
@@ -42,6 +45,12 @@ impl DeleteOffsets {
             }
             false => self.named(&committed),
         };
+        let change = format!(
+            "Delete {} of the offsets of group {}",
+            partitions.len(),
+            self.group
+        );
+        self.confirm.ask(cluster, &change)?;
         if found.kind != GroupType::Share {
             // A topic without offsets is asked for, too: the broker says whether it exists.
             let named = self.topics.iter().map(|asked| (asked.topic.clone(), Vec::new()));

@@ -14,6 +14,7 @@ use super::offsets_file::{self, OffsetsFile};
 use super::selection::Selection;
 use crate::CliError;
 use crate::arguments::{TopicPartitions, parse_topic_partitions};
+use crate::confirm::{Confirm, listed};
 use crate::output::{self, Table, time};
 use crate::target::Target;
 use crate::topic::parse_time;
@@ -46,6 +47,8 @@ pub struct ResetOffsets {
     /// Commit the new offsets. This is the default, except with --export.
     #[arg(long, conflicts_with = "dry_run")]
     execute: bool,
+    #[command(flatten)]
+    confirm: Confirm,
     #[command(flatten)]
     target: Target,
 }
@@ -110,6 +113,19 @@ struct Plan {
 }
 
 impl ResetOffsets {
+    fn change(&self, plans: &[Plan]) -> String {
+        let groups: Vec<&str> = plans.iter().map(|plan| plan.group.as_str()).collect();
+        let count: usize = plans.iter().map(|plan| plan.after.len()).sum();
+        let also = match self.delete_all_internal_topics || !self.delete_internal_topic.is_empty() {
+            true => ", and delete internal topics,",
+            false => "",
+        };
+        format!(
+            "Replace {count} of the offsets of {}{also}",
+            listed("group", &groups)
+        )
+    }
+
     pub fn run(self) -> Result<(), CliError> {
         let file = self.to.from_file.as_deref().map(OffsetsFile::read).transpose()?;
         let is_executed = self.execute || !(self.dry_run || self.export);
@@ -126,6 +142,9 @@ impl ResetOffsets {
                 // First all checks: otherwise an active group would leave the ones before it changed.
                 for plan in &plans {
                     check_inactive(&cluster, &plan.group).await?;
+                }
+                if !plans.is_empty() {
+                    self.confirm.ask(&cluster, &self.change(&plans))?;
                 }
                 for plan in &mut plans {
                     if !plan.after.is_empty() {

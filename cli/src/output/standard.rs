@@ -6,16 +6,22 @@
 //!
 //! Clients and brokers choose many of the printed names, so this module escapes control characters.
 
+use std::fmt::Display;
 use std::io::{Error, ErrorKind, IsTerminal, Write};
 use std::process::ExitCode;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, PoisonError};
 
+use client::Cause;
+use serde_json::json;
 use types::printable;
 
 use crate::CliError;
 
 /// The first error of standard output. Nothing is printed after it.
 static FAILURE: Mutex<Option<Error>> = Mutex::new(None);
+
+static FAILS_AS_JSON: AtomicBool = AtomicBool::new(false);
 
 /// Prints a line of the result. An error does not stop the command, because its changes to the cluster must
 /// not depend on its reader. [`result`] returns the error afterwards.
@@ -76,14 +82,28 @@ pub fn result() -> Result<(), CliError> {
 pub fn end(error: &CliError) -> ExitCode {
     match error {
         CliError::Output(error) if error.kind() == ErrorKind::BrokenPipe => ExitCode::SUCCESS,
-        error => fail(error),
+        error => fail(error, error.cause()),
     }
 }
 
 /// Prints an error as one line, and returns the exit code of a failure.
-pub fn fail(error: &dyn std::error::Error) -> ExitCode {
-    note(&format!("ringlog: {error}"));
+pub fn fail(error: &dyn Display, cause: Cause) -> ExitCode {
+    let message = match cause.advice {
+        Some(advice) => format!("{error}; {advice}"),
+        None => error.to_string(),
+    };
+    if FAILS_AS_JSON.load(Ordering::Relaxed) {
+        let line = json!({"error": {"code": cause.name, "message": message}}).to_string();
+        let _ = writeln!(std::io::stderr(), "{}", printable::json(&line));
+    } else {
+        note(&format!("ringlog: {message}"));
+    }
     ExitCode::FAILURE
+}
+
+/// Lets [`fail`] print JSON.
+pub fn fail_as_json() {
+    FAILS_AS_JSON.store(true, Ordering::Relaxed);
 }
 
 /// Prints a line to standard error.

@@ -2,6 +2,7 @@
 
 use clap::Args;
 use client::{AskError, Cluster, refused, retry, text};
+use config::Unit;
 use kafka_protocol::messages::AlterClientQuotasRequest;
 use kafka_protocol::messages::alter_client_quotas_request::{EntityData, EntryData, OpData};
 use serde_json::json;
@@ -9,11 +10,11 @@ use serde_json::json;
 use super::entity::{Entity, EntityArgs};
 use crate::arguments::parse_pair;
 use crate::target::Target;
-use crate::{CliError, output};
+use crate::{CliError, output, units};
 
 #[derive(Debug, Args)]
 pub struct Set {
-    /// Bytes per second, percent of one core, or partitions or connections per second.
+    /// Bytes per second (also 10MB or 1GiB), percent of one core, or partitions or connections per second.
     #[arg(value_name = "QUOTA=VALUE", required = true, value_parser = parse_quota)]
     quotas: Vec<(String, f64)>,
     #[command(flatten)]
@@ -34,6 +35,11 @@ pub struct Remove {
 
 fn parse_quota(pair: &str) -> Result<(String, f64), String> {
     let (key, value) = parse_pair(pair)?;
+    if key.ends_with("_byte_rate")
+        && let Some(bytes) = units::convert(&value, Unit::BytesPerSecond)?
+    {
+        return Ok((key, bytes as f64));
+    }
     let number = value.parse();
     number.map_or_else(
         |_| Err(format!("{value:?} is not a number")),

@@ -2,12 +2,13 @@
 
 use clap::Args;
 use client::NewTopic;
+use config::Owner;
 use serde_json::json;
 use types::ErrorCode;
 
 use crate::arguments::{ReplicaAssignment, parse_pair, parse_replica_assignment};
 use crate::target::Target;
-use crate::{CliError, output};
+use crate::{CliError, output, units};
 
 #[derive(Debug, Args)]
 pub struct Create {
@@ -23,7 +24,7 @@ pub struct Create {
     /// 1:2,2:3 for two partitions.
     #[arg(long, value_name = "BROKER:BROKER,...", value_parser = parse_replica_assignment, conflicts_with_all = ["partitions", "replication_factor"])]
     replica_assignment: Option<ReplicaAssignment>,
-    /// A config of the topic; can be repeated.
+    /// A config of the topic; can be repeated. Times and sizes may have a unit: 7d, 2MB, 1GiB.
     #[arg(long = "config", short = 'c', value_name = "KEY=VALUE", value_parser = parse_pair)]
     configs: Vec<(String, String)>,
     /// Succeed if the topic already exists.
@@ -35,13 +36,14 @@ pub struct Create {
 
 impl Create {
     pub fn run(self) -> Result<(), CliError> {
+        let configs = units::plain_configs(Owner::Topic, &self.configs)?;
         let created = self.target.run(async |cluster| {
             let topic = NewTopic {
                 name: &self.topic,
                 partitions: self.partitions,
                 replication_factor: self.replication_factor,
                 assignment: self.replica_assignment.as_ref().map_or(&[], |listed| &listed.0),
-                configs: &self.configs,
+                configs: &configs,
             };
             match cluster.create_topic(topic).await {
                 Err(error) if self.if_not_exists && error.code() == Some(ErrorCode::TopicAlreadyExists) => {

@@ -4,6 +4,7 @@ use clap::Args;
 use serde_json::json;
 use types::ErrorCode;
 
+use crate::confirm::{Confirm, listed};
 use crate::target::Target;
 use crate::{CliError, output};
 
@@ -15,12 +16,16 @@ pub struct Delete {
     #[arg(long)]
     if_exists: bool,
     #[command(flatten)]
+    confirm: Confirm,
+    #[command(flatten)]
     target: Target,
 }
 
 impl Delete {
     pub fn run(self) -> Result<(), CliError> {
         self.target.run(async |cluster| {
+            let change = format!("Delete {} with all records", listed("topic", &self.topics));
+            self.confirm.ask(&cluster, &change)?;
             for topic in &self.topics {
                 match cluster.delete_topic(topic).await {
                     Err(error)

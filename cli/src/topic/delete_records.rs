@@ -8,13 +8,12 @@ use kafka_protocol::messages::delete_records_request::{DeleteRecordsPartition, D
 use kafka_protocol::messages::{DeleteRecordsRequest, TopicName};
 use serde_json::json;
 
+use super::parse_time;
 use crate::CliError;
 use crate::arguments::{TopicPartitions, parse_topic_partitions};
-use crate::output::{self, Table};
+use crate::confirm::Confirm;
+use crate::output::{self, Table, time};
 use crate::target::Target;
-
-/// `--before` for all records.
-const ALL: i64 = -1;
 
 #[derive(Debug, Args)]
 pub struct DeleteRecords {
@@ -22,8 +21,13 @@ pub struct DeleteRecords {
     #[arg(value_name = "TOPIC[:PARTITION,..]", value_parser = parse_topic_partitions)]
     topic: TopicPartitions,
     /// Delete the records before this offset. -1: all current records.
-    #[arg(long, value_name = "OFFSET", allow_hyphen_values = true, value_parser = clap::value_parser!(i64).range(-1..))]
-    before: i64,
+    #[arg(long, value_name = "OFFSET", allow_hyphen_values = true, required_unless_present = "before_time", value_parser = clap::value_parser!(i64).range(-1..))]
+    before: Option<i64>,
+    /// Delete the records before the first one of this time or later (ISO 8601, ms since the epoch, or -7d for 7 days ago).
+    #[arg(long, value_name = "TIME", allow_hyphen_values = true, conflicts_with = "before", value_parser = parse_time)]
+    before_time: Option<i64>,
+    #[command(flatten)]
+    confirm: Confirm,
     #[command(flatten)]
     target: Target,
 }
@@ -32,6 +36,14 @@ impl DeleteRecords {
     pub fn run(self) -> Result<(), CliError> {
         let low_watermarks = self.target.run(async |cluster| {
             let before = self.offsets(&cluster).await?;
+            let limit = match (self.before_time, self.before) {
+                (Some(ms), _) => format!("the records before {}", time::format(ms)),
+                (None, Some(offset @ 0..)) => format!("the records before offset {offset}"),
+                (None, _) => "all records".to_owned(),
+            };
+            let (count, topic) = (before.len(), &self.topic.topic);
+            let change = format!("Delete {limit} in {count} of the partitions of {topic}");
+            self.confirm.ask(&cluster, &change)?;
             let deleted = retry(cluster.timeout(), async || {
                 delete(&cluster, &self.topic.topic, &before).await
             });
@@ -52,13 +64,16 @@ impl DeleteRecords {
         let topic = cluster.topic(&self.topic.topic).await?;
         let all = || topic.partitions.iter().map(|partition| partition.index).collect();
         let partitions: Vec<i32> = self.topic.partitions.clone().unwrap_or_else(all);
-        match self.before {
-            ALL => list_offsets(cluster, &topic.name, &partitions, OffsetSpec::Latest).await,
-            offset => Ok(partitions
-                .into_iter()
-                .map(|partition| (partition, offset))
-                .collect()),
+        if let Some(offset @ 0..) = self.before {
+            return Ok(partitions.iter().map(|partition| (*partition, offset)).collect());
         }
+        // The ends come first: a record that arrives between the two questions is not older than the time.
+        let mut offsets = list_offsets(cluster, &topic.name, &partitions, OffsetSpec::Latest).await?;
+        if let Some(ms) = self.before_time {
+            let found = list_offsets(cluster, &topic.name, &partitions, OffsetSpec::AtTimestamp(ms)).await?;
+            offsets.extend(found.into_iter().filter(|(_, offset)| *offset >= 0));
+        }
+        Ok(offsets)
     }
 }
 

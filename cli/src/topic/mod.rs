@@ -33,7 +33,7 @@ enum Action {
     Delete(delete::Delete),
     /// Increase the number of partitions of a topic.
     AddPartitions(add_partitions::AddPartitions),
-    /// Delete the records before an offset.
+    /// Delete the records before an offset or a time.
     DeleteRecords(delete_records::DeleteRecords),
     /// Show first and last offsets, or the offsets at a time.
     Offsets(offsets::Offsets),

@@ -2,20 +2,21 @@
 
 use clap::Args;
 use client::{OffsetSpec, list_offsets};
+use config::Unit;
 use serde_json::json;
 
-use crate::CliError;
 use crate::arguments::{TopicPartitions, parse_topic_partitions};
 use crate::output::{self, Table, time};
 use crate::target::Target;
+use crate::{CliError, units};
 
 #[derive(Debug, Args)]
 pub struct Offsets {
     /// All partitions of a topic, or some of them.
     #[arg(value_name = "TOPIC[:PARTITION,..]", value_parser = parse_topic_partitions)]
     topic: TopicPartitions,
-    /// Show the first offset at or after this time instead (ISO 8601, or ms since the epoch).
-    #[arg(long, value_name = "TIME", value_parser = parse_time)]
+    /// Show the first offset at or after this time instead (ISO 8601, ms since the epoch, or -1h for an hour ago).
+    #[arg(long, value_name = "TIME", allow_hyphen_values = true, value_parser = parse_time)]
     at: Option<i64>,
     #[command(flatten)]
     target: Target,
@@ -26,7 +27,11 @@ pub fn parse_time(text: &str) -> Result<i64, String> {
         .ok()
         .filter(|ms| *ms >= 0)
         .or_else(|| time::parse(text))
-        .ok_or_else(|| "expected a time like 2026-01-31T12:00:00Z, or ms since the epoch".to_owned())
+        .or_else(|| {
+            let age = units::convert(text.strip_prefix('-')?, Unit::Milliseconds).ok()??;
+            Some(reactor::wall_ms().saturating_sub(age).max(0))
+        })
+        .ok_or_else(|| "expected a time like 2026-01-31T12:00:00Z or -1h, or ms since the epoch".to_owned())
 }
 
 impl Offsets {

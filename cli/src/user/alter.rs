@@ -15,6 +15,7 @@ use types::{ErrorCode, ScramHash};
 
 use super::list::credentials;
 use super::{Mechanism, password};
+use crate::confirm::{Confirm, listed};
 use crate::target::Target;
 use crate::{CliError, output};
 
@@ -44,6 +45,8 @@ pub struct Create {
 pub struct Delete {
     #[arg(value_name = "USER", required = true)]
     users: Vec<String>,
+    #[command(flatten)]
+    confirm: Confirm,
     #[command(flatten)]
     target: Target,
 }
@@ -80,6 +83,8 @@ impl Create {
 impl Delete {
     pub fn run(self) -> Result<(), CliError> {
         self.target.run(async |cluster| {
+            self.confirm
+                .ask(&cluster, &format!("Delete {}", listed("user", &self.users)))?;
             for user in &self.users {
                 let known = credentials(&cluster, Some(user)).await?;
                 let mechanisms = known.into_iter().flat_map(|(_, mechanisms)| mechanisms);

@@ -2,7 +2,7 @@
 
 mod alter;
 mod list;
-mod password;
+pub mod password;
 
 use clap::{Args, Subcommand, ValueEnum};
 use types::ScramHash;
