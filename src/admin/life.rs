@@ -1,6 +1,6 @@
 //! The broker's stage between start and stop, and whether it is ready: the content of `/ready`.
 
-use std::cell::RefCell;
+use std::cell::{OnceCell, RefCell};
 use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
@@ -40,9 +40,12 @@ pub struct Life {
     stage: RefCell<Stage>,
     session: Arc<Session>,
     control: Arc<ControlMetrics>,
+    observer: OnceCell<Observer>,
 }
 
-/// The response of `/ready`.
+type Observer = Box<dyn Fn(&Life)>;
+
+/// The response of `/ready` or `/in-sync`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Readiness {
     pub is_ready: bool,
@@ -56,11 +59,24 @@ impl Life {
             stage: RefCell::new(Stage::Starting),
             session,
             control,
+            observer: OnceCell::new(),
         })
+    }
+
+    /// Calls `observer` after each change of the stage. There is only one observer.
+    pub fn observe(&self, observer: impl Fn(&Life) + 'static) {
+        self.observer.get_or_init(|| Box::new(observer));
     }
 
     pub fn enter(&self, stage: Stage) {
         self.stage.replace(stage);
+        if let Some(observer) = self.observer.get() {
+            observer(self);
+        }
+    }
+
+    pub fn stage(&self) -> Stage {
+        self.stage.borrow().clone()
     }
 
     /// Enters the last stage. The shards stay accessible.

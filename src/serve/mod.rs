@@ -7,6 +7,7 @@ mod publish;
 mod registration;
 #[allow(clippy::module_inception)] // why: the life itself is `serve`
 mod serve;
+mod service_manager;
 mod shards;
 
 pub use serve::{ServeError, Serving, run, serve};

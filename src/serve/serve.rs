@@ -24,6 +24,7 @@ use types::{BrokerEpoch, BrokerId, Principal, UuidText};
 use super::accept;
 use super::listeners::OpenListeners;
 use super::publish::ShardPublisher;
+use super::service_manager::ServiceManager;
 use super::shards::Shards;
 use super::{offline_directories, registration};
 use crate::access::first_user;
@@ -101,7 +102,8 @@ pub fn serve(config: BrokerConfig, announce: &dyn Fn(&str)) -> Result<(), ServeE
         announce(&serving.announcement);
         patience.map(|patience| Guard::start(patience, serving.listeners.clone()))
     };
-    reactor::run(main, run(config, backend, None, served)).map_err(ServeError::Thread)?
+    let manager = ServiceManager::of_process(&config);
+    reactor::run(main, run_under(manager, config, backend, None, served)).map_err(ServeError::Thread)?
 }
 
 /// `None` for a single broker: its clients have no other one to use.
@@ -150,12 +152,26 @@ pub async fn run<G>(
     store: Option<StoreConfig>,
     ready: impl FnOnce(&Serving) -> G,
 ) -> Result<(), ServeError> {
+    run_under(None, config, backend, store, ready).await
+}
+
+/// Like [`run`], with reports to the service manager that has started the process.
+async fn run_under<G>(
+    manager: Option<ServiceManager>,
+    config: BrokerConfig,
+    backend: BackendChoice,
+    store: Option<StoreConfig>,
+    ready: impl FnOnce(&Serving) -> G,
+) -> Result<(), ServeError> {
     let began = reactor::now();
     // Armed first, so that a signal never stops the start half-way.
     let mut signal = pin!(reactor::shutdown_signal());
     let session = Arc::new(Session::default());
     let metrics = Arc::new(ControlMetrics::default());
     let life = Life::new(session.clone(), metrics.clone());
+    if let Some(manager) = manager {
+        manager.follow(life.clone());
+    }
 
     // Lock directories and ports, or fail.
     let certificates = Arc::new(Certificates::default());
@@ -218,7 +234,10 @@ pub async fn run<G>(
     let starting = service::start(control, Box::new(ShardPublisher::new(mesh.control)));
     let started = match select(&mut signal, Box::pin(starting)).await {
         // The partitions are unchanged: the next start finds them as they were.
-        Either::Left(_) => return Ok(()),
+        Either::Left(_) => {
+            life.stop();
+            return Ok(());
+        }
         Either::Right((started, _)) => started?,
     };
     let directories = locked.complete(&started.image)?;
