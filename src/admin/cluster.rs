@@ -26,13 +26,13 @@ pub fn control(life: &Life, out: &mut Snapshot) {
     );
     out.counter(
         "metadata_records",
-        "Records in these batches.",
+        "Records that this broker, as the controller, has appended to the metadata log.",
         &[],
         control.records(),
     );
     out.counter(
         "metadata_append_bytes",
-        "Bytes of these records.",
+        "Bytes of the records that this broker, as the controller, has appended to the metadata log.",
         &[],
         control.bytes(),
     );

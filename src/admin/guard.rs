@@ -21,7 +21,7 @@ pub enum Verdict {
 
 /// Without a user and without certificates, the pages are for everybody.
 pub fn judge(security: &AdminSecurity, question: &Question) -> Verdict {
-    let is_probe = ["/health", "/ready"].contains(&question.path.as_str());
+    let is_probe = ["/health", "/ready", "/in-sync"].contains(&question.path.as_str());
     if security.is_open() || (security.has_open_probes && is_probe) {
         return Verdict::Admitted;
     }
@@ -78,6 +78,7 @@ mod tests {
         Question {
             path: path.to_owned(),
             authorization: authorization.map(str::to_owned),
+            accept: String::new(),
             principal: match certificate {
                 true => Principal::user("CN=prometheus"),
                 false => Principal::anonymous(),
@@ -124,6 +125,7 @@ mod tests {
         let open = format!("{USER}ringlog.admin.probes.open=true");
         assert_eq!(probe(&open, "/health"), Verdict::Admitted);
         assert_eq!(probe(&open, "/ready"), Verdict::Admitted);
+        assert_eq!(probe(&open, "/in-sync"), Verdict::Admitted);
         assert_eq!(probe(&open, "/metrics"), Verdict::Unknown);
         assert_eq!(probe(USER, "/ready"), Verdict::Unknown);
     }

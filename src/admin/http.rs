@@ -24,6 +24,8 @@ pub struct Question {
     pub path: String,
     /// The header `Authorization`.
     pub authorization: Option<String>,
+    /// All headers `Accept`, joined by commas.
+    pub accept: String,
     /// The client's certificate, if it has shown one.
     pub principal: Principal,
     pub peer: SocketAddr,
@@ -85,11 +87,13 @@ where
         Head::Asks {
             path,
             authorization,
+            accept,
             body,
         } => {
             let question = Question {
                 path,
                 authorization,
+                accept,
                 principal: transport.principal(),
                 peer: transport.peer_addr(),
             };
@@ -132,6 +136,7 @@ enum Head {
     Asks {
         path: String,
         authorization: Option<String>,
+        accept: String,
         body: bool,
     },
     OtherMethod,
@@ -155,12 +160,15 @@ async fn read_path(transport: &Transport) -> std::io::Result<Head> {
                     Some("HEAD") => false,
                     _ => return Ok(Head::OtherMethod),
                 };
-                let mut headers = request.headers.iter();
-                let found = headers.find(|header| header.name.eq_ignore_ascii_case("authorization"));
-                let authorization = found.map(|header| String::from_utf8_lossy(header.value).into_owned());
+                let values = |name: &'static str| {
+                    let headers = request.headers.iter();
+                    let found = headers.filter(move |header| header.name.eq_ignore_ascii_case(name));
+                    found.map(|header| String::from_utf8_lossy(header.value).into_owned())
+                };
                 return Ok(Head::Asks {
                     path,
-                    authorization,
+                    authorization: values("authorization").next(),
+                    accept: values("accept").collect::<Vec<_>>().join(","),
                     body,
                 });
             }

@@ -1,11 +1,12 @@
-//! The admin port: `/metrics`, `/metrics/clients`, `/health`, `/ready` and `/groups/GROUP` over HTTP/1.1 or HTTPS, one
-//! request per connection. Open from the start of the process to its end.
+//! The admin port: `/metrics`, `/metrics/clients`, `/health`, `/ready`, `/in-sync` and `/groups/GROUP` over HTTP/1.1 or
+//! HTTPS, one request per connection. Open from the start of the process to its end.
 
 mod cluster;
 mod followers;
 mod group_page;
 mod guard;
 mod http;
+mod in_sync;
 mod lag;
 mod life;
 mod process;
@@ -21,9 +22,11 @@ use net::listener::Listener;
 pub use life::{Life, Running, Stage};
 
 use crate::admission::{Rejected, RejectionLog};
+use crate::metrics::Format;
 use crate::shard::{Router, Shard, ShardId};
 use guard::Verdict;
 use http::{Answer, Question};
+use life::Readiness;
 
 /// Serves the port as long as the process runs.
 pub async fn run(listener: Listener, security: AdminSecurity, life: Rc<Life>) {
@@ -45,7 +48,7 @@ impl Port {
     async fn answer(self: Rc<Port>, question: Question) -> Option<Answer> {
         let verdict = guard::judge(&self.security, &question);
         if verdict == Verdict::Admitted {
-            return answer(question.path, self.life.clone()).await;
+            return answer(question, self.life.clone()).await;
         }
         if verdict == Verdict::WrongPassword {
             self.report(question.peer);
@@ -70,23 +73,26 @@ impl Port {
     }
 }
 
-async fn answer(path: String, life: Rc<Life>) -> Option<Answer> {
-    match path.as_str() {
-        "/metrics" => Some(match scrape::scrape(&life).await {
-            Ok(text) => Answer {
-                status: 200,
-                content_type: "application/openmetrics-text; version=1.0.0; charset=utf-8",
-                body: text,
-            },
-            Err(error) => Answer::text(503, format!("{error}\n")),
-        }),
+async fn answer(question: Question, life: Rc<Life>) -> Option<Answer> {
+    match question.path.as_str() {
+        "/metrics" => {
+            let format = Format::accepted(&question.accept);
+            Some(match scrape::scrape(&life, format).await {
+                Ok(text) => Answer {
+                    status: 200,
+                    content_type: format.content_type(),
+                    body: text,
+                },
+                Err(error) => Answer::text(503, format!("{error}\n")),
+            })
+        }
         "/metrics/clients" => {
             let page = life
                 .running()
                 .map(|running| running.node.client_metrics.page(reactor::now()));
             Some(Answer {
                 status: 200,
-                content_type: "text/plain; version=0.0.4; charset=utf-8",
+                content_type: Format::Prometheus.content_type(),
                 body: page.unwrap_or_default(),
             })
         }
@@ -95,11 +101,11 @@ async fn answer(path: String, life: Rc<Life>) -> Option<Answer> {
             // The process works, so a restart would not help.
             (stage, _) => Answer::text(200, format!("ok\n{}\n", stage.unwrap_or_default())),
         }),
-        "/ready" => {
-            let readiness = life.readiness();
-            let status = if readiness.is_ready { 200 } else { 503 };
-            Some(Answer::text(status, readiness.text))
-        }
+        "/ready" => Some(probed(life.readiness())),
+        "/in-sync" => Some(match in_sync::check(&life).await {
+            Ok(readiness) => probed(readiness),
+            Err(error) => Answer::text(503, format!("{error}\n")),
+        }),
         path => {
             let group_id = http::decode_percent(path.strip_prefix("/groups/")?)?;
             Some(match life.running() {
@@ -111,6 +117,11 @@ async fn answer(path: String, life: Rc<Life>) -> Option<Answer> {
             })
         }
     }
+}
+
+fn probed(readiness: Readiness) -> Answer {
+    let status = if readiness.is_ready { 200 } else { 503 };
+    Answer::text(status, readiness.text)
 }
 
 /// Healthy if every shard answers and no partition is offline.

@@ -11,7 +11,7 @@ use types::{PartitionId, TopicIdPartition};
 
 use super::{Life, Running, cluster, followers, lag, process, share_groups};
 use crate::log_dirs::LogDirs;
-use crate::metrics::{Snapshot, render};
+use crate::metrics::{Format, Snapshot, render};
 use crate::partition::Partition;
 use crate::shard::{Router, Shard, ShardGone, ShardId, join_all};
 
@@ -25,7 +25,7 @@ pub enum ScrapeError {
 }
 
 /// The metrics that are available: all of them once the shards run.
-pub async fn scrape(life: &Life) -> Result<String, ScrapeError> {
+pub async fn scrape(life: &Life, format: Format) -> Result<String, ScrapeError> {
     let mut all = Snapshot::default();
     all.gauge(
         "build_info",
@@ -44,7 +44,7 @@ pub async fn scrape(life: &Life) -> Result<String, ScrapeError> {
         Some(running) => broker(&running, &mut all).await?,
         None => tracing::debug!("scrape before the shards have started"),
     }
-    Ok(render(all, process::collect().await)?)
+    Ok(render(all, process::collect().await, format)?)
 }
 
 async fn broker(Running { node, main }: &Running, all: &mut Snapshot) -> Result<(), ShardGone> {
@@ -97,7 +97,7 @@ fn directories(dirs: &LogDirs, out: &mut Snapshot) {
         );
         out.gauge(
             "log_directory_free_bytes",
-            "Free space on that file system for the broker.",
+            "Space that the broker can still use on a log directory's file system.",
             &label,
             space.free as f64,
         );
@@ -159,7 +159,12 @@ async fn collect(shard: Rc<Shard>) -> Snapshot {
         shard.fetch_sessions.borrow().len() as f64,
     );
     let reactor = reactor::metrics();
-    out.counter("reactor_polls", "Task polls.", &label, reactor.polls);
+    out.counter(
+        "reactor_polls",
+        "Polls of tasks by a shard's reactor.",
+        &label,
+        reactor.polls,
+    );
     out.counter(
         "reactor_sleeps",
         "Times that the reactor was idle and slept.",
@@ -172,7 +177,12 @@ async fn collect(shard: Rc<Shard>) -> Snapshot {
         &label,
         reactor.wakes_sent,
     );
-    out.gauge("reactor_tasks", "Live tasks.", &label, reactor.tasks_live as f64);
+    out.gauge(
+        "reactor_tasks",
+        "Live tasks of a shard's reactor.",
+        &label,
+        reactor.tasks_live as f64,
+    );
     out.gauge(
         "reactor_buffers_free",
         "Receive buffers that are free.",
@@ -258,7 +268,7 @@ fn cache(shard: &Shard, out: &mut Snapshot) {
     );
     out.gauge(
         "cache_oldest_seconds",
-        "Age of the oldest of these records.",
+        "Age of the oldest record that is kept in memory for consumers.",
         &label,
         cache.oldest.as_secs_f64(),
     );

@@ -1,6 +1,7 @@
 //! Metrics: each shard counts its own, and a scrape adds them up.
 
 mod dead_letters;
+mod format;
 mod histogram;
 mod rebalances;
 mod shard;
@@ -13,6 +14,7 @@ pub const GROUPS_MAX: usize = 10_000;
 pub const IDLE_SHARE_GROUPS_MAX: usize = 1_000;
 
 pub use dead_letters::DeadLetters;
+pub use format::Format;
 pub use histogram::Histogram;
 pub use rebalances::Rebalances;
 pub use shard::ShardMetrics;

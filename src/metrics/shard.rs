@@ -66,12 +66,15 @@ impl ShardMetrics {
     pub fn collect(&self, out: &mut Snapshot) {
         for metrics in &*self.apis.borrow() {
             let labels = [("api", metrics.name)];
-            out.histogram(
-                "request_seconds",
-                "Time from a request's last byte to its answer, per API.",
-                &labels,
-                &metrics.latency,
-            );
+            // A histogram has twenty series, and most APIs are never called.
+            if metrics.latency.count() > 0 {
+                out.histogram(
+                    "request_seconds",
+                    "Time from a request's last byte to its answer, for each API that has been called.",
+                    &labels,
+                    &metrics.latency,
+                );
+            }
             for (code, count) in &metrics.errors {
                 let labels = [("api", metrics.name), ("code", *code)];
                 out.counter(

@@ -9,7 +9,7 @@ use prometheus_client::encoding::{DescriptorEncoder, text};
 use prometheus_client::metrics::MetricType;
 use prometheus_client::registry::Registry;
 
-use super::Histogram;
+use super::{Format, Histogram};
 
 /// Label names are constants. Values come from topics, groups and APIs.
 type Labels = Vec<(&'static str, String)>;
@@ -147,20 +147,32 @@ impl Snapshot {
     }
 }
 
-impl Collector for Snapshot {
+#[derive(Debug)]
+struct Page {
+    snapshot: Snapshot,
+    format: Format,
+}
+
+impl Collector for Page {
     fn encode(&self, mut encoder: DescriptorEncoder) -> Result<(), fmt::Error> {
-        for (name, family) in &self.families {
+        for (name, family) in &self.snapshot.families {
             let kind = match family.samples.values().next() {
                 Some(Sample::Counter(_) | Sample::Seconds(_)) => MetricType::Counter,
                 Some(Sample::Gauge(_) | Sample::Peak(_)) => MetricType::Gauge,
                 Some(Sample::Histogram(_)) => MetricType::Histogram,
                 None => continue,
             };
-            let mut metric = encoder.encode_descriptor(name, family.help, None, kind)?;
+            // The library writes OpenMetrics, where only the samples of a counter end in `_total`. In Prometheus' format
+            // the family has that name, too. Its samples are then written like those of a gauge, without a further suffix.
+            let has_suffix = self.format == Format::Prometheus && matches!(kind, MetricType::Counter);
+            let name = format!("{name}{}", if has_suffix { "_total" } else { "" });
+            let mut metric = encoder.encode_descriptor(&name, family.help, None, kind)?;
             for (labels, sample) in &family.samples {
                 let labels = labels.as_slice();
                 let mut one = metric.encode_family(&labels)?;
                 match sample {
+                    Sample::Counter(value) if has_suffix => one.encode_gauge(&(*value as f64))?,
+                    Sample::Seconds(value) if has_suffix => one.encode_gauge(value)?,
                     Sample::Counter(value) => one.encode_counter::<NoLabels, _, u64>(value, None)?,
                     Sample::Seconds(value) => one.encode_counter::<NoLabels, _, u64>(value, None)?,
                     Sample::Gauge(value) | Sample::Peak(value) => one.encode_gauge(value)?,
@@ -176,17 +188,19 @@ impl Collector for Snapshot {
 
 type NoLabels = [(&'static str, &'static str); 0];
 
-/// Renders a scrape in the Prometheus (OpenMetrics) text format. The names in `process` get no prefix.
-pub fn render(own: Snapshot, process: Snapshot) -> Result<String, fmt::Error> {
+/// Renders a scrape. The names in `process` get no prefix.
+pub fn render(own: Snapshot, process: Snapshot, format: Format) -> Result<String, fmt::Error> {
     let mut text = String::new();
     for (mut registry, snapshot) in [
         (Registry::with_prefix("ringlog"), own),
         (Registry::default(), process),
     ] {
-        registry.register_collector(Box::new(snapshot));
+        registry.register_collector(Box::new(Page { snapshot, format }));
         text::encode_registry(&mut text, &registry)?;
     }
-    text::encode_eof(&mut text)?;
+    if format == Format::OpenMetrics {
+        text::encode_eof(&mut text)?;
+    }
     Ok(text)
 }
 
@@ -216,7 +230,7 @@ mod tests {
         let mut process = Snapshot::default();
         let cpu = std::time::Duration::from_millis(1500);
         process.seconds("process_cpu_seconds", "Processor time.", &[], cpu);
-        let text = render(all, process).unwrap();
+        let text = render(all, process, Format::OpenMetrics).unwrap();
         assert!(
             text.contains("ringlog_topic_messages_in_total{topic=\"a\\\"b\"} 4"),
             "{text}"
