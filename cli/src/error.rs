@@ -28,6 +28,8 @@ pub enum CliError {
         "group {group}: its coordinator did not commit the last offsets in time; the next member may print some records again"
     )]
     Uncommitted { group: String },
+    #[error("the broker at {address} {reason}")]
+    Probe { address: String, reason: String },
     #[error("{0}")]
     Usage(String),
     #[error("other users can read the secret in {}: run `chmod 600` on it", .path.display())]

@@ -1,12 +1,14 @@
 //! Reads one page of a broker's admin port.
 
+use std::io;
 use std::time::Duration;
 
 use bytes::Bytes;
-use net::http::{self, Request, Response};
+use net::http::{self, HttpError, Request, Response};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 
 use super::cluster::resolve;
+use super::error::AskError;
 use super::security::Security;
 
 /// A page is an addition to a command's result, which should not wait long for it.
@@ -28,26 +30,54 @@ pub struct AdminPort {
     pub has_tls: bool,
 }
 
+/// Why an admin port gave no response.
+#[derive(Debug, thiserror::Error)]
+pub enum PageError {
+    #[error("{0}")]
+    Address(#[from] AskError),
+    #[error("TLS needs ssl.truststore.location in the properties")]
+    NoTrust,
+    #[error("{0}")]
+    Connect(io::Error),
+    #[error("{0}; is this the admin port, and does it have TLS?")]
+    Http(#[from] HttpError),
+    #[error("no response within {} ms", .0.as_millis())]
+    Timeout(Duration),
+}
+
 impl AdminPort {
     /// The body of a page with status 200. `None` for any other response, and if nobody answers.
     pub async fn get_page(&self, security: &Security, path: &str) -> Option<Bytes> {
-        let response = self.response(security, path);
-        let response = reactor::timeout(PATIENCE, response).await.ok()??;
+        let response = self.get(security, path, PATIENCE).await.ok()?;
         (response.status == 200).then_some(response.body)
     }
 
-    async fn response(&self, security: &Security, target: &str) -> Option<Response> {
-        let addresses = resolve(&self.address).await.ok()?;
-        let (host, _) = self.address.rsplit_once(':')?;
+    /// The response, whatever its status is.
+    pub async fn get(
+        &self,
+        security: &Security,
+        path: &str,
+        timeout: Duration,
+    ) -> Result<Response, PageError> {
+        let response = reactor::timeout(timeout, self.response(security, path)).await;
+        response.map_err(|_| PageError::Timeout(timeout))?
+    }
+
+    async fn response(&self, security: &Security, target: &str) -> Result<Response, PageError> {
+        let addresses = resolve(&self.address).await?;
+        let host = self.address.rsplit_once(':').map_or("", |(host, _)| host);
         let connect = |address| security.connect_to_admin_port(address, host, self.has_tls);
-        let connected = reactor::connect_to_any(&addresses, connect);
-        let (transport, authorization) = connected.await.ok()?;
+        let connected = reactor::connect_to_any(&addresses, connect).await;
+        let (transport, authorization) = connected.map_err(|error| match error.kind() {
+            io::ErrorKind::Unsupported if self.has_tls => PageError::NoTrust,
+            _ => PageError::Connect(error),
+        })?;
         let page = Request {
             target,
             host: &self.address,
             authorization,
         };
-        http::ask(&transport, page, RESPONSE_BYTES_MAX).await.ok()
+        Ok(http::ask(&transport, page, RESPONSE_BYTES_MAX).await?)
     }
 }
 

@@ -53,6 +53,7 @@ pub use group::{
     Offsets, PartitionLag, Subtopology, TargetAssignment,
 };
 pub use health::{Broker, Health, MetadataLog};
+pub use http::{AdminPort, PageError};
 pub use membership::{Membership, MembershipConfig};
 pub use mismatch::Mismatch;
 pub use new_topic::NewTopic;

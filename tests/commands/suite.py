@@ -59,6 +59,7 @@ PRINTING = {
     "completion": ["fish"],
     "consume": ["numbers", "--to-end"],
     "produce": ["numbers", "--json"],
+    "probe": ["in-sync", "--admin", "{admin}"],
     "log dump": ["{data}/numbers-0"],
     "log verify": ["{data}/numbers-0"],
     "bench produce": ["--records", "10"],
@@ -75,7 +76,7 @@ OTHERS = {"serve", "bench ceiling", "cluster quorum", "cluster unregister", "clu
           "cluster rebuild-quorum"}
 # Only the broker or the build of a package starts them, so `--help` does not list them.
 HIDDEN = {"watchdog", "manual"}
-WITHOUT_BROKER = {"log dump", "log verify", "bench disk", "profile list", "profile use", "profile delete", "completion"}
+WITHOUT_BROKER = {"probe", "log dump", "log verify", "bench disk", "profile list", "profile use", "profile delete", "completion"}
 
 
 def leaves(command_words=()):
@@ -102,7 +103,7 @@ class Runner:
 
     def line(self, name):
         self.partitions += name == "topic add-partitions"
-        places = {"data": self.broker.data_dir, "next": self.partitions}
+        places = {"data": self.broker.data_dir, "next": self.partitions, "admin": f"127.0.0.1:{self.broker.admin_port}"}
         arguments = [word.format(**places) for word in PRINTING[name]]
         bootstrap = [] if name in WITHOUT_BROKER else ["--bootstrap", self.broker.bootstrap]
         return [str(RINGLOG), *name.split(), *arguments, *bootstrap]

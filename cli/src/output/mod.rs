@@ -10,7 +10,9 @@ use serde_json::Value;
 
 pub use client::Cause;
 pub use progress::Progress;
-pub use standard::{end, export, fail, fail_as_json, line, note, result, status, try_json, try_lines, warn};
+pub use standard::{
+    end, export, fail, fail_as_json, line, lines, note, result, status, try_json, try_lines, warn,
+};
 pub use table::Table;
 
 /// Prints a result as text, or as one line of JSON.
