@@ -28,6 +28,7 @@ SENSITIVE = ["cluster", "exactly_once", "clients/shares", "clients/tls", "storag
 STEADY = ["administration", "dataset", "adoption", "clients/kafkajs", "storage/cleaning", "clients/java", "recovery", "clients/go",
           "clients/transactions", "clients/streams", "clients/groups", "clients/flink", "clients/connect", "storage/many",
           "storage/full_disk", "clients/confluent", "clients/authentication", "clients/kerberos", "clients/tokens", "clients/quotas",
+          "monitoring",
           "clients/racks", "commands", "clients/permissions", "clients/listeners", "clients/oauthbearer", "protocol/hostile", "clients/kcat",
           "clients/aiokafka", "storage/shortage", "storage/recent", "storage/reuse", "protocol/walk", "clients/telemetry",
           "clients/unserved", "profiles", "gate"]

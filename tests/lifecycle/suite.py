@@ -15,6 +15,7 @@ import exposition
 import probes
 from broker import READY, ROOT, free_port
 from suite import PATIENCE_SECONDS, TARGET, Skip, command, wait_until
+from wire import Wire
 
 
 def kcat(broker, *arguments, **more):
@@ -137,6 +138,10 @@ def run(t):
     with t.case("/metrics in Prometheus' format covers topics, requests, connections and lag"):
         if TARGET == "kafka":
             raise Skip("only ringlog has this")
+        # only APIs that have been called since the start have metrics, and only errors that have occurred
+        produce(broker, "measured", 1, "line ")
+        with Wire(broker.address) as wire:
+            assert wire.fetch("kept", 0, 10**9)[0] != 0
         _, text = broker.http("/metrics")
         samples = exposition.read(text)
         # these metrics exist only in a cluster

@@ -1,0 +1,134 @@
+# Alert rules for Prometheus' rule_files. They expect one scrape job for each cluster, with any name.
+# The annotation "runbook" names the section of ringlog's manual that says what to do.
+groups:
+- name: ringlog
+  rules:
+  - alert: RinglogBrokerDown
+    expr: up == 0 and on (job, instance) max_over_time(ringlog_build_info[1d])
+    for: 5m
+    labels: {severity: warning}
+    annotations:
+      summary: "Prometheus cannot scrape the broker {{ $labels.instance }}"
+      runbook: docs/OPERATIONS.md#ringlogbrokerdown
+  - alert: RinglogNotReady
+    expr: ringlog_ready == 0
+    for: 2m
+    labels: {severity: warning}
+    annotations:
+      summary: "The broker {{ $labels.instance }} serves no clients"
+      runbook: docs/OPERATIONS.md#ringlognotready
+  - alert: RinglogBrokerFenced
+    expr: max by (job) (ringlog_brokers_fenced) > 0
+    for: 10m
+    labels: {severity: warning}
+    annotations:
+      summary: "Brokers of {{ $labels.job }} that are registered, but down or not caught up: {{ $value }}"
+      runbook: docs/OPERATIONS.md#ringlogbrokerfenced
+  - alert: RinglogNoController
+    expr: sum by (job) (ringlog_active_controller) != 1
+    for: 30s
+    labels: {severity: critical}
+    annotations:
+      summary: "{{ $labels.job }} has {{ $value }} active controllers"
+      runbook: docs/OPERATIONS.md#ringlognocontroller
+  - alert: RinglogMetadataLogRefusesWrites
+    expr: min by (job) (ringlog_metadata_log_writable) == 0
+    for: 30s
+    labels: {severity: critical}
+    annotations:
+      summary: "The metadata log of {{ $labels.job }} accepts no writes"
+      runbook: docs/OPERATIONS.md#ringlogmetadatalogrefuseswrites
+  - alert: RinglogVoterSilent
+    expr: ringlog_quorum_voters_answering < ringlog_quorum_voters
+    for: 2m
+    labels: {severity: warning}
+    annotations:
+      summary: "Only {{ $value }} voters of {{ $labels.job }} answer"
+      runbook: docs/OPERATIONS.md#ringlogvotersilent
+  - alert: RinglogOfflinePartitions
+    expr: max by (job) (ringlog_offline_partitions) > 0
+    for: 30s
+    labels: {severity: critical}
+    annotations:
+      summary: "Partitions of {{ $labels.job }} without a leader: {{ $value }}"
+      runbook: docs/OPERATIONS.md#ringlogofflinepartitions
+  - alert: RinglogUnderMinIsr
+    expr: sum by (job) (ringlog_partitions_under_min_isr) > 0
+    for: 1m
+    labels: {severity: critical}
+    annotations:
+      summary: "Partitions of {{ $labels.job }} that reject acks=all: {{ $value }}"
+      runbook: docs/OPERATIONS.md#ringlogunderminisr
+  - alert: RinglogUnderReplicated
+    expr: sum by (job) (ringlog_under_replicated_partitions) > 0
+    for: 10m
+    labels: {severity: warning}
+    annotations:
+      summary: "Partitions of {{ $labels.job }} with a replica that is not in sync: {{ $value }}"
+      runbook: docs/OPERATIONS.md#ringlogunderreplicated
+  - alert: RinglogFollowerBehind
+    expr: max by (job, follower) (ringlog_follower_lag_seconds) > 60
+    for: 5m
+    labels: {severity: warning}
+    annotations:
+      summary: "Broker {{ $labels.follower }} of {{ $labels.job }} is {{ $value | humanizeDuration }} behind its leaders"
+      runbook: docs/OPERATIONS.md#ringlogfollowerbehind
+  - alert: RinglogUncleanElection
+    expr: sum by (job) (increase(ringlog_unclean_leader_elections_total[10m])) > 0
+    labels: {severity: critical}
+    annotations:
+      summary: "A replica of {{ $labels.job }} became leader without being in sync"
+      runbook: docs/OPERATIONS.md#ringloguncleanelection
+  - alert: RinglogInternalTopicShortOfReplicas
+    expr: max by (job) (ringlog_internal_topics_short_of_replicas) > 0
+    for: 15m
+    labels: {severity: warning}
+    annotations:
+      summary: "Internal topics of {{ $labels.job }} with too few replicas: {{ $value }}"
+      runbook: docs/OPERATIONS.md#ringloginternaltopicshortofreplicas
+  - alert: RinglogDiskFillsUp
+    expr: ringlog_log_directory_free_bytes / ringlog_log_directory_total_bytes < 0.1
+    for: 5m
+    labels: {severity: warning}
+    annotations:
+      summary: "{{ $labels.directory }} of {{ $labels.instance }} has {{ $value | humanizePercentage }} free space"
+      runbook: docs/OPERATIONS.md#ringlogdiskfillsup
+  - alert: RinglogDiskFailed
+    expr: ringlog_offline_log_directories > 0
+    labels: {severity: critical}
+    annotations:
+      summary: "Log directories of {{ $labels.instance }} that have failed: {{ $value }}"
+      runbook: docs/OPERATIONS.md#ringlogdiskfailed
+  - alert: RinglogDamagedRecords
+    expr: increase(ringlog_scrub_bad_ranges_found_total[1h]) > 0
+    labels: {severity: critical}
+    annotations:
+      summary: "A disk of {{ $labels.instance }} has changed stored records"
+      runbook: docs/OPERATIONS.md#ringlogdamagedrecords
+  - alert: RinglogFewDescriptors
+    expr: process_open_fds / process_max_fds > 0.8 and on (job, instance) ringlog_ready
+    for: 5m
+    labels: {severity: warning}
+    annotations:
+      summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its file descriptors"
+      runbook: docs/OPERATIONS.md#ringlogfewdescriptors
+  - alert: RinglogSlowProduce
+    expr: histogram_quantile(0.99, sum by (job, instance, le) (rate(ringlog_request_seconds_bucket{api="Produce"}[5m]))) > 1
+    for: 5m
+    labels: {severity: warning}
+    annotations:
+      summary: "One in a hundred Produce requests to {{ $labels.instance }} takes more than a second"
+      runbook: docs/OPERATIONS.md#ringlogslowproduce
+  - alert: RinglogCertificateExpires
+    expr: ringlog_certificate_expiry_timestamp_seconds - time() < 14 * 86400
+    for: 5m
+    labels: {severity: warning}
+    annotations:
+      summary: "The certificate {{ $labels.subject }} of {{ $labels.instance }} expires within two weeks, or has expired"
+      runbook: docs/OPERATIONS.md#ringlogcertificateexpires
+  - alert: RinglogAuditEventsLost
+    expr: increase(ringlog_audit_events_lost_total[1h]) > 0
+    labels: {severity: warning}
+    annotations:
+      summary: "Events of {{ $labels.instance }} are missing in the audit topic"
+      runbook: docs/OPERATIONS.md#ringlogauditeventslost

@@ -1,0 +1,90 @@
+"""The alert rules: their queries on a real cluster, and their alarms for faults that promtool simulates."""
+
+import itertools
+import json
+import re
+
+from prometheus import RULES, program
+from suite import ROOT, command
+
+SOUND, FAULTY = 0, 1
+# For each alert, its series with their values in a sound and in a faulty cluster, in promtool's notation for 30 minutes.
+ZERO, ONE, RISING = "0x30", "1x30", "0+1x30"
+FAULTS = {
+    "RinglogBrokerDown": {"up": (ONE, ZERO), "ringlog_build_info": (ONE, "1 stale")},
+    "RinglogNotReady": {"ringlog_ready": (ONE, ZERO)},
+    "RinglogBrokerFenced": {"ringlog_brokers_fenced": (ZERO, ONE)},
+    "RinglogNoController": {"ringlog_active_controller": (ONE, ZERO)},
+    "RinglogMetadataLogRefusesWrites": {"ringlog_metadata_log_writable": (ONE, ZERO)},
+    "RinglogVoterSilent": {"ringlog_quorum_voters_answering": ("3x30", "2x30"), "ringlog_quorum_voters": ("3x30", "3x30")},
+    "RinglogOfflinePartitions": {"ringlog_offline_partitions": (ZERO, ONE)},
+    "RinglogUnderMinIsr": {"ringlog_partitions_under_min_isr": (ZERO, ONE)},
+    # a restart of three minutes is no fault
+    "RinglogUnderReplicated": {"ringlog_under_replicated_partitions": ("0x26 1x3", ONE)},
+    "RinglogFollowerBehind": {'ringlog_follower_lag_seconds{follower="2"}': (ONE, "0+60x30")},
+    "RinglogUncleanElection": {"ringlog_unclean_leader_elections_total": (ONE, RISING)},
+    "RinglogInternalTopicShortOfReplicas": {"ringlog_internal_topics_short_of_replicas": (ZERO, ONE)},
+    "RinglogDiskFillsUp": {"ringlog_log_directory_free_bytes": ("11x30", "9x30"), "ringlog_log_directory_total_bytes": ("100x30", "100x30")},
+    "RinglogDiskFailed": {"ringlog_offline_log_directories": (ZERO, ONE)},
+    "RinglogDamagedRecords": {"ringlog_scrub_bad_ranges_found_total": (ONE, RISING)},
+    "RinglogFewDescriptors": {"process_open_fds": ("79x30", "81x30"), "process_max_fds": ("100x30", "100x30"), "ringlog_ready": (ONE, ONE)},
+    "RinglogSlowProduce": {'ringlog_request_seconds_bucket{api="Produce",le="1.0"}': (RISING, ZERO),
+                           'ringlog_request_seconds_bucket{api="Produce",le="5.0"}': (RISING, RISING),
+                           'ringlog_request_seconds_bucket{api="Produce",le="+Inf"}': (RISING, RISING)},
+    # promtool's clock begins at 0
+    "RinglogCertificateExpires": {"ringlog_certificate_expiry_timestamp_seconds": (f"{15 * 86400}x30", f"{13 * 86400}x30")},
+    "RinglogAuditEventsLost": {"ringlog_audit_events_lost_total": (ONE, RISING)},
+}
+# The machine of the test decides these: its disk may be nearly full, or it may stand still for seconds.
+OF_THE_MACHINE = {"RinglogDiskFillsUp", "RinglogSlowProduce"}
+
+
+def offline(t, folder):
+    with t.case("promtool accepts the rules, and each alert fires for its fault and not without it"):
+        command([program("promtool"), "check", "rules", RULES])
+        series, checks = [], []
+        for alert, state in itertools.product(FAULTS, [SOUND, FAULTY]):
+            job = f'job="{alert}-{state}"'  # a cluster of its own
+            for selector, values in FAULTS[alert].items():
+                name, _, labels = selector.rstrip("}").partition("{")
+                series.append({"series": f'{name}{{{job},instance="broker:9644",{labels}}}', "values": values[state]})
+            firing = f'count(ALERTS{{alertname="{alert}",alertstate="firing",{job}}}) or vector(0)'
+            checks.append({"expr": firing, "eval_time": "30m", "exp_samples": [{"labels": "{}", "value": state}]})
+        test = {"interval": "1m", "input_series": series, "promql_expr_test": checks}
+        (folder / "faults.yml").write_text(json.dumps({"rule_files": [str(RULES)], "tests": [test]}))
+        command([program("promtool"), "test", "rules", folder / "faults.yml"])
+
+
+def rules_of(prometheus):
+    return {rule["name"]: rule for group in prometheus.ask("rules")["groups"] for rule in group["rules"]}
+
+
+def of_sound_cluster(t, prometheus):
+    rules = rules_of(prometheus)
+
+    with t.case("each alert has a severity and a simulated fault, and leads to its section of OPERATIONS.md"):
+        sections = re.findall(r"^### (Ringlog\w+)$", (ROOT / "docs/OPERATIONS.md").read_text(), re.MULTILINE)
+        assert list(rules) == sections == list(FAULTS), (list(rules), sections)
+        for name, rule in rules.items():
+            assert rule["annotations"]["runbook"] == f"docs/OPERATIONS.md#{name.lower()}", name
+            assert rule["annotations"]["summary"] and rule["labels"]["severity"] in {"warning", "critical"}, name
+
+    with t.case("the query of each alert finds its series in a loaded cluster, and no fault"):
+        # A comparison drops the series that do not meet it, so a misspelled metric would look like a sound cluster. With `bool` it
+        # keeps them, with the value 0.
+        verdicts = {}
+        for name, rule in rules.items():
+            verdicts[name], comparisons = re.subn(r" (==|!=|<|>) ", r" \1 bool ", rule["query"])
+            assert comparisons == 1, rule["query"]
+        prometheus.await_series(verdicts.values())
+        prometheus.await_series([f"max({verdict}) == 0" for name, verdict in verdicts.items() if name not in OF_THE_MACHINE])
+
+
+def of_stopped_broker(t, prometheus, cluster):
+    with t.case("a killed broker raises its alerts"):
+        victim = cluster[cluster.others(cluster.controller())[0]]
+        victim.kill()
+        raised = ["RinglogBrokerDown", "RinglogBrokerFenced", "RinglogVoterSilent", "RinglogUnderReplicated"]
+        prometheus.await_series([f'ALERTS{{alertname="{name}"}}' for name in raised])
+        prometheus.await_series([f'ALERTS{{alertname="RinglogBrokerDown",instance="127.0.0.1:{victim.admin_port}"}}'])
+    cluster.start_all()
