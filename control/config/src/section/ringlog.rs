@@ -36,7 +36,7 @@ pub(super) const SECTION: Section = Section {
         password("ringlog.admin.password").doc("Password of ringlog.admin.user."),
         boolean("ringlog.admin.probes.open")
             .default("false")
-            .doc("Whether /health and /ready can be read without user and password."),
+            .doc("Whether /health, /ready and /in-sync can be read without user and password."),
         string("ringlog.store")
             .default("embedded")
             .store_url()
