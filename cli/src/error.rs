@@ -36,6 +36,14 @@ pub enum CliError {
     Exposed { path: PathBuf },
     #[error("nothing was changed")]
     Declined,
+    /// The topics of a copy are in a state in which it could lose or double records.
+    #[error("{0}")]
+    Copy(String),
+    #[error("interrupted")]
+    Interrupted,
+    /// A failure with its circumstances. The text includes that of the cause.
+    #[error("{text}")]
+    Explained { text: String, cause: Box<CliError> },
     /// Each failure has been printed already.
     #[error("{failed} of {total} {what} failed")]
     Some {
@@ -52,12 +60,15 @@ impl CliError {
     pub fn cause(&self) -> Cause {
         Cause::named(match self {
             CliError::Ask(error) => return error.cause(),
+            CliError::Explained { cause, .. } => return cause.cause(),
             CliError::File { .. } | CliError::Input(_) => "CANNOT_READ",
             CliError::Write { .. } | CliError::Output(_) => "CANNOT_WRITE",
             CliError::Connection(_) => "UNREACHABLE",
             CliError::Security(_) | CliError::Exposed { .. } => "BAD_PROFILE",
             CliError::Usage(_) => "USAGE",
             CliError::Declined => "DECLINED",
+            CliError::Copy(_) => "CANNOT_COPY",
+            CliError::Interrupted => "INTERRUPTED",
             CliError::Some { .. } => "SOME_FAILED",
             CliError::Damaged { .. } => "DAMAGED",
             _ => "FAILED",

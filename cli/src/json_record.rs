@@ -26,6 +26,15 @@ pub struct Header {
 }
 
 impl Header {
+    /// Reads `KEY=VALUE`. Without `=`, the value is null, as in kcat.
+    pub fn from_pair(pair: &[u8]) -> Header {
+        let mut parts = pair.splitn(2, |byte| *byte == b'=').map(<[u8]>::to_vec);
+        Header {
+            key: parts.next().unwrap_or_default(),
+            value: parts.next(),
+        }
+    }
+
     pub fn of_record(&self) -> RecordHeader<'_> {
         RecordHeader {
             key: &self.key,

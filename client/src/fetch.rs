@@ -1,14 +1,14 @@
-//! Fetching batches of one topic from all leaders at once.
+//! One Fetch request to one leader.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use bytes::Bytes;
-use futures_util::future::join_all;
 use kafka_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use kafka_protocol::messages::{BrokerId, FetchRequest, TopicName};
+use types::ProducerId;
 
-use super::{AskError, Cluster, Topic, refused, text};
+use super::{AskError, Cluster, OffsetSpec, refused, text};
 
 /// The last version that names topics instead of giving their ids.
 const VERSION_BY_NAME_MAX: i16 = 12;
@@ -40,88 +40,107 @@ pub struct Position {
     pub offset: i64,
 }
 
+/// Kafka's `isolation.level`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Isolation {
+    ReadUncommitted,
+    /// Without aborted transactions, and only up to the first open one.
+    ReadCommitted,
+}
+
+impl Isolation {
+    /// The end of a partition for a reader at this level.
+    pub fn end(self) -> OffsetSpec {
+        match self {
+            Isolation::ReadUncommitted => OffsetSpec::Latest,
+            Isolation::ReadCommitted => OffsetSpec::LastStable,
+        }
+    }
+}
+
 /// What one partition's fetch brought.
 #[derive(Debug)]
 pub struct FetchedBatches {
+    pub topic: String,
     pub partition: i32,
-    pub high_watermark: i64,
+    /// See [`Isolation::end`].
+    pub end: i64,
     /// Whole batches, perhaps with a cut one at the end; they may begin before the asked offset.
     pub records: Bytes,
+    /// In the order of their first offsets. Only readers of committed records get them.
+    pub aborted: Vec<AbortedTransaction>,
     /// What the partition itself answered.
     pub outcome: Result<(), AskError>,
 }
 
-/// Asks each leader once; partitions without a leader are an error the caller may retry.
-pub async fn fetch(
-    cluster: &Cluster,
-    topic: &Topic,
-    positions: &[Position],
-    config: FetchConfig,
-) -> Result<Vec<FetchedBatches>, AskError> {
-    let mut by_leader: BTreeMap<i32, Vec<Position>> = BTreeMap::new();
-    for position in positions {
-        let partition = topic.partition(position.partition)?;
-        if partition.leader < 0 {
-            return Err(AskError::NoLeader {
-                topic: topic.name.clone(),
-                partition: position.partition,
-            });
-        }
-        by_leader.entry(partition.leader).or_default().push(*position);
-    }
-    let asked = by_leader
-        .into_iter()
-        .map(|(leader, positions)| fetch_from(cluster, leader, &topic.name, positions, config));
-    let mut fetched = Vec::new();
-    for batches in join_all(asked).await {
-        fetched.extend(batches?);
-    }
-    Ok(fetched)
+#[derive(Debug, Clone, Copy)]
+pub struct AbortedTransaction {
+    pub producer_id: ProducerId,
+    pub first_offset: i64,
 }
 
-async fn fetch_from(
+/// Asks a leader once. The first of the positions is the first in the request.
+pub async fn fetch(
     cluster: &Cluster,
     leader: i32,
-    topic: &str,
-    positions: Vec<Position>,
+    positions: &[(&str, Position)],
     config: FetchConfig,
+    isolation: Isolation,
 ) -> Result<Vec<FetchedBatches>, AskError> {
-    let partition = |position: Position| {
-        FetchPartition::default()
+    let mut topics = Vec::new();
+    let mut places = BTreeMap::new();
+    for (topic, position) in positions {
+        let place = *places.entry(*topic).or_insert_with(|| {
+            topics.push(FetchTopic::default().with_topic(TopicName(text(topic))));
+            topics.len() - 1
+        });
+        let partition = FetchPartition::default()
             .with_partition(position.partition)
             .with_current_leader_epoch(-1)
             .with_fetch_offset(position.offset)
             .with_last_fetched_epoch(-1)
             .with_log_start_offset(-1)
-            .with_partition_max_bytes(config.partition_max_bytes)
-    };
+            .with_partition_max_bytes(config.partition_max_bytes);
+        topics[place].partitions.push(partition);
+    }
+    let is_committed = isolation == Isolation::ReadCommitted;
     let request = FetchRequest::default()
         .with_replica_id(BrokerId(-1))
         .with_max_wait_ms(config.max_wait.as_millis() as i32)
         .with_min_bytes(config.min_bytes)
         .with_max_bytes(config.max_bytes)
+        .with_isolation_level(is_committed.into())
         .with_session_epoch(-1)
-        .with_topics(vec![
-            FetchTopic::default()
-                .with_topic(TopicName(text(topic)))
-                .with_partitions(positions.into_iter().map(partition).collect()),
-        ]);
+        .with_topics(topics);
     let client = cluster.broker(leader).await?;
     let version = client.version_of::<FetchRequest>()?.min(VERSION_BY_NAME_MAX);
     let answer = cluster.ask_broker_at(leader, version, &request).await?;
     refused("fetch", answer.error_code, None)?;
-    let batches = answer
-        .responses
-        .into_iter()
-        .flat_map(|topic| topic.partitions)
-        .map(|partition| {
+    let mut fetched = Vec::new();
+    for response in answer.responses {
+        let topic = response.topic.0.to_string();
+        for partition in response.partitions {
+            let aborted = partition.aborted_transactions.into_iter().flatten();
+            let mut aborted: Vec<_> = aborted
+                .map(|transaction| AbortedTransaction {
+                    producer_id: ProducerId(transaction.producer_id.0),
+                    first_offset: transaction.first_offset,
+                })
+                .collect();
+            aborted.sort_by_key(|transaction| transaction.first_offset);
             let what = format!("{topic}-{}", partition.partition_index);
-            FetchedBatches {
+            fetched.push(FetchedBatches {
+                topic: topic.clone(),
                 partition: partition.partition_index,
-                high_watermark: partition.high_watermark,
+                end: match is_committed {
+                    true => partition.last_stable_offset,
+                    false => partition.high_watermark,
+                },
                 records: partition.records.unwrap_or_default(),
+                aborted,
                 outcome: refused(what, partition.error_code, None),
-            }
-        });
-    Ok(batches.collect())
+            });
+        }
+    }
+    Ok(fetched)
 }

@@ -11,7 +11,7 @@
 //! | lag | `lag` | [`PartitionLag`] |
 //! | health | `health`, `describe_brokers` | [`Health`], [`Broker`] |
 //!
-//! [`Producer`], [`fetch()`] and [`Membership`] write and read records.
+//! [`Producer`], [`Reader`] and [`Membership`] write and read records.
 
 mod assignment;
 mod batches;
@@ -30,9 +30,11 @@ mod http;
 mod membership;
 mod mismatch;
 mod new_topic;
+mod numbering;
 mod offsets;
 mod partitioner;
 mod producer;
+mod reader;
 mod resource;
 mod retry;
 mod security;
@@ -40,14 +42,14 @@ mod token;
 mod topic;
 
 pub use assignment::{TopicPartitions, decode_assignment, encode_assignment, encode_subscription};
-pub use batches::for_each_record;
+pub use batches::FetchedBatch;
 pub use cause::Cause;
 pub use cluster::{ClientConfig, Cluster};
 pub use configs::{ConfigEntry, ConfigSource};
 pub use described_topic::DescribedTopic;
 pub use endpoint::Endpoint;
 pub use error::{AskError, refused, text};
-pub use fetch::{FetchConfig, Position, fetch};
+pub use fetch::{FetchConfig, Isolation, Position};
 pub use group::{
     Application, Committed, Epochs, Explanation, Group, GroupType, Instance, ListedGroup, Member, MemberName,
     Offsets, PartitionLag, Subtopology, TargetAssignment,
@@ -57,9 +59,11 @@ pub use http::{AdminPort, PageError};
 pub use membership::{Membership, MembershipConfig};
 pub use mismatch::Mismatch;
 pub use new_topic::NewTopic;
+pub use numbering::Numbering;
 pub use offsets::{OffsetSpec, list_offsets};
 pub use partitioner::partition_of_key;
 pub use producer::{Acks, Producer};
+pub use reader::Reader;
 pub use resource::Resource;
 pub use retry::{Made, Tries, change, retry};
 pub use security::{Security, SecurityError};

@@ -12,6 +12,8 @@ use super::{AskError, Cluster, Topic, refused, retry, text};
 pub enum OffsetSpec {
     Earliest,
     Latest,
+    /// The first offset of the oldest open transaction; the end if there is none.
+    LastStable,
     /// The first record at or after that many ms since the epoch; the end if there is none.
     AtTimestamp(i64),
 }
@@ -19,7 +21,7 @@ pub enum OffsetSpec {
 impl OffsetSpec {
     fn code(self) -> i64 {
         match self {
-            OffsetSpec::Latest => -1,
+            OffsetSpec::Latest | OffsetSpec::LastStable => -1,
             OffsetSpec::Earliest => -2,
             OffsetSpec::AtTimestamp(timestamp_ms) => timestamp_ms,
         }
@@ -67,6 +69,7 @@ async fn list_once(
         };
         let request = ListOffsetsRequest::default()
             .with_replica_id(BrokerId(-1))
+            .with_isolation_level((spec == OffsetSpec::LastStable).into())
             .with_timeout_ms(cluster.timeout().as_millis() as i32)
             .with_topics(vec![
                 ListOffsetsTopic::default()

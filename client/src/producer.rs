@@ -1,19 +1,24 @@
 //! Sending batches to partition leaders, in order, each exactly once when the producer is idempotent.
 
-use std::cell::RefCell;
+use std::cell::{OnceCell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::{Bytes, BytesMut};
-use engine::batch::BatchBuilder;
+use futures_util::future::join_all;
 use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use kafka_protocol::messages::{InitProducerIdRequest, MetadataRequest, ProduceRequest, TopicName};
 use net::produce;
 use types::{ErrorCode, ProducerEpoch, ProducerId, Sequence};
 
-use super::{AskError, Cluster, Topic, refused, retry, text};
+use super::{AskError, Cluster, Numbering, Resource, Topic, refused, retry, text};
 
 /// The last version that names topics instead of giving their ids.
 const VERSION_BY_NAME_MAX: i16 = 12;
+/// Brokers remember this many batches of a producer in each partition, and recognise them when they come again.
+const IN_FLIGHT_MAX: usize = 5;
+/// A larger batch is compared with `max.message.bytes` before it is sent. Above its limit for requests, a broker closes the
+/// connection without a reason.
+const UNCHECKED_BYTES_MAX: usize = 1 << 20;
 
 /// Whose acknowledgement a producer waits for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -33,13 +38,14 @@ impl Acks {
     }
 }
 
-/// A producer of one topic. One batch per partition is on its way at a time: the caller awaits each [`Producer::send`],
-/// so order needs no more rules, and a retried batch keeps its sequence.
+/// A producer of one topic. The caller awaits each send to a partition before the next one, so order needs no more rules, and a
+/// retried batch keeps its sequence.
 pub struct Producer {
     topic: RefCell<Topic>,
     acks: Acks,
-    identity: Option<(ProducerId, ProducerEpoch)>,
-    next_sequence: RefCell<BTreeMap<i32, Sequence>>,
+    /// By partition. Empty unless the producer is idempotent.
+    numberings: RefCell<BTreeMap<i32, Numbering>>,
+    max_message_bytes: OnceCell<Option<usize>>,
 }
 
 impl Producer {
@@ -56,12 +62,14 @@ impl Producer {
             Ok(answer)
         })
         .await?;
-        let identity = (
-            ProducerId(answer.producer_id.0),
-            ProducerEpoch(answer.producer_epoch),
-        );
+        let first = Numbering {
+            id: ProducerId(answer.producer_id.0),
+            epoch: ProducerEpoch(answer.producer_epoch),
+            sequence: Sequence(0),
+        };
+        let numberings = topic.partitions.iter().map(|partition| (partition.index, first));
         Ok(Producer {
-            identity: Some(identity),
+            numberings: RefCell::new(numberings.collect()),
             ..Producer::plain(topic, Acks::All)
         })
     }
@@ -71,38 +79,121 @@ impl Producer {
         Producer {
             topic: RefCell::new(topic),
             acks,
-            identity: None,
-            next_sequence: RefCell::default(),
+            numberings: RefCell::default(),
+            max_message_bytes: OnceCell::new(),
         }
     }
 
-    /// Builds and sends one batch; returns its first offset, or -1 when nobody was asked to tell.
-    pub async fn send(
+    /// The numbering of the next batch of a partition. `None` unless the producer is idempotent.
+    pub fn numbering(&self, partition: i32) -> Option<Numbering> {
+        self.numberings.borrow().get(&partition).copied()
+    }
+
+    /// Continues the numbering of an earlier process. The broker then stores no batch twice, even if one of that process is still on
+    /// its way.
+    pub fn continue_at(&self, partition: i32, numbering: Numbering) {
+        self.numberings.borrow_mut().insert(partition, numbering);
+    }
+
+    /// The topic's limit for a batch. `None` if the cluster does not tell it, for example to a user who may only write.
+    pub async fn max_message_bytes(&self, cluster: &Cluster) -> Option<usize> {
+        if let Some(known) = self.max_message_bytes.get() {
+            return *known;
+        }
+        let topic = Resource::Topic(self.topic.borrow().name.clone());
+        let configs = cluster.configs(&topic).await.unwrap_or_default();
+        let config = configs
+            .into_iter()
+            .find(|config| config.name == "max.message.bytes");
+        *self.max_message_bytes.get_or_init(|| config?.value?.parse().ok())
+    }
+
+    /// Connects to the leaders. Otherwise each of many simultaneous sends would open a connection of its own.
+    pub async fn connect(&self, cluster: &Cluster) {
+        // a send retries, and reports a failure
+        join_all(self.leaders().into_iter().map(|leader| cluster.broker(leader))).await;
+    }
+
+    /// Sends one batch; returns its first offset, or -1 if the broker does not tell it.
+    pub async fn send(&self, cluster: &Cluster, partition: i32, batch: BytesMut) -> Result<i64, AskError> {
+        let mut next = self.numbering(partition);
+        let batch = stamped(batch, &mut next);
+        let offset = self.deliver(cluster, partition, &batch).await?;
+        self.numberings
+            .borrow_mut()
+            .extend(next.map(|next| (partition, next)));
+        Ok(offset)
+    }
+
+    /// Sends batches of an idempotent producer, several at a time. Calls `stored` for each, in order, with the result of
+    /// [`Producer::send`].
+    pub async fn send_in_order(
         &self,
         cluster: &Cluster,
         partition: i32,
-        batch: BatchBuilder,
-    ) -> Result<i64, AskError> {
-        let record_count = batch.record_count();
-        let sequence = self
-            .next_sequence
-            .borrow()
-            .get(&partition)
-            .copied()
-            .unwrap_or(Sequence(0));
-        let batch = match self.identity {
-            Some((id, epoch)) => batch.producer(id, epoch, sequence),
-            None => batch,
-        };
-        let bytes = batch.build().map(BytesMut::freeze)?;
-        let offset = retry(cluster.timeout(), async || {
-            self.send_once(cluster, partition, &bytes).await
+        batches: Vec<BytesMut>,
+        mut stored: impl FnMut(i64),
+    ) -> Result<(), AskError> {
+        let mut batches = batches.into_iter();
+        // The first batch goes alone. A broker that does not know the producer accepts any sequence, so the second batch could take
+        // the place of a first one that failed.
+        if let Some(first) = batches.next() {
+            stored(self.send(cluster, partition, first).await?);
+        }
+        while batches.len() > 0 {
+            let mut next = self.numbering(partition);
+            let window = batches.by_ref().take(IN_FLIGHT_MAX);
+            let window: Vec<_> = window.map(|batch| (stamped(batch, &mut next), next)).collect();
+            let sends = window
+                .iter()
+                .map(|(batch, _)| self.send_once(cluster, partition, batch));
+            let mut outcomes = join_all(sends).await.into_iter().map_while(Result::ok).fuse();
+            for (batch, next) in &window {
+                // from the first failure on, the batches go again, one after the other
+                let offset = match outcomes.next() {
+                    Some(offset) => offset,
+                    None => self.deliver(cluster, partition, batch).await?,
+                };
+                self.numberings
+                    .borrow_mut()
+                    .extend(next.map(|next| (partition, next)));
+                stored(offset);
+            }
+        }
+        Ok(())
+    }
+
+    /// Sends a batch until the outcome is final. The refusal of a large one names its size and the limit.
+    async fn deliver(&self, cluster: &Cluster, partition: i32, batch: &Bytes) -> Result<i64, AskError> {
+        if batch.len() > UNCHECKED_BYTES_MAX {
+            self.check_size(cluster, partition, batch).await?;
+        }
+        let sent = retry(cluster.timeout(), async || {
+            self.send_once(cluster, partition, batch).await
         })
-        .await?;
-        self.next_sequence
-            .borrow_mut()
-            .insert(partition, sequence.advance(record_count));
-        Ok(offset)
+        .await;
+        if sent
+            .as_ref()
+            .is_err_and(|error| error.code() == Some(ErrorCode::MessageTooLarge))
+        {
+            self.check_size(cluster, partition, batch).await?;
+        }
+        sent
+    }
+
+    async fn check_size(&self, cluster: &Cluster, partition: i32, batch: &Bytes) -> Result<(), AskError> {
+        match self.max_message_bytes(cluster).await {
+            Some(max) if batch.len() > max => Err(AskError::Refused {
+                what: format!("partition {partition}"),
+                code: ErrorCode::MessageTooLarge,
+                message: Some(format!(
+                    "the batch has {} bytes, and topic {} has max.message.bytes={max}",
+                    batch.len(),
+                    self.topic.borrow().name
+                )),
+            }),
+            _ => Ok(()),
+        }
     }
 
     async fn send_once(&self, cluster: &Cluster, index: i32, batch: &Bytes) -> Result<i64, AskError> {
@@ -221,15 +312,16 @@ impl Producer {
     }
 
     async fn ask_leaders(&self, cluster: &Cluster, question: &MetadataRequest) -> Result<(), AskError> {
-        let leaders: BTreeSet<i32> = {
-            let topic = self.topic.borrow();
-            let leaders = topic.partitions.iter().map(|partition| partition.leader);
-            leaders.filter(|leader| *leader >= 0).collect()
-        };
-        for leader in leaders {
+        for leader in self.leaders() {
             cluster.ask_broker(leader, question).await?;
         }
         Ok(())
+    }
+
+    fn leaders(&self) -> BTreeSet<i32> {
+        let topic = self.topic.borrow();
+        let leaders = topic.partitions.iter().map(|partition| partition.leader);
+        leaders.filter(|leader| *leader >= 0).collect()
     }
 
     async fn refresh(&self, cluster: &Cluster, name: &str) -> Result<(), AskError> {
@@ -241,4 +333,11 @@ impl Producer {
         }
         Ok(())
     }
+}
+
+fn stamped(mut batch: BytesMut, numbering: &mut Option<Numbering>) -> Bytes {
+    if let Some(numbering) = numbering {
+        numbering.stamp(&mut batch);
+    }
+    batch.freeze()
 }

@@ -53,13 +53,31 @@ impl Topic {
     }
 
     pub fn partition(&self, index: i32) -> Result<&Partition, AskError> {
-        self.partitions
-            .iter()
-            .find(|partition| partition.index == index)
-            .ok_or_else(|| AskError::UnknownPartition {
+        let found = self
+            .partitions
+            .binary_search_by_key(&index, |partition| partition.index);
+        found
+            .map(|at| &self.partitions[at])
+            .map_err(|_| AskError::UnknownPartition {
                 topic: self.name.clone(),
                 partition: index,
             })
+    }
+
+    /// The numbers of all partitions.
+    pub fn indexes(&self) -> Vec<i32> {
+        self.partitions.iter().map(|partition| partition.index).collect()
+    }
+
+    /// The broker that leads a partition. If there is none, the error is worth a retry.
+    pub fn leader(&self, index: i32) -> Result<i32, AskError> {
+        match self.partition(index)?.leader {
+            ..0 => Err(AskError::NoLeader {
+                topic: self.name.clone(),
+                partition: index,
+            }),
+            leader => Ok(leader),
+        }
     }
 }
 

@@ -105,7 +105,7 @@ impl Consume {
             again: self.again && is_bounded,
         });
         let watch = Watch::start(self.common.watch_pid, start + warmup);
-        let progress = Progress::start(tally.clone());
+        let progress = Progress::start(tally.clone(), &self.common, None);
         join_all(
             lanes
                 .into_iter()

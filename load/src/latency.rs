@@ -121,7 +121,7 @@ impl Latency {
             .into_iter()
             .map(|lane| reactor::spawn(receive_records(lane, arrivals.clone())))
             .collect();
-        let progress = Progress::start(arrivals.tally.clone());
+        let progress = Progress::start(arrivals.tally.clone(), &self.common, None);
         join_all(producing.into_iter().map(ProduceLane::run)).await;
         let sent = sent.borrow().result(None);
         let deadline = reactor::now() + ARRIVAL_TIMEOUT;

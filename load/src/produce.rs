@@ -66,7 +66,7 @@ impl Produce {
         let lanes = schedule(connected, &self.common, shape, &sending, start, &tally);
         let watch = Watch::start(self.common.watch_pid, measured_from);
         reactor::sleep_until(start).await;
-        let progress = Progress::start(tally.clone());
+        let progress = Progress::start(tally.clone(), &self.common, Some(RECORDS_DEFAULT));
         join_all(lanes.into_iter().map(ProduceLane::run)).await;
         let usage = watch.finish();
         drop(progress);

@@ -60,6 +60,7 @@ PRINTING = {
     "consume": ["numbers", "--to-end"],
     "produce": ["numbers", "--json"],
     "probe": ["in-sync", "--admin", "{admin}"],
+    "copy": ["numbers", "numbers-again"],
     "log dump": ["{data}/numbers-0"],
     "log verify": ["{data}/numbers-0"],
     "bench produce": ["--records", "10"],

@@ -5,14 +5,15 @@ use std::collections::BTreeMap;
 use std::pin::pin;
 use std::time::Duration;
 
-use client::{AskError, Cluster, GroupType, Membership, MembershipConfig, Tries};
+use client::{
+    AskError, Cluster, FetchConfig, GroupType, Membership, MembershipConfig, Reader, Topic, TopicPartitions,
+};
 use futures_util::future::{Either, select};
 use reactor::Instant;
 
 use super::Consume;
 use super::printer::Printer;
-use super::shutdown::{self, Countdown};
-use super::standalone::Reader;
+use crate::shutdown::{self, Countdown};
 use crate::{CliError, output};
 
 /// Kafka's consumer defaults: `session.timeout.ms`, `heartbeat.interval.ms`, `auto.commit.interval.ms`.
@@ -39,13 +40,13 @@ struct Member<'a> {
 pub async fn consume(
     cluster: &Cluster,
     command: &Consume,
+    topics: &[Topic],
     group: &str,
-    mut printer: Printer,
+    mut printer: Printer<'_>,
 ) -> Result<(), CliError> {
-    cluster.led_topic(&command.topic).await?;
     let config = MembershipConfig {
         group: group.to_owned(),
-        topics: vec![command.topic.clone()],
+        topics: topics.iter().map(|topic| topic.name.clone()).collect(),
         session_timeout: SESSION_TIMEOUT,
         // a JoinGroup gets its response when all members have joined, which must happen before our own
         // timeout
@@ -96,72 +97,53 @@ pub async fn consume(
 
 impl Member<'_> {
     /// Joins each generation and reads its partitions.
-    async fn follow(&self, printer: &mut Printer) -> Result<(), AskError> {
+    async fn follow(&self, printer: &mut Printer<'_>) -> Result<(), AskError> {
         loop {
             let assignment = self.membership.join(self.cluster).await?;
-            let partitions = assignment
-                .partitions
-                .get(&self.command.topic)
-                .cloned()
-                .unwrap_or_default();
             note_if_terminal(&format!(
-                "group {}, generation {}: partitions {partitions:?}",
-                self.group, assignment.generation
+                "group {}, generation {}: partitions {:?}",
+                self.group, assignment.generation, assignment.partitions
             ));
-            let reader = self.reader(&partitions).await?;
+            let reader = self.reader(&assignment.partitions).await?;
             if self.read_generation(reader, printer).await? {
                 return Ok(());
             }
         }
     }
 
-    /// Starts at the committed offsets, and at `--from` for partitions without one.
-    async fn reader(&self, partitions: &[i32]) -> Result<Reader, AskError> {
-        let topic = self.cluster.led_topic(&self.command.topic).await?;
+    async fn reader(&self, assigned: &TopicPartitions) -> Result<Reader, AskError> {
         let committed = self
             .cluster
             .committed_offsets(self.group, GroupType::Classic)
             .await?;
-        let of = |partition: &i32| committed.get(&(topic.name.clone(), *partition)).copied();
-        let uncommitted: Vec<i32> = partitions
-            .iter()
-            .copied()
-            .filter(|partition| of(partition).is_none())
-            .collect();
-        let mut positions = BTreeMap::new();
-        if !uncommitted.is_empty() {
-            positions = self
-                .command
-                .from
-                .offsets(self.cluster, &topic.name, &uncommitted)
+        let mut reader = Reader::new(self.command.filter().isolation, FetchConfig::default());
+        for (name, partitions) in assigned {
+            let topic = self.cluster.led_topic(name).await?;
+            let of = |partition| committed.get(&(name.clone(), partition)).copied();
+            self.command
+                .assign(self.cluster, &mut reader, &topic, partitions, of)
                 .await?;
         }
-        positions.extend(
-            partitions
-                .iter()
-                .filter_map(|partition| Some((*partition, of(partition)?))),
-        );
         self.printed.borrow_mut().clear();
-        Ok(Reader {
-            topic,
-            positions,
-            ends: BTreeMap::new(),
-            tries: Tries::new(self.cluster.timeout()),
-        })
+        Ok(reader)
     }
 
     /// Returns true at the given end, and false when the group rebalances.
-    async fn read_generation(&self, mut reader: Reader, printer: &mut Printer) -> Result<bool, AskError> {
+    async fn read_generation(&self, mut reader: Reader, printer: &mut Printer<'_>) -> Result<bool, AskError> {
         let mut heartbeat_at = reactor::now();
         loop {
-            if reader.positions.is_empty() {
-                reactor::sleep(IDLE_PAUSE).await;
-            } else {
-                reader.read(self.cluster, printer).await?;
+            if !reader.is_done() {
+                printer.print_next(self.cluster, &mut reader).await?;
             }
-            self.store_positions(&reader);
-            if printer.is_done() || (self.command.to_end && reader.is_at_end()) {
+            let positions = reader
+                .positions()
+                .map(|(partition, offset)| (partition.clone(), offset));
+            self.printed.borrow_mut().extend(positions);
+            if printer.is_done() || (self.command.end().is_some() && reader.is_done()) {
                 return Ok(true);
+            }
+            if reader.is_done() {
+                reactor::sleep(IDLE_PAUSE).await;
             }
             let now = reactor::now();
             if now.saturating_since(heartbeat_at) >= HEARTBEAT_EVERY {
@@ -181,15 +163,6 @@ impl Member<'_> {
                 return Ok(false);
             }
         }
-    }
-
-    fn store_positions(&self, reader: &Reader) {
-        let topic = &reader.topic.name;
-        let positions = reader
-            .positions
-            .iter()
-            .map(|(partition, offset)| ((topic.clone(), *partition), *offset));
-        self.printed.borrow_mut().extend(positions);
     }
 
     async fn commit(&self) -> Result<bool, AskError> {

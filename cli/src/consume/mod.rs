@@ -1,30 +1,47 @@
-//! `ringlog consume`: prints the records of a topic, with or without a consumer group.
+//! `ringlog consume`: prints the records of topics, with or without a consumer group.
 
-mod from;
 mod grouped;
 mod printer;
-mod shutdown;
 mod standalone;
 
-use clap::Args;
+use std::collections::BTreeMap;
 
-use self::from::{From, parse_from};
-use self::printer::Printer;
-use super::CliError;
-use super::target::Target;
+use clap::{Args, ValueEnum};
+use client::{AskError, Cluster, Isolation, Reader, Topic};
+use regex::Regex;
 
-/// Print the records of a topic, until Ctrl-C or a given end.
+use self::printer::{Form, Printer};
+use crate::format::{Format, Unescaped, parse_escaped};
+use crate::place::{Filter, Place, parse_place};
+use crate::target::Target;
+use crate::{CliError, source_topic};
+
+/// Print the records of topics, until Ctrl-C or a given end.
 #[derive(Debug, Args)]
 pub struct Consume {
-    #[arg(value_name = "TOPIC")]
-    topic: String,
-    /// Where to start: earliest, latest, an offset, or a time (2026-01-31T12:00:00Z, or @ms since the epoch).
-    /// With --group, this applies only to partitions without a committed offset.
-    #[arg(long, short = 'o', value_name = "WHERE", default_value = "earliest", value_parser = parse_from)]
-    from: From,
+    #[arg(value_name = "TOPIC", required = true)]
+    topics: Vec<String>,
+    /// Each TOPIC is a regular expression for whole names. It selects among the topics that exist at the start, except internal ones.
+    #[arg(long, short)]
+    regex: bool,
+    /// Where to start in each partition: earliest, latest, an offset, the last N records (-10), an age (-90s, -15m, -1h, -7d), or a
+    /// time (2026-01-31T12:00:00Z, or @ms since the epoch). With --group, this applies only to partitions without a committed offset.
+    #[arg(long, short = 'o', value_name = "WHERE", default_value = "earliest", allow_hyphen_values = true, value_parser = parse_place)]
+    from: Place,
+    /// Stop before this place, or at the current end if that comes first. It is written as for --from.
+    #[arg(long, value_name = "WHERE", allow_hyphen_values = true, value_parser = parse_place)]
+    until: Option<Place>,
     /// Only these partitions.
     #[arg(long = "partition", short, value_name = "N", conflicts_with = "group")]
     partitions: Vec<i32>,
+    /// Only records with this key. All partitions are searched, because producers differ in where they put a key. Takes the escapes
+    /// of -K.
+    #[arg(long, value_name = "KEY", conflicts_with = "group", value_parser = parse_escaped)]
+    key: Option<Unescaped>,
+    /// read_committed (or committed) leaves out aborted transactions, and stops before an open one. read_uncommitted (or all) prints
+    /// every record.
+    #[arg(long, value_enum, value_name = "LEVEL", default_value = "read_uncommitted")]
+    isolation_level: IsolationArg,
     /// Join this consumer group: share its partitions, and commit the offsets of printed records.
     #[arg(long, short, value_name = "GROUP")]
     group: Option<String>,
@@ -34,27 +51,127 @@ pub struct Consume {
     /// Stop at the current end of the topic.
     #[arg(long, short = 'e')]
     to_end: bool,
-    /// Also print the key, followed by this text.
-    #[arg(long, short = 'K', value_name = "TEXT")]
-    key_separator: Option<String>,
+    /// Also print the key, followed by this text. \t, \n, \r, \\ and \xNN are escapes.
+    #[arg(long, short = 'K', value_name = "TEXT", value_parser = parse_escaped)]
+    key_separator: Option<Unescaped>,
+    #[arg(long, short, value_name = "FORMAT", conflicts_with_all = ["json", "key_separator"], value_parser = Format::parse, help = HELP_OF_FORMAT)]
+    format: Option<Format>,
     /// With --json, each record is one JSON object: topic, partition, offset, timestamp, key, value, headers.
     #[command(flatten)]
     target: Target,
+}
+
+const HELP_OF_FORMAT: &str = "Print each record like this, as kcat does: %t topic, %p partition, %o offset, %k key, %v or %s value, \
+    %h headers, %T or %d timestamp, %K and %V (or %S) the lengths of key and value (-1 for null), %R that of the value in four bytes, \
+    %% a percent sign. %k{hex}, %v{base64} and %T{iso} change the notation. Takes the escapes of -K; end it with \\n";
+
+#[derive(Debug, Clone, Copy, ValueEnum)]
+enum IsolationArg {
+    #[value(name = "read_uncommitted", alias = "all")]
+    Uncommitted,
+    #[value(name = "read_committed", alias = "committed")]
+    Committed,
 }
 
 impl Consume {
     pub fn run(self) -> Result<(), CliError> {
         // The reader of standard output can stop reading for ever, as a pager does.
         reactor::end_when_stuck();
-        let printer = Printer::new(
-            &self.topic,
-            self.target.json,
-            self.key_separator.clone(),
-            self.count,
-        );
-        self.target.run(async |cluster| match &self.group {
-            None => standalone::consume(&cluster, &self, printer).await,
-            Some(group) => grouped::consume(&cluster, &self, group, printer).await,
+        let separator = self.key_separator.as_ref().map(|separator| &separator.0[..]);
+        let form = match self.target.json {
+            true => Form::Json,
+            false => Form::Text(self.format.clone().unwrap_or_else(|| Format::line(separator))),
+        };
+        let printer = Printer::new(form, self.filter(), self.count);
+        self.target.run(async |cluster| {
+            let topics = self.topics(&cluster).await?;
+            match &self.group {
+                None => standalone::consume(&cluster, &self, &topics, printer).await,
+                Some(group) => grouped::consume(&cluster, &self, &topics, group, printer).await,
+            }
         })
+    }
+
+    fn filter(&self) -> Filter<'_> {
+        Filter {
+            isolation: match self.isolation_level {
+                IsolationArg::Uncommitted => Isolation::ReadUncommitted,
+                IsolationArg::Committed => Isolation::ReadCommitted,
+            },
+            key: self.key.as_ref().map(|key| &key.0[..]),
+        }
+    }
+
+    /// `None`: the command waits for new records for ever.
+    fn end(&self) -> Option<Place> {
+        self.until.or(self.to_end.then_some(Place::Latest))
+    }
+
+    /// Each topic once, however many arguments name it.
+    async fn topics(&self, cluster: &Cluster) -> Result<Vec<Topic>, CliError> {
+        let mut topics = Vec::new();
+        let all = match self.regex {
+            true => cluster.topics(None).await?,
+            false => Vec::new(),
+        };
+        for name in &self.topics {
+            match self.regex {
+                true => topics.extend(matching(name, &all)?),
+                false => topics.push(source_topic::find(cluster, name).await?),
+            }
+        }
+        topics.sort_by(|a, b| a.name.cmp(&b.name));
+        topics.dedup_by(|a, b| a.name == b.name);
+        Ok(topics)
+    }
+
+    /// Adds partitions of a topic to the reader. Those without a committed offset start at `--from`.
+    async fn assign(
+        &self,
+        cluster: &Cluster,
+        reader: &mut Reader,
+        topic: &Topic,
+        partitions: &[i32],
+        committed: impl Fn(i32) -> Option<i64>,
+    ) -> Result<(), AskError> {
+        let mut new = partitions.to_vec();
+        new.retain(|partition| committed(*partition).is_none());
+        let mut starts = self.from.offsets(cluster, topic, &new, self.filter()).await?;
+        starts.extend(
+            partitions
+                .iter()
+                .filter_map(|partition| Some((*partition, committed(*partition)?))),
+        );
+        let ends = match self.end() {
+            Some(end) => end.ends(cluster, topic, partitions, self.filter()).await?,
+            None => BTreeMap::new(),
+        };
+        for (partition, start) in starts {
+            let end = ends.get(&partition).copied().unwrap_or(Reader::ENDLESS);
+            reader.add(topic, partition, start..end);
+        }
+        Ok(())
+    }
+}
+
+fn matching(pattern: &str, topics: &[Topic]) -> Result<Vec<Topic>, CliError> {
+    let whole = Regex::new(pattern).and_then(|_| Regex::new(&format!("^(?:{pattern})$")));
+    let whole = whole.map_err(|error| {
+        // the lines before the last one draw the position
+        let reason = error.to_string();
+        let reason = reason
+            .lines()
+            .last()
+            .unwrap_or_default()
+            .trim_start_matches("error: ");
+        CliError::Usage(format!("invalid regular expression {pattern}: {reason}"))
+    })?;
+    let matches = |topic: &&Topic| !topic.is_internal && whole.is_match(&topic.name);
+    let found: Vec<Topic> = topics.iter().filter(matches).cloned().collect();
+    match found.is_empty() {
+        true => Err(CliError::Usage(format!(
+            "no topic matches {pattern}; the expression must match the whole name, like orders-.*"
+        ))),
+        false => Ok(found),
     }
 }

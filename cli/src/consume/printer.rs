@@ -1,48 +1,47 @@
 //! Prints records to standard output. Files and pipes get the exact bytes, and a terminal gets no control characters.
 
-use std::io::{BufWriter, IsTerminal, Stdout, Write};
+use std::io::{self, BufWriter, IsTerminal, Stdout, Write};
 
+use client::{AskError, Cluster, Reader};
 use engine::batch::Record;
 use types::printable;
 
 use crate::CliError;
+use crate::format::{Field, Format, Piece};
 use crate::json_record::to_json;
-use crate::output::Progress;
+use crate::output::progress::Throughput;
+use crate::output::time;
+use crate::place::Filter;
 
 /// Prints and counts records.
-pub struct Printer {
-    topic: String,
+pub struct Printer<'a> {
     form: Form,
+    filter: Filter<'a>,
     /// Number of records left to print.
     left: u64,
     out: BufWriter<Stdout>,
     is_terminal: bool,
     /// The first error. Nothing is printed after it.
-    written: std::io::Result<()>,
-    progress: Option<Progress>,
+    written: io::Result<()>,
+    throughput: Option<Throughput>,
 }
 
-enum Form {
+pub enum Form {
     Json,
-    Text { key_separator: Option<String> },
+    Text(Format),
 }
 
-impl Printer {
-    pub fn new(topic: &str, json: bool, key_separator: Option<String>, count: Option<u64>) -> Printer {
-        let form = if json {
-            Form::Json
-        } else {
-            Form::Text { key_separator }
-        };
-        let out = BufWriter::with_capacity(256 << 10, std::io::stdout());
+impl<'a> Printer<'a> {
+    pub fn new(form: Form, filter: Filter<'a>, count: Option<u64>) -> Printer<'a> {
+        let out = BufWriter::with_capacity(256 << 10, io::stdout());
         Printer {
-            topic: topic.to_owned(),
             form,
+            filter,
             left: count.unwrap_or(u64::MAX),
             is_terminal: out.get_ref().is_terminal(),
             out,
             written: Ok(()),
-            progress: None,
+            throughput: None,
         }
     }
 
@@ -51,35 +50,50 @@ impl Printer {
         self.left == 0 || self.written.is_err()
     }
 
+    /// Fetches once and prints the records, so that none waits until the buffer is full.
+    pub async fn print_next(&mut self, cluster: &Cluster, reader: &mut Reader) -> Result<(), AskError> {
+        let read = reader.read(cluster, |batch| {
+            batch.for_each_record(|record| self.print(batch.topic, batch.partition, record))
+        });
+        read.await?;
+        self.flush();
+        Ok(())
+    }
+
     /// Returns false, without printing the record, if the printer is done.
-    pub fn print(&mut self, partition: i32, record: &Record<'_>) -> bool {
+    fn print(&mut self, topic: &str, partition: i32, record: &Record<'_>) -> bool {
         if self.is_done() {
             return false;
         }
+        if !self.filter.takes(record.key) {
+            return true;
+        }
         self.written = match &self.form {
             Form::Json if self.is_terminal => {
-                let json = to_json(&self.topic, partition, record).to_string();
+                let json = to_json(topic, partition, record).to_string();
                 writeln!(self.out, "{}", printable::json(&json))
             }
-            Form::Text { key_separator } if self.is_terminal => {
-                write_printable(&mut self.out, key_separator.as_deref(), record)
-            }
-            Form::Json => writeln!(self.out, "{}", to_json(&self.topic, partition, record)),
-            Form::Text { key_separator } => write_text(&mut self.out, key_separator.as_deref(), record),
+            Form::Json => writeln!(self.out, "{}", to_json(topic, partition, record)),
+            Form::Text(format) => format.0.iter().try_for_each(|piece| match piece {
+                // the user's own text, which may well be a colour
+                Piece::Text(text) => self.out.write_all(text),
+                Piece::Field(field) if self.is_terminal => {
+                    write_field(&mut Escaping(&mut self.out), *field, topic, partition, record)
+                }
+                Piece::Field(field) => write_field(&mut self.out, *field, topic, partition, record),
+            }),
         };
         if self.written.is_err() {
             return false;
         }
         self.left -= 1;
-        let bytes = record.key.map_or(0, <[u8]>::len) + record.value.map_or(0, <[u8]>::len);
-        self.progress
-            .get_or_insert_with(|| Progress::start(self.out.get_ref()))
-            .add(1, bytes as u64);
+        self.throughput
+            .get_or_insert_with(|| Throughput::start(self.out.get_ref()))
+            .add(record.key.map_or(0, <[u8]>::len) + record.value.map_or(0, <[u8]>::len));
         true
     }
 
-    /// Called after each fetch, so that records do not wait until the buffer is full.
-    pub fn flush(&mut self) {
+    fn flush(&mut self) {
         if self.written.is_ok() {
             self.written = self.out.flush();
         }
@@ -87,30 +101,61 @@ impl Printer {
 
     pub fn finish(mut self) -> Result<(), CliError> {
         self.flush();
-        if let Some(progress) = self.progress {
-            progress.finish();
+        if let Some(throughput) = self.throughput {
+            throughput.finish();
         }
         self.written.map_err(CliError::Output)
     }
 }
 
-fn write_text(out: &mut impl Write, key_separator: Option<&str>, record: &Record<'_>) -> std::io::Result<()> {
-    if let Some(separator) = key_separator {
-        out.write_all(record.key.unwrap_or_default())?;
-        out.write_all(separator.as_bytes())?;
+fn write_field(
+    out: &mut impl Write,
+    field: Field,
+    topic: &str,
+    partition: i32,
+    record: &Record<'_>,
+) -> io::Result<()> {
+    let length = |bytes: Option<&[u8]>| bytes.map_or(-1, |bytes| bytes.len() as i32);
+    match field {
+        Field::Topic => out.write_all(topic.as_bytes()),
+        Field::Partition => write!(out, "{partition}"),
+        Field::Offset => write!(out, "{}", record.offset.0),
+        Field::Key(encoding) => out.write_all(&encoding.encode(record.key.unwrap_or_default())),
+        Field::Value(encoding) => out.write_all(&encoding.encode(record.value.unwrap_or_default())),
+        Field::KeyLength => write!(out, "{}", length(record.key)),
+        Field::ValueLength => write!(out, "{}", length(record.value)),
+        Field::BinaryValueLength => out.write_all(&length(record.value).to_be_bytes()),
+        Field::Timestamp => write!(out, "{}", record.timestamp.0),
+        Field::Time => write!(out, "{}", time::format(record.timestamp.0)),
+        Field::Headers => record.headers.iter().enumerate().try_for_each(|(at, header)| {
+            let comma: &[u8] = if at == 0 { b"" } else { b"," };
+            let parts = [comma, header.key, b"=", header.value.unwrap_or(b"NULL")];
+            parts.into_iter().try_for_each(|part| out.write_all(part))
+        }),
     }
-    out.write_all(record.value.unwrap_or_default())?;
-    out.write_all(b"\n")
 }
 
-fn write_printable(
-    out: &mut impl Write,
-    key_separator: Option<&str>,
-    record: &Record<'_>,
-) -> std::io::Result<()> {
-    let mut bytes = Vec::new();
-    write_text(&mut bytes, key_separator, record)?;
-    out.write_all(printable::lines(&String::from_utf8_lossy(&bytes)).as_bytes())
+/// Writes control characters as escapes, and bytes that are no UTF-8 as `\xNN`.
+struct Escaping<W>(W);
+
+impl<W: Write> Write for Escaping<W> {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        for chunk in bytes.utf8_chunks() {
+            // in parts, because the escapes of a large value would be six times its size
+            let mut rest = chunk.valid();
+            while !rest.is_empty() {
+                let end = rest.char_indices().nth(4096).map_or(rest.len(), |(at, _)| at);
+                self.0.write_all(printable::lines(&rest[..end]).as_bytes())?;
+                rest = &rest[end..];
+            }
+            write!(self.0, "{}", chunk.invalid().escape_ascii())?;
+        }
+        Ok(bytes.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        self.0.flush()
+    }
 }
 
 #[cfg(test)]
@@ -127,8 +172,22 @@ mod tests {
         let bytes = batch.build().unwrap();
         let mut text = Vec::new();
         for record in &Batch::only(&bytes).unwrap().records(1000).unwrap() {
-            write_text(&mut text, Some(":"), &record.unwrap()).unwrap();
+            let record = record.unwrap();
+            for piece in Format::line(Some(b":")).0 {
+                match piece {
+                    Piece::Text(between) => text.extend(between),
+                    Piece::Field(field) => write_field(&mut text, field, "t", 0, &record).unwrap(),
+                }
+            }
         }
         assert_eq!(text, b"k:\xff\x00\n:\n");
+    }
+
+    /// Breaks in production: a record controls the terminal of the operator who looks at it.
+    #[test]
+    fn a_terminal_gets_only_text() {
+        let mut shown = Escaping(Vec::new());
+        shown.write_all(b"\x1b[2J\x9b\xc2\x9b\xc3\xa9\t\xc3").unwrap();
+        assert_eq!(shown.0, "\\u{1b}[2J\\x9b\\u{9b}é\t\\xc3".as_bytes());
     }
 }

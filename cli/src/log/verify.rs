@@ -19,6 +19,7 @@ use super::verify_directory::Directories;
 use super::verify_journal::Journal;
 use super::verify_quarantine;
 use super::verify_segment::{Reached, Segment};
+use crate::output::Progress;
 use crate::{CliError, output};
 
 #[derive(Debug, Args)]
@@ -68,8 +69,21 @@ impl Verify {
 /// Checks the files in the order of their names, so that each segment is compared with the previous one.
 fn verify(files: Vec<LogFile>, findings: &mut Findings) -> Result<(), CliError> {
     let mut verifier = Verifier::default();
-    for file in files {
-        verifier.verify(&file, findings)?;
+    // the other files are small beside those with batches
+    let has_batches = |file: &&LogFile| {
+        matches!(
+            file.kind,
+            Kind::Segment { .. } | Kind::MetadataSnapshot | Kind::Journal
+        )
+    };
+    let bytes = |file: &LogFile| reactor::disk::stat(&file.path).map_or(0, |stat| stat.len);
+    let progress = Progress::start(Some(files.iter().filter(has_batches).map(bytes).sum()));
+    let mut bytes_done = 0;
+    for (number, file) in (1..).zip(&files) {
+        let text = format!("file {number} of {}, {} problems", files.len(), findings.0.len());
+        progress.show(bytes_done, text);
+        verifier.verify(file, findings, &progress)?;
+        bytes_done += Some(file).filter(has_batches).map_or(0, bytes);
     }
     for journal in verifier.journals.values() {
         journal.finish(findings);
@@ -88,7 +102,12 @@ struct Verifier {
 }
 
 impl Verifier {
-    fn verify(&mut self, file: &LogFile, findings: &mut Findings) -> Result<(), CliError> {
+    fn verify(
+        &mut self,
+        file: &LogFile,
+        findings: &mut Findings,
+        progress: &Progress,
+    ) -> Result<(), CliError> {
         let path = &file.path;
         let dir = path.parent().unwrap_or(Path::new("")).to_owned();
         match file.kind {
@@ -101,7 +120,7 @@ impl Verifier {
                     epochs: epochs.or_insert_with(|| leader_epochs(&dir)).as_ref(),
                 };
                 let before = self.reached.get(&dir).copied().unwrap_or_default();
-                let after = segment.verify(before, findings)?;
+                let after = segment.verify(before, findings, progress)?;
                 self.directories.add_end(path, after.next_offset);
                 self.reached.insert(dir, after);
             }
@@ -113,7 +132,7 @@ impl Verifier {
                     content: file.content,
                     epochs: None,
                 };
-                segment.verify(Reached::default(), findings)?;
+                segment.verify(Reached::default(), findings, progress)?;
             }
             // checked together with their segment
             Kind::OffsetIndex { .. } | Kind::TimeIndex { .. } => {

@@ -15,6 +15,7 @@ use super::dump_segment::DECOMPRESSED_BYTES_MAX;
 use super::finding::Findings;
 use super::walk::{Walk, WalkError};
 use crate::CliError;
+use crate::output::Progress;
 
 /// The end of the log after a segment.
 #[derive(Debug, Clone, Copy)]
@@ -69,7 +70,12 @@ impl<T: Copy> Index<T> {
 
 impl Segment<'_> {
     /// Checks the segment. `reached` is the end of the previous segment.
-    pub fn verify(&self, mut reached: Reached, findings: &mut Findings) -> Result<Reached, CliError> {
+    pub fn verify(
+        &self,
+        mut reached: Reached,
+        findings: &mut Findings,
+        progress: &Progress,
+    ) -> Result<Reached, CliError> {
         let path = self.path;
         if self.base_offset < reached.next_offset {
             findings.differs(
@@ -95,6 +101,7 @@ impl Segment<'_> {
                     self.verify_batch(position, &batch, &mut reached, findings);
                     check_offsets(&mut offsets, position, &batch, findings);
                     check_times(&mut times, &batch, findings);
+                    progress.advance(batch.size_bytes() as u64);
                 }
                 Ok(None) => {
                     finish(&mut offsets, end, reached, findings);

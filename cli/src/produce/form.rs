@@ -1,19 +1,19 @@
-//! The format of the input lines: text, with or without a key, or JSON.
+//! The format of the input lines: text, with or without a key, fields by `--format`, or JSON.
 
 use std::borrow::Cow;
 
 use serde_json::Value;
 
+use super::template::Template;
 use crate::json_record::{Header, JsonRecord};
 
 /// All lines of an input have the same format.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Form {
     /// With the separator between key and value.
-    Text(Option<String>),
-    Json {
-        keeps_partition: bool,
-    },
+    Text(Option<Vec<u8>>),
+    Fields(Template),
+    Json,
 }
 
 /// A record from a line of the input.
@@ -33,9 +33,9 @@ impl Form {
     ///
     /// # Errors
     /// The line has the fields of a record, but is invalid. As text, all records would lose their keys and headers.
-    pub fn detect(first_line: &[u8], keeps_partition: bool) -> Result<Form, String> {
+    pub fn detect(first_line: &[u8]) -> Result<Form, String> {
         match JsonRecord::parse(first_line) {
-            Ok(_) => Ok(Form::Json { keeps_partition }),
+            Ok(_) => Ok(Form::Json),
             Err(why) if resembles_record(first_line) => Err(why),
             Err(_) => Ok(Form::Text(None)),
         }
@@ -48,10 +48,11 @@ impl Form {
                 let (key, value) = split_key(line, separator.as_deref());
                 Ok(Entry::text(key, value))
             }
-            Form::Json { keeps_partition } => {
+            Form::Fields(template) => template.read(line),
+            Form::Json => {
                 let record = JsonRecord::parse(line)?;
                 Ok(Entry {
-                    partition: record.partition.filter(|_| *keeps_partition),
+                    partition: record.partition,
                     timestamp_ms: record.timestamp_ms,
                     key: record.key.map(Cow::Owned),
                     value: record.value.map(Cow::Owned),
@@ -83,21 +84,17 @@ fn resembles_record(line: &[u8]) -> bool {
     has_any(&["value", "value_base64"]) && has_any(&["key", "key_base64", "headers"])
 }
 
-fn split_key<'a>(line: &'a [u8], separator: Option<&str>) -> (Option<&'a [u8]>, &'a [u8]) {
-    let Some(separator) = separator
-        .map(str::as_bytes)
-        .filter(|separator| !separator.is_empty())
-    else {
-        return (None, line);
-    };
-    let Some(at) = line
-        .windows(separator.len())
-        .position(|window| window == separator)
-    else {
-        return (None, line);
-    };
-    let (key, rest) = line.split_at(at);
-    (Some(key), rest.get(separator.len()..).unwrap_or_default())
+fn split_key<'a>(line: &'a [u8], separator: Option<&[u8]>) -> (Option<&'a [u8]>, &'a [u8]) {
+    let parts = separator.and_then(|separator| split_at(line, separator));
+    parts.map_or((None, line), |(key, value)| (Some(key), value))
+}
+
+/// The bytes before and after the first separator. An empty one occurs nowhere.
+pub fn split_at<'a>(line: &'a [u8], separator: &[u8]) -> Option<(&'a [u8], &'a [u8])> {
+    let at = line
+        .windows(separator.len().max(1))
+        .position(|window| window == separator)?;
+    Some((&line[..at], &line[at + separator.len()..]))
 }
 
 #[cfg(test)]
@@ -106,22 +103,20 @@ mod tests {
 
     #[test]
     fn keys_end_at_the_first_separator() {
-        assert_eq!(split_key(b"a::b::c", Some("::")), (Some(&b"a"[..]), &b"b::c"[..]));
-        assert_eq!(split_key(b"plain", Some(":")), (None, &b"plain"[..]));
-        assert_eq!(split_key(b":v", Some(":")), (Some(&b""[..]), &b"v"[..]));
+        assert_eq!(
+            split_key(b"a::b::c", Some(b"::")),
+            (Some(&b"a"[..]), &b"b::c"[..])
+        );
+        assert_eq!(split_key(b"plain", Some(b":")), (None, &b"plain"[..]));
+        assert_eq!(split_key(b":v", Some(b":")), (Some(&b""[..]), &b"v"[..]));
         assert_eq!(split_key(b"a:b", None), (None, &b"a:b"[..]));
     }
 
     /// Breaks in production: one more field in a file of records makes its JSON the values, and all keys are lost.
     #[test]
     fn an_invalid_record_is_not_text() {
-        let detect = |line: &str| Form::detect(line.as_bytes(), true);
-        assert_eq!(
-            detect(r#"{"key":"k","value":"v"}"#),
-            Ok(Form::Json {
-                keeps_partition: true
-            })
-        );
+        let detect = |line: &str| Form::detect(line.as_bytes());
+        assert_eq!(detect(r#"{"key":"k","value":"v"}"#), Ok(Form::Json));
         assert_eq!(
             detect(r#"{"key":"k","value":"v","note":1}"#),
             Err("unknown field `note`".to_owned())

@@ -87,13 +87,17 @@ impl Lines {
                 bytes,
             });
         }
-        let mut bytes = std::mem::take(&mut self.rest);
-        bytes.extend_from_slice(&piece);
-        let whole = bytes
+        // Only the new piece is searched and copied. Otherwise a line of 100 MB would be, once for each of its pieces.
+        let whole = piece
             .iter()
             .rposition(|byte| *byte == b'\n')
             .map_or(0, |at| at + 1);
-        self.rest = bytes.split_off(whole);
+        let mut bytes = Vec::new();
+        if whole > 0 {
+            bytes = std::mem::take(&mut self.rest);
+            bytes.extend_from_slice(&piece[..whole]);
+        }
+        self.rest.extend_from_slice(&piece[whole..]);
         if self.rest.len() > LINE_BYTES_MAX {
             return Err(CliError::Usage(format!(
                 "a line of more than {LINE_BYTES_MAX} bytes"

@@ -2,8 +2,9 @@
 
 use std::collections::BTreeMap;
 
+use bytes::BytesMut;
 use client::partition_of_key;
-use engine::batch::{BatchBuilder, Codec};
+use engine::batch::{Batch, BatchBuilder, BuildError, Codec};
 use types::{Offset, Timestamp};
 
 use super::form::Entry;
@@ -21,11 +22,60 @@ pub struct Pending {
     codec: Codec,
     /// Maximum size of a batch. Only a batch of one record can be larger.
     batch_bytes: usize,
-    pub batches: BTreeMap<i32, BatchBuilder>,
+    pub batches: BTreeMap<i32, Collected>,
     /// Selects the partition of records without a key, until the next batch is sent.
     turn: usize,
     /// The partition whose batch had no room for a record.
     full: Option<i32>,
+}
+
+/// The records of one batch, and the line of each.
+#[derive(Clone)]
+pub struct Collected {
+    records: BatchBuilder,
+    codec: Codec,
+    lines: Vec<u64>,
+}
+
+impl Collected {
+    fn new(codec: Codec) -> Collected {
+        Collected {
+            records: BatchBuilder::new(Offset(0)),
+            codec,
+            lines: Vec::new(),
+        }
+    }
+
+    pub fn record_count(&self) -> usize {
+        self.lines.len()
+    }
+
+    pub fn first_line(&self) -> u64 {
+        self.lines.first().copied().unwrap_or(0)
+    }
+
+    pub fn last_line(&self) -> u64 {
+        self.lines.last().copied().unwrap_or(0)
+    }
+
+    pub fn build(self) -> Result<BytesMut, BuildError> {
+        self.records.compression(self.codec).build()
+    }
+
+    /// Two batches with the same records in the same order. This one must have at least two.
+    pub fn halves(self) -> Option<[Collected; 2]> {
+        let bytes = self.records.build().ok()?;
+        let records = Batch::only(&bytes).ok()?.records(bytes.len()).ok()?;
+        let mut halves = [Collected::new(self.codec), Collected::new(self.codec)];
+        for (at, (record, line)) in records.iter().zip(&self.lines).enumerate() {
+            let half = &mut halves[usize::from(at >= self.lines.len() / 2)];
+            let mut record = record.ok()?;
+            record.offset = half.records.next_offset();
+            half.records.append_record(&record);
+            half.lines.push(*line);
+        }
+        Some(halves)
+    }
 }
 
 impl Pending {
@@ -48,10 +98,10 @@ impl Pending {
 
     /// Adds a record. Returns false if the batch has no room: call [`Pending::take_full`], then try again.
     #[must_use]
-    pub fn add(&mut self, entry: &Entry<'_>) -> bool {
+    pub fn add(&mut self, entry: &Entry<'_>, line: u64) -> bool {
         let partition = self.partition(entry);
         let has_room =
-            |batch: &BatchBuilder| batch.size_bytes() + record_bytes_max(entry) <= self.batch_bytes;
+            |batch: &Collected| batch.records.size_bytes() + record_bytes_max(entry) <= self.batch_bytes;
         if !self.batches.get(&partition).is_none_or(has_room) {
             self.full = Some(partition);
             return false;
@@ -60,11 +110,12 @@ impl Pending {
         let batch = self
             .batches
             .entry(partition)
-            .or_insert_with(|| BatchBuilder::new(Offset(0)).compression(codec));
+            .or_insert_with(|| Collected::new(codec));
         let timestamp = Timestamp(entry.timestamp_ms.unwrap_or_else(reactor::wall_ms));
         let (key, value) = (entry.key.as_deref(), entry.value.as_deref());
         let headers: Vec<_> = entry.headers.iter().map(Header::of_record).collect();
-        batch.append_with_headers(timestamp, key, value, &headers);
+        batch.records.append_with_headers(timestamp, key, value, &headers);
+        batch.lines.push(line);
         true
     }
 
@@ -81,10 +132,10 @@ impl Pending {
     }
 
     /// Takes the batch that had no room, and all batches that are at least half full, to send them together.
-    pub fn take_full(&mut self) -> Vec<(i32, BatchBuilder)> {
+    pub fn take_full(&mut self) -> Vec<(i32, Collected)> {
         let full = self.full.take();
-        let is_full = |partition: i32, batch: &BatchBuilder| {
-            full == Some(partition) || batch.size_bytes() * 2 >= self.batch_bytes
+        let is_full = |partition: i32, batch: &Collected| {
+            full == Some(partition) || batch.records.size_bytes() * 2 >= self.batch_bytes
         };
         let (taken, rest): (BTreeMap<_, _>, BTreeMap<_, _>) = std::mem::take(&mut self.batches)
             .into_iter()
@@ -94,7 +145,7 @@ impl Pending {
         taken.into_iter().collect()
     }
 
-    pub fn take_all(&mut self) -> Vec<(i32, BatchBuilder)> {
+    pub fn take_all(&mut self) -> Vec<(i32, Collected)> {
         self.turn += 1;
         std::mem::take(&mut self.batches).into_iter().collect()
     }
@@ -129,7 +180,7 @@ mod tests {
         let mut pending = Pending::new(vec![4, 7], Codec::None, 10_000);
         let mut taken = Vec::new();
         for _ in 0..3 {
-            assert!(pending.add(&entry(None, None)) && pending.add(&entry(None, None)));
+            assert!(pending.add(&entry(None, None), 1) && pending.add(&entry(None, None), 1));
             let batches = pending.take_all();
             assert_eq!(batches.len(), 1);
             taken.extend(
@@ -140,7 +191,7 @@ mod tests {
         }
         assert_eq!(taken, [(4, 2), (7, 2), (4, 2)]);
         for _ in 0..10 {
-            assert!(pending.add(&entry(Some(b"key"), None)));
+            assert!(pending.add(&entry(Some(b"key"), None), 1));
         }
         assert_eq!(pending.batches.len(), 1);
     }
@@ -156,8 +207,10 @@ mod tests {
             ..Entry::text(None, &VALUE[..bytes])
         };
         let mut pending = Pending::new(vec![0, 1, 2], Codec::None, 1000);
-        assert!(pending.add(&sized(300, 0)) && pending.add(&sized(10, 1)) && pending.add(&sized(500, 2)));
-        assert!(!pending.add(&sized(600, 0)), "there is no room");
+        assert!(
+            pending.add(&sized(300, 0), 1) && pending.add(&sized(10, 1), 1) && pending.add(&sized(500, 2), 1)
+        );
+        assert!(!pending.add(&sized(600, 0), 1), "there is no room");
         let taken: Vec<i32> = pending
             .take_full()
             .into_iter()
@@ -168,18 +221,18 @@ mod tests {
             [0, 2],
             "the one without room and the one that is half full"
         );
-        assert!(pending.add(&sized(500, 0)));
-        assert!(!pending.add(&sized(5000, 0)));
+        assert!(pending.add(&sized(500, 0), 1));
+        assert!(!pending.add(&sized(5000, 0), 1));
         pending.take_full();
-        assert!(pending.add(&sized(5000, 0)), "a large record goes alone");
-        assert!(!pending.add(&sized(1, 0)));
+        assert!(pending.add(&sized(5000, 0), 1), "a large record goes alone");
+        assert!(!pending.add(&sized(1, 0), 1));
 
         let mut pending = Pending::new(vec![0], Codec::None, 1000);
         for bytes in (0..200).cycle().take(1000) {
-            if !pending.add(&sized(bytes, 0)) {
+            if !pending.add(&sized(bytes, 0), 1) {
                 let full = pending.take_full().remove(0).1.build().unwrap();
                 assert!(full.len() <= 1000);
-                assert!(pending.add(&sized(bytes, 0)));
+                assert!(pending.add(&sized(bytes, 0), 1));
             }
         }
     }
@@ -189,14 +242,14 @@ mod tests {
         // Consumers that join topics need records with equal keys in equal partitions.
         let mut pending = Pending::new(vec![0, 1, 2], Codec::None, 10_000);
         for partition in [2, 1, 0, 1] {
-            assert!(pending.add(&entry(Some(b"key"), Some(partition))));
+            assert!(pending.add(&entry(Some(b"key"), Some(partition)), 1));
         }
         let counts = pending.take_all().into_iter();
         let counts: Vec<_> = counts
             .map(|(partition, batch)| (partition, batch.record_count()))
             .collect();
         assert_eq!(counts, [(0, 1), (1, 2), (2, 1)]);
-        assert!(pending.add(&entry(Some(b"key"), Some(7))) && pending.add(&entry(Some(b"key"), None)));
+        assert!(pending.add(&entry(Some(b"key"), Some(7)), 1) && pending.add(&entry(Some(b"key"), None), 1));
         assert_eq!(pending.take_all().len(), 1);
     }
 

@@ -1,7 +1,6 @@
 //! Waits for moves and shows their progress.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::io::IsTerminal;
 use std::time::Duration;
 
 use client::{AskError, Cluster};
@@ -10,7 +9,7 @@ use super::assignment::Assignment;
 use super::layout::Move;
 use super::observe;
 use super::ongoing::{self, Key};
-use crate::output::{self, number};
+use crate::output::{self, Progress, number};
 
 const EVERY: Duration = Duration::from_secs(1);
 
@@ -21,21 +20,28 @@ pub async fn until_done(cluster: &Cluster, moves: &[Move]) -> Result<(), AskErro
         .map(|moved| (moved.topic.clone(), moved.index))
         .collect();
     let bytes_total: u64 = moves.iter().map(|moved| moved.bytes).sum();
-    let mut shown = Line::default();
+    let progress = Progress::start(Some(bytes_total).filter(|bytes| *bytes > 0));
+    let (mut bytes_done, mut noted) = (0, String::new());
     loop {
         let left = ongoing::ongoing(cluster, Some(&keys)).await?;
         if left.is_empty() {
-            shown.clear();
             return Ok(());
         }
         let copied = copied(cluster, moves, bytes_total).await;
-        shown.show(&format!(
+        let text = format!(
             "{} of {} partitions done, {} of {} copied",
             moves.len().saturating_sub(left.len()),
             moves.len(),
             copied.map_or_else(|| "?".to_owned(), number::bytes),
             number::bytes(bytes_total),
-        ));
+        );
+        bytes_done = copied.unwrap_or(bytes_done);
+        // without a terminal, each change prints a new line
+        if !progress.is_shown() && noted != text {
+            output::note(&text);
+            noted.clone_from(&text);
+        }
+        progress.show(bytes_done, text);
         reactor::sleep(EVERY).await;
     }
 }
@@ -55,27 +61,6 @@ async fn copied(cluster: &Cluster, moves: &[Move], bytes_total: u64) -> Option<u
         .filter_map(|(id, key, bytes)| wanted.contains(&(id, key)).then_some(bytes));
     // logs with new records grow beyond the planned size
     Some(there.sum::<u64>().min(bytes_total))
-}
-
-/// The progress line. A terminal replaces it in place; otherwise, each change prints a new line.
-#[derive(Default)]
-struct Line(String);
-
-impl Line {
-    fn show(&mut self, text: &str) {
-        if std::io::stderr().is_terminal() {
-            output::status(text);
-        } else if self.0 != text {
-            output::note(text);
-        }
-        self.0 = text.to_owned();
-    }
-
-    fn clear(&self) {
-        if std::io::stderr().is_terminal() && !self.0.is_empty() {
-            output::status("");
-        }
-    }
 }
 
 /// The state of a partition, compared with its planned replicas.

@@ -1,5 +1,8 @@
 //! Changes the offsets of a group, and deletes groups.
 
+use kafka_protocol::messages::offset_commit_request::{
+    OffsetCommitRequestPartition, OffsetCommitRequestTopic,
+};
 use kafka_protocol::messages::offset_delete_request::{
     OffsetDeleteRequestPartition, OffsetDeleteRequestTopic,
 };
@@ -18,11 +21,38 @@ impl Cluster {
         if kind == GroupType::Share {
             return share_offsets::set(self, group, offsets).await;
         }
+        self.commit_from_outside(group, commit_topics(offsets)).await
+    }
+
+    /// Like [`Cluster::set_offsets`] for a consumer group, with the partition, the offset and the metadata of each commit.
+    pub async fn set_commits(
+        &self,
+        group: &str,
+        topic: &str,
+        commits: &[(i32, i64, String)],
+    ) -> Result<(), AskError> {
+        let partitions = commits.iter().map(|(partition, offset, metadata)| {
+            OffsetCommitRequestPartition::default()
+                .with_partition_index(*partition)
+                .with_committed_offset(*offset)
+                .with_committed_metadata(Some(text(metadata)))
+        });
+        let topic = OffsetCommitRequestTopic::default()
+            .with_name(TopicName(text(topic)))
+            .with_partitions(partitions.collect());
+        self.commit_from_outside(group, vec![topic]).await
+    }
+
+    async fn commit_from_outside(
+        &self,
+        group: &str,
+        topics: Vec<OffsetCommitRequestTopic>,
+    ) -> Result<(), AskError> {
         let request = OffsetCommitRequest::default()
             .with_group_id(GroupId(text(group)))
             .with_generation_id_or_member_epoch(-1)
             .with_retention_time_ms(-1)
-            .with_topics(commit_topics(offsets));
+            .with_topics(topics);
         retry(self.timeout(), async || {
             let answer = self.ask_coordinator(group, &request).await?;
             for topic in &answer.topics {

@@ -38,7 +38,8 @@ impl Cluster {
             .collect())
     }
 
-    pub(super) async fn commits(&self, group: &str, kind: GroupType) -> Result<Commits, AskError> {
+    /// Like [`Cluster::committed_offsets`], with the metadata of each commit.
+    pub async fn commits(&self, group: &str, kind: GroupType) -> Result<Commits, AskError> {
         match kind {
             GroupType::Share => share_offsets::start_offsets(self, group).await,
             _ => retry(self.timeout(), async || commits_now(self, group).await).await,

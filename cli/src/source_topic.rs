@@ -1,0 +1,60 @@
+//! Finds a topic to read from. A misspelled name fails at once, with the name that was probably meant.
+
+use std::time::Duration;
+
+use client::{AskError, Cluster, Topic};
+
+use crate::CliError;
+
+/// Brokers hear of a new topic one after the other, usually within milliseconds. A person does not notice these pauses.
+const PAUSES_MS: [u64; 4] = [25, 50, 125, 300];
+/// The share of equal characters from which a name is worth suggesting. A guess: two typos in six letters.
+const SIMILARITY_MIN: f64 = 0.6;
+
+pub async fn find(cluster: &Cluster, name: &str) -> Result<Topic, CliError> {
+    let mut pauses = PAUSES_MS.into_iter();
+    let missing = loop {
+        match (cluster.topic(name).await, pauses.next()) {
+            (Err(AskError::NoTopic { .. }), Some(ms)) => reactor::sleep(Duration::from_millis(ms)).await,
+            (Err(missing @ AskError::NoTopic { .. }), None) => break missing,
+            (Err(error), _) if error.is_retriable() => return Ok(cluster.led_topic(name).await?),
+            (found, _) => return Ok(found?),
+        }
+    };
+    let topics = cluster.topics(None).await.unwrap_or_default();
+    Err(
+        match nearest(name, topics.iter().map(|topic| topic.name.as_str())) {
+            Some(meant) => CliError::Explained {
+                text: format!("{missing}; did you mean {meant}?"),
+                cause: Box::new(missing.into()),
+            },
+            None => missing.into(),
+        },
+    )
+}
+
+fn nearest<'a>(name: &str, names: impl Iterator<Item = &'a str>) -> Option<&'a str> {
+    let name = name.to_lowercase();
+    names
+        .map(|other| {
+            (
+                strsim::normalized_damerau_levenshtein(&name, &other.to_lowercase()),
+                other,
+            )
+        })
+        .filter(|(similarity, _)| *similarity >= SIMILARITY_MIN)
+        .max_by(|a, b| a.0.total_cmp(&b.0))
+        .map(|(_, other)| other)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_near_name_is_suggested() {
+        let meant = |name| nearest(name, ["orders", "orders-old", "payments"].into_iter());
+        assert_eq!(["odrers", "ORDERS", "order"].map(meant), [Some("orders"); 3]);
+        assert_eq!(meant("invoices"), None);
+    }
+}
