@@ -53,6 +53,13 @@ class Terminal:
         """What the terminal shows, with the lines that have scrolled away. `colours`: with their escape sequences."""
         return self._tmux("capture-pane", "-p", "-J", "-S", "-", *(["-e"] if colours else [])).rstrip()
 
+    def record(self):
+        """Returns a file that gets all bytes for the screen from now on, also those that are overwritten at once."""
+        file = self.home / f"record-{self.commands}"
+        file.touch()
+        self._tmux("pipe-pane", f"cat >>{file}")
+        return file
+
     def shows(self, text):
         """Waits for a text, and returns the screen with it."""
         try:

@@ -1,0 +1,115 @@
+"""`ringlog consume`: which records it selects and how it prints them, compared with kcat."""
+
+import json
+import time
+
+from suite import PATIENCE_SECONDS, wait_until
+from tools import timed
+
+MINUTE = 60_000
+
+
+def lines(printed):
+    return sorted(printed.splitlines())
+
+
+def places(t, tools):
+    # twenty records in each of two partitions, one every ten minutes; the last is five minutes old
+    first = int(time.time() * 1000) - 195 * MINUTE
+    tools.create("ticks", 2)
+    for partition in [0, 1]:
+        records = [(f"k{number % 3}", f"{partition}-{number}", first + number * 10 * MINUTE) for number in range(20)]
+        tools.ringlog("produce", "ticks", "--json", "-p", partition, input=timed(records))
+
+    def expected(numbers, partitions=(0, 1)):
+        return sorted(f"{partition}-{number}".encode() for partition in partitions for number in numbers)
+
+    def ours(*flags):
+        return lines(tools.ringlog("consume", "ticks", *flags))
+
+    def kcats(*flags):
+        return lines(tools.kcat("-C", "-t", "ticks", "-e", *flags))
+
+    with t.case("consume prints the last N records of each partition, as kcat does"):
+        assert ours("-o", "-3", "-e") == kcats("-o", "-3") == expected([17, 18, 19])
+        assert ours("-o", "-1000", "-e", "-p", "1") == expected(range(20), [1])
+
+    with t.case("consume reads from an age on, and between two offsets or times"):
+        assert ours("--from", "-1h", "-e") == kcats("-o", f"s@{first + 135 * MINUTE}") == expected(range(14, 20))
+        assert ours("--from", "5", "--until", "8") == expected([5, 6, 7])
+        assert ours("--from", "-2h", "--until", "-90m") == expected([8, 9, 10])
+        begin, end = first + 10 * MINUTE, first + 40 * MINUTE
+        assert ours("--from", f"@{begin}", "--until", f"@{end}") == kcats("-o", f"s@{begin}", "-o", f"e@{end}") == expected([1, 2, 3])
+        assert ours("--from", "18", "--until", "1000") == expected([18, 19])
+        assert ours("--from", "-1s", "-e") == ours("--from", "8", "--until", "5") == []
+        assert "OFFSET_OUT_OF_RANGE" in tools.refusal("consume", "ticks", "-o", "21", "-e")
+
+    with t.case("consume --key searches all partitions, and the last N are those of the key"):
+        assert ours("--key", "k2", "-e") == expected(range(2, 20, 3))
+        assert ours("--key", r"k\x32", "-o", "-2", "-e") == expected([14, 17])
+        assert ours("--key", "k", "-e") == []
+
+
+def formats(t, tools):
+    with t.case("consume --format prints the same bytes as kcat"):
+        tools.create("bytes")
+        tools.kcat("-P", "-t", "bytes", "-K:", "-Z", "-H", "a=1", "-H", "null", input=b"k:v\n\xff\x00:\x1b[2J\x80\ndeleted:\nno key\n")
+        tools.kcat("-P", "-t", "bytes", "-K:", input=b"empty:\n")
+        form = r"%t\t%p\t%o\t%T %K %S [%k] [%s] %R %h 100%%\x21\n"
+        printed = tools.ringlog("consume", "bytes", "-e", "-f", form)
+        assert printed == tools.kcat("-C", "-t", "bytes", "-e", "-f", form) and printed.count(b"100%!\n") == 5, printed
+        assert tools.ringlog("consume", "bytes", "-e", "-f", form.replace("%s", "%v").replace("%T", "%d").replace("%S", "%V")) == printed
+        assert tools.ringlog("consume", "bytes", "-e", "-K", r"\t") == tools.kcat("-C", "-t", "bytes", "-e", "-K", r"\t")
+
+
+def topics(t, tools):
+    for topic in ["orders-eu", "orders-us", "old-orders-eu"]:
+        tools.ringlog("produce", topic, input=f"of {topic}\n".encode())
+    both = [b"orders-eu: of orders-eu", b"orders-us: of orders-us"]
+
+    with t.case("consume reads several topics and patterns, each topic once"):
+        for names in [["orders-eu", "orders-us", "orders-eu"], ["-r", "orders-.*"], ["--regex", "orders-eu|x", "orders-.."]]:
+            assert lines(tools.ringlog("consume", *names, "-e", "-f", r"%t: %v\n")) == both, names
+        assert "no topic matches orders" in tools.refusal("consume", "-r", "orders", "-e")
+        assert "invalid regular expression" in tools.refusal("consume", "-r", "a)(b", "-e")
+
+    with t.case("a group commits the offsets of all its topics"):
+        grouped = ["consume", "-r", "orders-.*", "-e", "--group", "shop", "--json"]
+        assert sorted(json.loads(line)["topic"] for line in tools.ringlog(*grouped).splitlines()) == ["orders-eu", "orders-us"]
+        tools.ringlog("produce", "orders-us", input=b"new\n")
+        assert [json.loads(line)["value"] for line in tools.ringlog(*grouped).splitlines()] == ["new"]
+
+    with t.case("a misspelled topic fails without waiting, and the near one is suggested"):
+        for command in [["consume", "orders-us", "odrers-eu"], ["consume", "odrers-eu", "-g", "shop"], ["copy", "odrers-eu", "other"]]:
+            # with this timeout, a command that waited would not end within the test
+            said = tools.refusal(*command, "--timeout-ms", "3600000")
+            assert "UNKNOWN_TOPIC_OR_PARTITION" in said and "did you mean orders-eu?" in said, said
+
+
+def transactions(t, tools):
+    tools.create("payments")
+    with tools.transactions("payments") as producer:
+        # 414 records and four markers
+        wait_until(lambda: tools.ends("payments") == [418], "the markers")
+
+        def read(*flags):
+            return tools.ringlog("consume", "payments", "-e", *flags).splitlines()
+
+        with t.case("consume prints committed records or all, as kcat does"):
+            committed, everything = read("--isolation-level", "read_committed"), read()
+            assert len(committed) == 205 and all(value.startswith(b"committed") for value in committed)
+            assert len(everything) == 414 and read("--isolation-level", "all") == everything
+            for level, ours in [("read_committed", committed), ("read_uncommitted", everything)]:
+                assert tools.kcat("-C", "-t", "payments", "-e", "-X", f"isolation.level={level}").splitlines() == ours, level
+
+        with t.case("the last N are records, not markers or aborted ones"):
+            assert read("-o", "-7", "--isolation-level", "committed") == committed[-7:]
+            assert read("-o", "-7") == everything[-7:]
+        producer.communicate(b"\n", PATIENCE_SECONDS)
+
+
+def run(t, tools):
+    places(t, tools)
+    formats(t, tools)
+    topics(t, tools)
+    transactions(t, tools)

@@ -1,0 +1,91 @@
+"""`ringlog produce`: the same records as kcat writes, and refusals that tell where to continue."""
+
+import subprocess
+
+from suite import PATIENCE_SECONDS
+
+WITHOUT_TIME = r"%K %S %k %s %h\n"
+
+
+def like_kcat(t, tools):
+    with t.case("produce writes the same headers, tombstones and keys as kcat"):
+        lines = b"k1\tv1\ndeleted\t\n\tno key\nno separator\n\xff\x00\t\x80\tmore\n"
+        flags = ["-K", r"\t", "-Z", "-H", "trace=a=b", "-H", "empty=", "-H", "null", "-H", "trace=again"]
+        for topic in ["by-kcat", "by-ringlog"]:
+            tools.create(topic)
+        tools.kcat("-P", "-t", "by-kcat", *flags, input=lines)
+        tools.ringlog("produce", "by-ringlog", *flags, input=lines)
+        written = tools.content("by-ringlog", form=WITHOUT_TIME)
+        assert written == tools.content("by-kcat", form=WITHOUT_TIME), written
+        assert written[0][1] == b"7 -1 deleted  trace=a=b,empty=,null=NULL,trace=again\n", written
+
+
+def formats(t, tools):
+    with t.case("produce --format reads what consume --format prints"):
+        for topic in ["fields", "fields-again"]:
+            tools.create(topic, 2)
+        form = r"%p|%T|%h|%k{hex}|%v{base64}\n"
+        lines = b"1|1700000000000|a=1,b=2|ff00|Cgo=\n1|1700000000005||6b|\n"
+        tools.ringlog("produce", "fields", "--format", form, input=lines)
+        assert tools.content("fields") == {1: [b"1700000000000 2 2 \xff\x00 \n\n a=1,b=2\n", b"1700000000005 1 0 k  \n"]}
+        assert tools.ringlog("consume", "fields", "-e", "-f", form) == lines
+        form = r"%t %o %p %T{iso} %h %k{base64} %v{hex}\n"
+        tools.ringlog("produce", "fields-again", "-f", form, input=tools.ringlog("consume", "fields", "-e", "-f", form))
+        assert tools.content("fields-again") == tools.content("fields")
+
+    with t.case("an unknown letter in a format is a wrong usage"):
+        for command in ["produce", "consume"]:
+            assert "unknown letter %q" in tools.refusal(command, "never", "-f", "%k %q", code=2)
+        assert b"never" not in tools.ringlog("topic", "list")
+
+    with t.case("a line that does not fit the format ends the command behind the lines before it"):
+        tools.create("unfit", 2)
+        for bad, why in [(b"no-space", "` ` of --format is missing"), (b"7 c", "unfit-7 does not exist")]:
+            said = tools.refusal("produce", "unfit", "-f", "%p %v", input=b"0 a\n1 b\n" + bad + b"\n0 d\n")
+            assert "line 3" in said and why in said and "2 records written: all before line 3" in said, said
+        assert tools.content("unfit", form="%s") == {0: [b"a", b"a"], 1: [b"b", b"b"]}
+
+
+def refusals(t, tools):
+    with t.case("a refusal names the line, the setting and the number of written records"):
+        tools.create("narrow", 1, "max.message.bytes=1000")
+        fitting = [b"%03d" % number * 30 for number in range(40)]
+        said = tools.refusal("produce", "narrow", input=b"\n".join([*fitting, b"x" * 2000, b"later"]))
+        assert "line 41" in said and "max.message.bytes=1000" in said and "40 records written: all before line 41\n" in said, said
+        assert tools.content("narrow", form="%s") == {0: fitting}
+
+        tools.create("keyed", 1, "cleanup.policy=compact")
+        said = tools.refusal("produce", "keyed", "-K:", "-z", "zstd", input=b"a:1\nkeyless\nb:2\n")
+        assert "line 2" in said and "cleanup.policy=compact" in said and "1 record written: all before line 2\n" in said, said
+        assert tools.content("keyed", form="%k") == {0: [b"a"]}
+
+    with t.case("a refusal ends the command although its input stays open"):
+        with subprocess.Popen(tools.line("produce", "keyed"), stdin=subprocess.PIPE, stderr=subprocess.PIPE) as typing:
+            typing.stdin.write(b"keyless\n")
+            typing.stdin.flush()
+            assert typing.wait(PATIENCE_SECONDS) == 1 and b"0 records written" in typing.stderr.read()
+
+
+def large(t, tools):
+    value = b"0123456789" * 10_000_000
+    with t.case("a value of 100 MB is refused at once by a topic with the default limit"):
+        tools.create("usual", 3)
+        said = tools.refusal("produce", "usual", "-K:", input=b"a:1\nb:2\nc:" + value + b"\nd:4\ne:5\n")
+        assert "line 3" in said and "max.message.bytes=" in said and "2 records written: all before line 3\n" in said, said
+        assert "trying again" not in said and sum(tools.ends("usual")) == 2, said
+
+    with t.case("a value of 100 MB passes through produce, copy and consume where the topic allows it"):
+        tools.create("roomy", 1, "max.message.bytes=101000000")
+        lines = b"before\n" + value + b"\nafter\n"
+        tools.ringlog("produce", "roomy", input=lines)
+        tools.ringlog("copy", "roomy", "roomy-copy")
+        is_equal = tools.ringlog("consume", "roomy-copy", "-e") == lines
+        assert is_equal
+        tools.ringlog("topic", "delete", "roomy", "roomy-copy")
+
+
+def run(t, tools):
+    like_kcat(t, tools)
+    formats(t, tools)
+    refusals(t, tools)
+    large(t, tools)
