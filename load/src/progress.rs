@@ -26,6 +26,7 @@ impl Progress {
         if !line.is_shown() {
             return Progress(None);
         }
+        line.show(0, "starting".to_owned());
         let shown = line.clone();
         let task = reactor::spawn(async move {
             let mut before = tally.borrow().reading();

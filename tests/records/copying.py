@@ -4,6 +4,7 @@ import json
 import random
 import signal
 import subprocess
+import threading
 import time
 
 from proxy import Proxy
@@ -12,6 +13,38 @@ from tools import Tools, finished, timed
 from wire import PRODUCE, Wire, batches
 
 OFFSET_COMMIT = 8
+
+
+class Killer(Proxy):
+    """Kills a command when the broker has executed a request whose answer the command will never get."""
+
+    def __init__(self, target):
+        self.api_key = None
+        super().__init__(target)
+
+    def kill(self, line, api_key, answered=0, lost=0):
+        """First so many requests of the API get their answer, and then so many answers break their connection."""
+        self.answered, self.lost, self.started = answered, lost, threading.Event()
+        self.api_key = api_key
+        try:
+            self.process = subprocess.Popen(line, stderr=subprocess.DEVNULL)
+            self.started.set()
+            assert self.process.wait(PATIENCE_SECONDS) == -signal.SIGKILL
+        finally:
+            self.api_key = None
+
+    def take_lost(self, api_key):
+        with self._lock:
+            if api_key != self.api_key:
+                return None
+            self.answered -= 1
+            return self._instead_of_answer if self.answered < 0 else None
+
+    def _instead_of_answer(self):
+        self.started.wait()
+        self.lost -= 1
+        if self.lost < 0:
+            self.process.kill()
 
 
 def fill(tools, topic, count, *flags, size=1000):
@@ -93,9 +126,8 @@ def doubts(t, here):
     with t.case("copy tells of records that the source has deleted between two runs"):
         here.ringlog("copy", "few", "late")
         here.ringlog("produce", "few", "-p", "0", input=b"lost\nkept\n")
-        with_loss = here.line("copy", "few", "late")
         here.ringlog("topic", "delete-records", "few:0", "--before", "3")
-        assert b"offsets 2 to 2 of few-0 have been deleted" in finished(with_loss).stderr
+        assert b"offsets 2 to 2 of few-0 have been deleted" in finished(here.line("copy", "few", "late")).stderr
         assert here.content("late", form="%s")[0] == [b"a", b"b", b"kept"]
 
     with t.case("copy --follow copies new records until Ctrl-C"):
@@ -153,20 +185,14 @@ def killed(t, here, there, proxy):
     fill(here, "long", 3000, "--batch-bytes", "3000")
     source = here.content("long")
 
-    def kill_at(api_key, name, lost_before=0):
-        """Runs the copy, and kills it when the broker has executed a request whose answer it will never get."""
-        def lose(left):
-            proxy.lose_answer(api_key, meanwhile=(lambda: lose(left - 1)) if left else lambda: copying[0].kill())
-
-        copying = []
-        lose(lost_before)
-        copying.append(subprocess.Popen(here.line("copy", "long", name, "--to-bootstrap", there.bootstrap), stderr=subprocess.DEVNULL))
-        assert copying[0].wait(PATIENCE_SECONDS) == -signal.SIGKILL
+    def kill_at(api_key, name, **counts):
+        proxy.kill(here.line("copy", "long", name, "--to-bootstrap", there.bootstrap), api_key, **counts)
 
     with t.case("a copy that is killed again and again loses and doubles nothing"):
         kill_at(OFFSET_COMMIT, "long")
-        for lost_before in [0, 1, 0]:
-            kill_at(PRODUCE, "long", lost_before)
+        kill_at(PRODUCE, "long")
+        kill_at(PRODUCE, "long", lost=1)
+        kill_at(PRODUCE, "long", answered=4)  # several batches of each partition are then on their way
         assert 0 < sum(there.ends("long")) < 12000
         result = here.json("copy", "long", "--to-bootstrap", there.bootstrap)
         assert result["resumed"] and result["records"] < 12000, result
@@ -189,7 +215,7 @@ def killed(t, here, there, proxy):
 
 def run(t, here, source_broker):
     destination = t.broker(start=False)
-    with Proxy(destination.address) as proxy:
+    with Killer(destination.address) as proxy:
         destination.settings["advertised.listeners"] = f"PLAINTEXT://{proxy.bootstrap}"
         destination.start()
         there = Tools(proxy.bootstrap)

@@ -35,7 +35,11 @@ def run(t, tools, broker):
             assert screen.startswith("copied 12,000 records"), screen
             screen = drawn(terminal, [RINGLOG, "log", "verify", broker.data_dir / "few-0"], r"file 1 of \d+")
             assert "no problems" in screen.splitlines()[0], screen
-            drawn(terminal, tools.line("bench", "produce", "--seconds", "1.5", "--rate", "100"), r"[\d.]+ MB/s")
+            drawn(terminal, tools.line("bench", "produce", "--records", "10"), "starting")
+            screen = terminal.start(tools.line("bench", "produce", "--seconds", "3600", "--rate", "100")).shows("MB/s")
+            terminal.press("C-c")
+            terminal.end()
+            assert re.search(BAR + r"[\d.]+ MB/s", screen), screen
 
         with t.case("Ctrl-C ends a copy with a count, and the same command finishes it"):
             # With this quota the copy takes minutes. The broker also holds requests back, which it may execute during the next run.

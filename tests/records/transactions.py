@@ -18,8 +18,8 @@ def write(producer, fate, count):
     assert producer.flush(PATIENCE) == 0
 
 
-one, other = (Producer({"bootstrap.servers": BOOTSTRAP, "transactional.id": f"{TOPIC}-{name}", "compression.type": "lz4", "linger.ms": 1000,
-                        "transaction.timeout.ms": 600_000}) for name in ["one", "other"])
+one, other = (Producer({"bootstrap.servers": BOOTSTRAP, "transactional.id": f"{TOPIC}-{name}", "compression.type": "lz4",
+                        "linger.ms": 60_000, "transaction.timeout.ms": 600_000}) for name in ["one", "other"])
 for producer in [one, other]:
     producer.list_topics(TOPIC, PATIENCE)
     producer.init_transactions(PATIENCE)

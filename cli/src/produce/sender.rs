@@ -10,6 +10,9 @@ use super::pending::Collected;
 use crate::CliError;
 use crate::output::progress;
 
+/// Brokers accept requests of this size, unless somebody has lowered their limits far below the defaults.
+const REQUEST_BYTES_SAFE: usize = 1 << 20;
+
 pub struct Sender<'a> {
     cluster: &'a Cluster,
     producer: &'a Producer,
@@ -51,6 +54,7 @@ impl<'a> Sender<'a> {
             let (line, last_line, count) =
                 (batch.first_line(), batch.last_line(), batch.record_count() as u64);
             let (spare, built) = ((count > 1).then(|| batch.clone()), batch.build());
+            let is_large = built.as_ref().is_ok_and(|built| built.len() > REQUEST_BYTES_SAFE);
             let sent = match built {
                 Ok(built) => self.producer.send(self.cluster, partition, built).await,
                 Err(error) => Err(error.into()),
@@ -70,7 +74,7 @@ impl<'a> Sender<'a> {
                     if error.is_retriable() {
                         self.unsure.set(self.unsure.get() + count);
                     }
-                    return Err(self.stop(line, refusal(line, error)));
+                    return Err(self.stop(line, refusal(line, error, is_large)));
                 }
             }
         }
@@ -121,13 +125,16 @@ fn may_concern_one_record(error: &AskError) -> bool {
 }
 
 /// Names the line, and the setting behind a refusal if the broker's message does not.
-fn refusal(line: u64, error: AskError) -> CliError {
+fn refusal(line: u64, error: AskError, is_large: bool) -> CliError {
     let setting = match error.code() {
         Some(ErrorCode::InvalidRecord) => " (a topic with cleanup.policy=compact needs keys)",
         Some(ErrorCode::InvalidTimestamp) => {
             " (see the topic's message.timestamp.before.max.ms and .after.max.ms)"
         }
         Some(ErrorCode::RecordListTooLarge) => " (see the topic's segment.bytes)",
+        None if is_large && error.is_lost_connection() => {
+            " (a broker closes the connection at a request above socket.request.max.bytes)"
+        }
         _ => "",
     };
     CliError::Explained {
