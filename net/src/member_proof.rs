@@ -11,8 +11,9 @@
 //! use it again. It protects no later byte: on a network that others can change, connections between brokers need TLS.
 //!
 //! Whoever has a proof can test guesses of the secret against it. So a server gives its proof only to a member, and the key is
-//! stretched. Version 0 does neither, and is answered only during an upgrade. An earlier server ignores the version; the
-//! length of its answer shows it. A client may always continue with that server, because the server has to prove first.
+//! stretched. Version 0 does neither, and is answered only during an upgrade, or if the secret is random. An earlier server
+//! ignores the version; the length of its answer shows it. A client may always continue with that server, because the server
+//! has to prove first.
 //!
 //! The frames are Kafka's, with an API key that Kafka does not use. A broker without secrets closes the connection.
 

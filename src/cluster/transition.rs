@@ -127,11 +127,12 @@ impl Transition {
 
     /// The keys with which this broker answers a proof now.
     pub fn keys<'a>(&self, secret: &'a ClusterSecret) -> Option<Keys<'a>> {
+        // The earlier proof lets strangers test guesses, which is no use against the random secret of a store. If it were
+        // refused there too, no broker could go back to an earlier release: it could not register.
+        let is_refused = secret.is_configured() && self.is_complete(Protection::Proof);
         Some(Keys {
             current: secret.bytes()?,
-            earlier: secret
-                .unstretched()
-                .filter(|_| !self.is_complete(Protection::Proof)),
+            earlier: secret.unstretched().filter(|_| !is_refused),
         })
     }
 
