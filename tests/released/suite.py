@@ -7,6 +7,7 @@ sys.path.append(str(Path(__file__).resolve().parent))  # after the harness, whic
 
 import data
 import interface
+import round_trip
 import upgrade
 from broker import RINGLOG, TARGET, Broker, StartFailed, free_port
 from suite import Skip, command
@@ -32,7 +33,9 @@ def run(t):
             secured(t, release, home)
     new_directory(t)
     if upgrade.is_wanted(t):
-        upgrade.run(t)
+        old = upgrade.released_program()
+        upgrade.run(t, old)
+        round_trip.run(t, old)
 
 
 def interfaces(t):

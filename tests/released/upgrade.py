@@ -36,8 +36,11 @@ def is_wanted(t):
     return t.pace != "quick" or VARIABLE in os.environ
 
 
-def run(t):
-    old = Path(os.environ[VARIABLE]) if VARIABLE in os.environ else build()
+def released_program():
+    return Path(os.environ[VARIABLE]) if VARIABLE in os.environ else build()
+
+
+def run(t, old):
     for kind, name, settings in CLUSTERS:
         with t.case(f"{RELEASE}: rolling upgrade on {kind}, with {name}"):
             nodes = [Node(number, old) for number in [1, 2, 3]]
