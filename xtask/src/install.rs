@@ -43,6 +43,7 @@ pub fn all() -> Done {
     java()?;
     java_applications()?;
     kerberos()?;
+    prometheus()?;
     dataset::run().map(drop)
 }
 
@@ -237,6 +238,28 @@ fn kerberos() -> Done {
         "--prefix",
     ]);
     shell::run(install.arg(&home).args(["krb5", "cyrus-sasl"]))
+}
+
+/// Only unpacks Debian's Prometheus. Its installation would start a service that listens on all interfaces.
+fn prometheus() -> Done {
+    let home = shell::cache().join("prometheus");
+    // Debian 12 has both programs in the first package.
+    for name in ["prometheus", "promtool"] {
+        if shell::have(name) || home.join("usr/bin").join(name).exists() {
+            continue;
+        }
+        shell::step(&format!("unpacking {name} into .cache"));
+        fs::create_dir_all(&home).map_err(|why| format!("{}: {why}", home.display()))?;
+        let unpack =
+            format!("apt-get -qq download {name} && dpkg-deb --extract {name}_*.deb . && rm {name}_*.deb");
+        let unpack = || shell::run(shell::program("sh").current_dir(&home).args(["-c", &unpack]));
+        if unpack().is_err() {
+            // This installs nothing, but updates the lists of packages, which may be missing or old.
+            let updated = apt_install(&[]).and_then(|()| unpack());
+            updated.map_err(|why| format!("{why} {name}"))?;
+        }
+    }
+    Ok(())
 }
 
 fn kafkajs() -> Done {
