@@ -3,12 +3,13 @@
 import socket
 
 from broker import Broker, free_port
+from cluster import STEADY
 from suite import PATIENCE_SECONDS, wait_until
 
 
 class Service(Broker):
     def __init__(self, settings=None):
-        super().__init__(settings, name="service")
+        super().__init__({**STEADY, **(settings or {})}, name="service")
         self.notify_socket = str(self.home / "notify")
         self.manager = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
         self.manager.settimeout(PATIENCE_SECONDS)

@@ -19,9 +19,9 @@ def probe(broker, question, *more):
     return code, out + err
 
 
-def await_verdict(broker, code, text):
+def await_verdict(broker, code, text, *more):
     def is_given():
-        found, said = probe(broker, "in-sync")
+        found, said = probe(broker, "in-sync", *more)
         assert TOPIC not in said, f"an open probe names a topic: {said}"
         return found == code and text in said
 
@@ -83,7 +83,7 @@ def protected(t, home, keystore):
             file.touch(0o600)
         trust.write_text(f"ssl.truststore.type=PEM\nssl.truststore.location={home}/ca.pem\n")
         login.write_text(f"{trust.read_text()}ringlog.admin.user=prometheus\nringlog.admin.password={PASSWORD}\n")
-        assert probe(broker, "in-sync", "--tls", "--command-config", login) == (0, "in sync\n")
+        await_verdict(broker, 0, "in sync\n", "--tls", "--command-config", login)
         for more, cause in [([], "TLS"), (["--tls", "--command-config", trust], "ringlog.admin.password")]:
             code, said = probe(broker, "in-sync", *more)
             assert code == 1 and cause in said, said

@@ -54,7 +54,8 @@ def run(t):
 
 def steady_load(cluster):
     cluster.create_topic(TOPIC, 3)
-    command([RINGLOG, "quota", "set", "--client-id", "wire", "producer_byte_rate=1000", "--bootstrap", cluster.bootstrap])
+    command([RINGLOG, "quota", "set", "--user", "ANONYMOUS", "--client-id", "wire", "producer_byte_rate=1000",
+             "--bootstrap", cluster.bootstrap])
     return Client(cluster[1].home, "producer", [RINGLOG, "bench", "produce", "--topic", TOPIC, "--rate", 100, "--batch-records", 1,
                                                 "--seconds", 3600, "--bootstrap", cluster.bootstrap])
 
