@@ -4,6 +4,7 @@ import signal
 import subprocess
 
 from broker import Broker, free_port
+from cluster import STEADY, Cluster
 from copying import assert_equal, fill
 from suite import PATIENCE_SECONDS, wait_until
 from tools import Tools
@@ -32,6 +33,46 @@ def failover(t, cluster):
         assert copying.returncode == 0 and b"warning" not in said[1], said
         survivors = Tools(",".join(node.bootstrap for node in cluster.nodes if node.alive))
         assert_equal(survivors.content("busy"), survivors.content("busy-2"))
+
+
+def unreplicated(t, here):
+    """The next run cannot read such a batch, and sends it again. Only equal batches with equal sequences are stored once."""
+    # One replica for the group, and a long lag: the suspended follower holds back the records, but not the progress.
+    settings = {**STEADY, "offsets.topic.num.partitions": "1", "offsets.topic.replication.factor": "1", "broker.session.timeout.ms": "300000",
+                "replica.lag.time.max.ms": "300000"}
+    cluster = Cluster("quorum", settings=settings, name="records")
+    t.keep(*cluster.nodes)
+    with cluster, t.case("a killed copy does not double a batch that still waits for a follower"):
+        here.create("lagging")
+        here.ringlog("copy", "lagging", "probe", "--to-bootstrap", cluster.bootstrap, "--group", "mover")
+        leader = cluster[Tools(cluster.bootstrap).json("group", "describe", "mover")["coordinator"]]
+        follower = next(node for node in cluster.nodes if node.id not in (leader.id, cluster.controller()))
+        there = Tools(leader.bootstrap)
+        there.ringlog("topic", "create", "lagging", "--replica-assignment", f"{leader.id}:{follower.id}")
+        cluster.await_in_sync("lagging", replicas=2)
+        copy = here.line("copy", "lagging", "--to-bootstrap", leader.bootstrap, "--group", "mover")
+
+        def appended():
+            return leader.metrics().get('ringlog_topic_messages_in_total{topic="lagging"}')
+
+        def commits():
+            return there.ends("__consumer_offsets")[0]
+
+        fill(here, "lagging", 100, "--batch-bytes", "5000")
+        follower.pause()
+        try:
+            with subprocess.Popen(copy) as first:
+                wait_until(appended, "the leader to append the batch")
+                first.kill()
+            assert there.ends("lagging") == [0]
+            fill(here, "lagging", 100, "--batch-bytes", "5000")
+            before = commits()
+            second = subprocess.Popen(copy, stdout=subprocess.DEVNULL)
+            wait_until(lambda: commits() >= before + 2, "the next run to announce the batch again")
+        finally:
+            follower.resume()
+        assert second.wait(PATIENCE_SECONDS) == 0
+        assert_equal(here.content("lagging"), there.content("lagging"))
 
 
 def login(t, here):

@@ -39,3 +39,5 @@ def run(t):
     with cluster:
         screens.reassignment(t, cluster)
         clusters.failover(t, cluster)
+    if t.pace != "quick":
+        clusters.unreplicated(t, tools)
