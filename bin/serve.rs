@@ -4,17 +4,20 @@ use std::path::PathBuf;
 
 use clap::Args;
 use cli::CliError;
-use config::{BrokerConfig, Environment, Settings};
+use config::{BrokerConfig, Environment, MOUNTED_PROPERTIES, Settings};
 use ringlog::logging::{Console, Log, Stream};
 
 use crate::error::CommandError;
 
-/// Each flag sets a property. Flags override `--config`, and `--set` overrides flags.
+/// Each flag sets a property. Variables override `--config`, flags override variables, and `--set` overrides flags.
 #[derive(Debug, Args)]
 pub struct Serve {
     /// A Kafka `server.properties` file.
     #[arg(long, value_name = "FILE")]
     config: Option<PathBuf>,
+    /// Read the KAFKA_* variables and files of the image apache/kafka, with defaults for a container. See docs/INSTALL.md.
+    #[arg(long)]
+    kafka_environment: bool,
     /// A property, by Kafka's name; can be repeated. See docs/CONFIG.md.
     #[arg(long = "set", value_name = "KEY=VALUE")]
     set: Vec<String>,
@@ -52,7 +55,11 @@ impl Serve {
 
     fn serve(self) -> Result<(), CommandError> {
         let mut settings = Settings::default();
-        if let Some(path) = &self.config {
+        let environment = Environment::of_process(reactor::disk::read);
+        // A file that may be there, but cannot be seen, is an error: it may have the settings for security.
+        let mounted = Some(PathBuf::from(MOUNTED_PROPERTIES))
+            .filter(|path| self.kafka_environment && path.try_exists().unwrap_or(true));
+        if let Some(path) = &self.config.or(mounted) {
             let content = std::fs::read(path).map_err(|source| CliError::File {
                 path: path.clone(),
                 source,
@@ -60,6 +67,14 @@ impl Serve {
             settings
                 .add_file(&content)
                 .map_err(|error| CliError::Usage(format!("{}: {error}", path.display())))?;
+        }
+        if self.kafka_environment {
+            let names = settings.add_variables(std::env::vars_os(), &environment)?;
+            tracing::info!(
+                used = names.used.join(","),
+                ignored = names.ignored.join(","),
+                "variables read"
+            );
         }
         let data_dir = self.data_dir.map(|path| path.display().to_string());
         let node_id = self.node_id.map(|id| id.to_string());
@@ -80,7 +95,10 @@ impl Serve {
         for pair in &self.set {
             settings.add_pair(pair)?;
         }
-        settings.resolve(&Environment::of_process(reactor::disk::read))?;
+        settings.resolve(&environment)?;
+        if self.kafka_environment {
+            settings.add_image_defaults();
+        }
         ringlog::excuse_earlier_release(&mut settings);
         let (config, warnings) = BrokerConfig::for_directory(settings, &ringlog::directory_use)?;
         for warning in warnings {

@@ -27,6 +27,8 @@ pub struct Locked {
     node_id: i32,
     /// Empty until the store or a directory names it.
     cluster_id: String,
+    /// The id that the operator has given a new cluster.
+    first_cluster_id: Option<String>,
     /// The scheme of `ringlog.store`. With any store but the embedded one, new directories have to wait for
     /// the cluster id.
     store: &'static str,
@@ -54,6 +56,7 @@ impl Locked {
         let mut locked = Locked {
             node_id: config.node_id,
             cluster_id: String::new(),
+            first_cluster_id: config.first_cluster_id.clone(),
             store,
             dirs: Vec::with_capacity(config.log_dirs.len()),
         };
@@ -87,6 +90,15 @@ impl Locked {
                 }
             };
             locked.dirs.push((path, attempt));
+        }
+        if let (Some(configured), Some(found)) = (&config.first_cluster_id, locked.cluster_id())
+            && configured != found
+        {
+            tracing::warn!(
+                configured,
+                found,
+                "ringlog.cluster.id has no effect: the data belongs to another cluster"
+            );
         }
         Ok(locked)
     }
@@ -184,7 +196,10 @@ impl Locked {
             }
             self.cluster_id = match &found {
                 Some(found) => found.cluster_id.clone(),
-                None => to_base64(new_id()),
+                None => self
+                    .first_cluster_id
+                    .clone()
+                    .unwrap_or_else(|| to_base64(new_id())),
             };
         }
         let kept = found.as_ref().and_then(|found| found.directory_id);

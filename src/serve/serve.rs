@@ -546,7 +546,10 @@ fn member(config: &BrokerConfig, locked: &Locked, secret: &ClusterSecret) -> Mem
             port: 0,
         },
         log_dirs: locked.directory_ids(),
-        cluster_id: locked.cluster_id().map(str::to_owned),
+        cluster_id: locked
+            .cluster_id()
+            .or(config.first_cluster_id.as_deref())
+            .map(str::to_owned),
         secret: secret.clone(),
     }
 }

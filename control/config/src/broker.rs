@@ -34,6 +34,8 @@ pub struct BrokerConfig {
     pub control_listener: Option<super::Endpoint>,
     pub control_tls: Option<ControlTls>,
     pub store: StoreUrl,
+    /// The cluster's id, for a directory that has none yet.
+    pub first_cluster_id: Option<String>,
     /// Prefix of all keys in etcd or ZooKeeper.
     pub store_prefix: String,
     pub store_lease_ms: u64,
@@ -440,6 +442,7 @@ pub(super) fn read(settings: Settings) -> BrokerConfig {
         // checked by the rules for the start
         control_tls: ControlTls::read(&reader).unwrap_or_default(),
         store: StoreUrl::of(&reader),
+        first_cluster_id: reader.text("ringlog.cluster.id"),
         store_prefix: reader.text("ringlog.store.prefix").unwrap_or_default(),
         store_lease_ms: reader.amount("ringlog.store.lease.ms"),
         store_access: store_access(&reader),

@@ -49,7 +49,8 @@ const INTRO: &str = "\
 
 `ringlog serve --config FILE` reads Kafka's `server.properties`, with Kafka's names, units and defaults (4.4). `--set NAME=VALUE`
 and the flags named below override it. ringlog's own properties begin with `ringlog.`. The broker warns about unknown names and
-ignores them. If a property has an invalid value, the broker does not start, and lists all such values with their lines.
+ignores them. If a property has an invalid value, the broker does not start, and lists all such values with their lines. In a container,
+[variables](INSTALL.md#variables) set properties, too.
 
 `ringlog config` and `kafka-configs.sh` can change some properties while the broker runs: those marked *broker* for single brokers, and
 those marked *all brokers* also as the default of all. Topic and group properties can be changed for each topic and group. Order of

@@ -29,6 +29,23 @@ pub fn parse(bytes: &[u8]) -> Result<Vec<Entry>, PropertiesError> {
         .collect()
 }
 
+/// Reads a value that stands alone, with the escapes and continued lines of a file. Its other line breaks stay.
+pub(super) fn value(text: &str) -> Result<String, PropertiesError> {
+    let mut joined = String::new();
+    for natural in natural_lines(text) {
+        let natural = natural.trim_start_matches(BLANKS);
+        match is_continued(natural) {
+            true => joined.push_str(&natural[..natural.len() - 1]),
+            false => joined.extend([natural, "\n"]),
+        }
+    }
+    unescape(1, joined.trim_end_matches('\n'))
+}
+
+fn is_continued(line: &str) -> bool {
+    line.bytes().rev().take_while(|byte| *byte == b'\\').count() % 2 == 1
+}
+
 /// Joins continued lines; drops comments and blank lines.
 fn logical_lines(text: &str) -> Vec<(u32, String)> {
     let mut lines = Vec::new();
@@ -41,7 +58,7 @@ fn logical_lines(text: &str) -> Vec<(u32, String)> {
         // A stray backslash would make the next line's password a part of a value that errors and DescribeConfigs show.
         lines.extend(open.take_if(|(_, content)| is_secret(natural) && !is_secret(content)));
         let (first, mut content) = open.take().unwrap_or((number, String::new()));
-        let continued = natural.bytes().rev().take_while(|byte| *byte == b'\\').count() % 2 == 1;
+        let continued = is_continued(natural);
         content.push_str(if continued {
             &natural[..natural.len() - 1]
         } else {

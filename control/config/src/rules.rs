@@ -25,6 +25,7 @@ pub(super) fn at_start(broker: &Reader<'_>) -> Vec<ConfigError> {
     errors.extend(authorization::read(broker).err());
     errors.extend(AdminSecurity::read(broker).err());
     errors.extend(directories(broker).err());
+    errors.extend(cluster_id(broker).err());
     errors.extend(secret(broker).err());
     errors.extend(requests(broker).err());
     errors.extend(heartbeats(broker).err());
@@ -195,6 +196,18 @@ fn node(broker: &Reader<'_>) -> Result<(), ConfigError> {
     let roles = broker.list("process.roles").unwrap_or_default();
     require(roles.iter().any(|role| role == "broker"), || {
         "process.roles must contain broker: a ringlog process is always broker and controller.".to_owned()
+    })
+}
+
+/// Kafka's ids are 16 bytes in Base64, with or without padding, but it accepts other texts. The id becomes a line of
+/// `meta.properties`.
+fn cluster_id(broker: &Reader<'_>) -> Result<(), ConfigError> {
+    let is_valid = |id: String| {
+        let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"-_=+/.".contains(&byte);
+        (1..=64).contains(&id.len()) && id.bytes().all(is_allowed)
+    };
+    require(broker.text("ringlog.cluster.id").is_none_or(is_valid), || {
+        "ringlog.cluster.id must have 1 to 64 letters, digits or characters of -_=+/.".to_owned()
     })
 }
 

@@ -1,4 +1,4 @@
-//! The start settings of a broker: a file, `--set`, flags.
+//! The start settings of a broker: a file, variables, `--set`, flags.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -30,6 +30,8 @@ use super::table;
 pub enum Origin {
     /// Line of the configuration file.
     File(u32),
+    /// A variable of the environment.
+    Variable(&'static str),
     /// `--set`
     Set,
     Flag(&'static str),
@@ -472,7 +474,7 @@ impl fmt::Display for Origin {
         match self {
             Origin::File(line) => write!(f, "line {line}"),
             Origin::Set => f.write_str("--set"),
-            Origin::Flag(flag) => f.write_str(flag),
+            Origin::Flag(name) | Origin::Variable(name) => f.write_str(name),
             Origin::Derived => f.write_str("derived"),
         }
     }

@@ -60,6 +60,10 @@ pub(super) const SECTION: Section = Section {
                 "How long etcd or ZooKeeper keeps the registration of a silent broker. The controller \
                  fences silent brokers earlier, after broker.session.timeout.ms.",
             ),
+        string("ringlog.cluster.id").doc(
+            "Id of the cluster that an empty data directory founds or joins. A directory that has an id keeps it. Unset: a new \
+             cluster chooses one.",
+        ),
         string("ringlog.first.user").doc(
             "A user for SCRAM that a new cluster begins with, so that somebody can log in; needs \
              ringlog.first.user.password. Later starts ignore both.",
