@@ -47,6 +47,11 @@ fn broker_of(profile: &str) -> Done<PathBuf> {
 }
 
 fn broker_in(folder: &str) -> PathBuf {
+    target().join(folder).join("ringlog")
+}
+
+/// The folder of cargo's results.
+pub fn target() -> PathBuf {
     let target = std::env::var_os("CARGO_TARGET_DIR").map_or_else(|| PathBuf::from("target"), PathBuf::from);
-    shell::root().join(target).join(folder).join("ringlog")
+    shell::root().join(target)
 }

@@ -2,8 +2,8 @@
 //!
 //! Each step stores its manifests in a stamp file. If a manifest changes, the step runs again.
 
-use crate::dataset;
 use crate::shell::{self, Done};
+use crate::{dataset, package};
 use std::fs;
 use std::path::{Path, PathBuf};
 
@@ -44,6 +44,7 @@ pub fn all() -> Done {
     java_applications()?;
     kerberos()?;
     prometheus()?;
+    package_checkers()?;
     dataset::run().map(drop)
 }
 
@@ -228,6 +229,40 @@ fn kerberos() -> Done {
         ]);
     }
     shell::step("installing kerberos into .cache");
+    conda_forge("kerberos", &["krb5", "cyrus-sasl"])
+}
+
+/// Installs what `package` needs beside the tools of every Debian system.
+pub fn packagers() -> Done {
+    programs(&[("strip", "binutils"), ("dpkg-shlibdeps", "dpkg-dev")])?;
+    match Path::new(package::AUTHORITIES).exists() && package::kerberos_library().exists() {
+        true => Ok(()),
+        false => apt_install(&["ca-certificates", "libgssapi-krb5-2"]),
+    }
+}
+
+/// The checkers of the packages, the chart and the compose file. Debian has neither Helm nor the API server of Kubernetes.
+fn package_checkers() -> Done {
+    packagers()?;
+    programs(&[
+        ("lintian", "lintian"),
+        ("umoci", "umoci"),
+        ("pgrep", "procps"),
+        ("systemd-analyze", "systemd"),
+    ])?;
+    if !shell::have("micromamba") {
+        shell::step("no micromamba: left out are the tests with helm, kube-apiserver and docker-compose");
+        return Ok(());
+    }
+    let wanted = shell::root().join("tests/packages/conda-forge.txt");
+    let product = shell::cache().join("kubernetes/bin/helm");
+    once("kubernetes", std::slice::from_ref(&wanted), &product, || {
+        conda_forge("kubernetes", &["--file", &wanted.to_string_lossy()])
+    })
+}
+
+/// Creates the environment `.cache/NAME`.
+fn conda_forge(name: &str, packages: &[&str]) -> Done {
     let mut install = shell::program("micromamba");
     install.args([
         "create",
@@ -237,7 +272,7 @@ fn kerberos() -> Done {
         "conda-forge",
         "--prefix",
     ]);
-    shell::run(install.arg(&home).args(["krb5", "cyrus-sasl"]))
+    shell::run(install.arg(shell::cache().join(name)).args(packages))
 }
 
 /// Only unpacks Debian's Prometheus. Its installation would start a service that listens on all interfaces.

@@ -12,6 +12,7 @@ mod fix;
 mod fuzz;
 mod install;
 mod installation;
+mod package;
 mod powercut;
 mod python;
 mod shard_circle;
@@ -32,6 +33,7 @@ usage: cargo xtask COMMAND
   soak MINUTES                               search for faults with new seeds, libFuzzer and the release build (`soak help`)
   verify                                     check the sources as CI does; writes nothing
   fix                                        format, apply clippy's suggestions, generate documents
+  package [KIND]...                          build the Debian package, the tarball and the container image (`package help`)
   fuzz-smoke [SECONDS]                       run each fuzz target under libFuzzer for a short time (default 15 s)
   compare [ROW]... [--quick]                 measure ringlog and Apache Kafka (`compare help`)
   cluster [ROW]... [--quick]                 measure three brokers and three-node Kafka (`cluster help`)
@@ -50,6 +52,7 @@ fn main() -> ExitCode {
         "soak" => soak::run(rest),
         "verify" => verify::run(),
         "fix" => fix::run(),
+        "package" => package::run(rest),
         "fuzz-smoke" => fuzz::smoke(rest),
         "compare" => compare::run(rest),
         "cluster" => cluster::run(rest),

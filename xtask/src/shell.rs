@@ -8,9 +8,10 @@ use std::process::{Command, ExitStatus, Stdio};
 /// Result of a command. The error is a sentence for the user.
 pub type Done<T = ()> = Result<T, String>;
 
-/// Root of the repository: the parent of this crate's folder.
+/// Root of the repository: the parent of this crate's folder. `cargo run` names that folder, also if it has moved since the build.
 pub fn root() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR"))
+    let folder = std::env::var_os("CARGO_MANIFEST_DIR").unwrap_or_else(|| env!("CARGO_MANIFEST_DIR").into());
+    Path::new(&folder)
         .parent()
         .map_or_else(|| PathBuf::from("."), Path::to_path_buf)
 }

@@ -1,0 +1,56 @@
+{{/* The properties of all brokers. They do not depend on `replicas`, so that a new broker restarts no other. */}}
+{{- define "ringlog.properties" -}}
+{{- $voters := list }}
+{{- range until (int .Values.voters) }}
+{{- $voters = append $voters (printf "%d@%s-%d.%s:9093" . (include "ringlog.name" $) . (include "ringlog.domain" $)) }}
+{{- end }}
+{{- $protocol := printf "%s%s" (ternary "" "SASL_" (empty .Values.login.secretName)) (ternary "PLAINTEXT" "SSL" (empty .Values.tls.secretName)) }}
+{{- $all := dict
+  "ringlog.store" (printf "quorum://%s" (join "," $voters))
+  "ringlog.control.listener" ":9093"
+  "ringlog.admin.listener" ":9644"
+  "ringlog.admin.probes.open" true
+  "listeners" (ternary "INTERNAL://:9092" "INTERNAL://:9092,EXTERNAL://:9094" (empty .Values.external.domain))
+  "listener.security.protocol.map" (printf "INTERNAL:%s,EXTERNAL:%s" $protocol $protocol)
+  "inter.broker.listener.name" "INTERNAL"
+  "log.dirs" "/var/lib/kafka/data/log"
+  "default.replication.factor" (min 3 (len $voters))
+  "min.insync.replicas" (min 2 (len $voters))
+}}
+{{- if .Values.tls.secretName }}
+{{- $_ := merge $all (dict
+  "ringlog.control.tls" "required"
+  "ssl.keystore.type" "PEM"
+  "ssl.truststore.type" "PEM"
+  "ssl.truststore.location" "/etc/kafka/secrets/ca.crt"
+) }}
+{{- if .Values.tls.combinedKey }}
+{{- $_ := set $all "ssl.keystore.location" (printf "/etc/kafka/secrets/%s" .Values.tls.combinedKey) }}
+{{- else }}
+{{- $_ := merge $all (dict
+  "config.providers" "secrets"
+  "config.providers.secrets.class" "org.apache.kafka.common.config.provider.DirectoryConfigProvider"
+  "ssl.keystore.key" "${secrets:/etc/kafka/secrets:tls.key}"
+  "ssl.keystore.certificate.chain" "${secrets:/etc/kafka/secrets:tls.crt}"
+) }}
+{{- end }}
+{{- end }}
+{{- if .Values.login.secretName }}
+{{- $_ := merge $all (dict
+  "sasl.enabled.mechanisms" "SCRAM-SHA-512"
+  "authorizer.class.name" "org.apache.kafka.metadata.authorizer.StandardAuthorizer"
+  "super.users" "User:${variables:FIRST_USER}"
+  "ringlog.first.user" "${variables:FIRST_USER}"
+  "ringlog.first.user.password" "${variables:FIRST_PASSWORD}"
+  "config.providers.variables.class" "org.apache.kafka.common.config.provider.EnvVarConfigProvider"
+) }}
+{{- $_ := set $all "config.providers" (list "variables" (get $all "config.providers") | compact | join ",") }}
+{{- end }}
+{{- range $name, $value := .Values.config }}
+{{- $_ := set $all $name $value }}
+{{- end }}
+{{- range $name, $value := $all }}
+{{- /* Without toJson, a million would be written as 1e+06. */}}
+{{ $name }}={{ ternary (toString $value) (toJson $value) (kindIs "string" $value) | replace "\\" "\\\\" | replace "\n" "\\n" }}
+{{- end }}
+{{- end }}

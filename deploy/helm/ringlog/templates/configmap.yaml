@@ -1,0 +1,7 @@
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: {{ include "ringlog.name" . }}
+  labels: {{- include "ringlog.labels" . | nindent 4 }}
+data:
+  server.properties: | {{- include "ringlog.properties" . | trim | nindent 4 }}

@@ -1,0 +1,35 @@
+{{- $name := include "ringlog.name" . -}}
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ $name }}
+  labels: {{- include "ringlog.labels" . | nindent 4 }}
+spec:
+  clusterIP: None
+  # Brokers must find each other before any of them is ready, and one that catches up may already lead partitions.
+  publishNotReadyAddresses: true
+  selector: {{- include "ringlog.selector" . | nindent 4 }}
+  ports:
+    - {name: kafka, port: 9092}
+    - {name: control, port: 9093}
+    - {name: admin, port: 9644}
+{{- if .Values.external.domain }}
+{{- range until (int .Values.replicas) }}
+---
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ $name }}-{{ . }}
+  labels: {{- include "ringlog.labels" $ | nindent 4 }}
+  annotations:
+    external-dns.alpha.kubernetes.io/hostname: {{ $name }}-{{ . }}.{{ $.Values.external.domain }}
+    {{- with $.Values.external.annotations }}{{ toYaml . | nindent 4 }}{{ end }}
+spec:
+  type: LoadBalancer
+  publishNotReadyAddresses: true
+  selector:
+    statefulset.kubernetes.io/pod-name: {{ $name }}-{{ . }}
+  ports:
+    - {name: external, port: 9094}
+{{- end }}
+{{- end }}

@@ -1,0 +1,195 @@
+//! The container image: an OCI image layout in a tar file. Its one layer has the program and this machine's libraries, and no shell.
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use serde_json::{Value, json};
+
+use super::contents::{Contents, DOCUMENTS};
+use super::tree::{self, PLAIN, Tree};
+use crate::shell::{self, Done};
+
+/// The public authorities. The machine's own bundle may have private ones, too.
+pub const AUTHORITIES: &str = "/usr/share/ca-certificates/mozilla";
+
+/// The user of the image `apache/kafka`, so that its volumes can be taken over.
+const USER: u32 = 1000;
+/// The folders of that user. Group 0 may write, too: OpenShift runs any user, in that group.
+const OWNED: [&str; 3] = ["etc/kafka/secrets", "mnt/shared/config", "var/lib/kafka"];
+const DATA: &str = "/var/lib/kafka/data";
+const SECOND_NANOS: u64 = 1_000_000_000;
+
+pub fn build(contents: &Contents, tree: &Tree, out: &Path) -> Done<PathBuf> {
+    let Contents {
+        version,
+        architecture,
+        time_seconds,
+        ..
+    } = contents;
+    let (files, layout) = (Tree::new(tree.path("files"))?, Tree::new(tree.path("layout"))?);
+    add_files(contents, &files)?;
+    let plain = tree.path("layer.tar");
+    let mut tar = files.tar(*time_seconds, 0);
+    tar.arg("--anchored")
+        .args(OWNED.map(|folder| format!("--exclude={folder}")));
+    shell::run(
+        tar.arg("-cf").arg(&plain).args(
+            tree::entries(&files.path(""))?
+                .iter()
+                .flat_map(|top| top.file_name()),
+        ),
+    )?;
+    shell::run(files.tar(*time_seconds, USER).arg("-rf").arg(&plain).args(OWNED))?;
+    let diff_id = tree::sha256(&plain)?;
+    shell::run(shell::program("gzip").arg("-n").arg(&plain))?;
+
+    let layer = blob(&layout, &tree.path("layer.tar.gz"), "layer.v1.tar+gzip")?;
+    let document = |value: Value, kind: &str| {
+        tree.write("document", value.to_string(), PLAIN)?;
+        blob(&layout, &tree.path("document"), kind)
+    };
+    let config = document(configuration(contents, &diff_id)?, "config.v1+json")?;
+    let manifest = json!({"schemaVersion": 2, "mediaType": media_type("manifest.v1+json"), "config": config, "layers": [layer]});
+    let mut manifest = document(manifest, "manifest.v1+json")?;
+    manifest["platform"] = json!({"os": "linux", "architecture": architecture});
+    manifest["annotations"] = json!({
+        "org.opencontainers.image.ref.name": version,
+        // containerd, Docker and Podman call the loaded image so.
+        "io.containerd.image.name": format!("docker.io/library/ringlog:{version}"),
+    });
+    let index =
+        json!({"schemaVersion": 2, "mediaType": media_type("index.v1+json"), "manifests": [manifest]});
+    layout.write("index.json", index.to_string(), PLAIN)?;
+    layout.write(
+        "oci-layout",
+        json!({"imageLayoutVersion": "1.0.0"}).to_string(),
+        PLAIN,
+    )?;
+    // Without containerd's store, `docker load` reads only this list.
+    let of_docker = json!([{"Config": blob_name(&config), "RepoTags": [format!("ringlog:{version}")], "Layers": [blob_name(&layer)]}]);
+    layout.write("manifest.json", of_docker.to_string(), PLAIN)?;
+
+    let file = out.join(format!("ringlog-{version}-linux-{architecture}.oci.tar"));
+    let names = ["oci-layout", "index.json", "manifest.json", "blobs"];
+    shell::run(layout.tar(*time_seconds, 0).arg("-cf").arg(&file).args(names))?;
+    Ok(file)
+}
+
+/// The broker opens this library at the first login with Kerberos, so `ldd` does not list it.
+pub fn kerberos_library() -> PathBuf {
+    format!(
+        "/usr/lib/{}-linux-gnu/libgssapi_krb5.so.2",
+        std::env::consts::ARCH
+    )
+    .into()
+}
+
+fn add_files(contents: &Contents, files: &Tree) -> Done {
+    for name in ["bin/ringlog", &format!("{DOCUMENTS}/third-party.txt")] {
+        files.copy(&contents.path(name), format!("usr/{name}"))?;
+    }
+    files.copy(&shell::root().join("LICENSE"), format!("usr/{DOCUMENTS}/LICENSE"))?;
+    let mut ldd = shell::program("ldd");
+    ldd.env_remove("LD_LIBRARY_PATH")
+        .arg(contents.path("bin/ringlog"))
+        .arg(kerberos_library());
+    let listed = shell::output(&mut ldd)?;
+    // Lines without indentation name the files that were asked for.
+    let words = listed
+        .lines()
+        .filter(|line| line.starts_with('\t'))
+        .flat_map(str::split_whitespace);
+    let mut libraries: BTreeSet<PathBuf> = words
+        .filter(|word| word.starts_with('/'))
+        .map(PathBuf::from)
+        .collect();
+    libraries.insert(kerberos_library());
+    for library in &libraries {
+        files.copy(library, library)?;
+    }
+    for package in packages_of(&libraries)? {
+        let copyright = PathBuf::from(format!("/usr/share/doc/{package}/copyright"));
+        files.copy(&copyright, &copyright)?;
+    }
+    let authorities = tree::entries(Path::new(AUTHORITIES))?;
+    let bundle: Done<String> = authorities
+        .iter()
+        .map(|file| Ok(shell::read(file)? + "\n"))
+        .collect();
+    files.write("etc/ssl/certs/ca-certificates.crt", bundle?, PLAIN)?;
+    files.write(
+        "etc/nsswitch.conf",
+        "passwd: files\ngroup: files\nhosts: files dns\n",
+        PLAIN,
+    )?;
+    let users =
+        format!("root:x:0:0::/:/sbin/nologin\nringlog:x:{USER}:{USER}::/var/lib/kafka:/sbin/nologin\n");
+    files.write("etc/passwd", users, PLAIN)?;
+    files.write("etc/group", format!("root:x:0:\nringlog:x:{USER}:\n"), PLAIN)?;
+    for folder in OWNED.into_iter().chain([DATA]) {
+        files.folder(folder, 0o775)?;
+    }
+    // Kafka's examples keep their data in /tmp, and Kerberos its recent logins in /var/tmp.
+    files.folder("tmp", 0o1777)?;
+    files.folder("var/tmp", 0o1777)
+}
+
+/// The Debian packages of libraries. A pattern finds each of them, whether dpkg knows it below `/lib` or `/usr/lib`.
+fn packages_of(libraries: &BTreeSet<PathBuf>) -> Done<BTreeSet<String>> {
+    let names = libraries
+        .iter()
+        .filter_map(|library| library.file_name()?.to_str());
+    let patterns = names.map(|name| format!("*/lib/{}-linux-gnu/{name}", std::env::consts::ARCH));
+    let found = shell::output(shell::program("dpkg-query").arg("--search").args(patterns))?;
+    let packages = found.lines().filter_map(|line| line.split_once(':'));
+    Ok(packages
+        .filter(|(name, _)| !name.contains(' '))
+        .map(|(name, _)| name.to_owned())
+        .collect())
+}
+
+fn configuration(contents: &Contents, diff_id: &str) -> Done<Value> {
+    Ok(json!({
+        "created": contents.date("+%Y-%m-%dT%H:%M:%SZ")?,
+        "os": "linux",
+        "architecture": contents.architecture,
+        "rootfs": {"type": "layers", "diff_ids": [format!("sha256:{diff_id}")]},
+        "config": {
+            "User": format!("{USER}:{USER}"),
+            "Entrypoint": ["/usr/bin/ringlog", "serve", "--kafka-environment"],
+            "Env": ["PATH=/usr/bin"],
+            "WorkingDir": "/var/lib/kafka",
+            "Volumes": {DATA: {}},
+            "ExposedPorts": {"9092/tcp": {}, "9644/tcp": {}},
+            "StopSignal": "SIGTERM",
+            "Healthcheck": {
+                "Test": ["CMD", "/usr/bin/ringlog", "probe", "ready"],
+                "Interval": 5 * SECOND_NANOS,
+                "StartPeriod": 300 * SECOND_NANOS,
+            },
+            "Labels": {
+                "org.opencontainers.image.title": "ringlog",
+                "org.opencontainers.image.version": contents.version,
+                "org.opencontainers.image.revision": contents.commit,
+            },
+        },
+    }))
+}
+
+/// Copies a file into the layout, and returns its descriptor.
+fn blob(layout: &Tree, file: &Path, kind: &str) -> Done<Value> {
+    let size = fs::metadata(file).map_err(tree::failed(file))?.len();
+    let descriptor = json!({"mediaType": media_type(kind), "digest": format!("sha256:{}", tree::sha256(file)?), "size": size});
+    layout.copy(file, blob_name(&descriptor))?;
+    Ok(descriptor)
+}
+
+fn blob_name(descriptor: &Value) -> String {
+    let digest = descriptor["digest"].as_str().unwrap_or_default();
+    format!("blobs/{}", digest.replace(':', "/"))
+}
+
+fn media_type(kind: &str) -> String {
+    format!("application/vnd.oci.image.{kind}")
+}
