@@ -4,9 +4,13 @@ An interruption drops packets silently at the receiver, as a broken switch does:
 Clients and the store's members run outside of the namespaces, at the address of the bridge. Needs root and nftables.
 """
 
+import itertools
 import os
 import random
 import subprocess
+
+# The kernel removes the links of a namespace some time after its end, so the next network needs other names.
+_made = itertools.count()
 
 
 def run(line, **more):
@@ -19,7 +23,7 @@ def run(line, **more):
 class Network:
     def __init__(self, hosts):
         """`hosts`: numbers of the brokers, 1 to 200."""
-        self.name = f"rl{os.getpid() % 100_000}{random.randrange(10)}"
+        self.name = f"rl{os.getpid() % 100_000}{next(_made) % 100}"
         self.subnet = f"10.{random.randrange(64, 128)}.{random.randrange(256)}"
         self.outside = f"{self.subnet}.254"
         self.hosts = list(hosts)
