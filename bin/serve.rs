@@ -39,7 +39,7 @@ pub struct Serve {
     /// The consensus store (ringlog.store) [default: embedded].
     #[arg(long, value_name = "STORE")]
     store: Option<String>,
-    /// The address for /metrics, /health and /ready (ringlog.admin.listener) [default: 127.0.0.1:9644].
+    /// The address for /metrics and the probes (ringlog.admin.listener) [default: 127.0.0.1:9644].
     #[arg(long, value_name = "HOST:PORT")]
     admin: Option<String>,
 }

@@ -15,7 +15,7 @@ pub struct AdminSecurity {
     pub tls: Option<ListenerTls>,
     /// Name and password for HTTP's basic authentication.
     pub user: Option<(String, Secret)>,
-    /// `/health` and `/ready` need no authentication.
+    /// `/health`, `/ready` and `/in-sync` need no authentication.
     pub has_open_probes: bool,
 }
 

@@ -21,7 +21,7 @@ pub(super) const SECTION: Section = Section {
             .endpoint_or_none()
             .high()
             .flag("--admin")
-            .doc("Address of /metrics, /health, /ready and /groups/GROUP; none: not served."),
+            .doc("Address of /metrics, /health, /ready, /in-sync and /groups/GROUP; none: not served."),
         string("ringlog.admin.security.protocol")
             .default("PLAINTEXT")
             .one_of(&["PLAINTEXT", "SSL"])
