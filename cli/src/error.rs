@@ -51,6 +51,10 @@ pub enum CliError {
         total: usize,
         what: &'static str,
     },
+    #[error("the cluster is {}", .0.name())]
+    Unhealthy(client::Status),
+    #[error("the cluster did not answer before the end of --wait")]
+    NoVerdict,
     #[error("{findings} problems in {files} files")]
     Damaged { findings: usize, files: usize },
 }
@@ -63,7 +67,7 @@ impl CliError {
             CliError::Explained { cause, .. } => return cause.cause(),
             CliError::File { .. } | CliError::Input(_) => "CANNOT_READ",
             CliError::Write { .. } | CliError::Output(_) => "CANNOT_WRITE",
-            CliError::Connection(_) => "UNREACHABLE",
+            CliError::Connection(_) | CliError::NoVerdict => "UNREACHABLE",
             CliError::Security(_) | CliError::Exposed { .. } => "BAD_PROFILE",
             CliError::Usage(_) => "USAGE",
             CliError::Declined => "DECLINED",

@@ -119,6 +119,14 @@ impl AskError {
         }
     }
 
+    /// Whether the client may not describe the cluster or a topic.
+    pub(crate) fn is_forbidden(&self) -> bool {
+        matches!(
+            self.code(),
+            Some(ErrorCode::ClusterAuthorizationFailed | ErrorCode::TopicAuthorizationFailed)
+        )
+    }
+
     pub fn code(&self) -> Option<ErrorCode> {
         match self {
             AskError::Refused { code, .. } => Some(*code),
@@ -180,6 +188,18 @@ fn meaning(code: ErrorCode) -> Option<&'static str> {
         ErrorCode::UnknownMemberId => "the group knows no such member; is it still active",
         ErrorCode::NonEmptyGroup => "the group still has members",
         ErrorCode::GroupIdNotFound => "there is no such group",
+        ErrorCode::TransactionalIdNotFound => "there is no such transactional id",
+        ErrorCode::TransactionalIdAuthorizationFailed => "not allowed on the transactional id",
+        ErrorCode::DelegationTokenAuthDisabled => "the brokers have no delegation.token.secret.key",
+        ErrorCode::DelegationTokenNotFound => "there is no such token, or this user may not see it",
+        ErrorCode::DelegationTokenOwnerMismatch => {
+            "only its owner, its requester and its renewers may change it"
+        }
+        ErrorCode::DelegationTokenRequestNotAllowed => "tokens need a login that is not itself a token",
+        ErrorCode::DelegationTokenAuthorizationFailed => {
+            "a token for another user needs CREATE_TOKENS on that user"
+        }
+        ErrorCode::DelegationTokenExpired => "it has expired; create a new one",
         ErrorCode::GroupSubscribedToTopic => "the group still consumes the topic",
         ErrorCode::UnsupportedVersion => "the broker does not support this version of the request",
         ErrorCode::ClusterAuthorizationFailed => "not allowed on the cluster",

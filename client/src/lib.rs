@@ -8,17 +8,22 @@
 //! | topics | `topics`, `describe_topics` | [`Topic`], [`DescribedTopic`] |
 //! | configs | `configs` | [`ConfigEntry`] |
 //! | groups | `groups`, `group` | [`ListedGroup`], [`Group`] |
-//! | lag | `lag` | [`PartitionLag`] |
-//! | health | `health`, `describe_brokers` | [`Health`], [`Broker`] |
+//! | sizes and rates | `usage`, `sample`, `rates` | [`Usage`], [`Sample`], [`Rate`] |
+//! | lag | `lag`, `lags` | [`PartitionLag`], [`Lags`] |
+//! | health | `health`, `describe_brokers`, `observe` | [`Health`], [`Broker`], [`Observation`] and its [`Verdict`] |
+//! | transactions | `transactions`, `transaction`, `producers` | [`ListedTransaction`], [`Transaction`], [`ProducerState`] |
+//! | delegation tokens | `tokens` | [`DelegationToken`] |
 //!
 //! [`Producer`], [`Reader`] and [`Membership`] write and read records.
 
 mod assignment;
 mod batches;
+mod brokers;
 mod cause;
 mod cluster;
 mod configs;
 mod control;
+mod delegation_token;
 mod delete_topic;
 mod described_topic;
 mod endpoint;
@@ -40,21 +45,24 @@ mod retry;
 mod security;
 mod token;
 mod topic;
+mod transaction;
+mod usage;
 
 pub use assignment::{TopicPartitions, decode_assignment, encode_assignment, encode_subscription};
 pub use batches::FetchedBatch;
 pub use cause::Cause;
 pub use cluster::{ClientConfig, Cluster};
 pub use configs::{ConfigEntry, ConfigSource};
+pub use delegation_token::DelegationToken;
 pub use described_topic::DescribedTopic;
 pub use endpoint::Endpoint;
 pub use error::{AskError, refused, text};
 pub use fetch::{FetchConfig, Isolation, Position};
 pub use group::{
-    Application, Committed, Epochs, Explanation, Group, GroupType, Instance, ListedGroup, Member, MemberName,
-    Offsets, PartitionLag, Subtopology, TargetAssignment,
+    Application, Committed, Epochs, Explanation, Group, GroupLag, GroupType, Instance, Lags, ListedGroup,
+    Member, MemberName, Offsets, PartitionLag, Subtopology, TargetAssignment,
 };
-pub use health::{Broker, Health, MetadataLog};
+pub use health::{Broker, Directory, Health, MetadataLog, Observation, Reason, Status, Verdict};
 pub use http::{AdminPort, PageError};
 pub use membership::{Membership, MembershipConfig};
 pub use mismatch::Mismatch;
@@ -68,3 +76,5 @@ pub use resource::Resource;
 pub use retry::{Made, Tries, change, retry};
 pub use security::{Security, SecurityError};
 pub use topic::{Partition, Topic};
+pub use transaction::{ListedTransaction, ProducerState, Transaction};
+pub use usage::{Rate, Sample, Size, Usage};

@@ -3,9 +3,10 @@
 use std::collections::BTreeMap;
 
 use kafka_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
-use kafka_protocol::messages::{BrokerId, ListOffsetsRequest, TopicName};
+use kafka_protocol::messages::{BrokerId, ListOffsetsRequest};
 
-use super::{AskError, Cluster, Topic, refused, retry, text};
+use super::brokers::Batch;
+use super::{AskError, Cluster, Offsets, Topic, refused, retry};
 
 /// Which offset of a partition is asked for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -48,44 +49,60 @@ async fn list_once(
     partitions: &[i32],
     spec: OffsetSpec,
 ) -> Result<BTreeMap<i32, i64>, AskError> {
-    let mut by_leader: BTreeMap<i32, Vec<i32>> = BTreeMap::new();
     for index in partitions {
-        let partition = topic.partition(*index)?;
-        if partition.leader < 0 {
+        if !topic.partition(*index)?.has_leader() {
             return Err(AskError::NoLeader {
                 topic: topic.name.clone(),
                 partition: *index,
             });
         }
-        by_leader.entry(partition.leader).or_default().push(*index);
     }
-    let mut offsets = BTreeMap::new();
-    for (leader, partitions) in by_leader {
-        let asked = |index: i32| {
+    let is_wanted = |_: &str, index| partitions.contains(&index);
+    let offsets = cluster
+        .offsets_now(std::slice::from_ref(topic), is_wanted, spec)
+        .await?;
+    Ok(offsets
+        .into_iter()
+        .map(|((_, index), offset)| (index, offset))
+        .collect())
+}
+
+impl Cluster {
+    /// One try at the offsets of many topics. Partitions without a leader are left out.
+    pub(crate) async fn offsets_now(
+        &self,
+        topics: &[Topic],
+        is_wanted: impl Fn(&str, i32) -> bool,
+        spec: OffsetSpec,
+    ) -> Result<Offsets, AskError> {
+        let partition = |index| {
             ListOffsetsPartition::default()
                 .with_partition_index(index)
                 .with_current_leader_epoch(-1)
                 .with_timestamp(spec.code())
         };
-        let request = ListOffsetsRequest::default()
-            .with_replica_id(BrokerId(-1))
-            .with_isolation_level((spec == OffsetSpec::LastStable).into())
-            .with_timeout_ms(cluster.timeout().as_millis() as i32)
-            .with_topics(vec![
+        let request = |batch: Batch| {
+            let topics = batch.into_iter().map(|(name, indexes)| {
                 ListOffsetsTopic::default()
-                    .with_name(TopicName(text(&topic.name)))
-                    .with_partitions(partitions.into_iter().map(asked).collect()),
-            ]);
-        let answer = cluster.ask_broker(leader, &request).await?;
-        for partition in answer.topics.into_iter().flat_map(|topic| topic.partitions) {
-            let index = partition.partition_index;
-            refused(
-                format!("offset of {}-{index}", topic.name),
-                partition.error_code,
-                None,
-            )?;
-            offsets.insert(index, partition.offset);
+                    .with_name(name)
+                    .with_partitions(indexes.into_iter().map(partition).collect())
+            });
+            ListOffsetsRequest::default()
+                .with_replica_id(BrokerId(-1))
+                .with_isolation_level((spec == OffsetSpec::LastStable).into())
+                .with_timeout_ms(self.timeout().as_millis() as i32)
+                .with_topics(topics.collect())
+        };
+        let answers = self.ask_leaders(topics, is_wanted, request).await?;
+        let mut offsets = Offsets::new();
+        for topic in answers.iter().flat_map(|answer| &answer.topics) {
+            let name = &*topic.name.0;
+            for partition in &topic.partitions {
+                let index = partition.partition_index;
+                refused(format!("offset of {name}-{index}"), partition.error_code, None)?;
+                offsets.insert((name.to_owned(), index), partition.offset);
+            }
         }
+        Ok(offsets)
     }
-    Ok(offsets)
 }

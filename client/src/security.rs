@@ -107,7 +107,7 @@ impl Security {
         })
     }
 
-    pub(super) fn has_tls(&self) -> bool {
+    pub fn has_tls(&self) -> bool {
         self.tls.is_some()
     }
 

@@ -52,6 +52,12 @@ impl Topic {
             .max()
     }
 
+    /// The first partition without a leader.
+    pub(crate) fn leaderless(&self) -> Option<i32> {
+        let found = self.partitions.iter().find(|partition| !partition.has_leader());
+        found.map(|partition| partition.index)
+    }
+
     pub fn partition(&self, index: i32) -> Result<&Partition, AskError> {
         let found = self
             .partitions

@@ -36,14 +36,19 @@ PRINTING = {
     "acl remove": ["--all", "--topic", "guarded"],
     "group list": [],
     "group describe": ["readers"],
+    "group lag": ["readers"],
     "group reset-offsets": ["readers", "--to-earliest"],
     "group remove-members": ["readers", "--all"],
     "group delete-offsets": ["readers", "numbers"],
     "group delete": ["readers"],
+    "transaction list": [],
+    "transaction producers": ["numbers"],
+    "transaction find-hanging": [],
     "quota set": ["--user", "alice", "producer_byte_rate=1000000"],
     "quota list": [],
     "quota remove": ["--user", "alice", "producer_byte_rate"],
     "cluster info": [],
+    "cluster health": [],
     "cluster brokers": [],
     "cluster log-dirs": [],
     "cluster features": [],
@@ -75,6 +80,8 @@ PRINTING = {
 # Commands that run until they are stopped, or need several brokers.
 OTHERS = {"serve", "bench ceiling", "cluster quorum", "cluster unregister", "cluster add-voter", "cluster remove-voter",
           "cluster rebuild-quorum"}
+# Commands that need an open transaction or a login: see tests/inspection.
+OTHERS |= {"transaction describe", "transaction abort", "token create", "token list", "token renew", "token expire"}
 # Only the broker or the build of a package starts them, so `--help` does not list them.
 HIDDEN = {"watchdog", "manual"}
 WITHOUT_BROKER = {"probe", "log dump", "log verify", "bench disk", "profile list", "profile use", "profile delete", "completion"}

@@ -3,6 +3,7 @@
 mod brokers;
 mod elect_leaders;
 mod features;
+mod health;
 mod info;
 mod log_dirs;
 mod quorum;
@@ -18,6 +19,8 @@ pub enum ClusterAction {
     /// Show the cluster id, the controller, and the numbers of brokers, topics and partitions.
     #[command(alias = "describe")]
     Info(info::Info),
+    /// Tell whether the cluster is healthy, why not, and what to do. Exits with 3 if it is degraded, and with 4 if unavailable.
+    Health(health::Health),
     /// List brokers, with the number of partitions that they lead.
     Brokers(brokers::Brokers),
     /// Show log directories, with their space and the size of their partitions.
@@ -40,6 +43,7 @@ impl ClusterAction {
     pub fn run(self) -> Result<(), CliError> {
         match self {
             Self::Info(action) => action.run(),
+            Self::Health(action) => action.run(),
             Self::Brokers(action) => action.run(),
             Self::LogDirs(action) => action.run(),
             Self::Features(action) => action.run(),

@@ -4,6 +4,7 @@ mod delete;
 mod delete_offsets;
 mod describe;
 mod explanation;
+mod lag;
 mod list;
 mod members;
 mod new_offset;
@@ -16,6 +17,8 @@ mod selection;
 use clap::{Args, Subcommand};
 
 use super::CliError;
+
+pub use list::names;
 
 /// List, describe and change groups: of consumers, share groups and applications of Kafka Streams.
 #[derive(Debug, Args)]
@@ -30,6 +33,8 @@ enum Action {
     List(list::List),
     /// Show offsets, lag, members and the last rebalances of groups.
     Describe(describe::Describe),
+    /// Show how many records groups have yet to read, with totals.
+    Lag(lag::Lag),
     /// Delete groups without members.
     Delete(delete::Delete),
     /// Change the offsets of groups without members.
@@ -45,6 +50,7 @@ impl Group {
         match self.action {
             Action::List(action) => action.run(),
             Action::Describe(action) => action.run(),
+            Action::Lag(action) => action.run(),
             Action::Delete(action) => action.run(),
             Action::ResetOffsets(action) => action.run(),
             Action::DeleteOffsets(action) => action.run(),

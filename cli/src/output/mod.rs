@@ -3,8 +3,11 @@
 pub mod number;
 pub mod progress;
 mod standard;
+mod style;
 pub mod table;
 pub mod time;
+mod view;
+mod watch;
 
 use serde_json::Value;
 
@@ -13,7 +16,10 @@ pub use progress::Progress;
 pub use standard::{
     end, export, fail, fail_as_json, line, lines, note, result, status, try_json, try_lines, warn,
 };
+pub use style::Style;
 pub use table::Table;
+pub use view::View;
+pub use watch::Watch;
 
 /// Prints a result as text, or as one line of JSON.
 pub fn emit(json: bool, as_json: impl FnOnce() -> Value, as_text: impl FnOnce() -> String) {

@@ -12,7 +12,7 @@ use std::process::ExitCode;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, PoisonError};
 
-use client::Cause;
+use client::{Cause, Status};
 use serde_json::json;
 use types::printable;
 
@@ -47,7 +47,8 @@ pub fn export(text: &str) {
     }
 }
 
-fn print(text: &str) {
+/// The caller has escaped the text.
+pub(super) fn print(text: &str) {
     let mut failure = FAILURE.lock().unwrap_or_else(PoisonError::into_inner);
     if failure.is_none() {
         *failure = write_line(text).err();
@@ -82,6 +83,9 @@ pub fn result() -> Result<(), CliError> {
 pub fn end(error: &CliError) -> ExitCode {
     match error {
         CliError::Output(error) if error.kind() == ErrorKind::BrokenPipe => ExitCode::SUCCESS,
+        // The verdict has been printed.
+        CliError::Unhealthy(Status::Unavailable) => ExitCode::from(4),
+        CliError::Unhealthy(_) => ExitCode::from(3),
         error => fail(error, error.cause()),
     }
 }

@@ -1,15 +1,24 @@
 //! Tables: each column is as wide as its widest cell, and numbers are right-aligned.
 
+use std::collections::BTreeMap;
 use std::fmt;
 
 use serde_json::Value;
 use types::printable;
+
+use super::style::{Medium, Style};
+
+/// Writes a number for people, like [`number::bytes`](super::number::bytes).
+type Unit = fn(u64) -> String;
 
 /// A table with JSON cells, so that it can be printed as text and as JSON.
 #[derive(Debug, Clone)]
 pub struct Table {
     columns: Vec<&'static str>,
     rows: Vec<Vec<Value>>,
+    units: BTreeMap<&'static str, Unit>,
+    /// By row and column.
+    styles: BTreeMap<(usize, &'static str), Style>,
 }
 
 impl Table {
@@ -17,7 +26,21 @@ impl Table {
         Table {
             columns: columns.into(),
             rows: Vec::new(),
+            units: BTreeMap::new(),
+            styles: BTreeMap::new(),
         }
+    }
+
+    /// How a terminal shows the numbers of these columns. Pipes and JSON get them as they are.
+    pub fn with_unit(mut self, columns: &[&'static str], unit: Unit) -> Table {
+        self.units.extend(columns.iter().map(|column| (*column, unit)));
+        self
+    }
+
+    /// Colours a cell of the last row.
+    pub fn style(&mut self, column: &'static str, style: Style) {
+        self.styles
+            .insert((self.rows.len().saturating_sub(1), column), style);
     }
 
     /// One cell per column.
@@ -37,17 +60,55 @@ impl Table {
 
     /// An array with an object per row. The keys are the column names.
     pub fn to_json(&self) -> Value {
-        let object = |row: &Vec<Value>| {
-            let cells = self.columns.iter().zip(row);
-            Value::Object(cells.map(|(column, cell)| (key(column), cell.clone())).collect())
-        };
+        let keys: Vec<String> = self.columns.iter().copied().map(key).collect();
+        let object =
+            |row: &Vec<Value>| Value::Object(keys.iter().cloned().zip(row.iter().cloned()).collect());
         Value::Array(self.rows.iter().map(object).collect())
+    }
+
+    /// The heading and the rows, with control characters escaped.
+    pub(super) fn lines(&self, medium: Medium) -> Vec<String> {
+        let mut lines = vec![String::new(); self.rows.len() + 1];
+        for (at, column) in self.columns.iter().copied().enumerate() {
+            let unit = self.units.get(column).filter(|_| medium != Medium::Pipe);
+            let cells = || self.rows.iter().map(|row| &row[at]);
+            let is_number =
+                cells().any(Value::is_number) && cells().all(|cell| cell.is_number() || cell.is_null());
+            let mut texts = vec![(Style::Heading, column.to_owned())];
+            texts.extend(cells().enumerate().map(|(row, cell)| {
+                let style = self.styles.get(&(row, column)).copied().unwrap_or(Style::Plain);
+                let with_unit = unit.zip(cell.as_u64()).map(|(unit, number)| unit(number));
+                (style, with_unit.unwrap_or_else(|| text(cell)))
+            }));
+            let width = texts
+                .iter()
+                .map(|(_, text)| text.chars().count())
+                .max()
+                .unwrap_or(0);
+            for (line, (style, text)) in lines.iter_mut().zip(&texts) {
+                let (padding, painted) = (
+                    " ".repeat(width - text.chars().count()),
+                    medium.paint(*style, text),
+                );
+                line.extend(match is_number {
+                    true => [&*padding, &*painted, "  "],
+                    false => [&*painted, &*padding, "  "],
+                });
+            }
+        }
+        for line in &mut lines {
+            line.truncate(line.trim_end().len());
+        }
+        lines
     }
 }
 
-/// `LEADER EPOCH` is `leader_epoch` in JSON.
+/// `LEADER EPOCH` is `leader_epoch` in JSON, and `BYTES/S` is `bytes_per_second`.
 fn key(column: &str) -> String {
-    column.to_lowercase().replace([' ', '-'], "_")
+    column
+        .to_lowercase()
+        .replace([' ', '-'], "_")
+        .replace("/s", "_per_second")
 }
 
 fn text(cell: &Value) -> String {
@@ -63,53 +124,7 @@ fn text(cell: &Value) -> String {
 
 impl fmt::Display for Table {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let rows: Vec<Vec<String>> = self
-            .rows
-            .iter()
-            .map(|row| row.iter().map(text).collect())
-            .collect();
-        let widths: Vec<usize> = self
-            .columns
-            .iter()
-            .enumerate()
-            .map(|(at, column)| {
-                let cells = rows.iter().filter_map(|row| row.get(at));
-                cells
-                    .map(|cell| cell.chars().count())
-                    .max()
-                    .unwrap_or(0)
-                    .max(column.len())
-            })
-            .collect();
-        let is_number: Vec<bool> = (0..self.columns.len())
-            .map(|at| {
-                let mut cells = self
-                    .rows
-                    .iter()
-                    .filter_map(|row| row.get(at))
-                    .filter(|cell| !cell.is_null())
-                    .peekable();
-                cells.peek().is_some() && cells.all(Value::is_number)
-            })
-            .collect();
-        let line = |cells: Vec<&str>| -> String {
-            let mut line = String::new();
-            for ((cell, width), is_number) in cells.into_iter().zip(&widths).zip(&is_number) {
-                if !line.is_empty() {
-                    line.push_str("  ");
-                }
-                match is_number {
-                    true => line.push_str(&format!("{cell:>width$}")),
-                    false => line.push_str(&format!("{cell:<width$}")),
-                }
-            }
-            line.trim_end().to_owned()
-        };
-        f.write_str(&line(self.columns.clone()))?;
-        for row in &rows {
-            write!(f, "\n{}", line(row.iter().map(String::as_str).collect()))?;
-        }
-        Ok(())
+        f.write_str(&self.lines(Medium::Pipe).join("\n"))
     }
 }
 
@@ -135,6 +150,22 @@ mod tests {
         ]);
         assert_eq!(table.to_json(), json);
         assert_eq!(Table::new(["A"]).to_string(), "A");
+    }
+
+    /// Breaks in production: colours shift the columns, or a script reads `1.5 kB`.
+    #[test]
+    fn only_a_terminal_gets_units_and_colours() {
+        let mut table =
+            Table::new(["BYTES/S", "TOPIC"]).with_unit(&["BYTES/S"], crate::output::number::bytes);
+        table.row([json!(1500), json!("t")]);
+        table.style("BYTES/S", Style::Bad);
+        assert_eq!(table.lines(Medium::Pipe), ["BYTES/S  TOPIC", "   1500  t"]);
+        assert_eq!(table.lines(Medium::Terminal), ["BYTES/S  TOPIC", " 1.5 kB  t"]);
+        assert_eq!(
+            table.lines(Medium::ColourTerminal)[1],
+            " \x1b[31m1.5 kB\x1b[0m  t"
+        );
+        assert_eq!(table.to_json(), json!([{"bytes_per_second": 1500, "topic": "t"}]));
     }
 
     #[test]

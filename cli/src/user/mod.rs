@@ -38,7 +38,7 @@ impl User {
 
 /// A SCRAM mechanism, on the command line.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
-enum Mechanism {
+pub enum Mechanism {
     #[value(name = "SCRAM-SHA-256")]
     Sha256,
     #[value(name = "SCRAM-SHA-512")]

@@ -67,7 +67,7 @@ async fn ends(
     Ok(ends)
 }
 
-fn lag(members: &[Member], commits: &Commits, ends: &Offsets) -> Vec<PartitionLag> {
+pub(super) fn lag(members: &[Member], commits: &Commits, ends: &Offsets) -> Vec<PartitionLag> {
     let mut owners: BTreeMap<(String, i32), Vec<String>> = BTreeMap::new();
     for member in members {
         for (topic, partitions) in &member.assigned {

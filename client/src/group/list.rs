@@ -19,19 +19,27 @@ pub struct ListedGroup {
 impl Cluster {
     /// Groups in the order of their ids. The filters have Kafka's spelling, and an empty one selects all.
     pub async fn groups(&self, states: &[String], types: &[String]) -> Result<Vec<ListedGroup>, AskError> {
+        retry(self.timeout(), async || {
+            // A broker that has failed since the last try must not be asked again.
+            self.metadata(Some(&[])).await?;
+            self.groups_now(states, types).await
+        })
+        .await
+    }
+
+    pub(super) async fn groups_now(
+        &self,
+        states: &[String],
+        types: &[String],
+    ) -> Result<Vec<ListedGroup>, AskError> {
         let request = ListGroupsRequest::default()
             .with_states_filter(states.iter().map(|state| text(state)).collect())
             .with_types_filter(types.iter().map(|kind| text(kind)).collect());
         // each broker knows only the groups that it coordinates
         let mut groups = Vec::new();
-        for broker in self.brokers().into_keys() {
-            let found = retry(self.timeout(), async || {
-                let answer = self.ask_broker(broker, &request).await?;
-                refused(format!("groups of broker {broker}"), answer.error_code, None)?;
-                Ok(answer.groups)
-            })
-            .await?;
-            groups.extend(found.into_iter().map(|group| ListedGroup {
+        for (broker, answer) in self.ask_all(&request).await? {
+            refused(format!("groups of broker {broker}"), answer.error_code, None)?;
+            groups.extend(answer.groups.into_iter().map(|group| ListedGroup {
                 id: group.group_id.to_string(),
                 kind: group.group_type.to_string(),
                 protocol_type: group.protocol_type.to_string(),

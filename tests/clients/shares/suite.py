@@ -88,6 +88,7 @@ def lags(cluster):
         command([RINGLOG, "group", "reset-offsets", group, *kind, "--topic", "spread", "--to-earliest", *target])
         found = [re.findall(rf'ringlog_group_lag{{group="{group}".* (.*)', node.http("/metrics")[1]) for node in cluster.nodes]
         assert sum(float(lag) for lags in found for lag in lags) == 30, found
+        assert json.loads(command([RINGLOG, "group", "lag", group, "--json", *target])[1])["total_lag"] == 30
 
 
 def moving(t):

@@ -1,4 +1,4 @@
-//! The health of a cluster: its controller, its brokers, and the partitions that lack a leader or replicas.
+//! A cluster in numbers: its controller, its brokers, and the partitions that lack a leader or replicas.
 
 use std::time::Duration;
 
@@ -22,9 +22,10 @@ pub struct Health {
 }
 
 /// Whether the metadata log takes writes.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub enum MetadataLog {
     /// The brokers do not tell: they are no ringlog, or an earlier version.
+    #[default]
     Unknown,
     Writable,
     Refusing {
@@ -55,19 +56,31 @@ impl Cluster {
 
     /// All registered brokers. Older clusters leave the fenced ones out.
     pub async fn describe_brokers(&self) -> Result<Vec<Broker>, AskError> {
+        let answer = self.registered_brokers().await?;
+        let control = self.control_state().await?;
+        Ok(brokers(&answer, &self.metadata(None).await?, control.as_ref()))
+    }
+
+    pub(super) async fn registered_brokers(&self) -> Result<DescribeClusterResponse, AskError> {
         // the flag for fenced brokers exists from v2 of the request
         let version = self.any().await?.version_of::<DescribeClusterRequest>()?;
         let request = DescribeClusterRequest::default()
             .with_endpoint_type(1)
             .with_include_fenced_brokers(version >= 2);
-        let answer = retry(self.timeout(), async || {
+        retry(self.timeout(), async || {
             let answer = self.ask_any(&request).await?;
             refused("cluster", answer.error_code, answer.error_message.as_ref())?;
             Ok(answer)
         })
-        .await?;
-        let control = self.control_state().await?;
-        Ok(brokers(&answer, &self.metadata(None).await?, control.as_ref()))
+        .await
+    }
+}
+
+pub(super) fn metadata_log(control: Option<ControlState>) -> MetadataLog {
+    match control.map(|control| control.refusal) {
+        None => MetadataLog::Unknown,
+        Some(None) => MetadataLog::Writable,
+        Some(Some((reason, since))) => MetadataLog::Refusing { reason, since },
     }
 }
 
@@ -76,11 +89,7 @@ fn health(metadata: &MetadataResponse, control: Option<ControlState>) -> Health 
     Health {
         cluster_id: metadata.cluster_id.as_ref().map(|id| id.to_string()),
         controller: controller(control.as_ref(), metadata.controller_id.0),
-        metadata_log: match control.map(|control| control.refusal) {
-            None => MetadataLog::Unknown,
-            Some(None) => MetadataLog::Writable,
-            Some(Some((reason, since))) => MetadataLog::Refusing { reason, since },
-        },
+        metadata_log: metadata_log(control),
         broker_count: metadata.brokers.len(),
         topic_count: metadata.topics.len(),
         partition_count: partitions.len(),
@@ -112,7 +121,7 @@ fn brokers(
 }
 
 /// Prefers the control state. A response names the broker that sent it, so that clients send their requests there.
-fn controller(control: Option<&ControlState>, named: i32) -> Option<i32> {
+pub(super) fn controller(control: Option<&ControlState>, named: i32) -> Option<i32> {
     control.map_or((named >= 0).then_some(named), |control| control.controller)
 }
 

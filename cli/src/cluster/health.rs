@@ -1,0 +1,153 @@
+//! `ringlog cluster health`.
+
+use std::time::Duration;
+
+use clap::Args;
+use client::{Cluster, Reason, Status, Verdict};
+use serde_json::json;
+
+use crate::CliError;
+use crate::duration::parse_interval;
+use crate::output::{self, Style, View, Watch, number};
+use crate::target::{Target, on_reactor};
+
+/// Subjects of a reason that the text names. JSON has all.
+const SUBJECTS_SHOWN: usize = 5;
+
+#[derive(Debug, Args)]
+pub struct Health {
+    /// Wait until the cluster is healthy, at most so long, like 90s or 5m.
+    #[arg(long, value_name = "DURATION", value_parser = parse_interval)]
+    wait: Option<Duration>,
+    #[command(flatten)]
+    watch: Watch,
+    #[command(flatten)]
+    target: Target,
+}
+
+impl Health {
+    pub fn run(self) -> Result<(), CliError> {
+        let verdict = on_reactor(async {
+            let mut last = None;
+            match self.wait {
+                None => self.follow(&mut last).await?,
+                // At the deadline the last outcome stands.
+                Some(wait) => reactor::timeout(wait, self.follow(&mut last))
+                    .await
+                    .unwrap_or(Ok(()))?,
+            }
+            last.unwrap_or(Err(CliError::NoVerdict))
+        })??;
+        if !self.watch.watch {
+            self.view(&verdict).print();
+        }
+        match verdict.status {
+            Status::Healthy => Ok(()),
+            status => {
+                // The verdict decides the exit code, also if its reader has gone.
+                if let Err(error) = output::result() {
+                    output::end(&error);
+                }
+                Err(CliError::Unhealthy(status))
+            }
+        }
+    }
+
+    /// Looks at the cluster as often as the flags ask for. `last` always has the newest outcome.
+    async fn follow(&self, last: &mut Option<Result<Verdict, CliError>>) -> Result<(), CliError> {
+        let repeats = self.watch.watch || self.wait.is_some();
+        let mut cluster = None;
+        loop {
+            let outcome = self.look(&mut cluster).await;
+            let previous = last.as_ref().and_then(|last| last.as_ref().ok());
+            let is_healthy = outcome
+                .as_ref()
+                .is_ok_and(|verdict| verdict.status == Status::Healthy);
+            match &outcome {
+                Ok(verdict) if self.watch.watch => {
+                    let view = self.view(verdict);
+                    if Watch::redraws(&view) || previous != Some(verdict) {
+                        self.watch.show(&view)?;
+                    }
+                }
+                Ok(verdict) if repeats && !is_healthy => {
+                    let problem = |verdict: &Verdict| verdict.reasons.first().map(|reason| reason.problem);
+                    if let Some(now) = problem(verdict).filter(|now| previous.and_then(problem) != Some(now))
+                    {
+                        output::note(&format!("ringlog: waiting: {now}"));
+                    }
+                }
+                Ok(_) => {}
+                Err(CliError::Ask(error)) if repeats && error.is_retriable() => {
+                    output::warn(&error.to_string())
+                }
+                Err(_) => return outcome.map(drop),
+            }
+            *last = Some(outcome);
+            if !repeats || (is_healthy && self.wait.is_some()) {
+                return Ok(());
+            }
+            reactor::sleep(self.watch.interval).await;
+        }
+    }
+
+    async fn look(&self, cluster: &mut Option<Cluster>) -> Result<Verdict, CliError> {
+        let cluster = match cluster {
+            Some(cluster) => cluster,
+            None => cluster.insert(self.target.connect().await?),
+        };
+        Ok(Verdict::of(&cluster.observe().await?))
+    }
+
+    fn view(&self, verdict: &Verdict) -> View {
+        if self.target.json {
+            let reasons = verdict.reasons.iter().map(|reason| {
+                json!({
+                    "code": reason.code,
+                    "status": reason.status.name(),
+                    "problem": reason.problem,
+                    "subjects": reason.subjects,
+                    "action": reason.action,
+                })
+            });
+            return View::json(
+                &json!({"status": verdict.status.name(), "reasons": reasons.collect::<Vec<_>>()}),
+            );
+        }
+        let mut view = View::text();
+        view.line(&[(style(verdict.status), verdict.status.name())]);
+        for reason in &verdict.reasons {
+            view.line(&[]);
+            match reason.status {
+                Status::Healthy => view.line(&[(Style::Heading, "note: "), (Style::Plain, reason.problem)]),
+                status => view.line(&[(style(status), reason.problem)]),
+            }
+            if !reason.subjects.is_empty() {
+                view.line(&[(Style::Plain, "  "), (Style::Plain, &subjects(reason))]);
+            }
+            view.line(&[(Style::Plain, "  to do: "), (Style::Plain, reason.action)]);
+        }
+        view
+    }
+}
+
+fn style(status: Status) -> Style {
+    match status {
+        Status::Healthy => Style::Good,
+        Status::Degraded => Style::Warning,
+        Status::Unavailable => Style::Bad,
+    }
+}
+
+fn subjects(reason: &Reason) -> String {
+    match reason.subjects.split_at_checked(SUBJECTS_SHOWN) {
+        Some((shown, rest)) if !rest.is_empty() => {
+            format!(
+                "{} and {} more",
+                shown.join(", "),
+                number::grouped(rest.len() as u64)
+            )
+        }
+        _ => reason.subjects.join(", "),
+    }
+}

@@ -1,0 +1,9 @@
+//! The health of a cluster: numbers that sum it up, and a verdict with reasons.
+
+mod observation;
+mod summary;
+mod verdict;
+
+pub use observation::{Directory, Observation};
+pub use summary::{Broker, Health, MetadataLog};
+pub use verdict::{Reason, Status, Verdict};

@@ -1,0 +1,374 @@
+//! The verdict on a cluster: whether it is healthy, why not, and what to do. It follows from an [`Observation`] alone.
+
+use std::collections::BTreeSet;
+
+use super::{Directory, MetadataLog, Observation};
+use crate::{Partition, Topic};
+
+/// A broker refuses records below 16 MiB plus 8 MiB for each core. This covers 62 cores.
+const FULL_BYTES: u64 = 512 << 20;
+/// The usual threshold of alerts for disks.
+const LOW_PERCENT: u64 = 10;
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Verdict {
+    /// That of the worst reason.
+    pub status: Status,
+    /// The worst first.
+    pub reasons: Vec<Reason>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Status {
+    Healthy,
+    /// Clients are served, but something has failed. Do not stop another broker.
+    Degraded,
+    /// Some reads or writes fail.
+    Unavailable,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Reason {
+    /// For programs; it never changes.
+    pub code: &'static str,
+    /// `Healthy` for a note that does not change the verdict.
+    pub status: Status,
+    pub problem: &'static str,
+    /// Every broker, directory or partition that has the problem. Empty if it is one of the whole cluster.
+    pub subjects: Vec<String>,
+    pub action: &'static str,
+}
+
+impl Status {
+    pub fn name(self) -> &'static str {
+        match self {
+            Status::Healthy => "healthy",
+            Status::Degraded => "degraded",
+            Status::Unavailable => "unavailable",
+        }
+    }
+}
+
+impl Verdict {
+    pub fn of(seen: &Observation) -> Verdict {
+        let reasons = RULES.iter().filter_map(|rule| {
+            Some(Reason {
+                subjects: (rule.find)(seen)?,
+                code: rule.code,
+                status: rule.status,
+                problem: rule.problem,
+                action: rule.action,
+            })
+        });
+        let reasons: Vec<Reason> = reasons.collect();
+        Verdict {
+            status: reasons.first().map_or(Status::Healthy, |worst| worst.status),
+            reasons,
+        }
+    }
+}
+
+struct Rule {
+    code: &'static str,
+    status: Status,
+    problem: &'static str,
+    action: &'static str,
+    /// The subjects, if the cluster has the problem.
+    find: fn(&Observation) -> Option<Vec<String>>,
+}
+
+/// The worst first, and within a status causes before their effects.
+const RULES: [Rule; 13] = [
+    Rule {
+        code: "no_controller",
+        status: Status::Unavailable,
+        problem: "no controller is active, so brokers lose their sessions and serve no reads",
+        action: "start a majority of the voters (`ringlog cluster quorum` shows them), or etcd or ZooKeeper",
+        find: |seen| (!has_controller(seen)).then(|| refusal(seen).into_iter().collect()),
+    },
+    Rule {
+        code: "offline_partitions",
+        status: Status::Unavailable,
+        problem: "partitions without a leader",
+        action: "start the brokers that were last in sync (`ringlog topic describe --unavailable-partitions`); if their disks are \
+                 lost, `ringlog cluster elect-leaders --unclean TOPIC` goes on without the newest records",
+        find: |seen| partitions(seen, |_, partition| !partition.has_leader()),
+    },
+    Rule {
+        code: "under_min_isr",
+        status: Status::Unavailable,
+        problem: "partitions with fewer in-sync replicas than min.insync.replicas, which refuse acks=all",
+        action: "start the missing replicas (`ringlog topic describe --under-min-isr-partitions`)",
+        find: |seen| {
+            partitions(seen, |topic, partition| {
+                let minimum = seen.min_insync_replicas.get(&topic.name);
+                is_led_short(partition) && minimum.is_some_and(|minimum| partition.isr.len() < *minimum)
+            })
+        },
+    },
+    Rule {
+        code: "metadata_log_not_writable",
+        status: Status::Degraded,
+        problem: "the metadata log takes no writes, so no leader can be elected",
+        action: "repair the store, or free space in it",
+        find: |seen| any(refusal(seen).into_iter()).filter(|_| has_controller(seen)),
+    },
+    Rule {
+        code: "brokers_down",
+        status: Status::Degraded,
+        problem: "brokers that are down or fenced",
+        action: "start them, or read their logs; for one that will not return, `ringlog reassign` and `ringlog cluster unregister`",
+        find: |seen| any(down_brokers(seen).iter().map(i32::to_string)),
+    },
+    Rule {
+        code: "brokers_unreachable",
+        status: Status::Degraded,
+        problem: "brokers that do not answer this client",
+        action: "check that they run, and that this machine reaches their advertised.listeners",
+        find: |seen| {
+            any(seen
+                .unreachable_brokers
+                .iter()
+                .map(|(id, error)| format!("{id} ({error})")))
+        },
+    },
+    Rule {
+        code: "voters_silent",
+        status: Status::Degraded,
+        problem: "voters that do not follow the metadata quorum",
+        action: "see `ringlog cluster quorum`; a voter with a new disk needs `ringlog cluster remove-voter` and `add-voter`",
+        find: |seen| {
+            let down = down_brokers(seen);
+            any(seen
+                .silent_voters
+                .iter()
+                .filter(|id| !down.contains(id) && !is_unreachable(seen, **id))
+                .map(i32::to_string))
+        },
+    },
+    Rule {
+        code: "log_dirs_offline",
+        status: Status::Degraded,
+        problem: "log directories that are offline",
+        action: "repair or replace the disk, and restart the broker",
+        find: |seen| directories(seen, |dir| !dir.is_online),
+    },
+    Rule {
+        code: "log_dirs_full",
+        status: Status::Degraded,
+        problem: "log directories with less than 512 MiB free, which soon refuse records or do so already",
+        action: "shorten a retention, delete a topic or move replicas; `ringlog topic list --sort size` shows the largest",
+        find: |seen| directories(seen, |dir| dir.space.is_some_and(|(free, _)| free < FULL_BYTES)),
+    },
+    Rule {
+        code: "under_replicated",
+        status: Status::Degraded,
+        problem: "partitions with replicas that are out of sync",
+        action: "stop no other broker until they have caught up (`ringlog topic describe --under-replicated-partitions`)",
+        find: |seen| partitions(seen, |_, partition| is_led_short(partition)),
+    },
+    Rule {
+        code: "log_dirs_low",
+        status: Status::Healthy,
+        problem: "log directories with less than a tenth free",
+        action: "add space or shorten a retention; `ringlog topic list --sort size` shows the largest topics",
+        find: |seen| {
+            let is_low = |(free, total)| (FULL_BYTES..total / 100 * LOW_PERCENT).contains(&free);
+            directories(seen, |dir| dir.space.is_some_and(is_low))
+        },
+    },
+    Rule {
+        code: "internal_topics_unreplicated",
+        status: Status::Healthy,
+        problem: "internal topics with one replica, whose groups or transactions fail with one broker",
+        action: "add replicas with `ringlog reassign`",
+        find: |seen| {
+            let is_exposed = |topic: &&Topic| {
+                seen.live_brokers.len() > 1 && topic.is_internal && topic.replication_factor() == Some(1)
+            };
+            any(seen
+                .topics
+                .iter()
+                .filter(is_exposed)
+                .map(|topic| topic.name.clone()))
+        },
+    },
+    Rule {
+        code: "not_permitted",
+        status: Status::Healthy,
+        problem: "this user may not see everything: disks, voters or min.insync.replicas are not checked",
+        action: "allow DESCRIBE on the cluster, and DESCRIBE and DESCRIBE_CONFIGS on all topics",
+        find: |seen| seen.lacks_permission.then(Vec::new),
+    },
+];
+
+/// Without a majority or a store, nobody can replace a controller that has died, so the brokers still name it.
+fn has_controller(seen: &Observation) -> bool {
+    let is_gone =
+        |id| refusal(seen).is_some() && (is_unreachable(seen, id) || !seen.live_brokers.contains(&id));
+    seen.controller.is_some_and(|id| !is_gone(id))
+}
+
+fn refusal(seen: &Observation) -> Option<String> {
+    match &seen.metadata_log {
+        MetadataLog::Refusing { reason, .. } => Some(reason.clone()),
+        MetadataLog::Writable | MetadataLog::Unknown => None,
+    }
+}
+
+fn is_unreachable(seen: &Observation, broker: i32) -> bool {
+    seen.unreachable_brokers.iter().any(|(id, _)| *id == broker)
+}
+
+fn is_led_short(partition: &Partition) -> bool {
+    partition.has_leader() && partition.is_under_replicated()
+}
+
+/// Also brokers that only the replicas of a partition name: older clusters do not list fenced brokers.
+fn down_brokers(seen: &Observation) -> BTreeSet<i32> {
+    let partitions = seen.topics.iter().flat_map(|topic| &topic.partitions);
+    let replicas = partitions.flat_map(|partition| &partition.replicas);
+    let named = replicas.chain(&seen.fenced_brokers);
+    named
+        .filter(|id| !seen.live_brokers.contains(id))
+        .copied()
+        .collect()
+}
+
+fn partitions(seen: &Observation, has_problem: impl Fn(&Topic, &Partition) -> bool) -> Option<Vec<String>> {
+    let topics = seen.topics.iter();
+    let all = topics.flat_map(|topic| topic.partitions.iter().map(move |partition| (topic, partition)));
+    let mut found: Vec<_> = all
+        .filter(|(topic, partition)| has_problem(topic, partition))
+        .collect();
+    // A reader sees only the first ones, and knows the own topics best.
+    found.sort_by_key(|(topic, _)| topic.is_internal);
+    any(found
+        .iter()
+        .map(|(topic, partition)| format!("{}-{}", topic.name, partition.index)))
+}
+
+fn directories(seen: &Observation, has_problem: impl Fn(&Directory) -> bool) -> Option<Vec<String>> {
+    let found = seen.directories.iter().filter(|dir| has_problem(dir));
+    any(found.map(|dir| format!("{} on broker {}", dir.path, dir.broker)))
+}
+
+fn any(subjects: impl Iterator<Item = String>) -> Option<Vec<String>> {
+    Some(subjects.collect::<Vec<_>>()).filter(|subjects| !subjects.is_empty())
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use super::*;
+
+    const GB: u64 = 1_000_000_000;
+
+    /// The verdict in one line, after `change` has happened to three healthy brokers with one partition.
+    fn verdict(change: impl FnOnce(&mut Observation)) -> String {
+        let partition = Partition {
+            index: 0,
+            leader: 1,
+            leader_epoch: 0,
+            replicas: vec![1, 2, 3],
+            isr: vec![1, 2, 3],
+            offline: Vec::new(),
+        };
+        let mut seen = Observation {
+            controller: Some(1),
+            live_brokers: vec![1, 2, 3],
+            directories: vec![Directory {
+                broker: 1,
+                path: "/data".to_owned(),
+                is_online: true,
+                space: Some((50 * GB, 100 * GB)),
+            }],
+            topics: vec![Topic {
+                name: "t".to_owned(),
+                id: uuid::Uuid::nil(),
+                is_internal: false,
+                partitions: vec![partition],
+            }],
+            min_insync_replicas: [("t".to_owned(), 2)].into(),
+            ..Observation::default()
+        };
+        change(&mut seen);
+        let verdict = Verdict::of(&seen);
+        let reasons = verdict.reasons.iter();
+        let reasons = reasons.map(|reason| format!(" {}[{}]", reason.code, reason.subjects.join(",")));
+        verdict.status.name().to_owned() + &reasons.collect::<String>()
+    }
+
+    /// Breaks in production: a rolling restart stops the next broker too early, or an outage passes for a warning.
+    #[test]
+    fn each_lost_broker_makes_the_verdict_worse() {
+        let with = |live: &[i32], leader| {
+            verdict(|seen| {
+                seen.live_brokers = live.to_vec();
+                let partition = &mut seen.topics[0].partitions[0];
+                partition.isr.retain(|id| live.contains(id));
+                partition.leader = leader;
+            })
+        };
+        assert_eq!(with(&[1, 2, 3], 1), "healthy");
+        assert_eq!(with(&[1, 2], 1), "degraded brokers_down[3] under_replicated[t-0]");
+        assert_eq!(
+            with(&[1], 1),
+            "unavailable under_min_isr[t-0] brokers_down[2,3] under_replicated[t-0]"
+        );
+        assert_eq!(
+            with(&[4], -1),
+            "unavailable offline_partitions[t-0] brokers_down[1,2,3]"
+        );
+        assert!(RULES.is_sorted_by(|one, next| one.status >= next.status));
+    }
+
+    /// Breaks in production: all replicas are in sync, so nobody notices that the next failure will be an outage.
+    #[test]
+    fn failures_that_no_partition_shows_are_found() {
+        let refusing = || MetadataLog::Refusing {
+            reason: "full".to_owned(),
+            since: Duration::ZERO,
+        };
+        assert_eq!(
+            verdict(|seen| seen.metadata_log = refusing()),
+            "degraded metadata_log_not_writable[full]"
+        );
+        let without_controller = verdict(|seen| (seen.controller, seen.metadata_log) = (None, refusing()));
+        assert_eq!(without_controller, "unavailable no_controller[full]");
+        let with_dead_controller = verdict(|seen| {
+            seen.metadata_log = refusing();
+            seen.unreachable_brokers = vec![(1, "refused".to_owned())];
+        });
+        assert_eq!(
+            with_dead_controller,
+            "unavailable no_controller[full] brokers_unreachable[1 (refused)]"
+        );
+        let silent = verdict(|seen| (seen.fenced_brokers, seen.silent_voters) = (vec![4], vec![2, 4]));
+        assert_eq!(silent, "degraded brokers_down[4] voters_silent[2]");
+        let unreachable = verdict(|seen| seen.unreachable_brokers = vec![(2, "refused".to_owned())]);
+        assert_eq!(unreachable, "degraded brokers_unreachable[2 (refused)]");
+        let offline = verdict(|seen| seen.directories[0].is_online = false);
+        assert_eq!(offline, "degraded log_dirs_offline[/data on broker 1]");
+        let full = verdict(|seen| seen.directories[0].space = Some((GB / 10, 100 * GB)));
+        assert_eq!(full, "degraded log_dirs_full[/data on broker 1]");
+    }
+
+    /// Breaks in production: a script waits forever for something that no restart changes.
+    #[test]
+    fn notes_leave_a_cluster_healthy() {
+        let low = verdict(|seen| seen.directories[0].space = Some((9 * GB, 100 * GB)));
+        assert_eq!(low, "healthy log_dirs_low[/data on broker 1]");
+        assert_eq!(
+            verdict(|seen| seen.lacks_permission = true),
+            "healthy not_permitted[]"
+        );
+        let unreplicated = verdict(|seen| {
+            seen.topics[0].is_internal = true;
+            let partition = &mut seen.topics[0].partitions[0];
+            (partition.replicas, partition.isr) = (vec![1], vec![1]);
+        });
+        assert_eq!(unreplicated, "healthy internal_topics_unreplicated[t]");
+    }
+}

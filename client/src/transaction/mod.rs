@@ -1,0 +1,8 @@
+//! Transactions as an administrator sees and ends them (KIP-664).
+
+mod coordinated;
+mod hanging;
+mod producers;
+
+pub use coordinated::{ListedTransaction, Transaction};
+pub use producers::ProducerState;
