@@ -120,6 +120,18 @@ impl Found {
 }
 
 async fn find(shard: Rc<Shard>, key: TopicIdPartition, ask: Ask) -> Result<Found, ErrorCode> {
+    // Monitors of lag ask for the end of every partition, again and again. That must not keep idle logs open.
+    if ask.timestamp == LATEST
+        && !ask.committed
+        && let Some((end, epoch)) = shard.led_closed_end(&key)
+    {
+        check_leader_epoch(ask.known_epoch, epoch.0)?;
+        return Ok(Found {
+            timestamp: -1,
+            offset: end.0,
+            epoch: epoch.0,
+        });
+    }
     let partition = shard.led_partition(&key).await?;
     let ours = partition.leader_epoch();
     check_leader_epoch(ask.known_epoch, ours)?;

@@ -8,7 +8,7 @@ use engine::journal::Journal;
 use engine::log::file_name::PARTITION_METADATA;
 use engine::log::{DiskFault, Log, LogConfig, OpenError, OpenState, partition_metadata};
 use metadata::image::TopicImage;
-use types::{ErrorCode, Offset, PartitionId, TopicIdPartition};
+use types::{ErrorCode, LeaderEpoch, Offset, PartitionId, TopicIdPartition};
 use uuid::Uuid;
 
 use super::Shard;
@@ -72,6 +72,16 @@ impl Shard {
     /// outdated.
     pub async fn led_partition(self: &Rc<Shard>, key: &TopicIdPartition) -> Result<Rc<Partition>, ErrorCode> {
         self.replica_to_read(key).await.and_then(if_led)
+    }
+
+    /// The high watermark and the leader epoch of a partition that this broker leads, while its log stays closed. `None`:
+    /// ask [`Shard::led_partition`], which also has the errors.
+    pub fn led_closed_end(&self, key: &TopicIdPartition) -> Option<(Offset, LeaderEpoch)> {
+        let end = self.partitions.settled_end(key, &self.node.log_dirs)?;
+        let image = self.image();
+        let partition = image.partition(key.topic_id, key.partition)?;
+        let leads = partition.leader == Some(self.node.id) && self.node.session.is_live(reactor::now());
+        leads.then_some((end, partition.leader_epoch))
     }
 
     /// Like [`Shard::led_partition`], but needs no session. For work that counts only when all in-sync replicas have its

@@ -199,6 +199,22 @@ impl Partitions {
         }
     }
 
+    /// The end of a closed log, if that is known and all its records are below the high watermark.
+    pub(super) fn settled_end(&self, key: &TopicIdPartition, dirs: &LogDirs) -> Option<Offset> {
+        let (end, ..) = self.known_end(key)?;
+        let is_settled = |closed: &ClosedPartition| {
+            let (dir, last_state) = (dirs.get(closed.dir), closed.last_state.as_ref());
+            dir.is_online()
+                && !dir.replay().has(key)
+                && last_state.is_none_or(|last| last.high_watermark == Some(end) && !last.has_failed)
+        };
+        self.slots
+            .borrow()
+            .get(key)?
+            .with_closed(is_settled)?
+            .then_some(end)
+    }
+
     /// Records the high watermark that the leader reports for a closed log.
     pub fn raise_high_watermark(&self, key: &TopicIdPartition, high_watermark: Offset) {
         if let Some(Slot::Closed(closed)) = self.slots.borrow_mut().get_mut(key)

@@ -5,7 +5,7 @@ import time
 
 from broker import TARGET
 from storage import admin, consume, metric, produce
-from suite import PATIENCE_SECONDS, Skip, wait_until
+from suite import PATIENCE_SECONDS, Skip, command, wait_until
 
 COUNT = 10_000
 # The target is 4 KiB in a release build. This limit allows for any build and any allocator.
@@ -55,8 +55,14 @@ def run(t):
         assert partition_dirs(broker, "many") == ["many-0", "many-17", f"many-{COUNT - 1}"]
         assert consume(broker, "many", 17) == [f"17 {i}" for i in range(100)]
 
-    with t.case("an idle log is closed, and opened again on use"):
+    with t.case("the ends of closed and of unused logs are told without opening them"):
         wait_until(lambda: metric(broker, "partitions_open") == 0, "all logs to be closed")
+        # kcat asks with the isolation level of its consumer
+        ask = ["kcat", "-Q", "-b", broker.bootstrap, "-X", "isolation.level=read_uncommitted", "-t", "many:17:-1", "-t", "many:18:-1"]
+        assert sorted(command(ask)[1].splitlines()) == ["many [17] offset 100", "many [18] offset 0"]
+        assert metric(broker, "partitions_open") == 0 and len(partition_dirs(broker, "many")) == 3
+
+    with t.case("an idle log is closed, and opened again on use"):
         is_cheap("idle again")
         produce(broker, "many", 17, ["one more"])
         assert consume(broker, "many", 17) == [f"17 {i}" for i in range(100)] + ["one more"]
