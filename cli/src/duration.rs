@@ -18,6 +18,12 @@ pub fn parse_duration(text: &str) -> Result<Duration, String> {
     duration.ok_or_else(|| "expected a duration with a unit, like 500ms, 90s, 5m, 2h or 7d".to_owned())
 }
 
+/// The time that `-1h` means, in milliseconds since the epoch. It is never negative: ListOffsets has other meanings for those.
+pub fn parse_ago(text: &str) -> Option<i64> {
+    let ms = units::convert(text.strip_prefix('-')?, Unit::Milliseconds).ok()??;
+    Some(reactor::wall_ms().saturating_sub(ms).max(0))
+}
+
 /// A duration in which something is to happen, so not zero.
 pub fn parse_interval(text: &str) -> Result<Duration, String> {
     match parse_duration(text)? {

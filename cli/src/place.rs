@@ -4,11 +4,10 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 
 use client::{AskError, Cluster, FetchConfig, Isolation, OffsetSpec, Reader, Topic, list_offsets};
-use config::Unit;
 use futures_util::{StreamExt, TryStreamExt, stream};
 
+use crate::duration::parse_ago;
 use crate::output::time;
-use crate::units;
 
 /// Partitions that are searched for their last records at the same time. Each holds up to a megabyte.
 const SEARCHES_MAX: usize = 16;
@@ -33,21 +32,17 @@ pub struct Filter<'a> {
 
 pub fn parse_place(text: &str) -> Result<Place, String> {
     let number = |text: &str| text.parse::<i64>().ok().filter(|number| *number >= 0);
-    let ago = |text: &str| {
-        let ms = units::convert(text.strip_prefix('-')?, Unit::Milliseconds).ok()??;
-        Some(reactor::wall_ms().saturating_sub(ms))
-    };
     let place = match text {
         "earliest" | "beginning" | "start" => Some(Place::Earliest),
         "latest" | "end" => Some(Place::Latest),
         _ => match text.strip_prefix('@') {
-            Some(time) => number(time).or_else(|| ago(time)).map(Place::Time),
+            Some(time) => number(time).or_else(|| parse_ago(time)).map(Place::Time),
             None => (text
                 .strip_prefix('-')
                 .and_then(|count| count.parse().ok())
                 .map(Place::Last))
             .or_else(|| number(text).map(Place::Offset))
-            .or_else(|| ago(text).or_else(|| time::parse(text)).map(Place::Time)),
+            .or_else(|| parse_ago(text).or_else(|| time::parse(text)).map(Place::Time)),
         },
     };
     place.ok_or_else(|| {

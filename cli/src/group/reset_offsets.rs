@@ -66,8 +66,8 @@ struct ToArgs {
     /// To this offset.
     #[arg(long, value_name = "OFFSET", value_parser = clap::value_parser!(i64).range(0..))]
     to_offset: Option<i64>,
-    /// To the first record at or after a time (ISO 8601, or ms since the epoch).
-    #[arg(long, value_name = "TIME", value_parser = parse_time)]
+    /// To the first record at or after a time (ISO 8601, ms since the epoch, or -1h for an hour ago).
+    #[arg(long, value_name = "TIME", allow_hyphen_values = true, value_parser = parse_time)]
     to_datetime: Option<i64>,
     /// To the first record of the last days, hours, minutes and seconds (ISO 8601, e.g. P1DT6H or PT30M).
     #[arg(long, value_name = "DURATION", value_parser = parse_duration)]

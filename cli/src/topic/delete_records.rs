@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use clap::Args;
-use client::{AskError, Cluster, OffsetSpec, list_offsets, refused, retry, text};
+use client::{AskError, Cluster, Isolation, refused, retry, text};
 use kafka_protocol::messages::delete_records_request::{DeleteRecordsPartition, DeleteRecordsTopic};
 use kafka_protocol::messages::{DeleteRecordsRequest, TopicName};
 use serde_json::json;
@@ -13,6 +13,7 @@ use crate::CliError;
 use crate::arguments::{TopicPartitions, parse_topic_partitions};
 use crate::confirm::Confirm;
 use crate::output::{self, Table, time};
+use crate::place::{Filter, Place};
 use crate::target::Target;
 
 #[derive(Debug, Args)]
@@ -64,16 +65,16 @@ impl DeleteRecords {
         let topic = cluster.topic(&self.topic.topic).await?;
         let all = || topic.partitions.iter().map(|partition| partition.index).collect();
         let partitions: Vec<i32> = self.topic.partitions.clone().unwrap_or_else(all);
-        if let Some(offset @ 0..) = self.before {
-            return Ok(partitions.iter().map(|partition| (*partition, offset)).collect());
-        }
-        // The ends come first: a record that arrives between the two questions is not older than the time.
-        let mut offsets = list_offsets(cluster, &topic.name, &partitions, OffsetSpec::Latest).await?;
-        if let Some(ms) = self.before_time {
-            let found = list_offsets(cluster, &topic.name, &partitions, OffsetSpec::AtTimestamp(ms)).await?;
-            offsets.extend(found.into_iter().filter(|(_, offset)| *offset >= 0));
-        }
-        Ok(offsets)
+        let place = match (self.before_time, self.before) {
+            (Some(ms), _) => Place::Time(ms),
+            (None, Some(offset @ 0..)) => Place::Offset(offset),
+            (None, _) => Place::Latest,
+        };
+        let all_records = Filter {
+            isolation: Isolation::ReadUncommitted,
+            key: None,
+        };
+        place.offsets(cluster, &topic, &partitions, all_records).await
     }
 }
 

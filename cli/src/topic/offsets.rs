@@ -2,13 +2,13 @@
 
 use clap::Args;
 use client::{OffsetSpec, list_offsets};
-use config::Unit;
 use serde_json::json;
 
+use crate::CliError;
 use crate::arguments::{TopicPartitions, parse_topic_partitions};
+use crate::duration::parse_ago;
 use crate::output::{self, Table, time};
 use crate::target::Target;
-use crate::{CliError, units};
 
 #[derive(Debug, Args)]
 pub struct Offsets {
@@ -27,10 +27,7 @@ pub fn parse_time(text: &str) -> Result<i64, String> {
         .ok()
         .filter(|ms| *ms >= 0)
         .or_else(|| time::parse(text))
-        .or_else(|| {
-            let age = units::convert(text.strip_prefix('-')?, Unit::Milliseconds).ok()??;
-            Some(reactor::wall_ms().saturating_sub(age).max(0))
-        })
+        .or_else(|| parse_ago(text))
         .ok_or_else(|| "expected a time like 2026-01-31T12:00:00Z or -1h, or ms since the epoch".to_owned())
 }
 
