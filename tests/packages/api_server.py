@@ -22,7 +22,8 @@ class ApiServer:
         Certificates(home).issue("server", "/CN=api", "IP:127.0.0.1")
         (home / "tokens.csv").write_text(f"{self.token},test,test,system:masters\n")
         store, peer = (f"http://127.0.0.1:{free_port()}" for _ in range(2))
-        self._spawn("etcd", "etcd", "--data-dir=store", f"--listen-client-urls={store}", f"--advertise-client-urls={store}",
+        # Beside suites that fill the disk's queue, a sync can take longer than etcd lets a request wait.
+        self._spawn("etcd", "etcd", "--data-dir=store", "--unsafe-no-fsync", f"--listen-client-urls={store}", f"--advertise-client-urls={store}",
                     f"--listen-peer-urls={peer}", f"--initial-advertise-peer-urls={peer}", f"--initial-cluster=default={peer}")
         self._spawn("api", program, f"--etcd-servers={store}", "--bind-address=127.0.0.1", "--advertise-address=127.0.0.1",
                     f"--secure-port={self.port}", "--endpoint-reconciler-type=none", "--service-cluster-ip-range=10.0.0.0/24",

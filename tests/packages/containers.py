@@ -1,6 +1,7 @@
 """Runs the image's entry point on its unpacked files. No container runtime takes part: each process gets namespaces for its network,
 mounts, host name and process ids, and the user and variables that the image names."""
 
+import contextlib
 import json
 import os
 import shutil
@@ -21,7 +22,7 @@ NOT_IN_DOCKER = {"io_uring_setup", "pidfd_getfd"}
 # As the default profile of Docker, as far as a broker notices.
 RUNTIME_DEFAULT = {"syscalls": [rule | {"action": "SCMP_ACT_ERRNO"} if NOT_IN_DOCKER & {*rule["names"]} else rule for rule in PROFILE["syscalls"]]}
 # Compilers and simulations run beside this suite.
-PATIENT = {"KAFKA_BROKER_SESSION_TIMEOUT_MS": "9000", "KAFKA_CONTROLLER_QUORUM_FETCH_TIMEOUT_MS": "2000"}
+PATIENT = {"KAFKA_BROKER_SESSION_TIMEOUT_MS": "9000", "KAFKA_CONTROLLER_QUORUM_FETCH_TIMEOUT_MS": "3000"}
 
 
 def need_root():
@@ -96,7 +97,7 @@ class Container:
         wanted = {"root": root, "user": process["user"]["uid"], "group": process["user"]["gid"], "folder": process["cwd"],
                   "env": dict(pair.split("=", 1) for pair in process["env"]) | self.env, "command": arguments,
                   "seccomp": self.seccomp, "hostname": self.name, "mounts": mounts}
-        return [*self.inside, "unshare", "--mount", "--uts", "--pid", "--kill-child", *ENTER, json.dumps(wanted)]
+        return [*self.inside, "unshare", "--mount", "--uts", "--pid", "--fork", *ENTER, json.dumps(wanted)]
 
     def start(self, *arguments):
         with open(self.log, "wb") as log:
@@ -135,9 +136,17 @@ class Container:
         assert self.process.wait(STOP_SECONDS) == 0, f"{self.name} ended with {self.process.returncode}: {self.said()[-1500:]}"
 
     def kill(self):
-        if self.process and self.process.poll() is None:
-            self.process.kill()
-            self.process.wait()
+        """Returns when nothing writes to its files any more. The broker would survive a killed `unshare`, even with `--kill-child`: a
+        change of the user cancels that."""
+        def has_ended():
+            if self.process.poll() is None:
+                for child in command(["pgrep", "-P", self.process.pid], check=False)[1].split():
+                    with contextlib.suppress(ProcessLookupError):
+                        os.kill(int(child), signal.SIGKILL)
+            return self.process.poll() is not None
+
+        if self.process:
+            wait_until(has_ended, f"the end of {self.name}")
 
 
 def round_trip(client, *target, topic="orders"):

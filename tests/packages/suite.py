@@ -27,6 +27,7 @@ def run(t):
         with t.case("packages"):
             raise Skip("they contain ringlog")
         return
+    os.umask(0o022)  # the brokers run as other users, in folders of this process
     with tempfile.TemporaryDirectory(prefix="ringlog-test-packages-") as folder, contextlib.ExitStack() as stack:
         home = Path(folder)
         out, version = home / "out", command([RINGLOG, "--version"])[1].split()[1]
