@@ -65,6 +65,13 @@ impl Target {
             Some(_) => of_profile.or(of_variable),
             None => of_variable.or(of_profile),
         };
+        let address = self.bootstrap.clone().or(named);
+        // Records and credentials must not go to whichever broker runs on this machine.
+        if self.is_other && address.is_none() {
+            return Err(CliError::Usage(
+                "the destination's cluster has no address: add --to-bootstrap".to_owned(),
+            ));
+        }
         let security = match (&self.command_config, &profile) {
             (Some(path), _) => Security::read(path)?,
             (None, Some(profile)) => profile.security()?,
@@ -72,7 +79,7 @@ impl Target {
         };
         let timeout = Duration::from_millis(self.timeout_ms);
         Ok(ClientConfig {
-            bootstrap: (self.bootstrap.clone().or(named)).unwrap_or_else(|| DEFAULT_BOOTSTRAP.to_owned()),
+            bootstrap: address.unwrap_or_else(|| DEFAULT_BOOTSTRAP.to_owned()),
             timeout,
             patience: timeout,
             security,

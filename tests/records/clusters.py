@@ -92,6 +92,8 @@ def login(t, here):
             flags = [word for operation in operations for word in ["--operation", operation]]
             there.ringlog("acl", "add", "--allow-principal", "User:mover", resource, name, *flags)
 
+        for flag in ["--to-command-config", "--to-profile"]:
+            assert "add --to-bootstrap" in here.refusal("copy", "mixed", flag, properties), flag
         allow("--topic", "mixed", "Create", "Read", "Write", "DescribeConfigs")
         assert "GROUP_AUTHORIZATION_FAILED" in here.refusal(*copy) and sum(there.ends("mixed")) == 0
         allow("--group", "moving", "Read")
