@@ -11,7 +11,15 @@ const PAUSES_MS: [u64; 4] = [25, 50, 125, 300];
 /// The share of equal characters from which a name is worth suggesting. A guess: two typos in six letters.
 const SIMILARITY_MIN: f64 = 0.6;
 
-pub async fn find(cluster: &Cluster, name: &str) -> Result<Topic, CliError> {
+/// What to do about a missing topic whose name does not look misspelled.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum IfMissing {
+    Fail,
+    /// Until the timeout: scripts start a consumer before the producer that creates its topic.
+    Wait,
+}
+
+pub async fn find(cluster: &Cluster, name: &str, if_missing: IfMissing) -> Result<Topic, CliError> {
     let mut pauses = PAUSES_MS.into_iter();
     let missing = loop {
         match (cluster.topic(name).await, pauses.next()) {
@@ -22,15 +30,31 @@ pub async fn find(cluster: &Cluster, name: &str) -> Result<Topic, CliError> {
         }
     };
     let topics = cluster.topics(None).await.unwrap_or_default();
-    Err(
-        match nearest(name, topics.iter().map(|topic| topic.name.as_str())) {
-            Some(meant) => CliError::Explained {
-                text: format!("{missing}; did you mean {meant}?"),
-                cause: Box::new(missing.into()),
-            },
-            None => missing.into(),
+    let meant = nearest(name, topics.iter().map(|topic| topic.name.as_str()));
+    if if_missing == IfMissing::Wait && meant.is_none_or(|meant| is_same_series(name, meant)) {
+        return Ok(cluster.led_topic(name).await?);
+    }
+    Err(match meant {
+        Some(meant) => CliError::Explained {
+            text: format!("{missing}; did you mean {meant}?"),
+            cause: Box::new(missing.into()),
         },
-    )
+        None => missing.into(),
+    })
+}
+
+/// `run-2` is the successor of `run-1` or `run`, and no typo.
+fn is_same_series(name: &str, other: &str) -> bool {
+    let stem = |name: &str| {
+        let parts = name.split(|found: char| found.is_ascii_digit());
+        parts
+            .map(|part| part.trim_end_matches(['-', '_', '.']))
+            .collect::<String>()
+    };
+    stem(name) == stem(other)
+        && [name, other]
+            .iter()
+            .any(|name| name.contains(|found: char| found.is_ascii_digit()))
 }
 
 fn nearest<'a>(name: &str, names: impl Iterator<Item = &'a str>) -> Option<&'a str> {

@@ -1,6 +1,7 @@
 """`ringlog consume`: which records it selects and how it prints them, compared with kcat."""
 
 import json
+import subprocess
 import time
 
 from suite import PATIENCE_SECONDS, wait_until
@@ -84,6 +85,18 @@ def topics(t, tools):
             # with this timeout, a command that waited would not end within the test
             said = tools.refusal(*command, "--timeout-ms", "3600000")
             assert "UNKNOWN_TOPIC_OR_PARTITION" in said and "did you mean orders-eu?" in said, said
+
+    with t.case("consume waits for a topic with a new name, or with the next number"):
+        for topic in ["wxyz", "wxyz-2"]:
+            line = tools.line("consume", topic, "-n", "1", "--timeout-ms", PATIENCE_SECONDS * 1000)
+            with subprocess.Popen(line, stdout=subprocess.PIPE, stderr=subprocess.PIPE) as early:
+                try:
+                    said = early.stderr.readline()
+                    assert b"trying again" in said, said
+                    tools.ringlog("produce", topic, input=b"first\n")
+                    assert (early.communicate(timeout=PATIENCE_SECONDS)[0], early.returncode) == (b"first\n", 0)
+                finally:
+                    early.kill()
 
 
 def transactions(t, tools):

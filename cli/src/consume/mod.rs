@@ -13,6 +13,7 @@ use regex::Regex;
 use self::printer::{Form, Printer};
 use crate::format::{Format, Unescaped, parse_escaped};
 use crate::place::{Filter, Place, parse_place};
+use crate::source_topic::IfMissing;
 use crate::target::Target;
 use crate::{CliError, source_topic};
 
@@ -117,7 +118,7 @@ impl Consume {
         for name in &self.topics {
             match self.regex {
                 true => topics.extend(matching(name, &all)?),
-                false => topics.push(source_topic::find(cluster, name).await?),
+                false => topics.push(source_topic::find(cluster, name, IfMissing::Wait).await?),
             }
         }
         topics.sort_by(|a, b| a.name.cmp(&b.name));

@@ -23,6 +23,7 @@ use self::transfer::{Copied, Transfer};
 use crate::output::{self, number, progress};
 use crate::place::{Filter, Place, parse_place};
 use crate::shutdown::{self, Countdown};
+use crate::source_topic::IfMissing;
 use crate::target::Target;
 use crate::{CliError, source_topic};
 
@@ -88,7 +89,8 @@ impl CopyTopic {
     }
 
     async fn copy(&self, from: &Cluster, to: &Cluster) -> Result<(), CliError> {
-        let source = Side::new(from, source_topic::find(from, &self.source).await?).await?;
+        let topic = source_topic::find(from, &self.source, IfMissing::Fail).await?;
+        let source = Side::new(from, topic).await?;
         let name = self.destination.as_ref().unwrap_or(&self.source);
         let destination = destination::prepare(&source, to, name).await?;
         let link = Link::new(source, destination, self.group.clone());
