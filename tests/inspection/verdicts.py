@@ -74,7 +74,8 @@ def run(t, cluster, admin, stranger):
         code, out, err = admin.run("topic list --sizes --json")
         sizes = {row["topic"]: row["size"] for row in json.loads(out)}
         assert sizes["lone"] is None and sizes["orders"] > 0 and "live broker: 1" in err, (sizes, err)
-        assert "lone-0 has no leader" in admin.refused("transaction find-hanging lone --timeout-ms 1000")
+        # On a busy machine, an answer may take longer than this timeout.
+        wait_until(lambda: "lone-0 has no leader" in admin.refused("transaction find-hanging lone --timeout-ms 1000"), "the partition's name")
 
     with t.case("a quorum without a majority is unavailable"):
         cluster.kill(cluster.controller())

@@ -8,7 +8,7 @@ from pathlib import Path
 
 from broker import RINGLOG, free_port
 from certificates import Certificates
-from suite import TARGET, Skip, command
+from suite import TARGET, Skip, command, wait_until
 from terminal import Terminal
 
 sys.path.append(str(Path(__file__).resolve().parent))
@@ -133,7 +133,9 @@ def causes(t, broker, at):
 
     with t.case("errors are JSON with --json, and keep their exit codes"):
         assert failure("topic", "describe", "missing", "-b", broker.bootstrap)[0] == "UNKNOWN_TOPIC_OR_PARTITION"
-        assert failure("topic", "list", "-b", f"127.0.0.1:{free_port()}", "--timeout-ms", "50")[0] == "UNREACHABLE"
+        # On a busy machine, the timeout may come before the refusal.
+        nowhere = ["topic", "list", "-b", f"127.0.0.1:{free_port()}", "--timeout-ms", "200"]
+        assert wait_until(lambda: (code := failure(*nowhere)[0]) != "REQUEST_TIMED_OUT" and code, "a refused connection") == "UNREACHABLE"
         code, _, err = ringlog("topic", "create", "--json", check=False)
         error = json.loads(err)["error"]
         assert (code, error["code"]) == (2, "USAGE") and "<TOPIC>" in error["message"], err

@@ -46,8 +46,8 @@ def run(t, tools, broker):
             tools.ringlog("quota", "set", "--client-id", "ringlog", "producer_byte_rate=100000")
             try:
                 terminal.start(tools.line("copy", "long", "stopped")).shows(" left ")
-                # the first one lets the copy wait for its last answers, and one that comes a second later ends that
-                wait_until(lambda: "interrupted" in terminal.screen() or terminal.press("C-c"), "the copy to end", every=0.6)
+                # Only once: another one could come after the end, when it discards the output and changes the shell's exit code.
+                terminal.press("C-c")
                 code, screen = terminal.end()
             finally:
                 tools.ringlog("quota", "remove", "--client-id", "ringlog", "producer_byte_rate")
