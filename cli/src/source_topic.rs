@@ -43,7 +43,7 @@ pub async fn find(cluster: &Cluster, name: &str, if_missing: IfMissing) -> Resul
     })
 }
 
-/// `run-2` is the successor of `run-1` or `run`, and no typo.
+/// `run-2` is the successor of `run-1` or `run`, and no typo. Neither is an equal name, whose topic has just been created.
 fn is_same_series(name: &str, other: &str) -> bool {
     let stem = |name: &str| {
         let parts = name.split(|found: char| found.is_ascii_digit());
@@ -52,9 +52,6 @@ fn is_same_series(name: &str, other: &str) -> bool {
             .collect::<String>()
     };
     stem(name) == stem(other)
-        && [name, other]
-            .iter()
-            .any(|name| name.contains(|found: char| found.is_ascii_digit()))
 }
 
 fn nearest<'a>(name: &str, names: impl Iterator<Item = &'a str>) -> Option<&'a str> {
@@ -80,5 +77,12 @@ mod tests {
         let meant = |name| nearest(name, ["orders", "orders-old", "payments"].into_iter());
         assert_eq!(["odrers", "ORDERS", "order"].map(meant), [Some("orders"); 3]);
         assert_eq!(meant("invoices"), None);
+    }
+
+    #[test]
+    fn another_number_is_no_typo() {
+        let series =
+            ["run", "run-1", "run22", "rnu", "Run", "runs-1"].map(|name| is_same_series(name, "run"));
+        assert_eq!(series, [true, true, true, false, false, false]);
     }
 }
