@@ -1,5 +1,5 @@
 image:
-  repository: ringlog
+  repository: localhost/ringlog
   # Empty: the version of the chart.
   tag: ""
   pullPolicy: IfNotPresent

@@ -53,10 +53,12 @@ pub fn build(contents: &Contents, tree: &Tree, out: &Path) -> Done<PathBuf> {
     let manifest = json!({"schemaVersion": 2, "mediaType": media_type("manifest.v1+json"), "config": config, "layers": [layer]});
     let mut manifest = document(manifest, "manifest.v1+json")?;
     manifest["platform"] = json!({"os": "linux", "architecture": architecture});
+    // A runtime that lacks an image with a bare name would fetch whatever a public registry has under that name.
+    let name = format!("localhost/ringlog:{version}");
     manifest["annotations"] = json!({
         "org.opencontainers.image.ref.name": version,
         // containerd, Docker and Podman call the loaded image so.
-        "io.containerd.image.name": format!("docker.io/library/ringlog:{version}"),
+        "io.containerd.image.name": name,
     });
     let index =
         json!({"schemaVersion": 2, "mediaType": media_type("index.v1+json"), "manifests": [manifest]});
@@ -67,7 +69,8 @@ pub fn build(contents: &Contents, tree: &Tree, out: &Path) -> Done<PathBuf> {
         PLAIN,
     )?;
     // Without containerd's store, `docker load` reads only this list.
-    let of_docker = json!([{"Config": blob_name(&config), "RepoTags": [format!("ringlog:{version}")], "Layers": [blob_name(&layer)]}]);
+    let of_docker =
+        json!([{"Config": blob_name(&config), "RepoTags": [name], "Layers": [blob_name(&layer)]}]);
     layout.write("manifest.json", of_docker.to_string(), PLAIN)?;
 
     let file = out.join(format!("ringlog-{version}-linux-{architecture}.oci.tar"));
