@@ -17,11 +17,12 @@ def words(config):
 class Load:
     """A load program. It keeps running during many drills."""
 
-    def __init__(self, kind, folder):
+    def __init__(self, kind, folder, python="python-drills"):
+        """`python`: the environment in `.cache/` whose librdkafka runs."""
         self.kind, self.folder = kind, Path(folder)
         self.folder.mkdir(parents=True, exist_ok=True)
         command = {"java": java("classes+clients-4.4.0", "Load"),
-                   "librdkafka": [str(CACHE / "python-drills/bin/python"), str(ROOT / "tests/cluster/librdkafka.py")]}[kind]
+                   "librdkafka": [str(CACHE / python / "bin/python"), str(ROOT / "tests/cluster/librdkafka.py")]}[kind]
         self.process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, bufsize=0,
                                         stderr=open(self.folder / f"{kind}.err", "wb"))
 

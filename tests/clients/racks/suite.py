@@ -132,7 +132,8 @@ def run(t):
         try:
             cluster.start()
             for kind in ["java", "librdkafka"]:
-                loads.append(load := Load(kind, Path(folder) / kind))
+                # The librdkafka of the drills can stay with a dead leader for good, if the follower that it was reading from is elected.
+                loads.append(load := Load(kind, Path(folder) / kind, python="python"))
                 closest(t, cluster, load)
                 deaths(t, cluster, load)
         finally:
