@@ -140,12 +140,8 @@ fn print_parser_output(answer: &clap::Error) -> ExitCode {
     }
 }
 
-/// The parser's first paragraph is the error. The rest is help for people.
 fn print_usage_as_json(answer: &clap::Error) -> ExitCode {
-    let text = answer.to_string();
-    let error = text.split("\n\n").next().unwrap_or_default();
-    let words: Vec<&str> = error.trim_start_matches("error: ").split_whitespace().collect();
-    output::fail(&words.join(" "), Cause::named("USAGE"));
+    output::end(&CliError::of_parser(answer));
     ExitCode::from(2)
 }
 

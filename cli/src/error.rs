@@ -60,6 +60,14 @@ pub enum CliError {
 }
 
 impl CliError {
+    /// The parser's first paragraph is the error. The rest is help for people.
+    pub fn of_parser(error: &clap::Error) -> CliError {
+        let text = error.to_string();
+        let first = text.split("\n\n").next().unwrap_or_default();
+        let words: Vec<&str> = first.trim_start_matches("error: ").split_whitespace().collect();
+        CliError::Usage(words.join(" "))
+    }
+
     /// The names are listed in docs/RECIPES.md.
     pub fn cause(&self) -> Cause {
         Cause::named(match self {

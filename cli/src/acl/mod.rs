@@ -36,3 +36,5 @@ impl Acl {
         }
     }
 }
+
+impl crate::invocation::Answer for Acl {}

@@ -55,3 +55,5 @@ impl ClusterAction {
         }
     }
 }
+
+impl crate::invocation::Answer for ClusterAction {}

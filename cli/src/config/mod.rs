@@ -34,3 +34,5 @@ impl Config {
         }
     }
 }
+
+impl crate::invocation::Answer for Config {}

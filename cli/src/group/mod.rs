@@ -58,3 +58,5 @@ impl Group {
         }
     }
 }
+
+impl crate::invocation::Answer for Group {}

@@ -34,3 +34,5 @@ impl Quota {
         }
     }
 }
+
+impl crate::invocation::Answer for Quota {}

@@ -300,3 +300,5 @@ fn finish(failed: usize, total: usize) -> Result<(), CliError> {
         }),
     }
 }
+
+impl crate::invocation::Answer for Reassign {}

@@ -52,3 +52,5 @@ impl Topic {
         }
     }
 }
+
+impl crate::invocation::Answer for Topic {}

@@ -42,3 +42,5 @@ impl Transaction {
         }
     }
 }
+
+impl crate::invocation::Answer for Transaction {}

@@ -53,3 +53,5 @@ impl Mechanism {
         }
     }
 }
+
+impl crate::invocation::Answer for User {}
