@@ -5,7 +5,7 @@ use crate::{broker_folders, shard_circle};
 use serde_json::Value;
 
 /// Packages of the workspace, and the project's crates that each may use. Benches may use more: nobody ships them.
-const ARROWS: [(&str, &[&str]); 16] = [
+const ARROWS: [(&str, &[&str]); 17] = [
     ("types", &[]),
     ("wire", &["types"]),
     ("reactor", &[]),
@@ -28,6 +28,10 @@ const ARROWS: [(&str, &[&str]); 16] = [
             "types",
         ],
     ),
+    (
+        "ringlog-console",
+        &["cli", "client", "config", "engine", "net", "reactor", "types"],
+    ),
     ("load", &["cli", "client", "engine", "net", "reactor", "types"]),
     ("ringlog", ALL),
     ("ringlog-benches", ALL),
@@ -36,7 +40,7 @@ const ARROWS: [(&str, &[&str]); 16] = [
     ("commit", &[]),
 ];
 
-/// The program uses all crates, and benches measure them. Only the commands use `client`.
+/// The program uses all crates, and benches measure them. Only the commands and the console use `client`.
 const ALL: &[&str] = &[
     "types",
     "wire",
@@ -47,6 +51,7 @@ const ALL: &[&str] = &[
     "coordinator",
     "metadata",
     "cli",
+    "ringlog-console",
     "load",
     "commit",
 ];

@@ -1,0 +1,154 @@
+// Adds to pages that work without it: live updates, search while typing, errors inside their form, and the theme.
+// All markup comes from the server's templates. This file sets text only.
+"use strict";
+
+const root = document.documentElement;
+root.dataset.scripted = "";
+
+// The theme is set before the first paint. A browser may refuse its storage.
+function storedTheme(theme) {
+  try {
+    if (theme) localStorage.setItem("ringlog-theme", theme);
+    return localStorage.getItem("ringlog-theme");
+  } catch {
+    return theme;
+  }
+}
+if (storedTheme()) root.dataset.theme = storedTheme();
+
+function switchTheme() {
+  const isDark = root.dataset.theme ? root.dataset.theme === "dark" : matchMedia("(prefers-color-scheme: dark)").matches;
+  root.dataset.theme = storedTheme(isDark ? "light" : "dark");
+}
+
+// -- live regions --
+
+const REFRESH_MS = 2000;
+const FOCUSABLE = "a[href], button, summary";
+let loads = 0;
+
+function isInUse(region) {
+  const selection = getSelection();
+  return region.querySelector(":popover-open, input:focus, select:focus, textarea:focus")
+    || (!selection.isCollapsed && selection.containsNode(region, true));
+}
+
+// Keeps what the user has done inside the region: the focus, open details, and the scrolling of tables.
+function replaceRegion(region, fresh) {
+  for (const open of region.querySelectorAll("details[open][id]")) {
+    fresh.querySelector(`#${CSS.escape(open.id)}`)?.setAttribute("open", "");
+  }
+  if (region.isEqualNode(fresh)) return;
+  const focused = region.contains(document.activeElement) && document.activeElement;
+  const target = (element) => element.getAttribute("href") ?? element.getAttribute("popovertarget") ?? element.textContent;
+  const scrolled = [...region.querySelectorAll(".scroll")].map((table) => table.scrollLeft);
+  region.replaceWith(fresh);
+  fresh.querySelectorAll(".scroll").forEach((table, at) => { table.scrollLeft = scrolled[at] ?? 0; });
+  if (focused) [...fresh.querySelectorAll(FOCUSABLE)].find((element) => target(element) === target(focused))?.focus({ preventScroll: true });
+}
+
+function markStale(reason) {
+  const banner = document.getElementById("stale");
+  banner.hidden = !reason;
+  banner.textContent = reason ? `This page is out of date: ${reason}` : "";
+}
+
+async function refresh() {
+  const load = ++loads;
+  try {
+    const response = await fetch(location.href, { signal: AbortSignal.timeout(30000) });
+    const page = new DOMParser().parseFromString(await response.text(), "text/html");
+    if (load !== loads) return;
+    if (response.status === 401 || response.redirected) return location.reload();
+    if (!response.ok) return markStale(page.querySelector(".failure p")?.textContent ?? response.statusText);
+    markStale("");
+    for (const region of document.querySelectorAll("[data-live][id]")) {
+      const fresh = page.getElementById(region.id);
+      if (fresh && region.isConnected && !isInUse(region)) replaceRegion(region, fresh);
+    }
+  } catch {
+    if (load === loads) markStale("the broker does not answer.");
+  }
+}
+
+// A page that is slow to make is loaded less often, so that open tabs cost the broker little.
+async function keepFresh(pause) {
+  await new Promise((resolve) => setTimeout(resolve, pause));
+  const began = performance.now();
+  if (!document.hidden) await refresh();
+  keepFresh(Math.min(30000, Math.max(REFRESH_MS, 20 * (performance.now() - began))));
+}
+
+// -- forms --
+
+let typing;
+function searchSoon(form) {
+  clearTimeout(typing);
+  typing = setTimeout(() => {
+    const query = new URLSearchParams([...new FormData(form)].filter(([, value]) => value !== ""));
+    history.replaceState(null, "", `${location.pathname}?${query}`.replace(/\?$/, ""));
+    refresh();
+  }, 150);
+}
+
+// A refusal shows inside the form, which keeps what the user has typed.
+async function send(form, button) {
+  const banner = form.querySelector("[role=alert]");
+  const body = new URLSearchParams(new FormData(form, button));
+  if (button) button.disabled = true;
+  try {
+    const response = await fetch(form.getAttribute("action"), { method: "POST", body, headers: { Accept: "application/json" } });
+    if (response.ok) return location.assign(response.headers.get("Ringlog-Next") ?? location.href);
+    banner.textContent = await response.json().then((answer) => answer.error.message, () => response.statusText);
+  } catch {
+    banner.textContent = "The broker did not answer. The change may have been made: reload the page.";
+  } finally {
+    if (button) button.disabled = false;
+  }
+  banner.hidden = false;
+}
+
+async function copy(button) {
+  const code = button.parentElement.querySelector("code");
+  // Browsers offer the clipboard only over HTTPS and on localhost.
+  if (!navigator.clipboard) return getSelection().selectAllChildren(code);
+  await navigator.clipboard.writeText(code.textContent);
+  button.textContent = "Copied";
+  setTimeout(() => { button.textContent = "Copy"; }, 1500);
+}
+
+document.addEventListener("submit", (event) => {
+  const form = event.target;
+  if (form.getAttribute("method") !== "post" || form.hasAttribute("data-plain")) return;
+  event.preventDefault();
+  send(form, event.submitter);
+});
+
+document.addEventListener("input", (event) => {
+  const form = event.target.closest("form[data-instant]");
+  if (form) searchSoon(form);
+});
+
+document.addEventListener("click", (event) => {
+  const button = event.target.closest("button");
+  if (button?.hasAttribute("data-theme-switch")) switchTheme();
+  if (button?.hasAttribute("data-copy")) copy(button);
+});
+
+// Only the phase of capture sees this event: it does not bubble.
+document.addEventListener("toggle", (event) => {
+  if (event.newState === "open" && event.target.matches(".dialog") && !event.target.contains(document.activeElement)) {
+    event.target.querySelector("input:not([type=hidden]), select, textarea, button").focus();
+  }
+}, true);
+
+document.addEventListener("keydown", (event) => {
+  const search = document.querySelector("input[type=search]");
+  if (event.key !== "/" || !search || event.target.matches("input, select, textarea")) return;
+  event.preventDefault();
+  search.focus();
+});
+
+document.addEventListener("DOMContentLoaded", () => {
+  if (document.querySelector("main[data-refresh]")) keepFresh(REFRESH_MS);
+});

@@ -1,0 +1,53 @@
+//! The fields of a query or of a form.
+
+use std::str::FromStr;
+
+use crate::failure::Failure;
+
+#[derive(Debug, Clone, Default)]
+pub struct Fields(Vec<(String, String)>);
+
+impl Fields {
+    /// Reads `application/x-www-form-urlencoded`.
+    pub fn decode(encoded: &[u8]) -> Fields {
+        Fields(form_urlencoded::parse(encoded).into_owned().collect())
+    }
+
+    pub fn iter(&self) -> impl Iterator<Item = (&str, &str)> {
+        self.0.iter().map(|(name, value)| (name.as_str(), value.as_str()))
+    }
+
+    /// All values of a field, also empty ones.
+    pub fn all(&self, name: &str) -> Vec<&str> {
+        let found = self.iter().filter(|(field, _)| *field == name);
+        found.map(|(_, value)| value).collect()
+    }
+
+    /// The first value as it was sent, also an empty one.
+    pub fn exact(&self, name: &str) -> Option<&str> {
+        self.iter()
+            .find(|(field, _)| *field == name)
+            .map(|(_, value)| value)
+    }
+
+    /// The first value. A browser sends a field that was left blank as an empty one, which counts as missing.
+    pub fn get(&self, name: &str) -> Option<&str> {
+        self.exact(name).filter(|value| !value.is_empty())
+    }
+
+    /// Whether a check box is ticked.
+    pub fn has(&self, name: &str) -> bool {
+        self.get(name).is_some()
+    }
+
+    pub fn required(&self, name: &str) -> Result<&str, Failure> {
+        self.get(name)
+            .ok_or_else(|| Failure::usage(format!("the field \"{name}\" is missing")))
+    }
+
+    pub fn number<T: FromStr>(&self, name: &str) -> Result<Option<T>, Failure> {
+        let wrong = |value| Failure::usage(format!("invalid {name} \"{value}\": expected a number"));
+        let parse = |value: &str| value.trim().parse().map_err(|_| wrong(value.to_owned()));
+        self.get(name).map(parse).transpose()
+    }
+}

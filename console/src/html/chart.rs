@@ -1,0 +1,94 @@
+//! A chart of values over time, as SVG from the server.
+
+use std::fmt::Write;
+
+use cli::output::time;
+use maud::{Markup, html};
+
+/// The size of the drawing in its own units. The style sheet stretches it.
+const WIDTH: f64 = 600.0;
+const HEIGHT: f64 = 100.0;
+/// A young chart still spans this time, so that two samples do not look like a trend.
+const SPAN_MS_MIN: i64 = 60_000;
+
+/// One line: moments in ascending order, in milliseconds since the epoch, with their values.
+pub struct Series<'a> {
+    pub label: &'a str,
+    pub points: Vec<(i64, u64)>,
+}
+
+/// The legend shows the last value of each line. The style sheet has colours for six lines.
+pub fn lines(title: &str, series: &[Series<'_>], unit: fn(u64) -> String) -> Markup {
+    let points = || series.iter().flat_map(|series| &series.points);
+    let end = points().map(|(ms, _)| *ms).max().unwrap_or_else(reactor::wall_ms);
+    let start = points().map(|(ms, _)| *ms).fold(end - SPAN_MS_MIN, i64::min);
+    let top = round_up(points().map(|(_, value)| *value).max().unwrap_or(0));
+    let x = |ms: i64| (ms - start) as f64 * WIDTH / (end - start) as f64;
+    let y = |value: u64| HEIGHT - value as f64 * HEIGHT / top as f64;
+    let path = |series: &Series<'_>| {
+        series.points.iter().fold(String::new(), |mut path, (ms, value)| {
+            // The first point stands twice, so that a lone one is drawn as a dot.
+            let count = if path.is_empty() { 2 } else { 1 };
+            for _ in 0..count {
+                let _ = write!(path, "{:.1},{:.1} ", x(*ms), y(*value));
+            }
+            path
+        })
+    };
+    html! {
+        figure.chart aria-label=(title) {
+            figcaption {
+                h2 { (title) }
+                @for (at, series) in series.iter().enumerate() {
+                    span class={ "legend line-" (at % 6) } {
+                        (super::name(series.label)) " "
+                        b { @match series.points.last() { Some((_, value)) => (unit(*value)), None => "–" } }
+                    }
+                }
+            }
+            div.plot {
+                span.top { (unit(top)) }
+                svg viewBox=(format!("0 0 {WIDTH} {HEIGHT}")) preserveAspectRatio="none" aria-hidden="true" {
+                    @for share in [0.0, 0.5, 1.0] { line x1="0" x2=(WIDTH) y1=(HEIGHT * share) y2=(HEIGHT * share) {} }
+                    @for (at, series) in series.iter().enumerate() {
+                        @if let (Some((first, _)), Some((last, _))) = (series.points.first(), series.points.last()) {
+                            @let path = path(series);
+                            g class={ "line-" (at % 6) } {
+                                polygon points=(format!("{:.1},{HEIGHT} {path}{:.1},{HEIGHT}", x(*first), x(*last))) {}
+                                polyline points=(path) {}
+                            }
+                        }
+                    }
+                }
+            }
+            div.axis { span { (clock(start)) } span { (clock(end)) " UTC" } }
+        }
+    }
+}
+
+/// The next of 1, 2, 5, 10, 20 and so on.
+fn round_up(value: u64) -> u64 {
+    let power = 10_u64.pow(value.max(1).ilog10());
+    let mut steps = [1, 2, 5, 10]
+        .into_iter()
+        .map(|step: u64| step.saturating_mul(power));
+    steps.find(|step| *step >= value).unwrap_or(value)
+}
+
+fn clock(ms: i64) -> String {
+    let text = time::format(ms);
+    let (_, of_day) = text.split_once('T').unwrap_or_default();
+    of_day.chars().take("00:00:00".len()).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Breaks in production: a line leaves its chart, or an idle cluster divides by zero.
+    #[test]
+    fn the_top_is_round_and_above_all_values() {
+        let tops = [0, 1, 3, 10, 11, 999, 2001, u64::MAX].map(round_up);
+        assert_eq!(tops, [1, 1, 5, 10, 20, 1000, 5000, u64::MAX]);
+    }
+}

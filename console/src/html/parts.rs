@@ -1,0 +1,146 @@
+//! Small pieces of pages. Templates escape all text; these also make it readable.
+
+use cli::output::{number, time};
+use maud::{Markup, html};
+use serde_json::Value;
+use types::printable;
+
+use crate::failure::Failure;
+use crate::link::Link;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Tone {
+    Plain,
+    Good,
+    Warn,
+    Bad,
+}
+
+impl Tone {
+    pub fn class(self) -> &'static str {
+        match self {
+            Tone::Plain => "plain",
+            Tone::Good => "good",
+            Tone::Warn => "warn",
+            Tone::Bad => "bad",
+        }
+    }
+}
+
+/// A name that a user has chosen. Control characters and those that reverse the text show as escapes.
+pub fn name(text: &str) -> Markup {
+    html! { (printable::line(text)) }
+}
+
+/// Like [`name`], and keeps line feeds.
+pub fn paragraphs(text: &str) -> Markup {
+    html! { (printable::lines(text)) }
+}
+
+pub fn link(to: &Link, text: &str) -> Markup {
+    html! { a href=(to) { (name(text)) } }
+}
+
+/// Stands for a value that is absent or unknown.
+pub fn none() -> Markup {
+    html! { span.muted { "–" } }
+}
+
+/// A value of a command's JSON as it is, with all its digits.
+pub fn value(value: &Value) -> Markup {
+    match value {
+        Value::Null => none(),
+        Value::String(text) => name(text),
+        Value::Array(items) if items.is_empty() => none(),
+        Value::Array(items) => html! {
+            @for (at, item) in items.iter().enumerate() { @if at > 0 { ", " } (self::value(item)) }
+        },
+        other => name(&other.to_string()),
+    }
+}
+
+/// A moment in UTC, as the commands print it.
+pub fn moment(ms: i64) -> Markup {
+    let text = time::format(ms);
+    html! { time datetime=(text) { (text.replace('T', " ").trim_end_matches('Z')) } }
+}
+
+/// A duration in its largest unit.
+pub fn duration(ms: u64) -> String {
+    const UNITS: [(&str, u64); 4] = [("d", 86_400_000), ("h", 3_600_000), ("min", 60_000), ("s", 1000)];
+    match UNITS.into_iter().find(|(_, size)| ms >= 2 * size) {
+        Some((unit, size)) => format!("{} {unit}", number::grouped(ms / size)),
+        None => format!("{} ms", number::grouped(ms)),
+    }
+}
+
+pub fn bytes_per_second(bytes: u64) -> String {
+    format!("{}/s", number::bytes(bytes))
+}
+
+/// `1 topic`, `2 topics`.
+pub fn counted(count: usize, noun: &str) -> String {
+    let ending = if count == 1 { "" } else { "s" };
+    format!("{} {noun}{ending}", number::grouped(count as u64))
+}
+
+pub fn badge(tone: Tone, text: &str) -> Markup {
+    html! { span class={ "badge " (tone.class()) } { (name(text)) } }
+}
+
+pub fn banner(tone: Tone, content: Markup) -> Markup {
+    html! { div class={ "banner " (tone.class()) } { (content) } }
+}
+
+/// A bar that is filled to `part` of `whole`.
+pub fn bar(tone: Tone, part: u64, whole: u64) -> Markup {
+    let percent = (part as f64 * 100.0 / whole.max(1) as f64).min(100.0);
+    html! {
+        svg class={ "bar " (tone.class()) } role="img" aria-label=(format!("{percent:.0} %")) {
+            rect width=(format!("{percent:.1}%")) height="100%" {}
+        }
+    }
+}
+
+pub fn section(title: &str, content: Markup) -> Markup {
+    html! { section { h2 { (title) } (content) } }
+}
+
+/// A row of large figures with their labels.
+pub fn figures(figures: &[(&str, Markup)]) -> Markup {
+    html! { dl.figures { @for (label, figure) in figures { div { dt { (label) } dd { (figure) } } } } }
+}
+
+/// Labels and values, one below the other.
+pub fn facts(facts: &[(&str, Markup)]) -> Markup {
+    html! { dl.facts { @for (label, fact) in facts { dt { (label) } dd { (fact) } } } }
+}
+
+/// Stands where nothing is yet, and says what to do first.
+pub fn empty(title: &str, advice: Markup) -> Markup {
+    html! { div.empty { h2 { (title) } (advice) } }
+}
+
+/// Stands for one part of a page that the cluster has refused. The other parts are still shown.
+pub fn unavailable(failure: &Failure) -> Markup {
+    html! { p.unavailable { (failure.title()) ": " (name(&failure.message)) } }
+}
+
+/// A line for a shell, with a button that copies it.
+pub fn command_line(line: &str) -> Markup {
+    html! { div.command { code { (line) } button.quiet.scripted type="button" data-copy { "Copy" } } }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    /// Breaks in production: a group's name runs a script, or an offset loses its last digits.
+    #[test]
+    fn values_stay_as_they_are() {
+        let shown = value(&json!([i64::MAX, "<b>\"\u{202e}"])).into_string();
+        assert_eq!(shown, r"9223372036854775807, &lt;b&gt;&quot;\u{202e}");
+    }
+}

@@ -1,0 +1,15 @@
+//! The section Access.
+
+use crate::failure::Failure;
+use crate::reply::Outcome;
+use crate::route::{Section, route};
+use crate::visit::Visit;
+
+pub const SECTION: Section = Section {
+    name: "Access",
+    routes: &[route!(View "access" => show)],
+};
+
+async fn show(_: &Visit) -> Outcome {
+    Err(Failure::not_found("this section has no page"))
+}

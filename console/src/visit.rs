@@ -1,0 +1,49 @@
+//! One request of a user whom the gate has admitted.
+
+use std::rc::Rc;
+
+use cli::Invocation;
+use client::Cluster;
+use serde_json::Value;
+
+use crate::failure::Failure;
+use crate::fields::Fields;
+use crate::link::Link;
+use crate::memory::Memory;
+
+/// What the console offers to a user. The cluster's ACLs decide on top of it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Rights {
+    pub may_read_records: bool,
+    pub may_change: bool,
+}
+
+#[derive(Clone)]
+pub struct Visit {
+    /// The session's connections. All its requests share them, so a request that waits at the broker needs its own.
+    pub cluster: Rc<Cluster>,
+    /// `None`: the cluster has no logins.
+    pub user: Option<String>,
+    pub rights: Rights,
+    pub memory: Rc<Memory>,
+    /// The path of the route.
+    pub path: &'static str,
+    pub query: Fields,
+    /// The body of a POST.
+    pub form: Fields,
+    /// The client has asked for JSON, with `Accept` or with `json=1` in the query.
+    pub wants_json: bool,
+}
+
+impl Visit {
+    /// Runs a command as this user, and returns its JSON.
+    pub async fn run(&self, command: &Invocation) -> Result<Value, Failure> {
+        Ok(command.run(&self.cluster).await?)
+    }
+
+    /// The address of this page.
+    pub fn here(&self) -> Link {
+        let fields = self.query.iter();
+        fields.fold(Link::to(self.path), |link, (name, value)| link.and(name, value))
+    }
+}
