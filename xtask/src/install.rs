@@ -8,7 +8,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 /// Program and its Debian package.
-const PROGRAMS: [(&str, &str); 13] = [
+const PROGRAMS: [(&str, &str); 14] = [
     ("kcat", "kafkacat"),
     ("python3", "python3"),
     ("node", "nodejs"),
@@ -22,6 +22,7 @@ const PROGRAMS: [(&str, &str); 13] = [
     ("nft", "nftables"),
     ("ip", "iproute2"),
     ("tmux", "tmux"),
+    ("chromium", "chromium"),
 ];
 
 /// Debian's ZooKeeper has no program in PATH.
@@ -38,6 +39,7 @@ pub fn all() -> Done {
     watcher()?;
     zookeeper()?;
     python()?;
+    browser()?;
     kafkajs()?;
     go()?;
     java()?;
@@ -186,6 +188,11 @@ fn python() -> Done {
         clients().join("aiokafka/requirements.txt"),
     ];
     virtual_environment("python", &requirements).map(|_| ())
+}
+
+/// Installs Playwright, which drives Debian's Chromium through the console.
+fn browser() -> Done {
+    virtual_environment("browser", &[shell::root().join("tests/console/requirements.txt")]).map(drop)
 }
 
 /// Creates the virtual environment `.cache/NAME` from these requirement files. Returns its folder of programs.
