@@ -7,7 +7,7 @@
 //! |---|---|
 //! | [`header`], [`message`] | frames to messages and back |
 //! | [`produce`], [`fetch`], [`share_fetch`] | the same without copying records |
-//! | [`control_state`] | ringlog's own tagged field in DescribeCluster |
+//! | [`control_state`], [`activity`] | ringlog's own tagged fields in DescribeCluster |
 //! | [`wire`], [`messages`], [`shape`] | the encoding, the declared messages and the check of requests, from the crate `wire` |
 //! | [`sasl`], [`jwt`] | how clients log in, also with tokens of others |
 //! | [`transport`], [`listener`] | the bytes of a connection, and accepting connections |
@@ -17,6 +17,7 @@
 //! | [`connection`] | the server's side: requests in, responses out, in order |
 //! | [`pipeline`], [`client`] | the client's side: many requests at a time, as frames and as Kafka's messages |
 
+pub mod activity;
 #[cfg(test)]
 mod agreement_tests;
 pub mod client;

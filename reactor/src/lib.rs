@@ -79,7 +79,7 @@ pub use limits::{FileUse, file_use, raise_file_limit};
 pub use listener::{DetachedSocket, Listener};
 pub use metrics::{Metrics, metrics};
 pub use oneshot::channel as oneshot;
-pub use process::{ProcessUsage, process_usage, resident_bytes};
+pub use process::{ProcessUsage, process_usage, resident_bytes, thread_cpu};
 pub use quota::{FreeMemory, Quota, free_memory, memory_bytes, quota};
 pub use removal::{remove_dir_gently, remove_gently};
 pub use resolve::{canonical_name, host_name, resolve};

@@ -38,6 +38,20 @@ pub fn resident_bytes() -> io::Result<u64> {
     memory().map(|(_, resident)| resident)
 }
 
+/// Processor time of the calling thread, in user and kernel mode. Zero on a simulated thread.
+pub fn thread_cpu() -> Duration {
+    if crate::core::with(|core| core.driver.sim().is_some()).unwrap_or(false) {
+        return Duration::ZERO;
+    }
+    // SAFETY: all zeros is a valid timespec, and the kernel writes at most its size. After an error it stays zero.
+    let time = unsafe {
+        let mut time: libc::timespec = std::mem::zeroed();
+        libc::clock_gettime(libc::CLOCK_THREAD_CPUTIME_ID, &mut time);
+        time
+    };
+    Duration::new(time.tv_sec as u64, time.tv_nsec as u32)
+}
+
 fn cpu_time() -> io::Result<Duration> {
     // SAFETY: all zeros is a valid rusage: it has integers only.
     let mut usage: libc::rusage = unsafe { std::mem::zeroed() };

@@ -1,4 +1,4 @@
-//! DescribeCluster: the cluster's id, controller and brokers (KIP-700).
+//! DescribeCluster: the cluster's id, controller and brokers (KIP-700). ringlog's own tools ask for more in tagged fields.
 
 use std::rc::Rc;
 
@@ -9,6 +9,7 @@ use net::control_state::{self, ControlState};
 use types::ErrorCode;
 
 use super::Api;
+use crate::handling::activity;
 use crate::handling::reply::text;
 use crate::request::{Call, Outcome};
 use crate::shard::{Endpoint, Shard};
@@ -33,6 +34,13 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
                 .with_error_message(Some(text(message)))
                 .with_controller_id(NO_CONTROLLER),
         );
+    }
+    if let Some(question) = request.unknown_tagged_fields.get(&net::activity::TAG) {
+        let response = DescribeClusterResponse::default().with_controller_id(NO_CONTROLLER);
+        return call.reply(&match activity::answer(&shard, &call.context, question).await? {
+            Ok(answer) => response.with_unknown_tagged_field(net::activity::TAG, answer),
+            Err(code) => response.with_error_code(code.code()),
+        });
     }
     let live = shard.cluster.endpoints(call.listener());
     let controller = controller(&live, shard.node.id);

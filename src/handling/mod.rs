@@ -1,5 +1,6 @@
 //! Steps that handlers of APIs are made of: finding partitions, converting errors, and what related APIs have in common.
 
+pub mod activity;
 pub mod altered;
 pub mod assigned_member;
 pub mod auto_create;
@@ -11,6 +12,7 @@ pub mod changed_listeners;
 pub mod committed_offsets;
 pub mod config_permission;
 pub mod control_error;
+pub mod group_explanation;
 pub mod known_users;
 pub mod locate;
 pub mod quorum;

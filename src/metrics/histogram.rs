@@ -63,6 +63,18 @@ impl Histogram {
         self.add(&other.counts, Duration::from_micros(other.sum_us));
     }
 
+    pub fn bounds_us(&self) -> &'static [u64] {
+        self.bounds_us
+    }
+
+    /// The observations in each bucket since an earlier copy, without the empty buckets at the end.
+    pub fn counts_since(&self, earlier: &Histogram) -> Vec<u64> {
+        let both = self.counts.iter().zip(&earlier.counts);
+        let mut counts: Vec<u64> = both.map(|(now, then)| now.saturating_sub(*then)).collect();
+        while counts.pop_if(|count| *count == 0).is_some() {}
+        counts
+    }
+
     pub fn count(&self) -> u64 {
         self.counts.iter().sum()
     }

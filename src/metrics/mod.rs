@@ -3,6 +3,7 @@
 mod dead_letters;
 mod format;
 mod histogram;
+mod history;
 mod rebalances;
 mod shard;
 mod snapshot;
@@ -16,6 +17,7 @@ pub const IDLE_SHARE_GROUPS_MAX: usize = 1_000;
 pub use dead_letters::DeadLetters;
 pub use format::Format;
 pub use histogram::Histogram;
+pub use history::{History, Sample, ShardSample, Traffic};
 pub use rebalances::Rebalances;
 pub use shard::ShardMetrics;
 pub use snapshot::{Snapshot, render};

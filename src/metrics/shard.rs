@@ -52,6 +52,13 @@ impl ShardMetrics {
         });
     }
 
+    /// The latencies of an API since the start.
+    pub fn latency(&self, api_key: i16) -> Histogram {
+        let apis = self.apis.borrow();
+        let found = apis.iter().find(|metrics| metrics.key == api_key);
+        found.map(|metrics| metrics.latency.clone()).unwrap_or_default()
+    }
+
     fn with_api(&self, key: i16, count: impl FnOnce(&mut ApiMetrics)) {
         if let Some(metrics) = self
             .apis

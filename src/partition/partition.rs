@@ -23,6 +23,7 @@ use super::role::Role;
 use super::transaction_turns::TransactionTurns;
 use super::usage::{Extent, Usage};
 use crate::log_dirs::{ClosedPartition, DirIndex, LastState};
+use crate::metrics::Traffic;
 
 /// Metrics per topic and shard.
 #[derive(Debug, Default)]
@@ -31,6 +32,17 @@ pub struct TopicMetrics {
     pub messages_in: Cell<u64>,
     pub bytes_out: Cell<u64>,
     pub messages_out: Cell<u64>,
+}
+
+impl TopicMetrics {
+    pub fn traffic(&self) -> Traffic {
+        Traffic {
+            bytes_in: self.bytes_in.get(),
+            bytes_out: self.bytes_out.get(),
+            records_in: self.messages_in.get(),
+            records_out: self.messages_out.get(),
+        }
+    }
 }
 
 /// A partition of which this shard has a replica.

@@ -11,7 +11,7 @@ use std::cell::{Cell, RefCell};
 use metadata::client_quota::{ClientQuotas, QuotaKey};
 
 pub use ledger::{Account, Ledger};
-pub use throttled::ThrottledEntities;
+pub use throttled::{Delays, ThrottledEntities};
 pub use work::Work;
 
 /// Quotas of users and client ids, as one shard knows them.

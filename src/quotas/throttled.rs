@@ -4,33 +4,56 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use reactor::Instant;
+
 use super::Account;
 use crate::metrics::Snapshot;
 
 /// Entities with a metric of their own. Clients choose their ids, and a monitoring system keeps each of them.
 const ENTITIES_MAX: usize = 1_000;
 
+/// A throttled client is not delayed at each request. It counts as throttled for so long after a delay has ended.
+const LINGER: Duration = Duration::from_secs(10);
+
 /// Throttle times by quota and entity, since the start.
 #[derive(Debug, Default)]
-pub struct ThrottledEntities(RefCell<BTreeMap<Account, Duration>>);
+pub struct ThrottledEntities(RefCell<BTreeMap<Account, Delays>>);
+
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Delays {
+    pub total: Duration,
+    pub last: Duration,
+    last_began: Option<Instant>,
+}
 
 impl ThrottledEntities {
     /// Further entities than [`ENTITIES_MAX`] count as one, without a name.
-    pub fn add(&self, account: &Account, delay: Duration) {
+    pub fn add(&self, now: Instant, account: &Account, delay: Duration) {
         let mut times = self.0.borrow_mut();
-        if let Some(time) = times.get_mut(account) {
-            *time += delay;
-        } else if times.len() < ENTITIES_MAX {
-            times.insert(account.clone(), delay);
-        } else {
-            let mut others = account.clone();
-            (others.1.user, others.1.client_id) = (None, None);
-            *times.entry(others).or_default() += delay;
+        let mut account = account.clone();
+        if times.len() >= ENTITIES_MAX && !times.contains_key(&account) {
+            (account.1.user, account.1.client_id) = (None, None);
         }
+        let delays = times.entry(account).or_default();
+        delays.total += delay;
+        (delays.last, delays.last_began) = (delay, Some(now));
+    }
+
+    /// The entities that are throttled now.
+    pub fn recent(&self, now: Instant) -> Vec<(Account, Delays)> {
+        let is_recent = |delays: &Delays| {
+            let age = delays.last_began.map(|began| now.saturating_since(began));
+            age.is_some_and(|age| age.saturating_sub(delays.last) < LINGER)
+        };
+        let times = self.0.borrow();
+        let recent = times.iter().filter(|(_, delays)| is_recent(delays));
+        recent
+            .map(|(account, delays)| (account.clone(), *delays))
+            .collect()
     }
 
     pub fn collect(&self, out: &mut Snapshot) {
-        for ((key, entity), time) in &*self.0.borrow() {
+        for ((key, entity), delays) in &*self.0.borrow() {
             out.seconds(
                 "client_throttle_seconds",
                 "Throttle times that clients were told, by quota and entity.",
@@ -39,7 +62,7 @@ impl ThrottledEntities {
                     ("user", entity.user.as_deref().unwrap_or_default()),
                     ("client_id", entity.client_id.as_deref().unwrap_or_default()),
                 ],
-                *time,
+                delays.total,
             );
         }
     }
@@ -60,13 +83,27 @@ mod tests {
                 user: None,
                 client_id: Some(id.to_string().into()),
             };
-            throttled.add(&(QuotaKey::ProducerByteRate, entity), Duration::from_secs(1));
+            throttled.add(
+                Instant::from_nanos(0),
+                &(QuotaKey::ProducerByteRate, entity),
+                Duration::from_secs(1),
+            );
         }
         let times = throttled.0.borrow();
         assert_eq!(times.len(), ENTITIES_MAX + 1);
         assert_eq!(
-            times.values().sum::<Duration>().as_secs(),
+            times
+                .values()
+                .map(|delays| delays.total)
+                .sum::<Duration>()
+                .as_secs(),
             3 * ENTITIES_MAX as u64
         );
+        let count_at = |second: u64| {
+            throttled
+                .recent(Instant::from_nanos(second * 1_000_000_000))
+                .len()
+        };
+        assert_eq!((count_at(10), count_at(11)), (ENTITIES_MAX + 1, 0));
     }
 }

@@ -110,7 +110,7 @@ impl Call {
     fn throttle(&self, shard: &Shard, quota: &Quota, delay: Duration) {
         if !delay.is_zero() {
             self.context.throttle(delay);
-            shard.quotas.throttled.add(&quota.account, delay);
+            shard.quotas.throttled.add(reactor::now(), &quota.account, delay);
         }
     }
 }
@@ -176,7 +176,10 @@ impl WorkQuota for ChargedWork {
         let used = self.charge_up_to(work.so_far());
         let delay = used.delay(reactor::now(), self.quota.limit).min(WORK_DELAY_MAX);
         if !delay.is_zero() {
-            self.shard.quotas.throttled.add(&self.quota.account, delay);
+            self.shard
+                .quotas
+                .throttled
+                .add(reactor::now(), &self.quota.account, delay);
         }
         delay
     }

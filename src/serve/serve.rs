@@ -40,6 +40,7 @@ use crate::cluster::reachability::Reachability;
 use crate::cluster::store::{self, StoreConfigError};
 use crate::cluster::transition::Transition;
 use crate::dispatch;
+use crate::handling::activity;
 use crate::listeners::{Listeners, OpenError};
 use crate::log_dirs::{self, Checkpoint, Directories, FoundPartitions, Locked, ReplayProgress};
 use crate::machine::address::{self, ListenError, PREDECESSOR_PATIENCE};
@@ -49,6 +50,7 @@ use crate::machine::kernel;
 use crate::machine::memory::CacheLimit;
 use crate::machine::memory_plan::MemoryPlan;
 use crate::machine::withheld_cpu::WithheldCpu;
+use crate::metrics::History;
 use crate::shard::{self, Mesh, Node, Router, Setup, Shard, ShardId};
 use crate::shard::{join_all, topic_config};
 use crate::tls::{self, Certificates, ListenerTlsError};
@@ -265,6 +267,7 @@ async fn run_under<G>(
         secret,
         withheld_cpu: WithheldCpu::default(),
         client_metrics: ClientMetrics::default(),
+        history: History::default(),
         memory,
         cache_limit: CacheLimit::new(memory.cache_bytes, cores.len()),
         config: config.clone(),
@@ -446,6 +449,7 @@ fn start_upkeep(node: &Arc<Node>, directories: &Directories, main: &Rc<Router>) 
         move |is_short| dirs.set_short_of_descriptors(is_short)
     }))
     .detach();
+    reactor::spawn(activity::keep_history(node.clone(), main.clone())).detach();
     let measuring = node.clone();
     reactor::spawn(async move { measuring.withheld_cpu.watch().await }).detach();
     let limiting = node.clone();

@@ -16,6 +16,7 @@ use crate::log_dirs::LogDirs;
 use crate::machine::memory::CacheLimit;
 use crate::machine::memory_plan::MemoryPlan;
 use crate::machine::withheld_cpu::WithheldCpu;
+use crate::metrics::History;
 use crate::tls::Certificates;
 
 /// Only the listeners and what is measured or counted change while the broker runs.
@@ -45,4 +46,5 @@ pub struct Node {
     pub memory: MemoryPlan,
     pub cache_limit: CacheLimit,
     pub client_metrics: ClientMetrics,
+    pub history: History,
 }

@@ -29,6 +29,7 @@ use super::open_queue::{OpenQueue, Place};
 use super::scatter::KeyHasher;
 use crate::log_dirs::ClosedPartition;
 use crate::log_dirs::{DirIndex, LogDirs, Unclean};
+use crate::metrics::Traffic;
 use crate::partition::{Partition, TopicMetrics};
 
 /// Logs that one shard opens at a time. A guess: enough to overlap reads, few enough to save descriptors.
@@ -100,6 +101,8 @@ pub struct Partitions {
     pub(super) slots: RefCell<HashMap<TopicIdPartition, Slot, BuildHasherDefault<KeyHasher>>>,
     /// By topic: the counts must survive the closing of a log. Unused topics have no entry.
     metrics: RefCell<BTreeMap<Uuid, NamedMetrics>>,
+    /// The counts of topics that were deleted.
+    forgotten: Cell<Traffic>,
     pub(super) opening: Budget,
     /// The broker is stopping: no more logs are opened.
     is_stopping: Cell<bool>,
@@ -110,6 +113,7 @@ impl Default for Partitions {
         Partitions {
             slots: RefCell::default(),
             metrics: RefCell::default(),
+            forgotten: Cell::default(),
             opening: Budget::new(OPENING_AT_ONCE),
             is_stopping: Cell::new(false),
         }
@@ -406,8 +410,21 @@ impl Partitions {
         self.metrics.borrow().values().cloned().collect()
     }
 
+    /// The sum over all topics since the start. It is added up here, so that no append or read has to.
+    pub fn traffic(&self) -> Traffic {
+        let mut sum = self.forgotten.get();
+        for (_, metrics) in self.metrics.borrow().values() {
+            sum += metrics.traffic();
+        }
+        sum
+    }
+
     pub(super) fn forget_metrics(&self, topic_id: Uuid) {
-        self.metrics.borrow_mut().remove(&topic_id);
+        if let Some((_, metrics)) = self.metrics.borrow_mut().remove(&topic_id) {
+            let mut sum = self.forgotten.get();
+            sum += metrics.traffic();
+            self.forgotten.set(sum);
+        }
     }
 }
 

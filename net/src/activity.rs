@@ -1,0 +1,124 @@
+//! Facts that Kafka's protocol has no field for: a broker's recent traffic, its throttled clients, and why a group
+//! rebalanced. The admin port has them, too, but is often reachable only from the broker's own machine.
+//!
+//! A [`Question`] travels as JSON in a tagged field of DescribeCluster, like [`control_state`](crate::control_state).
+//! The response has the answer in the same field. An earlier broker skips the field, and its response has none.
+
+use bytes::Bytes;
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+
+/// Kafka numbers its tags from 0. This one leaves room for them.
+pub const TAG: i32 = 10_100;
+
+/// Brokers end their intervals at multiples of this time by the wall clock, so that those of a cluster can be added.
+pub const INTERVAL_MS: i64 = 5_000;
+
+/// The longest group id, if JSON escapes each of its bytes.
+const QUESTION_BYTES_MAX: usize = 6 * i16::MAX as usize + 100;
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(tag = "about", rename_all = "snake_case")]
+pub enum Question {
+    /// Gets a [`Report`]. Needs DESCRIBE on the cluster.
+    Broker { with_history: bool },
+    /// Gets the page `/groups/GROUP` of the admin port, or `null`. Needs DESCRIBE on the group.
+    Group { group: String },
+}
+
+impl Question {
+    pub fn decode(bytes: &[u8]) -> Option<Question> {
+        (bytes.len() <= QUESTION_BYTES_MAX).then(|| decode(bytes))?
+    }
+}
+
+/// The activity of one broker. Fields that a broker of another version lacks have their default.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Report {
+    pub version: String,
+    pub io_backend: String,
+    pub uptime_ms: u64,
+    pub connection_count: u64,
+    pub store: Store,
+    /// The last few seconds, up to the question.
+    pub recent: Interval,
+    /// The load of each shard's core during `recent`, in thousandths.
+    pub core_loads: Vec<u16>,
+    /// Oldest first.
+    pub history: Vec<Interval>,
+    /// Upper bounds of the buckets of [`Interval::produce_counts`]. One more bucket has no bound.
+    pub latency_bounds_us: Vec<u64>,
+    /// Longest delay first.
+    pub throttled: Vec<Throttled>,
+}
+
+/// The metadata log, as one broker knows it.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Store {
+    /// The scheme of `ringlog.store`.
+    pub kind: String,
+    /// The last offset that the broker has applied.
+    pub offset: i64,
+    pub controller_epoch: i32,
+    pub last_write_age_ms: Option<u64>,
+}
+
+/// Traffic of producers and consumers. Replication is not counted.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Interval {
+    /// By the broker's wall clock.
+    pub end_ms: i64,
+    pub length_ms: u64,
+    pub bytes_in: u64,
+    pub bytes_out: u64,
+    pub records_in: u64,
+    pub records_out: u64,
+    /// Produce requests by their latency, without the empty buckets at the end. Unlike percentiles, counts can be added.
+    pub produce_counts: Vec<u64>,
+    /// The load of the busiest core, in thousandths.
+    pub core_load_max: u16,
+}
+
+/// Clients that a quota has delayed in the last seconds. Without user and client id: those beyond the broker's table.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Throttled {
+    pub user: Option<String>,
+    pub client_id: Option<String>,
+    /// Kafka's name, such as `producer_byte_rate`.
+    pub quota: String,
+    /// The last delay that a client was told.
+    pub delay_ms: u64,
+    /// All delays since the broker's start.
+    pub total_ms: u64,
+}
+
+pub fn encode(message: &impl Serialize) -> Bytes {
+    // Only a map with keys other than strings can fail, and no message has one.
+    Bytes::from(serde_json::to_vec(message).unwrap_or_default())
+}
+
+pub fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Option<T> {
+    serde_json::from_slice(bytes).ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Breaks in production: a client stops a shard with a question, or a group with an odd name has no explanation.
+    #[test]
+    fn a_question_reads_back_and_other_bytes_are_none() {
+        let group = "\u{1}".repeat(i16::MAX as usize);
+        for question in [Question::Broker { with_history: true }, Question::Group { group }] {
+            assert_eq!(Question::decode(&encode(&question)), Some(question));
+        }
+        let nested = format!("{{\"a\":{}", "[".repeat(100_000));
+        for bytes in ["", "{}", "7", "{\"about\":\"group\"}", &nested] {
+            assert_eq!(Question::decode(bytes.as_bytes()), None);
+        }
+    }
+}
