@@ -43,7 +43,11 @@ pub struct Cluster {
     brokers: RefCell<BTreeMap<i32, String>>,
     controller: Cell<i32>,
     connections: RefCell<BTreeMap<Node, Rc<Client>>>,
+    broker_patience: Cell<Duration>,
 }
+
+/// A guess: far above the time that a busy broker takes for an answer.
+const BROKER_PATIENCE: Duration = Duration::from_secs(5);
 
 const NO_CONTROLLER: i32 = -1;
 
@@ -66,6 +70,7 @@ impl Cluster {
             parse(address)?;
         }
         let cluster = Cluster {
+            broker_patience: Cell::new(BROKER_PATIENCE.min(config.timeout)),
             config,
             bootstrap,
             brokers: RefCell::default(),
@@ -111,6 +116,15 @@ impl Cluster {
         self.config.patience
     }
 
+    /// How long a survey of all brokers waits for one of them. A slower broker is reported, and holds up nothing.
+    pub fn broker_patience(&self) -> Duration {
+        self.broker_patience.get()
+    }
+
+    pub fn set_broker_patience(&self, patience: Duration) {
+        self.broker_patience.set(patience);
+    }
+
     /// Why replicas by hand were refused: a broker that is not registered may be on its way.
     pub async fn judge_replicas(&self, brokers: impl Iterator<Item = i32>, refusal: AskError) -> AskError {
         if refusal.code() != Some(ErrorCode::InvalidReplicaAssignment)
@@ -145,8 +159,8 @@ impl Cluster {
 
     /// Any broker: one of the bootstrap list, else one of those that the cluster has named.
     pub async fn any(&self) -> Result<Rc<Client>, AskError> {
-        if let Some(client) = self.connections.borrow().get(&Node::Bootstrap) {
-            return Ok(client.clone());
+        if let Some(client) = self.live(Node::Bootstrap) {
+            return Ok(client);
         }
         let mut addresses = self.bootstrap.clone();
         addresses.extend(self.brokers().into_values());
@@ -213,8 +227,8 @@ impl Cluster {
     }
 
     pub async fn broker(&self, broker: i32) -> Result<Rc<Client>, AskError> {
-        if let Some(client) = self.connections.borrow().get(&Node::Broker(broker)) {
-            return Ok(client.clone());
+        if let Some(client) = self.live(Node::Broker(broker)) {
+            return Ok(client);
         }
         if !self.brokers.borrow().contains_key(&broker) {
             // it may have started since
@@ -233,27 +247,55 @@ impl Cluster {
         }
     }
 
+    /// A connection that has closed meanwhile, because it was idle or its broker has restarted, is not worth a request.
+    fn live(&self, node: Node) -> Option<Rc<Client>> {
+        let connections = self.connections.borrow();
+        connections.get(&node).filter(|client| !client.is_lost()).cloned()
+    }
+
+    /// Of concurrent requests that have each connected, the first one wins.
     fn keep(&self, node: Node, client: Client) -> Rc<Client> {
-        let client = Rc::new(client);
-        self.connections.borrow_mut().insert(node, client.clone());
-        client
+        self.live(node).unwrap_or_else(|| {
+            let client = Rc::new(client);
+            self.connections.borrow_mut().insert(node, client.clone());
+            client
+        })
     }
 
     /// Asks any broker.
     pub async fn ask_any<R: Request>(&self, request: &R) -> Result<R::Response, AskError> {
-        let answer = match self.any().await {
-            Ok(client) => client.call(request).await.map_err(AskError::from),
-            Err(error) => Err(error),
-        };
-        self.forget_lost(Node::Bootstrap, answer)
+        let client = self.any().await?;
+        self.forget_lost(&client, client.call(request).await)
     }
 
     pub async fn ask_broker<R: Request>(&self, broker: i32, request: &R) -> Result<R::Response, AskError> {
-        let answer = match self.broker(broker).await {
-            Ok(client) => client.call(request).await.map_err(AskError::from),
-            Err(error) => Err(error),
-        };
-        self.forget_lost(Node::Broker(broker), answer)
+        let client = self.broker(broker).await?;
+        self.forget_lost(&client, client.call(request).await)
+    }
+
+    /// Asks for a survey of all brokers: see [`Cluster::broker_patience`].
+    pub async fn ask_broker_briefly<R: Request>(
+        &self,
+        broker: i32,
+        request: &R,
+    ) -> Result<R::Response, AskError> {
+        self.ask_broker_within(self.broker_patience(), broker, request)
+            .await
+    }
+
+    /// Unlike a timeout around [`Cluster::ask_broker`], gives up the connection: its peer may never answer again.
+    pub(crate) async fn ask_broker_within<R: Request>(
+        &self,
+        patience: Duration,
+        broker: i32,
+        request: &R,
+    ) -> Result<R::Response, AskError> {
+        let deadline = reactor::now() + patience;
+        let connected = reactor::timeout(patience, self.broker(broker)).await;
+        let client = connected.map_err(|_| ClientError::Timeout(patience))??;
+        let left = deadline.saturating_since(reactor::now());
+        let answer = reactor::timeout(left, client.call(request)).await;
+        self.forget_lost(&client, answer.unwrap_or(Err(ClientError::Timeout(patience))))
     }
 
     /// Asks at a version of the caller's choice.
@@ -263,20 +305,20 @@ impl Cluster {
         version: i16,
         request: &R,
     ) -> Result<R::Response, AskError> {
-        let answer = match self.broker(broker).await {
-            Ok(client) => client.call_at(version, request).await.map_err(AskError::from),
-            Err(error) => Err(error),
-        };
-        self.forget_lost(Node::Broker(broker), answer)
+        let client = self.broker(broker).await?;
+        self.forget_lost(&client, client.call_at(version, request).await)
     }
 
     /// Sends records with acks=0, to which there is no answer. A connection that broke is noticed by the next request.
     pub async fn send_unanswered(&self, broker: i32, request: ProduceRequest) -> Result<(), AskError> {
-        let sent = match self.broker(broker).await {
-            Ok(client) => client.send_produce(request).await.map_err(AskError::from),
-            Err(error) => Err(error),
+        // Also a closed one: that is how a broker reports that it has rejected earlier records.
+        let kept = self.connections.borrow().get(&Node::Broker(broker)).cloned();
+        let client = match kept {
+            Some(client) => client,
+            None => self.broker(broker).await?,
         };
-        self.forget_lost(Node::Broker(broker), sent).map(|_| ())
+        let sent = client.send_produce(request).await;
+        self.forget_lost(&client, sent).map(|_| ())
     }
 
     /// Asks the controller, or whom the cluster names as such: a KRaft broker forwards to the real one. One that takes no connection has
@@ -296,11 +338,12 @@ impl Cluster {
         answer
     }
 
-    /// A connection that failed is made anew by the next request.
-    fn forget_lost<T>(&self, node: Node, answer: Result<T, AskError>) -> Result<T, AskError> {
+    /// A connection that failed is made anew by the next request. Another request may have done so already.
+    fn forget_lost<T>(&self, client: &Rc<Client>, answer: Result<T, ClientError>) -> Result<T, AskError> {
+        let answer = answer.map_err(AskError::from);
         if answer.as_ref().is_err_and(AskError::is_lost_connection) {
-            let lost = self.connections.borrow_mut().remove(&node);
-            drop(lost);
+            let mut connections = self.connections.borrow_mut();
+            connections.retain(|_, kept| !Rc::ptr_eq(kept, client));
         }
         answer
     }

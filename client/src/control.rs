@@ -16,14 +16,7 @@ impl Cluster {
     /// What the controller itself says, else what the asked broker knows. `None`: the cluster is none of ringlog, or of an earlier
     /// version.
     pub(crate) async fn control_state(&self) -> Result<Option<ControlState>, AskError> {
-        let request = DescribeClusterRequest::default()
-            .with_endpoint_type(1)
-            .with_unknown_tagged_field(TAG, Bytes::new());
-        let known = match self.ask_any(&request).await {
-            Err(AskError::Connection(ClientError::NotServed { .. })) => None,
-            answer => state(&answer?),
-        };
-        let Some(known) = known else {
+        let Some(known) = self.known_state().await? else {
             return Ok(None);
         };
         let Some(controller) = known
@@ -32,10 +25,28 @@ impl Cluster {
         else {
             return Ok(Some(known));
         };
-        let asked = reactor::timeout(CONTROLLER_PATIENCE, self.ask_broker(controller, &request)).await;
-        let own = asked.ok().and_then(Result::ok).and_then(|answer| state(&answer));
-        Ok(own.or(Some(known)))
+        let patience = CONTROLLER_PATIENCE.min(self.broker_patience());
+        let asked = self.ask_broker_within(patience, controller, &request()).await;
+        Ok(asked.ok().and_then(|answer| state(&answer)).or(Some(known)))
     }
+
+    /// Other clusters are not asked ringlog's own questions.
+    pub(crate) async fn is_ringlog(&self) -> Result<bool, AskError> {
+        Ok(self.known_state().await?.is_some())
+    }
+
+    async fn known_state(&self) -> Result<Option<ControlState>, AskError> {
+        match self.ask_any(&request()).await {
+            Err(AskError::Connection(ClientError::NotServed { .. })) => Ok(None),
+            answer => Ok(state(&answer?)),
+        }
+    }
+}
+
+fn request() -> DescribeClusterRequest {
+    DescribeClusterRequest::default()
+        .with_endpoint_type(1)
+        .with_unknown_tagged_field(TAG, Bytes::new())
 }
 
 fn state(answer: &DescribeClusterResponse) -> Option<ControlState> {

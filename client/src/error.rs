@@ -54,6 +54,8 @@ pub enum AskError {
     Build(#[from] engine::batch::BuildError),
     #[error("a replication factor of {0}: expected 1 or more, or -1 for the broker's default")]
     ReplicationFactor(i16),
+    #[error("the broker does not tell its activity: it is no ringlog, or an earlier version")]
+    NoActivity,
     #[error("{0}; an earlier try may have succeeded all the same")]
     OutcomeUnknown(Box<AskError>),
 }

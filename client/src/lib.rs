@@ -11,11 +11,13 @@
 //! | sizes and rates | `usage`, `sample`, `rates` | [`Usage`], [`Sample`], [`Rate`] |
 //! | lag | `lag`, `lags` | [`PartitionLag`], [`Lags`] |
 //! | health | `health`, `describe_brokers`, `observe` | [`Health`], [`Broker`], [`Observation`] and its [`Verdict`] |
+//! | traffic, latency, throttled clients | `activity` | [`Activity`], [`Flow`] |
 //! | transactions | `transactions`, `transaction`, `producers` | [`ListedTransaction`], [`Transaction`], [`ProducerState`] |
 //! | delegation tokens | `tokens` | [`DelegationToken`] |
 //!
 //! [`Producer`], [`Reader`] and [`Membership`] write and read records.
 
+mod activity;
 mod assignment;
 mod batches;
 mod brokers;
@@ -48,6 +50,7 @@ mod topic;
 mod transaction;
 mod usage;
 
+pub use activity::{Activity, BrokerActivity, Flow, Report, Store, Throttled};
 pub use assignment::{TopicPartitions, decode_assignment, encode_assignment, encode_subscription};
 pub use batches::FetchedBatch;
 pub use cause::Cause;

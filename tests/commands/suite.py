@@ -50,6 +50,7 @@ PRINTING = {
     "cluster info": [],
     "cluster health": [],
     "cluster brokers": [],
+    "cluster activity": [],
     "cluster log-dirs": [],
     "cluster features": [],
     "cluster elect-leaders": [],

@@ -1,9 +1,11 @@
 //! `ringlog cluster brokers`.
 
 use clap::Args;
-use serde_json::json;
+use client::{Broker, Cluster};
+use serde_json::{Value, json};
 
 use crate::CliError;
+use crate::invocation::Answer;
 use crate::output::{self, Table};
 use crate::target::Target;
 
@@ -18,27 +20,38 @@ impl Brokers {
         let brokers = self
             .target
             .run(async |cluster| Ok(cluster.describe_brokers().await?))?;
-        let mut table = Table::new([
-            "BROKER",
-            "ADDRESS",
-            "RACK",
-            "LEADS",
-            "REPLICAS",
-            "FENCED",
-            "CONTROLLER",
-        ]);
-        for broker in brokers {
-            table.row([
-                json!(broker.id),
-                json!(broker.address),
-                json!(broker.rack),
-                json!(broker.leader_count),
-                json!(broker.replica_count),
-                json!(broker.is_fenced),
-                json!(broker.is_controller),
-            ]);
-        }
+        let table = table(&brokers);
         output::emit(self.target.json, || table.to_json(), || table.to_string());
         Ok(())
     }
+}
+
+impl Answer for Brokers {
+    async fn answer(self, cluster: &Cluster) -> Result<Value, CliError> {
+        Ok(table(&cluster.describe_brokers().await?).to_json())
+    }
+}
+
+fn table(brokers: &[Broker]) -> Table {
+    let mut table = Table::new([
+        "BROKER",
+        "ADDRESS",
+        "RACK",
+        "LEADS",
+        "REPLICAS",
+        "FENCED",
+        "CONTROLLER",
+    ]);
+    for broker in brokers {
+        table.row([
+            json!(broker.id),
+            json!(broker.address),
+            json!(broker.rack),
+            json!(broker.leader_count),
+            json!(broker.replica_count),
+            json!(broker.is_fenced),
+            json!(broker.is_controller),
+        ]);
+    }
+    table
 }

@@ -10,6 +10,7 @@ use types::ErrorCode;
 use crate::CliError;
 use crate::arguments::{TopicPartitions, parse_topic_partitions};
 use crate::confirm::Confirm;
+use crate::invocation::Answer;
 use crate::output::{self, Table};
 use crate::target::Target;
 
@@ -34,24 +35,12 @@ pub struct ElectLeaders {
 impl ElectLeaders {
     pub fn run(self) -> Result<(), CliError> {
         let answer = self.target.run(async |cluster| {
-            let asked = match self.partitions.is_empty() {
-                true => None,
-                false => Some(named(&cluster, &self.partitions).await?),
-            };
+            let asked = self.asked(&cluster).await?;
             if self.unclean {
                 self.confirm
                     .ask(&cluster, "Elect leaders that may lack acknowledged records")?;
             }
-            let request = ElectLeadersRequest::default()
-                .with_election_type(if self.unclean { UNCLEAN } else { PREFERRED })
-                .with_topic_partitions(asked)
-                .with_timeout_ms(cluster.timeout().as_millis() as i32);
-            let elected = retry(cluster.timeout(), async || {
-                let answer = cluster.ask_controller(&request).await?;
-                refused("election", answer.error_code, None)?;
-                Ok(answer)
-            });
-            Ok(elected.await?)
+            Ok(self.elect(&cluster, asked).await?)
         })?;
         let (table, failed) = outcome(&answer);
         output::emit(
@@ -70,6 +59,39 @@ impl ElectLeaders {
                 what: "elections",
             }),
         }
+    }
+
+    /// `None`: all partitions.
+    async fn asked(&self, cluster: &Cluster) -> Result<Option<Vec<Asked>>, AskError> {
+        match self.partitions.is_empty() {
+            true => Ok(None),
+            false => named(cluster, &self.partitions).await.map(Some),
+        }
+    }
+
+    async fn elect(
+        &self,
+        cluster: &Cluster,
+        asked: Option<Vec<Asked>>,
+    ) -> Result<ElectLeadersResponse, AskError> {
+        let request = ElectLeadersRequest::default()
+            .with_election_type(if self.unclean { UNCLEAN } else { PREFERRED })
+            .with_topic_partitions(asked)
+            .with_timeout_ms(cluster.timeout().as_millis() as i32);
+        let elected = retry(cluster.timeout(), async || {
+            let answer = cluster.ask_controller(&request).await?;
+            refused("election", answer.error_code, None)?;
+            Ok(answer)
+        });
+        elected.await
+    }
+}
+
+/// Elections that failed are rows with their reason, as in the output of the command.
+impl Answer for ElectLeaders {
+    async fn answer(self, cluster: &Cluster) -> Result<Value, CliError> {
+        let answer = self.elect(cluster, self.asked(cluster).await?).await?;
+        Ok(outcome(&answer).0.to_json())
     }
 }
 

@@ -4,10 +4,11 @@ use std::time::Duration;
 
 use clap::Args;
 use client::{Cluster, Reason, Status, Verdict};
-use serde_json::json;
+use serde_json::Value;
 
 use crate::CliError;
 use crate::duration::parse_interval;
+use crate::invocation::Answer;
 use crate::output::{self, Style, View, Watch, number};
 use crate::target::{Target, on_reactor};
 
@@ -101,18 +102,7 @@ impl Health {
 
     fn view(&self, verdict: &Verdict) -> View {
         if self.target.json {
-            let reasons = verdict.reasons.iter().map(|reason| {
-                json!({
-                    "code": reason.code,
-                    "status": reason.status.name(),
-                    "problem": reason.problem,
-                    "subjects": reason.subjects,
-                    "action": reason.action,
-                })
-            });
-            return View::json(
-                &json!({"status": verdict.status.name(), "reasons": reasons.collect::<Vec<_>>()}),
-            );
+            return View::json(&verdict.to_json());
         }
         let mut view = View::text();
         view.line(&[(style(verdict.status), verdict.status.name())]);
@@ -128,6 +118,12 @@ impl Health {
             view.line(&[(Style::Plain, "  to do: "), (Style::Plain, reason.action)]);
         }
         view
+    }
+}
+
+impl Answer for Health {
+    async fn answer(self, cluster: &Cluster) -> Result<Value, CliError> {
+        Ok(Verdict::of(&cluster.observe().await?).to_json())
     }
 }
 

@@ -1,11 +1,13 @@
 //! `ringlog cluster log-dirs`.
 
 use clap::Args;
-use client::{refused, retry};
+use client::{AskError, Cluster, refused, retry};
+use futures_util::future::join_all;
 use kafka_protocol::messages::{DescribeLogDirsRequest, DescribeLogDirsResponse};
 use serde_json::{Value, json};
 
 use crate::CliError;
+use crate::invocation::Answer;
 use crate::output::{self, Table, number};
 use crate::target::Target;
 
@@ -23,30 +25,41 @@ pub struct LogDirs {
 
 impl LogDirs {
     pub fn run(self) -> Result<(), CliError> {
-        let answers = self.target.run(async |cluster| {
-            let brokers = match self.broker {
-                Some(broker) => vec![broker],
-                None => cluster.brokers().into_keys().collect(),
-            };
-            let mut answers = Vec::new();
-            for broker in brokers {
-                let request = DescribeLogDirsRequest::default().with_topics(None);
-                let answer = retry(cluster.timeout(), async || {
-                    let answer = cluster.ask_broker(broker, &request).await?;
-                    refused(format!("broker {broker}"), answer.error_code, None)?;
-                    Ok(answer)
-                });
-                answers.push((broker, answer.await?));
-            }
-            Ok(answers)
-        })?;
-        let table = if self.partitions {
-            partitions(&answers, self.target.json)
-        } else {
-            dirs(&answers, self.target.json)
-        };
+        let table = self
+            .target
+            .run(async |cluster| Ok(self.table(&self.ask(&cluster).await?, self.target.json)))?;
         output::emit(self.target.json, || table.to_json(), || table.to_string());
         Ok(())
+    }
+
+    async fn ask(&self, cluster: &Cluster) -> Result<Vec<(i32, DescribeLogDirsResponse)>, AskError> {
+        let brokers = match self.broker {
+            Some(broker) => vec![broker],
+            None => cluster.brokers().into_keys().collect(),
+        };
+        let request = DescribeLogDirsRequest::default().with_topics(None);
+        let ask = async |broker| {
+            let answer = retry(cluster.timeout(), async || {
+                let answer = cluster.ask_broker(broker, &request).await?;
+                refused(format!("broker {broker}"), answer.error_code, None)?;
+                Ok(answer)
+            });
+            Ok((broker, answer.await?))
+        };
+        join_all(brokers.into_iter().map(ask)).await.into_iter().collect()
+    }
+
+    fn table(&self, answers: &[(i32, DescribeLogDirsResponse)], json: bool) -> Table {
+        match self.partitions {
+            true => partitions(answers, json),
+            false => dirs(answers, json),
+        }
+    }
+}
+
+impl Answer for LogDirs {
+    async fn answer(self, cluster: &Cluster) -> Result<Value, CliError> {
+        Ok(self.table(&self.ask(cluster).await?, true).to_json())
     }
 }
 

@@ -1,5 +1,6 @@
 //! `ringlog cluster`: the actions that ask a running cluster, one file each.
 
+mod activity;
 mod brokers;
 mod elect_leaders;
 mod features;
@@ -11,8 +12,11 @@ mod unregister;
 mod voter;
 
 use clap::Subcommand;
+use client::Cluster;
+use serde_json::Value;
 
 use super::CliError;
+use crate::invocation::{Answer, needs_terminal};
 
 #[derive(Debug, Subcommand)]
 pub enum ClusterAction {
@@ -23,6 +27,8 @@ pub enum ClusterAction {
     Health(health::Health),
     /// List brokers, with the number of partitions that they lead.
     Brokers(brokers::Brokers),
+    /// Show the traffic, latency and processor load of each broker, and the clients that quotas delay now.
+    Activity(activity::Activity),
     /// Show log directories, with their space and the size of their partitions.
     LogDirs(log_dirs::LogDirs),
     /// Show features and API versions of a broker, or change feature levels.
@@ -45,6 +51,7 @@ impl ClusterAction {
             Self::Info(action) => action.run(),
             Self::Health(action) => action.run(),
             Self::Brokers(action) => action.run(),
+            Self::Activity(action) => action.run(),
             Self::LogDirs(action) => action.run(),
             Self::Features(action) => action.run(),
             Self::ElectLeaders(action) => action.run(),
@@ -56,4 +63,19 @@ impl ClusterAction {
     }
 }
 
-impl crate::invocation::Answer for ClusterAction {}
+impl Answer for ClusterAction {
+    async fn answer(self, cluster: &Cluster) -> Result<Value, CliError> {
+        match self {
+            Self::Info(action) => action.answer(cluster).await,
+            Self::Health(action) => action.answer(cluster).await,
+            Self::Brokers(action) => action.answer(cluster).await,
+            Self::Activity(action) => action.answer(cluster).await,
+            Self::LogDirs(action) => action.answer(cluster).await,
+            Self::ElectLeaders(action) => action.answer(cluster).await,
+            Self::Quorum(action) => action.answer(cluster).await,
+            Self::Features(_) | Self::Unregister(_) | Self::AddVoter(_) | Self::RemoveVoter(_) => {
+                Err(needs_terminal())
+            }
+        }
+    }
+}

@@ -11,9 +11,10 @@ use net::client::ClientError;
 use serde_json::{Value, json};
 
 use crate::CliError;
+use crate::invocation::Answer;
 use crate::output::{self, Table, time};
 use crate::target::Target;
-use client::{AskError, refused, text};
+use client::{AskError, Cluster, refused, text};
 
 const METADATA_TOPIC: &str = "__cluster_metadata";
 /// The timestamp of a replica that has never sent a fetch.
@@ -29,18 +30,7 @@ pub struct Quorum {
 
 impl Quorum {
     pub fn run(self) -> Result<(), CliError> {
-        let answer = self.target.run(async |cluster| {
-            let topic = TopicData::default()
-                .with_topic_name(TopicName(text(METADATA_TOPIC)))
-                .with_partitions(vec![PartitionData::default().with_partition_index(0)]);
-            let request = DescribeQuorumRequest::default().with_topics(vec![topic]);
-            match cluster.ask_any(&request).await {
-                Err(AskError::Connection(ClientError::NotServed { .. })) => Err(CliError::Usage(
-                    "this cluster's metadata is not kept by a quorum of its brokers".to_owned(),
-                )),
-                answer => Ok(answer?),
-            }
-        })?;
+        let answer = self.target.run(async |cluster| ask(&cluster).await)?;
         let partition = log_of(&answer)?;
         // Without a leader, a voter reports what it knows, together with an error.
         let trouble = refused("quorum", partition.error_code, partition.error_message.as_ref());
@@ -58,6 +48,30 @@ impl Quorum {
             },
         );
         Ok(())
+    }
+}
+
+impl Answer for Quorum {
+    async fn answer(self, cluster: &Cluster) -> Result<Value, CliError> {
+        let answer = ask(cluster).await?;
+        let partition = log_of(&answer)?;
+        if partition.current_voters.is_empty() {
+            refused("quorum", partition.error_code, partition.error_message.as_ref())?;
+        }
+        Ok(table(partition).to_json())
+    }
+}
+
+async fn ask(cluster: &Cluster) -> Result<DescribeQuorumResponse, CliError> {
+    let topic = TopicData::default()
+        .with_topic_name(TopicName(text(METADATA_TOPIC)))
+        .with_partitions(vec![PartitionData::default().with_partition_index(0)]);
+    let request = DescribeQuorumRequest::default().with_topics(vec![topic]);
+    match cluster.ask_any(&request).await {
+        Err(AskError::Connection(ClientError::NotServed { .. })) => Err(CliError::Usage(
+            "this cluster's metadata is not kept by a quorum of its brokers".to_owned(),
+        )),
+        answer => Ok(answer?),
     }
 }
 

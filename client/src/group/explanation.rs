@@ -1,10 +1,11 @@
-//! Why a group rebalanced: a page of its coordinator's admin port, because Kafka's protocol has no field for it.
+//! Why a group rebalanced. Kafka's protocol has no field for it, so the coordinator gets a question of [`net::activity`].
 //!
-//! The coordinator tells the address as its property `ringlog.admin.listener`. Other brokers have no such property.
+//! An earlier broker has the answer only on its admin port, and tells that address as its property `ringlog.admin.listener`.
 
 use config::Endpoint;
 use kafka_protocol::messages::DescribeConfigsRequest;
 use kafka_protocol::messages::describe_configs_request::DescribeConfigsResource;
+use net::activity::{self, Question};
 use serde_json::Value;
 
 use crate::http::{AdminPort, encode_segment};
@@ -19,8 +20,21 @@ const PROTOCOL_PROPERTY: &str = "ringlog.admin.security.protocol";
 pub struct Explanation(pub Value);
 
 impl Explanation {
-    /// `None`: the coordinator has no such page, or this machine cannot reach it.
+    /// `None`: the coordinator has no explanation, or this client cannot get it.
     pub async fn fetch(cluster: &Cluster, coordinator: i32, group: &str) -> Option<Explanation> {
+        if !cluster.is_ringlog().await.ok()? {
+            return None;
+        }
+        let question = Question::Group {
+            group: group.to_owned(),
+        };
+        match cluster.ask_privately(coordinator, &question).await.ok()? {
+            Some(answer) => activity::decode::<Option<Value>>(&answer)?.map(Explanation),
+            None => Explanation::of_admin_port(cluster, coordinator, group).await,
+        }
+    }
+
+    async fn of_admin_port(cluster: &Cluster, coordinator: i32, group: &str) -> Option<Explanation> {
         let port = admin_port(cluster, coordinator).await?;
         let path = format!("/groups/{}", encode_segment(group));
         let body = port.get_page(cluster.security(), &path).await?;

@@ -1,7 +1,6 @@
 //! Collects the facts from which a [`Verdict`](super::Verdict) follows.
 
 use std::collections::BTreeMap;
-use std::time::Duration;
 
 use futures_util::future::join_all;
 use kafka_protocol::messages::describe_configs_request::DescribeConfigsResource;
@@ -15,8 +14,6 @@ use super::MetadataLog;
 use super::summary::{controller, metadata_log};
 use crate::{AskError, Cluster, Partition, Resource, Topic, refused, retry, text};
 
-/// A broker that takes longer is reported, and does not hold up the verdict. A guess: far above the time of a busy one.
-const BROKER_PATIENCE: Duration = Duration::from_secs(5);
 /// Healthy voters fetch from the leader several times a second.
 const VOTER_SILENCE_MS: i64 = 2_000;
 const MIN_INSYNC_REPLICAS: &str = "min.insync.replicas";
@@ -77,10 +74,8 @@ impl Observation {
     async fn ask_brokers(&mut self, cluster: &Cluster) {
         // An empty list of topics: only the directories.
         let request = DescribeLogDirsRequest::default().with_topics(Some(Vec::new()));
-        let patience = BROKER_PATIENCE.min(cluster.timeout());
         let ask = async |broker| {
-            let answer = reactor::timeout(patience, cluster.ask_broker(broker, &request)).await;
-            let answer = answer.unwrap_or(Err(ClientError::Timeout(patience).into()))?;
+            let answer = cluster.ask_broker_briefly(broker, &request).await?;
             refused("log directories", answer.error_code, None)?;
             Ok::<_, AskError>(answer.results)
         };

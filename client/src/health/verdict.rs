@@ -2,6 +2,8 @@
 
 use std::collections::BTreeSet;
 
+use serde_json::{Value, json};
+
 use super::{Directory, MetadataLog, Observation};
 use crate::{Partition, Topic};
 
@@ -50,6 +52,20 @@ impl Status {
 }
 
 impl Verdict {
+    /// For `ringlog cluster health --json` and the console.
+    pub fn to_json(&self) -> Value {
+        let reasons = self.reasons.iter().map(|reason| {
+            json!({
+                "code": reason.code,
+                "status": reason.status.name(),
+                "problem": reason.problem,
+                "subjects": reason.subjects,
+                "action": reason.action,
+            })
+        });
+        json!({"status": self.status.name(), "reasons": reasons.collect::<Vec<_>>()})
+    }
+
     pub fn of(seen: &Observation) -> Verdict {
         let reasons = RULES.iter().filter_map(|rule| {
             Some(Reason {
