@@ -13,6 +13,7 @@
 //! | health | `health`, `describe_brokers`, `observe` | [`Health`], [`Broker`], [`Observation`] and its [`Verdict`] |
 //! | traffic, latency, throttled clients | `activity` | [`Activity`], [`Flow`] |
 //! | transactions | `transactions`, `transaction`, `producers` | [`ListedTransaction`], [`Transaction`], [`ProducerState`] |
+//! | a glance, also while brokers fail | `survey_groups`, `known_lag`, `known_offsets`, `open_transactions` | [`Survey`], [`OpenTransactions`] |
 //! | delegation tokens | `tokens` | [`DelegationToken`] |
 //!
 //! [`Producer`], [`Reader`] and [`Membership`] write and read records.
@@ -31,6 +32,7 @@ mod described_topic;
 mod endpoint;
 mod error;
 mod fetch;
+mod glance;
 mod group;
 mod health;
 mod http;
@@ -63,7 +65,7 @@ pub use error::{AskError, refused, text};
 pub use fetch::{FetchConfig, Isolation, Position};
 pub use group::{
     Application, Committed, Epochs, Explanation, Group, GroupLag, GroupType, Instance, Lags, ListedGroup,
-    Member, MemberName, Offsets, PartitionLag, Subtopology, TargetAssignment,
+    Member, MemberName, Offsets, PartitionLag, Subtopology, Survey, SurveyedGroup, TargetAssignment,
 };
 pub use health::{Broker, Directory, Health, MetadataLog, Observation, Reason, Status, Verdict};
 pub use http::{AdminPort, PageError};
@@ -79,5 +81,5 @@ pub use resource::Resource;
 pub use retry::{Made, Tries, change, retry};
 pub use security::{Security, SecurityError};
 pub use topic::{Partition, Topic};
-pub use transaction::{ListedTransaction, ProducerState, Transaction};
+pub use transaction::{HeldPartition, ListedTransaction, OpenTransactions, ProducerState, Transaction};
 pub use usage::{Rate, Sample, Size, Usage};

@@ -88,6 +88,11 @@ impl Usage {
         sum
     }
 
+    /// `None` if no live broker has a replica.
+    pub fn partition_size(&self, topic: &str, index: i32) -> Option<Size> {
+        self.sizes.get(&(topic.to_owned(), index)).copied()
+    }
+
     /// False for a partition whose brokers were down: its old records are no traffic when they return.
     fn was_empty(&self, key: &(String, i32)) -> bool {
         if let Some(size) = self.sizes.get(key) {

@@ -14,7 +14,7 @@ use crate::{AskError, Cluster, refused, retry, text};
 /// The first version that takes several groups (KIP-709).
 const VERSION_OF_MANY: i16 = 8;
 /// A guess: few round trips, and answers of some megabytes if each group reads a thousand partitions.
-const GROUPS_PER_REQUEST: usize = 200;
+pub(super) const GROUPS_PER_REQUEST: usize = 200;
 /// The last version with topic names in the response.
 const VERSION_BY_NAME_MAX: i16 = 9;
 
@@ -25,7 +25,7 @@ pub type Offsets = BTreeMap<(String, i32), i64>;
 pub(super) type Commits = BTreeMap<(String, i32), Committed>;
 
 /// The id of a group with its commits, or with the coordinator's refusal.
-type GroupCommits = (String, Result<Commits, AskError>);
+pub(super) type GroupCommits = (String, Result<Commits, AskError>);
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Committed {

@@ -39,6 +39,15 @@ impl Cluster {
         let ends = ends(self, commits.keys()).await?;
         Ok(lag(&group.members, &commits, &ends))
     }
+
+    /// Like [`Cluster::lag`], but does not wait for leaders. Also tells the ends of partitions without a commit.
+    pub async fn known_lag(&self, group: &Group) -> Result<Vec<PartitionLag>, AskError> {
+        let commits = self.commits(&group.id, group.kind).await?;
+        let partitions = lag(&group.members, &commits, &Offsets::new());
+        let wanted = partitions.iter().map(|found| (&*found.topic, found.partition));
+        let ends = self.known_ends(wanted.collect()).await?;
+        Ok(lag(&group.members, &commits, &ends))
+    }
 }
 
 /// The end offsets of the partitions that still exist.

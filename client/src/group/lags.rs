@@ -7,6 +7,7 @@ use types::ErrorCode;
 
 use super::committed::{Commits, commits_at};
 use super::lag::lag;
+use super::share_offsets::start_offsets_at;
 use super::{GroupType, ListedGroup, Offsets, PartitionLag};
 use crate::{AskError, Cluster, OffsetSpec, Topic, refused, retry};
 
@@ -31,11 +32,18 @@ impl Cluster {
     /// The lag of these groups, or of all groups that read topics if there are no names. Does not wait for partitions
     /// without a leader: their lag matters most during a failure, and so does that of the others.
     pub async fn lags(&self, names: &[String]) -> Result<Lags, AskError> {
-        retry(self.timeout(), async || lags_now(self, names).await).await
+        let skipped = [ErrorCode::GroupIdNotFound];
+        retry(self.timeout(), async || lags_now(self, names, &skipped).await).await
+    }
+
+    /// Like [`Cluster::lags`] of all groups, without those that the client may list but not describe.
+    pub async fn permitted_lags(&self) -> Result<Lags, AskError> {
+        let skipped = [ErrorCode::GroupIdNotFound, ErrorCode::GroupAuthorizationFailed];
+        retry(self.timeout(), async || lags_now(self, &[], &skipped).await).await
     }
 }
 
-async fn lags_now(cluster: &Cluster, names: &[String]) -> Result<Lags, AskError> {
+async fn lags_now(cluster: &Cluster, names: &[String], skipped: &[ErrorCode]) -> Result<Lags, AskError> {
     let topics = cluster.topics(None).await?;
     let is_short = |topic: &Topic| topic.name == OFFSETS_TOPIC && topic.leaderless().is_some();
     let lacks_coordinator = names.is_empty() && topics.iter().any(is_short);
@@ -46,7 +54,7 @@ async fn lags_now(cluster: &Cluster, names: &[String]) -> Result<Lags, AskError>
     }
     let asked = by_coordinator
         .iter()
-        .map(|(coordinator, groups)| commits(cluster, *coordinator, groups));
+        .map(|(coordinator, groups)| commits(cluster, *coordinator, groups, skipped));
     let mut commits = BTreeMap::new();
     for of_coordinator in join_all(asked).await {
         commits.extend(of_coordinator?);
@@ -100,24 +108,21 @@ async fn select(cluster: &Cluster, names: &[String]) -> Result<Vec<ListedGroup>,
     Ok(groups)
 }
 
-/// The commits by group. Leaves out groups that were deleted after they were listed.
+/// The commits by group. Leaves out groups that fail with a `skipped` code, such as those deleted after they were listed.
 async fn commits(
     cluster: &Cluster,
     coordinator: i32,
     groups: &[&ListedGroup],
+    skipped: &[ErrorCode],
 ) -> Result<Vec<(String, Commits)>, AskError> {
     let is_shared = |group: &&ListedGroup| group.kind.eq_ignore_ascii_case(GroupType::Share.name());
     let (shared, others): (Vec<&ListedGroup>, Vec<_>) = groups.iter().copied().partition(is_shared);
     let names: Vec<&str> = others.iter().map(|group| &*group.id).collect();
     let mut answers = commits_at(cluster, coordinator, &names).await?;
-    for group in shared {
-        answers.push((
-            group.id.clone(),
-            cluster.commits(&group.id, GroupType::Share).await,
-        ));
-    }
+    let names: Vec<&str> = shared.iter().map(|group| &*group.id).collect();
+    answers.extend(start_offsets_at(cluster, coordinator, &names).await?);
     let answers = answers.into_iter().filter_map(|(group, commits)| match commits {
-        Err(error) if error.code() == Some(ErrorCode::GroupIdNotFound) => None,
+        Err(error) if error.code().is_some_and(|code| skipped.contains(&code)) => None,
         commits => Some(commits.map(|commits| (group, commits))),
     });
     answers.collect()

@@ -1,6 +1,6 @@
 //! Lists the groups of all brokers.
 
-use kafka_protocol::messages::ListGroupsRequest;
+use kafka_protocol::messages::{ListGroupsRequest, ListGroupsResponse};
 
 use crate::{AskError, Cluster, refused, retry, text};
 
@@ -38,16 +38,21 @@ impl Cluster {
         // each broker knows only the groups that it coordinates
         let mut groups = Vec::new();
         for (broker, answer) in self.ask_all(&request).await? {
-            refused(format!("groups of broker {broker}"), answer.error_code, None)?;
-            groups.extend(answer.groups.into_iter().map(|group| ListedGroup {
-                id: group.group_id.to_string(),
-                kind: group.group_type.to_string(),
-                protocol_type: group.protocol_type.to_string(),
-                state: group.group_state.to_string(),
-                coordinator: broker,
-            }));
+            groups.extend(listed(broker, answer)?);
         }
         groups.sort_by(|a, b| a.id.cmp(&b.id));
         Ok(groups)
     }
+}
+
+pub(super) fn listed(broker: i32, answer: ListGroupsResponse) -> Result<Vec<ListedGroup>, AskError> {
+    refused(format!("groups of broker {broker}"), answer.error_code, None)?;
+    let groups = answer.groups.into_iter().map(|group| ListedGroup {
+        id: group.group_id.to_string(),
+        kind: group.group_type.to_string(),
+        protocol_type: group.protocol_type.to_string(),
+        state: group.group_state.to_string(),
+        coordinator: broker,
+    });
+    Ok(groups.collect())
 }

@@ -10,6 +10,7 @@ mod lags;
 mod list;
 mod removal;
 mod share_offsets;
+mod survey;
 
 pub use application::{Application, Instance, Subtopology};
 pub use committed::{Committed, Offsets};
@@ -19,3 +20,4 @@ pub use lag::PartitionLag;
 pub use lags::{GroupLag, Lags};
 pub use list::ListedGroup;
 pub use removal::MemberName;
+pub use survey::{Survey, SurveyedGroup};

@@ -14,44 +14,60 @@ use kafka_protocol::messages::{
 };
 use net::messages::DescribeShareGroupOffsetsRequest;
 
-use super::committed::{Commits, Committed, Offsets};
+use super::committed::{Commits, Committed, GROUPS_PER_REQUEST, GroupCommits, Offsets};
 use crate::{AskError, Cluster, refused, retry, text};
 
 /// The start offsets of a share group, by topic and partition. Partitions that the group has not begun have none.
 pub async fn start_offsets(cluster: &Cluster, group: &str) -> Result<Commits, AskError> {
-    let asked = DescribeShareGroupOffsetsRequestGroup::default()
-        .with_group_id(GroupId(text(group)))
-        .with_topics(None);
-    let request = DescribeShareGroupOffsetsRequest(CrateRequest::default().with_groups(vec![asked]));
     retry(cluster.timeout(), async || {
-        let answer = cluster.ask_coordinator(group, &request).await?;
-        let mut offsets = BTreeMap::new();
-        for found in answer.groups {
-            refused(
-                format!("group {group}"),
-                found.error_code,
-                found.error_message.as_ref(),
-            )?;
-            for topic in found.topics {
-                for partition in topic.partitions {
-                    let index = partition.partition_index;
-                    let what = format!("group {group}, {}-{index}", &*topic.topic_name);
-                    refused(what, partition.error_code, partition.error_message.as_ref())?;
-                    if partition.start_offset >= 0 {
-                        let committed = Committed {
-                            offset: partition.start_offset,
-                            leader_epoch: Some(partition.leader_epoch),
-                            metadata: String::new(),
-                            lag: Some(partition.lag).filter(|lag| *lag >= 0),
-                        };
-                        offsets.insert((topic.topic_name.to_string(), index), committed);
-                    }
-                }
-            }
-        }
-        Ok(offsets)
+        let coordinator = cluster.coordinator(group).await?;
+        let answer = start_offsets_at(cluster, coordinator, &[group]).await?.pop();
+        answer.map_or_else(|| Ok(Commits::new()), |(_, commits)| commits)
     })
     .await
+}
+
+/// The start offsets of share groups that have the same coordinator. Each group can fail by itself.
+pub async fn start_offsets_at(
+    cluster: &Cluster,
+    coordinator: i32,
+    groups: &[&str],
+) -> Result<Vec<GroupCommits>, AskError> {
+    let mut answers = Vec::with_capacity(groups.len());
+    for groups in groups.chunks(GROUPS_PER_REQUEST) {
+        let asked = groups.iter().map(|group| {
+            DescribeShareGroupOffsetsRequestGroup::default()
+                .with_group_id(GroupId(text(group)))
+                .with_topics(None)
+        });
+        let request = DescribeShareGroupOffsetsRequest(CrateRequest::default().with_groups(asked.collect()));
+        for found in cluster.ask_broker(coordinator, &request).await?.groups {
+            let what = format!("group {}", &*found.group_id);
+            let read = || {
+                refused(&what, found.error_code, found.error_message.as_ref())?;
+                let mut offsets = Commits::new();
+                for topic in &found.topics {
+                    for partition in &topic.partitions {
+                        let index = partition.partition_index;
+                        let what = format!("{what}, {}-{index}", &*topic.topic_name);
+                        refused(what, partition.error_code, partition.error_message.as_ref())?;
+                        if partition.start_offset >= 0 {
+                            let committed = Committed {
+                                offset: partition.start_offset,
+                                leader_epoch: Some(partition.leader_epoch),
+                                metadata: String::new(),
+                                lag: Some(partition.lag).filter(|lag| *lag >= 0),
+                            };
+                            offsets.insert((topic.topic_name.to_string(), index), committed);
+                        }
+                    }
+                }
+                Ok(offsets)
+            };
+            answers.push((found.group_id.to_string(), read()));
+        }
+    }
+    Ok(answers)
 }
 
 /// Sets start offsets. Creates the group if it does not exist.

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use kafka_protocol::messages::describe_transactions_response::TransactionState;
 use kafka_protocol::messages::{
     DescribeTransactionsRequest, InitProducerIdRequest, ListTransactionsRequest, TransactionalId,
 };
@@ -32,6 +33,31 @@ pub struct Transaction {
 }
 
 impl Transaction {
+    pub(super) fn from_answer(found: TransactionState, coordinator: i32) -> Result<Transaction, AskError> {
+        let id = found.transactional_id.to_string();
+        refused(format!("transactional id {id}"), found.error_code, None)?;
+        let mut partitions = Vec::new();
+        for topic in &found.topics {
+            partitions.extend(
+                topic
+                    .partitions
+                    .iter()
+                    .map(|index| (topic.topic.to_string(), *index)),
+            );
+        }
+        partitions.sort();
+        Ok(Transaction {
+            transactional_id: id,
+            coordinator,
+            producer_id: found.producer_id.0,
+            producer_epoch: found.producer_epoch,
+            state: found.transaction_state.to_string(),
+            timeout_ms: found.transaction_timeout_ms,
+            start_ms: Some(found.transaction_start_time_ms).filter(|start| *start >= 0),
+            partitions,
+        })
+    }
+
     /// Whether the transaction has begun, and is neither committed nor aborted.
     pub fn is_ongoing(&self) -> bool {
         self.state == "Ongoing"
@@ -105,27 +131,7 @@ impl Cluster {
                 what: "DescribeTransactions",
                 lacks: id.to_owned(),
             })?;
-            refused(format!("transactional id {id}"), found.error_code, None)?;
-            let mut partitions = Vec::new();
-            for topic in &found.topics {
-                partitions.extend(
-                    topic
-                        .partitions
-                        .iter()
-                        .map(|index| (topic.topic.to_string(), *index)),
-                );
-            }
-            partitions.sort();
-            Ok(Transaction {
-                transactional_id: id.to_owned(),
-                coordinator,
-                producer_id: found.producer_id.0,
-                producer_epoch: found.producer_epoch,
-                state: found.transaction_state.to_string(),
-                timeout_ms: found.transaction_timeout_ms,
-                start_ms: Some(found.transaction_start_time_ms).filter(|start| *start >= 0),
-                partitions,
-            })
+            Transaction::from_answer(found, coordinator)
         })
         .await
     }

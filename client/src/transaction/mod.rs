@@ -2,7 +2,9 @@
 
 mod coordinated;
 mod hanging;
+mod open;
 mod producers;
 
 pub use coordinated::{ListedTransaction, Transaction};
+pub use open::{HeldPartition, OpenTransactions};
 pub use producers::ProducerState;

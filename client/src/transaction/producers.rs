@@ -4,7 +4,7 @@ use kafka_protocol::messages::DescribeProducersRequest;
 use kafka_protocol::messages::describe_producers_request::TopicRequest;
 
 use crate::brokers::Batch;
-use crate::{AskError, Cluster, refused, retry};
+use crate::{AskError, Cluster, Topic, refused, retry};
 
 /// One producer in one partition.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -57,8 +57,17 @@ async fn producers_now(
         }
     }
     let is_wanted = |_: &str, index| partitions.is_none_or(|indexes| indexes.contains(&index));
+    producers_of(cluster, &topics, is_wanted).await
+}
+
+/// One try. Partitions without a leader are left out.
+pub(super) async fn producers_of(
+    cluster: &Cluster,
+    topics: &[Topic],
+    is_wanted: impl Fn(&str, i32) -> bool,
+) -> Result<Vec<ProducerState>, AskError> {
     let mut producers = Vec::new();
-    let answers = cluster.ask_leaders(&topics, is_wanted, request).await?;
+    let answers = cluster.ask_leaders(topics, is_wanted, request).await?;
     for topic in answers.iter().flat_map(|answer| &answer.topics) {
         for partition in &topic.partitions {
             let what = format!("producers of {}-{}", &*topic.name.0, partition.partition_index);
