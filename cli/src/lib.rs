@@ -41,7 +41,7 @@ pub use cluster::ClusterAction;
 pub use consume::Consume;
 pub use copy::CopyTopic;
 pub use error::CliError;
-pub use group::Group;
+pub use group::{Group, rebalance_step};
 pub use invocation::{Invocation, Quoted};
 pub use log::Log;
 pub use probe::Probe;

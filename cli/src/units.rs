@@ -32,18 +32,32 @@ const SIZES: [(&str, u64); 9] = [
     ("TiB", 1 << 40),
 ];
 
-/// Replaces the values that have a unit by numbers in the unit of their property, and shows those numbers.
-pub fn plain_configs(owner: Owner, configs: &[(String, String)]) -> Result<Vec<(String, String)>, CliError> {
-    let plain = |(name, value): &(String, String)| {
-        let unit = config::find(owner, name).map_or(Unit::None, |row| row.unit);
-        let number = convert(value, unit).map_err(|why| CliError::Usage(format!("{name}={value}: {why}")))?;
-        let Some(number) = number else {
-            return Ok((name.clone(), value.clone()));
-        };
-        output::note(&format!("{name}: {value} is {number} {}", unit.name()));
-        Ok((name.clone(), number.to_string()))
-    };
-    configs.iter().map(plain).collect()
+/// Configs as brokers take them.
+pub struct PlainConfigs {
+    pub configs: Vec<(String, String)>,
+    notes: Vec<String>,
+}
+
+impl PlainConfigs {
+    /// Replaces the values that have a unit by numbers in the unit of their property. Without an owner, none has a unit.
+    pub fn of(owner: Option<Owner>, configs: &[(String, String)]) -> Result<PlainConfigs, CliError> {
+        let (mut configs, mut notes) = (configs.to_vec(), Vec::new());
+        for (name, value) in &mut configs {
+            let row = owner.and_then(|owner| config::find(owner, name));
+            let unit = row.map_or(Unit::None, |row| row.unit);
+            let wrong = |why| CliError::Usage(format!("{name}={value}: {why}"));
+            if let Some(number) = convert(value, unit).map_err(wrong)? {
+                notes.push(format!("{name}: {value} is {number} {}", unit.name()));
+                *value = number.to_string();
+            }
+        }
+        Ok(PlainConfigs { configs, notes })
+    }
+
+    /// Tells the user the numbers that the units became.
+    pub fn show(&self) {
+        self.notes.iter().for_each(|note| output::note(note));
+    }
 }
 
 /// `None` if the text is no number with a unit: the broker judges it.

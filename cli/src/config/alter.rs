@@ -5,12 +5,14 @@ use client::{AskError, Cluster, Resource, refused, retry, text};
 use config::{Applies, Owner};
 use kafka_protocol::messages::IncrementalAlterConfigsRequest;
 use kafka_protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::resource::ResourceArgs;
 use crate::arguments::parse_pair;
+use crate::invocation::Answer;
 use crate::target::Target;
-use crate::{CliError, output, units};
+use crate::units::PlainConfigs;
+use crate::{CliError, output};
 
 /// Kafka's codes of the operations.
 const SET: i8 = 0;
@@ -43,65 +45,95 @@ pub struct Unset {
     target: Target,
 }
 
+/// What either command asks of the cluster.
+struct Alteration {
+    resource: Resource,
+    changes: Vec<AlterableConfig>,
+    dry_run: bool,
+}
+
 impl Set {
     pub fn run(self) -> Result<(), CliError> {
+        let plain = self.plain()?;
+        plain.show();
+        self.alteration(&plain).run(&self.target)
+    }
+
+    fn plain(&self) -> Result<PlainConfigs, CliError> {
+        PlainConfigs::of(owner(&self.resource.resource()), &self.configs)
+    }
+
+    fn alteration(&self, plain: &PlainConfigs) -> Alteration {
         let set = |(name, value): &(String, String)| {
             AlterableConfig::default()
                 .with_name(text(name))
                 .with_config_operation(SET)
                 .with_value(Some(text(value)))
         };
-        let resource = self.resource.resource();
-        let configs = match owner(&resource) {
-            Some(owner) => units::plain_configs(owner, &self.configs)?,
-            None => self.configs,
-        };
-        change(
-            &self.target,
-            &resource,
-            configs.iter().map(set).collect(),
-            self.dry_run,
-        )
+        Alteration {
+            resource: self.resource.resource(),
+            changes: plain.configs.iter().map(set).collect(),
+            dry_run: self.dry_run,
+        }
+    }
+}
+
+impl Answer for Set {
+    async fn answer(self, cluster: &Cluster) -> Result<Value, CliError> {
+        self.alteration(&self.plain()?).apply(cluster).await
     }
 }
 
 impl Unset {
     pub fn run(self) -> Result<(), CliError> {
+        self.alteration().run(&self.target)
+    }
+
+    fn alteration(&self) -> Alteration {
         let unset = |name: &String| {
             AlterableConfig::default()
                 .with_name(text(name))
                 .with_config_operation(DELETE)
                 .with_value(None)
         };
-        let changes = self.configs.iter().map(unset).collect();
-        change(&self.target, &self.resource.resource(), changes, self.dry_run)
+        Alteration {
+            resource: self.resource.resource(),
+            changes: self.configs.iter().map(unset).collect(),
+            dry_run: self.dry_run,
+        }
     }
 }
 
-fn change(
-    target: &Target,
-    resource: &Resource,
-    changes: Vec<AlterableConfig>,
-    dry_run: bool,
-) -> Result<(), CliError> {
-    let count = changes.len();
-    let doubts: Vec<String> = changes
-        .iter()
-        .filter_map(|change| doubt(resource, change))
-        .collect();
-    target.run(async |cluster| Ok(alter(&cluster, resource, changes, dry_run).await?))?;
-    for doubt in doubts {
-        output::warn(&doubt);
+impl Answer for Unset {
+    async fn answer(self, cluster: &Cluster) -> Result<Value, CliError> {
+        self.alteration().apply(cluster).await
     }
-    output::emit(
-        target.json,
-        || json!({"resource": resource.to_string(), "changed": count, "dry_run": dry_run}),
-        || match dry_run {
-            true => format!("{resource}: {count} changes would be accepted"),
-            false => format!("{resource}: {count} changed"),
-        },
-    );
-    Ok(())
+}
+
+impl Alteration {
+    fn run(&self, target: &Target) -> Result<(), CliError> {
+        let (resource, count) = (&self.resource, self.changes.len());
+        let json = target.run(async |cluster| self.apply(&cluster).await)?;
+        for doubt in self.changes.iter().filter_map(|change| doubt(resource, change)) {
+            output::warn(&doubt);
+        }
+        output::emit(
+            target.json,
+            || json,
+            || match self.dry_run {
+                true => format!("{resource}: {count} changes would be accepted"),
+                false => format!("{resource}: {count} changed"),
+            },
+        );
+        Ok(())
+    }
+
+    async fn apply(&self, cluster: &Cluster) -> Result<Value, CliError> {
+        alter(cluster, &self.resource, self.changes.clone(), self.dry_run).await?;
+        Ok(
+            json!({"resource": self.resource.to_string(), "changed": self.changes.len(), "dry_run": self.dry_run}),
+        )
+    }
 }
 
 /// Loggers have no table of properties. The broker rejects unknown ones.

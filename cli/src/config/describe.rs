@@ -1,10 +1,12 @@
 //! `ringlog config describe`.
 
 use clap::Args;
-use serde_json::json;
+use client::Cluster;
+use serde_json::{Value, json};
 
 use super::resource::ResourceArgs;
 use crate::CliError;
+use crate::invocation::Answer;
 use crate::output::{self, Table};
 use crate::target::Target;
 
@@ -22,9 +24,17 @@ pub struct Describe {
 impl Describe {
     pub fn run(self) -> Result<(), CliError> {
         let resource = self.resource.resource();
-        let configs = self
-            .target
-            .run(async |cluster| Ok(cluster.configs(&resource).await?))?;
+        let table = self.target.run(async |cluster| self.table(&cluster).await)?;
+        let text = || match table.is_empty() {
+            true => format!("{resource} has only default configs (--all shows them)"),
+            false => table.to_string(),
+        };
+        output::emit(self.target.json, || table.to_json(), text);
+        Ok(())
+    }
+
+    async fn table(&self, cluster: &Cluster) -> Result<Table, CliError> {
+        let configs = cluster.configs(&self.resource.resource()).await?;
         let mut table = Table::new(["NAME", "VALUE", "SOURCE", "READ ONLY"]);
         for config in configs.iter().filter(|config| self.all || config.is_set()) {
             let value = match &config.value {
@@ -39,11 +49,12 @@ impl Describe {
                 json!(config.is_read_only),
             ]);
         }
-        let text = || match table.is_empty() {
-            true => format!("{resource} has only default configs (--all shows them)"),
-            false => table.to_string(),
-        };
-        output::emit(self.target.json, || table.to_json(), text);
-        Ok(())
+        Ok(table)
+    }
+}
+
+impl Answer for Describe {
+    async fn answer(self, cluster: &Cluster) -> Result<Value, CliError> {
+        Ok(self.table(cluster).await?.to_json())
     }
 }

@@ -5,8 +5,11 @@ mod describe;
 mod resource;
 
 use clap::{Args, Subcommand};
+use client::Cluster;
+use serde_json::Value;
 
 use super::CliError;
+use crate::invocation::Answer;
 
 /// Show and change the configs of topics, brokers and groups.
 #[derive(Debug, Args)]
@@ -35,4 +38,12 @@ impl Config {
     }
 }
 
-impl crate::invocation::Answer for Config {}
+impl Answer for Config {
+    async fn answer(self, cluster: &Cluster) -> Result<Value, CliError> {
+        match self.action {
+            Action::Describe(action) => action.answer(cluster).await,
+            Action::Set(action) => action.answer(cluster).await,
+            Action::Unset(action) => action.answer(cluster).await,
+        }
+    }
+}

@@ -1,12 +1,14 @@
 //! `ringlog group delete`.
 
 use clap::Args;
-use serde_json::json;
+use client::Cluster;
+use serde_json::{Value, json};
 
 use super::list::State;
 use super::obsolete::Obsolete;
 use super::selection::Selection;
 use crate::confirm::{Confirm, listed};
+use crate::invocation::Answer;
 use crate::target::Target;
 use crate::{CliError, output};
 
@@ -25,9 +27,8 @@ pub struct Delete {
 
 impl Delete {
     pub fn run(self) -> Result<(), CliError> {
-        let (deleted, topics) = self.target.run(async |cluster| {
-            // --all leaves groups with members out
-            let groups = self.selection.names(&cluster, &[State::Empty]).await?;
+        let json = self.target.run(async |cluster| {
+            let groups = self.groups(&cluster).await?;
             if !groups.is_empty() {
                 let with = match self.delete_all_internal_topics {
                     true => "all offsets and internal topics",
@@ -36,30 +37,46 @@ impl Delete {
                 let change = format!("Delete {} with {with}", listed("group", &groups));
                 self.confirm.ask(&cluster, &change)?;
             }
-            let mut topics = Vec::new();
-            for group in &groups {
-                let obsolete = match self.delete_all_internal_topics {
-                    true => {
-                        let found = cluster.group(group).await?;
-                        Some(Obsolete::find(Some(&found), group, true, &[])?)
-                    }
-                    false => None,
-                };
-                cluster.delete_group(group).await?;
-                if !self.target.json {
-                    output::line(&format!("deleted group {group}"));
-                }
-                if let Some(obsolete) = obsolete {
-                    topics.extend(obsolete.delete(&cluster, self.target.json).await?);
-                }
-            }
-            Ok((groups, topics))
+            self.delete(&cluster, &groups, self.target.json).await
         })?;
-        let to_json = || match self.delete_all_internal_topics {
-            true => json!({"deleted": deleted, "deleted_topics": topics}),
-            false => json!({"deleted": deleted}),
-        };
-        output::emit(self.target.json, to_json, String::new);
+        output::emit(self.target.json, || json, String::new);
         Ok(())
+    }
+
+    /// `--all` leaves out groups with members.
+    async fn groups(&self, cluster: &Cluster) -> Result<Vec<String>, CliError> {
+        Ok(self.selection.names(cluster, &[State::Empty]).await?)
+    }
+
+    async fn delete(&self, cluster: &Cluster, groups: &[String], is_silent: bool) -> Result<Value, CliError> {
+        let mut topics = Vec::new();
+        for group in groups {
+            let obsolete = match self.delete_all_internal_topics {
+                true => {
+                    let found = cluster.group(group).await?;
+                    Some(Obsolete::find(Some(&found), group, true, &[])?)
+                }
+                false => None,
+            };
+            cluster.delete_group(group).await?;
+            if !is_silent {
+                output::line(&format!("deleted group {group}"));
+            }
+            if let Some(obsolete) = obsolete {
+                topics.extend(obsolete.delete(cluster, is_silent).await?);
+            }
+        }
+        Ok(match self.delete_all_internal_topics {
+            true => json!({"deleted": groups, "deleted_topics": topics}),
+            false => json!({"deleted": groups}),
+        })
+    }
+}
+
+impl Answer for Delete {
+    async fn answer(self, cluster: &Cluster) -> Result<Value, CliError> {
+        let is_silent = true;
+        self.delete(cluster, &self.groups(cluster).await?, is_silent)
+            .await
     }
 }

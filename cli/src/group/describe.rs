@@ -9,6 +9,7 @@ use super::explanation;
 use super::members::members;
 use super::selection::Selection;
 use crate::CliError;
+use crate::invocation::Answer;
 use crate::output::{self, Table};
 use crate::target::Target;
 
@@ -73,30 +74,37 @@ struct Described {
 
 impl Describe {
     pub fn run(self) -> Result<(), CliError> {
-        let described = self.target.run(async |cluster| {
-            let mut described = Vec::new();
-            for group in self.selection.names(&cluster, &[]).await? {
-                match self.describe(&cluster, &group).await {
-                    Ok(found) => described.push(found),
-                    // it was deleted after the list was made
-                    Err(error)
-                        if self.selection.is_all() && error.code() == Some(ErrorCode::GroupIdNotFound) => {}
-                    Err(error) => return Err(error.into()),
-                }
-            }
-            Ok(described)
-        })?;
-        let to_json = || match (&described[..], self.selection.single()) {
-            ([only], Some(_)) => only.to_json(),
-            _ => Value::Array(described.iter().map(Described::to_json).collect()),
-        };
+        let described = self
+            .target
+            .run(async |cluster| self.describe_all(&cluster).await)?;
         let to_text = || {
             let texts: Vec<String> = described.iter().map(Described::to_text).collect();
             let has_tables = texts.iter().any(|text| text.contains('\n'));
             texts.join(if has_tables { "\n\n" } else { "\n" })
         };
-        output::emit(self.target.json, to_json, to_text);
+        output::emit(self.target.json, || self.to_json(&described), to_text);
         Ok(())
+    }
+
+    async fn describe_all(&self, cluster: &Cluster) -> Result<Vec<Described>, CliError> {
+        let mut described = Vec::new();
+        for group in self.selection.names(cluster, &[]).await? {
+            match self.describe(cluster, &group).await {
+                Ok(found) => described.push(found),
+                // it was deleted after the list was made
+                Err(error) if self.selection.is_all() && error.code() == Some(ErrorCode::GroupIdNotFound) => {
+                }
+                Err(error) => return Err(error.into()),
+            }
+        }
+        Ok(described)
+    }
+
+    fn to_json(&self, described: &[Described]) -> Value {
+        match (described, self.selection.single()) {
+            ([only], Some(_)) => only.to_json(),
+            _ => described.iter().map(Described::to_json).collect(),
+        }
     }
 
     async fn describe(&self, cluster: &Cluster, group: &str) -> Result<Described, AskError> {
@@ -119,6 +127,12 @@ impl Describe {
             partitions,
             explanation,
         })
+    }
+}
+
+impl Answer for Describe {
+    async fn answer(self, cluster: &Cluster) -> Result<Value, CliError> {
+        Ok(self.to_json(&self.describe_all(cluster).await?))
     }
 }
 

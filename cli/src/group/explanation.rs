@@ -38,9 +38,9 @@ pub fn to_text(page: &Explanation) -> String {
     }
 }
 
-/// The next step of a running rebalance, with the members that it needs.
-fn waits_for_text(page: &Explanation) -> Option<String> {
-    let text = match page.waits_for()["step"].as_str()? {
+/// What a running rebalance waits for at this step. A colon at its end announces the members.
+pub fn rebalance_step(step: &str) -> String {
+    let text = match step {
         "initial_delay" => "waits for more members, up to group.initial.rebalance.delay.ms",
         "joins" => "waits until these members join again or expire:",
         "assignment" => "waits for the assignment from the leader:",
@@ -49,14 +49,20 @@ fn waits_for_text(page: &Explanation) -> Option<String> {
         "revocations" => "waits until these members give up partitions or expire:",
         "heartbeats" => "waits until these members fetch their new partitions:",
         // of a later version
-        step => return Some(format!("waits for: {step}")),
+        step => return format!("waits for: {step}"),
     };
+    text.to_owned()
+}
+
+/// The next step of a running rebalance, with the members that it needs.
+fn waits_for_text(page: &Explanation) -> Option<String> {
+    let text = rebalance_step(page.waits_for()["step"].as_str()?);
     let mut table = Table::new(["MEMBER", "INSTANCE", "CLIENT", "HOST"]);
     for member in page.waits_for()["members"].as_array().into_iter().flatten() {
         table.row(["member", "instance", "client", "host"].map(|key| text_or_null(&member[key])));
     }
     Some(match table.is_empty() {
-        true => text.to_owned(),
+        true => text,
         false => format!("{text}\n{table}"),
     })
 }

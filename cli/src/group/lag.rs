@@ -3,10 +3,11 @@
 use std::cmp::Reverse;
 
 use clap::{Args, ValueEnum};
-use client::{Lags, ListedGroup, PartitionLag};
-use serde_json::json;
+use client::{Cluster, Lags, ListedGroup, PartitionLag};
+use serde_json::{Value, json};
 
 use crate::CliError;
+use crate::invocation::Answer;
 use crate::output::{Style, Table, View, Watch, number};
 use crate::target::Target;
 
@@ -17,6 +18,9 @@ pub struct Lag {
     /// All groups that read topics, as without a GROUP.
     #[arg(long, conflicts_with = "groups")]
     all: bool,
+    /// Only the lag in this topic, and only the groups that have offsets of it.
+    #[arg(long, value_name = "TOPIC")]
+    topic: Option<String>,
     /// What a row sums up. By default a partition if groups are named, and otherwise a group.
     #[arg(long, value_name = "ROW")]
     by: Option<By>,
@@ -42,21 +46,36 @@ enum Sort {
     Name,
 }
 
+struct Report {
+    table: Table,
+    total: u64,
+    /// Partitions whose lag is unknown.
+    unknown_count: usize,
+    lacks_coordinator: bool,
+}
+
 impl Lag {
     pub fn run(self) -> Result<(), CliError> {
         self.target.run(async |cluster| {
-            let look = async || Ok(self.view(&cluster.lags(&self.groups).await?));
+            let look = async || Ok(self.report(&cluster).await?.view(self.target.json));
             self.watch.run(look).await
         })
     }
 
-    fn view(&self, lags: &Lags) -> View {
+    async fn report(&self, cluster: &Cluster) -> Result<Report, CliError> {
+        let mut lags = cluster.lags(&self.groups).await?;
+        if let Some(topic) = &self.topic {
+            lags.groups.retain_mut(|group| {
+                group.partitions.retain(|partition| partition.topic == *topic);
+                !group.partitions.is_empty()
+            });
+        }
         let by = self.by.unwrap_or(if self.groups.is_empty() {
             By::Group
         } else {
             By::Partition
         });
-        let mut rows = rows(lags, by);
+        let mut rows = rows(&lags, by);
         if self.sort == Sort::Lag {
             rows.sort_by_cached_key(|(_, partitions)| Reverse(sum(partitions)));
         }
@@ -66,14 +85,38 @@ impl Lag {
             .filter_map(|(_, partitions)| sum(partitions))
             .fold(0, u64::saturating_add);
         let partitions = lags.groups.iter().flat_map(|group| &group.partitions);
-        let unknown = partitions.filter(|partition| partition.lag.is_none()).count();
-        let is_complete = unknown == 0 && !lags.lacks_coordinator;
-        let mut view = if self.target.json {
-            View::json(&json!({"total_lag": total, "complete": is_complete, "rows": table.to_json()}))
+        Ok(Report {
+            table,
+            total,
+            unknown_count: partitions.filter(|partition| partition.lag.is_none()).count(),
+            lacks_coordinator: lags.lacks_coordinator,
+        })
+    }
+}
+
+impl Answer for Lag {
+    async fn answer(self, cluster: &Cluster) -> Result<Value, CliError> {
+        Ok(self.report(cluster).await?.to_json())
+    }
+}
+
+impl Report {
+    fn is_complete(&self) -> bool {
+        self.unknown_count == 0 && !self.lacks_coordinator
+    }
+
+    fn to_json(&self) -> Value {
+        json!({"total_lag": self.total, "complete": self.is_complete(), "rows": self.table.to_json()})
+    }
+
+    fn view(&self, is_json: bool) -> View {
+        let unknown = self.unknown_count;
+        let mut view = if is_json {
+            View::json(&self.to_json())
         } else {
-            let mut view = View::table(&table, false);
-            let bound = if is_complete { "" } else { "at least " };
-            let total = format!("total lag {bound}{}", view.number(total, number::grouped));
+            let mut view = View::table(&self.table, false);
+            let bound = if self.is_complete() { "" } else { "at least " };
+            let total = format!("total lag {bound}{}", view.number(self.total, number::grouped));
             view.line(&[]);
             view.line(&[(Style::Heading, &total)]);
             view
@@ -81,7 +124,7 @@ impl Lag {
         if unknown > 0 {
             view.warn(format!("the lag lacks partitions without a leader: {unknown}"));
         }
-        if lags.lacks_coordinator {
+        if self.lacks_coordinator {
             view.warn("groups may be missing: a partition of __consumer_offsets has no leader".to_owned());
         }
         view

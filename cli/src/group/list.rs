@@ -1,9 +1,11 @@
 //! `ringlog group list`.
 
 use clap::{Args, ValueEnum};
-use serde_json::json;
+use client::Cluster;
+use serde_json::{Value, json};
 
 use crate::CliError;
+use crate::invocation::Answer;
 use crate::output::{self, Table};
 use crate::target::Target;
 
@@ -54,10 +56,13 @@ pub fn names(values: &[impl ValueEnum]) -> Vec<String> {
 
 impl List {
     pub fn run(self) -> Result<(), CliError> {
-        let (states, types) = (names(&self.states), names(&self.types));
-        let groups = self
-            .target
-            .run(async |cluster| Ok(cluster.groups(&states, &types).await?))?;
+        let table = self.target.run(async |cluster| self.table(&cluster).await)?;
+        output::emit(self.target.json, || table.to_json(), || table.to_string());
+        Ok(())
+    }
+
+    async fn table(&self, cluster: &Cluster) -> Result<Table, CliError> {
+        let groups = cluster.groups(&names(&self.states), &names(&self.types)).await?;
         let mut table = Table::new(["GROUP", "TYPE", "PROTOCOL TYPE", "STATE", "COORDINATOR"]);
         for group in groups {
             table.row([
@@ -68,7 +73,12 @@ impl List {
                 json!(group.coordinator),
             ]);
         }
-        output::emit(self.target.json, || table.to_json(), || table.to_string());
-        Ok(())
+        Ok(table)
+    }
+}
+
+impl Answer for List {
+    async fn answer(self, cluster: &Cluster) -> Result<Value, CliError> {
+        Ok(self.table(cluster).await?.to_json())
     }
 }

@@ -3,6 +3,7 @@
 mod delete;
 mod delete_offsets;
 mod describe;
+mod destination;
 mod explanation;
 mod lag;
 mod list;
@@ -15,9 +16,13 @@ mod reset_offsets;
 mod selection;
 
 use clap::{Args, Subcommand};
+use client::Cluster;
+use serde_json::Value;
 
 use super::CliError;
+use crate::invocation::{Answer, needs_terminal};
 
+pub use explanation::rebalance_step;
 pub use list::names;
 
 /// List, describe and change groups: of consumers, share groups and applications of Kafka Streams.
@@ -59,4 +64,16 @@ impl Group {
     }
 }
 
-impl crate::invocation::Answer for Group {}
+impl Answer for Group {
+    async fn answer(self, cluster: &Cluster) -> Result<Value, CliError> {
+        match self.action {
+            Action::List(action) => action.answer(cluster).await,
+            Action::Describe(action) => action.answer(cluster).await,
+            Action::Lag(action) => action.answer(cluster).await,
+            Action::Delete(action) => action.answer(cluster).await,
+            Action::ResetOffsets(action) => action.answer(cluster).await,
+            Action::RemoveMembers(action) => action.answer(cluster).await,
+            Action::DeleteOffsets(_) => Err(needs_terminal()),
+        }
+    }
+}

@@ -24,6 +24,11 @@ impl OffsetsFile {
         file.map_err(|error| CliError::Usage(format!("{}: {error}", path.display())))
     }
 
+    /// Like a file whose lines name no group.
+    pub fn of_one_group(offsets: Offsets) -> OffsetsFile {
+        OffsetsFile([(None, offsets)].into())
+    }
+
     fn parse(text: &str) -> Result<OffsetsFile, String> {
         let mut file = OffsetsFile::default();
         for (at, line) in text

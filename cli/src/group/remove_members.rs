@@ -2,9 +2,10 @@
 
 use clap::Args;
 use client::{AskError, Cluster, Member, MemberName, refused};
-use serde_json::json;
+use serde_json::{Value, json};
 use types::ErrorCode;
 
+use crate::invocation::Answer;
 use crate::target::Target;
 use crate::{CliError, output};
 
@@ -38,27 +39,16 @@ struct Members {
     all: bool,
 }
 
+/// A member, and whether the coordinator has removed it.
+type Removal = (MemberName, Result<(), AskError>);
+
 impl RemoveMembers {
     pub fn run(self) -> Result<(), CliError> {
-        let reason = match &self.reason {
-            Some(reason) => format!("{REASON}: {reason}"),
-            None => REASON.to_owned(),
-        };
-        let results = self.target.run(async |cluster| {
-            let members = self.members.find(&cluster, &self.group).await?;
-            match members.is_empty() {
-                true => Ok(Vec::new()),
-                false => Ok(cluster.remove_members(&self.group, members, &reason).await?),
-            }
-        })?;
-        let removed: Vec<&str> = results
-            .iter()
-            .filter(|(_, result)| result.is_ok())
-            .map(|(member, _)| member.id())
-            .collect();
+        let results = self.target.run(async |cluster| self.remove(&cluster).await)?;
+        let removed = removed(&results);
         output::emit(
             self.target.json,
-            || json!({"group": self.group, "removed": removed}),
+            || self.to_json(&results),
             || match results.is_empty() {
                 true => format!("group {} has no members", self.group),
                 false => {
@@ -82,6 +72,43 @@ impl RemoveMembers {
             }),
         }
     }
+
+    async fn remove(&self, cluster: &Cluster) -> Result<Vec<Removal>, CliError> {
+        let reason = match &self.reason {
+            Some(reason) => format!("{REASON}: {reason}"),
+            None => REASON.to_owned(),
+        };
+        let members = self.members.find(cluster, &self.group).await?;
+        match members.is_empty() {
+            true => Ok(Vec::new()),
+            false => Ok(cluster.remove_members(&self.group, members, &reason).await?),
+        }
+    }
+
+    fn to_json(&self, results: &[Removal]) -> Value {
+        json!({"group": self.group, "removed": removed(results)})
+    }
+}
+
+impl Answer for RemoveMembers {
+    async fn answer(self, cluster: &Cluster) -> Result<Value, CliError> {
+        let results = self.remove(cluster).await?;
+        let (json, total) = (self.to_json(&results), results.len());
+        let mut errors = results.into_iter().filter_map(|(_, result)| result.err());
+        match errors.next() {
+            None => Ok(json),
+            Some(first) if total == 1 => Err(first.into()),
+            Some(first) => Err(CliError::Explained {
+                text: format!("{} of {total} removals failed; {first}", 1 + errors.count()),
+                cause: Box::new(first.into()),
+            }),
+        }
+    }
+}
+
+fn removed(results: &[Removal]) -> Vec<&str> {
+    let removed = results.iter().filter(|(_, result)| result.is_ok());
+    removed.map(|(member, _)| member.id()).collect()
 }
 
 impl Members {

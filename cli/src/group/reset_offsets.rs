@@ -1,13 +1,13 @@
 //! `ringlog group reset-offsets`.
 
 use std::collections::BTreeMap;
-use std::path::PathBuf;
 
 use clap::Args;
 use client::{AskError, Cluster, Group, GroupType, OffsetSpec, Offsets, list_offsets, refused};
-use serde_json::json;
+use serde_json::{Value, json};
 use types::ErrorCode;
 
+use super::destination::Destination;
 use super::new_offset::{PartitionOffsets, To};
 use super::obsolete::Obsolete;
 use super::offsets_file::{self, OffsetsFile};
@@ -15,9 +15,9 @@ use super::selection::Selection;
 use crate::CliError;
 use crate::arguments::{TopicPartitions, parse_topic_partitions};
 use crate::confirm::{Confirm, listed};
-use crate::output::{self, Table, time};
+use crate::invocation::{Answer, needs_terminal};
+use crate::output::{self, Table};
 use crate::target::Target;
-use crate::topic::parse_time;
 
 #[derive(Debug, Args)]
 pub struct ResetOffsets {
@@ -28,7 +28,7 @@ pub struct ResetOffsets {
     #[arg(long = "topic", value_name = "TOPIC[:PARTITION,..]", value_parser = parse_topic_partitions)]
     topics: Vec<TopicPartitions>,
     #[command(flatten)]
-    to: ToArgs,
+    to: Destination,
     /// A group that does not exist becomes a share group, not a group of consumers.
     #[arg(long)]
     share: bool,
@@ -51,56 +51,6 @@ pub struct ResetOffsets {
     confirm: Confirm,
     #[command(flatten)]
     target: Target,
-}
-
-/// Exactly one of these.
-#[derive(Debug, Args)]
-#[group(required = true, multiple = false)]
-struct ToArgs {
-    /// To the first record of the partition.
-    #[arg(long)]
-    to_earliest: bool,
-    /// To the end, so that the group reads only new records.
-    #[arg(long)]
-    to_latest: bool,
-    /// To this offset.
-    #[arg(long, value_name = "OFFSET", value_parser = clap::value_parser!(i64).range(0..))]
-    to_offset: Option<i64>,
-    /// To the first record at or after a time (ISO 8601, ms since the epoch, or -1h for an hour ago).
-    #[arg(long, value_name = "TIME", allow_hyphen_values = true, value_parser = parse_time)]
-    to_datetime: Option<i64>,
-    /// To the first record of the last days, hours, minutes and seconds (ISO 8601, e.g. P1DT6H or PT30M).
-    #[arg(long, value_name = "DURATION", value_parser = parse_duration)]
-    by_duration: Option<i64>,
-    /// Forward by a number of records, or back if it is negative.
-    #[arg(long, value_name = "RECORDS", allow_hyphen_values = true)]
-    shift_by: Option<i64>,
-    /// Keep committed offsets within the partition. Partitions without one get their end.
-    #[arg(long)]
-    to_current: bool,
-    /// To the offsets in a CSV file from --export, or from Kafka's tool.
-    #[arg(long, value_name = "FILE", conflicts_with = "topics")]
-    from_file: Option<PathBuf>,
-}
-
-fn parse_duration(text: &str) -> Result<i64, String> {
-    time::parse_duration(text).ok_or_else(|| "expected a duration like P1DT6H or PT30M".to_owned())
-}
-
-impl ToArgs {
-    /// Not for `--from-file`, which has an offset for each partition.
-    fn to(&self) -> To {
-        match (self.to_offset, self.to_datetime, self.by_duration, self.shift_by) {
-            (Some(offset), ..) => To::Offset(offset),
-            (_, Some(time), ..) => To::Time(time),
-            (_, _, Some(ms), _) => To::Time(reactor::wall_ms().saturating_sub(ms).max(0)),
-            (.., Some(records)) => To::Shift(records),
-            _ if self.to_earliest => To::Earliest,
-            _ if self.to_current => To::Current,
-            // clap requires one of them
-            _ => To::Latest,
-        }
-    }
 }
 
 /// The new offsets of one group.
@@ -127,33 +77,12 @@ impl ResetOffsets {
     }
 
     pub fn run(self) -> Result<(), CliError> {
-        let file = self.to.from_file.as_deref().map(OffsetsFile::read).transpose()?;
-        let is_executed = self.execute || !(self.dry_run || self.export);
+        let file = self.to.listed()?;
         let plans = self.target.run(async |cluster| {
-            let groups = match &file {
-                Some(file) if self.selection.is_all() => file.groups(),
-                _ => self.selection.names(&cluster, &[]).await?,
-            };
-            let mut plans = Vec::new();
-            for group in groups {
-                plans.push(self.plan(&cluster, group, file.as_ref()).await?);
-            }
-            if is_executed {
-                // First all checks: otherwise an active group would leave the ones before it changed.
-                for plan in &plans {
-                    check_inactive(&cluster, &plan.group).await?;
-                }
-                if !plans.is_empty() {
-                    self.confirm.ask(&cluster, &self.change(&plans))?;
-                }
-                for plan in &mut plans {
-                    if !plan.after.is_empty() {
-                        cluster.set_offsets(&plan.group, plan.kind, &plan.after).await?;
-                    }
-                    let is_silent = self.target.json || self.export;
-                    let obsolete = std::mem::take(&mut plan.obsolete);
-                    obsolete.delete(&cluster, is_silent).await?;
-                }
+            let mut plans = self.plans(&cluster, file.as_ref()).await?;
+            if self.is_executed() && !plans.is_empty() {
+                self.confirm.ask(&cluster, &self.change(&plans))?;
+                commit(&cluster, &mut plans, self.target.json || self.export).await?;
             }
             Ok(plans)
         })?;
@@ -172,6 +101,28 @@ impl ResetOffsets {
         let table = table(&plans, is_single);
         output::emit(self.target.json, || table.to_json(), || table.to_string());
         Ok(())
+    }
+
+    fn is_executed(&self) -> bool {
+        self.execute || !(self.dry_run || self.export)
+    }
+
+    async fn plans(&self, cluster: &Cluster, file: Option<&OffsetsFile>) -> Result<Vec<Plan>, CliError> {
+        let groups = match file {
+            Some(file) if self.selection.is_all() => file.groups(),
+            _ => self.selection.names(cluster, &[]).await?,
+        };
+        let mut plans = Vec::new();
+        for group in groups {
+            plans.push(self.plan(cluster, group, file).await?);
+        }
+        if self.is_executed() {
+            // First all checks: otherwise an active group would leave the ones before it changed.
+            for plan in &plans {
+                check_inactive(cluster, &plan.group).await?;
+            }
+        }
+        Ok(plans)
     }
 
     async fn plan(
@@ -201,7 +152,10 @@ impl ResetOffsets {
             None => None,
             Some(file) => {
                 let listed = file.offsets_of(&group, self.selection.single().is_some());
-                let missing = || CliError::Usage(format!("the file has no offsets of group {group}"));
+                let missing = || match self.to.has_file() {
+                    true => CliError::Usage(format!("the file has no offsets of group {group}")),
+                    false => CliError::Usage("--to-offsets takes only one group".to_owned()),
+                };
                 Some(listed.ok_or_else(missing)?)
             }
         };
@@ -279,6 +233,31 @@ impl ResetOffsets {
         }
         Ok(partitions)
     }
+}
+
+impl Answer for ResetOffsets {
+    async fn answer(self, cluster: &Cluster) -> Result<Value, CliError> {
+        if self.to.has_file() || self.export {
+            return Err(needs_terminal());
+        }
+        let mut plans = self.plans(cluster, self.to.listed()?.as_ref()).await?;
+        if self.is_executed() {
+            let is_silent = true;
+            commit(cluster, &mut plans, is_silent).await?;
+        }
+        Ok(table(&plans, self.selection.single().is_some()).to_json())
+    }
+}
+
+async fn commit(cluster: &Cluster, plans: &mut [Plan], is_silent: bool) -> Result<(), AskError> {
+    for plan in plans {
+        if !plan.after.is_empty() {
+            cluster.set_offsets(&plan.group, plan.kind, &plan.after).await?;
+        }
+        let obsolete = std::mem::take(&mut plan.obsolete);
+        obsolete.delete(cluster, is_silent).await?;
+    }
+    Ok(())
 }
 
 fn by_topic<'a>(partitions: impl Iterator<Item = &'a (String, i32)>) -> BTreeMap<String, Vec<i32>> {

@@ -1,14 +1,16 @@
 //! `ringlog topic create`.
 
 use clap::Args;
-use client::NewTopic;
+use client::{Cluster, NewTopic};
 use config::Owner;
-use serde_json::json;
+use serde_json::{Value, json};
 use types::ErrorCode;
 
 use crate::arguments::{ReplicaAssignment, parse_pair, parse_replica_assignment};
+use crate::invocation::Answer;
 use crate::target::Target;
-use crate::{CliError, output, units};
+use crate::units::PlainConfigs;
+use crate::{CliError, output};
 
 #[derive(Debug, Args)]
 pub struct Create {
@@ -36,31 +38,48 @@ pub struct Create {
 
 impl Create {
     pub fn run(self) -> Result<(), CliError> {
-        let configs = units::plain_configs(Owner::Topic, &self.configs)?;
-        let created = self.target.run(async |cluster| {
-            let topic = NewTopic {
-                name: &self.topic,
-                partitions: self.partitions,
-                replication_factor: self.replication_factor,
-                assignment: self.replica_assignment.as_ref().map_or(&[], |listed| &listed.0),
-                configs: &configs,
-            };
-            match cluster.create_topic(topic).await {
-                Err(error) if self.if_not_exists && error.code() == Some(ErrorCode::TopicAlreadyExists) => {
-                    Ok(false)
-                }
-                Err(error) => Err(error.into()),
-                Ok(()) => Ok(true),
-            }
-        })?;
+        let plain = PlainConfigs::of(Some(Owner::Topic), &self.configs)?;
+        plain.show();
+        let created = self
+            .target
+            .run(async |cluster| self.create(&cluster, &plain).await)?;
         output::emit(
             self.target.json,
-            || json!({"topic": self.topic, "created": created}),
+            || self.to_json(created),
             || match created {
                 true => format!("created topic {}", self.topic),
                 false => format!("topic {} already exists", self.topic),
             },
         );
         Ok(())
+    }
+
+    /// Returns false if the topic existed.
+    async fn create(&self, cluster: &Cluster, plain: &PlainConfigs) -> Result<bool, CliError> {
+        let topic = NewTopic {
+            name: &self.topic,
+            partitions: self.partitions,
+            replication_factor: self.replication_factor,
+            assignment: self.replica_assignment.as_ref().map_or(&[], |listed| &listed.0),
+            configs: &plain.configs,
+        };
+        match cluster.create_topic(topic).await {
+            Err(error) if self.if_not_exists && error.code() == Some(ErrorCode::TopicAlreadyExists) => {
+                Ok(false)
+            }
+            Err(error) => Err(error.into()),
+            Ok(()) => Ok(true),
+        }
+    }
+
+    fn to_json(&self, created: bool) -> Value {
+        json!({"topic": self.topic, "created": created})
+    }
+}
+
+impl Answer for Create {
+    async fn answer(self, cluster: &Cluster) -> Result<Value, CliError> {
+        let plain = PlainConfigs::of(Some(Owner::Topic), &self.configs)?;
+        Ok(self.to_json(self.create(cluster, &plain).await?))
     }
 }

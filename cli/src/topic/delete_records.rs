@@ -6,12 +6,13 @@ use clap::Args;
 use client::{AskError, Cluster, Isolation, refused, retry, text};
 use kafka_protocol::messages::delete_records_request::{DeleteRecordsPartition, DeleteRecordsTopic};
 use kafka_protocol::messages::{DeleteRecordsRequest, TopicName};
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::parse_time;
 use crate::CliError;
 use crate::arguments::{TopicPartitions, parse_topic_partitions};
 use crate::confirm::Confirm;
+use crate::invocation::Answer;
 use crate::output::{self, Table, time};
 use crate::place::{Filter, Place};
 use crate::target::Target;
@@ -35,7 +36,7 @@ pub struct DeleteRecords {
 
 impl DeleteRecords {
     pub fn run(self) -> Result<(), CliError> {
-        let low_watermarks = self.target.run(async |cluster| {
+        let table = self.target.run(async |cluster| {
             let before = self.offsets(&cluster).await?;
             let limit = match (self.before_time, self.before) {
                 (Some(ms), _) => format!("the records before {}", time::format(ms)),
@@ -45,17 +46,21 @@ impl DeleteRecords {
             let (count, topic) = (before.len(), &self.topic.topic);
             let change = format!("Delete {limit} in {count} of the partitions of {topic}");
             self.confirm.ask(&cluster, &change)?;
-            let deleted = retry(cluster.timeout(), async || {
-                delete(&cluster, &self.topic.topic, &before).await
-            });
-            Ok(deleted.await?)
+            self.delete(&cluster, &before).await
         })?;
-        let mut table = Table::new(["PARTITION", "FIRST OFFSET"]);
-        for (partition, offset) in low_watermarks {
-            table.row([json!(partition), json!(offset)]);
-        }
         output::emit(self.target.json, || table.to_json(), || table.to_string());
         Ok(())
+    }
+
+    async fn delete(&self, cluster: &Cluster, before: &BTreeMap<i32, i64>) -> Result<Table, CliError> {
+        let deleted = retry(cluster.timeout(), async || {
+            delete(cluster, &self.topic.topic, before).await
+        });
+        let mut table = Table::new(["PARTITION", "FIRST OFFSET"]);
+        for (partition, offset) in deleted.await? {
+            table.row([json!(partition), json!(offset)]);
+        }
+        Ok(table)
     }
 
     /// The offset of each partition before which records are deleted. "All records" also gets a fixed offset:
@@ -75,6 +80,13 @@ impl DeleteRecords {
             key: None,
         };
         place.offsets(cluster, &topic, &partitions, all_records).await
+    }
+}
+
+impl Answer for DeleteRecords {
+    async fn answer(self, cluster: &Cluster) -> Result<Value, CliError> {
+        let before = self.offsets(cluster).await?;
+        Ok(self.delete(cluster, &before).await?.to_json())
     }
 }
 

@@ -1,10 +1,11 @@
 //! `ringlog topic describe`.
 
 use clap::Args;
-use client::{DescribedTopic, Partition};
+use client::{Cluster, DescribedTopic, Partition};
 use serde_json::{Value, json};
 
 use crate::CliError;
+use crate::invocation::Answer;
 use crate::output::{self, Table};
 use crate::target::Target;
 
@@ -55,25 +56,44 @@ impl Filter {
 
 impl Describe {
     pub fn run(self) -> Result<(), CliError> {
-        let described = self.target.run(async |cluster| {
-            let names: Vec<&str> = self.topics.iter().map(String::as_str).collect();
-            Ok(cluster
-                .describe_topics((!names.is_empty()).then_some(&names[..]))
-                .await?)
-        })?;
-        if self.filter.is_any() {
-            let table = unhealthy_partitions(&described, self.filter);
-            let text = || match table.is_empty() {
-                true => String::new(),
-                false => table.to_string(),
-            };
-            output::emit(self.target.json, || table.to_json(), text);
-            return Ok(());
-        }
-        let json = || Value::Array(described.iter().map(to_json).collect());
-        let text = || described.iter().map(to_text).collect::<Vec<_>>().join("\n\n");
-        output::emit(self.target.json, json, text);
+        let described = self.target.run(async |cluster| self.describe(&cluster).await)?;
+        output::emit(
+            self.target.json,
+            || self.to_json(&described),
+            || self.to_text(&described),
+        );
         Ok(())
+    }
+
+    async fn describe(&self, cluster: &Cluster) -> Result<Vec<DescribedTopic>, CliError> {
+        let names: Vec<&str> = self.topics.iter().map(String::as_str).collect();
+        Ok(cluster
+            .describe_topics((!names.is_empty()).then_some(&names[..]))
+            .await?)
+    }
+
+    fn to_json(&self, described: &[DescribedTopic]) -> Value {
+        match self.filter.is_any() {
+            true => unhealthy_partitions(described, self.filter).to_json(),
+            false => described.iter().map(to_json).collect(),
+        }
+    }
+
+    fn to_text(&self, described: &[DescribedTopic]) -> String {
+        if !self.filter.is_any() {
+            return described.iter().map(to_text).collect::<Vec<_>>().join("\n\n");
+        }
+        let table = unhealthy_partitions(described, self.filter);
+        match table.is_empty() {
+            true => String::new(),
+            false => table.to_string(),
+        }
+    }
+}
+
+impl Answer for Describe {
+    async fn answer(self, cluster: &Cluster) -> Result<Value, CliError> {
+        Ok(self.to_json(&self.describe(cluster).await?))
     }
 }
 

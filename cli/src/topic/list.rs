@@ -4,10 +4,11 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use clap::{Args, ValueEnum};
-use client::{Rate, Size, Topic, Usage};
-use serde_json::json;
+use client::{Cluster, Rate, Sample, Size, Topic, Usage};
+use serde_json::{Value, json};
 
 use crate::CliError;
+use crate::invocation::{Answer, needs_terminal};
 use crate::output::{Table, View, Watch, number};
 use crate::target::Target;
 
@@ -39,30 +40,47 @@ enum Sort {
     Rate,
 }
 
+struct Listing {
+    table: Table,
+    /// Partitions that the sizes lack.
+    unknown_count: usize,
+}
+
 impl List {
     pub fn run(self) -> Result<(), CliError> {
         self.target.run(async |cluster| {
             let mut sample = None;
-            if self.rates || self.sort == Sort::Rate {
+            if self.has_rates() {
                 sample = Some(cluster.sample().await?);
                 reactor::sleep(self.watch.interval).await;
             }
-            let look = async || {
-                Ok(if let Some(sample) = &mut sample {
-                    let rates = cluster.rates(sample).await?;
-                    self.view(&sample.usage.topics, Some(&sample.usage), Some(&rates))
-                } else if self.sizes || self.sort == Sort::Size {
-                    let usage = cluster.usage().await?;
-                    self.view(&usage.topics, Some(&usage), None)
-                } else {
-                    self.view(&cluster.topics(None).await?, None, None)
-                })
-            };
+            let look = async || Ok(self.view(&self.look(&cluster, sample.as_mut()).await?));
             self.watch.run(look).await
         })
     }
 
-    fn view(&self, topics: &[Topic], usage: Option<&Usage>, rates: Option<&BTreeMap<String, Rate>>) -> View {
+    fn has_rates(&self) -> bool {
+        self.rates || self.sort == Sort::Rate
+    }
+
+    async fn look(&self, cluster: &Cluster, sample: Option<&mut Sample>) -> Result<Listing, CliError> {
+        Ok(if let Some(sample) = sample {
+            let rates = cluster.rates(sample).await?;
+            self.listing(&sample.usage.topics, Some(&sample.usage), Some(&rates))
+        } else if self.sizes || self.sort == Sort::Size {
+            let usage = cluster.usage().await?;
+            self.listing(&usage.topics, Some(&usage), None)
+        } else {
+            self.listing(&cluster.topics(None).await?, None, None)
+        })
+    }
+
+    fn listing(
+        &self,
+        topics: &[Topic],
+        usage: Option<&Usage>,
+        rates: Option<&BTreeMap<String, Rate>>,
+    ) -> Listing {
         let shown = topics.iter().filter(|topic| self.internal || !topic.is_internal);
         let rows = shown.map(|topic| {
             let size = usage.map(|usage| usage.size(topic));
@@ -105,13 +123,27 @@ impl List {
             row.push(json!(engine::log::partition_metadata::to_base64(topic.id)));
             table.row(row);
         }
-        let mut view = View::table(&table, self.target.json);
-        let unknown: usize = rows.iter().map(|(_, size, _)| size.unknown_count).sum();
+        let unknown_count = rows.iter().map(|(_, size, _)| size.unknown_count).sum();
+        Listing { table, unknown_count }
+    }
+
+    fn view(&self, listing: &Listing) -> View {
+        let mut view = View::table(&listing.table, self.target.json);
+        let unknown = listing.unknown_count;
         if unknown > 0 {
             view.warn(format!(
                 "the sizes lack partitions without a replica on a live broker: {unknown}"
             ));
         }
         view
+    }
+}
+
+impl Answer for List {
+    async fn answer(self, cluster: &Cluster) -> Result<Value, CliError> {
+        if self.has_rates() || self.watch.watch {
+            return Err(needs_terminal());
+        }
+        Ok(self.look(cluster, None).await?.table.to_json())
     }
 }

@@ -9,8 +9,11 @@ mod list;
 mod offsets;
 
 use clap::{Args, Subcommand};
+use client::Cluster;
+use serde_json::Value;
 
 use super::CliError;
+use crate::invocation::{Answer, needs_terminal};
 
 pub use offsets::parse_time;
 
@@ -53,4 +56,16 @@ impl Topic {
     }
 }
 
-impl crate::invocation::Answer for Topic {}
+impl Answer for Topic {
+    async fn answer(self, cluster: &Cluster) -> Result<Value, CliError> {
+        match self.action {
+            Action::List(action) => action.answer(cluster).await,
+            Action::Create(action) => action.answer(cluster).await,
+            Action::Describe(action) => action.answer(cluster).await,
+            Action::Delete(action) => action.answer(cluster).await,
+            Action::AddPartitions(action) => action.answer(cluster).await,
+            Action::DeleteRecords(action) => action.answer(cluster).await,
+            Action::Offsets(_) => Err(needs_terminal()),
+        }
+    }
+}

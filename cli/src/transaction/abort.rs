@@ -2,10 +2,11 @@
 
 use clap::Args;
 use client::Cluster;
-use serde_json::json;
+use serde_json::{Value, json};
 use types::printable;
 
 use crate::confirm::Confirm;
+use crate::invocation::Answer;
 use crate::target::Target;
 use crate::{CliError, output};
 
@@ -33,53 +34,65 @@ pub struct Abort {
     target: Target,
 }
 
+/// The result as JSON and as text.
+type Aborted = (Value, String);
+
+/// Gets the description of the change, and may decline it.
+type Consent<'a> = &'a dyn Fn(&str) -> Result<(), CliError>;
+
+impl Answer for Abort {
+    async fn answer(self, cluster: &Cluster) -> Result<Value, CliError> {
+        Ok(self.abort(cluster, &|_| Ok(())).await?.0)
+    }
+}
+
 impl Abort {
     pub fn run(self) -> Result<(), CliError> {
-        self.target.run(
-            async |cluster| match (&self.id, &self.topic, self.partition, self.start_offset) {
-                (Some(id), ..) => self.abort_coordinated(&cluster, id).await,
-                (None, Some(topic), Some(partition), Some(offset)) => {
-                    self.abort_hanging(&cluster, topic, partition, offset).await
-                }
-                _ => Err(CliError::Usage(
-                    "name a transactional id, or --topic, --partition and --start-offset".to_owned(),
-                )),
-            },
-        )
+        let (json, text) = self.target.run(async |cluster| {
+            self.abort(&cluster, &|change| self.confirm.ask(&cluster, change))
+                .await
+        })?;
+        output::emit(self.target.json, || json, || text);
+        Ok(())
     }
 
-    async fn abort_coordinated(&self, cluster: &Cluster, id: &str) -> Result<(), CliError> {
+    async fn abort(&self, cluster: &Cluster, consent: Consent<'_>) -> Result<Aborted, CliError> {
+        match (&self.id, &self.topic, self.partition, self.start_offset) {
+            (Some(id), ..) => Abort::coordinated(cluster, id, consent).await,
+            (None, Some(topic), Some(partition), Some(offset)) => {
+                Abort::hanging(cluster, topic, partition, offset, consent).await
+            }
+            _ => Err(CliError::Usage(
+                "name a transactional id, or --topic, --partition and --start-offset".to_owned(),
+            )),
+        }
+    }
+
+    async fn coordinated(cluster: &Cluster, id: &str, consent: Consent<'_>) -> Result<Aborted, CliError> {
         let transaction = cluster.transaction(id).await?;
         if !transaction.is_ongoing() {
             let text = format!("{id} has no open transaction: its state is {}", transaction.state);
             return Err(CliError::Usage(text));
         }
-        self.confirm.ask(
-            cluster,
-            &format!("Abort the transaction of {id}, and fence its producer"),
-        )?;
+        consent(&format!("Abort the transaction of {id}, and fence its producer"))?;
         cluster.fence_producer(&transaction).await?;
-        output::emit(
-            self.target.json,
-            || json!({"transactional_id": id, "producer_id": transaction.producer_id}),
+        Ok((
+            json!({"transactional_id": id, "producer_id": transaction.producer_id}),
             // The producer may have committed at the last moment.
-            || {
-                format!(
-                    "fenced the producer of {}; what it had not committed is aborted",
-                    printable::line(id)
-                )
-            },
-        );
-        Ok(())
+            format!(
+                "fenced the producer of {}; what it had not committed is aborted",
+                printable::line(id)
+            ),
+        ))
     }
 
-    async fn abort_hanging(
-        &self,
+    async fn hanging(
         cluster: &Cluster,
         topic: &str,
         partition: i32,
         offset: i64,
-    ) -> Result<(), CliError> {
+        consent: Consent<'_>,
+    ) -> Result<Aborted, CliError> {
         let place = format!("offset {offset} of {topic}-{partition}");
         let not_open = || CliError::Usage(format!("no open transaction starts at {place}"));
         let mut producers = cluster.producers(Some(topic), Some(&[partition])).await?;
@@ -97,16 +110,13 @@ impl Abort {
                 owner.transactional_id
             )));
         }
-        self.confirm
-            .ask(cluster, &format!("Abort the transaction at {place}"))?;
+        consent(&format!("Abort the transaction at {place}"))?;
         if !cluster.abort_in_partition(producer).await? {
             return Err(not_open());
         }
-        output::emit(
-            self.target.json,
-            || json!({"topic": topic, "partition": partition, "start_offset": offset, "producer_id": producer.producer_id}),
-            || format!("aborted the transaction at {place}"),
-        );
-        Ok(())
+        Ok((
+            json!({"topic": topic, "partition": partition, "start_offset": offset, "producer_id": producer.producer_id}),
+            format!("aborted the transaction at {place}"),
+        ))
     }
 }

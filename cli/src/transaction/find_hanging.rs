@@ -3,12 +3,15 @@
 use std::time::Duration;
 
 use clap::Args;
+use client::Cluster;
+use serde_json::Value;
 
 use super::producers::table;
 use crate::CliError;
 use crate::arguments::{TopicPartitions, parse_topic_partitions};
 use crate::duration::parse_duration;
-use crate::output::View;
+use crate::invocation::Answer;
+use crate::output::{Table, View};
 use crate::target::Target;
 
 #[derive(Debug, Args)]
@@ -25,14 +28,21 @@ pub struct FindHanging {
 
 impl FindHanging {
     pub fn run(self) -> Result<(), CliError> {
+        let table = self.target.run(async |cluster| self.find(&cluster).await)?;
+        View::table(&table, self.target.json).print();
+        Ok(())
+    }
+
+    async fn find(&self, cluster: &Cluster) -> Result<Table, CliError> {
         let topic = self.topic.as_ref().map(|found| &*found.topic);
         let partitions = self.topic.as_ref().and_then(|found| found.partitions.as_deref());
-        let hanging = self.target.run(async |cluster| {
-            Ok(cluster
-                .hanging_transactions(topic, partitions, self.older_than)
-                .await?)
-        })?;
-        View::table(&table(&hanging), self.target.json).print();
-        Ok(())
+        let hanging = cluster.hanging_transactions(topic, partitions, self.older_than);
+        Ok(table(&hanging.await?))
+    }
+}
+
+impl Answer for FindHanging {
+    async fn answer(self, cluster: &Cluster) -> Result<Value, CliError> {
+        Ok(self.find(cluster).await?.to_json())
     }
 }

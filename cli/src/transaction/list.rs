@@ -3,11 +3,13 @@
 use std::time::Duration;
 
 use clap::{Args, ValueEnum};
-use serde_json::json;
+use client::Cluster;
+use serde_json::{Value, json};
 
 use crate::CliError;
 use crate::duration::parse_duration;
 use crate::group::names;
+use crate::invocation::Answer;
 use crate::output::{Table, View, Watch};
 use crate::target::Target;
 
@@ -45,21 +47,31 @@ enum State {
 
 impl List {
     pub fn run(self) -> Result<(), CliError> {
-        let states = names(&self.states);
         self.target.run(async |cluster| {
-            let look = async || {
-                let mut table = Table::new(["TRANSACTIONAL ID", "COORDINATOR", "PRODUCER ID", "STATE"]);
-                for found in cluster.transactions(&states, self.older_than).await? {
-                    table.row([
-                        json!(found.transactional_id),
-                        json!(found.coordinator),
-                        json!(found.producer_id),
-                        json!(found.state),
-                    ]);
-                }
-                Ok(View::table(&table, self.target.json))
-            };
+            let look = async || Ok(View::table(&self.table(&cluster).await?, self.target.json));
             self.watch.run(look).await
         })
+    }
+
+    async fn table(&self, cluster: &Cluster) -> Result<Table, CliError> {
+        let mut table = Table::new(["TRANSACTIONAL ID", "COORDINATOR", "PRODUCER ID", "STATE"]);
+        for found in cluster
+            .transactions(&names(&self.states), self.older_than)
+            .await?
+        {
+            table.row([
+                json!(found.transactional_id),
+                json!(found.coordinator),
+                json!(found.producer_id),
+                json!(found.state),
+            ]);
+        }
+        Ok(table)
+    }
+}
+
+impl Answer for List {
+    async fn answer(self, cluster: &Cluster) -> Result<Value, CliError> {
+        Ok(self.table(cluster).await?.to_json())
     }
 }

@@ -7,8 +7,11 @@ mod list;
 mod producers;
 
 use clap::{Args, Subcommand};
+use client::Cluster;
+use serde_json::Value;
 
 use super::CliError;
+use crate::invocation::{Answer, needs_terminal};
 
 /// List, describe and abort transactions, and find those that hang.
 #[derive(Debug, Args)]
@@ -43,4 +46,13 @@ impl Transaction {
     }
 }
 
-impl crate::invocation::Answer for Transaction {}
+impl Answer for Transaction {
+    async fn answer(self, cluster: &Cluster) -> Result<Value, CliError> {
+        match self.action {
+            Action::List(action) => action.answer(cluster).await,
+            Action::FindHanging(action) => action.answer(cluster).await,
+            Action::Abort(action) => action.answer(cluster).await,
+            Action::Describe(_) | Action::Producers(_) => Err(needs_terminal()),
+        }
+    }
+}
