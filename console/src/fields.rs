@@ -4,13 +4,23 @@ use std::str::FromStr;
 
 use crate::failure::Failure;
 
+/// A field whose value is a query itself. Browsers change the line feeds of a hidden field, and the script drops an empty one.
+pub const ENCODED: &str = "encoded";
+
 #[derive(Debug, Clone, Default)]
 pub struct Fields(Vec<(String, String)>);
 
 impl Fields {
     /// Reads `application/x-www-form-urlencoded`.
     pub fn decode(encoded: &[u8]) -> Fields {
-        Fields(form_urlencoded::parse(encoded).into_owned().collect())
+        let mut fields = Vec::new();
+        for (name, value) in form_urlencoded::parse(encoded).into_owned() {
+            match name == ENCODED {
+                true => fields.extend(form_urlencoded::parse(value.as_bytes()).into_owned()),
+                false => fields.push((name, value)),
+            }
+        }
+        Fields(fields)
     }
 
     pub fn iter(&self) -> impl Iterator<Item = (&str, &str)> {

@@ -4,6 +4,8 @@ use std::fmt::{self, Display};
 
 use maud::{Markup, Render, html};
 
+use crate::fields::ENCODED;
+
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Link {
     path: &'static str,
@@ -52,7 +54,20 @@ impl Link {
 
     /// The query as hidden fields, for a form whose method is GET.
     pub fn hidden_fields(&self) -> Markup {
-        html! { @for (name, value) in &self.query { input type="hidden" name=(name) value=(value); } }
+        let is_fragile = |value: &str| value.is_empty() || value.contains(char::is_control);
+        let encoded = |name: &str, value: &str| {
+            let mut query = form_urlencoded::Serializer::new(String::new());
+            query.append_pair(name, value).finish()
+        };
+        html! {
+            @for (name, value) in &self.query {
+                @if is_fragile(value) {
+                    input type="hidden" name=(ENCODED) value=(encoded(name, value));
+                } @else {
+                    input type="hidden" name=(name) value=(value);
+                }
+            }
+        }
     }
 }
 
