@@ -12,6 +12,7 @@ const STYLE: &str = concat!(
     include_str!("../assets/frame.css"),
     include_str!("../assets/parts.css"),
     include_str!("../assets/records.css"),
+    include_str!("../assets/groups.css"),
 );
 const SCRIPT: &str = concat!(
     include_str!("../assets/console.js"),

@@ -14,6 +14,7 @@ mod html;
 mod link;
 mod memory;
 mod pages;
+mod recent;
 mod reply;
 mod respond;
 pub mod route;

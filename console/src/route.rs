@@ -65,6 +65,9 @@ impl Route {
             }
             _ => (self.handler)(visit).await,
         };
+        if self.kind == Kind::Change {
+            crate::recent::outdate(visit);
+        }
         respond::to(visit, outcome)
     }
 }

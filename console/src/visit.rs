@@ -10,6 +10,7 @@ use crate::failure::Failure;
 use crate::fields::Fields;
 use crate::link::Link;
 use crate::memory::Memory;
+use crate::reply::{Outcome, Page};
 
 /// What the console offers to a user. The cluster's ACLs decide on top of it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -39,6 +40,12 @@ impl Visit {
     /// Runs a command as this user, and returns its JSON.
     pub async fn run(&self, command: &Invocation) -> Result<Value, Failure> {
         Ok(command.run(&self.cluster).await?)
+    }
+
+    /// The reply to a client that wants JSON, for a page whose HTML is made of other results.
+    pub async fn json_of(&self, command: Invocation) -> Outcome {
+        let json = self.run(&command).await?;
+        Ok(Page::new("", command, json, maud::html! {}).into())
     }
 
     /// The address of this page.

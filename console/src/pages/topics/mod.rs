@@ -1,15 +1,28 @@
 //! The section Topics.
 
-use crate::failure::Failure;
-use crate::reply::Outcome;
+mod changes;
+mod configs;
+pub mod frame;
+mod groups;
+mod list;
+mod partitions;
+mod readable;
+mod traffic;
+
 use crate::route::{Section, route};
-use crate::visit::Visit;
 
 pub const SECTION: Section = Section {
     name: "Topics",
-    routes: &[route!(View "topics" => show)],
+    routes: &[
+        route!(View "topics" => list::show),
+        route!(View "topic" => partitions::show),
+        route!(View "topic-configs" => configs::show),
+        route!(View "topic-groups" => groups::show),
+        route!(Change "topic-create" => changes::create),
+        route!(Change "topic-add-partitions" => changes::add_partitions),
+        route!(Change "topic-delete-records" => changes::delete_records),
+        route!(Change "topic-delete" => changes::delete),
+        route!(Change "topic-config-set" => configs::set),
+        route!(Change "topic-config-unset" => configs::unset),
+    ],
 };
-
-async fn show(_: &Visit) -> Outcome {
-    Err(Failure::not_found("this section has no page"))
-}

@@ -1,15 +1,25 @@
 //! The section Transactions.
 
-use crate::failure::Failure;
-use crate::reply::Outcome;
+mod abort;
+mod hanging;
+mod open;
+
+use crate::link::Link;
 use crate::route::{Section, route};
-use crate::visit::Visit;
 
 pub const SECTION: Section = Section {
     name: "Transactions",
-    routes: &[route!(View "transactions" => show)],
+    routes: &[
+        route!(View "transactions" => open::show),
+        route!(View "transactions-hanging" => hanging::show),
+        route!(Change "transaction-abort" => abort::coordinated),
+        route!(Change "transaction-abort-hanging" => abort::hanging),
+    ],
 };
 
-async fn show(_: &Visit) -> Outcome {
-    Err(Failure::not_found("this section has no page"))
+fn tabs() -> Vec<(&'static str, Link)> {
+    vec![
+        ("Open", Link::to("transactions")),
+        ("Find hanging", Link::to("transactions-hanging")),
+    ]
 }

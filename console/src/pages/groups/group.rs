@@ -1,0 +1,149 @@
+//! The page of one group.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use cli::Invocation;
+use cli::output::number;
+use client::{Explanation, Group, Member, PartitionLag};
+use futures_util::future::join;
+use maud::{Markup, html};
+use serde_json::Value;
+
+use super::history::History;
+use super::lags::Lag;
+use super::{cells, changes, id_of, members, offsets, rebalances};
+use crate::failure::Failure;
+use crate::html::chart::{self, Series};
+use crate::html::list::List;
+use crate::html::{self, Tone};
+use crate::link::Link;
+use crate::reply::{Outcome, Page};
+use crate::visit::Visit;
+
+/// For each step. The page then says what it lacks, and its next update asks again.
+const PATIENCE: Duration = Duration::from_secs(2);
+
+pub async fn show(visit: &Visit) -> Outcome {
+    let id = id_of(visit)?;
+    let command = Invocation::new("group describe").operand(id);
+    if visit.wants_json {
+        return visit.json_of(command).await;
+    }
+    let (summary, content) = match reactor::timeout(PATIENCE, visit.cluster.group(id)).await {
+        Ok(group) => {
+            let group = group?;
+            (cells::state(&group.state), content(visit, &group).await)
+        }
+        Err(_) => (html! {}, unanswered()),
+    };
+    // One region around all others, so that parts can come and go.
+    let body = html! { div #group data-live { (content) } };
+    let actions = html! { (offsets::dialog(visit, id)) (changes::deletion(visit, id)) };
+    let page = Page::new(cells::title(id), command, Value::Null, body);
+    Ok(page.summary(summary).actions(actions).live().into())
+}
+
+fn unanswered() -> Markup {
+    html::banner(
+        Tone::Warn,
+        html! { "The group's coordinator does not answer. This page keeps asking." },
+    )
+}
+
+async fn content(visit: &Visit, group: &Group) -> Markup {
+    let cluster = &visit.cluster;
+    let (partitions, explanation) = join(
+        reactor::timeout(PATIENCE, cluster.known_lag(group)),
+        reactor::timeout(
+            PATIENCE,
+            Explanation::fetch(cluster, group.coordinator, &group.id),
+        ),
+    )
+    .await;
+    let explanation = explanation.ok().flatten();
+    let (partitions, lack) = match partitions {
+        Ok(Ok(partitions)) => (partitions, None),
+        Ok(Err(error)) => (Vec::new(), Some(html::unavailable(&Failure::from(error)))),
+        Err(_) => (Vec::new(), Some(unanswered())),
+    };
+    let lag = Lag::of(&partitions);
+    let history = visit.memory.of::<History>();
+    history.record(reactor::wall_ms(), [(group.id.as_str(), lag)].into_iter());
+    html! {
+        @if let Some(explanation) = &explanation { (rebalances::running(explanation)) }
+        div #figures data-live { (figures(group, lag)) }
+        (lag_chart(history.of(&group.id)))
+        (html::section("Offsets", lack.unwrap_or_else(|| table(visit, group, &partitions))))
+        (html::section("Members", members::table(visit, group, &partitions)))
+        (html::section("Last rebalances", rebalances::table(visit, explanation.as_ref())))
+    }
+}
+
+fn figures(group: &Group, lag: Lag) -> Markup {
+    let assignor = match group.assignor.is_empty() {
+        true => html::none(),
+        false => html::name(&group.assignor),
+    };
+    html::figures(&[
+        ("Lag", html! { span #lag { (lag) } }),
+        ("Members", html! { (number::grouped(group.members.len() as u64)) }),
+        ("Kind", html! { (group.kind.name()) }),
+        ("Assignor", assignor),
+        ("Coordinator", html! { "broker " (group.coordinator) }),
+    ])
+}
+
+fn lag_chart(points: Vec<(i64, u64)>) -> Markup {
+    let Some((first_ms, _)) = points.first().copied() else {
+        return html! {};
+    };
+    html! {
+        div #chart .with-remark data-live {
+            (chart::lines("Lag", &[Series { label: "records", points }], number::grouped))
+            p.remark {
+                "The history begins at " (html::moment(first_ms - first_ms % 1000)) " UTC. "
+                "It grows while this page or a list of groups or topics is open."
+            }
+        }
+    }
+}
+
+fn table(visit: &Visit, group: &Group, partitions: &[PartitionLag]) -> Markup {
+    let members: BTreeMap<&str, &Member> = group.members.iter().map(|member| (&*member.id, member)).collect();
+    let committed = |row: &PartitionLag| u64::try_from(row.committed.as_ref()?.offset).ok();
+    let lag = |row: &PartitionLag| Lag::of(std::slice::from_ref(row));
+    let largest = partitions
+        .iter()
+        .filter_map(|row| lag(row).records)
+        .max()
+        .unwrap_or(0);
+    let lag_cell = |row: &PartitionLag| match row.lag {
+        Some(..0) => html::badge(Tone::Warn, "beyond the end"),
+        _ => html! { (lag(row)) " " (html::bar(Tone::Plain, lag(row).records.unwrap_or(0), largest)) },
+    };
+    let readers = |row: &PartitionLag| match &row.members[..] {
+        [] => html::none(),
+        [id] => {
+            html! { span.wrap title=(html::name(id)) { (members.get(id.as_str()).map_or_else(|| html::name(id), |member| members::short(member))) } }
+        }
+        many => html! { (html::counted(many.len(), "member")) },
+    };
+    let empty = html! { p.unavailable { "The group has committed no offset yet." } };
+    List::new("partitions", partitions)
+        .text(
+            "Topic",
+            |row| &row.topic,
+            |row| html::link(&Link::topic(&row.topic), &row.topic),
+        )
+        .number_as(
+            "Partition",
+            |row| row.partition.try_into().ok(),
+            |row| html! { (row.partition) },
+        )
+        .number("Offset", committed, number::grouped)
+        .number("End offset", |row| row.end?.try_into().ok(), number::grouped)
+        .number_as("Lag", |row| lag(row).records, lag_cell)
+        .column("Read by", readers)
+        .render(visit, empty)
+}

@@ -1,0 +1,223 @@
+//! Moves the offsets of a group, in two steps.
+//!
+//! The preview turns "latest" or "an hour ago" into offsets, and its form carries exactly those. It also carries a digest of what
+//! it showed. If the group or its partitions have changed since, nothing is moved.
+
+use std::hash::{DefaultHasher, Hash, Hasher};
+
+use cli::Invocation;
+use cli::output::number;
+use client::Offsets;
+use http::StatusCode;
+use maud::{Markup, html};
+use serde_json::Value;
+
+use super::{cells, changes, id_of};
+use crate::failure::Failure;
+use crate::html::form::{self, Action};
+use crate::html::list::List;
+use crate::html::{self, Tone};
+use crate::link::Link;
+use crate::reply::{Outcome, Page, Reply};
+use crate::visit::Visit;
+
+/// A row of `group reset-offsets`.
+#[derive(Hash)]
+struct Move<'a> {
+    topic: &'a str,
+    partition: i32,
+    before: Option<u64>,
+    after: u64,
+}
+
+fn link(group: &str) -> Link {
+    Link::to("group-offsets").with("name", group)
+}
+
+pub fn dialog(visit: &Visit, group: &str) -> Markup {
+    let action = Action::new("Move offsets", link(group)).previewed();
+    action.dialog(
+        visit,
+        &format!("Move the offsets of {}", cells::title(group)),
+        fields(visit),
+    )
+}
+
+fn fields(visit: &Visit) -> Markup {
+    let given = |field| visit.query.get(field).unwrap_or_default();
+    let places = [
+        ("earliest", "the earliest record"),
+        ("latest", "the end"),
+        ("time", "a time"),
+        ("offset", "an offset"),
+        ("shift", "forward or back by"),
+    ];
+    html! {
+        div.pair {
+            (form::field("Move to", form::select("to", given("to"), places), ""))
+            (form::field("Time, offset or records", form::text("value", given("value"), ""), "Like -1h, 2026-01-31T12:00Z, 1200 or -100."))
+        }
+        (form::field("Topics", form::text("topics", given("topics"), "all with an offset"), "Like: orders payments:0,3"))
+    }
+}
+
+fn dry_run(visit: &Visit, group: &str) -> Result<Invocation, Failure> {
+    let topics = visit.query.get("topics").unwrap_or_default().split_whitespace();
+    let topics = topics.map(|topic| topic.trim_end_matches(','));
+    let command = Invocation::new("group reset-offsets")
+        .operand(group)
+        .options("topic", topics);
+    let command = match (
+        visit.query.required("to")?,
+        visit.query.get("value").map(str::trim),
+    ) {
+        ("earliest", None) => command.flag("to-earliest"),
+        ("latest", None) => command.flag("to-latest"),
+        ("time", Some(time)) => command.option("to-datetime", time),
+        ("offset", Some(offset)) => command.option("to-offset", offset),
+        ("shift", Some(records)) => command.option("shift-by", records),
+        (_, Some(value)) => {
+            return Err(Failure::usage(format!(
+                "choose whether {value} is a time, an offset or a shift"
+            )));
+        }
+        (_, None) => {
+            return Err(Failure::usage(
+                "give the time, the offset or the number of records",
+            ));
+        }
+    };
+    Ok(command.flag("dry-run"))
+}
+
+pub async fn preview(visit: &Visit) -> Outcome {
+    let group = id_of(visit)?;
+    let command = dry_run(visit, group);
+    let planned = async { visit.run(&command.clone()?).await }.await;
+    let (result, json) = match planned {
+        Ok(json) => (result(visit, group, &moves(&json)).await?, json),
+        Err(failure) if visit.wants_json => return Err(failure),
+        // The form stays, so that the user can correct it.
+        Err(failure) => (html::banner(Tone::Bad, html::name(&failure.message)), Value::Null),
+    };
+    let body = html! {
+        @if visit.rights.may_change {
+            div.card.inline-form { (Action::new("Move offsets", link(group)).previewed().inline(visit, fields(visit))) }
+        }
+        (result)
+    };
+    let command = command.unwrap_or_else(|_| Invocation::new("group reset-offsets").flag("help"));
+    let page = Page::new("Move offsets", command, json, body);
+    Ok(page.summary(html! { "of " (cells::group(group)) }).into())
+}
+
+fn moves(json: &Value) -> Vec<Move<'_>> {
+    let rows = json.as_array().into_iter().flatten();
+    let moves = rows.filter_map(|row| {
+        Some(Move {
+            topic: row["topic"].as_str()?,
+            partition: row["partition"].as_i64()?.try_into().ok()?,
+            before: row["before"].as_u64(),
+            after: row["after"].as_u64()?,
+        })
+    });
+    moves.collect()
+}
+
+fn digest(moves: &[Move<'_>]) -> String {
+    let mut hasher = DefaultHasher::new();
+    moves.hash(&mut hasher);
+    format!("{:x}", hasher.finish())
+}
+
+async fn result(visit: &Visit, group: &str, moves: &[Move<'_>]) -> Result<Markup, Failure> {
+    let partitions = moves.iter().map(|row| (row.topic, row.partition));
+    let ends = visit.cluster.known_ends(partitions.collect()).await?;
+    // The first commit creates a group that does not exist.
+    let member_count = visit
+        .cluster
+        .group(group)
+        .await
+        .map_or(0, |found| found.members.len());
+    let sum = |of: fn(u64, u64) -> u64| {
+        let distances = moves.iter().filter_map(|row| Some(of(row.before?, row.after)));
+        html! { (number::grouped(distances.fold(0, u64::saturating_add))) }
+    };
+    let figures = html::figures(&[
+        (
+            "Partitions that change",
+            html! { (moves.iter().filter(|row| row.before != Some(row.after)).count()) },
+        ),
+        (
+            "Records read again",
+            sum(|before, after| before.saturating_sub(after)),
+        ),
+        (
+            "Records skipped",
+            sum(|before, after| after.saturating_sub(before)),
+        ),
+    ]);
+    let fields = html! {
+        input type="hidden" name="shown" value=(digest(moves));
+        @for of_topic in moves.chunk_by(|one, next| one.topic == next.topic) {
+            @let pairs = Vec::from_iter(of_topic.iter().map(|row| format!("{}={}", row.partition, row.after)));
+            input type="hidden" name="offsets" value={ (of_topic[0].topic) ":" (pairs.join(",")) };
+        }
+    };
+    Ok(html! {
+        @if member_count > 0 {
+            (html::banner(Tone::Warn, html! {
+                h2 { "The group has " (html::counted(member_count, "member")) }
+                p { "Running consumers would overwrite the new offsets. Stop them, and preview again. "
+                    "A consumer that was killed stays a member until its session expires, or until you remove it on the group's page." }
+            }))
+        }
+        (figures)
+        (table(visit, moves, &ends))
+        @if member_count == 0 { (Action::new("Apply these offsets", link(group)).inline(visit, fields)) }
+    })
+}
+
+fn table(visit: &Visit, moves: &[Move<'_>], ends: &Offsets) -> Markup {
+    let lag = |row: &Move<'_>, offset: u64| {
+        let end = ends.get(&(row.topic.to_owned(), row.partition))?;
+        Some(u64::try_from(*end).ok()?.saturating_sub(offset))
+    };
+    let after = |row: &Move<'_>| match row.before == Some(row.after) {
+        true => html! { span.muted { (number::grouped(row.after)) } },
+        false => html! { b { (number::grouped(row.after)) } },
+    };
+    List::new("offsets", moves)
+        .column("Topic", |row| html::link(&Link::topic(row.topic), row.topic))
+        .number_as(
+            "Partition",
+            |row| row.partition.try_into().ok(),
+            |row| html! { (row.partition) },
+        )
+        .number("Offset now", |row| row.before, number::grouped)
+        .number_as("New offset", |row| Some(row.after), after)
+        .number("Lag now", |row| lag(row, row.before?), number::grouped)
+        .number("New lag", |row| lag(row, row.after), number::grouped)
+        .render(visit, html! {})
+}
+
+pub async fn apply(visit: &Visit) -> Outcome {
+    let (group, shown) = (id_of(visit)?, visit.form.required("shown")?);
+    let command = Invocation::new("group reset-offsets")
+        .operand(group)
+        .options("to-offsets", visit.form.all("offsets"));
+    if digest(&moves(&visit.run(&command.clone().flag("dry-run")).await?)) != shown {
+        let text = "nothing was moved: the group's offsets or its partitions have changed since this preview. Preview again.";
+        return Err(Failure::new(StatusCode::CONFLICT, "OUTDATED", text));
+    }
+    let json = visit.run(&command).await.map_err(changes::advised)?;
+    let moved = moves(&json);
+    let mut text = format!(
+        "Moved the offsets of {}.",
+        html::counted(moved.len(), "partition")
+    );
+    if digest(&moved) != shown {
+        text.push_str(" The group or its partitions changed at the last moment, so the result may differ from the preview.");
+    }
+    Ok(Reply::done(Link::group(group), text, &command, json))
+}

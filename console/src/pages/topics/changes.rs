@@ -1,0 +1,207 @@
+//! Creates, grows and deletes topics: the dialogs, and what their forms do.
+
+use std::time::Duration;
+
+use cli::Invocation;
+use client::Topic;
+use maud::{Markup, html};
+
+use crate::failure::Failure;
+use crate::html::form::{self, Action};
+use crate::link::Link;
+use crate::reply::{Outcome, Reply};
+use crate::visit::Visit;
+
+/// Brokers usually learn of a change within milliseconds.
+const VISIBLE_WITHIN: Duration = Duration::from_secs(1);
+const VISIBLE_POLL: Duration = Duration::from_millis(25);
+
+pub fn creation(visit: &Visit) -> Markup {
+    let policies = [
+        ("", "default"),
+        ("delete", "delete"),
+        ("compact", "compact"),
+        ("compact,delete", "compact and delete"),
+    ];
+    let more =
+        html! { textarea name="configs" rows="3" placeholder="max.message.bytes=2MB" spellcheck="false" {} };
+    let fields = html! {
+        (form::field("Name", form::required("name", "", "orders"), ""))
+        div.pair {
+            (form::field("Partitions", form::text("partitions", "", "default"), ""))
+            (form::field("Replicas", form::text("replicas", "", "default"), ""))
+        }
+        div.pair {
+            (form::field("Retention", form::text("retention", "", "default"), "Like 12h or 7d; -1 for ever."))
+            (form::field("Cleanup", form::select("cleanup", "", policies), ""))
+        }
+        (form::field("Other configs", more, "One KEY=VALUE in each line. Times and sizes may have a unit."))
+    };
+    Action::new("Create topic", Link::to("topic-create"))
+        .primary()
+        .dialog(visit, "Create a topic", fields)
+}
+
+pub async fn create(visit: &Visit) -> Outcome {
+    let given = |field| {
+        visit
+            .form
+            .get(field)
+            .map(str::trim)
+            .filter(|value| !value.is_empty())
+    };
+    let name = visit.form.required("name")?.trim();
+    let lines = given("configs").unwrap_or_default().lines().map(str::trim);
+    let command = Invocation::new("topic create")
+        .operand(name)
+        .options("partitions", visit.form.number::<i32>("partitions")?)
+        .options("replication-factor", visit.form.number::<i16>("replicas")?)
+        .options(
+            "config",
+            given("retention").map(|value| format!("retention.ms={value}")),
+        )
+        .options(
+            "config",
+            given("cleanup").map(|value| format!("cleanup.policy={value}")),
+        )
+        .options("config", lines.filter(|line| !line.is_empty()));
+    let json = visit.run(&command).await?;
+    Ok(Reply::done(
+        Link::topic(name),
+        format!("Created the topic {name}."),
+        &command,
+        json,
+    ))
+}
+
+/// The coordinators rely on the partitions and the records of internal topics.
+pub fn of_topic(visit: &Visit, topic: &Topic) -> Markup {
+    if topic.is_internal {
+        return html! {};
+    }
+    let name = &topic.name;
+    let to = |path| Link::to(path).with("name", name);
+    let typed_name = || {
+        form::field(
+            "Type the topic's name to confirm",
+            form::required("confirm", "", ""),
+            "",
+        )
+    };
+    let growth = html! {
+        p { "Keys then go to other partitions than before, so their order breaks once. The number can never be lowered." }
+        (form::field("New total", form::required("total", "", &format!("more than {}", topic.partitions.len())), ""))
+    };
+    let limits = [
+        ("offset", "before an offset"),
+        ("time", "before a time"),
+        ("all", "all"),
+    ];
+    let truncation = html! {
+        p { "The records are gone for all consumers. This cannot be undone." }
+        div.pair {
+            (form::field("Records", form::select("limit", "offset", limits), ""))
+            (form::field("Offset or time", form::text("value", "", "1200, -7d or 2026-01-31T12:00Z"), ""))
+        }
+        (form::field("Partitions", form::text("partitions", "", "all, or like 0,3"), ""))
+        (typed_name())
+    };
+    let deletion = html! {
+        p { "All its records are deleted, and the offsets that groups have committed for it. This cannot be undone." }
+        (typed_name())
+    };
+    html! {
+        (Action::new("Add partitions", to("topic-add-partitions")).dialog(visit, &format!("Add partitions to {name}"), growth))
+        (Action::new("Delete records", to("topic-delete-records")).destructive().dialog(visit, &format!("Delete records of {name}"), truncation))
+        (Action::new("Delete topic", to("topic-delete")).destructive().dialog(visit, &format!("Delete {name}"), deletion))
+    }
+}
+
+pub async fn add_partitions(visit: &Visit) -> Outcome {
+    let name = visit.query.required("name")?;
+    let total = visit.form.number::<usize>("total")?;
+    let total = total.ok_or_else(|| Failure::usage("the new total is missing"))?;
+    let command = Invocation::new("topic add-partitions")
+        .operand(name)
+        .operand(total);
+    let json = visit.run(&command).await?;
+    await_visible(async || {
+        visit
+            .cluster
+            .topic(name)
+            .await
+            .is_ok_and(|topic| topic.partitions.len() >= total)
+    })
+    .await;
+    Ok(Reply::done(
+        Link::topic(name),
+        format!("The topic has {total} partitions now."),
+        &command,
+        json,
+    ))
+}
+
+pub async fn delete_records(visit: &Visit) -> Outcome {
+    let name = confirmed_name(visit)?;
+    let command = Invocation::new("topic delete-records").operand(match visit.form.get("partitions") {
+        Some(partitions) => format!("{name}:{partitions}"),
+        None => name.to_owned(),
+    });
+    let value = visit.form.get("value").map(str::trim);
+    let command = match (visit.form.required("limit")?, value) {
+        ("all", None) => command.option("before", -1),
+        ("all", Some(_)) => {
+            return Err(Failure::usage(
+                "choose all records, or give an offset or a time, but not both",
+            ));
+        }
+        // -1 would mean all records.
+        ("offset", Some(offset)) if offset.parse::<u64>().is_ok() => command.option("before", offset),
+        ("time", Some(time)) => command.option("before-time", time),
+        _ => {
+            return Err(Failure::usage(
+                "give the offset or the time before which the records are deleted",
+            ));
+        }
+    };
+    let json = visit.run(&command).await?;
+    Ok(Reply::done(
+        Link::topic(name),
+        "Deleted the records.",
+        &command,
+        json,
+    ))
+}
+
+pub async fn delete(visit: &Visit) -> Outcome {
+    let name = confirmed_name(visit)?;
+    let command = Invocation::new("topic delete").operand(name);
+    let json = visit.run(&command).await?;
+    await_visible(async || visit.cluster.topic(name).await.is_err()).await;
+    Ok(Reply::done(
+        Link::to("topics"),
+        format!("Deleted the topic {name}."),
+        &command,
+        json,
+    ))
+}
+
+fn confirmed_name(visit: &Visit) -> Result<&str, Failure> {
+    let name = visit.query.required("name")?;
+    match visit.form.get("confirm").map(str::trim) == Some(name) {
+        true => Ok(name),
+        false => Err(Failure::usage(format!(
+            "nothing was deleted: type \"{name}\" to confirm"
+        ))),
+    }
+}
+
+/// The controller has made a change. The broker that the next page asks may learn of it a moment later.
+pub async fn await_visible(is_visible: impl AsyncFn() -> bool) {
+    let visible = async {
+        while !is_visible().await {
+            reactor::sleep(VISIBLE_POLL).await;
+        }
+    };
+    let _ = reactor::timeout(VISIBLE_WITHIN, visible).await;
+}

@@ -1,0 +1,48 @@
+//! What the pages of one topic have in common: the tabs, the state and the buttons.
+
+use cli::Invocation;
+use client::Topic;
+use maud::{Markup, html};
+use serde_json::Value;
+
+use super::changes;
+use crate::html::{self, Tone};
+use crate::link::Link;
+use crate::reply::Page;
+use crate::visit::Visit;
+
+pub fn tabs(visit: &Visit, topic: &str) -> Vec<(&'static str, Link)> {
+    let mut tabs = vec![("Partitions", Link::topic(topic))];
+    if visit.rights.may_read_records {
+        tabs.push(("Records", Link::records(topic)));
+    }
+    tabs.push(("Configs", Link::to("topic-configs").with("name", topic)));
+    tabs.push(("Groups", Link::to("topic-groups").with("name", topic)));
+    tabs
+}
+
+pub(super) fn page(visit: &Visit, topic: &Topic, command: Invocation, body: Markup) -> Page {
+    Page::new(&topic.name, command, Value::Null, body)
+        .summary(
+            html! { @if topic.is_internal { (html::badge(Tone::Plain, "internal")) " " } (trouble(topic)) },
+        )
+        .actions(changes::of_topic(visit, topic))
+        .tabs(tabs(visit, &topic.name))
+        .live()
+}
+
+/// The partitions without a leader, and the others that lack a replica in sync.
+pub(super) fn trouble_counts(topic: &Topic) -> (usize, usize) {
+    let led = || topic.partitions.iter().filter(|partition| partition.has_leader());
+    let under_replicated = led().filter(|partition| partition.is_under_replicated());
+    (topic.partitions.len() - led().count(), under_replicated.count())
+}
+
+/// Nothing for a healthy topic.
+pub(super) fn trouble(topic: &Topic) -> Markup {
+    let (offline, under_replicated) = trouble_counts(topic);
+    html! {
+        @if offline > 0 { (html::badge(Tone::Bad, &format!("{offline} offline"))) " " }
+        @if under_replicated > 0 { (html::badge(Tone::Warn, &format!("{under_replicated} under-replicated"))) }
+    }
+}

@@ -1,0 +1,47 @@
+//! The groups that read a topic.
+
+use cli::Invocation;
+use maud::html;
+
+use super::frame;
+use crate::html::{self, list::List};
+use crate::pages::groups::cells;
+use crate::pages::groups::lags::AllLags;
+use crate::recent;
+use crate::reply::Outcome;
+use crate::visit::Visit;
+
+pub async fn show(visit: &Visit) -> Outcome {
+    let name = visit.query.required("name")?;
+    let command = Invocation::new("group lag").option("topic", name);
+    if visit.wants_json {
+        return visit.json_of(command).await;
+    }
+    let topic = visit.cluster.topic(name).await?;
+    let answer = recent::optional::<AllLags>(visit).await;
+    let lags = recent::value(&answer);
+    let state = |group: &str| lags.and_then(|lags| lags.state_of(group)).unwrap_or_default();
+    let read = Invocation::new("consume")
+        .operand(name)
+        .option("group", "readers");
+    let advice = html! {
+        p { "A group appears here when it has committed an offset of this topic." }
+        (html::command_line(&read.to_string()))
+    };
+    let empty = html! { @if lags.is_some() { (html::empty("No group reads this topic", advice)) } };
+    let table = List::new("groups", lags.map(|lags| lags.of_topic(name)).unwrap_or_default())
+        .text("Group", |(group, _)| group, |(group, _)| cells::group(group))
+        .column("State", |(group, _)| cells::state(state(group)))
+        .number_as(
+            "Partitions",
+            |(_, lag)| Some(lag.partition_count as u64),
+            |(_, lag)| {
+                html! { (lag.partition_count) " of " (topic.partitions.len()) }
+            },
+        )
+        .number_as("Lag", |(_, lag)| lag.records, |(_, lag)| html! { (lag) })
+        .sorted_by("Lag")
+        .render(visit, empty);
+    let body = html! { (table) div #remarks data-live { (recent::remark("Lag", answer.as_deref())) } };
+    Ok(frame::page(visit, &topic, command, body).into())
+}

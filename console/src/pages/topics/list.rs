@@ -1,0 +1,169 @@
+//! The list of topics.
+
+use std::rc::Rc;
+
+use cli::Invocation;
+use cli::output::number;
+use client::Topic;
+use futures_util::future::join3;
+use http::StatusCode;
+use maud::{Markup, html};
+use serde_json::Value;
+
+use super::traffic::{TopicTraffic, Traffic};
+use super::{changes, frame};
+use crate::failure::Failure;
+use crate::html::list::List;
+use crate::html::{self, Tone, form};
+use crate::link::Link;
+use crate::pages::groups::lags::{AllLags, Lag};
+use crate::recent::{self, Question};
+use crate::reply::{Outcome, Page};
+use crate::visit::Visit;
+
+struct Topics(Vec<Topic>);
+
+impl Question for Topics {
+    async fn ask(visit: &Visit, _: Option<Rc<Topics>>) -> Result<Topics, Failure> {
+        Ok(Topics(visit.cluster.topics(None).await?))
+    }
+}
+
+struct Row<'a> {
+    topic: &'a Topic,
+    traffic: Option<&'a TopicTraffic>,
+    /// `None` until the lags are known.
+    readers: Option<&'a [(String, Lag)]>,
+}
+
+pub async fn show(visit: &Visit) -> Outcome {
+    let has_internal = visit.query.has("internal");
+    let plain = Invocation::new("topic list").flag_if(has_internal, "internal");
+    let with_sizes = plain.clone().flag("sizes");
+    // Sizes need the permission to describe the cluster.
+    let is_forbidden = |failure: &Failure| failure.status == StatusCode::FORBIDDEN;
+    if visit.wants_json {
+        return match visit.json_of(with_sizes).await {
+            Err(failure) if is_forbidden(&failure) => visit.json_of(plain).await,
+            outcome => outcome,
+        };
+    }
+    let (topics, traffic, lags) = join3(
+        recent::required::<Topics>(visit),
+        recent::optional::<Traffic>(visit),
+        recent::optional::<AllLags>(visit),
+    )
+    .await;
+    let all = topics.result.clone()?;
+    let shown = all.0.iter().filter(|topic| has_internal || !topic.is_internal);
+    let rows = shown.map(|topic| Row {
+        topic,
+        traffic: recent::value(&traffic).and_then(|traffic| traffic.topics.get(&topic.name)),
+        readers: recent::value(&lags).map(|lags| lags.of_topic(&topic.name)),
+    });
+    let rows: Vec<Row<'_>> = rows.collect();
+    let body = html! {
+        (table(visit, &rows))
+        div #remarks data-live {
+            (recent::remark("Topics", Some(&*topics)))
+            (recent::remark("Sizes and rates", traffic.as_deref()))
+            (recent::remark("Lag", lags.as_deref()))
+        }
+    };
+    let lacks_sizes = traffic
+        .as_ref()
+        .is_some_and(|traffic| traffic.result.as_ref().is_err_and(is_forbidden));
+    let command = if lacks_sizes { plain } else { with_sizes };
+    let page = Page::new("Topics", command, Value::Null, body);
+    Ok(page
+        .summary(summary(&rows))
+        .actions(changes::creation(visit))
+        .live()
+        .into())
+}
+
+fn summary(rows: &[Row<'_>]) -> Markup {
+    let partitions = rows.iter().map(|row| row.topic.partitions.len()).sum();
+    let bytes = rows
+        .iter()
+        .filter_map(|row| row.traffic?.bytes())
+        .reduce(u64::saturating_add);
+    html! {
+        (html::counted(rows.len(), "topic")) " · " (html::counted(partitions, "partition"))
+        @if let Some(bytes) = bytes { " · " (number::bytes(bytes)) }
+    }
+}
+
+fn table(visit: &Visit, rows: &[Row<'_>]) -> Markup {
+    let empty = html! {
+        p { "Create a topic, and then write the first record to it." }
+        (html::command_line("ringlog topic create orders --partitions 6"))
+    };
+    let has_internal = visit.query.has("internal");
+    List::new("topics", rows)
+        .text("Topic", |row| &row.topic.name, name)
+        .number(
+            "Partitions",
+            |row| Some(row.topic.partitions.len() as u64),
+            number::grouped,
+        )
+        .number(
+            "Replicas",
+            |row| Some(row.topic.replication_factor()? as u64),
+            number::grouped,
+        )
+        .number_as("State", |row| Some(severity(row.topic)), state)
+        .number("Size", |row| row.traffic?.bytes(), number::bytes)
+        .number(
+            "Records/s",
+            |row| row.traffic?.records_per_second(),
+            number::grouped,
+        )
+        .number(
+            "Bytes in",
+            |row| row.traffic?.bytes_per_second(),
+            html::bytes_per_second,
+        )
+        .number("Groups", |row| Some(row.readers?.len() as u64), number::grouped)
+        .number_as("Lag", |row| row.lag().records, lag)
+        .sorted_by("Topic")
+        .controls(
+            &["internal"],
+            form::checkbox("internal", has_internal, "Internal topics"),
+        )
+        .render(visit, html::empty("No topics yet", empty))
+}
+
+impl Row<'_> {
+    fn lag(&self) -> Lag {
+        self.readers.into_iter().flatten().map(|(_, lag)| *lag).sum()
+    }
+}
+
+fn name(row: &Row<'_>) -> Markup {
+    html! {
+        (html::link(&Link::topic(&row.topic.name), &row.topic.name))
+        @if row.topic.is_internal { " " (html::badge(Tone::Plain, "internal")) }
+    }
+}
+
+/// One offline partition weighs more than any number of under-replicated ones.
+fn severity(topic: &Topic) -> u64 {
+    let (offline, under_replicated) = frame::trouble_counts(topic);
+    ((offline as u64) << 32) + under_replicated as u64
+}
+
+fn state(row: &Row<'_>) -> Markup {
+    match severity(row.topic) {
+        0 => html! { span.muted { "in sync" } },
+        _ => frame::trouble(row.topic),
+    }
+}
+
+fn lag(row: &Row<'_>) -> Markup {
+    let lag = row.lag();
+    match lag.records {
+        Some(1..) => html! { a href=(Link::to("topic-groups").with("name", &row.topic.name)) { (lag) } },
+        _ => html! { (lag) },
+    }
+}
