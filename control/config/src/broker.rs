@@ -6,6 +6,7 @@ use std::path::PathBuf;
 use super::admin::{ADMIN_LISTENER, AdminSecurity};
 use super::authorization::{self, Authorization};
 use super::client_listeners::ClientListeners;
+use super::console::ConsoleSettings;
 use super::control_tls::{self, ControlTls};
 use super::delegation_tokens::DelegationTokenSettings;
 use super::inter_broker;
@@ -30,6 +31,7 @@ pub struct BrokerConfig {
     /// Address of metrics and health; `None`: not served.
     pub admin_listener: Option<super::Endpoint>,
     pub admin_security: AdminSecurity,
+    pub console: ConsoleSettings,
     /// Address of the control thread in a cluster; `None`: see [`BrokerConfig::control_endpoint`].
     pub control_listener: Option<super::Endpoint>,
     pub control_tls: Option<ControlTls>,
@@ -436,6 +438,7 @@ pub(super) fn read(settings: Settings) -> BrokerConfig {
             .and_then(|text| super::Endpoint::parse(&text).ok()),
         // checked by the rules for the start
         admin_security: AdminSecurity::read(&reader).unwrap_or_default(),
+        console: ConsoleSettings::read(&reader),
         control_listener: reader
             .text("ringlog.control.listener")
             .and_then(|text| super::Endpoint::parse(&text).ok()),

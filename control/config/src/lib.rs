@@ -25,6 +25,7 @@ mod broker;
 mod broker_dynamic;
 mod client;
 mod client_listeners;
+mod console;
 mod control_listener;
 mod control_tls;
 mod delegation_tokens;
@@ -79,6 +80,7 @@ pub use broker::{
 pub use broker_dynamic::{AuditedEvents, BrokerDynamic, ListenerConnectionLimits};
 pub use client::{ClientLogin, TokenIssuer, TokenSource, client_login, client_properties, has_client_secret};
 pub use client_listeners::{ClientListeners, changes_listeners};
+pub use console::{ConsoleMode, ConsoleSettings};
 pub use control_tls::{ControlTls, TlsDemand};
 pub use delegation_tokens::DelegationTokenSettings;
 pub use describe::{ConfigRow, ConfigSource, ConfigSynonym, Detail};

@@ -76,11 +76,17 @@ impl fmt::Display for SecurityProtocol {
 
 impl ListenerSecurity {
     /// Whether clients need a password, a token or a certificate.
-    pub(super) fn needs_login(&self) -> bool {
+    pub fn needs_login(&self) -> bool {
         self.sasl.is_some() || self.needs_certificate()
     }
 
-    pub(super) fn needs_certificate(&self) -> bool {
+    /// Whether clients can prove who they are, also if they need not.
+    pub fn offers_login(&self) -> bool {
+        let asks = |tls: &ListenerTls| tls.client_auth != ClientAuth::None;
+        self.sasl.is_some() || self.tls.as_ref().is_some_and(asks)
+    }
+
+    pub fn needs_certificate(&self) -> bool {
         self.tls
             .as_ref()
             .is_some_and(|tls| tls.client_auth == ClientAuth::Required)

@@ -21,7 +21,7 @@ pub(super) const SECTION: Section = Section {
             .endpoint_or_none()
             .high()
             .flag("--admin")
-            .doc("Address of /metrics, /health, /ready, /in-sync and /groups/GROUP; none: not served."),
+            .doc("Address of the console, /metrics, /health, /ready, /in-sync and /groups/GROUP; none: not served."),
         string("ringlog.admin.security.protocol")
             .default("PLAINTEXT")
             .one_of(&["PLAINTEXT", "SSL"])
@@ -37,6 +37,28 @@ pub(super) const SECTION: Section = Section {
         boolean("ringlog.admin.probes.open")
             .default("false")
             .doc("Whether /health, /ready and /in-sync can be read without user and password."),
+        string("ringlog.console")
+            .default("on")
+            .one_of(&["on", "read-only", "off"])
+            .doc("The console in the browser, at /console/ of the admin port. read-only: nobody changes anything through it."),
+        boolean("ringlog.console.remote.open").default("false").doc(
+            "Whether a cluster without logins shows its console to browsers on other machines. They can then read all records \
+             and make all changes that an anonymous client can.",
+        ),
+        list("ringlog.console.hosts").default("").doc(
+            "Host names under which browsers open the console, besides localhost, IP addresses and the names of this broker's \
+             listeners; *: all. Other names are refused, because a foreign web page can point its own name at this broker.",
+        ),
+        long("ringlog.console.session.idle.ms")
+            .default("1800000")
+            .between(1_000, 31_536_000_000)
+            .ms()
+            .doc("A login to the console ends after this time without a request."),
+        long("ringlog.console.session.max.ms")
+            .default("43200000")
+            .between(1_000, 31_536_000_000)
+            .ms()
+            .doc("A login to the console ends after this time, also while it is in use."),
         string("ringlog.store")
             .default("embedded")
             .store_url()
