@@ -90,6 +90,9 @@ impl Cluster {
     /// Boxed for the same reason as [`Cluster::open`].
     fn mismatch(&self) -> LocalBoxFuture<'_, Option<AskError>> {
         Box::pin(async {
+            if self.config.security.dialer().is_some() {
+                return None;
+            }
             for address in &self.bootstrap {
                 let (host, _) = parse(address).ok()?;
                 for resolved in resolve(address).await.unwrap_or_default() {
@@ -150,11 +153,26 @@ impl Cluster {
     pub async fn endpoint(&self, broker: i32) -> Result<Endpoint, AskError> {
         let name = self.brokers.borrow().get(&broker).cloned();
         let name = name.ok_or(AskError::UnknownBroker { broker })?;
+        self.endpoint_at(&name).await
+    }
+
+    async fn endpoint_at(&self, name: &str) -> Result<Endpoint, AskError> {
         Ok(Endpoint {
-            addresses: resolve(&name).await?,
-            host: parse(&name)?.0.to_owned(),
+            name: name.to_owned(),
+            addresses: match self.config.security.dialer() {
+                Some(_) => Vec::new(),
+                None => resolve(name).await?,
+            },
+            host: parse(name)?.0.to_owned(),
             security: self.config.security.clone(),
         })
+    }
+
+    /// Drops the connections that brokers have closed, so that the next request does not fail on one. For a client that pauses.
+    pub fn forget_closed(&self) {
+        self.connections
+            .borrow_mut()
+            .retain(|_, client| !client.is_lost());
     }
 
     /// Any broker: one of the bootstrap list, else one of those that the cluster has named.
@@ -183,6 +201,9 @@ impl Cluster {
 
     /// Connects to the first of a name's addresses that answers.
     async fn reach(&self, address: &str) -> Result<Client, AskError> {
+        if self.config.security.dialer().is_some() {
+            return self.dial(address).await;
+        }
         let mut failure = None;
         for resolved in resolve(address).await? {
             match self.open(address, resolved).await {
@@ -191,6 +212,11 @@ impl Cluster {
             }
         }
         Err(failure.unwrap_or_else(|| no_address(address)))
+    }
+
+    /// Boxed for the same reason as [`Cluster::open`].
+    fn dial<'a>(&'a self, address: &'a str) -> LocalBoxFuture<'a, Result<Client, AskError>> {
+        Box::pin(async { Ok(self.endpoint_at(address).await?.client(self.options()).await?) })
     }
 
     /// Boxed, because every command contains this future, and the compiler limits the depth of types.

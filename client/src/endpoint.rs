@@ -10,6 +10,9 @@ use super::Security;
 
 #[derive(Debug, Clone)]
 pub struct Endpoint {
+    /// `HOST:PORT`, as the cluster tells it.
+    pub(super) name: String,
+    /// Empty if a dialer makes the connections.
     pub(super) addresses: Vec<SocketAddr>,
     /// The name that the cluster gave these addresses, for the certificate.
     pub(super) host: String,
@@ -19,16 +22,25 @@ pub struct Endpoint {
 impl Endpoint {
     /// A new connection, after its handshake and login.
     pub async fn connect(&self) -> io::Result<Transport> {
+        if let Some(dialer) = self.security.dialer() {
+            return dialer.dial(&self.name).await;
+        }
         let connect = |address| self.security.connect(address, &self.host);
         reactor::connect_to_any(&self.addresses, connect).await
     }
 
-    pub async fn client(&self, options: ClientOptions) -> Result<Client, ClientError> {
+    pub async fn client(&self, mut options: ClientOptions) -> Result<Client, ClientError> {
+        if let Some(dialer) = self.security.dialer() {
+            options.client_id = dialer.client_id().into();
+        }
         let connecting = async {
             let connected = self.connect().await;
             connected.map_err(|error| {
                 let addresses: Vec<String> = self.addresses.iter().map(SocketAddr::to_string).collect();
-                ClientError::connect(addresses.join(" or "), &error)
+                match addresses.is_empty() {
+                    true => ClientError::connect(self.name.clone(), &error),
+                    false => ClientError::connect(addresses.join(" or "), &error),
+                }
             })
         };
         Client::begin(options, connecting).await

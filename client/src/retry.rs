@@ -3,7 +3,7 @@
 //! Which failures are worth another try is told by [`AskError::is_retriable`]. [`retry`] is for questions and for changes that may be
 //! made twice; [`change`] for those that a broker refuses when they are made already.
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::io::Write;
 use std::time::Duration;
 
@@ -105,11 +105,18 @@ impl Tries {
     }
 }
 
+thread_local!(static IS_SILENT: Cell<bool> = const { Cell::new(false) });
+
+/// This thread no longer says what it waits for. In a broker, standard error is the log.
+pub fn wait_silently() {
+    IS_SILENT.set(true);
+}
+
 /// Says on standard error what is waited for: once, however many wait for it.
 fn tell(error: &AskError, left: Duration) {
     thread_local!(static TOLD: RefCell<String> = const { RefCell::new(String::new()) });
     let reason = types::printable::line(&error.to_string()).into_owned();
-    if TOLD.with_borrow(|told| *told == reason) {
+    if IS_SILENT.get() || TOLD.with_borrow(|told| *told == reason) {
         return;
     }
     let seconds = left.as_secs_f64().ceil();

@@ -4,6 +4,7 @@ use std::fmt;
 use std::io;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use config::{
     ClientLogin, ConfigError, Environment, Overrides, SecurityProtocol, SettingsError, TlsSettings,
@@ -13,6 +14,7 @@ use net::tls::{ClientTlsError, HostNameCheck, TlsClient, client_tls};
 use net::transport::Transport;
 use types::{Login, base64};
 
+use super::Dialer;
 use super::token::Tokens;
 
 #[derive(Debug, Clone, Default)]
@@ -22,6 +24,7 @@ pub struct Security {
     /// For the brokers' admin ports.
     admin_tls: Option<TlsClient>,
     admin_user: Option<AdminUser>,
+    dialer: Option<Arc<dyn Dialer>>,
 }
 
 #[derive(Debug, Clone)]
@@ -104,7 +107,20 @@ impl Security {
             login,
             admin_tls,
             admin_user,
+            dialer: None,
         })
+    }
+
+    /// All connections to brokers come from `dialer`.
+    pub fn of_dialer(dialer: Arc<dyn Dialer>) -> Security {
+        Security {
+            dialer: Some(dialer),
+            ..Security::default()
+        }
+    }
+
+    pub(super) fn dialer(&self) -> Option<&dyn Dialer> {
+        self.dialer.as_deref()
     }
 
     pub fn has_tls(&self) -> bool {
@@ -117,6 +133,10 @@ impl Security {
 
     /// Connects without logging in.
     pub(super) async fn open(&self, address: SocketAddr, host: &str) -> io::Result<Transport> {
+        // A connection past the dialer would not be that of its user.
+        if self.dialer.is_some() {
+            return Err(io::ErrorKind::Unsupported.into());
+        }
         open(self.tls.as_ref(), address, host).await
     }
 

@@ -1,5 +1,6 @@
 //! Helper threads for rare, heavy work, so that it never blocks a reactor.
 
+use std::cell::Cell;
 use std::collections::VecDeque;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::{Condvar, Mutex, MutexGuard, OnceLock};
@@ -48,6 +49,22 @@ enum Class {
     Disk,
     /// Unlinks files. Retention may delete thousands at once, and no sync must wait behind them.
     Removal,
+    /// All jobs of threads that have lowered their priority. A helper inherits the priority of the thread that starts it, and
+    /// cannot raise it again, so such a thread must not start a helper that clients wait for.
+    OfLowered,
+}
+
+thread_local!(static IS_LOWERED: Cell<bool> = const { Cell::new(false) });
+
+/// Gives this thread and its helpers low priority for the processor (nice 10), for good.
+pub fn lower_priority() {
+    if sim::current_disk().is_some() {
+        return;
+    }
+    IS_LOWERED.set(true);
+    if let Err(error) = sys::thread::set_nice(LOW_PRIORITY_NICE) {
+        tracing::warn!(%error, "cannot lower the priority of a thread");
+    }
 }
 
 struct Pool {
@@ -63,6 +80,8 @@ fn pool(class: Class) -> &'static Pool {
     static FOREIGN: OnceLock<Pool> = OnceLock::new();
     static DISK: OnceLock<Pool> = OnceLock::new();
     static REMOVAL: OnceLock<Pool> = OnceLock::new();
+    static OF_LOWERED: OnceLock<Pool> = OnceLock::new();
+    let class = if IS_LOWERED.get() { Class::OfLowered } else { class };
     let pool = match class {
         Class::Ordinary => &ORDINARY,
         Class::LowPriority => &LOW_PRIORITY,
@@ -70,6 +89,7 @@ fn pool(class: Class) -> &'static Pool {
         Class::Foreign => &FOREIGN,
         Class::Disk => &DISK,
         Class::Removal => &REMOVAL,
+        Class::OfLowered => &OF_LOWERED,
     };
     pool.get_or_init(|| Pool {
         class,
@@ -93,7 +113,7 @@ impl Pool {
         state.queue.push_back(job);
         let (name, threads_max) = match self.class {
             Class::Ordinary => ("helper", THREADS_MAX),
-            Class::LowPriority => ("nice-helper", THREADS_MAX),
+            Class::LowPriority | Class::OfLowered => ("nice-helper", THREADS_MAX),
             Class::Idle => ("idle-helper", IDLE_THREADS_MAX),
             Class::Foreign => ("library-helper", FOREIGN_THREADS_MAX),
             Class::Disk => ("disk-helper", DISK_THREADS_MAX),
@@ -127,7 +147,7 @@ impl Pool {
         }
         let lowered = match self.class {
             Class::Ordinary | Class::Foreign | Class::Disk | Class::Removal => Ok(()),
-            Class::LowPriority => sys::thread::set_nice(LOW_PRIORITY_NICE),
+            Class::LowPriority | Class::OfLowered => sys::thread::set_nice(LOW_PRIORITY_NICE),
             Class::Idle => sys::thread::set_idle_priority(),
         };
         if let Err(error) = lowered {

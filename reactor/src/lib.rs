@@ -67,7 +67,7 @@ pub use addresses::connect_to_any;
 pub use aligned::{AlignedBuf, BLOCK_BYTES};
 pub use arena::Arena;
 pub use background::{
-    background, background_foreign, background_idle, background_low_priority, has_free_helper,
+    background, background_foreign, background_idle, background_low_priority, has_free_helper, lower_priority,
 };
 pub use clock::{Instant, fill_with_random, now, random_bytes, random_u64, wall_ms};
 pub use compute::compute;

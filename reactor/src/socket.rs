@@ -110,6 +110,16 @@ impl Socket {
         self.0.peer
     }
 
+    /// # Errors
+    /// `Unsupported` on a simulated network.
+    pub fn local_addr(&self) -> io::Result<SocketAddr> {
+        match &self.0.kind {
+            Kind::Uring(stream) => sys::socket::local_address(stream.fd()),
+            Kind::Epoll(stream) => sys::socket::local_address(stream.fd()),
+            Kind::Sim(_) => Err(io::ErrorKind::Unsupported.into()),
+        }
+    }
+
     /// Appends the received bytes to `buf` (at least 1, at most 128 KiB) and returns their number; 0 after the peer has
     /// finished sending. A dropped call loses nothing: the next receive returns the bytes.
     pub async fn recv(&self, buf: &mut BytesMut) -> io::Result<usize> {
