@@ -7,10 +7,13 @@ mod api;
 mod audit;
 mod client_metrics;
 mod cluster;
+#[cfg(feature = "console")]
+mod console;
 mod coordinators;
 mod dispatch;
 mod fetch;
 mod handling;
+mod http;
 mod issuers;
 mod listeners;
 mod log_dirs;

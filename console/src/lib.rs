@@ -10,6 +10,7 @@
 mod assets;
 mod failure;
 mod fields;
+mod gate;
 mod html;
 mod link;
 mod memory;
@@ -20,6 +21,7 @@ mod respond;
 pub mod route;
 mod visit;
 
+pub use gate::{Account, Broker, Browser, CLIENT_ID, Credential, Gate, Passwords, Request};
 pub use memory::Memory;
 pub use respond::{Body, Response};
 pub use visit::{Rights, Visit};

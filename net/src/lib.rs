@@ -12,12 +12,13 @@
 //! | [`sasl`], [`jwt`] | how clients log in, also with tokens of others |
 //! | [`transport`], [`listener`] | the bytes of a connection, and accepting connections |
 //! | [`tls`] | encrypted connections, and the certificates of both sides |
-//! | [`member_proof`] | brokers recognise each other |
+//! | [`member_proof`], [`actor`] | brokers recognise each other, and act for a user of the console |
 //! | [`http`] | reads pages of web servers |
 //! | [`connection`] | the server's side: requests in, responses out, in order |
 //! | [`pipeline`], [`client`] | the client's side: many requests at a time, as frames and as Kafka's messages |
 
 pub mod activity;
+pub mod actor;
 #[cfg(test)]
 mod agreement_tests;
 pub mod client;

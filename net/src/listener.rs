@@ -1,10 +1,10 @@
 //! Accepting connections.
 
 use std::io;
-use std::net::SocketAddr;
+use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 
-use reactor::DetachedSocket;
+use reactor::{DetachedSocket, Socket};
 
 use crate::tls::{Acceptor, TlsServer};
 use crate::transport::Transport;
@@ -65,6 +65,20 @@ impl Listener {
             tls,
             accepts_plaintext: self.accepts_plaintext,
         })
+    }
+}
+
+/// Both ends of a connection inside this process. No other process can get hold of either.
+pub async fn connect_to_self() -> io::Result<(Transport, Incoming)> {
+    let listener = Listener::bind((Ipv4Addr::LOCALHOST, 0).into())?;
+    let socket = Socket::connect(listener.local_addr()).await?;
+    let own = socket.local_addr()?;
+    loop {
+        // Another process may have connected first.
+        let incoming = listener.accept().await?;
+        if incoming.peer == own {
+            return Ok((Transport::plaintext(socket), incoming));
+        }
     }
 }
 

@@ -138,11 +138,21 @@ pub async fn prove(transport: &Transport, keys: Keys<'_>) -> io::Result<()> {
     ask(transport, SERVER_FIRST, 1, ours.as_ref()).await.map(drop)
 }
 
-/// Sends one request, and returns the body of its answer.
 async fn ask(transport: &Transport, version: i16, number: i32, body: &[u8]) -> io::Result<BytesMut> {
+    exchange(transport, MEMBER_PROOF, version, number, body).await
+}
+
+/// Sends one request, and returns the body of its answer.
+pub(crate) async fn exchange(
+    transport: &Transport,
+    api_key: i16,
+    version: i16,
+    number: i32,
+    body: &[u8],
+) -> io::Result<BytesMut> {
     let mut frame = BytesMut::with_capacity(14 + body.len());
     frame.put_i32(10 + body.len() as i32);
-    frame.put_i16(MEMBER_PROOF);
+    frame.put_i16(api_key);
     frame.put_i16(version);
     frame.put_i32(number);
     frame.put_i16(-1); // no client id
@@ -240,7 +250,7 @@ impl ProofServer {
     }
 }
 
-fn answer(correlation_id: i32, body: &[u8]) -> Bytes {
+pub(crate) fn answer(correlation_id: i32, body: &[u8]) -> Bytes {
     let mut frame = BytesMut::with_capacity(8 + body.len());
     frame.put_i32(4 + body.len() as i32);
     frame.put_i32(correlation_id);

@@ -20,7 +20,7 @@ use std::rc::Rc;
 use bytes::BytesMut;
 use reactor::{SendChunk, Socket};
 use rustls::ClientConnection;
-use rustls::pki_types::ServerName;
+use rustls::pki_types::{CertificateDer, ServerName};
 use types::Principal;
 
 use crate::tls::{Accepted, Acceptor, HandshakeError, TlsClient, TlsStream};
@@ -112,6 +112,14 @@ impl Transport {
         match &self.0 {
             Layer::Plaintext(_) | Layer::Recognized(_) => Principal::anonymous(),
             Layer::Tls(stream) => stream.principal().clone(),
+        }
+    }
+
+    /// The peer's certificate, followed by its issuers. The peer has proved that it has the key.
+    pub fn peer_certificates(&self) -> Vec<CertificateDer<'static>> {
+        match &self.0 {
+            Layer::Plaintext(_) | Layer::Recognized(_) => Vec::new(),
+            Layer::Tls(stream) => stream.peer_certificates(),
         }
     }
 

@@ -176,7 +176,7 @@ impl RequestContext {
     fn client(&self) -> Client<'_> {
         Client {
             principal: &self.principal,
-            host: self.connection.peer.ip(),
+            host: self.connection.peer.get().ip(),
         }
     }
 
@@ -230,7 +230,7 @@ impl RequestContext {
 
     /// The part of the context that coordinators use.
     pub fn for_coordinator(&self) -> coordinator::RequestContext {
-        let host = self.connection.peer.ip();
+        let host = self.connection.peer.get().ip();
         coordinator::RequestContext {
             api_version: self.api_version,
             client_id: self.connection.client_id.borrow().to_string(),
@@ -259,7 +259,8 @@ pub mod tests {
         Rc::new(ConnectionContext {
             id: ConnectionId(1),
             listener: "PLAINTEXT".into(),
-            peer: ([127, 0, 0, 1], 5000).into(),
+            peer: Cell::new(([127, 0, 0, 1], 5000).into()),
+            has_actor: Cell::new(false),
             presence: Default::default(),
             principal: RefCell::new(Principal::anonymous()),
             client_id: RefCell::default(),

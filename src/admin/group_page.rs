@@ -7,7 +7,7 @@ use coordinator::{Coordinator, partition_for};
 use types::PartitionId;
 
 use super::Running;
-use super::http::Answer;
+use super::question::Answer;
 use super::scrape::everywhere;
 use crate::handling::group_explanation;
 use crate::shard::{Shard, ShardGone, ShardId, join_all};

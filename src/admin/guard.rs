@@ -6,7 +6,7 @@ use config::{AdminSecurity, ClientAuth};
 use net::sasl::is_equal_secret;
 use types::{Principal, base64};
 
-use super::http::{Answer, Question};
+use super::question::{Answer, Question};
 
 /// Before the answer to a wrong password. With the limit of connections, it limits how many passwords can be tried.
 const DELAY: Duration = Duration::from_millis(100);

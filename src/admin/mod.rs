@@ -1,59 +1,92 @@
 //! The admin port: `/metrics`, `/metrics/clients`, `/health`, `/ready`, `/in-sync` and `/groups/GROUP` over HTTP/1.1 or
-//! HTTPS, one request per connection. Open from the start of the process to its end.
+//! HTTPS, one request per connection, and the way to the console. Open from the start of the process to its end.
 
 mod cluster;
 mod followers;
 mod group_page;
 mod guard;
-mod http;
 mod in_sync;
 mod lag;
 mod life;
 mod process;
+mod question;
 mod scrape;
 mod share_groups;
+#[cfg(feature = "console")]
+mod to_console;
 
 use std::net::SocketAddr;
 use std::rc::Rc;
 
-use config::{ADMIN_LISTENER, AdminSecurity};
+use config::{ADMIN_LISTENER, BrokerConfig};
+use futures_util::future::LocalBoxFuture;
 use net::listener::Listener;
+use reactor::BackendChoice;
 
 pub use life::{Life, Running, Stage};
 
 use crate::admission::{Rejected, RejectionLog};
+use crate::http::{self, Connection, Request, Response};
 use crate::metrics::Format;
 use crate::shard::{Router, Shard, ShardId};
 use guard::Verdict;
-use http::{Answer, Question};
 use life::Readiness;
+use question::{Answer, Question};
 
-/// Serves the port as long as the process runs.
-pub async fn run(listener: Listener, security: AdminSecurity, life: Rc<Life>) {
+/// Serves the port as long as the process runs. `backend` is for the console's thread.
+#[cfg_attr(not(feature = "console"), allow(unused_variables))]
+pub async fn run(listener: Listener, config: BrokerConfig, backend: BackendChoice, life: Rc<Life>) {
     let port = Rc::new(Port {
-        security,
+        config,
         life,
         refused: RejectionLog::default(),
+        #[cfg(feature = "console")]
+        console: crate::console::Console::new(backend),
     });
-    http::serve(listener, move |question| port.clone().answer(question)).await;
+    let service = move |request, connection: &Connection| port.clone().respond(request, connection);
+    http::serve(listener, Rc::new(service)).await;
 }
 
 struct Port {
-    security: AdminSecurity,
+    config: BrokerConfig,
     life: Rc<Life>,
     refused: RejectionLog,
+    #[cfg(feature = "console")]
+    console: crate::console::Console,
 }
 
 impl Port {
-    async fn answer(self: Rc<Port>, question: Question) -> Option<Answer> {
-        let verdict = guard::judge(&self.security, &question);
-        if verdict == Verdict::Admitted {
-            return answer(question, self.life.clone()).await;
+    fn respond(
+        self: Rc<Port>,
+        request: Request,
+        connection: &Connection,
+    ) -> LocalBoxFuture<'static, Response> {
+        #[cfg(feature = "console")]
+        if self.is_for_console(&request) {
+            return self.pass_to_console(request, connection);
         }
+        if let Some(refusal) = question::refuse_unfit(&request) {
+            return Box::pin(std::future::ready(refusal.into()));
+        }
+        let question = Question::of(&request, connection);
+        Box::pin(async move { self.answer(question).await.into() })
+    }
+
+    async fn answer(&self, question: Question) -> Answer {
+        match guard::judge(&self.config.admin_security, &question) {
+            Verdict::Admitted => {
+                let found = answer(question, self.life.clone()).await;
+                found.unwrap_or_else(|| Answer::text(404, "not found\n"))
+            }
+            verdict => self.refuse(verdict, question.peer).await,
+        }
+    }
+
+    async fn refuse(&self, verdict: Verdict, peer: SocketAddr) -> Answer {
         if verdict == Verdict::WrongPassword {
-            self.report(question.peer);
+            self.report(peer);
         }
-        Some(guard::refuse(verdict).await)
+        guard::refuse(verdict).await
     }
 
     fn report(&self, peer: SocketAddr) {

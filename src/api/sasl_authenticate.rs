@@ -52,7 +52,7 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
     };
     if response.error_code == ErrorCode::SaslAuthenticationFailed.code() {
         let client_id = &call.request.header.client_id;
-        let peer = call.request.connection.peer;
+        let peer = call.request.connection.peer.get();
         let audit = &shard.permissions.audit;
         audit.login_failed(peer, client_id, call.listener(), "the login was not renewed");
         // The delay limits how many passwords a client can try.

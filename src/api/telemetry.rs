@@ -105,7 +105,7 @@ fn wanted(shard: &Shard, call: &Call, id: Uuid) -> Wanted {
         client_id: &client_id,
         software_name: &name,
         software_version: &version,
-        source: connection.peer,
+        source: connection.peer.get(),
     };
     Wanted::of(
         id,

@@ -44,7 +44,7 @@ impl Requester<'_> {
     ) -> Access<'a> {
         Access {
             principal: self.principal,
-            host: self.connection.peer.ip(),
+            host: self.connection.peer.get().ip(),
             client_id,
             operation,
             resource,
@@ -56,7 +56,7 @@ impl Requester<'_> {
     pub fn changed(&self, change: &Change, client_id: &str) {
         self.record(&change.record());
         change.log(
-            self.connection.peer,
+            self.connection.peer.get(),
             shortened(client_id),
             &logged(self.principal),
         );
@@ -94,7 +94,7 @@ impl Requester<'_> {
         if self.audit.selected().changes {
             self.audit.trail().add(AuditEvent {
                 principal: &self.principal.to_string(),
-                host: &self.connection.peer.ip().to_string(),
+                host: &self.connection.peer.get().ip().to_string(),
                 client_id: &self.connection.client_id.borrow(),
                 api: self.api,
                 operation: change.operation.name(),

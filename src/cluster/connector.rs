@@ -104,6 +104,19 @@ impl Connector {
         connected
     }
 
+    /// Like [`Connector::connect`], for the console: its attempts do not count for the broker's readiness.
+    #[cfg(feature = "console")]
+    pub(crate) async fn connect_aside(&self, endpoint: &Endpoint) -> io::Result<Transport> {
+        self.open_and_prove(endpoint).await
+    }
+
+    /// Connects as any client does, without the proof.
+    #[cfg(feature = "console")]
+    pub(crate) async fn connect_unproven(&self, endpoint: &Endpoint) -> io::Result<Transport> {
+        let addresses = address::resolve(endpoint).await?;
+        reactor::connect_to_any(&addresses, |address| self.open(address, endpoint)).await
+    }
+
     async fn open_and_prove(&self, endpoint: &Endpoint) -> io::Result<Transport> {
         let (addresses, secret) = (address::resolve(endpoint).await?, &self.secret);
         let transport = reactor::connect_to_any(&addresses, |address| self.open(address, endpoint)).await?;
@@ -134,7 +147,7 @@ impl Connector {
     }
 }
 
-fn is_closed(error: &io::Error) -> bool {
+pub(crate) fn is_closed(error: &io::Error) -> bool {
     matches!(
         error.kind(),
         io::ErrorKind::UnexpectedEof

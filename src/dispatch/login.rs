@@ -43,6 +43,10 @@ pub async fn log_in(
     transport: Transport,
     connection: Rc<ConnectionContext>,
 ) -> Result<(), CloseReason> {
+    // The console of this broker has checked the login.
+    if connection.has_actor.get() {
+        return Ok(());
+    }
     let logins = match shard.node.listeners.logins(&connection.listener) {
         Ok(Some(logins)) => logins,
         Ok(None) => return Ok(()),

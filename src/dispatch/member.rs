@@ -1,6 +1,7 @@
 //! Other brokers of the cluster, as clients of this one.
 
 use config::StoreUrl;
+use net::actor::{Actor, Verdict};
 use net::connection::{Reply, Request};
 use net::member_proof::{Judged, new_nonce};
 use types::{AclOperation, CLUSTER_NAME, Principal, ResourceType};
@@ -26,6 +27,9 @@ pub(super) fn answer_proof(shard: &Shard, request: &Request) -> Reply {
         body,
         ..
     } = request;
+    if connection.has_actor.get() {
+        return Reply::refuse("it claims to be a broker, on a connection of the console");
+    }
     if !is_between_brokers(shard, &connection.listener) {
         return Reply::refuse("it claims to be a broker, on a listener that brokers do not use");
     }
@@ -42,6 +46,23 @@ pub(super) fn answer_proof(shard: &Shard, request: &Request) -> Reply {
         }
         Judged::Refused(why) => Reply::refuse(why),
     }
+}
+
+/// Answers another broker's console, which turns its connection into that of a user.
+pub(super) fn answer_act_as(shard: &Shard, request: &Request) -> Reply {
+    let (connection, header) = (&request.connection, &request.header);
+    if !connection.principal.borrow().is_member() {
+        return Reply::refuse("it wants to act as a user, and has not proved that it is a broker");
+    }
+    let Some(actor) = Actor::decode(header.api_version, &request.body) else {
+        return Reply::refuse("it wants to act as a user, with a malformed request");
+    };
+    // While logins are introduced broker by broker, the other console may still admit everybody.
+    if actor.principal() == Principal::anonymous() && shard.node.listeners.entrances().need_login {
+        return Verdict::NeedsLogin.frame(header.correlation_id).into();
+    }
+    connection.act_as(&actor);
+    Verdict::Accepted.frame(header.correlation_id).into()
 }
 
 /// During a rolling restart that changes the listener between brokers, they use different ones.

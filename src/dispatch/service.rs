@@ -10,6 +10,7 @@ use std::task::Poll;
 use std::time::Duration;
 
 use metadata::client_quota::QuotaKey;
+use net::actor::ACT_AS;
 use net::connection::{
     Charge, CloseReason, Conduct, ConnectionContext, Connections, Limits, Reply, Request, Service, Wait,
 };
@@ -20,7 +21,7 @@ use reactor::Instant;
 use reactor::sync::Budget;
 
 use super::login;
-use super::member::{answer_proof, passes_for_broker};
+use super::member::{answer_act_as, answer_proof, passes_for_broker};
 use crate::access::{RequestContext, WorkQuota};
 use crate::admission::Rejected;
 use crate::api::{Answer, Api, TABLE, api_versions, find, sasl_authenticate, sasl_handshake};
@@ -101,12 +102,12 @@ impl Service for Dispatch {
         };
         // After its login, a client that does not renew it is disconnected. This is no failed login.
         if let (CloseReason::Login(why), None) = (reason, &*connection.session.borrow()) {
-            let (peer, listener) = (connection.peer, &connection.listener);
+            let (peer, listener) = (connection.peer.get(), &connection.listener);
             let audit = &shard.permissions.audit;
             audit.login_failed(peer, &connection.client_id.borrow(), listener, why);
         }
         shard.node.rejection_log.log(&Rejected {
-            peer: connection.peer,
+            peer: connection.peer.get(),
             listener: &connection.listener,
             client_id: &connection.client_id.borrow(),
             cause: reason,
@@ -135,6 +136,9 @@ impl Dispatch {
         );
         if key == MEMBER_PROOF {
             return Err(answer_proof(&shard, &request));
+        }
+        if key == ACT_AS {
+            return Err(answer_act_as(&shard, &request));
         }
         let has_ended = |session: &Session| session.has_ended(received);
         let is_renewal = key == sasl_handshake::API.key || key == sasl_authenticate::API.key;

@@ -8,6 +8,7 @@ use std::task::{Poll, Waker};
 use config::{Listener, Overrides, SaslSettings, SecurityProtocol, changes_listeners};
 use net::sasl::KerberosService;
 
+use super::Entrances;
 use crate::issuers::AcceptedTokens;
 use crate::metrics::Snapshot;
 
@@ -20,6 +21,7 @@ struct State {
     advertised: Arc<[Advertised]>,
     /// Of each open listener. `None`: its clients do not log in.
     logins: BTreeMap<String, Option<Arc<Logins>>>,
+    entrances: Arc<Entrances>,
     /// The changes of this broker's listeners in the newest image.
     wanted: Overrides,
     /// The task that makes these changes.
@@ -54,6 +56,14 @@ impl Listeners {
 
     pub fn advertised(&self) -> Arc<[Advertised]> {
         self.lock().advertised.clone()
+    }
+
+    pub fn set_entrances(&self, entrances: Entrances) {
+        self.lock().entrances = Arc::new(entrances);
+    }
+
+    pub fn entrances(&self) -> Arc<Entrances> {
+        self.lock().entrances.clone()
     }
 
     /// `logins`: `None` if clients do not log in.

@@ -1,7 +1,9 @@
 //! The listeners for clients. They can be opened, closed and given new keys while the broker runs.
 
+mod entrances;
 mod known;
 mod open;
 
+pub use entrances::{Entrance, Entrances};
 pub use known::{Advertised, ClosedListener, Listeners, Logins};
 pub use open::{OpenError, advertised, open, try_out};

@@ -15,7 +15,7 @@ use net::listener::Listener;
 use reactor::Task;
 
 use super::{accept, registration};
-use crate::listeners::{Logins, OpenError, advertised, open};
+use crate::listeners::{Entrance, Entrances, Logins, OpenError, advertised, open};
 use crate::machine::address;
 use crate::shard::{Node, Router, Shard, ShardId, topic_config};
 use crate::tls::{BrokerTls, Certificates, OfferedTls};
@@ -37,6 +37,8 @@ pub struct OpenListeners {
     overrides: Overrides,
     /// Those that could not be opened or changed, and why.
     failures: BTreeMap<String, String>,
+    /// A listener was closed, because changes that cannot be made demand another security than `settings` has.
+    lacks_security: bool,
 }
 
 struct Open {
@@ -69,6 +71,7 @@ impl OpenListeners {
             settings: config.listeners.clone(),
             overrides: Overrides::new(),
             failures: BTreeMap::new(),
+            lacks_security: false,
         };
         for address in &config.listeners.bound {
             listeners.open_one(&config.listeners, address, None).await?;
@@ -159,6 +162,7 @@ impl OpenListeners {
                 };
                 let weaker = self.open.iter().filter(|(name, open)| is_weaker(name, open));
                 let weaker: Vec<String> = weaker.map(|(name, _)| name.clone()).collect();
+                self.lacks_security |= !weaker.is_empty();
                 for name in weaker {
                     drop(self.close(&name, closing));
                 }
@@ -167,6 +171,7 @@ impl OpenListeners {
             }
         };
         self.overrides = overrides;
+        self.lacks_security = false;
         let unwanted = self.open.iter().filter(|(name, open)| !open.fits(name, &wanted));
         let unwanted: Vec<String> = unwanted.map(|(name, _)| name.clone()).collect();
         let mut spare: BTreeMap<String, (Address, Listener)> = unwanted
@@ -244,11 +249,31 @@ impl OpenListeners {
         for (name, open) in &self.open {
             node.listeners.opened(name, open.logins.clone());
         }
+        node.listeners.set_entrances(self.entrances(node));
         let mut addresses = advertised(&self.settings, &self.bound());
         addresses.retain(|one| self.open.contains_key(&one.listener.name));
         node.listeners.advertise(addresses);
         let names: Vec<&str> = self.open.keys().map(String::as_str).collect();
         node.admissions.set_listeners(&names, &self.inter_broker);
+    }
+
+    /// A listener that cannot be opened still demands its login.
+    fn entrances(&self, node: &Node) -> Entrances {
+        let demands_login = |security: &ListenerSecurity| {
+            security.needs_login() || (node.authorizer.is_some() && security.offers_login())
+        };
+        let entrance = |open: &Open| Entrance {
+            logins: open.logins.clone(),
+            tls: open.tls.as_ref().map(OfferedTls::server),
+            needs_certificate: open
+                .security
+                .as_ref()
+                .is_some_and(ListenerSecurity::needs_certificate),
+        };
+        Entrances {
+            need_login: self.lacks_security || self.settings.security.values().any(demands_login),
+            open: self.open.values().map(entrance).collect(),
+        }
     }
 
     /// Accepts clients.

@@ -7,7 +7,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
-use config::{ADMIN_LISTENER, BrokerConfig, Endpoint, IoBackend, StoreUrl};
+use config::{ADMIN_LISTENER, BrokerConfig, ConsoleMode, Endpoint, IoBackend, StoreUrl, host_and_port};
 use futures_util::future::{Either, LocalBoxFuture, select, select_all};
 use metadata::acl::Authorizer;
 use metadata::image::ClusterImage;
@@ -177,7 +177,7 @@ async fn run_under<G>(
 
     // Lock directories and ports, or fail.
     let certificates = Arc::new(Certificates::default());
-    let admin_port = open_admin_port(&config, &life, &certificates);
+    let admin_port = open_admin_port(&config, backend, &life, &certificates);
     let probe = reactor::probe(backend).map_err(ServeError::Backend)?;
     let mut config = log_dirs::adopt_node_id(config)?;
     config.listeners = address::name_this_machine(config.listeners).await;
@@ -201,7 +201,7 @@ async fn run_under<G>(
         )?,
     };
     let mut listeners = OpenListeners::open(&config, &certificates, connector.tls()).await?;
-    admin_port.await.map_err(|_| ServeError::AdminPort)??;
+    let admin_address = admin_port.await.map_err(|_| ServeError::AdminPort)??;
     let Cores {
         pinned_to: cores,
         origin,
@@ -316,7 +316,8 @@ async fn run_under<G>(
         life.enter(Stage::Open(running));
         let took = reactor::now().saturating_since(began);
         let _served = ready(&Serving {
-            announcement: announcement(&node, &probe, cores.len(), took),
+            announcement: announcement(&node, &probe, cores.len(), took)
+                + &console_address(&config, admin_address),
             listeners: bound,
         });
         std::future::pending::<Result<(), ServeError>>().await
@@ -506,17 +507,18 @@ fn accept_clients(mut listeners: OpenListeners, registrar: Registrar, node: &Arc
 /// directory is in use, that error is reported before one about the port.
 fn open_admin_port(
     config: &BrokerConfig,
+    backend: BackendChoice,
     life: &Rc<Life>,
     certificates: &Arc<Certificates>,
-) -> oneshot::Receiver<Result<(), ServeError>> {
+) -> oneshot::Receiver<Result<Option<SocketAddr>, ServeError>> {
     let (bound, is_bound) = reactor::oneshot();
     let (config, life, certificates) = (config.clone(), life.clone(), certificates.clone());
     reactor::spawn(async move {
         match admin_port(&config, &certificates).await {
             Ok(listener) => {
-                let _start_may_have_failed = bound.send(Ok(()));
+                let _start_may_have_failed = bound.send(Ok(listener.as_ref().map(Listener::local_addr)));
                 if let Some(listener) = listener {
-                    admin::run(listener, config.admin_security, life).await;
+                    admin::run(listener, config, backend, life).await;
                 }
             }
             Err(error) => drop(bound.send(Err(error))),
@@ -580,6 +582,28 @@ fn announcement(node: &Node, probe: &reactor::Probe, shard_count: usize, took: D
         probe.backend,
         probe.reason,
         took.as_millis(),
+    )
+}
+
+/// The end of the ready line: the address for a browser on this machine, if there is a console.
+fn console_address(config: &BrokerConfig, admin: Option<SocketAddr>) -> String {
+    let has_console = cfg!(feature = "console") && config.console.mode != ConsoleMode::Off;
+    let (true, Some(bound), Some(endpoint)) = (has_console, admin, &config.admin_listener) else {
+        return String::new();
+    };
+    let host = if bound.ip().is_unspecified() {
+        "localhost"
+    } else {
+        &endpoint.host
+    };
+    let scheme = if config.admin_security.tls.is_some() {
+        "https"
+    } else {
+        "http"
+    };
+    format!(
+        ", console at {scheme}://{}/console/",
+        host_and_port(host, bound.port())
     )
 }
 

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use futures_util::future::LocalBoxFuture;
 use metadata::image::ClusterImage;
+use net::actor::Actor;
 use net::connection::{ConnectionCounters, ConnectionId, Connections, Service};
 use net::transport::Transport;
 use reactor::Instant;
@@ -19,6 +20,10 @@ pub type ConnectClients = fn(&Rc<Shard>) -> Box<dyn Clients>;
 /// [`Connections`] with any service.
 pub trait Clients {
     fn serve(&self, transport: Transport, listener: &Rc<str>, admission: Admission);
+
+    /// Serves a connection of this broker's console, which has its own limits.
+    #[cfg_attr(not(feature = "console"), allow(dead_code))]
+    fn serve_actor(&self, transport: Transport, listener: &Rc<str>, actor: &Actor);
 
     /// Answers the requests already received, then closes. After `patience`, closes the connections anyway.
     fn drain(&self, patience: Duration) -> LocalBoxFuture<'_, ()>;
@@ -44,6 +49,10 @@ pub trait Clients {
 impl<S: Service> Clients for Connections<S> {
     fn serve(&self, transport: Transport, listener: &Rc<str>, admission: Admission) {
         Connections::serve(self, transport, listener, admission);
+    }
+
+    fn serve_actor(&self, transport: Transport, listener: &Rc<str>, actor: &Actor) {
+        Connections::serve_actor(self, transport, listener, actor);
     }
 
     fn drain(&self, patience: Duration) -> LocalBoxFuture<'_, ()> {

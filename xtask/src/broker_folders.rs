@@ -8,10 +8,10 @@ use std::path::Path;
 use crate::shell::{self, Done};
 
 /// Layers from the bottom up. A folder may use the layers below its own.
-const LAYERS: [&[&str]; 14] = [
+const LAYERS: [&[&str]; 15] = [
     &["audit"],
     &["machine", "logging", "watchdog", "metrics", "access"],
-    &["tls"],
+    &["tls", "http"],
     &[
         "admission",
         "client_metrics",
@@ -27,6 +27,7 @@ const LAYERS: [&[&str]; 14] = [
     &["handling"],
     &["api"],
     &["dispatch"],
+    &["console"],
     &["admin"],
     &["serve"],
     &["lib"],

@@ -133,7 +133,7 @@ impl<S: Service> Drop for End<'_, S> {
         connection.counters.ended(&reason);
         connection.service.ended(&connection.context, &reason);
         let ConnectionContext { id, peer, .. } = &*connection.context;
-        tracing::debug!(connection = %id, %peer, %reason, "connection closed");
+        tracing::debug!(connection = %id, peer = %peer.get(), %reason, "connection closed");
     }
 }
 

@@ -14,6 +14,7 @@ use reactor::{Instant, SendChunk};
 use types::Principal;
 
 use super::{Account, CloseReason};
+use crate::actor::Actor;
 use crate::header::RequestHeader;
 use crate::member_proof::ProofServer;
 use crate::produce::Refusals;
@@ -94,7 +95,10 @@ pub struct ConnectionContext {
     pub id: ConnectionId,
     /// The listener's name, e.g. `PLAINTEXT`.
     pub listener: Rc<str>,
-    pub peer: SocketAddr,
+    /// The client's address, or that of the browser for which the console asks.
+    pub peer: Cell<SocketAddr>,
+    /// The console has made it the connection of a user.
+    pub has_actor: Cell<bool>,
     /// Dropped with the connection. A weak reference tells other threads whether the client is still there.
     pub presence: Arc<()>,
     /// Who is logged in. Changes when the client authenticates.
@@ -111,6 +115,16 @@ pub struct ConnectionContext {
     /// Another broker may prove that it belongs to the cluster.
     pub member_proof: ProofServer,
     pub produce_refusals: Refusals,
+}
+
+impl ConnectionContext {
+    /// Makes it a client like any other, for good. It keeps no right of a member.
+    pub fn act_as(&self, actor: &Actor) {
+        self.has_actor.set(true);
+        self.principal.replace(actor.principal());
+        self.peer.set(actor.peer);
+        self.memory.limit_as_client();
+    }
 }
 
 /// Delays a client that has used up a quota (KIP-219). The answer leaves at once, and the next request waits.

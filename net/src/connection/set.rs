@@ -13,6 +13,7 @@ use super::relief;
 use super::request_memory::RequestMemory;
 use super::work_memory::{Room, WorkMemory};
 use super::{CloseReason, ConnectionContext, ConnectionCounters, ConnectionId, Limits, Service};
+use crate::actor::Actor;
 use crate::sasl::Session;
 use crate::transport::Transport;
 
@@ -95,6 +96,21 @@ impl<S: Service> Connections<S> {
     /// Starts a task that serves a connection until it ends, and then drops `place`. While draining, new connections
     /// are closed at once.
     pub fn serve(&self, transport: Transport, listener: &Rc<str>, place: impl Sized + 'static) {
+        self.start(transport, listener, None, place);
+    }
+
+    /// Like [`Connections::serve`], for a connection from this process on behalf of a user.
+    pub fn serve_actor(&self, transport: Transport, listener: &Rc<str>, actor: &Actor) {
+        self.start(transport, listener, Some(actor), ());
+    }
+
+    fn start(
+        &self,
+        transport: Transport,
+        listener: &Rc<str>,
+        actor: Option<&Actor>,
+        place: impl Sized + 'static,
+    ) {
         let shared = &self.0;
         if shared.draining.get() {
             return;
@@ -104,7 +120,8 @@ impl<S: Service> Connections<S> {
         let context = ConnectionContext {
             id,
             listener: listener.clone(),
-            peer: transport.peer_addr(),
+            peer: Cell::new(transport.peer_addr()),
+            has_actor: Cell::new(false),
             presence: Default::default(),
             principal: RefCell::new(transport.principal()),
             client_id: RefCell::default(),
@@ -115,6 +132,9 @@ impl<S: Service> Connections<S> {
             member_proof: Default::default(),
             produce_refusals: Default::default(),
         };
+        if let Some(actor) = actor {
+            context.act_as(actor);
+        }
         let connection = Rc::new(Connection::new(
             shared.service.clone(),
             Rc::downgrade(shared),

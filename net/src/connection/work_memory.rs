@@ -196,6 +196,10 @@ impl Account {
         self.0.is_of_broker.set(true);
     }
 
+    pub(super) fn limit_as_client(&self) {
+        self.0.is_of_broker.set(false);
+    }
+
     pub(super) fn is_of_broker(&self) -> bool {
         self.0.is_of_broker.get()
     }

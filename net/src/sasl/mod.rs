@@ -9,6 +9,7 @@ mod exchange;
 mod gssapi;
 mod name;
 mod oauthbearer;
+mod password;
 mod plain;
 mod scram;
 mod secret;
@@ -21,6 +22,7 @@ pub use exchange::{
 };
 pub use gssapi::{KerberosService, PrincipalToLocal, PrincipalToLocalError};
 pub use oauthbearer::bearer_token;
+pub use password::check_password;
 pub use scram::{
     ITERATIONS_MAX, ITERATIONS_MIN, ScramError, ScramKeys, disguised_salt, new_salt, salted_password,
 };

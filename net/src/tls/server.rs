@@ -5,7 +5,9 @@ use std::sync::{Arc, Mutex, PoisonError};
 use bytes::BytesMut;
 use reactor::{Socket, timeout};
 use rustls::pki_types::{CertificateDer, Der};
+use rustls::server::danger::ClientCertVerifier;
 use rustls::server::{NoServerSessionStorage, WebPkiClientVerifier};
+use rustls::time_provider::TimeProvider;
 use rustls::{RootCertStore, ServerConfig, ServerConnection};
 use types::Principal;
 
@@ -37,6 +39,8 @@ pub struct TlsServer(Arc<Mutex<Arc<Acceptor>>>);
 #[derive(Debug)]
 pub(crate) struct Acceptor {
     config: Arc<ServerConfig>,
+    /// `None`: clients present no certificate.
+    verifier: Option<Arc<ClientVerifier>>,
     rules: PrincipalRules,
 }
 
@@ -49,8 +53,10 @@ impl TlsServer {
         offer: &Offer,
         rules: PrincipalRules,
     ) -> Result<TlsServer, TlsConfigError> {
+        let (config, verifier) = server_config(identity, auth, offer)?;
         let acceptor = Acceptor {
-            config: Arc::new(server_config(identity, auth, offer)?),
+            config: Arc::new(config),
+            verifier,
             rules,
         };
         Ok(TlsServer(Arc::new(Mutex::new(Arc::new(acceptor)))))
@@ -60,6 +66,18 @@ impl TlsServer {
     pub fn replace_by(&self, other: &TlsServer) {
         let acceptor = other.acceptor();
         *self.0.lock().unwrap_or_else(PoisonError::into_inner) = acceptor;
+    }
+
+    /// The principal that the owner of these certificates would get here now. `None`: the handshake would fail, or ask for none.
+    /// The caller must know that its client has the key of the first one.
+    pub fn principal_of(&self, certificates: &[CertificateDer<'_>]) -> Option<Principal> {
+        let (own, issuers) = certificates.split_first()?;
+        let acceptor = self.acceptor();
+        let verifier = acceptor.verifier.as_ref()?;
+        verifier
+            .verify_client_cert(own, issuers, ReactorClock.current_time()?)
+            .ok()?;
+        acceptor.principal(own).ok()
     }
 
     pub(crate) fn acceptor(&self) -> Arc<Acceptor> {
@@ -94,13 +112,18 @@ impl Acceptor {
         }
         let mut stream = TlsStream::new(socket, session, first);
         shake_hands(&stream).await?;
-        if let Some(certificate) = stream.peer_certificate() {
-            let subject = subject(&certificate).map_err(|error| HandshakeError::NoName(error.to_string()))?;
-            let name = self.rules.apply(&subject);
-            let name = name.ok_or(HandshakeError::NoPrincipal { subject })?;
-            stream.set_principal(Principal::user(&name));
+        if let Some(certificate) = stream.peer_certificates().first() {
+            stream.set_principal(self.principal(certificate)?);
         }
         Ok(Accepted::Tls(Box::new(stream)))
+    }
+
+    fn principal(&self, certificate: &CertificateDer<'_>) -> Result<Principal, HandshakeError> {
+        let subject = subject(certificate).map_err(|error| HandshakeError::NoName(error.to_string()))?;
+        let name = self.rules.apply(&subject);
+        Ok(Principal::user(
+            &name.ok_or(HandshakeError::NoPrincipal { subject })?,
+        ))
     }
 }
 
@@ -108,7 +131,7 @@ fn server_config(
     identity: Identity,
     auth: &ClientAuth,
     offer: &Offer,
-) -> Result<ServerConfig, TlsConfigError> {
+) -> Result<(ServerConfig, Option<Arc<ClientVerifier>>), TlsConfigError> {
     let provider = provider(offer);
     let builder = ServerConfig::builder_with_details(provider.clone(), Arc::new(ReactorClock))
         .with_protocol_versions(&offer.versions)?;
@@ -130,16 +153,20 @@ fn server_config(
         let trusted = trusted.to_vec();
         Ok::<_, TlsConfigError>(Arc::new(ClientVerifier { issued, trusted }))
     };
-    let builder = match auth {
-        ClientAuth::None => builder.with_no_client_auth(),
-        ClientAuth::Requested(trusted) => builder.with_client_cert_verifier(verifier(trusted, false)?),
-        ClientAuth::Required(trusted) => builder.with_client_cert_verifier(verifier(trusted, true)?),
+    let verifier = match auth {
+        ClientAuth::None => None,
+        ClientAuth::Requested(trusted) => Some(verifier(trusted, false)?),
+        ClientAuth::Required(trusted) => Some(verifier(trusted, true)?),
+    };
+    let builder = match verifier.clone() {
+        None => builder.with_no_client_auth(),
+        Some(verifier) => builder.with_client_cert_verifier(verifier),
     };
     let mut config = builder.with_cert_resolver(identity.presented()?);
     // A client that continues an old session does not show its certificate again, and it may be revoked since.
     config.session_storage = Arc::new(NoServerSessionStorage {});
     config.send_tls13_tickets = 0;
-    Ok(config)
+    Ok((config, verifier))
 }
 
 /// The authorities among the trusted certificates. rustls takes every root for one, so a trusted client could certify

@@ -68,15 +68,9 @@ impl TlsStream {
         }
     }
 
-    pub(super) fn peer_certificate(&self) -> Option<CertificateDer<'static>> {
-        Some(
-            self.session
-                .borrow()
-                .peer_certificates()?
-                .first()?
-                .clone()
-                .into_owned(),
-        )
+    pub(crate) fn peer_certificates(&self) -> Vec<CertificateDer<'static>> {
+        let session = self.session.borrow();
+        session.peer_certificates().unwrap_or_default().to_vec()
     }
 
     pub(super) fn set_principal(&mut self, principal: Principal) {

@@ -1,0 +1,177 @@
+//! Finds the user of a request in a cluster with logins: by a cookie, a password or a certificate.
+
+use std::cell::RefCell;
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+use std::rc::{Rc, Weak};
+
+use http::{Method, header};
+use reactor::sync::Budget;
+
+use super::form::{self, SMALL_FORM_BYTES_MAX};
+use super::pass::Pass;
+use super::refusal::{self, Attempt};
+use super::session::Session;
+use super::{Account, Gate, Passwords, Request};
+use crate::link::Link;
+use crate::respond::{self, Response};
+use crate::route;
+
+/// The field of the login's address that names the page to return to. That page's query follows it.
+const RETURN_TO: &str = "return-to";
+
+/// Passwords of one address that are checked at once. With the delay after a failure, it limits guesses.
+const CHECKS_PER_ADDRESS_MAX: usize = 4;
+
+/// The places for checks, of each address that has one running.
+#[derive(Default)]
+pub struct Checks(RefCell<BTreeMap<IpAddr, Weak<Budget>>>);
+
+impl Checks {
+    fn of(&self, address: IpAddr) -> Rc<Budget> {
+        let mut all = self.0.borrow_mut();
+        all.retain(|_, places| places.strong_count() > 0);
+        all.get(&address).and_then(Weak::upgrade).unwrap_or_else(|| {
+            let places = Rc::new(Budget::new(CHECKS_PER_ADDRESS_MAX));
+            all.insert(address, Rc::downgrade(&places));
+            places
+        })
+    }
+}
+
+impl Gate {
+    /// The cookie comes first: a browser also sends the password that it has remembered for `/metrics`.
+    pub(super) async fn identify(&self, request: &Request) -> Result<Pass, Attempt> {
+        if let Some(session) = self.session_of_cookie(request)
+            && let Some(cookie) = &session.cookie
+        {
+            let credential = cookie.account.credential.clone();
+            if credential.is_valid().await {
+                return Ok(Pass::new(session, self.broker.clone(), Some(credential)));
+            }
+            session.end();
+        }
+        let account = match request.basic() {
+            Some((user, password)) => self
+                .check_password(request, user, password)
+                .await
+                .ok_or(Attempt::Failed),
+            None => self
+                .broker
+                .clone()
+                .check_certificate(&request.browser)
+                .ok_or(Attempt::None),
+        }?;
+        let session = self
+            .sessions
+            .of_user(Some(&account.user), request.browser.address);
+        Ok(Pass::new(session, self.broker.clone(), Some(account.credential)))
+    }
+
+    /// The form, in place of the page that was asked for.
+    pub(super) fn ask_for_login(&self, request: &Request, attempt: Attempt) -> Response {
+        let login = Link::to("login");
+        let login = match route::find(&Method::GET, &request.path) {
+            Some(route) => with_query(login.with(RETURN_TO, route.path), request),
+            None if request.path == "login" => with_query(login, request),
+            None => login,
+        };
+        refusal::login(request, self.broker.passwords(&request.browser), attempt, &login)
+    }
+
+    pub(super) async fn log_in(&self, mut request: Request) -> Response {
+        let form = match form::read(&mut request, SMALL_FORM_BYTES_MAX, &self.form_room).await {
+            Ok((form, _)) => form,
+            Err(failure) => return refusal::of(&request, &failure),
+        };
+        let field = |name| form.exact(name).unwrap_or_default().to_owned();
+        let Some(account) = self
+            .check_password(&request, field("user"), field("password"))
+            .await
+        else {
+            return self.ask_for_login(&request, Attempt::Failed);
+        };
+        if let Some(earlier) = self.session_of_cookie(&request) {
+            earlier.end();
+        }
+        let secret = self.sessions.begin(account, request.browser.address);
+        self.with_cookie(
+            respond::redirect(&asked_page(&request).to_string()),
+            &request,
+            &secret,
+        )
+    }
+
+    pub(super) fn log_out(&self, request: &Request) -> Response {
+        if let Some(session) = self.session_of_cookie(request) {
+            session.end();
+        }
+        let response = match self.broker.clone().check_certificate(&request.browser) {
+            Some(_) => self.ask_for_login(request, Attempt::LeftCertificate),
+            None => respond::redirect("./"),
+        };
+        self.with_cookie(response, request, "; Max-Age=0")
+    }
+
+    async fn check_password(&self, request: &Request, user: String, password: String) -> Option<Account> {
+        let (broker, browser) = (self.broker.clone(), request.browser.clone());
+        if broker.passwords(&browser) != Passwords::Accepted {
+            return None;
+        }
+        let places = self.checks.of(browser.address.ip());
+        let place = places.reserve(1).await;
+        // A task of its own: a guesser who leaves during the delay must not get the place back earlier.
+        let checking = reactor::spawn(async move {
+            let _place = (places, place);
+            broker.check_password(&browser, &user, &password).await
+        });
+        checking.await
+    }
+
+    fn session_of_cookie(&self, request: &Request) -> Option<Rc<Session>> {
+        let secrets = request.cookies(&self.cookie_name());
+        self.sessions.of_cookie(&secrets, request.browser.address)
+    }
+
+    /// Cookies ignore ports, and several brokers may share a host.
+    fn cookie_name(&self) -> String {
+        let cluster = self
+            .broker
+            .cluster_id()
+            .replace(|letter: char| !letter.is_ascii_alphanumeric(), "");
+        format!("ringlog-{cluster}-{}", self.broker.config().node_id)
+    }
+
+    /// Without `Path`, the cookie belongs to the console's folder, whatever prefix a proxy adds. `Lax` lets links from elsewhere work.
+    fn with_cookie(&self, response: Response, request: &Request, value: &str) -> Response {
+        let is_https = request
+            .header(header::ORIGIN)
+            .is_some_and(|origin| origin.starts_with("https:"));
+        let secure = if request.browser.is_encrypted || is_https {
+            "; Secure"
+        } else {
+            ""
+        };
+        let cookie = format!("{}={value}; HttpOnly; SameSite=Lax{secure}", self.cookie_name());
+        respond::with_header(response, header::SET_COOKIE, &cookie)
+    }
+}
+
+/// The page in whose place the form was shown. It comes from the table of routes, so it cannot lead to another site.
+pub fn asked_page(request: &Request) -> Link {
+    let query = request.query();
+    match query
+        .exact(RETURN_TO)
+        .and_then(|path| route::find(&Method::GET, path))
+    {
+        Some(route) => with_query(Link::to(route.path), request).without(RETURN_TO),
+        None => Link::to(""),
+    }
+}
+
+fn with_query(link: Link, request: &Request) -> Link {
+    let query = request.query();
+    query
+        .iter()
+        .fold(link, |link, (name, value)| link.and(name, value))
+}

@@ -1,0 +1,91 @@
+//! Requests for the pages of probes and scrapes, and their responses: GET and HEAD, one request per connection.
+
+use std::net::SocketAddr;
+
+use hyper::header::{self, HeaderValue};
+use hyper::{Method, StatusCode};
+use types::Principal;
+
+use crate::http::{self, Connection, Request, Response};
+
+const HEAD_BYTES_MAX: usize = 8 * 1024;
+
+/// A request, and how its client says who it is.
+#[derive(Debug)]
+pub struct Question {
+    pub path: String,
+    /// The header `Authorization`.
+    pub authorization: Option<String>,
+    /// All headers `Accept`, joined by commas.
+    pub accept: String,
+    /// The client's certificate, if it has shown one.
+    pub principal: Principal,
+    pub peer: SocketAddr,
+}
+
+/// A response.
+#[derive(Debug)]
+pub struct Answer {
+    pub status: u16,
+    pub content_type: &'static str,
+    pub body: String,
+}
+
+impl Question {
+    pub fn of(request: &Request, connection: &Connection) -> Question {
+        let values = |name| {
+            let found = request.headers().get_all(name).into_iter();
+            found.map(|value| String::from_utf8_lossy(value.as_bytes()).into_owned())
+        };
+        Question {
+            path: http::path_of(request).to_owned(),
+            authorization: values(header::AUTHORIZATION).next(),
+            accept: values(header::ACCEPT).collect::<Vec<_>>().join(","),
+            principal: connection.principal(),
+            peer: connection.peer,
+        }
+    }
+}
+
+/// The refusal of a request that no probe or scrape makes.
+pub fn refuse_unfit(request: &Request) -> Option<Answer> {
+    let headers = request.headers().iter();
+    let header_bytes: usize = headers
+        .map(|(name, value)| name.as_str().len() + value.len())
+        .sum();
+    let target = request.uri().path_and_query();
+    if header_bytes + target.map_or(0, |target| target.as_str().len()) > HEAD_BYTES_MAX {
+        return Some(Answer::text(400, "the head of the request is too long\n"));
+    }
+    let is_served = [Method::GET, Method::HEAD].contains(request.method());
+    (!is_served).then(|| Answer::text(405, "only GET and HEAD are served\n"))
+}
+
+impl Answer {
+    pub fn text(status: u16, body: impl Into<String>) -> Answer {
+        Answer {
+            status,
+            content_type: "text/plain; charset=utf-8",
+            body: body.into(),
+        }
+    }
+}
+
+impl From<Answer> for Response {
+    fn from(answer: Answer) -> Response {
+        let status = StatusCode::from_u16(answer.status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
+        let mut response = http::response(status, answer.content_type, answer.body);
+        let (name, value) = match status {
+            StatusCode::UNAUTHORIZED => (
+                header::WWW_AUTHENTICATE,
+                "Basic realm=\"ringlog\", charset=\"UTF-8\"",
+            ),
+            StatusCode::METHOD_NOT_ALLOWED => (header::ALLOW, "GET, HEAD"),
+            _ => return response,
+        };
+        response
+            .headers_mut()
+            .insert(name, HeaderValue::from_static(value));
+        response
+    }
+}

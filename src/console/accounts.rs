@@ -1,0 +1,182 @@
+//! The users of the console: those that a client listener of this broker would accept, with the same proofs.
+
+use std::rc::Rc;
+use std::sync::Arc;
+use std::time::Duration;
+
+use config::ADMIN_LISTENER;
+use futures_util::future::LocalBoxFuture;
+use net::sasl::check_password;
+use net::tls::CertificateDer;
+use ringlog_console::{Account, Browser, CLIENT_ID, Credential, Passwords};
+use types::{Principal, SaslMechanism};
+
+use super::broker::LocalBroker;
+use super::secrets::Secrets;
+use crate::admission::Rejected;
+use crate::listeners::{Entrance, Entrances, Logins};
+use crate::shard::Shard;
+
+/// Whether this browser may send a password.
+pub fn passwords(entrances: &Entrances, browser: &Browser) -> Passwords {
+    let takes_passwords = |entrance: &&Entrance| {
+        entrance
+            .logins
+            .iter()
+            .any(|logins| mechanisms(logins).next().is_some())
+    };
+    let taking: Vec<&Entrance> = entrances.open.iter().filter(takes_passwords).collect();
+    let is_overheard = !browser.is_encrypted && !browser.address.ip().is_loopback();
+    let has_certificates = |entrance: &Entrance| {
+        entrance.needs_certificate || (entrance.logins.is_none() && entrance.tls.is_some())
+    };
+    if is_overheard && taking.iter().any(|entrance| entrance.tls.is_some()) {
+        Passwords::NeedTls
+    } else if taking
+        .iter()
+        .any(|entrance| passes_handshake(entrance, &browser.certificates))
+    {
+        Passwords::Accepted
+    } else if entrances.open.iter().any(has_certificates) {
+        Passwords::NeedCertificate
+    } else {
+        Passwords::Unused
+    }
+}
+
+/// A failure is delayed, logged and audited as on a listener.
+pub async fn of_password(
+    broker: Arc<LocalBroker>,
+    browser: &Browser,
+    user: &str,
+    password: &str,
+) -> Option<Account> {
+    let entrances = broker.node.listeners.entrances();
+    let mut ways: Vec<(&Arc<Logins>, SaslMechanism)> = Vec::new();
+    for logins in logins_for(&entrances, &browser.certificates) {
+        for mechanism in mechanisms(logins) {
+            // All listeners have the same users of SCRAM.
+            if mechanism == SaslMechanism::Plain || ways.iter().all(|(_, known)| *known != mechanism) {
+                ways.push((logins, mechanism));
+            }
+        }
+    }
+    let mut denied = None;
+    for &(logins, mechanism) in &ways {
+        let secrets = Secrets::read(&broker, logins, mechanism, user).await?;
+        match reactor::compute(|| check_password(mechanism, user, password, &secrets)).await {
+            Err(why) => denied = Some(why.to_string()),
+            Ok(()) => {
+                let credential = Rc::new(Password {
+                    broker,
+                    certificates: browser.certificates.clone(),
+                    user: user.to_owned(),
+                    mechanism,
+                    secrets,
+                });
+                let user = user.to_owned();
+                return Some(Account { user, credential });
+            }
+        }
+    }
+    report(&broker, browser, denied?);
+    let delay_ms = ways.iter().map(|(logins, _)| logins.sasl.failure_delay_ms).max();
+    reactor::sleep(Duration::from_millis(delay_ms?.into())).await;
+    None
+}
+
+/// The admin port may trust more authorities than the listeners do, such as that of Prometheus. So a listener decides, and names
+/// the user.
+pub fn of_certificate(broker: Arc<LocalBroker>, browser: &Browser) -> Option<Account> {
+    let owner = owner(&broker, &browser.certificates)?;
+    Some(Account {
+        user: owner.name().to_owned(),
+        credential: Rc::new(Certificate {
+            broker,
+            certificates: browser.certificates.clone(),
+            owner,
+        }),
+    })
+}
+
+/// A listener with SASL takes no certificate as a login.
+fn owner(broker: &LocalBroker, certificates: &[CertificateDer<'_>]) -> Option<Principal> {
+    let entrances = broker.node.listeners.entrances();
+    let mut without_sasl = entrances.open.iter().filter(|entrance| entrance.logins.is_none());
+    without_sasl.find_map(|entrance| entrance.tls.as_ref()?.principal_of(certificates))
+}
+
+fn mechanisms(logins: &Logins) -> impl Iterator<Item = SaslMechanism> {
+    let enabled = logins.sasl.mechanisms.iter().copied();
+    enabled.filter(|mechanism| matches!(mechanism, SaslMechanism::Plain | SaslMechanism::Scram(_)))
+}
+
+fn logins_for<'a>(entrances: &'a Entrances, certificates: &[CertificateDer<'_>]) -> Vec<&'a Arc<Logins>> {
+    let passed = entrances
+        .open
+        .iter()
+        .filter(|entrance| passes_handshake(entrance, certificates));
+    passed.filter_map(|entrance| entrance.logins.as_ref()).collect()
+}
+
+/// A listener may demand a certificate and a password.
+fn passes_handshake(entrance: &Entrance, certificates: &[CertificateDer<'_>]) -> bool {
+    !entrance.needs_certificate
+        || entrance
+            .tls
+            .iter()
+            .any(|tls| tls.principal_of(certificates).is_some())
+}
+
+fn report(broker: &LocalBroker, browser: &Browser, cause: String) {
+    let peer = browser.address;
+    broker.node.rejection_log.log(&Rejected {
+        peer,
+        listener: ADMIN_LISTENER,
+        client_id: CLIENT_ID,
+        cause: &cause,
+    });
+    drop(broker.shards.run(async move |shard: Rc<Shard>| {
+        let audit = &shard.permissions.audit;
+        audit.login_failed(peer, CLIENT_ID, ADMIN_LISTENER, &cause);
+    }));
+}
+
+/// The broker's side of a password that was right.
+struct Password {
+    broker: Arc<LocalBroker>,
+    certificates: Vec<CertificateDer<'static>>,
+    user: String,
+    mechanism: SaslMechanism,
+    secrets: Secrets,
+}
+
+impl Credential for Password {
+    fn is_valid(&self) -> LocalBoxFuture<'_, bool> {
+        Box::pin(async {
+            // A listener gets new logins whenever its users or mechanisms change.
+            let (entrances, logins) = (self.broker.node.listeners.entrances(), &self.secrets.logins);
+            let mut offered = logins_for(&entrances, &self.certificates).into_iter();
+            if !offered.any(|offered| Arc::ptr_eq(offered, logins)) {
+                return false;
+            }
+            if self.mechanism == SaslMechanism::Plain {
+                return true;
+            }
+            let now = Secrets::read(&self.broker, logins, self.mechanism, &self.user).await;
+            now.is_some_and(|now| now.stored_key() == self.secrets.stored_key())
+        })
+    }
+}
+
+struct Certificate {
+    broker: Arc<LocalBroker>,
+    certificates: Vec<CertificateDer<'static>>,
+    owner: Principal,
+}
+
+impl Credential for Certificate {
+    fn is_valid(&self) -> LocalBoxFuture<'_, bool> {
+        Box::pin(async { owner(&self.broker, &self.certificates).as_ref() == Some(&self.owner) })
+    }
+}

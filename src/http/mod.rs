@@ -1,0 +1,18 @@
+//! A server of HTTP/1.1 on the reactor. hyper speaks the protocol; this folder bounds the number and the time of connections.
+//!
+//! A connection begins as a short one: one request, in a few seconds. A service may [keep](Connection::keep) it, for browsers
+//! and streams. The two kinds have separate places, so kept connections never delay a probe.
+
+#![cfg_attr(not(feature = "console"), allow(dead_code))]
+
+mod body;
+mod connection;
+mod places;
+mod server;
+mod stream;
+mod target;
+
+pub use body::{Body, Response, response, text};
+pub use connection::Connection;
+pub use server::{Request, serve};
+pub use target::{decode_percent, path_of};
