@@ -11,6 +11,7 @@
 use bytes::{Buf, BufMut, BytesMut};
 use kafka_protocol::protocol::StrBytes;
 
+use crate::actor::ACT_AS;
 use crate::member_proof::MEMBER_PROOF;
 use crate::shape;
 use crate::wire::{Encoding, Reader, WireError};
@@ -46,7 +47,7 @@ impl RequestHeader {
         let api_version = reader.i16()?;
         let is_flexible = match shape::api(api_key) {
             Some(api) => api.is_flexible(api_version),
-            None if api_key == MEMBER_PROOF => false,
+            None if api_key == MEMBER_PROOF || api_key == ACT_AS => false,
             None => return Err(HeaderError::UnknownApi { api_key, api_version }),
         };
         let correlation_id = reader.i32()?;
@@ -152,7 +153,10 @@ mod tests {
             RequestHeader::split_from(&mut frame).is_ok()
         };
         let without_table = (i16::MIN..=i16::MAX).filter(|key| shape::api(*key).is_none());
-        assert_eq!(without_table.filter(passes).collect::<Vec<_>>(), [MEMBER_PROOF]);
+        assert_eq!(
+            without_table.filter(passes).collect::<Vec<_>>(),
+            [MEMBER_PROOF, ACT_AS]
+        );
     }
 
     #[test]
