@@ -8,7 +8,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 /// Program and its Debian package.
-const PROGRAMS: [(&str, &str); 14] = [
+const PROGRAMS: [(&str, &str); 13] = [
     ("kcat", "kafkacat"),
     ("python3", "python3"),
     ("node", "nodejs"),
@@ -22,7 +22,6 @@ const PROGRAMS: [(&str, &str); 14] = [
     ("nft", "nftables"),
     ("ip", "iproute2"),
     ("tmux", "tmux"),
-    ("chromium", "chromium"),
 ];
 
 /// Debian's ZooKeeper has no program in PATH.
@@ -190,8 +189,9 @@ fn python() -> Done {
     virtual_environment("python", &requirements).map(|_| ())
 }
 
-/// Installs Playwright, which drives Debian's Chromium through the console.
-fn browser() -> Done {
+/// Installs Chromium, and Playwright, which drives it through the console.
+pub fn browser() -> Done {
+    programs(&[("python3", "python3"), ("chromium", "chromium")])?;
     virtual_environment("browser", &[shell::root().join("tests/console/requirements.txt")]).map(drop)
 }
 

@@ -6,6 +6,7 @@ mod broker_folders;
 mod build;
 mod cluster;
 mod compare;
+mod console;
 mod dataset;
 mod documents;
 mod fix;
@@ -37,6 +38,7 @@ usage: cargo xtask COMMAND
   fuzz-smoke [SECONDS]                       run each fuzz target under libFuzzer for a short time (default 15 s)
   compare [ROW]... [--quick]                 measure ringlog and Apache Kafka (`compare help`)
   cluster [ROW]... [--quick]                 measure three brokers and three-node Kafka (`cluster help`)
+  console screenshots|figures                take the README's pictures of the console, or measure it (`console help`)
   powercut [--rounds N]                      cut the power of a real ext4 under load: no acknowledged record may be lost
   dataset                                    write Debian's package indexes into one file in .cache/dataset/
 ";
@@ -56,6 +58,7 @@ fn main() -> ExitCode {
         "fuzz-smoke" => fuzz::smoke(rest),
         "compare" => compare::run(rest),
         "cluster" => cluster::run(rest),
+        "console" => console::run(rest),
         "powercut" => powercut::run(rest),
         "dataset" => dataset::run().map(|_| ()),
         "help" | "--help" | "-h" => {

@@ -1,0 +1,25 @@
+//! `cargo xtask console`: the pictures and the figures of the console's documentation, from a release build.
+
+use crate::shell::{self, Done};
+use crate::{build, install};
+
+const USAGE: &str = "\
+usage: cargo xtask console screenshots [FOLDER]   the two pictures of the README; with a folder, every page in three looks
+       cargo xtask console figures                measure lists, searches, and what open consoles cost a producer";
+
+pub fn run(arguments: &[String]) -> Done {
+    let words: Vec<&str> = arguments.iter().map(String::as_str).collect();
+    let script = match words[..] {
+        ["screenshots"] | ["screenshots", _] => "tests/console/screenshots.py",
+        ["figures"] => "tests/console/figures.py",
+        _ => return Err(USAGE.to_owned()),
+    };
+    install::browser()?;
+    let mut python = shell::program("python3");
+    python.arg(script).args(&words[1..]);
+    python.env("PYTHONPATH", "tests/harness");
+    if std::env::var_os("RINGLOG_TEST_BINARY").is_none() {
+        python.env("RINGLOG_TEST_BINARY", build::release_broker()?);
+    }
+    shell::run(&mut python)
+}
