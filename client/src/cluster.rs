@@ -15,6 +15,7 @@ use kafka_protocol::protocol::Request;
 use net::client::{Client, ClientError, ClientOptions};
 use net::produce::ProduceRequest;
 use net::tls::HandshakeError;
+use reactor::Instant;
 use types::ErrorCode;
 
 use super::{AskError, Endpoint, Security, Topic, mismatch, refused, retry, text};
@@ -36,6 +37,9 @@ pub struct ClientConfig {
 }
 
 /// The cluster as its clients see it. What it knows of brokers is refreshed by every metadata answer.
+///
+/// Tasks of one thread may share it, and may be dropped at any await: no borrow is held across one, a request is queued
+/// as a whole, and an answer without a reader is thrown away. They share the connections, on which answers keep their order.
 pub struct Cluster {
     config: ClientConfig,
     /// Names are looked up when they are needed: one that is not known now must not stand in the way of the others.
@@ -44,10 +48,15 @@ pub struct Cluster {
     controller: Cell<i32>,
     connections: RefCell<BTreeMap<Node, Rc<Client>>>,
     broker_patience: Cell<Duration>,
+    /// When `brokers` was last replaced.
+    learnt_at: Cell<Instant>,
 }
 
 /// A guess: far above the time that a busy broker takes for an answer.
 const BROKER_PATIENCE: Duration = Duration::from_secs(5);
+
+/// The requests of one page need only one refresh.
+const BROKERS_AGE_MAX: Duration = Duration::from_millis(500);
 
 const NO_CONTROLLER: i32 = -1;
 
@@ -76,6 +85,7 @@ impl Cluster {
             brokers: RefCell::default(),
             controller: Cell::new(NO_CONTROLLER),
             connections: RefCell::default(),
+            learnt_at: Cell::new(reactor::now()),
         };
         retry(cluster.config.patience, async || {
             match cluster.metadata_now(Some(&[])).await {
@@ -374,6 +384,14 @@ impl Cluster {
         answer
     }
 
+    /// For a client that lives long: learns which brokers have come and gone, as a new client does when it connects.
+    pub async fn refresh(&self) -> Result<(), AskError> {
+        if reactor::now().saturating_since(self.learnt_at.get()) >= BROKERS_AGE_MAX {
+            self.metadata(Some(&[])).await?;
+        }
+        Ok(())
+    }
+
     /// Topics by name; `None` for all. Never creates one. Waits for a broker that answers.
     pub async fn metadata(&self, topics: Option<&[&str]>) -> Result<MetadataResponse, AskError> {
         retry(self.config.patience, async || self.metadata_now(topics).await).await
@@ -395,6 +413,7 @@ impl Cluster {
             .map(|broker| (broker.node_id.0, host_and_port(&broker.host, broker.port)))
             .collect();
         self.controller.set(answer.controller_id.0);
+        self.learnt_at.set(reactor::now());
         Ok(answer)
     }
 
