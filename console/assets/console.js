@@ -76,7 +76,9 @@ async function keepFresh(pause) {
   await new Promise((resolve) => setTimeout(resolve, pause));
   const began = performance.now();
   if (!document.hidden) await refresh();
-  keepFresh(Math.min(30000, Math.max(REFRESH_MS, 20 * (performance.now() - began))));
+  // A page that takes a second has mostly waited for a broker that hangs, and must not fall far behind just then.
+  const took = performance.now() - began;
+  keepFresh(Math.max(REFRESH_MS, Math.min(5000, 20 * took), Math.min(30000, 3 * took)));
 }
 
 // -- forms --
