@@ -19,15 +19,17 @@ impl Cluster {
         let Some(known) = self.known_state().await? else {
             return Ok(None);
         };
-        let Some(controller) = known
-            .controller
-            .filter(|controller| self.brokers().contains_key(controller))
-        else {
-            return Ok(Some(known));
-        };
-        let patience = CONTROLLER_PATIENCE.min(self.broker_patience());
-        let asked = self.ask_broker_within(patience, controller, &request()).await;
-        Ok(asked.ok().and_then(|answer| state(&answer)).or(Some(known)))
+        let live = known.controller.filter(|id| self.brokers().contains_key(id));
+        if let Some(controller) = live {
+            let patience = CONTROLLER_PATIENCE.min(self.broker_patience());
+            let asked = self.ask_broker_within(patience, controller, &request()).await;
+            if let Some(own) = asked.ok().and_then(|answer| state(&answer)) {
+                return Ok(Some(own));
+            }
+        }
+        // Without a majority or a store, nobody can replace a controller that has died, so the brokers still name it.
+        let controller = known.controller.filter(|_| known.refusal.is_none());
+        Ok(Some(ControlState { controller, ..known }))
     }
 
     /// Other clusters are not asked ringlog's own questions.

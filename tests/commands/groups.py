@@ -99,15 +99,14 @@ def explanations(t, groups):
 
 
 def without_page(t):
-    with t.case("group describe works without the admin port"):
+    with t.case("group describe explains rebalances without the admin port"):
         broker = t.broker({"ringlog.admin.listener": "none"})
         groups = Groups(broker)
         command([RINGLOG, "produce", TOPIC, *groups.target], input=b"1\n")
         command([RINGLOG, "consume", TOPIC, "--to-end", "--group", "g", *groups.target])
         described = groups.json("describe", "g")
-        assert described["rebalances"] is None and described["offsets"][0]["offset"] == 1, described
-        assert "REBALANCED" not in groups.text("describe", "g")
-        assert "rebalances unknown: broker 1" in groups.text("describe", "g", "--rebalances")
+        assert described["rebalances"] and described["offsets"][0]["offset"] == 1, described
+        assert "REBALANCED" in groups.text("describe", "g", "--rebalances")
         broker.remove()
 
 

@@ -11,6 +11,9 @@ use crate::target::Target;
 
 #[derive(Debug, Args)]
 pub struct Activity {
+    /// Only this broker.
+    #[arg(long, value_name = "ID")]
+    broker: Option<i32>,
     /// Also show the last quarter of an hour, in steps of five seconds.
     #[arg(long)]
     history: bool,
@@ -29,9 +32,10 @@ impl Activity {
     }
 
     async fn ask(&self, cluster: &Cluster) -> Result<client::Activity, AskError> {
-        match self.history {
-            true => cluster.activity_with_history().await,
-            false => cluster.activity().await,
+        match self.broker {
+            Some(broker) => cluster.broker_activity(broker).await,
+            None if self.history => cluster.activity_with_history().await,
+            None => cluster.activity().await,
         }
     }
 

@@ -47,15 +47,23 @@ impl BrokerActivity {
 impl Cluster {
     /// The last few seconds of each broker. Needs DESCRIBE on the cluster. Fails only if no broker reports.
     pub async fn activity(&self) -> Result<Activity, AskError> {
-        self.ask_activity(&Question::Broker { with_history: false }).await
+        self.ask_activity(None, &Question::Broker { with_history: false })
+            .await
     }
 
     /// Like [`Cluster::activity`], with the last quarter of an hour for [`Flow::history`].
     pub async fn activity_with_history(&self) -> Result<Activity, AskError> {
-        self.ask_activity(&Question::Broker { with_history: true }).await
+        self.ask_activity(None, &Question::Broker { with_history: true })
+            .await
     }
 
-    async fn ask_activity(&self, question: &Question) -> Result<Activity, AskError> {
+    /// Like [`Cluster::activity_with_history`], of one broker.
+    pub async fn broker_activity(&self, broker: i32) -> Result<Activity, AskError> {
+        self.ask_activity(Some(broker), &Question::Broker { with_history: true })
+            .await
+    }
+
+    async fn ask_activity(&self, only: Option<i32>, question: &Question) -> Result<Activity, AskError> {
         self.metadata(Some(&[])).await?;
         if !self.is_ringlog().await? {
             return Err(AskError::NoActivity);
@@ -71,7 +79,7 @@ impl Cluster {
                 report,
             })
         };
-        let ids: Vec<i32> = self.brokers().into_keys().collect();
+        let ids: Vec<i32> = only.map_or_else(|| self.brokers().into_keys().collect(), |id| vec![id]);
         let answers = join_all(ids.iter().copied().map(ask)).await;
         let mut activity = Activity::default();
         for (id, answer) in ids.into_iter().zip(answers) {

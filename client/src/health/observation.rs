@@ -2,24 +2,31 @@
 
 use std::collections::BTreeMap;
 
-use futures_util::future::join_all;
+use futures_util::future::{join, join_all};
 use kafka_protocol::messages::describe_configs_request::DescribeConfigsResource;
 use kafka_protocol::messages::describe_quorum_request::{PartitionData, TopicData};
 use kafka_protocol::messages::{
-    DescribeConfigsRequest, DescribeLogDirsRequest, DescribeQuorumRequest, TopicName,
+    DescribeConfigsRequest, DescribeLogDirsRequest, DescribeQuorumRequest, MetadataRequest, TopicName,
 };
 use net::client::ClientError;
 
-use super::MetadataLog;
-use super::summary::{controller, metadata_log};
+use super::summary::{brokers, controller, may_describe, metadata_log};
+use super::{Broker, MetadataLog};
 use crate::{AskError, Cluster, Partition, Resource, Topic, refused, retry, text};
 
+/// A broker refuses records below 16 MiB plus 8 MiB for each core. This covers 62 cores.
+const FULL_BYTES: u64 = 512 << 20;
+/// The usual threshold of alerts for disks.
+const LOW_PERCENT: u64 = 10;
 /// Healthy voters fetch from the leader several times a second.
 const VOTER_SILENCE_MS: i64 = 2_000;
 const MIN_INSYNC_REPLICAS: &str = "min.insync.replicas";
 
 #[derive(Debug, Clone, Default)]
 pub struct Observation {
+    pub cluster_id: String,
+    /// All registered ones.
+    pub brokers: Vec<Broker>,
     pub controller: Option<i32>,
     pub metadata_log: MetadataLog,
     pub live_brokers: Vec<i32>,
@@ -27,6 +34,8 @@ pub struct Observation {
     pub fenced_brokers: Vec<i32>,
     /// Live brokers that do not answer this client, with the error.
     pub unreachable_brokers: Vec<(i32, String)>,
+    /// Empty if no quorum has the metadata, or its leader does not answer.
+    pub voters: Vec<i32>,
     /// Voters of the metadata quorum that do not fetch from its leader.
     pub silent_voters: Vec<i32>,
     pub directories: Vec<Directory>,
@@ -46,6 +55,19 @@ pub struct Directory {
     pub space: Option<(u64, u64)>,
 }
 
+impl Directory {
+    /// It soon refuses records, or does so already.
+    pub fn is_full(&self) -> bool {
+        self.space.is_some_and(|(free, _)| free < FULL_BYTES)
+    }
+
+    /// It is not full, but needs space soon.
+    pub fn is_low(&self) -> bool {
+        self.space
+            .is_some_and(|(free, total)| (FULL_BYTES..total / 100 * LOW_PERCENT).contains(&free))
+    }
+}
+
 impl Cluster {
     pub async fn observe(&self) -> Result<Observation, AskError> {
         retry(self.timeout(), async || observe_now(self).await).await
@@ -60,13 +82,21 @@ async fn observe_now(cluster: &Cluster) -> Result<Observation, AskError> {
     seen.live_brokers = cluster.brokers().into_keys().collect();
     let fenced = registered.brokers.iter().map(|broker| broker.broker_id.0);
     seen.fenced_brokers = fenced.filter(|id| !seen.live_brokers.contains(id)).collect();
-    seen.ask_brokers(cluster).await;
-    let control = cluster.control_state().await?;
+    seen.lacks_permission = !may_describe(&registered);
+    // At once, because the controller may be a broker that hangs.
+    let ((), control) = join(seen.ask_brokers(cluster), cluster.control_state()).await;
+    let control = control?;
     seen.controller = controller(control.as_ref(), registered.controller_id.0);
     seen.metadata_log = metadata_log(control);
     seen.ask_quorum(cluster).await?;
     seen.topics = cluster.topics(None).await?;
     seen.ask_configs(cluster).await?;
+    seen.cluster_id = registered.cluster_id.to_string();
+    let partitions = seen.topics.iter().flat_map(|topic| &topic.partitions);
+    seen.brokers = brokers(&registered, partitions, seen.controller);
+    for broker in &mut seen.brokers {
+        broker.is_fenced = !seen.live_brokers.contains(&broker.id);
+    }
     Ok(seen)
 }
 
@@ -74,7 +104,16 @@ impl Observation {
     async fn ask_brokers(&mut self, cluster: &Cluster) {
         // An empty list of topics: only the directories.
         let request = DescribeLogDirsRequest::default().with_topics(Some(Vec::new()));
+        let lacks_permission = self.lacks_permission;
         let ask = async |broker| {
+            if lacks_permission {
+                // Everybody may ask this, and it shows whether the broker answers.
+                let request = MetadataRequest::default().with_topics(Some(Vec::new()));
+                return cluster
+                    .ask_broker_briefly(broker, &request)
+                    .await
+                    .map(|_| Vec::new());
+            }
             let answer = cluster.ask_broker_briefly(broker, &request).await?;
             refused("log directories", answer.error_code, None)?;
             Ok::<_, AskError>(answer.results)
@@ -103,9 +142,22 @@ impl Observation {
             .with_topic_name(TopicName(text("__cluster_metadata")))
             .with_partitions(vec![PartitionData::default()]);
         let request = DescribeQuorumRequest::default().with_topics(vec![topic]);
-        let answer = match cluster.ask_any(&request).await {
+        let is_silent = |id| self.unreachable_brokers.iter().any(|(broker, _)| *broker == id);
+        // Another broker would forward the request, and its connection would wait with it for a leader that hangs.
+        let answer = match self.controller {
+            _ if self.lacks_permission => return Ok(()),
+            Some(id) if is_silent(id) || !self.live_brokers.contains(&id) => return Ok(()),
+            Some(id) => cluster.ask_broker_briefly(id, &request).await,
+            None => cluster.ask_any(&request).await,
+        };
+        let answer = match answer {
             // etcd or ZooKeeper has the metadata.
             Err(AskError::Connection(ClientError::NotServed { .. })) => return Ok(()),
+            Err(error) if error.is_lost_connection() && self.controller.is_some() => {
+                let silent = self.controller.map(|id| (id, error.to_string()));
+                self.unreachable_brokers.extend(silent);
+                return Ok(());
+            }
             answer => answer?,
         };
         // Other errors mean that the quorum has no leader, which the control state tells.
@@ -113,6 +165,7 @@ impl Observation {
             refused("quorum", answer.error_code, None).is_err_and(|error| error.is_forbidden());
         let logs = answer.topics.iter().flat_map(|topic| &topic.partitions);
         let voters = logs.flat_map(|log| &log.current_voters);
+        self.voters = voters.clone().map(|voter| voter.replica_id.0).collect();
         // The leader reports its own last fetch as now, by its own clock.
         let now_ms = voters.clone().map(|voter| voter.last_fetch_timestamp).max();
         let silent =

@@ -1,10 +1,12 @@
 //! A cluster in numbers: its controller, its brokers, and the partitions that lack a leader or replicas.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use config::host_and_port;
 use kafka_protocol::messages::{DescribeClusterRequest, DescribeClusterResponse, MetadataResponse};
 use net::control_state::ControlState;
+use types::AclOperation;
 
 use crate::{AskError, Cluster, Partition, refused, retry};
 
@@ -58,7 +60,15 @@ impl Cluster {
     pub async fn describe_brokers(&self) -> Result<Vec<Broker>, AskError> {
         let answer = self.registered_brokers().await?;
         let control = self.control_state().await?;
-        Ok(brokers(&answer, &self.metadata(None).await?, control.as_ref()))
+        let controller = controller(control.as_ref(), answer.controller_id.0);
+        let partitions = partitions(&self.metadata(None).await?);
+        Ok(brokers(&answer, partitions.iter(), controller))
+    }
+
+    /// Whether this client has DESCRIBE on the cluster. Unlike a request that needs it, the question leaves no denial in
+    /// the broker's log.
+    pub async fn may_describe(&self) -> Result<bool, AskError> {
+        Ok(may_describe(&self.registered_brokers().await?))
     }
 
     pub(super) async fn registered_brokers(&self) -> Result<DescribeClusterResponse, AskError> {
@@ -66,6 +76,7 @@ impl Cluster {
         let version = self.any().await?.version_of::<DescribeClusterRequest>()?;
         let request = DescribeClusterRequest::default()
             .with_endpoint_type(1)
+            .with_include_cluster_authorized_operations(true)
             .with_include_fenced_brokers(version >= 2);
         retry(self.timeout(), async || {
             let answer = self.ask_any(&request).await?;
@@ -74,6 +85,12 @@ impl Cluster {
         })
         .await
     }
+}
+
+pub(super) fn may_describe(answer: &DescribeClusterResponse) -> bool {
+    let operations = answer.cluster_authorized_operations;
+    // Negative: the broker does not tell.
+    operations < 0 || operations & (1 << AclOperation::Describe.code()) != 0
 }
 
 pub(super) fn metadata_log(control: Option<ControlState>) -> MetadataLog {
@@ -98,21 +115,27 @@ fn health(metadata: &MetadataResponse, control: Option<ControlState>) -> Health 
     }
 }
 
-fn brokers(
+pub(super) fn brokers<'a>(
     answer: &DescribeClusterResponse,
-    metadata: &MetadataResponse,
-    control: Option<&ControlState>,
+    partitions: impl Iterator<Item = &'a Partition>,
+    controller: Option<i32>,
 ) -> Vec<Broker> {
-    let partitions = partitions(metadata);
-    let controller = controller(control, answer.controller_id.0);
+    let mut counts: BTreeMap<i32, (usize, usize)> = BTreeMap::new();
+    for partition in partitions {
+        counts.entry(partition.leader).or_default().0 += 1;
+        for replica in &partition.replicas {
+            counts.entry(*replica).or_default().1 += 1;
+        }
+    }
     let brokers = answer.brokers.iter().map(|broker| {
         let id = broker.broker_id.0;
+        let (leader_count, replica_count) = counts.get(&id).copied().unwrap_or_default();
         Broker {
             id,
             address: host_and_port(&broker.host, broker.port),
             rack: broker.rack.as_ref().map(|rack| rack.to_string()),
-            leader_count: count(&partitions, |partition| partition.leader == id),
-            replica_count: count(&partitions, |partition| partition.replicas.contains(&id)),
+            leader_count,
+            replica_count,
             is_fenced: broker.is_fenced,
             is_controller: controller == Some(id),
         }
@@ -176,7 +199,7 @@ mod tests {
 
         let listed = [1, 2].map(|id| DescribeClusterBroker::default().with_broker_id(BrokerId(id)));
         let answer = DescribeClusterResponse::default().with_brokers(listed.into());
-        let found = brokers(&answer, &after_a_failure(), None);
+        let found = brokers(&answer, partitions(&after_a_failure()).iter(), None);
         let loads: Vec<_> = found
             .iter()
             .map(|broker| (broker.leader_count, broker.replica_count))

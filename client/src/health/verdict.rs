@@ -7,11 +7,6 @@ use serde_json::{Value, json};
 use super::{Directory, MetadataLog, Observation};
 use crate::{Partition, Topic};
 
-/// A broker refuses records below 16 MiB plus 8 MiB for each core. This covers 62 cores.
-const FULL_BYTES: u64 = 512 << 20;
-/// The usual threshold of alerts for disks.
-const LOW_PERCENT: u64 = 10;
-
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Verdict {
     /// That of the worst reason.
@@ -174,7 +169,7 @@ const RULES: [Rule; 13] = [
         status: Status::Degraded,
         problem: "log directories with less than 512 MiB free, which soon refuse records or do so already",
         action: "shorten a retention, delete a topic or move replicas; `ringlog topic list --sort size` shows the largest",
-        find: |seen| directories(seen, |dir| dir.space.is_some_and(|(free, _)| free < FULL_BYTES)),
+        find: |seen| directories(seen, Directory::is_full),
     },
     Rule {
         code: "under_replicated",
@@ -188,10 +183,7 @@ const RULES: [Rule; 13] = [
         status: Status::Healthy,
         problem: "log directories with less than a tenth free",
         action: "add space or shorten a retention; `ringlog topic list --sort size` shows the largest topics",
-        find: |seen| {
-            let is_low = |(free, total)| (FULL_BYTES..total / 100 * LOW_PERCENT).contains(&free);
-            directories(seen, |dir| dir.space.is_some_and(is_low))
-        },
+        find: |seen| directories(seen, Directory::is_low),
     },
     Rule {
         code: "internal_topics_unreplicated",
