@@ -11,6 +11,7 @@ use crate::respond::{self, Body, Response};
 const STYLE: &str = concat!(
     include_str!("../assets/frame.css"),
     include_str!("../assets/parts.css"),
+    include_str!("../assets/overview.css"),
     include_str!("../assets/records.css"),
     include_str!("../assets/groups.css"),
 );

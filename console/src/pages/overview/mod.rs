@@ -1,15 +1,20 @@
-//! The section Overview.
+//! The section Overview: the front page, and the pages of each broker.
 
-use crate::failure::Failure;
-use crate::reply::Outcome;
+mod broker;
+mod brokers;
+mod configs;
+mod front;
+mod survey;
+mod traffic;
+mod verdict;
+
 use crate::route::{Section, route};
-use crate::visit::Visit;
 
 pub const SECTION: Section = Section {
     name: "Overview",
-    routes: &[route!(View "" => show)],
+    routes: &[
+        route!(View "" => front::show),
+        route!(View "broker" => broker::show),
+        route!(View "broker-configs" => configs::show),
+    ],
 };
-
-async fn show(_: &Visit) -> Outcome {
-    Err(Failure::not_found("this section has no page"))
-}

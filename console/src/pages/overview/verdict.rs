@@ -1,0 +1,91 @@
+//! The verdict of `cluster health`: each reason, whom it concerns, and what to do.
+
+use std::collections::BTreeMap;
+
+use cli::output::number;
+use client::{Reason, Status, Verdict};
+use maud::{Markup, html};
+
+use super::broker;
+use crate::html::{self, Tone};
+use crate::link::Link;
+
+/// The JSON has all subjects.
+const SUBJECTS_SHOWN: usize = 8;
+
+pub fn badge(verdict: &Verdict) -> Markup {
+    html::badge(tone(verdict.status), verdict.status.name())
+}
+
+pub fn show(verdict: &Verdict) -> Markup {
+    let (title, meaning) = match verdict.status {
+        Status::Healthy => ("Healthy", "Every broker answers, and every replica is in sync."),
+        Status::Degraded => (
+            "Degraded",
+            "Clients are served, but something has failed. Do not stop another broker.",
+        ),
+        Status::Unavailable => ("Unavailable", "Some reads or writes fail."),
+    };
+    html! {
+        section class={ "verdict " (tone(verdict.status).class()) } aria-label="Health" {
+            header { h2 { (title) } span { (meaning) } }
+            @for reason in &verdict.reasons {
+                @let tone = if reason.status == Status::Healthy { Tone::Plain } else { tone(reason.status) };
+                div class={ "reason " (tone.class()) } {
+                    div { h3 { (reason.problem) } (subjects(reason)) }
+                    p.action { (with_code(reason.action)) }
+                }
+            }
+        }
+    }
+}
+
+fn tone(status: Status) -> Tone {
+    match status {
+        Status::Healthy => Tone::Good,
+        Status::Degraded => Tone::Warn,
+        Status::Unavailable => Tone::Bad,
+    }
+}
+
+fn subjects(reason: &Reason) -> Markup {
+    match reason.code {
+        "offline_partitions" | "under_min_isr" | "under_replicated" => {
+            let topics = by_topic(&reason.subjects);
+            listed(&topics, |((_, topic), count)| {
+                html! { (html::link(&Link::topic(topic), topic)) " " small { "(" (number::grouped(*count)) ")" } }
+            })
+        }
+        "brokers_down" | "brokers_unreachable" | "voters_silent" => listed(&reason.subjects, |subject| {
+            let (id, why) = subject.split_once(' ').unwrap_or((subject, ""));
+            html! { (html::link(&broker::link(id), &format!("broker {id}"))) @if !why.is_empty() { " " (html::name(why)) } }
+        }),
+        _ => listed(&reason.subjects, |subject| html::name(subject)),
+    }
+}
+
+/// Counts partitions that are written as `TOPIC-INDEX`. Internal topics come last: a reader knows the own topics best.
+fn by_topic(partitions: &[String]) -> Vec<((bool, &str), u64)> {
+    let mut counts = BTreeMap::new();
+    for (topic, _) in partitions.iter().filter_map(|name| name.rsplit_once('-')) {
+        *counts.entry((topic.starts_with("__"), topic)).or_default() += 1;
+    }
+    counts.into_iter().collect()
+}
+
+fn listed<T>(subjects: &[T], show: impl Fn(&T) -> Markup) -> Markup {
+    let more = subjects.len().saturating_sub(SUBJECTS_SHOWN);
+    html! {
+        @if !subjects.is_empty() {
+            p {
+                @for (at, subject) in subjects.iter().take(SUBJECTS_SHOWN).enumerate() { @if at > 0 { ", " } (show(subject)) }
+                @if more > 0 { " and " (number::grouped(more as u64)) " more" }
+            }
+        }
+    }
+}
+
+/// The advice has its commands between backticks.
+fn with_code(text: &str) -> Markup {
+    html! { @for (at, part) in text.split('`').enumerate() { @if at % 2 == 1 { code { (part) } } @else { (part) } } }
+}

@@ -1,0 +1,102 @@
+"""The overview and the pages of a broker: a new cluster, traffic, a user without permissions, and brokers that hang or die."""
+
+import re
+import tempfile
+from pathlib import Path
+
+import activity_cases
+from browser import MARKUP, assert_fits, assert_text, expect
+from consoles import consoles
+from shell import Shell
+from suite import wait_until
+
+
+def row(page, broker):
+    return page.get_by_role("table", name="brokers").get_by_role("row").filter(has_text=f"Broker {broker}")
+
+
+def reloaded(page, condition, what):
+    wait_until(lambda: page.reload() and condition(), what)
+
+
+def new_cluster(t, page, shell):
+    with t.case("overview: a new cluster is healthy, and says what to do first"):
+        reloaded(page, lambda: page.get_by_role("heading", name="Healthy").count(), "a healthy cluster")
+        expect(page.locator("#first-steps")).to_contain_text("ringlog topic create orders --bootstrap 127.0.0.1:")
+        assert_text(page)  # the rack
+        assert_fits(page)
+        wait_until(lambda: page.request.get("./?json=1").json() == shell.json("cluster health"), "the JSON of the command")
+
+
+def traffic(t, page, consoles):
+    shell = consoles.shell
+    with t.case("overview: traffic shows in the charts"):
+        consoles.cluster.create_topic("orders", partitions=3)
+
+        def is_charted():
+            shell.produce("orders", 0, 100)
+            shell.text("consume orders --to-end")
+            legends = page.reload() and page.locator(".chart .legend b").all_inner_texts()
+            return len(legends) == 6 and all(re.match("[1-9]", value) for value in legends)
+
+        wait_until(is_charted, "bytes, records and latencies in the charts")
+        expect(page.locator(".chart polyline")).to_have_count(6)
+        expect(page.locator("#first-steps")).to_be_hidden()
+        expect(row(page, 1)).to_contain_text("free")
+        assert_fits(page)
+
+    with t.case("overview: a broker has pages with its directories, cores and configs"):
+        row(page, 2).get_by_role("link").click()
+        reloaded(page, lambda: page.get_by_text("Shard 0").count() and page.get_by_role("table").count(), "cores and directories")
+        expect(page.get_by_role("table", name="directories")).to_contain_text(str(consoles.cluster[2].data_dir))
+        assert_text(page)
+        assert_fits(page)
+        shown = page.request.get("broker?id=2&json=1").json()
+        assert shown.keys() == shell.json("cluster activity --broker 2 --history").keys(), shown
+        assert [broker["broker"] for broker in shown["brokers"]] == [2], shown
+        page.get_by_role("link", name="Configs").click()
+        expect(page.get_by_role("row").filter(has_text="broker.rack")).to_contain_text("static broker")
+        assert_text(page)
+        assert_fits(page)
+        assert page.request.get("broker-configs?id=2&json=1").json() == shell.json("config describe --broker 2")
+        assert [page.request.get(f"broker?id={wrong}").status for wrong in ["9", "two", ""]] == [404, 400, 400]
+
+
+def without_permission(t, consoles):
+    with t.case("overview: a user without permissions sees the brokers, and no traffic"), consoles.tab(user="bob") as page:
+        expect(page.get_by_role("table", name="brokers").get_by_role("link")).to_have_count(3)
+        expect(page.locator("#traffic")).to_contain_text("need DESCRIBE on the cluster")
+        expect(page.locator("#first-steps")).to_contain_text("No topics that you may see")
+        expect(page.locator(".chart, .gauge")).to_have_count(0)
+        assert page.request.get("broker?id=1&json=1").status == 403
+
+
+def failures(t, page, cluster):
+    victim = cluster.others(1, cluster.controller())[0]
+    with t.case("overview: a broker that hangs is named, and the page answers without it"):
+        cluster.pause(victim)
+        try:
+            page.goto("./")
+            expect(row(page, victim)).to_contain_text(re.compile("no answer|down"))
+        finally:
+            cluster.resume(victim)
+        reloaded(page, lambda: row(page, victim).get_by_text("up", exact=True).count(), "the broker to answer again")
+
+    with t.case("overview: a killed broker appears on the open page"):
+        page.evaluate("window.isSameDocument = true")
+        cluster.kill(victim)
+        expect(row(page, victim)).to_contain_text(re.compile("no answer|down"))
+        expect(page.get_by_role("region", name="Health").get_by_role("link", name=f"broker {victim}")).to_be_visible()
+        expect(page.locator("#summary")).not_to_have_text("healthy")
+        assert page.evaluate("window.isSameDocument")
+        assert_fits(page)
+
+
+def run(t, browser):
+    with consoles(t, browser, secured=True, settings={"broker.rack": MARKUP}) as secured, secured.tab() as page:
+        new_cluster(t, page, secured.shell)
+        traffic(t, page, secured)
+        without_permission(t, secured)
+        with tempfile.TemporaryDirectory() as folder:
+            activity_cases.run(t, secured, Shell.of_user(secured.cluster[1].secured, "bob", Path(folder)))
+        failures(t, page, secured.cluster)
