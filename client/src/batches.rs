@@ -1,10 +1,10 @@
 //! From the bytes of a fetch to batches and records.
 
-use std::collections::BTreeSet;
 use std::ops::Range;
 
 use engine::batch::{Batch, BatchError, Record};
 
+use super::fate::Aborts;
 use super::fetch::FetchedBatches;
 
 /// The most a batch may take decompressed: a bound against bombs, far above what brokers accept compressed.
@@ -51,9 +51,7 @@ pub(crate) fn for_each_batch(
     mut visit: impl FnMut(&FetchedBatch<'_>) -> Result<i64, BatchError>,
 ) -> Result<(), BatchError> {
     let mut bytes = &fetched.records[..];
-    let mut aborted = fetched.aborted.iter().peekable();
-    // producers whose current transaction will end with an abort
-    let mut aborting = BTreeSet::new();
+    let mut aborts = Aborts::of(fetched);
     while !bytes.is_empty() && !offsets.is_empty() {
         let (batch, rest) = match Batch::split_first(bytes) {
             Ok(split) => split,
@@ -63,15 +61,7 @@ pub(crate) fn for_each_batch(
         bytes = rest;
         batch.verify_crc()?;
         let (base, next) = (batch.base_offset().0, batch.next_offset().0);
-        while let Some(transaction) = aborted.next_if(|transaction| transaction.first_offset < next) {
-            aborting.insert(transaction.producer_id);
-        }
-        let attributes = batch.attributes();
-        let producer = batch.producer().filter(|_| attributes.is_transactional());
-        let is_aborted = producer.is_some_and(|producer| match attributes.is_control() {
-            true => aborting.remove(&producer.id),
-            false => aborting.contains(&producer.id),
-        });
+        let is_aborted = aborts.includes(&batch);
         if next <= offsets.start {
             continue;
         }
@@ -87,7 +77,7 @@ pub(crate) fn for_each_batch(
             partition: fetched.partition,
             batch,
             wanted,
-            is_visible: !attributes.is_control() && !is_aborted,
+            is_visible: !batch.attributes().is_control() && !is_aborted,
         })?;
         if offsets.start < end {
             break;
@@ -99,7 +89,7 @@ pub(crate) fn for_each_batch(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::fetch::AbortedTransaction;
+    use crate::fetch::{AbortedTransaction, Isolation};
     use engine::batch::{BatchBuilder, Codec};
     use types::{Offset, ProducerEpoch, ProducerId, Sequence, Timestamp};
 
@@ -107,6 +97,7 @@ mod tests {
         FetchedBatches {
             topic: "t".to_owned(),
             partition: 0,
+            isolation: Isolation::ReadCommitted,
             end: 0,
             records: bytes.to_vec().into(),
             aborted,

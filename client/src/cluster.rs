@@ -44,6 +44,7 @@ pub struct Cluster {
     config: ClientConfig,
     /// Names are looked up when they are needed: one that is not known now must not stand in the way of the others.
     bootstrap: Vec<String>,
+    answer_bytes_max: usize,
     brokers: RefCell<BTreeMap<i32, String>>,
     controller: Cell<i32>,
     connections: RefCell<BTreeMap<Node, Rc<Client>>>,
@@ -82,6 +83,7 @@ impl Cluster {
             broker_patience: Cell::new(BROKER_PATIENCE.min(config.timeout)),
             config,
             bootstrap,
+            answer_bytes_max: ClientOptions::default().answer_bytes_max,
             brokers: RefCell::default(),
             controller: Cell::new(NO_CONTROLLER),
             connections: RefCell::default(),
@@ -95,6 +97,20 @@ impl Cluster {
         })
         .await?;
         Ok(cluster)
+    }
+
+    /// The same cluster and user with connections of its own, for requests that would hold up the others. It connects when it
+    /// is first asked. A larger answer than `answer_bytes_max` ends its connection, before it takes any memory.
+    pub fn beside(&self, answer_bytes_max: usize) -> Cluster {
+        Cluster {
+            config: self.config.clone(),
+            bootstrap: self.bootstrap.clone(),
+            answer_bytes_max,
+            brokers: self.brokers.clone(),
+            controller: self.controller.clone(),
+            connections: RefCell::default(),
+            broker_patience: self.broker_patience.clone(),
+        }
     }
 
     /// Boxed for the same reason as [`Cluster::open`].
@@ -279,6 +295,7 @@ impl Cluster {
     fn options(&self) -> ClientOptions {
         ClientOptions {
             timeout: self.config.timeout,
+            answer_bytes_max: self.answer_bytes_max,
             ..ClientOptions::default()
         }
     }

@@ -40,6 +40,15 @@ pub struct Position {
     pub offset: i64,
 }
 
+/// What a fetch asks of one partition.
+#[derive(Debug, Clone, Copy)]
+pub struct Wanted<'a> {
+    pub topic: &'a str,
+    pub position: Position,
+    /// In place of [`FetchConfig::partition_max_bytes`].
+    pub max_bytes: Option<i32>,
+}
+
 /// Kafka's `isolation.level`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Isolation {
@@ -63,6 +72,7 @@ impl Isolation {
 pub struct FetchedBatches {
     pub topic: String,
     pub partition: i32,
+    pub isolation: Isolation,
     /// See [`Isolation::end`].
     pub end: i64,
     /// Whole batches, perhaps with a cut one at the end; they may begin before the asked offset.
@@ -79,17 +89,22 @@ pub struct AbortedTransaction {
     pub first_offset: i64,
 }
 
-/// Asks a leader once. The first of the positions is the first in the request.
+/// Asks a leader once, in the order of `wanted`. Only the first partition with records may get a batch above the limits.
 pub async fn fetch(
     cluster: &Cluster,
     leader: i32,
-    positions: &[(&str, Position)],
+    wanted: &[Wanted<'_>],
     config: FetchConfig,
     isolation: Isolation,
 ) -> Result<Vec<FetchedBatches>, AskError> {
     let mut topics = Vec::new();
     let mut places = BTreeMap::new();
-    for (topic, position) in positions {
+    for Wanted {
+        topic,
+        position,
+        max_bytes,
+    } in wanted
+    {
         let place = *places.entry(*topic).or_insert_with(|| {
             topics.push(FetchTopic::default().with_topic(TopicName(text(topic))));
             topics.len() - 1
@@ -100,7 +115,7 @@ pub async fn fetch(
             .with_fetch_offset(position.offset)
             .with_last_fetched_epoch(-1)
             .with_log_start_offset(-1)
-            .with_partition_max_bytes(config.partition_max_bytes);
+            .with_partition_max_bytes(max_bytes.unwrap_or(config.partition_max_bytes));
         topics[place].partitions.push(partition);
     }
     let is_committed = isolation == Isolation::ReadCommitted;
@@ -132,6 +147,7 @@ pub async fn fetch(
             fetched.push(FetchedBatches {
                 topic: topic.clone(),
                 partition: partition.partition_index,
+                isolation,
                 end: match is_committed {
                     true => partition.last_stable_offset,
                     false => partition.high_watermark,

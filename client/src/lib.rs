@@ -32,6 +32,7 @@ mod described_topic;
 mod dialer;
 mod endpoint;
 mod error;
+mod fate;
 mod fetch;
 mod glance;
 mod group;
@@ -64,7 +65,8 @@ pub use described_topic::DescribedTopic;
 pub use dialer::Dialer;
 pub use endpoint::Endpoint;
 pub use error::{AskError, refused, text};
-pub use fetch::{FetchConfig, Isolation, Position};
+pub use fate::Fate;
+pub use fetch::{FetchConfig, FetchedBatches, Isolation, Position, Wanted, fetch};
 pub use group::{
     Application, Committed, Epochs, Explanation, Group, GroupLag, GroupType, Instance, Lags, ListedGroup,
     Member, MemberName, Offsets, PartitionLag, Subtopology, Survey, SurveyedGroup, TargetAssignment,

@@ -69,7 +69,7 @@ async fn list_once(
 
 impl Cluster {
     /// One try at the offsets of many topics. Partitions without a leader are left out.
-    pub(crate) async fn offsets_now(
+    pub async fn offsets_now(
         &self,
         topics: &[Topic],
         is_wanted: impl Fn(&str, i32) -> bool,

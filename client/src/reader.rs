@@ -8,7 +8,7 @@ use engine::batch::BatchError;
 use futures_util::future::join_all;
 
 use super::batches::{FetchedBatch, for_each_batch};
-use super::fetch::{FetchConfig, FetchedBatches, Isolation, Position, fetch};
+use super::fetch::{FetchConfig, FetchedBatches, Isolation, Position, Wanted, fetch};
 use super::{AskError, Cluster, Topic, Tries};
 
 /// A consumer without a group.
@@ -120,15 +120,16 @@ impl Reader {
             .filter(|(_, cursor)| !cursor.is_done())
             .collect();
         cursors.sort_by_key(|(_, cursor)| !cursor.is_starved);
-        let mut by_leader: BTreeMap<i32, Vec<(&str, Position)>> = BTreeMap::new();
+        let mut by_leader: BTreeMap<i32, Vec<Wanted<'_>>> = BTreeMap::new();
         let mut answers = Vec::new();
         for ((topic, partition), cursor) in cursors {
             let (partition, offset) = (*partition, cursor.offsets.start);
             match self.topics[topic].leader(partition) {
-                Ok(leader) => {
-                    let positions = by_leader.entry(leader).or_default();
-                    positions.push((topic, Position { partition, offset }));
-                }
+                Ok(leader) => by_leader.entry(leader).or_default().push(Wanted {
+                    topic,
+                    position: Position { partition, offset },
+                    max_bytes: None,
+                }),
                 Err(error) => answers.push(Err(error)),
             }
         }
@@ -140,7 +141,7 @@ impl Reader {
         }
         let asked = by_leader
             .iter()
-            .map(|(leader, positions)| fetch(cluster, *leader, positions, config, self.isolation));
+            .map(|(leader, wanted)| fetch(cluster, *leader, wanted, config, self.isolation));
         answers.extend(join_all(asked).await);
         answers
     }
