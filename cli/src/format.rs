@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 use std::fmt::Write;
 
-use types::base64;
+use types::{base64, printable};
 
 /// Text and fields, in their order. No text is empty, and no two texts are neighbours.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -49,7 +49,21 @@ pub fn parse_escaped(text: &str) -> Result<Unescaped, String> {
     Ok(Unescaped(unescape(text)))
 }
 
-fn unescape(text: &str) -> Vec<u8> {
+/// Text that [`unescape`] reads as these bytes, and that fits into one line of a terminal or a form.
+pub fn escape(bytes: &[u8]) -> String {
+    let plain = str::from_utf8(bytes).ok();
+    if let Some(text) = plain.filter(|text| printable::line(text) == *text) {
+        return text.replace('\\', r"\\");
+    }
+    let escaped = bytes.iter().map(|byte| match byte {
+        b' '..=b'~' if *byte != b'\\' => char::from(*byte).to_string(),
+        _ => format!("\\x{byte:02x}"),
+    });
+    escaped.collect()
+}
+
+/// The bytes of [`parse_escaped`].
+pub fn unescape(text: &str) -> Vec<u8> {
     let mut bytes = Vec::new();
     let mut rest = text.as_bytes();
     while let [first, ..] = rest {
@@ -191,6 +205,14 @@ mod tests {
         assert_eq!(unescape(r"a\t\n\r\\n\x00\xfF"), b"a\t\n\r\\n\0\xff");
         for text in [r"\|", r"\", r"\x", r"\xg0", r"\xé", "é"] {
             assert_eq!(unescape(text), text.as_bytes());
+        }
+    }
+
+    #[test]
+    fn an_escaped_key_reads_back() {
+        let all: Vec<u8> = (0..=255).collect();
+        for key in [&all[..], br"a\n\x41", "größe".as_bytes(), "\u{202e}\\".as_bytes()] {
+            assert_eq!(unescape(&escape(key)), key);
         }
     }
 

@@ -1,10 +1,10 @@
-//! A record as one line of JSON, as `consume --json` prints and `produce --json` reads it.
+//! Reads a record from one line of JSON, as `produce --json` does. `json_line` writes such lines.
 //!
 //! Keys, values and headers are text if they are valid UTF-8. Other bytes are base64, under `key_base64` and
 //! `value_base64`, so that no byte is lost. `null` is Kafka's null, which differs from an empty text.
 
-use engine::batch::{Record, RecordHeader};
-use serde_json::{Map, Value, json};
+use engine::batch::RecordHeader;
+use serde_json::{Map, Value};
 use types::base64;
 
 /// A record from a line of JSON. `topic` and `offset` of the line are ignored.
@@ -41,32 +41,6 @@ impl Header {
             value: self.value.as_deref(),
         }
     }
-}
-
-pub fn to_json(topic: &str, partition: i32, record: &Record<'_>) -> Value {
-    let mut object = Map::new();
-    object.insert("topic".to_owned(), json!(topic));
-    object.insert("partition".to_owned(), json!(partition));
-    object.insert("offset".to_owned(), json!(record.offset.0));
-    object.insert("timestamp".to_owned(), json!(record.timestamp.0));
-    put_bytes(&mut object, "key", record.key);
-    put_bytes(&mut object, "value", record.value);
-    let header = |header: RecordHeader<'_>| {
-        let mut object = Map::new();
-        put_bytes(&mut object, "key", Some(header.key));
-        put_bytes(&mut object, "value", header.value);
-        Value::Object(object)
-    };
-    object.insert("headers".to_owned(), record.headers.iter().map(header).collect());
-    Value::Object(object)
-}
-
-fn put_bytes(object: &mut Map<String, Value>, name: &str, bytes: Option<&[u8]>) {
-    match bytes.map(|bytes| (bytes, std::str::from_utf8(bytes))) {
-        None => object.insert(name.to_owned(), Value::Null),
-        Some((_, Ok(text))) => object.insert(name.to_owned(), json!(text)),
-        Some((bytes, Err(_))) => object.insert(format!("{name}_base64"), json!(base64::encode(bytes))),
-    };
 }
 
 impl JsonRecord {
@@ -150,7 +124,9 @@ fn take_bytes(object: &mut Map<String, Value>, name: &str) -> Result<Option<Opti
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::json_line::json_line;
     use engine::batch::{Batch, BatchBuilder};
+    use serde_json::json;
     use types::{Offset, Timestamp};
 
     #[test]
@@ -166,13 +142,18 @@ mod tests {
         batch.append_with_headers(Timestamp(5), Some(b"k"), Some(&[0xff, 0x00]), &headers);
         batch.append(Timestamp(6), None, None);
         batch.append(Timestamp(4), Some(b""), Some("\u{0}\n\"\u{1f600}".as_bytes()));
+        // longer than one piece of a line
+        let long = "a\u{1f600}\n".repeat(30_000);
+        batch.append(Timestamp(4), Some(&[0xff; 100_001]), Some(long.as_bytes()));
         let bytes = batch.build().unwrap();
         let records = Batch::only(&bytes).unwrap().records(1000).unwrap();
         let mut printed = Vec::new();
         for record in &records {
             let record = record.unwrap();
-            let json = to_json("t", 3, &record);
-            let read = JsonRecord::parse(json.to_string().as_bytes()).unwrap();
+            let line: String = json_line("t", 3, &record).collect();
+            let json: Value = serde_json::from_str(&line).unwrap();
+            assert_eq!(line, format!("{json}\n"));
+            let read = JsonRecord::parse(line.as_bytes()).unwrap();
             assert_eq!(
                 (read.partition, read.timestamp_ms),
                 (Some(3), Some(record.timestamp.0))

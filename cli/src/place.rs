@@ -4,9 +4,11 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 
 use client::{AskError, Cluster, FetchConfig, Isolation, OffsetSpec, Reader, Topic, list_offsets};
+use engine::batch::Record;
 use futures_util::{StreamExt, TryStreamExt, stream};
 
 use crate::duration::parse_ago;
+use crate::matcher::Matcher;
 use crate::output::time;
 
 /// Partitions that are searched for their last records at the same time. Each holds up to a megabyte.
@@ -27,7 +29,8 @@ pub enum Place {
 #[derive(Debug, Clone, Copy)]
 pub struct Filter<'a> {
     pub isolation: Isolation,
-    pub key: Option<&'a [u8]>,
+    /// `None`: all records.
+    pub matcher: Option<&'a Matcher>,
 }
 
 pub fn parse_place(text: &str) -> Result<Place, String> {
@@ -54,7 +57,7 @@ pub fn parse_place(text: &str) -> Result<Place, String> {
 
 impl Place {
     /// The offset of this place in each partition.
-    pub async fn offsets(
+    pub(crate) async fn offsets(
         self,
         cluster: &Cluster,
         topic: &Topic,
@@ -102,7 +105,7 @@ impl Place {
     }
 
     /// Like [`Place::offsets`], but never behind the current end.
-    pub async fn ends(
+    pub(crate) async fn ends(
         self,
         cluster: &Cluster,
         topic: &Topic,
@@ -152,7 +155,7 @@ impl Search<'_> {
         while next.is_none() && !reader.is_done() {
             let read = reader.read(self.cluster, |batch| {
                 batch.for_each_record(|record| {
-                    match self.filter.takes(record.key) {
+                    match self.filter.takes(record) {
                         true if count == limit => next = Some(record.offset.0),
                         true => count += 1,
                         false => {}
@@ -167,8 +170,8 @@ impl Search<'_> {
 }
 
 impl Filter<'_> {
-    pub fn takes(&self, key: Option<&[u8]>) -> bool {
-        self.key.is_none() || self.key == key
+    pub fn takes(&self, record: &Record<'_>) -> bool {
+        self.matcher.is_none_or(|matcher| matcher.takes(record))
     }
 }
 

@@ -50,6 +50,20 @@ def places(t, tools):
         assert ours("--key", r"k\x32", "-o", "-2", "-e") == expected([14, 17])
         assert ours("--key", "k", "-e") == []
 
+    with t.case("consume --contains searches keys, values and headers"):
+        assert ours("--contains", "1-1", "-e") == expected([1, *range(10, 20)], [1])
+        assert ours("--contains", "k2", "-o", "-2", "-e") == expected([14, 17])
+        assert ours("--contains", "0-", "--key", "k0", "-e") == expected(range(0, 20, 3), [0])
+        tools.ringlog("produce", "traced", "-H", "trace=abc", input=b"first\n")
+        tools.ringlog("produce", "traced", input=b"second\n")
+        for text, found in [("race", b"first\n"), ("bc", b"first\n"), ("traceabc", b""), ("FIRST", b"")]:
+            assert tools.ringlog("consume", "traced", "-e", "--contains", text) == found, text
+
+    with t.case("consume --ranges reads other offsets in each partition"):
+        assert ours("--ranges", "0:3-5,1:18-1000") == expected([3, 4], [0]) + expected([18, 19], [1])
+        assert "does not exist" in tools.refusal("consume", "ticks", "--ranges", "2:0-1")
+        assert "expected PARTITION:FROM-UNTIL" in tools.refusal("consume", "ticks", "--ranges", "0:5-3", code=2)
+
 
 def formats(t, tools):
     with t.case("consume --format prints the same bytes as kcat"):

@@ -116,7 +116,7 @@ impl Member<'_> {
             .cluster
             .committed_offsets(self.group, GroupType::Classic)
             .await?;
-        let mut reader = Reader::new(self.command.filter().isolation, FetchConfig::default());
+        let mut reader = Reader::new(self.command.isolation(), FetchConfig::default());
         for (name, partitions) in assigned {
             let topic = self.cluster.led_topic(name).await?;
             let of = |partition| committed.get(&(name.clone(), partition)).copied();

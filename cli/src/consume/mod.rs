@@ -12,7 +12,9 @@ use regex::Regex;
 
 use self::printer::{Form, Printer};
 use crate::format::{Format, Unescaped, parse_escaped};
+use crate::matcher::Matcher;
 use crate::place::{Filter, Place, parse_place};
+use crate::ranges::Ranges;
 use crate::source_topic::IfMissing;
 use crate::target::Target;
 use crate::{CliError, source_topic};
@@ -39,6 +41,12 @@ pub struct Consume {
     /// of -K.
     #[arg(long, value_name = "KEY", conflicts_with = "group", value_parser = parse_escaped)]
     key: Option<Unescaped>,
+    /// Only records with this text in their key, their value, or the name or value of a header. Upper and lower case differ.
+    #[arg(long, value_name = "TEXT", conflicts_with = "group")]
+    contains: Option<String>,
+    /// Only these offsets of these partitions, like 0:100-150,3:7-9. The second offset of each range is left out, as with --until.
+    #[arg(long, value_name = "PARTITION:FROM-UNTIL,...", conflicts_with_all = ["from", "until", "partitions", "group"])]
+    ranges: Option<Ranges>,
     /// read_committed (or committed) leaves out aborted transactions, and stops before an open one. read_uncommitted (or all) prints
     /// every record.
     #[arg(long, value_enum, value_name = "LEVEL", default_value = "read_uncommitted")]
@@ -83,7 +91,8 @@ impl Consume {
             true => Form::Json,
             false => Form::Text(self.format.clone().unwrap_or_else(|| Format::line(separator))),
         };
-        let printer = Printer::new(form, self.filter(), self.count);
+        let matcher = self.matcher();
+        let printer = Printer::new(form, self.filter(&matcher), self.count);
         self.target.run(async |cluster| {
             let topics = self.topics(&cluster).await?;
             match &self.group {
@@ -93,13 +102,21 @@ impl Consume {
         })
     }
 
-    fn filter(&self) -> Filter<'_> {
+    fn isolation(&self) -> Isolation {
+        match self.isolation_level {
+            IsolationArg::Uncommitted => Isolation::ReadUncommitted,
+            IsolationArg::Committed => Isolation::ReadCommitted,
+        }
+    }
+
+    fn matcher(&self) -> Matcher {
+        Matcher::new(self.key.as_ref().map(|key| &key.0[..]), self.contains.as_deref())
+    }
+
+    fn filter<'a>(&self, matcher: &'a Matcher) -> Filter<'a> {
         Filter {
-            isolation: match self.isolation_level {
-                IsolationArg::Uncommitted => Isolation::ReadUncommitted,
-                IsolationArg::Committed => Isolation::ReadCommitted,
-            },
-            key: self.key.as_ref().map(|key| &key.0[..]),
+            isolation: self.isolation(),
+            matcher: Some(matcher),
         }
     }
 
@@ -135,16 +152,18 @@ impl Consume {
         partitions: &[i32],
         committed: impl Fn(i32) -> Option<i64>,
     ) -> Result<(), AskError> {
+        let matcher = self.matcher();
+        let filter = self.filter(&matcher);
         let mut new = partitions.to_vec();
         new.retain(|partition| committed(*partition).is_none());
-        let mut starts = self.from.offsets(cluster, topic, &new, self.filter()).await?;
+        let mut starts = self.from.offsets(cluster, topic, &new, filter).await?;
         starts.extend(
             partitions
                 .iter()
                 .filter_map(|partition| Some((*partition, committed(*partition)?))),
         );
         let ends = match self.end() {
-            Some(end) => end.ends(cluster, topic, partitions, self.filter()).await?,
+            Some(end) => end.ends(cluster, topic, partitions, filter).await?,
             None => BTreeMap::new(),
         };
         for (partition, start) in starts {

@@ -8,7 +8,7 @@ use types::printable;
 
 use crate::CliError;
 use crate::format::{Field, Format, Piece};
-use crate::json_record::to_json;
+use crate::json_line::json_line;
 use crate::output::progress::Throughput;
 use crate::output::time;
 use crate::place::Filter;
@@ -65,15 +65,17 @@ impl<'a> Printer<'a> {
         if self.is_done() {
             return false;
         }
-        if !self.filter.takes(record.key) {
+        if !self.filter.takes(record) {
             return true;
         }
         self.written = match &self.form {
-            Form::Json if self.is_terminal => {
-                let json = to_json(topic, partition, record).to_string();
-                writeln!(self.out, "{}", printable::json(&json))
-            }
-            Form::Json => writeln!(self.out, "{}", to_json(topic, partition, record)),
+            Form::Json => json_line(topic, partition, record).try_for_each(|piece| {
+                // the line feed at the end is a piece of its own
+                match self.is_terminal && piece != "\n" {
+                    true => self.out.write_all(printable::json(&piece).as_bytes()),
+                    false => self.out.write_all(piece.as_bytes()),
+                }
+            }),
             Form::Text(format) => format.0.iter().try_for_each(|piece| match piece {
                 // the user's own text, which may well be a colour
                 Piece::Text(text) => self.out.write_all(text),

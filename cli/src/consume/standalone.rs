@@ -2,7 +2,7 @@
 
 use std::pin::pin;
 
-use client::{AskError, Cluster, FetchConfig, Reader, Topic};
+use client::{AskError, Cluster, FetchConfig, Reader, Topic, list_offsets};
 use futures_util::future::{Either, select};
 
 use super::Consume;
@@ -16,8 +16,16 @@ pub async fn consume(
     topics: &[Topic],
     mut printer: Printer<'_>,
 ) -> Result<(), CliError> {
-    let mut reader = Reader::new(command.filter().isolation, FetchConfig::default());
+    let mut reader = Reader::new(command.isolation(), FetchConfig::default());
     for topic in topics {
+        if let Some(ranges) = &command.ranges {
+            let partitions: Vec<i32> = ranges.0.keys().copied().collect();
+            let ends = list_offsets(cluster, &topic.name, &partitions, command.isolation().end()).await?;
+            for ((partition, offsets), end) in ranges.0.iter().zip(ends.into_values()) {
+                reader.add(topic, *partition, offsets.start..offsets.end.min(end));
+            }
+            continue;
+        }
         for partition in &command.partitions {
             topic.partition(*partition)?;
         }

@@ -73,7 +73,7 @@ pub struct CopyTopic {
 /// A copy has no transactions, so aborted records would become permanent in it.
 const COMMITTED: Filter<'static> = Filter {
     isolation: Isolation::ReadCommitted,
-    key: None,
+    matcher: None,
 };
 
 impl CopyTopic {

@@ -77,7 +77,7 @@ impl DeleteRecords {
         };
         let all_records = Filter {
             isolation: Isolation::ReadUncommitted,
-            key: None,
+            matcher: None,
         };
         place.offsets(cluster, &topic, &partitions, all_records).await
     }
