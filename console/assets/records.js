@@ -1,1 +1,177 @@
-// The section Records.
+// The section Records: a search that continues by itself, and the live tail. Rows come from the server's templates.
+
+const TAIL_ROWS_MAX = 500;
+const TAIL_RETRY_MS = 2000;
+
+// -- search --
+
+let searching = null;
+
+function stopSearch() {
+  searching?.abort();
+  searching = null;
+  root.removeAttribute("data-searching");
+}
+
+function warnOfRecords(text) {
+  const banner = Object.assign(document.createElement("div"), { className: "banner warn", textContent: text });
+  document.getElementById("records-warnings").append(banner);
+}
+
+// Takes the rows, the progress and the next link from one further request of the search.
+function addSearched(page) {
+  const { prepend, onward } = document.getElementById("records-progress").dataset;
+  const rows = [...page.getElementById("records").children];
+  document.getElementById("records")[prepend === undefined ? "append" : "prepend"](...rows);
+  const warnings = document.getElementById("records-warnings");
+  const known = [...warnings.children].map((warning) => warning.textContent);
+  warnings.append(...[...page.getElementById("records-warnings").children].filter((warning) => !known.includes(warning.textContent)));
+  for (const id of ["records-none", onward]) document.getElementById(id).replaceWith(page.getElementById(id));
+
+  // The button stays in place, or a click that began on it would be lost.
+  const [progress, fresh] = [document, page].map((each) => each.getElementById("records-progress"));
+  if (!fresh.dataset.next) return progress.replaceWith(fresh);
+  progress.dataset.next = fresh.dataset.next;
+  for (const part of ["[role=status]", ".bar", ".onward"]) progress.querySelector(part).replaceWith(fresh.querySelector(part));
+}
+
+async function continueSearch() {
+  const next = () => document.getElementById("records-progress")?.dataset.next;
+  if (!next() || searching) return;
+  const { signal } = (searching = new AbortController());
+  root.setAttribute("data-searching", "");
+  try {
+    while (next()) {
+      const response = await fetch(next(), { signal });
+      const page = new DOMParser().parseFromString(await response.text(), "text/html");
+      if (signal.aborted) return;
+      if (!page.getElementById("records")) {
+        warnOfRecords(`The search has stopped: ${page.querySelector(".failure p")?.textContent ?? "reload the page."}`);
+        break;
+      }
+      addSearched(page);
+    }
+  } catch {
+    if (signal.aborted) return;
+    warnOfRecords("The search has stopped: the broker does not answer.");
+  }
+  stopSearch();
+}
+
+// -- live tail --
+
+// EventSource would hide the reason of a refusal, and would take events faster than the page shows them.
+async function* serverEvents(response) {
+  const reader = response.body.pipeThrough(new TextDecoderStream()).getReader();
+  for (let rest = ""; ; ) {
+    const { value, done } = await reader.read();
+    if (done) return;
+    const events = (rest + value).split("\n\n");
+    rest = events.pop();
+    for (const event of events) if (event.startsWith("data: ")) yield JSON.parse(event.slice(6));
+  }
+}
+
+class Tail {
+  constructor(status) {
+    this.status = status;
+    this.address = new URL(status.dataset.events, location.href);
+    this.skipped = 0;
+    this.isPaused = false;
+    const pause = document.getElementById("records-pause");
+    pause.addEventListener("click", () => {
+      this.isPaused = !this.isPaused;
+      pause.textContent = this.isPaused ? "Resume" : "Pause";
+      this.restart();
+    });
+    // A browser has six connections to a host, so a hidden tab gives up its own.
+    document.addEventListener("visibilitychange", () => this.restart());
+    this.restart();
+  }
+
+  say(state, text) {
+    this.status.dataset.state = state;
+    const label = this.status.querySelector("[role=status]");
+    if (label.textContent !== text) label.textContent = text;
+  }
+
+  async restart() {
+    this.reading?.abort();
+    if (this.isPaused || document.hidden) return this.say("paused", "Paused");
+    const { signal } = (this.reading = new AbortController());
+    this.say("waiting", "Connecting");
+    while (!signal.aborted) {
+      const refusal = await this.read(signal).catch(() => null);
+      if (signal.aborted) return;
+      if (refusal?.isFinal) return this.say("failed", `Stopped: ${refusal.message}`);
+      this.say("waiting", `Waiting: ${refusal?.message ?? "the broker does not answer"}`);
+      await new Promise((resolve) => setTimeout(resolve, TAIL_RETRY_MS));
+    }
+  }
+
+  // Returns the reason of the end, if the server has named one.
+  async read(signal) {
+    const response = await fetch(this.address, { signal, headers: { Accept: "application/json" } });
+    if (!response.ok) return { ...(await response.json()).error, isFinal: response.status < 500 && response.status !== 429 };
+    for await (const event of serverEvents(response)) {
+      if (signal.aborted) break;
+      if (event.error) return { ...event.error, isFinal: true };
+      this.say(event.waiting ? "waiting" : "following", event.waiting ? `Waiting: ${event.waiting}` : "Following");
+      if (event.after) this.add(event);
+    }
+    return null;
+  }
+
+  add({ rows, skipped, after }) {
+    this.address.searchParams.set("after", after);
+    this.skipped += skipped;
+    if (skipped) this.status.querySelector(".skipped").textContent = `skipped up to ${this.skipped.toLocaleString("en")} records`;
+    if (!rows) return;
+    const list = document.getElementById("records");
+    const fresh = [...new DOMParser().parseFromString(rows, "text/html").body.children];
+    for (const row of fresh) row.classList.add("fresh");
+    list.prepend(...fresh);
+    // A record that the user has opened stays.
+    for (const row of [...list.children].slice(TAIL_ROWS_MAX)) if (!row.open) row.remove();
+    document.getElementById("records-none").replaceChildren();
+  }
+}
+
+// -- the page --
+
+document.addEventListener("click", (event) => {
+  if (event.target.closest("#records-progress .stop")) stopSearch();
+  if (event.target.closest("#records-progress[data-next] .onward")) {
+    event.preventDefault();
+    continueSearch();
+  }
+});
+
+document.addEventListener("change", (event) => {
+  if (event.target.closest(".records-options")) event.target.form.requestSubmit();
+});
+
+// Links are shared, so empty fields stay out of the address. A tail goes on with the new filter.
+document.addEventListener("submit", (event) => {
+  if (!event.target.matches(".records-query")) return;
+  event.preventDefault();
+  const query = new URLSearchParams([...new FormData(event.target)].filter(([, value]) => value !== ""));
+  if (document.getElementById("records-tail") && !query.has("from")) query.set("live", "1");
+  location.assign(`records?${query}`);
+});
+
+document.addEventListener("keydown", (event) => {
+  const step = { ArrowDown: "nextElementSibling", ArrowUp: "previousElementSibling" }[event.key];
+  const neighbour = step && event.target.matches(".record > summary") && event.target.parentElement[step];
+  if (!neighbour) return;
+  event.preventDefault();
+  neighbour.firstElementChild.focus();
+});
+
+addEventListener("pagehide", stopSearch);
+
+document.addEventListener("DOMContentLoaded", () => {
+  const tail = document.getElementById("records-tail");
+  if (tail) new Tail(tail);
+  continueSearch();
+});

@@ -1,15 +1,35 @@
-//! The section Records.
+//! The section Records: it finds, shows, follows, downloads and produces the records of a topic.
+//!
+//! `query` reads what the user asks for, `read` gets the records within the bounds of `turns`, `decode` makes their bytes
+//! readable, and `markup` shows them. The other files are pages.
 
-use crate::failure::Failure;
-use crate::reply::Outcome;
+mod chunks;
+mod cursor;
+mod decode;
+mod download;
+mod list;
+mod listing;
+mod markup;
+mod produce;
+mod query;
+mod read;
+mod row;
+mod single;
+mod tail;
+mod toolbar;
+mod topics;
+mod turns;
+
 use crate::route::{Section, route};
-use crate::visit::Visit;
 
 pub const SECTION: Section = Section {
     name: "Records",
-    routes: &[route!(Records "records" => show)],
+    routes: &[
+        route!(Records "records" => list::show),
+        route!(Records "records-tail" => tail::follow),
+        route!(Records "records-download" => download::lines),
+        route!(Records "record" => single::show),
+        route!(Records "record-download" => download::bytes),
+        route!(Change "record-produce" => produce::write),
+    ],
 };
-
-async fn show(_: &Visit) -> Outcome {
-    Err(Failure::not_found("this section has no page"))
-}

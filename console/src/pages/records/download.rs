@@ -1,0 +1,140 @@
+//! Downloads: all that a query finds as the lines of `consume --json`, or the bytes of one key or value.
+
+use std::cell::Cell;
+
+use bytes::Bytes;
+use cli::Ranges;
+use engine::batch::{Record, RecordIter};
+
+use super::chunks::{Writer, written_by};
+use super::query::Query;
+use super::read::{Connections, Direction, Effort, Extent, Scan, Unpacker};
+use super::single::Address;
+use super::turns::{self, Purpose};
+use crate::failure::Failure;
+use crate::reply::{Outcome, Reply};
+use crate::visit::Visit;
+
+const CHUNK_BYTES: usize = 64 << 10;
+
+pub async fn lines(visit: &Visit) -> Outcome {
+    let turn = turns::download(visit)?;
+    let query = Query::of(&visit.query)?;
+    let mut extent = Extent::of(&visit.cluster, &query).await?;
+    let ranges = match visit.query.get("ranges") {
+        Some(text) => {
+            let ranges: Ranges = text
+                .parse()
+                .map_err(|why| Failure::usage(format!("invalid ranges: {why}")))?;
+            extent.require(|partition| ranges.0.contains_key(&partition))?;
+            extent.within(&ranges)
+        }
+        None => {
+            let starts = extent
+                .locate(&visit.cluster, query.from.unwrap_or(cli::Place::Earliest))
+                .await?;
+            extent.require(|_| true)?;
+            extent.beyond(&starts, Direction::Forward)
+        }
+    };
+    let scan = Scan::new(
+        Connections::of(visit),
+        Purpose::Download,
+        &extent,
+        &ranges,
+        Direction::Forward,
+    );
+    let name = format!("{}.jsonl", query.topic);
+    let content = written_by(|writer| async move {
+        let _turn = turn;
+        let mut chunk = String::new();
+        let write = async |partition, record: &Record<'_>| {
+            for piece in cli::json_line(&query.topic, partition, record) {
+                chunk.push_str(&piece);
+                if chunk.len() >= CHUNK_BYTES {
+                    writer.send(std::mem::take(&mut chunk)).await;
+                }
+            }
+        };
+        for_each_record(scan, &query, Some(&writer), write).await?;
+        writer.send(chunk).await;
+        Ok(())
+    });
+    let content = content.await?;
+    Ok(Reply::Download { name, content })
+}
+
+pub async fn bytes(visit: &Visit) -> Outcome {
+    let turn = turns::download(visit)?;
+    let address = Address::of(visit).await?;
+    let is_key = visit.query.get("part") == Some("key");
+    let part = if is_key { "key" } else { "value" };
+    let name = format!(
+        "{}-{}-{}.{part}",
+        address.query.topic, address.partition, address.offset
+    );
+    let ranges = address.ranges();
+    let scan = Scan::new(
+        Connections::of(visit),
+        Purpose::Download,
+        &address.extent,
+        &ranges,
+        Direction::Forward,
+    );
+    let content = written_by(|writer| async move {
+        let _turn = turn;
+        let outcome = Cell::new(Err(address.not_found()));
+        let write = async |_, record: &Record<'_>| {
+            let bytes = if is_key { record.key } else { record.value };
+            // An empty file would pass for an empty value.
+            outcome.set(
+                bytes
+                    .map(|_| ())
+                    .ok_or_else(|| Failure::not_found(format!("the {part} is null"))),
+            );
+            for chunk in bytes.unwrap_or_default().chunks(CHUNK_BYTES) {
+                writer.send(Bytes::copy_from_slice(chunk)).await;
+            }
+        };
+        for_each_record(scan, &address.query, None, write).await?;
+        outcome.into_inner()
+    });
+    let content = content.await?;
+    Ok(Reply::Download { name, content })
+}
+
+/// `begin` gets an empty chunk when the first records have arrived. A refusal then still has a page, and a long search does not
+/// keep the browser waiting for the response.
+async fn for_each_record(
+    mut scan: Scan,
+    query: &Query,
+    mut begin: Option<&Writer>,
+    mut write: impl AsyncFnMut(i32, &Record<'_>),
+) -> Result<(), Failure> {
+    let (mut unpacker, mut effort) = (Unpacker::default(), Effort::default());
+    while !scan.is_done() {
+        let pieces = scan.next().await?;
+        scan.fetch_ahead();
+        if let Some(writer) = begin.take() {
+            writer.send(Bytes::new()).await;
+        }
+        for piece in &pieces {
+            for (origin, offsets) in piece.batches(query.isolation)? {
+                let damage = |error| piece.damage(offsets.start, error);
+                let records = unpacker.open(piece, origin.batch).await?.map_err(damage)?;
+                effort.add(records.len()).await;
+                if !query.matcher.may_take_any(&records) {
+                    continue;
+                }
+                for record in RecordIter::new(&origin.batch, &records) {
+                    let record = record.map_err(damage)?;
+                    if offsets.contains(&record.offset.0) && query.matcher.takes(&record) {
+                        write(origin.partition, &record).await;
+                    }
+                    effort.add(0).await;
+                }
+            }
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,209 @@
+//! The page of a topic's records. `assets/records.js` continues its search and follows its tail.
+
+use cli::Invocation;
+use cli::output::number::grouped;
+use client::Isolation;
+use maud::{Markup, html};
+use serde_json::{Value, json};
+
+use super::listing::{Listing, order};
+use super::query::Query;
+use super::read::Direction;
+use super::{markup, produce, toolbar, topics};
+use crate::html::{self, Tone};
+use crate::link::Link;
+use crate::pages::topics::frame::tabs;
+use crate::reply::{Outcome, Page};
+use crate::visit::Visit;
+
+/// More would bury the records under the warning.
+const NAMED_PARTITIONS_MAX: usize = 10;
+
+pub async fn show(visit: &Visit) -> Outcome {
+    if visit.query.get("topic").is_none() {
+        return topics::show(visit).await;
+    }
+    let query = Query::of(&visit.query)?;
+    let listing = Listing::of(visit, &query).await?;
+    let is_paged = visit.query.has("before") || visit.query.has("after");
+    let is_live = visit.query.has("live") && query.from.is_none() && !is_paged;
+    let body = html! {
+        (toolbar::form(&query, &listing.extent.topic))
+        div.records-bar {
+            @if is_live { (tail_status(&query, &listing)) } @else { (progress(&query, &listing)) (offers(&query, &listing)) }
+        }
+        div #records-warnings .stack { (warnings(&listing)) }
+        div.records { (markup::headings()) div #records { (markup::rows(&query, &listing.found.rows)) } }
+        div #records-none { (nothing(&query, &listing, is_live)) }
+        @if !is_live { (pager(&query, &listing, is_paged)) }
+    };
+    let command = match is_live {
+        true => query
+            .command()
+            .options("partition", query.partition)
+            .option("from", "latest"),
+        false => command(&query, &listing, is_paged),
+    };
+    let topic = &listing.extent.topic;
+    let page = Page::new(&query.topic, command, as_json(&query, &listing), body)
+        .summary(html! { (html::counted(topic.partitions.len(), "partition")) })
+        .actions(produce::dialog(visit, topic))
+        .tabs(tabs(visit, &query.topic));
+    Ok(page.into())
+}
+
+fn command(query: &Query, listing: &Listing, is_paged: bool) -> Invocation {
+    match query.from {
+        _ if query.is_search() => query.command_for_all(),
+        _ if is_paged && !listing.found.rows.is_empty() => query.command().option("ranges", listing.ranges()),
+        Some(_) => query.command_for_all().option("count", query.count),
+        None => query
+            .command_for_all()
+            .option("from", format!("-{}", query.count)),
+    }
+}
+
+fn as_json(query: &Query, listing: &Listing) -> Value {
+    let neighbour = |direction| listing.neighbour(query, direction).map(|link| link.to_string());
+    let failures = listing.found.damages.iter().chain(&listing.found.failure);
+    json!({
+        "records": Vec::from_iter(listing.found.rows.iter().map(|row| &row.json)),
+        "older": neighbour(Direction::Backward),
+        "newer": neighbour(Direction::Forward),
+        "offsets_read": listing.read(),
+        "offsets_total": listing.total,
+        "unavailable_partitions": Vec::from_iter(listing.extent.unavailable()),
+        "errors": Vec::from_iter(failures.map(|failure| json!({"code": failure.code, "message": failure.message}))),
+    })
+}
+
+fn progress(query: &Query, listing: &Listing) -> Markup {
+    let continuation = listing.continuation(query);
+    let automatic = continuation.clone().filter(|_| listing.found.failure.is_none());
+    let automatic = automatic.map(|link| link.with("found", listing.row_count()));
+    let is_reversed = listing.direction != order(query);
+    html! {
+        div #records-progress data-next=[automatic] data-onward=(pager_id(listing.direction)) data-prepend[is_reversed] {
+            span role="status" {
+                b { (html::counted(listing.row_count(), "record")) @if query.is_search() { " found" } }
+                @if query.from.is_some() { ", oldest first" } @else { ", newest first" }
+                @if query.isolation == Isolation::ReadCommitted { ", committed only" }
+                @if query.is_search() || continuation.is_some() {
+                    " · read " (grouped(listing.read())) " of " (grouped(listing.total)) " offsets"
+                }
+            }
+            @if let Some(link) = continuation {
+                (html::bar(Tone::Plain, listing.read(), listing.total))
+                a.button.onward href=(link) { "Search on" }
+                button.stop type="button" { "Stop" }
+            }
+        }
+    }
+}
+
+fn offers(query: &Query, listing: &Listing) -> Markup {
+    let download = query.link("records-download");
+    let rows = listing.found.rows.len();
+    html! {
+        div.records-offers {
+            @if listing.total > 0 {
+                @if !query.is_search() && rows > 0 {
+                    a href=(download.clone().with("ranges", listing.ranges())) { "Download these " (rows) }
+                }
+                a href=(download) { @if query.is_search() { "Download all matches" } @else { "Download all" } }
+            }
+            a.button.scripted href=(query.link("records").without("from").with("live", 1)) { "Follow" }
+        }
+    }
+}
+
+fn tail_status(query: &Query, listing: &Listing) -> Markup {
+    html! {
+        div #records-tail data-events=(listing.tail(query)) {
+            b role="status" { "Following needs JavaScript" }
+            span.skipped {}
+        }
+        div.records-offers {
+            button #records-pause .scripted type="button" { "Pause" }
+            a.button href=(query.link("records")) { "Stop following" }
+        }
+    }
+}
+
+fn warnings(listing: &Listing) -> Markup {
+    let unavailable: Vec<String> = listing
+        .extent
+        .unavailable()
+        .map(|index| index.to_string())
+        .collect();
+    let warning = |text: &str| html::banner(Tone::Warn, html::name(text));
+    let found = &listing.found;
+    html! {
+        @if !unavailable.is_empty() {
+            @let named = unavailable[..unavailable.len().min(NAMED_PARTITIONS_MAX)].join(", ");
+            @let more = if unavailable.len() > NAMED_PARTITIONS_MAX { " and more" } else { "" };
+            (warning(&format!("The records of {} are missing, because no leader answers: {named}{more}.",
+                html::counted(unavailable.len(), "partition"))))
+        }
+        @for damage in &found.damages { (warning(&format!("A batch was skipped: {}", damage.message))) }
+        @if let Some(failure) = &found.failure { (warning(&format!("Reading has stopped: {}", failure.message))) }
+    }
+}
+
+fn nothing(query: &Query, listing: &Listing, is_live: bool) -> Markup {
+    let first_record = Invocation::new("produce").operand(&query.topic);
+    let is_whole = listing.extent.unavailable().next().is_none() && query.partition.is_none();
+    let is_empty = listing.extent.logs.values().all(|log| log.start == log.end);
+    html! {
+        @if listing.row_count() > 0 {
+        } @else if is_live {
+            (html::empty("Waiting for records", html! { p { "New records appear here as they arrive." } }))
+        } @else if listing.continuation(query).is_some() {
+        } @else if is_empty && is_whole && query.isolation == Isolation::ReadUncommitted {
+            (html::empty("This topic has no records", html! {
+                p { "Write the first one:" }
+                (html::command_line(&format!("echo hello | {first_record}")))
+            }))
+        } @else if query.is_search() {
+            (html::empty("No record matches", html! {
+                p { "A key must be equal as a whole. Upper and lower case differ, and compressed batches are searched, too." }
+            }))
+        } @else {
+            (html::empty("No records here", html! {
+                p { a href=(Link::records(&query.topic)) { "Show the newest records of the topic" } }
+            }))
+        }
+    }
+}
+
+fn pager(query: &Query, listing: &Listing, is_paged: bool) -> Markup {
+    let is_searching = listing.continuation(query).is_some();
+    let button = |direction, label: &str| {
+        let link = listing
+            .neighbour(query, direction)
+            .filter(|_| !is_searching || direction != listing.direction);
+        html! { div id=(pager_id(direction)) { @if let Some(link) = link { a.button href=(link) { (label) } } } }
+    };
+    let (older, newer) = (
+        button(Direction::Backward, "Older"),
+        button(Direction::Forward, "Newer"),
+    );
+    html! {
+        nav.pager.records-pager aria-label="Pages of records" {
+            span {
+                @if is_paged { a href=(query.link("records")) { "Back to the first page" } }
+                @if !listing.found.is_complete && !is_searching {
+                    " This page was full before all partitions were compared: the next one may overlap it in time."
+                }
+            }
+            @if query.from.is_some() { (older) (newer) } @else { (newer) (older) }
+        }
+    }
+}
+
+fn pager_id(direction: Direction) -> &'static str {
+    match direction {
+        Direction::Forward => "records-newer",
+        Direction::Backward => "records-older",
+    }
+}

@@ -1,0 +1,223 @@
+//! How a record looks: its line in a list, and all that is known of it.
+
+use cli::output::number;
+use client::Fate;
+use engine::batch::{Codec, TimestampType};
+use maud::{Markup, html};
+
+use super::decode::{self, Decoder, decode};
+use super::query::Query;
+use super::row::{Excerpt, Row};
+use crate::html::{self, Tone};
+use crate::link::Link;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Setting {
+    InList,
+    Alone,
+}
+
+/// The headings of the rows' columns.
+pub fn headings() -> Markup {
+    html! {
+        div.record-line.record-headings aria-hidden="true" {
+            span.time { "Time (UTC)" } span.partition { "Partition" } span.offset { "Offset" }
+            span.key { "Key" } span.value { "Value" } span.size { "Size" }
+        }
+    }
+}
+
+pub fn rows(query: &Query, rows: &[Row]) -> Markup {
+    html! { @for row in rows { (self::row(query, row)) } }
+}
+
+fn row(query: &Query, row: &Row) -> Markup {
+    let line = |excerpt: &Option<Excerpt>, decoder| match excerpt {
+        Some(excerpt) if excerpt.size_bytes > 0 => decode(excerpt, decoder).line(),
+        _ => absent(excerpt.as_ref()),
+    };
+    html! {
+        details.record.aborted[row.fate == Fate::Aborted] {
+            summary.record-line {
+                span.time { (time(row)) }
+                span.partition { (row.partition) }
+                span.offset { (row.offset) }
+                span.key { (line(&row.key, query.key_as)) }
+                span.value {
+                    (fate(row.fate))
+                    @match &row.hit {
+                        Some(hit) => {
+                            @if !hit.is_at_start { "…" }
+                            (decode::line(&hit.before)) mark { (decode::line(&hit.text)) } (decode::line(&hit.after))
+                        }
+                        None => (line(&row.value, query.value_as)),
+                    }
+                }
+                span.size { (bytes(row.size_bytes)) }
+            }
+            (whole(query, row, Setting::InList))
+        }
+    }
+}
+
+pub fn whole(query: &Query, row: &Row, setting: Setting) -> Markup {
+    let link = |path| query.record_link(path, row.partition, row.offset);
+    let field = |title: &str, excerpt: &Option<Excerpt>, decoder| {
+        let name = title.to_ascii_lowercase();
+        let download = link("record-download").with("part", &name);
+        let choice = format!("{name}-as");
+        let content = excerpt.as_ref().filter(|excerpt| excerpt.size_bytes > 0);
+        let decoded = content.map(|excerpt| (excerpt, decode(excerpt, decoder)));
+        html! {
+            div class={ "record-part of-" (name) } {
+                header {
+                    h3 { (title) }
+                    @if let Some((excerpt, decoded)) = &decoded {
+                        span.muted {
+                            (bytes(excerpt.size_bytes)) " · " (decoded.decoder().label())
+                            @if !decoded.remark.is_empty() { ", " (decoded.remark) }
+                        }
+                        nav aria-label={ "Formats of the " (name) } {
+                            @for other in Decoder::ALL.into_iter().filter(|other| *other != decoded.decoder()) {
+                                a href=(link("record").with(&choice, other.name())) { "as " (other.label()) }
+                            }
+                            a href=(download) aria-label={ "Download the " (name) } { "Download" }
+                        }
+                    }
+                }
+                @match &decoded {
+                    None => div { (absent(excerpt.as_ref())) },
+                    Some((excerpt, decoded)) => {
+                        (decoded.block())
+                        @if excerpt.is_cut() {
+                            p.muted {
+                                "The first " (bytes(excerpt.bytes.len())) " of " (bytes(excerpt.size_bytes)) ". "
+                                @match setting {
+                                    Setting::InList => a href=(link("record")) { "Show more" },
+                                    Setting::Alone => a href=(download) { "Download all of it" },
+                                }
+                            }
+                        }
+                    }
+                }
+            }
+        }
+    };
+    html! {
+        div.record-whole {
+            div.record-content {
+                (field("Key", &row.key, query.key_as))
+                (field("Value", &row.value, query.value_as))
+                @if row.header_count > 0 { (headers(row)) }
+            }
+            div.record-about {
+                (facts(row))
+                nav aria-label="Related records" {
+                    @if setting == Setting::InList { a href=(link("record")) { "Link to this record" } }
+                    @if let Some(key) = row.key.as_ref().filter(|key| key.size_bytes > 0 && key.size_bytes <= 1024 && !key.is_cut()) {
+                        a href=(Link::records(&query.topic).with("key", cli::escape(&key.bytes))) { "All with this key" }
+                    }
+                    a href=(Link::records(&query.topic).with("partition", row.partition).with("from", row.offset)) {
+                        "Read on from here"
+                    }
+                }
+            }
+        }
+    }
+}
+
+fn headers(row: &Row) -> Markup {
+    let part = |excerpt: Option<&Excerpt>| match excerpt {
+        Some(excerpt) if excerpt.size_bytes > 0 => html! {
+            (decode(excerpt, None).flowing())
+            @if excerpt.is_cut() { span.muted { "… " (bytes(excerpt.size_bytes)) } }
+        },
+        _ => absent(excerpt),
+    };
+    html! {
+        div.record-part.of-headers {
+            header {
+                h3 { "Headers" }
+                @if row.headers.len() < row.header_count {
+                    span.muted { "the first " (row.headers.len()) " of " (number::grouped(row.header_count as u64)) }
+                }
+            }
+            dl { @for (name, value) in &row.headers { dt { (part(Some(name))) } dd { (part(value.as_ref())) } } }
+        }
+    }
+}
+
+fn facts(row: &Row) -> Markup {
+    let batch = &row.batch;
+    let clock = match batch.attributes.timestamp_type() {
+        TimestampType::CreateTime => "set by the producer",
+        TimestampType::LogAppendTime => "set by the broker",
+    };
+    let codec = batch
+        .attributes
+        .codec()
+        .ok()
+        .filter(|codec| *codec != Codec::None);
+    let mut facts = vec![
+        ("Offset", html! { (row.offset) " in partition " (row.partition) }),
+        (
+            "Timestamp",
+            html! { (row.timestamp_ms) span.muted { ", " (clock) } },
+        ),
+        ("Size", html! { (bytes(row.size_bytes)) }),
+        (
+            "Batch",
+            html! {
+                (html::counted(usize::try_from(batch.record_count).unwrap_or(0), "record")) " from " (batch.base_offset.0)
+                ", " (bytes(batch.size_bytes)) @if let Some(codec) = codec { " in " (codec.name()) }
+            },
+        ),
+        ("Leader epoch", html! { (batch.leader_epoch.0) }),
+    ];
+    facts.extend(batch.producer.map(|producer| {
+        // Sequences wrap at 2^31.
+        let sequence =
+            (i64::from(producer.base_sequence.0) + row.offset - batch.base_offset.0) & i64::from(i32::MAX);
+        (
+            "Producer",
+            html! { (producer.id.0) ", epoch " (producer.epoch.0) ", sequence " (sequence) },
+        )
+    }));
+    let transaction = match row.fate {
+        Fate::Plain | Fate::Marker => None,
+        Fate::Committed => Some("committed"),
+        Fate::Aborted => Some("aborted"),
+        Fate::Open => Some("open when the record was read"),
+        Fate::Unknown => Some("not known: this or an earlier one is still open"),
+    };
+    facts.extend(transaction.map(|text| ("Transaction", html! { (text) })));
+    html::facts(&facts)
+}
+
+/// Marks a record that a consumer of committed records does not get, or not yet.
+pub fn fate(fate: Fate) -> Markup {
+    match fate {
+        Fate::Plain | Fate::Committed | Fate::Marker => html! {},
+        Fate::Aborted => html::badge(Tone::Bad, "aborted"),
+        Fate::Open => html::badge(Tone::Warn, "open transaction"),
+        Fate::Unknown => html::badge(Tone::Warn, "undecided"),
+    }
+}
+
+/// Kafka's -1 means that the record has no timestamp.
+pub fn time(row: &Row) -> Markup {
+    if row.timestamp_ms < 0 {
+        html::none()
+    } else {
+        html::moment(row.timestamp_ms)
+    }
+}
+
+/// Null or empty, in a look that no text has.
+fn absent(excerpt: Option<&Excerpt>) -> Markup {
+    html! { span.absent { @if excerpt.is_some() { "empty" } @else { "null" } } }
+}
+
+fn bytes(count: usize) -> String {
+    number::bytes(count as u64)
+}

@@ -1,0 +1,100 @@
+//! Writes one record. The form becomes a line for `produce --json`, and that line is what gets written.
+
+use cli::{Header, Invocation, JsonRecord, Quoted};
+use client::{AskError, Producer, Topic};
+use engine::batch::BatchBuilder;
+use maud::{Markup, html};
+use serde_json::{Value, json};
+use types::{Offset, Timestamp};
+
+use super::read::Connections;
+use super::toolbar;
+use crate::failure::Failure;
+use crate::fields::Fields;
+use crate::html::form::{self, Action};
+use crate::link::Link;
+use crate::reply::{Notice, Outcome, Reply};
+use crate::visit::Visit;
+
+pub fn dialog(visit: &Visit, topic: &Topic) -> Markup {
+    let area = |name: &str, rows: u8, example: &str| {
+        html! { textarea name=(name) rows=(rows) placeholder=(example) spellcheck="false" {} }
+    };
+    let fields = html! {
+        div.pair {
+            (form::field("Key", form::text("key", "", "null"), ""))
+            (form::field("Partition", toolbar::partitions(topic, None, "by the key"), ""))
+        }
+        (form::field("Value", area("value", 8, ""), ""))
+        (form::field("Headers", area("headers", 2, "name=value"), "One on each line. Without =, the value is null."))
+        (form::checkbox("tombstone", false, "Tombstone: null deletes the key of a compacted topic"))
+    };
+    let action = Action::new("Produce", Link::to("record-produce").with("topic", &topic.name)).primary();
+    html! { @if !topic.is_internal { (action.dialog(visit, &format!("Produce a record to {}", topic.name), fields)) } }
+}
+
+pub async fn write(visit: &Visit) -> Outcome {
+    let line = line(&visit.form)?.to_string();
+    let record = JsonRecord::parse(line.as_bytes()).map_err(Failure::usage)?;
+    let topic = visit.cluster.topic(visit.query.required("topic")?).await?;
+    let chosen = visit.form.number("partition")?;
+    let partition = match (chosen, &record.key) {
+        (Some(partition), _) => topic.partition(partition)?.index,
+        (None, Some(key)) => client::partition_of_key(key, topic.partitions.len()) as i32,
+        (None, None) => (reactor::random_u64() % topic.partitions.len().max(1) as u64) as i32,
+    };
+    let command = Invocation::new("produce")
+        .operand(&topic.name)
+        .options("partition", chosen)
+        .flag("json");
+    let shown = Link::to("record")
+        .with("topic", &topic.name)
+        .with("partition", partition);
+    let offset = send(visit, topic, partition, &record).await?;
+    Ok(Reply::Done {
+        to: shown.with("offset", offset),
+        notice: Notice {
+            text: format!("The record was written to partition {partition} at offset {offset}."),
+            command: format!("printf '%s\\n' {} | {command}", Quoted(&line)),
+        },
+        json: json!({"records": 1, "partition": partition, "offset": offset}),
+    })
+}
+
+fn line(form: &Fields) -> Result<Value, Failure> {
+    // Browsers send each line end of a text area as CRLF, whatever was typed.
+    let text = |name| form.exact(name).unwrap_or_default().replace("\r\n", "\n");
+    if form.has("tombstone") && form.has("value") {
+        return Err(Failure::usage("a tombstone has no value: clear one of the two"));
+    }
+    let mut line = json!({"key": form.get("key"), "value": (!form.has("tombstone")).then(|| text("value"))});
+    let header = |pair: &str| match pair.split_once('=') {
+        Some((key, value)) => json!({"key": key, "value": value}),
+        None => json!({"key": pair, "value": null}),
+    };
+    if form.has("headers") {
+        line["headers"] = text("headers")
+            .lines()
+            .filter(|pair| !pair.is_empty())
+            .map(header)
+            .collect();
+    }
+    Ok(line)
+}
+
+async fn send(visit: &Visit, topic: Topic, partition: i32, record: &JsonRecord) -> Result<i64, AskError> {
+    let headers: Vec<_> = record.headers.iter().map(Header::of_record).collect();
+    let mut batch = BatchBuilder::new(Offset(0));
+    batch.append_with_headers(
+        Timestamp(reactor::wall_ms()),
+        record.key.as_deref(),
+        record.value.as_deref(),
+        &headers,
+    );
+    // The request waits for all replicas, and the session's other pages must not wait behind it.
+    let connections = Connections::of(visit);
+    let producer = Producer::idempotent(&connections.0, topic).await?;
+    let offset = producer.send(&connections.0, partition, batch.build()?).await?;
+    connections.give_back(visit);
+    Ok(offset)
+}

@@ -1,0 +1,121 @@
+//! What a user asks for: the fields of the address, and the command that means the same.
+
+use cli::{Invocation, Matcher, Place};
+use client::Isolation;
+
+use super::decode::Decoder;
+use crate::failure::Failure;
+use crate::fields::Fields;
+use crate::link::Link;
+
+pub const COUNT_DEFAULT: usize = 50;
+pub const COUNT_MAX: usize = 500;
+
+/// The fields that all links of a view keep.
+const KEPT: [&str; 9] = [
+    "topic",
+    "partition",
+    "key",
+    "text",
+    "from",
+    "committed",
+    "count",
+    "key-as",
+    "value-as",
+];
+
+#[derive(Clone)]
+pub struct Query {
+    fields: Fields,
+    pub topic: String,
+    pub partition: Option<i32>,
+    pub matcher: Matcher,
+    /// `None`: the newest records come first.
+    pub from: Option<Place>,
+    pub isolation: Isolation,
+    /// Records on one page.
+    pub count: usize,
+    /// `None`: a guess for each record.
+    pub key_as: Option<Decoder>,
+    pub value_as: Option<Decoder>,
+}
+
+impl Query {
+    pub fn of(fields: &Fields) -> Result<Query, Failure> {
+        let place = |text: &str| {
+            cli::parse_place(text.trim()).map_err(|_| {
+                Failure::usage(format!(
+                    "invalid start \"{text}\": expected earliest, an offset, an age like -1h, or a time like 2026-01-31 12:00"
+                ))
+            })
+        };
+        let count = fields.number("count")?.unwrap_or(COUNT_DEFAULT);
+        let (from, count) = match fields.get("from").map(place).transpose()? {
+            Some(Place::Last(count)) => (None, usize::try_from(count).unwrap_or(COUNT_MAX)),
+            Some(Place::Latest) => (None, count),
+            from => (from, count),
+        };
+        let decoder = |name| fields.get(name).map(Decoder::named).transpose();
+        Ok(Query {
+            topic: fields.required("topic")?.to_owned(),
+            partition: fields.number("partition")?,
+            matcher: Matcher::new(
+                fields.get("key").map(cli::unescape).as_deref(),
+                fields.get("text"),
+            ),
+            from,
+            isolation: match fields.has("committed") {
+                true => Isolation::ReadCommitted,
+                false => Isolation::ReadUncommitted,
+            },
+            count: count.clamp(1, COUNT_MAX),
+            key_as: decoder("key-as")?,
+            value_as: decoder("value-as")?,
+            fields: fields.clone(),
+        })
+    }
+
+    /// A field as the user has typed it.
+    pub fn typed(&self, name: &str) -> &str {
+        self.fields.get(name).unwrap_or_default()
+    }
+
+    pub fn is_search(&self) -> bool {
+        !self.matcher.takes_all()
+    }
+
+    /// The same question to another route, without a cursor.
+    pub fn link(&self, path: &'static str) -> Link {
+        self.link_with(path, &KEPT)
+    }
+
+    /// The link of one record, with the chosen decoders.
+    pub fn record_link(&self, path: &'static str, partition: i32, offset: i64) -> Link {
+        let link = self.link_with(path, &["topic", "key-as", "value-as"]);
+        link.with("partition", partition).with("offset", offset)
+    }
+
+    fn link_with(&self, path: &'static str, names: &[&str]) -> Link {
+        let given = names
+            .iter()
+            .filter_map(|name| Some((name, self.fields.get(name)?)));
+        given.fold(Link::to(path), |link, (name, value)| link.with(name, value))
+    }
+
+    /// The command with the filters, and without the places.
+    pub fn command(&self) -> Invocation {
+        let is_committed = self.isolation == Isolation::ReadCommitted;
+        Invocation::new("consume")
+            .operand(&self.topic)
+            .options("key", self.fields.get("key"))
+            .options("contains", self.fields.get("text"))
+            .options("isolation-level", is_committed.then_some("read_committed"))
+    }
+
+    /// The command that prints all that the query finds.
+    pub fn command_for_all(&self) -> Invocation {
+        let from = self.from.map(|_| self.typed("from").trim());
+        let command = self.command().options("partition", self.partition);
+        command.options("from", from).flag("to-end")
+    }
+}

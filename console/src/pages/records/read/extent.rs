@@ -1,0 +1,186 @@
+//! Where the partitions of a query begin and end. A partition whose leader does not answer is left out, and the others are read.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
+use std::time::Duration;
+
+use cli::{Place, Ranges};
+use client::{AskError, Cluster, Isolation, OffsetSpec, Topic};
+use futures_util::future::{join_all, try_join3};
+
+use super::Direction;
+use crate::pages::records::cursor::Positions;
+use crate::pages::records::query::Query;
+
+/// Brokers hear of a new leader one after the other, usually within milliseconds.
+const PAUSES_MS: [u64; 3] = [50, 150, 400];
+
+pub struct Extent {
+    pub topic: Topic,
+    /// All that the query names.
+    pub partitions: Vec<i32>,
+    /// Of the partitions that have answered.
+    pub logs: BTreeMap<i32, Log>,
+}
+
+/// `start <= stable <= end`
+#[derive(Debug, Clone, Copy)]
+pub struct Log {
+    pub start: i64,
+    /// The last stable offset.
+    pub stable: i64,
+    /// For the query's isolation level.
+    pub end: i64,
+}
+
+impl Extent {
+    pub async fn of(cluster: &Cluster, query: &Query) -> Result<Extent, AskError> {
+        let mut pauses = PAUSES_MS.into_iter();
+        loop {
+            let topic = cluster.topic(&query.topic).await?;
+            let partitions = match query.partition {
+                Some(partition) => vec![topic.partition(partition)?.index],
+                None => topic.indexes(),
+            };
+            let ask = |spec| offsets(cluster, &topic, &partitions, spec);
+            let (starts, stables, ends) = try_join3(
+                ask(OffsetSpec::Earliest),
+                ask(OffsetSpec::LastStable),
+                ask(OffsetSpec::Latest),
+            )
+            .await?;
+            if (starts.is_changing || stables.is_changing || ends.is_changing)
+                && let Some(ms) = pauses.next()
+            {
+                reactor::sleep(Duration::from_millis(ms)).await;
+                continue;
+            }
+            let log = |partition: &i32| {
+                let start = *starts.offsets.get(partition)?;
+                let stable = start.max(*stables.offsets.get(partition)?);
+                let end = match query.isolation {
+                    Isolation::ReadCommitted => stable,
+                    Isolation::ReadUncommitted => stable.max(*ends.offsets.get(partition)?),
+                };
+                Some((*partition, Log { start, stable, end }))
+            };
+            let logs = partitions.iter().filter_map(log).collect();
+            return Ok(Extent {
+                topic,
+                partitions,
+                logs,
+            });
+        }
+    }
+
+    pub fn ends(&self) -> Positions {
+        self.logs
+            .iter()
+            .map(|(partition, log)| (*partition, log.end))
+            .collect()
+    }
+
+    /// The offsets of a place. A partition whose leader does not tell its offset counts as unavailable from now on.
+    pub async fn locate(&mut self, cluster: &Cluster, place: Place) -> Result<Positions, AskError> {
+        let all_at = |offset| self.logs.keys().map(|partition| (*partition, offset)).collect();
+        let found: Positions = match place {
+            Place::Earliest => all_at(0),
+            Place::Offset(offset) => all_at(offset),
+            Place::Latest | Place::Last(_) => self.ends(),
+            Place::Time(ms) => {
+                let partitions: Vec<i32> = self.logs.keys().copied().collect();
+                // negative times have other meanings in the protocol
+                let spec = OffsetSpec::AtTimestamp(ms.max(0));
+                offsets(cluster, &self.topic, &partitions, spec).await?.offsets
+            }
+        };
+        self.logs.retain(|partition, _| found.contains_key(partition));
+        let inside = |(partition, log): (&i32, &Log)| match found.get(partition) {
+            Some(offset @ 0..) => (*partition, log.clamp(*offset)),
+            _ => (*partition, log.end),
+        };
+        Ok(self.logs.iter().map(inside).collect())
+    }
+
+    /// The offsets that lie in this direction from the positions.
+    pub fn beyond(&self, positions: &Positions, direction: Direction) -> Ranges {
+        let range = |(partition, log): (&i32, &Log)| {
+            let position = log.clamp(*positions.get(partition)?);
+            match direction {
+                Direction::Backward => Some((*partition, log.start..position)),
+                Direction::Forward => Some((*partition, position..log.end)),
+            }
+        };
+        Ranges(self.logs.iter().filter_map(range).collect())
+    }
+
+    /// The parts of the ranges that the logs still have.
+    pub fn within(&self, ranges: &Ranges) -> Ranges {
+        let part = |(partition, offsets): (&i32, &Range<i64>)| {
+            let log = self.logs.get(partition)?;
+            Some((*partition, log.clamp(offsets.start)..log.clamp(offsets.end)))
+        };
+        Ranges(ranges.0.iter().filter_map(part).collect())
+    }
+
+    pub fn unavailable(&self) -> impl Iterator<Item = i32> {
+        let all = self.partitions.iter().copied();
+        all.filter(|partition| !self.logs.contains_key(partition))
+    }
+
+    /// For results that would mislead if a partition were missing.
+    pub fn require(&self, is_needed: impl Fn(i32) -> bool) -> Result<(), AskError> {
+        match self.unavailable().find(|partition| is_needed(*partition)) {
+            None => Ok(()),
+            Some(partition) => Err(AskError::NoLeader {
+                topic: self.topic.name.clone(),
+                partition,
+            }),
+        }
+    }
+}
+
+impl Log {
+    fn clamp(&self, offset: i64) -> i64 {
+        offset.clamp(self.start, self.end)
+    }
+}
+
+#[derive(Default)]
+struct Listed {
+    offsets: Positions,
+    /// A broker has answered that it is not the leader, or not yet.
+    is_changing: bool,
+}
+
+/// `partitions` are sorted.
+async fn offsets(
+    cluster: &Cluster,
+    topic: &Topic,
+    partitions: &[i32],
+    spec: OffsetSpec,
+) -> Result<Listed, AskError> {
+    let leader_of = |partition: i32| topic.leader(partition).ok();
+    let leaders: BTreeSet<i32> = partitions.iter().copied().filter_map(leader_of).collect();
+    let ask = async |leader| {
+        let is_wanted = |_: &str, partition| {
+            leader_of(partition) == Some(leader) && partitions.binary_search(&partition).is_ok()
+        };
+        let asking = cluster.offsets_now(std::slice::from_ref(topic), is_wanted, spec);
+        reactor::timeout(cluster.broker_patience(), asking).await
+    };
+    let mut listed = Listed::default();
+    for answer in join_all(leaders.into_iter().map(ask)).await.into_iter().flatten() {
+        match answer {
+            Ok(found) => {
+                let found = found
+                    .into_iter()
+                    .map(|((_, partition), offset)| (partition, offset));
+                listed.offsets.extend(found);
+            }
+            Err(error) if error.is_retriable() => listed.is_changing |= error.code().is_some(),
+            Err(error) => return Err(error),
+        }
+    }
+    Ok(listed)
+}

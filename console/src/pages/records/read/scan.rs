@@ -1,0 +1,266 @@
+//! Fetches ranges of partitions piece by piece, and follows leaders that change.
+//!
+//! One fetch is on its way at a time, to the leader of the lane that is furthest behind in time. That bounds the memory whatever
+//! the number of brokers, and a shard gets the next request only when it has answered the last one.
+
+use std::ops::Range;
+use std::rc::Rc;
+use std::time::Duration;
+
+use cli::Ranges;
+use client::{
+    AskError, Cluster, FetchConfig, FetchedBatches, Isolation, OffsetSpec, Position, Topic, Wanted,
+};
+use net::client::{ClientError, ClientOptions};
+use net::frame_receiver::LostConnection;
+use reactor::sync::Reservation;
+use reactor::{Instant, Task};
+use types::ErrorCode;
+
+use super::connections::ANSWER_BYTES_MAX;
+use super::lane::{Direction, FETCH_BYTES, Lane};
+use super::{Connections, Extent};
+use crate::failure::Failure;
+use crate::pages::records::turns::{self, Purpose};
+
+/// How long a page waits for a leader that is gone, or for the user's quota. A download waits as long as a client.
+const VIEW_PATIENCE: Duration = Duration::from_secs(10);
+const RETRY_PAUSE: Duration = Duration::from_millis(100);
+const FIRST_FETCH_BYTES: Range<usize> = 16 << 10..256 << 10;
+
+pub struct Scan {
+    connections: Connections,
+    purpose: Purpose,
+    topic: Topic,
+    lanes: Vec<Lane>,
+    /// This partition is read before all others.
+    pub preferred: Option<i32>,
+    ahead: Option<Fetching>,
+    /// Since when the fetches have brought nothing.
+    stuck_since: Option<Instant>,
+}
+
+/// Batches of one partition. Its offsets border on those of the partition's piece before.
+pub struct Piece {
+    pub fetched: FetchedBatches,
+    pub offsets: Range<i64>,
+    pub(super) purpose: Purpose,
+    /// The turn for large batches, if the answer has needed it.
+    pub(super) turn: Option<Rc<Reservation>>,
+}
+
+#[derive(Clone)]
+struct Request {
+    topic: String,
+    leader: Option<i32>,
+    isolation: Isolation,
+    /// With the limit of each. Never empty.
+    positions: Vec<(Position, usize)>,
+}
+
+struct Fetching {
+    request: Request,
+    task: Task<Result<Vec<FetchedBatches>, AskError>>,
+}
+
+impl Drop for Fetching {
+    fn drop(&mut self) {
+        self.task.abort();
+    }
+}
+
+impl Scan {
+    pub fn new(
+        connections: Connections,
+        purpose: Purpose,
+        extent: &Extent,
+        ranges: &Ranges,
+        direction: Direction,
+    ) -> Scan {
+        let share = FETCH_BYTES / ranges.0.len().max(1);
+        let max_bytes = share.clamp(FIRST_FETCH_BYTES.start, FIRST_FETCH_BYTES.end);
+        let lanes = ranges.0.iter().filter(|(_, offsets)| !offsets.is_empty());
+        let lanes = lanes.filter_map(|(partition, offsets)| {
+            let stable = extent.logs.get(partition)?.stable;
+            Some(Lane::new(
+                *partition,
+                offsets.clone(),
+                stable,
+                direction,
+                max_bytes,
+            ))
+        });
+        Scan {
+            connections,
+            purpose,
+            topic: extent.topic.clone(),
+            lanes: lanes.collect(),
+            preferred: None,
+            ahead: None,
+            stuck_since: None,
+        }
+    }
+
+    pub fn is_done(&self) -> bool {
+        self.lanes.is_empty()
+    }
+
+    /// Reads no more of the other partitions.
+    pub fn retain(&mut self, is_wanted: impl Fn(i32) -> bool) {
+        self.lanes.retain(|lane| is_wanted(lane.partition));
+    }
+
+    /// Lets the broker answer the next fetch while the caller looks at the last one.
+    pub fn fetch_ahead(&mut self) {
+        if self.ahead.is_some() {
+            return;
+        }
+        self.ahead = self.plan().map(|request| {
+            let (cluster, asked) = (self.connections.0.clone(), request.clone());
+            let task = reactor::spawn(async move { asked.send(&cluster).await });
+            Fetching { request, task }
+        });
+    }
+
+    /// The pieces of one fetch, which may be none. The caller drops them before it asks again.
+    pub async fn next(&mut self) -> Result<Vec<Piece>, Failure> {
+        self.fetch_ahead();
+        let Some(mut fetching) = self.ahead.take() else {
+            return Ok(Vec::new());
+        };
+        let patience = self.patience();
+        let answer = reactor::timeout(patience, &mut fetching.task).await;
+        let mut answer = answer.unwrap_or(Err(ClientError::Timeout(patience).into()));
+        let mut turn = None;
+        if let Err(AskError::Connection(ClientError::Lost(LostConnection::Frame(_)))) = answer {
+            turn = Some(Rc::new(turns::large_batch(self.purpose).await?));
+            // A connection keeps the buffer of its largest answer, so this one serves once.
+            let roomy = self
+                .connections
+                .0
+                .beside(ClientOptions::default().answer_bytes_max);
+            answer = fetching.request.send(&roomy).await;
+        }
+        let (mut pieces, mut trouble, mut has_records) = (Vec::new(), None, false);
+        for fetched in answer.map_err(|error| trouble = Some(error)).unwrap_or_default() {
+            match fetched.outcome {
+                Err(error) => trouble = Some(error),
+                Ok(()) => {
+                    has_records |= !fetched.records.is_empty();
+                    pieces.extend(self.take(fetched, turn.clone()));
+                }
+            }
+        }
+        self.lanes.retain(|lane| !lane.unread.is_empty());
+        // A lane in trouble stays behind in time, so it soon is the only one that is asked for.
+        match has_records {
+            true => self.stuck_since = None,
+            false => self.recover(trouble).await?,
+        }
+        Ok(pieces)
+    }
+
+    fn patience(&self) -> Duration {
+        match self.purpose {
+            Purpose::View => VIEW_PATIENCE,
+            Purpose::Download => self.connections.0.timeout().max(VIEW_PATIENCE),
+        }
+    }
+
+    fn plan(&mut self) -> Option<Request> {
+        let preferred = self.preferred;
+        self.lanes
+            .sort_by_key(|lane| (Some(lane.partition) != preferred, lane.reached));
+        let source = |lane: &Lane| (self.topic.leader(lane.partition).ok(), lane.isolation());
+        let (leader, isolation) = source(self.lanes.first()?);
+        let (mut positions, mut bytes) = (Vec::new(), 0);
+        for lane in self
+            .lanes
+            .iter()
+            .filter(|lane| source(lane) == (leader, isolation))
+        {
+            bytes += lane.max_bytes;
+            if bytes > FETCH_BYTES {
+                break;
+            }
+            let (partition, offset) = (lane.partition, lane.position());
+            positions.push((Position { partition, offset }, lane.max_bytes));
+        }
+        Some(Request {
+            topic: self.topic.name.clone(),
+            leader,
+            isolation,
+            positions,
+        })
+    }
+
+    fn take(&mut self, fetched: FetchedBatches, turn: Option<Rc<Reservation>>) -> Option<Piece> {
+        let lane = self
+            .lanes
+            .iter_mut()
+            .find(|lane| lane.partition == fetched.partition)?;
+        Some(Piece {
+            offsets: lane.take(&fetched.records)?,
+            fetched,
+            purpose: self.purpose,
+            turn,
+        })
+    }
+
+    /// After a fetch without records: pauses, and learns of new leaders and of deleted records.
+    async fn recover(&mut self, trouble: Option<AskError>) -> Result<(), AskError> {
+        let since = *self.stuck_since.get_or_insert_with(reactor::now);
+        let is_deleted = trouble.as_ref().and_then(AskError::code) == Some(ErrorCode::OffsetOutOfRange);
+        let is_final = trouble
+            .as_ref()
+            .is_some_and(|error| !error.is_retriable() && !is_deleted);
+        let is_timeout = matches!(trouble, Some(AskError::Connection(ClientError::Timeout(_))));
+        if is_final || is_timeout || reactor::now().saturating_since(since) > self.patience() {
+            return Err(trouble.unwrap_or(ClientError::Timeout(self.patience()).into()));
+        }
+        reactor::sleep(RETRY_PAUSE).await;
+        let cluster = &self.connections.0;
+        match cluster.topic(&self.topic.name).await? {
+            topic if topic.id == self.topic.id => self.topic = topic,
+            // created again: the positions mean nothing in the new topic
+            topic => return Err(AskError::NoTopic { topic: topic.name }),
+        }
+        if is_deleted {
+            let topics = std::slice::from_ref(&self.topic);
+            let starts = cluster
+                .offsets_now(topics, |_, _| true, OffsetSpec::Earliest)
+                .await?;
+            for lane in &mut self.lanes {
+                let start = starts.get(&(self.topic.name.clone(), lane.partition));
+                lane.unread.start = lane.unread.start.max(start.copied().unwrap_or(0));
+            }
+            self.lanes.retain(|lane| !lane.unread.is_empty());
+        }
+        Ok(())
+    }
+}
+
+impl Request {
+    async fn send(&self, cluster: &Cluster) -> Result<Vec<FetchedBatches>, AskError> {
+        let leader = self.leader.ok_or_else(|| AskError::NoLeader {
+            topic: self.topic.clone(),
+            partition: self.positions[0].0.partition,
+        })?;
+        let wanted = self.positions.iter().map(|(position, max_bytes)| Wanted {
+            topic: &self.topic,
+            position: *position,
+            max_bytes: Some(*max_bytes as i32),
+        });
+        let config = FetchConfig {
+            max_wait: Duration::ZERO,
+            max_bytes: FETCH_BYTES as i32,
+            ..FetchConfig::default()
+        };
+        turns::pace().await;
+        let answer = client::fetch(cluster, leader, &Vec::from_iter(wanted), config, self.isolation).await?;
+        let bytes: usize = answer.iter().map(|fetched| fetched.records.len()).sum();
+        // One huge batch must not make all other readers pause.
+        turns::count_fetched(bytes.min(ANSWER_BYTES_MAX));
+        Ok(answer)
+    }
+}

@@ -1,0 +1,172 @@
+//! A record that was found, cut to what a page shows of it.
+
+use cli::Matcher;
+use client::Fate;
+use engine::batch::{Attributes, Batch, BatchProducer, Record};
+use serde_json::{Value, json};
+use types::{LeaderEpoch, Offset};
+
+/// The values of all rows of a list together. With its markup, JSON takes ten times as much.
+const LIST_BYTES: usize = 200 << 10;
+/// The records of one answer in JSON together.
+const JSON_BYTES: usize = 4 << 20;
+/// Bytes before and after the searched text in a row's line.
+const CONTEXT_BYTES: (usize, usize) = (48, 200);
+
+pub struct Row {
+    pub partition: i32,
+    pub offset: i64,
+    pub timestamp_ms: i64,
+    pub key: Option<Excerpt>,
+    pub value: Option<Excerpt>,
+    /// The first of `header_count`.
+    pub headers: Vec<(Excerpt, Option<Excerpt>)>,
+    pub header_count: usize,
+    /// Of key, value and headers.
+    pub size_bytes: usize,
+    pub hit: Option<Hit>,
+    pub fate: Fate,
+    pub batch: BatchFacts,
+    /// Null unless JSON was asked for.
+    pub json: Value,
+}
+
+/// The first bytes of a key, a value or a header.
+pub struct Excerpt {
+    pub bytes: Vec<u8>,
+    pub size_bytes: usize,
+}
+
+/// The searched text in a value, with its surroundings.
+pub struct Hit {
+    pub is_at_start: bool,
+    pub before: String,
+    pub text: String,
+    pub after: String,
+}
+
+pub struct BatchFacts {
+    pub base_offset: Offset,
+    pub record_count: i32,
+    pub size_bytes: usize,
+    pub attributes: Attributes,
+    pub leader_epoch: LeaderEpoch,
+    pub producer: Option<BatchProducer>,
+}
+
+/// How much of each record is kept.
+#[derive(Debug, Clone, Copy)]
+pub struct Detail {
+    value_bytes: usize,
+    headers: usize,
+    /// `None`: no JSON is made.
+    json_bytes: Option<usize>,
+}
+
+impl Detail {
+    pub fn of_list(count: usize, wants_json: bool) -> Detail {
+        Detail {
+            value_bytes: (LIST_BYTES / count).clamp(512, 4096),
+            headers: 12,
+            json_bytes: wants_json.then_some(JSON_BYTES / count),
+        }
+    }
+
+    pub fn of_one(wants_json: bool) -> Detail {
+        Detail {
+            value_bytes: 128 << 10,
+            headers: 200,
+            json_bytes: wants_json.then_some(JSON_BYTES),
+        }
+    }
+}
+
+/// A batch with the partition that it is from.
+#[derive(Clone, Copy)]
+pub struct Origin<'a> {
+    pub topic: &'a str,
+    pub partition: i32,
+    pub batch: Batch<'a>,
+    pub fate: Fate,
+}
+
+impl Row {
+    pub fn new(origin: Origin<'_>, record: &Record<'_>, matcher: &Matcher, detail: Detail) -> Row {
+        let length = |bytes: Option<&[u8]>| bytes.map_or(0, <[u8]>::len);
+        let of_headers = record
+            .headers
+            .iter()
+            .map(|header| header.key.len() + length(header.value));
+        let size_bytes = length(record.key) + length(record.value) + of_headers.sum::<usize>();
+        let of_header = |bytes: &[u8]| Excerpt::of(bytes, (detail.value_bytes / 16).min(1024));
+        let headers = record.headers.iter().take(detail.headers);
+        // An empty header takes no bytes in the record, and some in JSON.
+        let weight = size_bytes + 24 * record.headers.len();
+        Row {
+            partition: origin.partition,
+            offset: record.offset.0,
+            timestamp_ms: record.timestamp.0,
+            key: record.key.map(|key| Excerpt::of(key, detail.value_bytes / 4)),
+            value: record.value.map(|value| Excerpt::of(value, detail.value_bytes)),
+            headers: headers
+                .map(|header| (of_header(header.key), header.value.map(of_header)))
+                .collect(),
+            header_count: record.headers.len(),
+            size_bytes,
+            hit: record.value.and_then(|value| Hit::find(value, matcher)),
+            fate: origin.fate,
+            batch: BatchFacts {
+                base_offset: origin.batch.base_offset(),
+                record_count: origin.batch.record_count(),
+                size_bytes: origin.batch.size_bytes(),
+                attributes: origin.batch.attributes(),
+                leader_epoch: origin.batch.leader_epoch(),
+                producer: origin.batch.producer(),
+            },
+            json: match detail.json_bytes {
+                None => Value::Null,
+                Some(bytes_max) if weight <= bytes_max => {
+                    let line: String = cli::json_line(origin.topic, origin.partition, record).collect();
+                    serde_json::from_str(&line).unwrap_or_default()
+                }
+                // Without `value`, `produce --json` rejects this object: it cannot pass for the record.
+                Some(_) => json!({
+                    "topic": origin.topic,
+                    "partition": origin.partition,
+                    "offset": record.offset.0,
+                    "timestamp": record.timestamp.0,
+                    "omitted_bytes": size_bytes,
+                }),
+            },
+        }
+    }
+}
+
+impl Excerpt {
+    pub fn of(bytes: &[u8], bytes_max: usize) -> Excerpt {
+        Excerpt {
+            bytes: bytes[..bytes.len().min(bytes_max)].to_vec(),
+            size_bytes: bytes.len(),
+        }
+    }
+
+    pub fn is_cut(&self) -> bool {
+        self.bytes.len() < self.size_bytes
+    }
+}
+
+impl Hit {
+    fn find(value: &[u8], matcher: &Matcher) -> Option<Hit> {
+        let found = matcher.find_text(value)?;
+        let start = found.start.saturating_sub(CONTEXT_BYTES.0);
+        let text_end = found.end.min(found.start + CONTEXT_BYTES.1);
+        let end = value.len().min(text_end + CONTEXT_BYTES.1);
+        let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
+        Some(Hit {
+            is_at_start: start == 0,
+            before: text(&value[start..found.start]),
+            text: text(&value[found.start..text_end]),
+            after: text(&value[text_end..end]),
+        })
+    }
+}

@@ -1,0 +1,96 @@
+//! The page of one record.
+
+use cli::{Invocation, Ranges};
+use maud::html;
+
+use super::markup::{self, Setting};
+use super::query::Query;
+use super::read::{Direction, Extent, Search};
+use super::row::Detail;
+use crate::failure::Failure;
+use crate::link::Link;
+use crate::reply::{Outcome, Page};
+use crate::visit::Visit;
+
+/// The record that an address names.
+pub struct Address {
+    pub query: Query,
+    pub extent: Extent,
+    pub partition: i32,
+    pub offset: i64,
+}
+
+impl Address {
+    pub async fn of(visit: &Visit) -> Result<Address, Failure> {
+        let query = Query::of(&visit.query)?;
+        let place = query.partition.zip(visit.query.number("offset")?);
+        let (partition, offset) =
+            place.ok_or_else(|| Failure::usage("a record needs a partition and an offset"))?;
+        let extent = Extent::of(&visit.cluster, &query).await?;
+        extent.require(|_| true)?;
+        Ok(Address {
+            query,
+            extent,
+            partition,
+            offset,
+        })
+    }
+
+    /// Empty if the log does not have the offset.
+    pub fn ranges(&self) -> Ranges {
+        let offsets = self.offset..self.offset.saturating_add(1);
+        self.extent.within(&Ranges([(self.partition, offsets)].into()))
+    }
+
+    pub fn not_found(&self) -> Failure {
+        let reason = match self.extent.logs.get(&self.partition) {
+            Some(log) if self.offset < log.start => {
+                format!("the partition now begins at offset {}", log.start)
+            }
+            Some(log) if self.offset >= log.end => format!("the partition ends before offset {}", log.end),
+            _ => "compaction has removed it, or the offset is that of a transaction's marker".to_owned(),
+        };
+        let (topic, partition, offset) = (&self.query.topic, self.partition, self.offset);
+        Failure::not_found(format!(
+            "{topic}-{partition} has no record at offset {offset}: {reason}"
+        ))
+    }
+}
+
+pub async fn show(visit: &Visit) -> Outcome {
+    let address = Address::of(visit).await?;
+    let query = &address.query;
+    let search = Search {
+        query,
+        extent: &address.extent,
+        direction: Direction::Forward,
+        count: 1,
+        detail: Detail::of_one(visit.wants_json),
+    };
+    let mut found = search.run(visit, &address.ranges()).await?;
+    let Some(mut row) = found.rows.pop() else {
+        return Err(found
+            .failure
+            .or(found.damages.pop())
+            .unwrap_or_else(|| address.not_found()));
+    };
+    let command = Invocation::new("consume")
+        .operand(&query.topic)
+        .option("partition", row.partition)
+        .option("from", row.offset)
+        .option("count", 1)
+        .flag("json");
+    let body = html! { div.card { (markup::whole(query, &row, Setting::Alone)) } };
+    let summary = html! {
+        "partition " (row.partition) " · offset " (row.offset) " · " (markup::time(&row)) " UTC " (markup::fate(row.fate))
+    };
+    let line = Link::to("records-download")
+        .with("topic", &query.topic)
+        .with("ranges", address.ranges());
+    let actions = html! {
+        a.button href=(line) { "Download as JSON" }
+        a.button href=(Link::records(&query.topic)) { "All records" }
+    };
+    let page = Page::new(&query.topic, command, row.json.take(), body);
+    Ok(page.summary(summary).actions(actions).into())
+}
