@@ -104,10 +104,6 @@ impl Target {
         value.filter(|value| !value.is_empty() && !self.is_other)
     }
 
-    pub fn security(&self) -> Result<Security, CliError> {
-        Ok(self.config()?.security)
-    }
-
     /// Connects from inside a reactor.
     pub async fn connect(&self) -> Result<Cluster, CliError> {
         Ok(Cluster::connect(self.config()?).await?)

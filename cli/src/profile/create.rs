@@ -100,26 +100,27 @@ impl Create {
         }
         if let Some(user) = &self.user {
             let password = password::read(self.password_file.as_deref(), user)?;
-            text += &login(&self.mechanism.to_ascii_uppercase(), user, &password);
+            text += &login(&self.mechanism.to_ascii_uppercase(), "", user, &password);
         }
         Ok(text)
     }
 }
 
-fn login(mechanism: &str, user: &str, password: &str) -> String {
+/// The lines of a login with a password. `options` go to Kafka's login module, each after a blank.
+pub fn login(mechanism: &str, options: &str, user: &str, password: &str) -> String {
     let module = match mechanism {
         "PLAIN" => "plain.PlainLoginModule",
         _ => "scram.ScramLoginModule",
     };
     let [user, password] = [user, password].map(|text| text.replace('\\', "\\\\").replace('"', "\\\""));
     let module = format!(
-        "org.apache.kafka.common.security.{module} required username=\"{user}\" password=\"{password}\";"
+        "org.apache.kafka.common.security.{module} required{options} username=\"{user}\" password=\"{password}\";"
     );
     property("sasl.mechanism", mechanism) + &property("sasl.jaas.config", &module)
 }
 
 /// A line of a properties file. It is ASCII, because Kafka's tools do not read UTF-8.
-fn property(name: &str, value: &str) -> String {
+pub fn property(name: &str, value: &str) -> String {
     let mut line = format!("{name}=");
     for unit in value.encode_utf16() {
         let _ = match u8::try_from(unit) {
@@ -163,7 +164,7 @@ mod tests {
         for password in [r#" a"b\c; "#, r"ends\", "grüß 🔑\t", "${f:x}", r"\u12"] {
             let file = format!(
                 "security.protocol=SASL_SSL\n{}",
-                login("PLAIN", "DOMAIN\\ann", password)
+                login("PLAIN", "", "DOMAIN\\ann", password)
             );
             let values =
                 config::client_properties(file.as_bytes(), &Environment::of_process(reactor::disk::read));

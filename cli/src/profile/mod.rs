@@ -1,6 +1,6 @@
 //! `ringlog profile`: named clusters with their credentials.
 
-mod create;
+pub mod create;
 mod file;
 mod folder;
 

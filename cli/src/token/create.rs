@@ -13,6 +13,7 @@ use super::list::{parse_user, table};
 use crate::CliError;
 use crate::duration::parse_interval;
 use crate::output::{self, View};
+use crate::profile::create::{login, property};
 use crate::target::Target;
 use crate::user::Mechanism;
 
@@ -79,16 +80,9 @@ impl Create {
             "SASL_PLAINTEXT"
         };
         let mechanism = crate::group::names(&[self.mechanism]).concat();
-        let properties = format!(
-            "bootstrap.servers={}\n\
-             security.protocol={protocol}\n\
-             sasl.mechanism={mechanism}\n\
-             sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required tokenauth=\"true\" \
-             username=\"{}\" password=\"{}\";\n",
-            cluster.bootstrap(),
-            token.id,
-            token.password()
-        );
+        let properties = property("bootstrap.servers", cluster.bootstrap())
+            + &property("security.protocol", protocol)
+            + &login(&mechanism, " tokenauth=\"true\"", &token.id, &token.password());
         file.write_all(properties.as_bytes())?;
         file.sync_all()
     }
