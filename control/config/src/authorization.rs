@@ -27,8 +27,8 @@ pub(super) fn read(broker: &Reader<'_>) -> Result<Option<Authorization>, ConfigE
     Ok((class == STANDARD_AUTHORIZER).then_some(authorization))
 }
 
-/// Semicolons separate them, because the names of certificates contain commas.
-fn super_users(text: &str) -> Result<Vec<Principal>, ConfigError> {
+/// Reads the value of `super.users`. Semicolons separate them, because the names of certificates contain commas.
+pub fn super_users(text: &str) -> Result<Vec<Principal>, ConfigError> {
     let users = text.split(';').map(str::trim).filter(|user| !user.is_empty());
     users
         .map(|user| {

@@ -72,7 +72,7 @@ mod voters;
 
 pub use admin::{ADMIN_LISTENER, AdminSecurity};
 pub use alter::{Change, Resource, Write};
-pub use authorization::Authorization;
+pub use authorization::{Authorization, super_users};
 pub use broker::{
     BrokerConfig, ClusterTiming, CoreList, FetchLimits, FirstUser, GroupLimits, IoBackend, JournalLimits,
     LogUpkeep, Migration, OffsetsTopic, QuorumTiming, Replication, RequestLimits, StoreAccess, TopicDefaults,

@@ -51,7 +51,7 @@ impl Authorizer {
     }
 
     /// Other brokers of the cluster may do everything, too.
-    fn is_super_user(&self, principal: &Principal) -> bool {
+    pub(super) fn is_super_user(&self, principal: &Principal) -> bool {
         principal.is_member() || self.super_users.contains(principal)
     }
 }

@@ -6,6 +6,7 @@
 mod authorizer;
 mod binding;
 mod entries;
+mod explanation;
 mod filter;
 mod host;
 mod patterns;
@@ -14,6 +15,7 @@ mod resources;
 pub use authorizer::Authorizer;
 pub use binding::AclBinding;
 pub use entries::AclEntries;
+pub use explanation::Explanation;
 pub use filter::{ANY, AclFilter, InvalidFilter};
 pub use host::Host;
 pub use resources::{Client, Verdict};
