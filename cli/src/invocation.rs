@@ -16,6 +16,17 @@ pub struct Invocation {
     command: &'static str,
     options: Vec<(&'static str, Option<String>)>,
     operands: Vec<String>,
+    input: Input,
+}
+
+/// The content of the file or the standard input that a command would read. It may be a password, so it is never shown.
+#[derive(Clone, Default, PartialEq, Eq)]
+pub(crate) struct Input(pub Option<String>);
+
+impl fmt::Debug for Input {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("Input(..)")
+    }
 }
 
 /// The commands that can answer without a terminal.
@@ -23,6 +34,7 @@ pub struct Invocation {
 #[command(no_binary_name = true, disable_help_flag = true)]
 enum Command {
     Acl(crate::Acl),
+    Audit(crate::Audit),
     #[command(subcommand)]
     Cluster(crate::ClusterAction),
     Config(crate::Config),
@@ -53,6 +65,7 @@ impl Invocation {
             command,
             options: Vec::new(),
             operands: Vec::new(),
+            input: Input::default(),
         }
     }
 
@@ -88,6 +101,21 @@ impl Invocation {
         self
     }
 
+    /// Gives `user create` its password, or `reassign --from` the content of its file.
+    pub fn input(mut self, content: impl Into<String>) -> Invocation {
+        self.input = Input(Some(content.into()));
+        self
+    }
+
+    /// The warnings that the command prints about a valid change that will not do what its author expects.
+    pub fn doubts(&self) -> Vec<String> {
+        match Command::try_parse_from(self.words()) {
+            Ok(Command::Acl(command)) => command.doubts(),
+            Ok(Command::Quota(command)) => command.doubts(),
+            _ => Vec::new(),
+        }
+    }
+
     /// The words for the parser, in the forms in which no value can pass for a flag.
     fn words(&self) -> Vec<String> {
         let mut words: Vec<String> = self.command.split(' ').map(str::to_owned).collect();
@@ -106,14 +134,15 @@ impl Invocation {
     pub fn run<'a>(&'a self, cluster: &'a Cluster) -> LocalBoxFuture<'a, Result<Value, CliError>> {
         match Command::try_parse_from(self.words()) {
             Ok(Command::Acl(command)) => Box::pin(command.answer(cluster)),
+            Ok(Command::Audit(command)) => Box::pin(command.answer(cluster)),
             Ok(Command::Cluster(command)) => Box::pin(command.answer(cluster)),
             Ok(Command::Config(command)) => Box::pin(command.answer(cluster)),
             Ok(Command::Group(command)) => Box::pin(command.answer(cluster)),
             Ok(Command::Quota(command)) => Box::pin(command.answer(cluster)),
-            Ok(Command::Reassign(command)) => Box::pin(command.answer(cluster)),
+            Ok(Command::Reassign(command)) => Box::pin(command.given(&self.input).answer(cluster)),
             Ok(Command::Topic(command)) => Box::pin(command.answer(cluster)),
             Ok(Command::Transaction(command)) => Box::pin(command.answer(cluster)),
-            Ok(Command::User(command)) => Box::pin(command.answer(cluster)),
+            Ok(Command::User(command)) => Box::pin(command.given(&self.input).answer(cluster)),
             Err(error) => Box::pin(std::future::ready(Err(CliError::of_parser(&error)))),
         }
     }

@@ -7,6 +7,7 @@
 
 mod acl;
 pub mod arguments;
+mod audit;
 mod cluster;
 mod config;
 mod confirm;
@@ -40,6 +41,7 @@ mod user;
 
 pub use self::config::Config;
 pub use acl::Acl;
+pub use audit::Audit;
 pub use cluster::ClusterAction;
 pub use consume::Consume;
 pub use copy::CopyTopic;

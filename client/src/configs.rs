@@ -1,5 +1,6 @@
 //! The configs of a resource, and where their values come from.
 
+use futures_util::stream::{FuturesUnordered, StreamExt};
 use kafka_protocol::messages::DescribeConfigsRequest;
 use kafka_protocol::messages::describe_configs_request::DescribeConfigsResource;
 use kafka_protocol::messages::describe_configs_response::DescribeConfigsResourceResult;
@@ -87,6 +88,18 @@ impl ConfigEntry {
 }
 
 impl Cluster {
+    /// The configs of the broker that answers first, for properties that all brokers share.
+    pub async fn configs_of_any_broker(&self) -> Result<Vec<ConfigEntry>, AskError> {
+        let ask = async |broker| self.configs(&Resource::Broker(Some(broker))).await;
+        let mut answers: FuturesUnordered<_> = self.brokers().into_keys().map(ask).collect();
+        answers.next().await.unwrap_or_else(|| {
+            Err(AskError::Incomplete {
+                what: "Metadata",
+                lacks: "brokers".to_owned(),
+            })
+        })
+    }
+
     /// All configs of a resource, by name.
     pub async fn configs(&self, resource: &Resource) -> Result<Vec<ConfigEntry>, AskError> {
         let asked = DescribeConfigsResource::default()

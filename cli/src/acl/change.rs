@@ -13,7 +13,7 @@ use super::resources::table;
 use super::rights::Rights;
 use crate::CliError;
 use crate::confirm::Confirm;
-use crate::output;
+use crate::output::{self, Table};
 use crate::target::Target;
 
 #[derive(Debug, Args)]
@@ -39,20 +39,46 @@ pub struct Remove {
 
 impl Add {
     pub fn run(self) -> Result<(), CliError> {
-        let entries = self.rights.entries().map_err(CliError::Usage)?;
-        self.target
-            .run(async |cluster| Ok(create(&cluster, &entries).await?))?;
-        for doubt in doubts(&entries) {
+        let entries = self.entries()?;
+        let table = self
+            .target
+            .run(async |cluster| Ok(add(&cluster, entries).await?))?;
+        for doubt in self.doubts() {
             output::warn(&doubt);
         }
-        let table = table(entries);
         output::emit(self.target.json, || table.to_json(), || table.to_string());
         Ok(())
+    }
+
+    pub fn entries(&self) -> Result<Vec<AclBinding>, CliError> {
+        self.rights.entries().map_err(CliError::Usage)
+    }
+
+    pub fn doubts(&self) -> Vec<String> {
+        doubts(&self.entries().unwrap_or_default()).into_iter().collect()
     }
 }
 
 impl Remove {
     pub fn run(self) -> Result<(), CliError> {
+        let filters = self.filters()?;
+        let table = self.target.run(async |cluster| {
+            // Entries that the command names one by one can be added again.
+            if self.all {
+                self.confirm
+                    .ask(&cluster, "Remove all entries of these resources")?;
+            }
+            Ok(remove(&cluster, filters).await?)
+        })?;
+        let text = || match table.is_empty() {
+            true => "there were no such entries".to_owned(),
+            false => format!("removed:\n{table}"),
+        };
+        output::emit(self.target.json, || table.to_json(), text);
+        Ok(())
+    }
+
+    pub fn filters(&self) -> Result<Vec<DeleteAclsFilter>, CliError> {
         let filters: Vec<DeleteAclsFilter> = if self.all {
             let pattern: PatternType = self.rights.resource_pattern_type.into();
             let resources = self.rights.resources.all().into_iter();
@@ -65,21 +91,7 @@ impl Remove {
             let missing = "name a resource: --topic, --group, --cluster or --transactional-id";
             return Err(CliError::Usage(missing.to_owned()));
         }
-        let removed = self.target.run(async |cluster| {
-            // Entries that the command names one by one can be added again.
-            if self.all {
-                self.confirm
-                    .ask(&cluster, "Remove all entries of these resources")?;
-            }
-            Ok(delete(&cluster, filters).await?)
-        })?;
-        let table = table(removed);
-        let text = || match table.is_empty() {
-            true => "there were no such entries".to_owned(),
-            false => format!("removed:\n{table}"),
-        };
-        output::emit(self.target.json, || table.to_json(), text);
-        Ok(())
+        Ok(filters)
     }
 }
 
@@ -109,7 +121,8 @@ fn all_of(of: ResourceType, name: &str, pattern: PatternType) -> DeleteAclsFilte
         .with_permission_type(ANY)
 }
 
-async fn create(cluster: &Cluster, entries: &[AclBinding]) -> Result<(), AskError> {
+/// Returns the table of the entries.
+pub async fn add(cluster: &Cluster, entries: Vec<AclBinding>) -> Result<Table, AskError> {
     let creations = entries.iter().map(|entry| {
         AclCreation::default()
             .with_resource_type(entry.resource_type)
@@ -134,10 +147,12 @@ async fn create(cluster: &Cluster, entries: &[AclBinding]) -> Result<(), AskErro
                 )
             })
     })
-    .await
+    .await?;
+    Ok(table(entries))
 }
 
-async fn delete(cluster: &Cluster, filters: Vec<DeleteAclsFilter>) -> Result<Vec<AclBinding>, AskError> {
+/// Returns the table of the removed entries.
+pub async fn remove(cluster: &Cluster, filters: Vec<DeleteAclsFilter>) -> Result<Table, AskError> {
     let request = DeleteAclsRequest::default().with_filters(filters);
     retry(cluster.timeout(), async || {
         let answer = cluster.ask_controller(&request).await?;
@@ -158,7 +173,7 @@ async fn delete(cluster: &Cluster, filters: Vec<DeleteAclsFilter>) -> Result<Vec
                 permission_type: acl.permission_type,
             }));
         }
-        Ok(removed)
+        Ok(table(removed))
     })
     .await
 }

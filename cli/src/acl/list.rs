@@ -8,7 +8,7 @@ use types::{PatternType, ResourceType};
 
 use super::resources::{Resources, table};
 use crate::CliError;
-use crate::output;
+use crate::output::{self, Table};
 use crate::target::Target;
 
 #[derive(Debug, Args)]
@@ -50,29 +50,7 @@ impl Patterns {
 
 impl List {
     pub fn run(self) -> Result<(), CliError> {
-        let everything = (None, None);
-        let named = self.resources.all().into_iter();
-        let mut filters: Vec<(Option<ResourceType>, Option<String>)> =
-            named.map(|(of, name)| (Some(of), Some(name))).collect();
-        if filters.is_empty() {
-            filters.push(everything);
-        }
-        let entries = self.target.run(async |cluster| {
-            let mut entries = Vec::new();
-            for (of, name) in filters {
-                let request = DescribeAclsRequest::default()
-                    .with_resource_type_filter(of.map_or(ANY, ResourceType::code))
-                    .with_resource_name_filter(name.as_deref().map(text))
-                    .with_pattern_type_filter(self.resource_pattern_type.code())
-                    .with_principal_filter(self.principal.as_deref().map(text))
-                    .with_host_filter(None)
-                    .with_operation(ANY)
-                    .with_permission_type(ANY);
-                entries.extend(describe(&cluster, &request).await?);
-            }
-            Ok(entries)
-        })?;
-        let table = table(entries);
+        let table = self.target.run(async |cluster| Ok(self.ask(&cluster).await?))?;
         let text = || match table.is_empty() {
             true => "there are no such entries".to_owned(),
             false => table.to_string(),
@@ -80,6 +58,49 @@ impl List {
         output::emit(self.target.json, || table.to_json(), text);
         Ok(())
     }
+
+    pub async fn ask(&self, cluster: &Cluster) -> Result<Table, AskError> {
+        let resources = self.resources.all();
+        let mut filters: Vec<_> = resources
+            .iter()
+            .map(|(of, name)| Some((*of, name.as_str())))
+            .collect();
+        if filters.is_empty() {
+            filters.push(None);
+        }
+        let mut entries = Vec::new();
+        for resource in filters {
+            let request = filter(resource, self.resource_pattern_type, self.principal.as_deref());
+            entries.extend(describe(cluster, &request).await?);
+        }
+        Ok(table(entries))
+    }
+}
+
+/// All entries that apply to a resource, whoever they are for.
+pub async fn applying_to(
+    cluster: &Cluster,
+    of: ResourceType,
+    name: &str,
+) -> Result<Vec<AclBinding>, AskError> {
+    describe(cluster, &filter(Some((of, name)), Patterns::Match, None)).await
+}
+
+/// `None` stands for all resources, and for all principals.
+fn filter(
+    resource: Option<(ResourceType, &str)>,
+    patterns: Patterns,
+    principal: Option<&str>,
+) -> DescribeAclsRequest {
+    let (of, name) = resource.unzip();
+    DescribeAclsRequest::default()
+        .with_resource_type_filter(of.map_or(ANY, ResourceType::code))
+        .with_resource_name_filter(name.map(text))
+        .with_pattern_type_filter(patterns.code())
+        .with_principal_filter(principal.map(text))
+        .with_host_filter(None)
+        .with_operation(ANY)
+        .with_permission_type(ANY)
 }
 
 async fn describe(cluster: &Cluster, request: &DescribeAclsRequest) -> Result<Vec<AclBinding>, AskError> {

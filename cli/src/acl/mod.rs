@@ -1,14 +1,18 @@
 //! `ringlog acl`: one file per action.
 
 mod change;
+mod check;
 mod doubts;
 mod list;
 mod resources;
 mod rights;
 
 use clap::{Args, Subcommand};
+use client::Cluster;
+use serde_json::Value;
 
-use super::CliError;
+use crate::CliError;
+use crate::invocation::Answer;
 
 /// Show and change who may do what.
 #[derive(Debug, Args)]
@@ -25,6 +29,8 @@ enum Action {
     Add(change::Add),
     /// Remove entries.
     Remove(change::Remove),
+    /// Say whether a principal may perform an operation on one resource, and which entry decides.
+    Check(check::Check),
 }
 
 impl Acl {
@@ -33,8 +39,25 @@ impl Acl {
             Action::List(action) => action.run(),
             Action::Add(action) => action.run(),
             Action::Remove(action) => action.run(),
+            Action::Check(action) => action.run(),
+        }
+    }
+
+    pub(crate) fn doubts(&self) -> Vec<String> {
+        match &self.action {
+            Action::Add(action) => action.doubts(),
+            Action::List(_) | Action::Remove(_) | Action::Check(_) => Vec::new(),
         }
     }
 }
 
-impl crate::invocation::Answer for Acl {}
+impl Answer for Acl {
+    async fn answer(self, cluster: &Cluster) -> Result<Value, CliError> {
+        Ok(match self.action {
+            Action::List(action) => action.ask(cluster).await?.to_json(),
+            Action::Add(action) => change::add(cluster, action.entries()?).await?.to_json(),
+            Action::Remove(action) => change::remove(cluster, action.filters()?).await?.to_json(),
+            Action::Check(action) => action.ask(cluster).await?.json(),
+        })
+    }
+}

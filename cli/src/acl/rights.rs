@@ -41,7 +41,7 @@ pub struct Rights {
 }
 
 /// Accepts READ, Read, DescribeConfigs, describe_configs and describe-configs.
-fn parse_operation(text: &str) -> Result<AclOperation, String> {
+pub fn parse_operation(text: &str) -> Result<AclOperation, String> {
     let plain = |name: &str| name.replace(['_', '-'], "").to_ascii_uppercase();
     let operations = AclOperation::VALUES.iter().copied();
     let mut found = operations.filter(|operation| plain(operation.name()) == plain(text));

@@ -5,7 +5,7 @@ use client::{AskError, Cluster, refused, retry, text};
 use config::Unit;
 use kafka_protocol::messages::AlterClientQuotasRequest;
 use kafka_protocol::messages::alter_client_quotas_request::{EntityData, EntryData, OpData};
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::entity::{Entity, EntityArgs};
 use crate::arguments::parse_pair;
@@ -47,45 +47,62 @@ fn parse_quota(pair: &str) -> Result<(String, f64), String> {
     )
 }
 
+/// New values for some quotas of one entity. `None` removes the quota.
+pub struct Change {
+    pub entity: Entity,
+    values: Vec<(String, Option<f64>)>,
+}
+
 impl Set {
     pub fn run(self) -> Result<(), CliError> {
-        let changes = self.quotas.iter().map(|(key, value)| (key, Some(*value)));
-        let entity = self.entity.entity();
-        change(&self.target, &entity, changes)?;
-        for doubt in entity.doubts() {
+        let change = self.change();
+        change.run(&self.target)?;
+        for doubt in change.entity.doubts() {
             output::warn(&doubt);
         }
         Ok(())
+    }
+
+    pub fn change(&self) -> Change {
+        let values = self.quotas.iter().map(|(key, value)| (key.clone(), Some(*value)));
+        Change {
+            entity: self.entity.entity(),
+            values: values.collect(),
+        }
     }
 }
 
 impl Remove {
     pub fn run(self) -> Result<(), CliError> {
-        let changes = self.quotas.iter().map(|key| (key, None));
-        change(&self.target, &self.entity.entity(), changes)
+        self.change().run(&self.target)
+    }
+
+    pub fn change(&self) -> Change {
+        Change {
+            entity: self.entity.entity(),
+            values: self.quotas.iter().map(|key| (key.clone(), None)).collect(),
+        }
     }
 }
 
-fn change<'a>(
-    target: &Target,
-    entity: &Entity,
-    changes: impl Iterator<Item = (&'a String, Option<f64>)>,
-) -> Result<(), CliError> {
-    let changes = changes.map(|(key, value)| {
-        OpData::default()
-            .with_key(text(key))
-            .with_value(value.unwrap_or_default())
-            .with_remove(value.is_none())
-    });
-    let changes: Vec<OpData> = changes.collect();
-    let count = changes.len();
-    target.run(async |cluster| Ok(alter(&cluster, entity, changes).await?))?;
-    output::emit(
-        target.json,
-        || json!({"entity": entity.0, "changed": count}),
-        || format!("{entity}: {count} changed"),
-    );
-    Ok(())
+impl Change {
+    fn run(&self, target: &Target) -> Result<(), CliError> {
+        let changed = target.run(async |cluster| Ok(self.make(&cluster).await?))?;
+        let text = || format!("{}: {} changed", self.entity, self.values.len());
+        output::emit(target.json, || changed, text);
+        Ok(())
+    }
+
+    pub async fn make(&self, cluster: &Cluster) -> Result<Value, AskError> {
+        let changes = self.values.iter().map(|(key, value)| {
+            OpData::default()
+                .with_key(text(key))
+                .with_value(value.unwrap_or_default())
+                .with_remove(value.is_none())
+        });
+        alter(cluster, &self.entity, changes.collect()).await?;
+        Ok(json!({"entity": self.entity.0, "changed": self.values.len()}))
+    }
 }
 
 async fn alter(cluster: &Cluster, entity: &Entity, changes: Vec<OpData>) -> Result<(), AskError> {

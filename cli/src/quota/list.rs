@@ -4,7 +4,7 @@ use clap::Args;
 use client::{AskError, Cluster, refused, retry, text};
 use kafka_protocol::messages::DescribeClientQuotasRequest;
 use kafka_protocol::messages::describe_client_quotas_request::ComponentData;
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::entity::{Entity, EntityArgs, Kind};
 use crate::CliError;
@@ -23,7 +23,7 @@ pub struct List {
     target: Target,
 }
 
-struct Quota {
+pub struct Quota {
     entity: Entity,
     key: String,
     value: f64,
@@ -31,31 +31,45 @@ struct Quota {
 
 impl List {
     pub fn run(self) -> Result<(), CliError> {
-        let wanted = self.entity.entity();
-        let quotas = self
-            .target
-            .run(async |cluster| Ok(describe(&cluster, &wanted).await?))?;
-        let mut table = Table::new(["USER", "CLIENT ID", "IP", "QUOTA", "VALUE"]);
-        for Quota { entity, key, value } in &quotas {
-            table.row([
-                json!(entity.name(Kind::User)),
-                json!(entity.name(Kind::ClientId)),
-                json!(entity.name(Kind::Ip)),
-                json!(key),
-                number(*value),
-            ]);
-        }
-        let text = || match table.is_empty() {
+        let quotas = self.target.run(async |cluster| Ok(self.ask(&cluster).await?))?;
+        let text = || match quotas.is_empty() {
             true => "no quotas".to_owned(),
-            false => table.to_string(),
+            false => table(&quotas).to_string(),
         };
-        output::emit(self.target.json, || table.to_json(), text);
+        output::emit(self.target.json, || json(&quotas), text);
         Ok(())
+    }
+
+    pub async fn ask(&self, cluster: &Cluster) -> Result<Vec<Quota>, AskError> {
+        describe(cluster, &self.entity.entity()).await
     }
 }
 
+/// The columns do not tell the default entity from one with the name `<default>`. The key `entity` does.
+pub fn json(quotas: &[Quota]) -> Value {
+    let mut rows = table(quotas).to_json();
+    for (row, quota) in rows.as_array_mut().into_iter().flatten().zip(quotas) {
+        row["entity"] = json!(quota.entity.0);
+    }
+    rows
+}
+
+fn table(quotas: &[Quota]) -> Table {
+    let mut table = Table::new(["USER", "CLIENT ID", "IP", "QUOTA", "VALUE"]);
+    for Quota { entity, key, value } in quotas {
+        table.row([
+            json!(entity.name(Kind::User)),
+            json!(entity.name(Kind::ClientId)),
+            json!(entity.name(Kind::Ip)),
+            json!(key),
+            number(*value),
+        ]);
+    }
+    table
+}
+
 /// Whole numbers without a fraction.
-fn number(value: f64) -> serde_json::Value {
+fn number(value: f64) -> Value {
     if value.fract() == 0.0 && value.abs() < 1e15 {
         json!(value as i64)
     } else {

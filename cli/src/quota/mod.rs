@@ -5,8 +5,11 @@ mod entity;
 mod list;
 
 use clap::{Args, Subcommand};
+use client::Cluster;
+use serde_json::Value;
 
-use super::CliError;
+use crate::CliError;
+use crate::invocation::Answer;
 
 /// Show and change the quotas of users, client ids and addresses.
 #[derive(Debug, Args)]
@@ -33,6 +36,21 @@ impl Quota {
             Action::Remove(action) => action.run(),
         }
     }
+
+    pub(crate) fn doubts(&self) -> Vec<String> {
+        match &self.action {
+            Action::Set(action) => action.change().entity.doubts(),
+            Action::List(_) | Action::Remove(_) => Vec::new(),
+        }
+    }
 }
 
-impl crate::invocation::Answer for Quota {}
+impl Answer for Quota {
+    async fn answer(self, cluster: &Cluster) -> Result<Value, CliError> {
+        Ok(match self.action {
+            Action::List(action) => list::json(&action.ask(cluster).await?),
+            Action::Set(action) => action.change().make(cluster).await?,
+            Action::Remove(action) => action.change().make(cluster).await?,
+        })
+    }
+}

@@ -1,6 +1,8 @@
 //! Replicas of partitions, in the JSON format of Kafka's tools:
 //! `{"version":1,"partitions":[{"topic":...,"partition":...,"replicas":[...]}]}`.
 
+use std::collections::BTreeSet;
+
 use serde_json::{Value, json};
 
 use super::layout::Move;
@@ -10,6 +12,8 @@ pub struct Assignment {
     pub topic: String,
     pub partition: i32,
     pub replicas: Vec<i32>,
+    /// `from`, which Kafka's tools do not know: the replicas that the partition must still have when the move starts.
+    pub from: Option<Vec<i32>>,
 }
 
 const VERSION: i64 = 1;
@@ -22,6 +26,7 @@ impl From<&Move> for Assignment {
             topic: moved.topic.clone(),
             partition: moved.index,
             replicas: moved.to.clone(),
+            from: None,
         }
     }
 }
@@ -51,11 +56,10 @@ pub fn parse(text: &str) -> Result<Vec<Assignment>, String> {
         return Err("the list \"partitions\" is empty".to_owned());
     }
     let mut assignments = Vec::with_capacity(partitions.len());
+    let mut listed = BTreeSet::new();
     for (at, partition) in partitions.iter().enumerate() {
         let assignment = one(partition).map_err(|what| format!("element {at} of \"partitions\": {what}"))?;
-        let same =
-            |other: &Assignment| (&other.topic, other.partition) == (&assignment.topic, assignment.partition);
-        if assignments.iter().any(same) {
+        if !listed.insert((assignment.topic.clone(), assignment.partition)) {
             return Err(format!(
                 "{}-{} is listed twice",
                 assignment.topic, assignment.partition
@@ -84,7 +88,12 @@ fn one(partition: &Value) -> Result<Assignment, &'static str> {
     if directories.is_some_and(|dirs| dirs.iter().any(|dir| dir.as_str() != Some(ANY_DIRECTORY))) {
         return Err("log_dirs must be \"any\": the brokers choose the directories");
     }
+    let from = partition.get("from").map(|from| {
+        let ids = from.as_array().and_then(|ids| ids.iter().map(number).collect());
+        ids.ok_or("\"from\" is not a list of broker ids")
+    });
     Ok(Assignment {
+        from: from.transpose()?,
         topic: topic.ok_or("the string \"topic\" is missing")?.to_owned(),
         partition: index.ok_or("the number \"partition\" is missing")?,
         replicas,
@@ -100,6 +109,7 @@ mod tests {
             topic: "orders".to_owned(),
             partition,
             replicas: replicas.to_vec(),
+            from: None,
         }
     }
 
@@ -141,6 +151,10 @@ mod tests {
             (
                 &element(r#""topic":"t","partition":0,"replicas":["1"]"#),
                 "not a broker id",
+            ),
+            (
+                &element(r#""topic":"t","partition":0,"replicas":[1],"from":2"#),
+                "\"from\"",
             ),
             (&element(r#""partition":0,"replicas":[1]"#), "\"topic\""),
             (

@@ -1,6 +1,8 @@
 //! `ringlog reassign`: reads the layout of the cluster, plans moves, shows the plan and executes it.
 
 mod assignment;
+mod execute;
+mod file;
 mod follow;
 mod layout;
 mod load;
@@ -8,25 +10,29 @@ mod observe;
 mod ongoing;
 mod plan;
 mod show;
+mod status;
 mod throttle;
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::io::IsTerminal;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::Args;
-use client::{AskError, Cluster};
-use config::decode_text;
-use serde_json::json;
+use client::Cluster;
+use config::Unit;
+use serde_json::{Value, json};
 
 use self::assignment::Assignment;
 use self::layout::{Layout, Move};
-use self::ongoing::{Key, Outcomes};
 use self::plan::{Goal, Plan, Scope};
-use super::CliError;
-use super::output;
-use super::target::Target;
+use self::status::Status;
+use crate::invocation::{Answer, Input, needs_terminal};
+use crate::output::{self, Table};
+use crate::target::Target;
+use crate::{CliError, units};
+
+/// How long a program waits for the sizes of a broker. It shows the other brokers without them.
+const STATUS_PATIENCE: Duration = Duration::from_secs(1);
 
 /// Move partitions between brokers, to balance bytes and traffic or to empty a broker.
 ///
@@ -49,12 +55,15 @@ pub struct Reassign {
     /// Execute the plan without asking.
     #[arg(long)]
     execute: bool,
-    /// Limit for the moves on each broker, in bytes per second.
-    #[arg(long, value_name = "BYTES", value_parser = clap::value_parser!(u64).range(1..))]
+    /// Limit for the moves on each broker, in bytes per second (also 50MB or 1GiB).
+    #[arg(long, value_name = "BYTES", value_parser = parse_rate)]
     throttle: Option<u64>,
     /// Return when the moves have started. A throttle then stays until --verify finds all moves done.
     #[arg(long)]
     no_wait: bool,
+    /// Show the load of each broker, the progress of all moves, and the throttles. Changes nothing.
+    #[arg(long, conflicts_with_all = ["execute", "verify", "cancel", "drain", "topic", "from", "write"])]
+    status: bool,
     /// Show the progress of all moves, or of those in --from. Removes throttles once all moves are done.
     #[arg(long, conflicts_with_all = ["execute", "cancel", "drain", "topic", "write"])]
     verify: bool,
@@ -69,41 +78,71 @@ pub struct Reassign {
     sample: u64,
     #[command(flatten)]
     target: Target,
+    #[arg(skip)]
+    input: Input,
+}
+
+fn parse_rate(text: &str) -> Result<u64, String> {
+    let rate = match units::convert(text, Unit::BytesPerSecond)? {
+        Some(bytes) => u64::try_from(bytes).ok(),
+        None => text.parse().ok(),
+    };
+    let rate = rate.filter(|rate| *rate > 0);
+    rate.ok_or_else(|| "expected bytes per second above 0, such as 50MB".to_owned())
 }
 
 impl Reassign {
     pub fn run(self) -> Result<(), CliError> {
+        let assignments = self.from.as_deref().map(file::read).transpose()?;
+        let assignments = assignments.as_deref();
+        if self.status {
+            let ask = async |cluster: Cluster| Ok(Status::ask(&cluster, cluster.timeout()).await?);
+            let status = self.target.run(ask)?;
+            output::emit(self.target.json, || status.json(), || status.text());
+            return Ok(());
+        }
         if self.verify {
-            return self.verify();
+            return self.print_verified(assignments);
         }
         if self.cancel {
-            return self.cancel();
+            return self.print_cancelled(assignments);
         }
-        let (layout, plan) = match &self.from {
-            Some(file) => {
-                let assignments = read(file)?;
-                self.target
-                    .run(async |cluster| plan_from_file(&cluster, &assignments).await)?
-            }
-            None => self.target.run(async |cluster| {
-                let layout = observe::layout(&cluster, &self.topic, Duration::from_secs(self.sample)).await?;
-                let plan =
-                    plan::plan(&layout, &self.goal()).map_err(|error| CliError::Usage(error.to_string()))?;
-                Ok((layout, plan))
-            })?,
-        };
+        let (layout, plan) = self
+            .target
+            .run(async |cluster| self.plan(&cluster, assignments).await)?;
         output::emit(
             self.target.json,
             || show::json(&layout, &plan),
             || show::text(&layout, &plan),
         );
-        if let Some(file) = &self.write {
-            write_files(file, &plan.moves)?;
+        if let Some(path) = &self.write {
+            file::write(path, &plan.moves)?;
         }
         if plan.moves.is_empty() || !self.is_confirmed()? {
             return Ok(());
         }
         self.execute(&plan.moves)
+    }
+
+    pub(crate) fn given(self, input: &Input) -> Reassign {
+        let input = input.clone();
+        Reassign { input, ..self }
+    }
+
+    async fn plan(
+        &self,
+        cluster: &Cluster,
+        assignments: Option<&[Assignment]>,
+    ) -> Result<(Layout, Plan), CliError> {
+        if let Some(assignments) = assignments {
+            return file::plan(cluster, assignments).await;
+        }
+        let layout = observe::layout(cluster, &self.topic, Duration::from_secs(self.sample)).await?;
+        let goal = self.goal();
+        // A plan for ten thousand partitions takes seconds, and the console's thread serves other users meanwhile.
+        let planned =
+            reactor::background_low_priority(move || plan::plan(&layout, &goal).map(|plan| (layout, plan)));
+        planned.await.map_err(|error| CliError::Usage(error.to_string()))
     }
 
     fn goal(&self) -> Goal {
@@ -137,53 +176,34 @@ impl Reassign {
 
     fn execute(&self, moves: &[Move]) -> Result<(), CliError> {
         let failed = self.target.run(async |cluster| {
-            if let Some(rate) = self.throttle {
-                throttle::set(&cluster, moves, rate).await?;
-            }
-            let assignments: Vec<Assignment> = moves.iter().map(Assignment::from).collect();
-            let outcomes = ongoing::start(&cluster, &assignments).await?;
-            let begun: BTreeSet<Key> = succeeded(&outcomes);
-            let failed = print_failures(outcomes);
-            let begun: Vec<Move> = moves
-                .iter()
-                .filter(|moved| begun.contains(&(moved.topic.clone(), moved.index)))
-                .cloned()
-                .collect();
+            let (begun, failures) = execute::begin(&cluster, moves, self.throttle).await?;
+            failures.print();
             if !self.no_wait {
                 follow::until_done(&cluster, &begun).await?;
                 if self.throttle.is_some() {
                     throttle::clear(&cluster).await?;
                 }
-                elect_preferred_leaders(&cluster, &begun).await?;
+                execute::elect_preferred_leaders(&cluster, &begun).await?;
             }
-            Ok(failed)
+            Ok(failures)
         })?;
-        finish(failed, moves.len())?;
+        failed.counted()?;
         let word = if self.no_wait { "begun" } else { "done" };
         output::emit(
             self.target.json,
-            || json!({"partitions": moves.len(), "state": word}),
+            || executed(moves, word),
             || format!("{} partitions: {word}", moves.len()),
         );
         Ok(())
     }
 
-    fn verify(self) -> Result<(), CliError> {
-        let assignments = self.from.as_deref().map(read).transpose()?;
-        let (table, is_over) = self.target.run(async |cluster| {
-            let ongoing = ongoing::ongoing(&cluster, None).await?;
-            let table = match &assignments {
-                None => show::ongoing(&ongoing),
-                Some(assignments) => show::states(assignments, &follow::states(&cluster, assignments).await?),
-            };
-            if ongoing.is_empty() {
-                throttle::clear(&cluster).await?;
-            }
-            Ok((table, ongoing.is_empty()))
-        })?;
+    fn print_verified(&self, assignments: Option<&[Assignment]>) -> Result<(), CliError> {
+        let (table, is_over) = self
+            .target
+            .run(async |cluster| Ok(execute::verify(&cluster, assignments).await?))?;
         output::emit(
             self.target.json,
-            || json!({"partitions": table.to_json(), "done": is_over}),
+            || verified(&table, is_over),
             || match (table.is_empty(), is_over) {
                 (true, _) => "no moves in progress; throttles are removed".to_owned(),
                 (false, true) => format!("{table}\nall moves are complete; throttles are removed"),
@@ -193,112 +213,63 @@ impl Reassign {
         Ok(())
     }
 
-    fn cancel(self) -> Result<(), CliError> {
-        let assignments = self.from.as_deref().map(read).transpose()?;
-        let (cancelled, failed) = self.target.run(async |cluster| {
-            let ongoing = ongoing::ongoing(&cluster, None).await?;
-            let is_named = |key: &Key| match &assignments {
-                None => true,
-                Some(named) => named
-                    .iter()
-                    .any(|one| one.topic == key.0 && one.partition == key.1),
-            };
-            let keys: Vec<Key> = ongoing.into_keys().filter(is_named).collect();
-            let failed = print_failures(ongoing::cancel(&cluster, &keys).await?);
-            if ongoing::ongoing(&cluster, None).await?.is_empty() {
-                throttle::clear(&cluster).await?;
-            }
-            Ok((keys.len(), failed))
-        })?;
-        finish(failed, cancelled)?;
+    fn print_cancelled(&self, assignments: Option<&[Assignment]>) -> Result<(), CliError> {
+        let failures = self
+            .target
+            .run(async |cluster| Ok(execute::cancel(&cluster, assignments).await?))?;
+        failures.print();
+        let count = failures.counted()?;
         output::emit(
             self.target.json,
-            || json!({"cancelled": cancelled}),
-            || format!("{cancelled} moves cancelled"),
+            || cancelled(count),
+            || format!("{count} moves cancelled"),
         );
         Ok(())
     }
 }
 
-fn read(file: &Path) -> Result<Vec<Assignment>, CliError> {
-    let content = std::fs::read(file).map_err(|source| CliError::File {
-        path: file.to_owned(),
-        source,
-    })?;
-    let wrong = |what| CliError::Usage(format!("{}: {what}", file.display()));
-    let text = decode_text(&content).map_err(|error| wrong(error.to_string()))?;
-    assignment::parse(&text).map_err(wrong)
-}
-
-/// Writes the plan, and the current assignment for a rollback.
-fn write_files(file: &Path, moves: &[Move]) -> Result<(), CliError> {
-    let there: Vec<Assignment> = moves.iter().map(Assignment::from).collect();
-    let back = moves.iter().map(|moved| Assignment {
-        replicas: moved.from.clone(),
-        ..Assignment::from(moved)
-    });
-    let mut rollback = file.as_os_str().to_owned();
-    rollback.push(".rollback");
-    let files = [(file.to_owned(), there), (rollback.into(), back.collect())];
-    for (path, assignments) in files {
-        let text = format!("{}\n", assignment::write(&assignments));
-        std::fs::write(&path, text).map_err(|source| CliError::Write { path, source })?;
-    }
-    Ok(())
-}
-
-/// The plan of a file: every partition whose replicas differ from the file.
-async fn plan_from_file(cluster: &Cluster, assignments: &[Assignment]) -> Result<(Layout, Plan), CliError> {
-    let layout = observe::layout(cluster, &[], Duration::ZERO).await?;
-    let wanted: BTreeMap<(&str, i32), &Vec<i32>> = assignments
-        .iter()
-        .map(|one| ((one.topic.as_str(), one.partition), &one.replicas))
-        .collect();
-    let plan = plan::for_replicas(&layout, &wanted).map_err(|error| CliError::Usage(error.to_string()))?;
-    Ok((layout, plan))
-}
-
-/// Elects the preferred leaders of the moved partitions now, instead of waiting for the controller's next
-/// check.
-async fn elect_preferred_leaders(cluster: &Cluster, moves: &[Move]) -> Result<(), AskError> {
-    let mut leaders: BTreeMap<Key, i32> = BTreeMap::new();
-    for topic in cluster.topics(None).await? {
-        let name = topic.name;
-        let partitions = topic.partitions.into_iter();
-        leaders.extend(partitions.map(|partition| ((name.clone(), partition.index), partition.leader)));
-    }
-    let keys: Vec<Key> = moves
-        .iter()
-        .map(|moved| ((moved.topic.clone(), moved.index), moved.to.first().copied()))
-        .filter(|(key, preferred)| leaders.get(key).copied() != *preferred)
-        .map(|(key, _)| key)
-        .collect();
-    match keys.is_empty() {
-        true => Ok(()),
-        false => ongoing::elect_preferred(cluster, &keys).await,
+/// With `--execute`, the answer is the last line of `--json`. Only a terminal waits for the moves.
+impl Answer for Reassign {
+    async fn answer(self, cluster: &Cluster) -> Result<Value, CliError> {
+        let assignments = match (&self.from, &self.input.0) {
+            (None, _) => None,
+            (Some(_), Some(text)) => Some(assignment::parse(text).map_err(CliError::Usage)?),
+            (Some(_), None) => return Err(needs_terminal()),
+        };
+        let assignments = assignments.as_deref();
+        if self.write.is_some() || (self.execute && !self.no_wait) {
+            return Err(needs_terminal());
+        }
+        if self.status {
+            return Ok(Status::ask(cluster, STATUS_PATIENCE).await?.json());
+        }
+        if self.verify {
+            let (table, is_over) = execute::verify(cluster, assignments).await?;
+            return Ok(verified(&table, is_over));
+        }
+        if self.cancel {
+            return Ok(cancelled(
+                execute::cancel(cluster, assignments).await?.explained()?,
+            ));
+        }
+        let (layout, plan) = self.plan(cluster, assignments).await?;
+        if plan.moves.is_empty() || !self.execute {
+            return Ok(show::json(&layout, &plan));
+        }
+        let (_, failures) = execute::begin(cluster, &plan.moves, self.throttle).await?;
+        failures.explained()?;
+        Ok(executed(&plan.moves, "begun"))
     }
 }
 
-fn succeeded(outcomes: &Outcomes) -> BTreeSet<Key> {
-    let succeeded = outcomes.iter().filter(|(_, result)| result.is_ok());
-    succeeded.map(|(key, _)| key.clone()).collect()
+fn executed(moves: &[Move], state: &str) -> Value {
+    json!({"partitions": moves.len(), "state": state})
 }
 
-/// Prints a line per failure and returns their number.
-fn print_failures(outcomes: Outcomes) -> usize {
-    let failures = outcomes.into_iter().filter_map(|(_, result)| result.err());
-    failures.inspect(|error| output::note(&error.to_string())).count()
+fn verified(table: &Table, is_over: bool) -> Value {
+    json!({"partitions": table.to_json(), "done": is_over})
 }
 
-fn finish(failed: usize, total: usize) -> Result<(), CliError> {
-    match failed {
-        0 => Ok(()),
-        failed => Err(CliError::Some {
-            failed,
-            total,
-            what: "partitions",
-        }),
-    }
+fn cancelled(count: usize) -> Value {
+    json!({"cancelled": count})
 }
-
-impl crate::invocation::Answer for Reassign {}

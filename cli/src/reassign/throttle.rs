@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use client::{AskError, Cluster, refused, retry, text};
+use client::{AskError, Cluster, Topic, refused, retry, text};
 use kafka_protocol::messages::describe_configs_request::DescribeConfigsResource;
 use kafka_protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
 use kafka_protocol::messages::{DescribeConfigsRequest, IncrementalAlterConfigsRequest};
@@ -22,18 +22,22 @@ const BROKER: i8 = 4;
 const SET: i8 = 0;
 const DELETE: i8 = 1;
 const SOURCE_TOPIC: i8 = 1;
+const SOURCE_BROKER: i8 = 2;
+/// A guess: few round trips, and batches of metadata that any controller takes.
+const TOPICS_PER_REQUEST: usize = 200;
 
 /// Sets the limit, before the moves start.
 pub async fn set(cluster: &Cluster, moves: &[Move], bytes_per_second: u64) -> Result<(), AskError> {
-    for (topic, replicas) in throttled_replicas(moves) {
+    let topics = throttled_replicas(moves).into_iter().map(|(topic, replicas)| {
         let configs = [(LEADERS, replicas.leaders), (FOLLOWERS, replicas.followers)];
         let configs = configs.map(|(name, list)| change(name, Some(list.join(","))));
-        alter(cluster, TOPIC, &topic, configs.to_vec()).await?;
-    }
+        resource(TOPIC, &topic, configs)
+    });
+    alter_topics(cluster, topics.collect()).await?;
     for broker in brokers(moves) {
         let rate = bytes_per_second.to_string();
         let configs = RATES.map(|name| change(name, Some(rate.clone())));
-        alter(cluster, BROKER, &broker.to_string(), configs.to_vec()).await?;
+        alter_broker(cluster, broker, configs).await?;
     }
     Ok(())
 }
@@ -43,13 +47,26 @@ pub async fn set(cluster: &Cluster, moves: &[Move], bytes_per_second: u64) -> Re
 pub async fn clear(cluster: &Cluster) -> Result<(), AskError> {
     for broker in cluster.brokers().into_keys() {
         let configs = RATES.map(|name| change(name, None));
-        alter(cluster, BROKER, &broker.to_string(), configs.to_vec()).await?;
+        alter_broker(cluster, broker, configs).await?;
     }
-    for topic in throttled_topics(cluster).await? {
-        let configs = [LEADERS, FOLLOWERS].map(|name| change(name, None));
-        alter(cluster, TOPIC, &topic, configs.to_vec()).await?;
-    }
-    Ok(())
+    let throttled = throttled_topics(cluster, &cluster.topics(None).await?).await?;
+    let unset = |topic: &String| resource(TOPIC, topic, [LEADERS, FOLLOWERS].map(|name| change(name, None)));
+    alter_topics(cluster, throttled.iter().map(unset).collect()).await
+}
+
+/// The lower of the two limits that are set on this broker itself. `None` also if the user may not see configs.
+pub async fn rate(cluster: &Cluster, broker: i32) -> Result<Option<u64>, AskError> {
+    let resource = DescribeConfigsResource::default()
+        .with_resource_type(BROKER)
+        .with_resource_name(text(&broker.to_string()))
+        .with_configuration_keys(Some(RATES.map(text).to_vec()));
+    let request = DescribeConfigsRequest::default().with_resources(vec![resource]);
+    let answer = cluster.ask_broker(broker, &request).await?;
+    let configs = answer.results.iter().flat_map(|result| &result.configs);
+    let own = configs.filter(|config| config.config_source == SOURCE_BROKER);
+    Ok(own
+        .filter_map(|config| config.value.as_deref()?.parse::<u64>().ok())
+        .min())
 }
 
 /// Replicas of one topic, as `partition:broker`.
@@ -80,8 +97,8 @@ fn brokers(moves: &[Move]) -> BTreeSet<i32> {
         .collect()
 }
 
-async fn throttled_topics(cluster: &Cluster) -> Result<Vec<String>, AskError> {
-    let topics = cluster.topics(None).await?;
+/// The topics that list throttled replicas.
+pub async fn throttled_topics(cluster: &Cluster, topics: &[Topic]) -> Result<Vec<String>, AskError> {
     let resources = topics.iter().map(|topic| {
         DescribeConfigsResource::default()
             .with_resource_type(TOPIC)
@@ -109,39 +126,49 @@ fn change(name: &str, value: Option<String>) -> AlterableConfig {
         .with_value(value.map(|value| text(&value)))
 }
 
-/// Sends a broker's configs to that broker, because Kafka accepts them only there. If it is down, the
-/// controller gets them.
-async fn alter(
-    cluster: &Cluster,
-    resource_type: i8,
-    name: &str,
-    configs: Vec<AlterableConfig>,
-) -> Result<(), AskError> {
-    let resource = AlterConfigsResource::default()
+fn resource(resource_type: i8, name: &str, configs: [AlterableConfig; 2]) -> AlterConfigsResource {
+    AlterConfigsResource::default()
         .with_resource_type(resource_type)
         .with_resource_name(text(name))
-        .with_configs(configs);
-    let request = IncrementalAlterConfigsRequest::default().with_resources(vec![resource]);
-    let broker = match resource_type {
-        BROKER => name.parse().ok().filter(|id| cluster.brokers().contains_key(id)),
-        _ => None,
-    };
+        .with_configs(configs.to_vec())
+}
+
+async fn alter_topics(cluster: &Cluster, topics: Vec<AlterConfigsResource>) -> Result<(), AskError> {
+    for topics in topics.chunks(TOPICS_PER_REQUEST) {
+        alter(cluster, None, topics.to_vec()).await?;
+    }
+    Ok(())
+}
+
+/// Sends a broker's configs to that broker, because Kafka accepts them only there. If it is down, the
+/// controller gets them.
+async fn alter_broker(cluster: &Cluster, broker: i32, configs: [AlterableConfig; 2]) -> Result<(), AskError> {
+    let to = cluster.brokers().contains_key(&broker).then_some(broker);
+    alter(cluster, to, vec![resource(BROKER, &broker.to_string(), configs)]).await
+}
+
+/// `broker`: where to send the request. `None`: to the controller.
+async fn alter(
+    cluster: &Cluster,
+    broker: Option<i32>,
+    resources: Vec<AlterConfigsResource>,
+) -> Result<(), AskError> {
+    let request = IncrementalAlterConfigsRequest::default().with_resources(resources);
     retry(cluster.timeout(), async || {
         let answer = match broker {
             Some(broker) => cluster.ask_broker(broker, &request).await?,
             None => cluster.ask_controller(&request).await?,
         };
-        match answer.responses.first() {
-            Some(found) => refused(
-                format!("configs of {name}"),
-                found.error_code,
-                found.error_message.as_ref(),
-            ),
-            None => Err(AskError::Incomplete {
+        if answer.responses.len() < request.resources.len() {
+            return Err(AskError::Incomplete {
                 what: "IncrementalAlterConfigs",
-                lacks: name.to_owned(),
-            }),
+                lacks: "a throttle".to_owned(),
+            });
         }
+        answer.responses.iter().try_for_each(|found| {
+            let what = format!("configs of {}", &*found.resource_name);
+            refused(what, found.error_code, found.error_message.as_ref())
+        })
     })
     .await
 }

@@ -10,7 +10,7 @@ use kafka_protocol::messages::alter_user_scram_credentials_request::{
     ScramCredentialDeletion, ScramCredentialUpsertion,
 };
 use net::sasl::{ITERATIONS_MAX, ITERATIONS_MIN, new_salt, salted_password};
-use serde_json::json;
+use serde_json::{Value, json};
 use types::{ErrorCode, ScramHash};
 
 use super::list::credentials;
@@ -54,59 +54,80 @@ pub struct Delete {
 impl Create {
     pub fn run(self) -> Result<(), CliError> {
         let password = password::read(self.password_file.as_deref(), &self.user)?;
+        let created = self
+            .target
+            .run(async |cluster| Ok(self.ask(&cluster, password).await?))?;
+        output::emit(
+            self.target.json,
+            || created,
+            || format!("{} can log in", self.user),
+        );
+        Ok(())
+    }
+
+    pub async fn ask(&self, cluster: &Cluster, password: String) -> Result<Value, AskError> {
         let hashes: Vec<ScramHash> = match self.mechanisms.is_empty() {
             true => ScramHash::ALL.to_vec(),
             false => self.mechanisms.iter().map(|mechanism| mechanism.hash()).collect(),
         };
         let iterations = NonZeroU32::new(self.iterations).unwrap_or(NonZeroU32::MIN);
-        let upsertions = hashes.iter().map(|hash| {
-            let salt = new_salt();
-            ScramCredentialUpsertion::default()
+        let mut upsertions = Vec::new();
+        for hash in hashes {
+            let (password, salt) = (password.clone(), new_salt());
+            // Deriving a key is slow on purpose, and the console's thread serves other users meanwhile.
+            let derived = reactor::background_low_priority(move || {
+                (salted_password(hash, &password, &salt, iterations), salt)
+            });
+            let (salted, salt) = derived.await;
+            let upsertion = ScramCredentialUpsertion::default()
                 .with_name(text(&self.user))
                 .with_mechanism(hash.code())
                 .with_iterations(iterations.get() as i32)
-                .with_salted_password(salted_password(*hash, &password, &salt, iterations).into())
-                .with_salt(salt)
-        });
-        let request = AlterUserScramCredentialsRequest::default().with_upsertions(upsertions.collect());
-        self.target
-            .run(async |cluster| Ok(alter(&cluster, &request).await?))?;
-        output::emit(
-            self.target.json,
-            || json!({"user": self.user}),
-            || format!("{} can log in", self.user),
-        );
-        Ok(())
+                .with_salted_password(salted.into())
+                .with_salt(salt);
+            upsertions.push(upsertion);
+        }
+        let request = AlterUserScramCredentialsRequest::default().with_upsertions(upsertions);
+        alter(cluster, &request).await?;
+        Ok(json!({"user": self.user}))
     }
 }
 
 impl Delete {
     pub fn run(self) -> Result<(), CliError> {
-        self.target.run(async |cluster| {
+        let print = |user: &str| {
+            if !self.target.json {
+                output::line(&format!("deleted user {user}"));
+            }
+        };
+        let deleted = self.target.run(async |cluster| {
             self.confirm
                 .ask(&cluster, &format!("Delete {}", listed("user", &self.users)))?;
-            for user in &self.users {
-                let known = credentials(&cluster, Some(user)).await?;
-                let mechanisms = known.into_iter().flat_map(|(_, mechanisms)| mechanisms);
-                let deletions = mechanisms.map(|info| {
-                    ScramCredentialDeletion::default()
-                        .with_name(text(user))
-                        .with_mechanism(info.mechanism)
-                });
-                let request = AlterUserScramCredentialsRequest::default().with_deletions(deletions.collect());
-                match alter(&cluster, &request).await {
-                    // An earlier try has deleted it, and its answer was lost.
-                    Err(error) if error.code() == Some(ErrorCode::ResourceNotFound) => {}
-                    result => result?,
-                }
-                if !self.target.json {
-                    output::line(&format!("deleted user {user}"));
-                }
-            }
-            Ok(())
+            Ok(self.ask(&cluster, print).await?)
         })?;
-        output::emit(self.target.json, || json!({"deleted": self.users}), String::new);
+        output::emit(self.target.json, || deleted, String::new);
         Ok(())
+    }
+
+    /// Calls `deleted` after each user, because a later one may fail.
+    pub async fn ask(&self, cluster: &Cluster, deleted: impl Fn(&str)) -> Result<Value, AskError> {
+        for user in &self.users {
+            let known = credentials(cluster, Some(user)).await?;
+            let mechanisms = known.into_iter().flat_map(|(_, mechanisms)| mechanisms);
+            let deletions = mechanisms.map(|info| {
+                ScramCredentialDeletion::default()
+                    .with_name(text(user))
+                    .with_mechanism(info.mechanism)
+            });
+            let request = AlterUserScramCredentialsRequest::default().with_deletions(deletions.collect());
+            match alter(cluster, &request).await {
+                // An earlier try has deleted it, and its answer was lost.
+                Err(error) if error.code() == Some(ErrorCode::ResourceNotFound) => {}
+                result => result?,
+            }
+            deleted(user);
+        }
+        Ok(json!({"deleted": self.users}))
     }
 }
 

@@ -20,20 +20,23 @@ pub struct List {
 
 impl List {
     pub fn run(self) -> Result<(), CliError> {
-        let users = self
-            .target
-            .run(async |cluster| Ok(credentials(&cluster, None).await?))?;
-        let mut table = Table::new(["USER", "MECHANISM", "ITERATIONS"]);
-        for (user, credentials) in &users {
-            for credential in credentials {
-                let hash = ScramHash::from_code(credential.mechanism);
-                let mechanism = hash.map(|hash| SaslMechanism::Scram(hash).name());
-                table.row([json!(user), json!(mechanism), json!(credential.iterations)]);
-            }
-        }
+        let table = self.target.run(async |cluster| Ok(table(&cluster).await?))?;
         output::emit(self.target.json, || table.to_json(), || table.to_string());
         Ok(())
     }
+}
+
+/// One row for each user and mechanism.
+pub async fn table(cluster: &Cluster) -> Result<Table, AskError> {
+    let mut table = Table::new(["USER", "MECHANISM", "ITERATIONS"]);
+    for (user, credentials) in &credentials(cluster, None).await? {
+        for credential in credentials {
+            let hash = ScramHash::from_code(credential.mechanism);
+            let mechanism = hash.map(|hash| SaslMechanism::Scram(hash).name());
+            table.row([json!(user), json!(mechanism), json!(credential.iterations)]);
+        }
+    }
+    Ok(table)
 }
 
 /// The credentials of one user, or of all.

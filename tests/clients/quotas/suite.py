@@ -81,7 +81,7 @@ def run(t):
     with t.case("ringlog quota lists and removes them"):
         listed = quota("list", "--user", "ANONYMOUS", "--client-id", "librdkafka-consumer")
         assert listed == [{"user": "ANONYMOUS", "client_id": "librdkafka-consumer", "ip": None, "quota": "consumer_byte_rate",
-                           "value": BYTE_RATE}], listed
+                           "value": BYTE_RATE, "entity": {"user": "ANONYMOUS", "client-id": "librdkafka-consumer"}}], listed
         assert quota("set", "--default-user", "request_percentage=12.5")["changed"] == 1
         assert quota("list", "--default-user")[0]["value"] == 12.5
         quota("remove", "--default-user", "request_percentage")
