@@ -23,6 +23,12 @@ impl Fields {
         Fields(fields)
     }
 
+    /// A copy with one value for this field.
+    pub fn with(&self, name: &str, value: &str) -> Fields {
+        let others = self.0.iter().filter(|(field, _)| field != name).cloned();
+        Fields(others.chain([(name.to_owned(), value.to_owned())]).collect())
+    }
+
     pub fn iter(&self) -> impl Iterator<Item = (&str, &str)> {
         self.0.iter().map(|(name, value)| (name.as_str(), value.as_str()))
     }

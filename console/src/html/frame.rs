@@ -15,7 +15,7 @@ pub fn page(visit: &Visit, page: &Page, notice: Option<&Notice>) -> Markup {
     let content = html! {
         header.heading {
             div {
-                @if let Some(section) = section_of(visit).filter(|section| section.routes[0].path != visit.path) {
+                @if let Some(section) = section_of(visit).filter(|section| section.routes[0].path != visit.path && section.name != page.title) {
                     a.parent href=(front_page(section)) { (section.name) }
                 }
                 h1 { (name(&page.title)) }

@@ -25,6 +25,7 @@ pub struct List<'a, T> {
 struct Column<'a, T> {
     label: &'static str,
     key: Key<'a, T>,
+    is_short: bool,
     cell: Box<dyn Fn(&'a T) -> Markup + 'a>,
 }
 
@@ -54,6 +55,20 @@ impl<'a, T> List<'a, T> {
         cell: impl Fn(&'a T) -> Markup + 'a,
     ) -> Self {
         self.with(label, Key::Text(Box::new(text)), Box::new(cell))
+    }
+
+    /// Like [`List::text`], for a few known words. The column is as narrow as they are, and does not wrap.
+    pub fn word(
+        self,
+        label: &'static str,
+        text: impl Fn(&'a T) -> &'a str + 'a,
+        cell: impl Fn(&'a T) -> Markup + 'a,
+    ) -> Self {
+        let mut list = self.text(label, text, cell);
+        if let Some(column) = list.columns.last_mut() {
+            column.is_short = true;
+        }
+        list
     }
 
     /// A column of numbers with their unit. The largest comes first when it is sorted.
@@ -97,7 +112,12 @@ impl<'a, T> List<'a, T> {
     }
 
     fn with(mut self, label: &'static str, key: Key<'a, T>, cell: Box<dyn Fn(&'a T) -> Markup + 'a>) -> Self {
-        self.columns.push(Column { label, key, cell });
+        self.columns.push(Column {
+            label,
+            key,
+            is_short: false,
+            cell,
+        });
         self
     }
 
@@ -161,7 +181,7 @@ impl<T> Column<'_, T> {
     fn class(&self) -> Option<&'static str> {
         match self.key {
             Key::Number(_) => Some("number"),
-            Key::Text(_) => Some("text"),
+            Key::Text(_) => (!self.is_short).then_some("text"),
             Key::None => self.label.is_empty().then_some("buttons"),
         }
     }

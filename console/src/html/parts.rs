@@ -59,6 +59,16 @@ pub fn value(value: &Value) -> Markup {
     }
 }
 
+/// The items of a list in a command's JSON. None if the value is no list.
+pub fn items(list: &Value) -> &[Value] {
+    list.as_array().map_or(&[], Vec::as_slice)
+}
+
+/// A string of a command's JSON. Empty if the value is no string.
+pub fn text(value: &Value) -> &str {
+    value.as_str().unwrap_or_default()
+}
+
 /// A moment in UTC, as the commands print it.
 pub fn moment(ms: i64) -> Markup {
     let text = time::format(ms);
