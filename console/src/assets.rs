@@ -14,6 +14,7 @@ const STYLE: &str = concat!(
     include_str!("../assets/overview.css"),
     include_str!("../assets/records.css"),
     include_str!("../assets/groups.css"),
+    include_str!("../assets/balance.css"),
 );
 const SCRIPT: &str = concat!(
     include_str!("../assets/console.js"),

@@ -1,15 +1,31 @@
-//! The section Access.
+//! The section Access: users, permissions, quotas, and the audit trail.
 
-use crate::failure::Failure;
-use crate::reply::Outcome;
+mod acl_changes;
+mod acls;
+mod audit;
+mod check;
+mod entries;
+mod quotas;
+mod tabs;
+mod users;
+
 use crate::route::{Section, route};
-use crate::visit::Visit;
 
 pub const SECTION: Section = Section {
     name: "Access",
-    routes: &[route!(View "access" => show)],
+    routes: &[
+        route!(View "access" => users::show),
+        route!(Change "create-user" => users::create),
+        route!(Change "change-password" => users::change_password),
+        route!(Change "delete-user" => users::delete),
+        route!(View "acls" => acls::show),
+        route!(Change "add-acl" => acl_changes::add),
+        route!(Change "remove-acl" => acl_changes::remove),
+        route!(View "check" => check::show),
+        route!(View "quotas" => quotas::show),
+        route!(Change "set-quota" => quotas::set),
+        route!(Change "remove-quota" => quotas::remove),
+        route!(Records "audit" => audit::show),
+        route!(Change "start-audit" => audit::start),
+    ],
 };
-
-async fn show(_: &Visit) -> Outcome {
-    Err(Failure::not_found("this section has no page"))
-}

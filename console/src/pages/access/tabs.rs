@@ -1,0 +1,39 @@
+//! What all pages of the section share: the tabs, and the notice after a change.
+
+use cli::Invocation;
+use maud::Markup;
+use serde_json::Value;
+
+use crate::failure::Failure;
+use crate::html;
+use crate::link::Link;
+use crate::reply::{Page, Reply};
+use crate::visit::Visit;
+
+pub fn page(visit: &Visit, command: Invocation, json: Value, body: Markup) -> Page {
+    let tabs = [
+        ("Users", "access"),
+        ("ACLs", "acls"),
+        ("Check", "check"),
+        ("Quotas", "quotas"),
+    ];
+    let audit = visit.rights.may_read_records.then_some(("Audit trail", "audit"));
+    let tabs = tabs.into_iter().chain(audit);
+    let tabs = tabs.map(|(label, path)| (label, Link::to(path)));
+    Page::new(super::SECTION.name, command, json, body).tabs(tabs.collect())
+}
+
+/// A page whose command has failed. A browser keeps the tabs, because the user may be allowed to see the others.
+pub fn refused(visit: &Visit, command: Invocation, failure: Failure) -> Result<Page, Failure> {
+    match visit.wants_json {
+        true => Err(failure),
+        false => Ok(page(visit, command, Value::Null, html::unavailable(&failure))),
+    }
+}
+
+/// Adds the warnings that the command would print.
+pub fn done(path: &'static str, text: String, command: &Invocation, json: Value) -> Reply {
+    let doubts = command.doubts().into_iter();
+    let text = doubts.fold(text, |text, doubt| format!("{text} Warning: {doubt}."));
+    Reply::done(Link::to(path), text, command, json)
+}

@@ -1,0 +1,101 @@
+//! Plans that users have seen. Sizes change all the time, so a second run of the planner would choose other moves.
+
+use std::cell::{Cell, RefCell};
+use std::collections::VecDeque;
+use std::rc::Rc;
+use std::time::Duration;
+
+use cli::Invocation;
+use serde_json::{Value, json};
+
+use crate::failure::Failure;
+use crate::html::items;
+use crate::visit::Visit;
+
+/// For all users together: a plan with 10,000 moves takes a megabyte. A new plan replaces the oldest.
+const PLANS_MAX: usize = 16;
+const LIFETIME: Duration = Duration::from_secs(30 * 60);
+/// A large plan keeps a core busy for seconds, and the broker needs its cores. Further users are asked to try again.
+const PLANNERS_MAX: usize = 2;
+
+thread_local! {
+    static PLANS: RefCell<VecDeque<Rc<Plan>>> = const { RefCell::new(VecDeque::new()) };
+    static PLANNERS: Cell<usize> = const { Cell::new(0) };
+}
+
+pub struct Plan {
+    pub id: String,
+    /// Only this user finds the plan: others may not be allowed to see its topics.
+    user: Option<String>,
+    /// As text, which takes a tenth of the memory of a `Value`.
+    json: String,
+}
+
+/// Counts one of the [`PLANNERS`] while it lives.
+struct Planner;
+
+impl Drop for Planner {
+    fn drop(&mut self) {
+        PLANNERS.set(PLANNERS.get() - 1);
+    }
+}
+
+impl Plan {
+    pub async fn make(visit: &Visit, command: &Invocation) -> Result<Rc<Plan>, Failure> {
+        if PLANNERS.get() >= PLANNERS_MAX {
+            return Err(Failure::busy(
+                "other plans are being made: try again in a few seconds",
+            ));
+        }
+        PLANNERS.set(PLANNERS.get() + 1);
+        let (planner, asking, command) = (Planner, visit.clone(), command.clone());
+        // The planner's thread does not stop when the browser leaves. This task counts it until it ends.
+        let planned = reactor::spawn(async move {
+            let _planner = planner;
+            asking.run(&command).await
+        });
+        let plan = Rc::new(Plan {
+            id: format!("{:016x}", reactor::random_u64()),
+            user: visit.user.clone(),
+            json: planned.await?.to_string(),
+        });
+        PLANS.with_borrow_mut(|plans| {
+            plans.push_front(plan.clone());
+            plans.truncate(PLANS_MAX);
+        });
+        let id = plan.id.clone();
+        reactor::spawn(async move {
+            reactor::sleep(LIFETIME).await;
+            PLANS.with_borrow_mut(|plans| plans.retain(|plan| plan.id != id));
+        })
+        .detach();
+        Ok(plan)
+    }
+
+    /// The plan that the field `plan` of the query names.
+    pub fn find(visit: &Visit) -> Result<Rc<Plan>, Failure> {
+        let id = visit.query.required("plan")?;
+        let is_meant = |plan: &&Rc<Plan>| plan.id == id && plan.user == visit.user;
+        let found = PLANS.with_borrow(|plans| plans.iter().find(is_meant).cloned());
+        found.ok_or_else(|| {
+            Failure::not_found("this plan has expired, or another user has made it: plan again")
+        })
+    }
+
+    /// What `ringlog reassign --json` has answered.
+    pub fn json(&self) -> Value {
+        serde_json::from_str(&self.json).unwrap_or_default()
+    }
+
+    /// The file for `--from`. With `from`, the command refuses it if a partition has moved since.
+    pub fn file(&self) -> String {
+        let plan = self.json();
+        let partitions = items(&plan["moves"]).iter().map(|row| {
+            json!({"topic": row["topic"], "partition": row["partition"], "replicas": row["to"], "from": row["from"]})
+        });
+        format!(
+            "{}\n",
+            json!({"version": 1, "partitions": partitions.collect::<Value>()})
+        )
+    }
+}

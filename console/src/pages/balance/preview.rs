@@ -1,0 +1,186 @@
+//! The preview of a plan: its moves, and the load of each broker before and after them.
+
+use bytes::Bytes;
+use cli::Invocation;
+use cli::output::number;
+use futures_util::stream::{self, StreamExt};
+use maud::{Markup, html};
+use serde_json::Value;
+
+use super::plans::Plan;
+use super::spread::Spread;
+use crate::fields::Fields;
+use crate::html::form::{self, Action};
+use crate::html::list::List;
+use crate::html::{self, items};
+use crate::link::Link;
+use crate::reply::{Outcome, Page, Reply};
+use crate::visit::Visit;
+
+/// How long a plan measures the traffic of each partition, if the user asks for it.
+const SAMPLE_SECONDS: u64 = 5;
+
+/// The two ways to a plan.
+pub fn dialogs(visit: &Visit, brokers: &[Value]) -> Markup {
+    let common = html! {
+        (form::field("Only these topics", form::text("topics", "", "all topics"), "Separated by commas or blanks."))
+        (form::checkbox("traffic", false, &format!("Also weigh traffic (measures for {SAMPLE_SECONDS} seconds)")))
+    };
+    let ids = brokers.iter().map(|broker| &broker["broker"]);
+    let down = brokers.iter().find(|broker| broker["up"] == false);
+    let chosen = down.or(brokers.last()).map(|broker| broker["broker"].to_string());
+    let choice = form::select("drain", &chosen.unwrap_or_default(), ids.map(|id| (id, id)));
+    let drain = html! {
+        (form::field("Broker", choice, "All its replicas move to the other brokers, and nothing else moves."))
+        (common)
+    };
+    let rebalance = html! {
+        p { "Plans as few moves as possible, until each broker is within 10 % of an even share. Replicas stay in at least as many racks." }
+        (common)
+    };
+    let action = |label| Action::new(label, Link::to("plan")).previewed();
+    html! {
+        (action("Drain a broker").dialog(visit, "Drain a broker", drain))
+        (action("Rebalance").primary().dialog(visit, "Rebalance the cluster", rebalance))
+    }
+}
+
+fn command(query: &Fields) -> Invocation {
+    let topics = query.get("topics").unwrap_or_default().split([',', ' ']);
+    Invocation::new("reassign")
+        .options("drain", query.all("drain"))
+        .options("topic", topics.filter(|topic| !topic.is_empty()))
+        .option("sample", if query.has("traffic") { SAMPLE_SECONDS } else { 0 })
+}
+
+pub async fn show(visit: &Visit) -> Outcome {
+    let command = command(&visit.query);
+    let plan = match visit.query.has("plan") {
+        true => Plan::find(visit)?,
+        false => Plan::make(visit, &command).await?,
+    };
+    // Searching, sorting and paging must show this plan, and not make another one.
+    let visit = &Visit {
+        query: visit.query.with("plan", &plan.id),
+        ..visit.clone()
+    };
+    let json = plan.json();
+    let moves = items(&json["moves"]);
+    let title = match visit.query.all("drain").as_slice() {
+        [] => "Rebalance".to_owned(),
+        drained => format!("Drain broker {}", drained.join(", ")),
+    };
+    let reason = match visit.query.has("drain") {
+        true => "The broker has no replica of these topics, or those that it has are already moving.",
+        false => {
+            "No move would bring the brokers closer to an even share of the bytes. Partitions that are moving or lack a replica stay."
+        }
+    };
+    let body = html! {
+        @if moves.is_empty() {
+            (html::empty("Nothing to move", html! { p { (reason) } }))
+        } @else {
+            (totals(moves))
+            (start(visit, &plan))
+        }
+        (html::section("Brokers, before and after", brokers(visit, items(&json["brokers"]))))
+        @if !moves.is_empty() { (html::section("Moves", moves_table(visit, moves))) }
+    };
+    let file = Link::to("plan-file").with("plan", &plan.id);
+    let actions = html! { @if !moves.is_empty() { a.button href=(file) { "Download plan.json" } } };
+    let page = Page::new(title, command, json, body).actions(actions);
+    Ok(page.summary(html! { "Preview: nothing has moved yet" }).into())
+}
+
+pub async fn download(visit: &Visit) -> Outcome {
+    let file = Bytes::from(Plan::find(visit)?.file());
+    Ok(Reply::Download {
+        name: "plan.json".to_owned(),
+        content: stream::iter([Ok(file)]).boxed_local(),
+    })
+}
+
+fn added(row: &Value) -> impl Iterator<Item = &Value> {
+    let to = items(&row["to"]).iter();
+    to.filter(|id| !items(&row["from"]).contains(id))
+}
+
+fn totals(moves: &[Value]) -> Markup {
+    let count = |count: usize| html! { (number::grouped(count as u64)) };
+    let bytes = moves.iter().filter_map(|row| row["copy"].as_u64()).sum();
+    let leaders = moves.iter().filter(|row| row["from"][0] != row["to"][0]);
+    html::figures(&[
+        ("Partitions", count(moves.len())),
+        ("To copy", html! { (number::bytes(bytes)) }),
+        ("New replicas", count(moves.iter().flat_map(added).count())),
+        ("New preferred leaders", count(leaders.count())),
+    ])
+}
+
+fn start(visit: &Visit, plan: &Plan) -> Markup {
+    let start = Action::new("Start", Link::to("start-plan").with("plan", &plan.id));
+    let hint = "Per broker and second. Without it, the copies compete with clients for disk and network. The moves go on if you close this page.";
+    let throttle = form::field(
+        "Throttle",
+        form::text("throttle", "", "none, or such as 50MB"),
+        hint,
+    );
+    html! { @if visit.rights.may_change { div.card.offer { (start.inline(visit, throttle)) } } }
+}
+
+fn brokers(visit: &Visit, brokers: &[Value]) -> Markup {
+    let load = |row: &Value, when: &str, key: &str| row[when][key].as_u64().unwrap_or(0);
+    let mut list = List::new("brokers", brokers).column("Broker", |row| {
+        html! {
+            b { (html::value(&row["broker"])) }
+            @if let Some(rack) = row["rack"].as_str() { " " span.muted { (html::name(rack)) } }
+        }
+    });
+    for (label, key, unit) in [
+        ("Bytes", "bytes", number::bytes as fn(u64) -> String),
+        ("Replicas", "replicas", number::grouped),
+        ("Leaders", "leaders", number::grouped),
+        ("Traffic", "bytes_per_second", html::bytes_per_second),
+    ] {
+        if key == "bytes_per_second" && !visit.query.has("traffic") {
+            continue;
+        }
+        let both = move |row: &Value| [load(row, "before", key), load(row, "after", key)];
+        let spread = Spread::of(brokers.iter().flat_map(both), 0, unit);
+        let cell = move |row: &Value| spread.change(both(row)[0], both(row)[1]);
+        list = list.number_as(label, move |row| Some(both(row)[1]), cell);
+    }
+    list.render(visit, html! {})
+}
+
+fn moves_table(visit: &Visit, moves: &[Value]) -> Markup {
+    List::new("moves", moves)
+        .text(
+            "Topic",
+            |row| html::text(&row["topic"]),
+            |row| topic(&row["topic"]),
+        )
+        .number(
+            "Partition",
+            |row| row["partition"].as_u64(),
+            |index| index.to_string(),
+        )
+        .column("From", |row| replicas(&row["from"], &row["to"], "leaving"))
+        .column("To", |row| replicas(&row["to"], &row["from"], "arriving"))
+        .number("To copy", |row| row["copy"].as_u64(), number::bytes)
+        .render(visit, html! {})
+}
+
+/// Marks the brokers that `others` lacks with a class.
+fn replicas(ids: &Value, others: &Value, class: &str) -> Markup {
+    html! {
+        @for (at, id) in items(ids).iter().enumerate() {
+            @if at > 0 { ", " }
+            span class=[(!items(others).contains(id)).then_some(class)] { (html::value(id)) }
+        }
+    }
+}
+
+pub fn topic(name: &Value) -> Markup {
+    html::link(&Link::topic(html::text(name)), html::text(name))
+}

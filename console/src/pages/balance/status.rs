@@ -1,0 +1,217 @@
+//! The front page: the load of each broker, running moves, and throttles.
+
+use cli::Invocation;
+use cli::output::number;
+use client::{Activity, Flow};
+use futures_util::future::join;
+use maud::{Markup, html};
+use serde_json::Value;
+
+use super::preview;
+use super::spread::Spread;
+use crate::html::form::Action;
+use crate::html::list::List;
+use crate::html::{self, Tone, items};
+use crate::link::Link;
+use crate::reply::{Outcome, Page};
+use crate::visit::Visit;
+
+/// Differences that the planner ignores, too.
+const BYTES_GRAIN: u64 = 1_000_000;
+const TRAFFIC_GRAIN: u64 = 10_000;
+
+pub async fn show(visit: &Visit) -> Outcome {
+    let command = Invocation::new("reassign").flag("status");
+    let (status, activity) = join(visit.run(&command), visit.cluster.activity()).await;
+    let (status, activity) = (status?, activity.unwrap_or_default());
+    let (brokers, moves) = (items(&status["brokers"]), items(&status["moves"]));
+    let (table, uneven) = brokers_table(visit, brokers, &activity);
+    let is_alone = brokers.len() < 2;
+    let summary = match (moves.len(), uneven.as_slice()) {
+        _ if is_alone => html! {},
+        (0, []) => html::badge(Tone::Good, "even"),
+        (0, uneven) => html::badge(Tone::Warn, &format!("uneven {}", uneven.join(", "))),
+        (count, _) => html::badge(
+            Tone::Plain,
+            &format!("moving {}", html::counted(count, "partition")),
+        ),
+    };
+    let body = html! {
+        div #advice data-live {
+            @if moves.is_empty() { (left_throttles(visit, &status)) }
+            (electable(visit, &status))
+        }
+        (table)
+        @if is_alone { (alone()) } @else { (running(visit, &status)) }
+    };
+    let actions = html! { @if !is_alone { (preview::dialogs(visit, brokers)) } };
+    let page = Page::new("Balance", command, status, body);
+    Ok(page.summary(summary).actions(actions).live().into())
+}
+
+/// Also returns the measures that are uneven.
+fn brokers_table(visit: &Visit, brokers: &[Value], activity: &Activity) -> (Markup, Vec<&'static str>) {
+    let flow = |broker: &Value| {
+        let mut reports = activity.brokers.iter();
+        Some(reports.find(|report| broker["broker"] == report.id)?.recent())
+    };
+    let spread =
+        |key: &str, grain, unit| Spread::of(brokers.iter().filter_map(|row| row[key].as_u64()), grain, unit);
+    let traffic = |part: fn(Flow) -> u64| {
+        let rates = brokers.iter().filter_map(flow).map(part);
+        Spread::of(rates, TRAFFIC_GRAIN, html::bytes_per_second)
+    };
+    let bytes = spread("bytes", BYTES_GRAIN, number::bytes);
+    let replicas = spread("replicas", 1, number::grouped);
+    let leaders = spread("leaders", 1, number::grouped);
+    let (incoming, outgoing) = (traffic(|flow| flow.bytes_in), traffic(|flow| flow.bytes_out));
+    let mut list = List::new("brokers", brokers).column("Broker", broker);
+    for (label, key, spread) in [
+        ("Bytes", "bytes", &bytes),
+        ("Replicas", "replicas", &replicas),
+        ("Leaders", "leaders", &leaders),
+    ] {
+        let value = move |row: &Value| row[key].as_u64();
+        list = list.number_as(label, value, move |row| spread.cell(value(row)));
+    }
+    let bytes_in = |row: &Value| flow(row).map(|flow| flow.bytes_in);
+    let bytes_out = |row: &Value| flow(row).map(|flow| flow.bytes_out);
+    let table = list
+        .number_as("Produced", bytes_in, |row| incoming.cell(bytes_in(row)))
+        .number_as("Consumed", bytes_out, |row| outgoing.cell(bytes_out(row)))
+        .render(visit, html! {});
+    let measures = [
+        ("bytes", &bytes),
+        ("replicas", &replicas),
+        ("leaders", &leaders),
+        ("traffic", &incoming),
+    ];
+    let uneven = measures.into_iter().filter(|(_, spread)| !spread.is_even());
+    (table, uneven.map(|(name, _)| name).collect())
+}
+
+fn broker(row: &Value) -> Markup {
+    html! {
+        b { (html::value(&row["broker"])) }
+        @if let Some(rack) = row["rack"].as_str() { " " span.muted { (html::name(rack)) } }
+        @if row["up"] == false {
+            " " (html::badge(Tone::Bad, "down"))
+        } @else if row["bytes"].is_null() {
+            " " (html::badge(Tone::Warn, "does not answer"))
+        }
+    }
+}
+
+/// The lowest limit of any broker.
+fn throttle(status: &Value) -> Option<u64> {
+    let brokers = items(&status["brokers"]).iter();
+    brokers.filter_map(|broker| broker["throttle"].as_u64()).min()
+}
+
+/// The brokers finish the moves by themselves, but only a client can remove their throttles.
+fn left_throttles(visit: &Visit, status: &Value) -> Markup {
+    let (rate, topic_count) = (throttle(status), items(&status["throttled_topics"]).len());
+    if rate.is_none() && topic_count == 0 {
+        return html! {};
+    }
+    let remove = Action::new("Remove throttles", Link::to("remove-throttles"));
+    html! {
+        div.banner.warn.offer {
+            div {
+                h2 { "Nothing moves, but a throttle is still set" }
+                p {
+                    @match rate {
+                        Some(rate) => { "It limits replication to " (html::bytes_per_second(rate)) }
+                        None => "No broker has a limit of its own",
+                    }
+                    @if topic_count > 0 { ", and replicas of " (html::counted(topic_count, "topic")) " are listed for it" }
+                    ". A throttled replica that falls behind is slow to catch up."
+                }
+            }
+            (remove.inline(visit, html! {}))
+        }
+    }
+}
+
+fn electable(visit: &Visit, status: &Value) -> Markup {
+    let count = status["electable_partitions"].as_u64().unwrap_or(0) as usize;
+    let elect = Action::new("Elect preferred leaders", Link::to("elect-leaders"));
+    html! {
+        @if count > 0 {
+            div.banner.plain.offer {
+                p { "In " (html::counted(count, "partition")) " the preferred leader is in sync, but does not lead. An election copies nothing." }
+                (elect.inline(visit, html! {}))
+            }
+        }
+    }
+}
+
+fn running(visit: &Visit, status: &Value) -> Markup {
+    let moves = items(&status["moves"]);
+    let left = |row: &Value| Some(row["copy"].as_u64()?.saturating_sub(row["copied"].as_u64()?));
+    let cancel = Action::new("Cancel moves", Link::to("cancel-moves")).destructive();
+    let warning = html! { p { "Partitions that still move return to their old replicas, and the throttles are removed. Finished moves stay." } };
+    let facts = [
+        ("Partitions left", html! { (number::grouped(moves.len() as u64)) }),
+        (
+            "Left to copy",
+            html! { (number::bytes(moves.iter().filter_map(left).sum())) },
+        ),
+        (
+            "Throttle",
+            html! { (throttle(status).map_or("none".to_owned(), html::bytes_per_second)) },
+        ),
+    ];
+    let idle = html! {
+        p { "A plan moves partitions to even out the brokers, or to empty one. It changes nothing until you start it." }
+        (html::command_line("ringlog reassign"))
+    };
+    let list = List::new("moves", moves)
+        .text(
+            "Topic",
+            |row| html::text(&row["topic"]),
+            |row| preview::topic(&row["topic"]),
+        )
+        .number(
+            "Partition",
+            |row| row["partition"].as_u64(),
+            |index| index.to_string(),
+        )
+        .column("Adding", |row| html::value(&row["adding"]))
+        .column("Removing", |row| html::value(&row["removing"]))
+        .number_as("Copied", |row| row["copied"].as_u64(), progress)
+        .number("Left", left, number::bytes);
+    html! {
+        div #running data-live {
+            @if !moves.is_empty() {
+                div.heading { h2 { "Reassignments" } (cancel.dialog(visit, "Cancel all running moves?", warning)) }
+                (html::figures(&facts))
+            }
+        }
+        (list.render(visit, html::empty("No partition is moving", idle)))
+    }
+}
+
+fn progress(row: &Value) -> Markup {
+    let (Some(copied), Some(copy)) = (row["copied"].as_u64(), row["copy"].as_u64()) else {
+        return html::none();
+    };
+    html! {
+        span.gauge {
+            span { (number::bytes(copied)) span.muted { " of " (number::bytes(copy)) } }
+            (html::bar(Tone::Plain, copied, copy))
+        }
+    }
+}
+
+fn alone() -> Markup {
+    let advice = html! {
+        p {
+            "The brokers of a cluster share a store. Start each with the same " code { "--store" } ", an unused node id and an empty "
+            "directory. A new broker gets replicas of new topics at once, and this page moves existing ones to it. "
+            "docs/OPERATIONS.md has the steps."
+        }
+        (html::command_line("ringlog serve --node-id 2 --data-dir DIRECTORY --store STORE"))
+    };
+    html::empty("One broker has nothing to balance", advice)
+}
