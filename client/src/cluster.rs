@@ -377,6 +377,10 @@ impl Cluster {
     /// Asks the controller, or whom the cluster names as such: a KRaft broker forwards to the real one. One that takes no connection has
     /// not heard the request: any other broker passes it on.
     pub async fn ask_controller<R: Request>(&self, request: &R) -> Result<R::Response, AskError> {
+        // Inside a broker, that broker passes the request on. It answers when it has the change, so the next question finds it.
+        if self.config.security.dialer().is_some() {
+            return self.ask_any(request).await;
+        }
         let controller = self.controller.get();
         let is_known = self.brokers.borrow().contains_key(&controller);
         if !is_known || self.broker(controller).await.is_err() {
