@@ -18,8 +18,6 @@ use crate::target::Target;
 /// Far above 10,000 usual events. Clients choose the names in an event, and so its size.
 const KEPT_BYTES_MAX: usize = 8 << 20;
 const FETCH_BYTES: i32 = 256 << 10;
-/// How long a program waits for one answer of a leader. It shows the events of the other leaders.
-const ANSWER_PATIENCE: Duration = Duration::from_secs(2);
 
 /// Show the newest events of the audit topic: changes, denied operations and failed logins.
 ///
@@ -52,9 +50,7 @@ struct Newest {
 
 impl Audit {
     pub fn run(self) -> Result<(), CliError> {
-        let trail = self
-            .target
-            .run(async |cluster| Ok(self.ask(&cluster, cluster.timeout()).await?))?;
+        let trail = self.target.run(async |cluster| Ok(self.ask(&cluster).await?))?;
         if !trail.unread.is_empty() {
             let partitions = &trail.unread;
             output::warn(&format!(
@@ -65,7 +61,7 @@ impl Audit {
         Ok(())
     }
 
-    async fn ask(&self, cluster: &Cluster, patience: Duration) -> Result<Trail, AskError> {
+    async fn ask(&self, cluster: &Cluster) -> Result<Trail, AskError> {
         let (configs, topic) = join(
             cluster.configs_of_any_broker(),
             cluster.topic(InternalTopic::AUDIT),
@@ -80,12 +76,12 @@ impl Audit {
         });
         let trail = match topic {
             Err(AskError::NoTopic { .. }) => Trail::default(),
-            topic => self.read(cluster, &topic?, patience).await?,
+            topic => self.read(cluster, &topic?).await?,
         };
         Ok(Trail { recorded, ..trail })
     }
 
-    async fn read(&self, cluster: &Cluster, topic: &Topic, patience: Duration) -> Result<Trail, AskError> {
+    async fn read(&self, cluster: &Cluster, topic: &Topic) -> Result<Trail, AskError> {
         let mut by_leader: BTreeMap<i32, Vec<i32>> = BTreeMap::new();
         for partition in &topic.partitions {
             by_leader
@@ -97,7 +93,7 @@ impl Audit {
         let newest = RefCell::default();
         let reads = by_leader
             .values()
-            .map(|partitions| self.read_ends(cluster, topic, partitions, patience, &newest));
+            .map(|partitions| self.read_ends(cluster, topic, partitions, &newest));
         for (partitions, read) in by_leader.values().zip(join_all(reads).await) {
             match read {
                 Some(Ok(())) => {}
@@ -121,9 +117,9 @@ impl Audit {
         cluster: &Cluster,
         topic: &Topic,
         partitions: &[i32],
-        patience: Duration,
         newest: &RefCell<Newest>,
     ) -> Option<Result<(), AskError>> {
+        let patience = cluster.broker_patience();
         let offsets = |spec| list_offsets(cluster, &topic.name, partitions, spec);
         let both = join(offsets(OffsetSpec::Earliest), offsets(OffsetSpec::Latest));
         let (starts, ends) = match reactor::timeout(patience, both).await.ok()? {
@@ -164,7 +160,7 @@ impl Audit {
 
 impl Answer for Audit {
     async fn answer(self, cluster: &Cluster) -> Result<Value, CliError> {
-        Ok(self.ask(cluster, ANSWER_PATIENCE).await?.json())
+        Ok(self.ask(cluster).await?.json())
     }
 }
 

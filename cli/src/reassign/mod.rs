@@ -31,9 +31,6 @@ use crate::output::{self, Table};
 use crate::target::Target;
 use crate::{CliError, units};
 
-/// How long a program waits for the sizes of a broker. It shows the other brokers without them.
-const STATUS_PATIENCE: Duration = Duration::from_secs(1);
-
 /// Move partitions between brokers, to balance bytes and traffic or to empty a broker.
 ///
 /// Shows the plan, and asks before it executes it. Partitions keep their number of replicas, and stay in at
@@ -96,8 +93,9 @@ impl Reassign {
         let assignments = self.from.as_deref().map(file::read).transpose()?;
         let assignments = assignments.as_deref();
         if self.status {
-            let ask = async |cluster: Cluster| Ok(Status::ask(&cluster, cluster.timeout()).await?);
-            let status = self.target.run(ask)?;
+            let status = self
+                .target
+                .run(async |cluster| Ok(Status::ask(&cluster).await?))?;
             output::emit(self.target.json, || status.json(), || status.text());
             return Ok(());
         }
@@ -241,7 +239,7 @@ impl Answer for Reassign {
             return Err(needs_terminal());
         }
         if self.status {
-            return Ok(Status::ask(cluster, STATUS_PATIENCE).await?.json());
+            return Ok(Status::ask(cluster).await?.json());
         }
         if self.verify {
             let (table, is_over) = execute::verify(cluster, assignments).await?;

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use client::{AskError, Cluster, refused, retry};
-use kafka_protocol::messages::DescribeLogDirsRequest;
+use kafka_protocol::messages::{DescribeLogDirsRequest, DescribeLogDirsResponse};
 
 use super::layout::{Broker, Freedom, Layout, Partition};
 use super::ongoing::ongoing;
@@ -93,24 +93,38 @@ pub async fn replicas(
 ) -> Result<Vec<(i32, (String, i32), u64)>, AskError> {
     let mut replicas = Vec::new();
     for broker in brokers {
-        let request = DescribeLogDirsRequest::default().with_topics(None);
-        let answer = cluster.ask_broker(*broker, &request).await?;
-        refused(
-            format!("log directories of broker {broker}"),
-            answer.error_code,
-            None,
-        )?;
-        for topic in answer.results.into_iter().flat_map(|dir| dir.topics) {
-            let name = topic.name.0.to_string();
-            let current = topic
-                .partitions
-                .iter()
-                .filter(|partition| !partition.is_future_key);
-            replicas.extend(current.map(|partition| {
-                let bytes = u64::try_from(partition.partition_size).unwrap_or(0);
-                (*broker, (name.clone(), partition.partition_index), bytes)
-            }));
-        }
+        let answer = cluster.ask_broker(*broker, &all_replicas()).await?;
+        let sizes = sizes_in(*broker, answer)?.into_iter();
+        replicas.extend(sizes.map(|(key, bytes)| (*broker, key, bytes)));
     }
     Ok(replicas)
+}
+
+/// The size of each replica on one broker, if it answers soon.
+pub async fn sizes_on(cluster: &Cluster, broker: i32) -> Result<Sizes, AskError> {
+    sizes_in(broker, cluster.ask_broker_briefly(broker, &all_replicas()).await?)
+}
+
+fn all_replicas() -> DescribeLogDirsRequest {
+    DescribeLogDirsRequest::default().with_topics(None)
+}
+
+fn sizes_in(broker: i32, answer: DescribeLogDirsResponse) -> Result<Sizes, AskError> {
+    refused(
+        format!("log directories of broker {broker}"),
+        answer.error_code,
+        None,
+    )?;
+    let mut sizes = Sizes::new();
+    for topic in answer.results.iter().flat_map(|dir| &dir.topics) {
+        for partition in topic
+            .partitions
+            .iter()
+            .filter(|partition| !partition.is_future_key)
+        {
+            let bytes = u64::try_from(partition.partition_size).unwrap_or(0);
+            sizes.insert((topic.name.0.to_string(), partition.partition_index), bytes);
+        }
+    }
+    Ok(sizes)
 }

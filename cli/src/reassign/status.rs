@@ -1,7 +1,6 @@
 //! `ringlog reassign --status`: the load of each broker, the progress of the moves, and the throttles.
 
 use std::collections::BTreeMap;
-use std::time::Duration;
 
 use client::{AskError, Cluster, Topic};
 use futures_util::future::{join, join_all};
@@ -32,8 +31,8 @@ struct Broker {
 }
 
 impl Status {
-    /// A broker that does not answer within `patience` is listed without its bytes and its throttle.
-    pub async fn ask(cluster: &Cluster, patience: Duration) -> Result<Status, AskError> {
+    /// A broker that does not answer soon is listed without its bytes and its throttle.
+    pub async fn ask(cluster: &Cluster) -> Result<Status, AskError> {
         let moves = ongoing::ongoing(cluster, None).await?;
         let topics = cluster.topics(None).await?;
         let throttled_topics = throttle::throttled_topics(cluster, &topics).await?;
@@ -41,7 +40,7 @@ impl Status {
         let asked = up.iter().map(|broker| async move {
             let id = broker.node_id.0;
             let rack = broker.rack.as_ref().map(|rack| rack.to_string());
-            (id, Broker::ask(cluster, id, rack, patience).await)
+            (id, Broker::ask(cluster, id, rack).await)
         });
         let mut status = Status {
             brokers: join_all(asked).await.into_iter().collect(),
@@ -149,20 +148,13 @@ impl Status {
 }
 
 impl Broker {
-    async fn ask(cluster: &Cluster, id: i32, rack: Option<String>, patience: Duration) -> Broker {
-        let ids = [id];
-        let asked = join(observe::replicas(cluster, &ids), throttle::rate(cluster, id));
-        let answers = reactor::timeout(patience, asked).await.ok();
-        let (replicas, throttle) = answers.unzip();
-        let sizes = replicas.and_then(Result::ok).map(|replicas| {
-            let sizes = replicas.into_iter().map(|(_, key, bytes)| (key, bytes));
-            sizes.collect()
-        });
+    async fn ask(cluster: &Cluster, id: i32, rack: Option<String>) -> Broker {
+        let (sizes, throttle) = join(observe::sizes_on(cluster, id), throttle::rate(cluster, id)).await;
         Broker {
             rack,
             is_up: true,
-            sizes,
-            throttle: throttle.and_then(Result::ok).flatten(),
+            sizes: sizes.ok(),
+            throttle: throttle.unwrap_or_default(),
             ..Broker::default()
         }
     }

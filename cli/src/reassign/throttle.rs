@@ -61,7 +61,7 @@ pub async fn rate(cluster: &Cluster, broker: i32) -> Result<Option<u64>, AskErro
         .with_resource_name(text(&broker.to_string()))
         .with_configuration_keys(Some(RATES.map(text).to_vec()));
     let request = DescribeConfigsRequest::default().with_resources(vec![resource]);
-    let answer = cluster.ask_broker(broker, &request).await?;
+    let answer = cluster.ask_broker_briefly(broker, &request).await?;
     let configs = answer.results.iter().flat_map(|result| &result.configs);
     let own = configs.filter(|config| config.config_source == SOURCE_BROKER);
     Ok(own
