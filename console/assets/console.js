@@ -27,9 +27,10 @@ const REFRESH_MS = 2000;
 const FOCUSABLE = "a[href], button, summary";
 let loads = 0;
 
+// A click is lost if its button is replaced while it is pressed.
 function isInUse(region) {
   const selection = getSelection();
-  return region.querySelector(":popover-open, input:focus, select:focus, textarea:focus")
+  return region.querySelector(":popover-open, :active, input:focus, select:focus, textarea:focus")
     || (!selection.isCollapsed && selection.containsNode(region, true));
 }
 
