@@ -56,28 +56,33 @@ pub fn outdate(visit: &Visit) {
 
 /// For the rows of a list: waits until there is an answer that includes the session's changes.
 pub async fn required<T: Question>(visit: &Visit) -> Rc<Answer<T>> {
-    let change_count = visit.memory.of::<Changes>().0.get();
+    let change_count = change_count(visit);
     let recent = visit.memory.of::<Recent<T>>();
     let mut answer = optional::<T>(visit).await;
     loop {
-        if let Some(answer) = answer.filter(|answer| answer.change_count >= change_count) {
+        if let Some(answer) = answer {
             return answer;
         }
         recent.ask(visit).await;
-        answer = recent.answer.borrow().clone();
+        answer = recent.since(change_count);
     }
 }
 
-/// For a column: `None` while the first answer is on its way.
+/// For a column: `None` while the first answer after the session's last change is on its way.
 pub async fn optional<T: Question>(visit: &Visit) -> Option<Rc<Answer<T>>> {
-    let change_count = visit.memory.of::<Changes>().0.get();
+    let change_count = change_count(visit);
     let recent = visit.memory.of::<Recent<T>>();
-    let is_fresh =
-        |answer: &Answer<T>| answer.change_count == change_count && reactor::now() < answer.fresh_until;
-    if !recent.answer.borrow().as_deref().is_some_and(is_fresh) {
+    if recent
+        .since(change_count)
+        .is_none_or(|answer| reactor::now() >= answer.fresh_until)
+    {
         let _ = reactor::timeout(PATIENCE, recent.ask(visit)).await;
     }
-    recent.answer.borrow().clone()
+    recent.since(change_count)
+}
+
+fn change_count(visit: &Visit) -> u64 {
+    visit.memory.of::<Changes>().0.get()
 }
 
 /// The value of an answer that has come and is no failure.
@@ -89,7 +94,7 @@ pub fn value<T>(answer: &Option<Rc<Answer<T>>>) -> Option<&T> {
 pub fn remark<T>(what: &str, answer: Option<&Answer<T>>) -> Markup {
     let age = answer.map(|answer| reactor::now().saturating_since(answer.taken));
     let text = match (answer.map(|answer| &answer.result), age) {
-        (Some(Err(failure)), _) => failure.message.clone(),
+        (Some(Err(failure)), _) => format!("unavailable ({})", failure.message),
         (_, Some(age)) if age < OLD => return html! {},
         (_, Some(age)) => format!("as of {} ago", html::duration(age.as_millis() as u64)),
         (_, None) => "the brokers have not answered yet".to_owned(),
@@ -108,6 +113,12 @@ impl<T> Default for Recent<T> {
 }
 
 impl<T: Question> Recent<T> {
+    /// The answer, if it includes so many of the session's changes.
+    fn since(&self, change_count: u64) -> Option<Rc<Answer<T>>> {
+        let answer = self.answer.borrow().clone();
+        answer.filter(|answer| answer.change_count >= change_count)
+    }
+
     /// Starts the question unless it runs. The future ends with it.
     fn ask(self: &Rc<Self>, visit: &Visit) -> Shared<LocalBoxFuture<'static, ()>> {
         let start = || {
@@ -119,7 +130,7 @@ impl<T: Question> Recent<T> {
     }
 
     async fn answer(self: Rc<Self>, visit: &Visit) {
-        let (began, change_count) = (reactor::now(), visit.memory.of::<Changes>().0.get());
+        let (began, change_count) = (reactor::now(), change_count(visit));
         let earlier = self
             .answer
             .borrow()

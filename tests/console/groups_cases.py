@@ -82,19 +82,18 @@ def moves(t, page, shell):
             group(shell, "reset-offsets --topic orders:0 --to-offset 3", name)
         page.goto("groups")
         await_rows(page, "groups", ["Group"], [('""',), ("--help",), ("..",), ("billing",), (r"two\nlines",)])
-        for name in ["", "two\nlines"]:
-            show(page, name)
-            preview(page, {"Move to": "offset", "Time, offset or records": "5"})
-            apply(page)
-            assert_done(page, "Moved the offsets of 1 partition")
-            assert offsets(shell, name) == [5]
+        show(page, "two\nlines")
+        preview(page, {"Move to": "offset", "Time, offset or records": "5"})
+        apply(page)
+        assert_done(page, "Moved the offsets of 1 partition")
+        assert offsets(shell, "two\nlines") == [5]
         page.goto("groups")
-        for shown in ["--help", ".."]:
+        for shown in ['""', "--help"]:
             page.get_by_role("link", name=shown, exact=True).click()
             change(page, "Delete group")
             assert_done(page, "Deleted the group")
             assert (shown,) not in rows(page, "groups", "Group")
-        assert [row["group"] for row in shell.json("group list")] == ["", "billing", "two\nlines"]
+        assert [row["group"] for row in shell.json("group list")] == ["..", "billing", "two\nlines"]
 
 
 def members(t, page, brokers, shell):

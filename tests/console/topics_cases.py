@@ -40,7 +40,7 @@ def listing(t, page, cluster, shell):
         await_rows(page, "topics", ["Topic", "Groups", "Lag", "Records/s"], [("audit", "0", "\N{EN DASH}", "0"), ("orders", "1", "18", "0")])
         page.get_by_role("link", name="Size").click()
         await_rows(page, "topics", ["Topic"], [("orders",), ("audit",)])
-        assert json_of(page) == shell.json("topic list --sizes")
+        wait_until(lambda: json_of(page) == shell.json("topic list --sizes"), "the same sizes as the command's")
         page.get_by_label("Internal topics").check()
         expect(row_of(page, "topics", "__consumer_offsets")).to_be_visible()
         page.get_by_role("searchbox").fill("AUD")

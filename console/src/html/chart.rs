@@ -75,7 +75,8 @@ fn round_up(value: u64) -> u64 {
     steps.find(|step| *step >= value).unwrap_or(value)
 }
 
-fn clock(ms: i64) -> String {
+/// The time of day in UTC.
+pub fn clock(ms: i64) -> String {
     let text = time::format(ms);
     let (_, of_day) = text.split_once('T').unwrap_or_default();
     of_day.chars().take("00:00:00".len()).collect()

@@ -102,7 +102,7 @@ fn lag_chart(points: Vec<(i64, u64)>) -> Markup {
         div #chart .with-remark data-live {
             (chart::lines("Lag", &[Series { label: "records", points }], number::grouped))
             p.remark {
-                "The history begins at " (html::moment(first_ms - first_ms % 1000)) " UTC. "
+                "The history begins at " (chart::clock(first_ms)) " UTC. "
                 "It grows while this page or a list of groups or topics is open."
             }
         }
@@ -112,6 +112,16 @@ fn lag_chart(points: Vec<(i64, u64)>) -> Markup {
 fn table(visit: &Visit, group: &Group, partitions: &[PartitionLag]) -> Markup {
     let members: BTreeMap<&str, &Member> = group.members.iter().map(|member| (&*member.id, member)).collect();
     let committed = |row: &PartitionLag| u64::try_from(row.committed.as_ref()?.offset).ok();
+    let offset_cell = |row: &PartitionLag| match committed(row) {
+        Some(offset) if visit.rights.may_read_records && row.lag > Some(0) => {
+            let next = Link::records(&row.topic)
+                .with("partition", row.partition)
+                .with("from", offset);
+            html! { a href=(next) title="The records that the group reads next" { (number::grouped(offset)) } }
+        }
+        Some(offset) => html! { (number::grouped(offset)) },
+        None => html::none(),
+    };
     let lag = |row: &PartitionLag| Lag::of(std::slice::from_ref(row));
     let largest = partitions
         .iter()
@@ -141,7 +151,7 @@ fn table(visit: &Visit, group: &Group, partitions: &[PartitionLag]) -> Markup {
             |row| row.partition.try_into().ok(),
             |row| html! { (row.partition) },
         )
-        .number("Offset", committed, number::grouped)
+        .number_as("Offset", committed, offset_cell)
         .number("End offset", |row| row.end?.try_into().ok(), number::grouped)
         .number_as("Lag", |row| lag(row).records, lag_cell)
         .column("Read by", readers)

@@ -27,13 +27,13 @@ pub fn table(visit: &Visit, group: &Group, partitions: &[PartitionLag]) -> Marku
             |member| html::name(&member.client_id),
         )
         .text("Host", host, |member| html::name(host(member)))
-        .text("Member id", |member| &member.id, id)
         .column("Assigned", assigned)
         .number_as(
             "Lag",
             |member| lag(member).records,
             |member| html! { (lag(member)) },
         )
+        .text("Member id", |member| &member.id, id)
         .sorted_by("Client");
     if group.application.is_some() {
         list = list.column("Tasks", |member| {
@@ -62,8 +62,8 @@ fn host(member: &Member) -> &str {
 
 fn id(member: &Member) -> Markup {
     html! {
-        code.muted { (html::name(&member.id)) }
-        @if let Some(instance) = &member.instance_id { br; "static: " (html::name(instance)) }
+        code.explained title=(html::name(&member.id)) { (html::name(&member.id)) }
+        @if let Some(instance) = &member.instance_id { "static: " (html::name(instance)) }
     }
 }
 

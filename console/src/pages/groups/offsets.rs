@@ -50,7 +50,7 @@ fn fields(visit: &Visit) -> Markup {
         ("latest", "the end"),
         ("time", "a time"),
         ("offset", "an offset"),
-        ("shift", "forward or back by"),
+        ("shift", "forward or back by N"),
     ];
     html! {
         div.pair {
@@ -102,7 +102,7 @@ pub async fn preview(visit: &Visit) -> Outcome {
     };
     let body = html! {
         @if visit.rights.may_change {
-            div.card.inline-form { (Action::new("Move offsets", link(group)).previewed().inline(visit, fields(visit))) }
+            div.in-a-row { (Action::new("Move offsets", link(group)).previewed().inline(visit, fields(visit))) }
         }
         (result)
     };

@@ -54,13 +54,10 @@ fn table(visit: &Visit, topic: &str, json: &Value) -> Markup {
         source => html::badge(Tone::Plain, source),
     };
     List::new("configs", &rows)
-        .text(
-            "Config",
-            |row| row.name,
-            |row| html! { span title=[row.documentation()] { (html::name(row.name)) } },
-        )
+        .text("Config", |row| row.name, |row| html::name(row.name))
         .text("Value", |row| row.value.unwrap_or_default(), Row::value)
         .text("Source", |row| row.source, source)
+        .column("Meaning", |row| html! { span.explained title=[row.documentation()] { (row.documentation().unwrap_or_default()) } })
         .column("", |row| row.buttons(visit, topic))
         .render(visit, html! {})
 }

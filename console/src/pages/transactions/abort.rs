@@ -30,7 +30,8 @@ pub fn of_hanging(visit: &Visit, topic: &str, partition: i64, start_offset: i64)
     let warning = html! {
         p { "The transaction at offset " (start_offset) " of " b { (html::name(topic)) "-" (partition) } " is aborted in this partition only. "
             "Consumers of committed records then go on, and never see its records." }
-        p { "If it was committed in other partitions, they see only a part of it. This cannot be undone." }
+        p { "If it is committed in other partitions, they see only a part of it. This cannot be undone." }
+        p.muted { "A transaction also seems to hang if you may not describe its transactional id." }
     };
     let to = Link::to("transaction-abort-hanging")
         .with("topic", topic)
