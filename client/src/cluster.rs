@@ -326,14 +326,20 @@ impl Cluster {
         self.forget_lost(&client, client.call(request).await)
     }
 
-    /// Asks for a survey of all brokers: see [`Cluster::broker_patience`].
+    /// Asks a question for a survey of all brokers: see [`Cluster::broker_patience`]. It may be sent twice.
     pub async fn ask_broker_briefly<R: Request>(
         &self,
         broker: i32,
         request: &R,
     ) -> Result<R::Response, AskError> {
-        self.ask_broker_within(self.broker_patience(), broker, request)
-            .await
+        let (patience, is_kept) = (self.broker_patience(), self.live(Node::Broker(broker)).is_some());
+        match self.ask_broker_within(patience, broker, request).await {
+            // A machine that has restarted, or a firewall, resets an old connection only when it is used.
+            Err(AskError::Connection(ClientError::Lost(_))) if is_kept => {
+                self.ask_broker_within(patience, broker, request).await
+            }
+            answer => answer,
+        }
     }
 
     /// Unlike a timeout around [`Cluster::ask_broker`], gives up the connection: its peer may never answer again.
