@@ -64,7 +64,7 @@ def traffic(t, page, consoles):
 
 def without_permission(t, consoles):
     with t.case("overview: a user without permissions sees the brokers, and no traffic"), consoles.tab(user="bob") as page:
-        expect(page.get_by_role("table", name="brokers").get_by_role("link")).to_have_count(3)
+        expect(page.get_by_role("table", name="brokers").locator("tbody tr")).to_have_count(3)
         expect(page.locator("#traffic")).to_contain_text("need DESCRIBE on the cluster")
         expect(page.locator("#first-steps")).to_contain_text("No topics that you may see")
         expect(page.locator(".chart, .gauge")).to_have_count(0)
@@ -87,7 +87,7 @@ def failures(t, page, cluster):
         cluster.kill(victim)
         expect(row(page, victim)).to_contain_text(re.compile("no answer|down"))
         expect(page.get_by_role("region", name="Health").get_by_role("link", name=f"broker {victim}")).to_be_visible()
-        expect(page.locator("#summary")).not_to_have_text("healthy")
+        expect(page.get_by_role("heading", name="Healthy")).to_have_count(0)
         assert page.evaluate("window.isSameDocument")
         assert_fits(page)
 

@@ -42,7 +42,7 @@ pub async fn show(visit: &Visit) -> Outcome {
         found.to_json(),
         body,
     );
-    Ok(page.summary(verdict::badge(&found)).live().into())
+    Ok(page.live().into())
 }
 
 /// Also that of topics which the user may not see.
@@ -172,7 +172,10 @@ fn cluster(survey: &Survey, brokers: &[Surveyed<'_>]) -> Markup {
         .collect();
     let mut facts = vec![
         ("Id", html! { code { (html::name(&survey.seen.cluster_id)) } }),
-        ("Bootstrap", html! { code { (html::name(&addresses.join(","))) } }),
+        (
+            "Bootstrap",
+            html! { code { @for (at, address) in addresses.iter().enumerate() { @if at > 0 { "," wbr; } (html::name(address)) } } },
+        ),
     ];
     if !survey.reports().is_empty() {
         facts.push((

@@ -13,10 +13,6 @@ use crate::link::Link;
 /// The JSON has all subjects.
 const SUBJECTS_SHOWN: usize = 8;
 
-pub fn badge(verdict: &Verdict) -> Markup {
-    html::badge(tone(verdict.status), verdict.status.name())
-}
-
 pub fn show(verdict: &Verdict) -> Markup {
     let (title, meaning) = match verdict.status {
         Status::Healthy => ("Healthy", "Every broker answers, and every replica is in sync."),
