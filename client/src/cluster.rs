@@ -110,6 +110,7 @@ impl Cluster {
             controller: self.controller.clone(),
             connections: RefCell::default(),
             broker_patience: self.broker_patience.clone(),
+            learnt_at: self.learnt_at.clone(),
         }
     }
 
