@@ -101,9 +101,12 @@ impl Cluster {
 
     /// The same cluster and user with connections of its own, for requests that would hold up the others. It connects when it
     /// is first asked. A larger answer than `answer_bytes_max` ends its connection, before it takes any memory.
-    pub fn beside(&self, answer_bytes_max: usize) -> Cluster {
+    pub fn beside(&self, timeout: Duration, answer_bytes_max: usize) -> Cluster {
         Cluster {
-            config: self.config.clone(),
+            config: ClientConfig {
+                timeout,
+                ..self.config.clone()
+            },
             bootstrap: self.bootstrap.clone(),
             answer_bytes_max,
             brokers: self.brokers.clone(),

@@ -4,10 +4,10 @@ use cli::{Header, Invocation, JsonRecord, Quoted};
 use client::{AskError, Producer, Topic};
 use engine::batch::BatchBuilder;
 use maud::{Markup, html};
+use net::client::ClientOptions;
 use serde_json::{Value, json};
 use types::{Offset, Timestamp};
 
-use super::read::Connections;
 use super::toolbar;
 use crate::failure::Failure;
 use crate::fields::Fields;
@@ -50,7 +50,7 @@ pub async fn write(visit: &Visit) -> Outcome {
     let shown = Link::to("record")
         .with("topic", &topic.name)
         .with("partition", partition);
-    let offset = send(visit, topic, partition, &record).await?;
+    let offset = send(visit, topic, partition, &record).await.map_err(unsure)?;
     Ok(Reply::Done {
         to: shown.with("offset", offset),
         notice: Notice {
@@ -92,9 +92,17 @@ async fn send(visit: &Visit, topic: Topic, partition: i32, record: &JsonRecord) 
         &headers,
     );
     // The request waits for all replicas, and the session's other pages must not wait behind it.
-    let connections = Connections::of(visit);
-    let producer = Producer::idempotent(&connections.0, topic).await?;
-    let offset = producer.send(&connections.0, partition, batch.build()?).await?;
-    connections.give_back(visit);
-    Ok(offset)
+    let cluster = visit
+        .cluster
+        .beside(visit.cluster.timeout(), ClientOptions::default().answer_bytes_max);
+    let producer = Producer::idempotent(&cluster, topic).await?;
+    producer.send(&cluster, partition, batch.build()?).await
+}
+
+/// A user who sends the form again should know that the record may then exist twice.
+fn unsure(error: AskError) -> AskError {
+    match error.leaves_outcome_open() {
+        true => AskError::OutcomeUnknown(Box::new(error)),
+        false => error,
+    }
 }

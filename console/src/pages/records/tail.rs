@@ -79,7 +79,7 @@ impl Tail {
 
     /// The positions move only if the round succeeds, so a change of leader loses nothing.
     async fn round(&mut self) -> Result<Value, Failure> {
-        let extent = Extent::of(&self.visit.cluster, &self.query).await?;
+        let extent = Extent::at_a_glance(&self.visit.cluster, &self.query).await?;
         if extent.topic.id != self.extent.topic.id {
             return Err(AskError::NoTopic {
                 topic: extent.topic.name,

@@ -12,6 +12,8 @@ use crate::visit::Visit;
 
 /// An ordinary answer has up to 1 MiB, and a first batch above the limits.
 pub const ANSWER_BYTES_MAX: usize = 4 << 20;
+/// A broker reads the next request of a throttled user late, and a download should outlast that.
+const TIMEOUT: Duration = Duration::from_secs(60);
 /// Long enough for the next request of a search or the next click, which then need no new login.
 const SPARE_TIME: Duration = Duration::from_secs(20);
 
@@ -28,7 +30,7 @@ struct Spare {
 impl Connections {
     pub fn of(visit: &Visit) -> Connections {
         let spare = visit.memory.of::<Spare>().connections.take();
-        spare.unwrap_or_else(|| Connections(Rc::new(visit.cluster.beside(ANSWER_BYTES_MAX))))
+        spare.unwrap_or_else(|| Connections(Rc::new(visit.cluster.beside(TIMEOUT, ANSWER_BYTES_MAX))))
     }
 
     /// Leaves them to the session's next reader.

@@ -34,7 +34,17 @@ pub struct Log {
 }
 
 impl Extent {
+    /// For a page, which shows what the other leaders have rather than wait for one that hangs.
+    pub async fn at_a_glance(cluster: &Cluster, query: &Query) -> Result<Extent, AskError> {
+        Extent::ask(cluster, query, cluster.broker_patience()).await
+    }
+
+    /// For a result that needs each of its partitions.
     pub async fn of(cluster: &Cluster, query: &Query) -> Result<Extent, AskError> {
+        Extent::ask(cluster, query, cluster.timeout()).await
+    }
+
+    async fn ask(cluster: &Cluster, query: &Query, patience: Duration) -> Result<Extent, AskError> {
         let mut pauses = PAUSES_MS.into_iter();
         loop {
             let topic = cluster.topic(&query.topic).await?;
@@ -42,7 +52,7 @@ impl Extent {
                 Some(partition) => vec![topic.partition(partition)?.index],
                 None => topic.indexes(),
             };
-            let ask = |spec| offsets(cluster, &topic, &partitions, spec);
+            let ask = |spec| offsets(cluster, &topic, &partitions, spec, patience);
             let (starts, stables, ends) = try_join3(
                 ask(OffsetSpec::Earliest),
                 ask(OffsetSpec::LastStable),
@@ -91,7 +101,9 @@ impl Extent {
                 let partitions: Vec<i32> = self.logs.keys().copied().collect();
                 // negative times have other meanings in the protocol
                 let spec = OffsetSpec::AtTimestamp(ms.max(0));
-                offsets(cluster, &self.topic, &partitions, spec).await?.offsets
+                offsets(cluster, &self.topic, &partitions, spec, cluster.timeout())
+                    .await?
+                    .offsets
             }
         };
         self.logs.retain(|partition, _| found.contains_key(partition));
@@ -159,15 +171,22 @@ async fn offsets(
     topic: &Topic,
     partitions: &[i32],
     spec: OffsetSpec,
+    patience: Duration,
 ) -> Result<Listed, AskError> {
     let leader_of = |partition: i32| topic.leader(partition).ok();
     let leaders: BTreeSet<i32> = partitions.iter().copied().filter_map(leader_of).collect();
+    // Without its only leader a page has nothing to show.
+    let patience = if leaders.len() > 1 {
+        patience
+    } else {
+        cluster.timeout()
+    };
     let ask = async |leader| {
         let is_wanted = |_: &str, partition| {
             leader_of(partition) == Some(leader) && partitions.binary_search(&partition).is_ok()
         };
         let asking = cluster.offsets_now(std::slice::from_ref(topic), is_wanted, spec);
-        reactor::timeout(cluster.broker_patience(), asking).await
+        reactor::timeout(patience, asking).await
     };
     let mut listed = Listed::default();
     for answer in join_all(leaders.into_iter().map(ask)).await.into_iter().flatten() {

@@ -23,7 +23,7 @@ use super::{Connections, Extent};
 use crate::failure::Failure;
 use crate::pages::records::turns::{self, Purpose};
 
-/// How long a page waits for a leader that is gone, or for the user's quota. A download waits as long as a client.
+/// How long a page waits for a leader that is gone, or for the user's quota. A download waits longer.
 const VIEW_PATIENCE: Duration = Duration::from_secs(10);
 const RETRY_PAUSE: Duration = Duration::from_millis(100);
 const FIRST_FETCH_BYTES: Range<usize> = 16 << 10..256 << 10;
@@ -135,25 +135,42 @@ impl Scan {
         if let Err(AskError::Connection(ClientError::Lost(LostConnection::Frame(_)))) = answer {
             turn = Some(Rc::new(turns::large_batch(self.purpose).await?));
             // A connection keeps the buffer of its largest answer, so this one serves once.
-            let roomy = self
-                .connections
-                .0
-                .beside(ClientOptions::default().answer_bytes_max);
+            let roomy = self.connections.0.beside(
+                self.connections.0.timeout(),
+                ClientOptions::default().answer_bytes_max,
+            );
             answer = fetching.request.send(&roomy).await;
         }
-        let (mut pieces, mut trouble, mut has_records) = (Vec::new(), None, false);
-        for fetched in answer.map_err(|error| trouble = Some(error)).unwrap_or_default() {
-            match fetched.outcome {
-                Err(error) => trouble = Some(error),
-                Ok(()) => {
-                    has_records |= !fetched.records.is_empty();
-                    pieces.extend(self.take(fetched, turn.clone()));
+        let (answer, mut trouble) = match answer {
+            Ok(answer) => (answer, None),
+            Err(error) => (Vec::new(), Some(error)),
+        };
+        let (mut pieces, mut has_moved) = (Vec::new(), false);
+        for fetched in answer {
+            let lane = self
+                .lanes
+                .iter_mut()
+                .find(|lane| lane.partition == fetched.partition);
+            match (lane, &fetched.outcome) {
+                // The caller has given up the partition while the fetch was on its way.
+                (None, _) => has_moved = true,
+                (Some(_), Err(_)) => trouble = fetched.outcome.err(),
+                (Some(lane), Ok(())) => {
+                    let position = lane.position();
+                    let offsets = lane.take(&fetched.records);
+                    has_moved |= offsets.is_some() || lane.position() > position;
+                    pieces.extend(offsets.map(|offsets| Piece {
+                        fetched,
+                        offsets,
+                        purpose: self.purpose,
+                        turn: turn.clone(),
+                    }));
                 }
             }
         }
         self.lanes.retain(|lane| !lane.unread.is_empty());
         // A lane in trouble stays behind in time, so it soon is the only one that is asked for.
-        match has_records {
+        match has_moved {
             true => self.stuck_since = None,
             false => self.recover(trouble).await?,
         }
@@ -163,7 +180,7 @@ impl Scan {
     fn patience(&self) -> Duration {
         match self.purpose {
             Purpose::View => VIEW_PATIENCE,
-            Purpose::Download => self.connections.0.timeout().max(VIEW_PATIENCE),
+            Purpose::Download => self.connections.0.timeout(),
         }
     }
 
@@ -194,20 +211,7 @@ impl Scan {
         })
     }
 
-    fn take(&mut self, fetched: FetchedBatches, turn: Option<Rc<Reservation>>) -> Option<Piece> {
-        let lane = self
-            .lanes
-            .iter_mut()
-            .find(|lane| lane.partition == fetched.partition)?;
-        Some(Piece {
-            offsets: lane.take(&fetched.records)?,
-            fetched,
-            purpose: self.purpose,
-            turn,
-        })
-    }
-
-    /// After a fetch without records: pauses, and learns of new leaders and of deleted records.
+    /// After a fetch that has brought nothing: pauses, and learns of new leaders and of deleted records.
     async fn recover(&mut self, trouble: Option<AskError>) -> Result<(), AskError> {
         let since = *self.stuck_since.get_or_insert_with(reactor::now);
         let is_deleted = trouble.as_ref().and_then(AskError::code) == Some(ErrorCode::OffsetOutOfRange);

@@ -15,7 +15,7 @@ use crate::pages::records::turns;
 
 /// Decompressing this much takes a few milliseconds.
 const INLINE_BYTES_MAX: usize = 4 << 20;
-/// Twice what a broker accepts by default.
+/// Room for a value of 100 MB. A broker accepts far less, unless its limits were raised.
 const EXPANDED_BYTES_MAX: usize = 128 << 20;
 /// Other requests run after this much work: about 100 us.
 const STEP_BYTES: usize = 256 << 10;
