@@ -27,11 +27,12 @@ const REFRESH_MS = 2000;
 const FOCUSABLE = "a[href], button, summary";
 let loads = 0;
 
-// A click is lost if its button is replaced while it is pressed.
+// A click is lost if its button is replaced while it is pressed, and so is the refusal of a form.
+const IN_USE = ":popover-open, :active, input:focus, select:focus, textarea:focus, button:disabled, "
+  + "form [role=alert]:not([hidden], .dialog *)";
 function isInUse(region) {
   const selection = getSelection();
-  return region.querySelector(":popover-open, :active, input:focus, select:focus, textarea:focus")
-    || (!selection.isCollapsed && selection.containsNode(region, true));
+  return region.querySelector(IN_USE) || (!selection.isCollapsed && selection.containsNode(region, true));
 }
 
 // Keeps what the user has done inside the region: the focus, open details, and the scrolling of tables.
@@ -57,7 +58,7 @@ function markStale(reason) {
 async function refresh() {
   const load = ++loads;
   try {
-    const response = await fetch(location.href, { signal: AbortSignal.timeout(30000) });
+    const response = await fetch(location.href, { signal: AbortSignal.timeout(30000), headers: { "Ringlog-Refresh": "1" } });
     const page = new DOMParser().parseFromString(await response.text(), "text/html");
     if (load !== loads) return;
     if (response.status === 401 || response.redirected) return location.reload();
@@ -109,6 +110,8 @@ async function send(form, button) {
     if (button) button.disabled = false;
   }
   banner.hidden = false;
+  // Outside a dialog, the refusal holds back the updates of its region.
+  if (!form.closest(".dialog") && form.closest("main[data-refresh] [data-live]")) setTimeout(() => { banner.hidden = true; }, 15000);
 }
 
 async function copy(button) {

@@ -35,7 +35,10 @@ pub fn to(visit: &Visit, outcome: Outcome) -> Response {
         Ok(Reply::Page(page)) if visit.wants_json => as_json(StatusCode::OK, &page.json),
         Ok(Reply::Page(page)) => {
             let here = visit.here().to_string();
-            let notice = pending.0.borrow_mut().take_if(|(address, _)| *address == here);
+            let notice = pending
+                .0
+                .borrow_mut()
+                .take_if(|(address, _)| *address == here && !visit.is_refresh);
             let notice = notice.map(|(_, notice)| notice);
             as_html(StatusCode::OK, frame::page(visit, &page, notice.as_ref()))
         }

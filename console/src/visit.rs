@@ -34,6 +34,8 @@ pub struct Visit {
     pub form: Fields,
     /// The client has asked for JSON, with `Accept` or with `json=1` in the query.
     pub wants_json: bool,
+    /// The script loads an open page again, and takes only its live regions.
+    pub is_refresh: bool,
 }
 
 impl Visit {

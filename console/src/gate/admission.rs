@@ -146,6 +146,7 @@ impl Gate {
             query: request.query(),
             form,
             wants_json: request.wants_json(),
+            is_refresh: request.header("ringlog-refresh").is_some(),
         };
         let answered = reactor::timeout(HANDLER_PATIENCE, route.answer(&visit)).await;
         Ok(answered.unwrap_or_else(|_| {

@@ -172,9 +172,12 @@ async fn result(visit: &Visit, group: &str, moves: &[Move<'_>]) -> Result<Markup
                     "A consumer that was killed stays a member until its session expires, or until you remove it on the group's page." }
             }))
         }
-        (figures)
+        // A search in the table makes a new preview, so the figures and the form must change with it.
+        div #figures data-live { (figures) }
         (table(visit, moves, &ends))
-        @if member_count == 0 { (Action::new("Apply these offsets", link(group)).inline(visit, fields)) }
+        div #apply data-live {
+            @if member_count == 0 { (Action::new("Apply these offsets", link(group)).inline(visit, fields)) }
+        }
     })
 }
 
