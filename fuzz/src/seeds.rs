@@ -14,6 +14,7 @@ use engine::log::{
 use metadata::quorum::{ElectionState, ReplicaKey};
 use metadata::store::kraft::encode_election_state;
 use metadata::store::shared::Position;
+use net::actor::ACT_AS;
 use net::header::RequestHeader;
 use net::member_proof::MEMBER_PROOF;
 use net::shape::{self, Api, Field, Kind};
@@ -397,10 +398,14 @@ fn requests(seeds: &mut Seeds) {
             seeds.add("request_decode", &format!("{}-{version}", api.name), &bytes);
         }
     }
-    // the only key that a header may have beside those of the tables
+    // the only keys that a header may have beside those of the tables
     let mut nonce = request_header(MEMBER_PROOF, 0, Encoding::Classic);
     nonce.put_bytes(1, 32);
     seeds.add("request_decode", "MemberProof-0", &nonce);
+    let mut actor = request_header(ACT_AS, 0, Encoding::Classic);
+    actor.put_bytes(1, 18);
+    actor.put_slice(b"alice");
+    seeds.add("request_decode", "ActAs-0", &actor);
 }
 
 fn request_header(api_key: i16, api_version: i16, encoding: Encoding) -> BytesMut {

@@ -145,7 +145,7 @@ mod tests {
     }
 
     #[test]
-    fn only_the_proof_of_membership_passes_without_a_table() {
+    fn only_the_requests_of_members_pass_without_a_table() {
         // The fuzz target `request_decode` needs a case and a seed for each such key, or it finds one only by chance.
         let passes = |key: &i16| {
             let mut frame = BytesMut::new();

@@ -1,9 +1,10 @@
 //! One request without its length field: the header, the shape check, and then the decoder of its API, for every API
-//! and version in the tables of `net::shape`; or a broker's proof of membership, which has no table. None may panic,
+//! and version in the tables of `net::shape`; or a request between members, which has no table. None may panic,
 //! or allocate by an unchecked length field (run with `-malloc_limit_mb=64`).
 
 use bytes::{Bytes, BytesMut};
 use kafka_protocol::protocol::Request;
+use net::actor::{ACT_AS, Actor};
 use net::fetch::FetchRequest;
 use net::header::RequestHeader;
 use net::member_proof::{Judged, Keys, MEMBER_PROOF, ProofServer, earlier_secret_of};
@@ -21,6 +22,14 @@ pub fn run(data: &[u8]) {
         return prove_without_secret(header.correlation_id, &frame);
     }
     let version = header.api_version;
+    if header.api_key == ACT_AS {
+        let actor = Actor::decode(version, &frame);
+        assert!(
+            actor.is_none_or(|actor| actor.principal().is_user()),
+            "an actor is never a member"
+        );
+        return;
+    }
     let checked = shape::check(header.api_key, version, &frame);
     let body: Bytes = frame.clone().freeze();
     let decoded = match header.api_key {
