@@ -163,7 +163,8 @@ impl Security {
         has_tls: bool,
     ) -> io::Result<(Transport, Option<&str>)> {
         let tls = self.admin_tls.as_ref().filter(|_| has_tls);
-        if has_tls && tls.is_none() {
+        // That port would not apply the permissions of a dialer's user.
+        if self.dialer.is_some() || (has_tls && tls.is_none()) {
             return Err(io::ErrorKind::Unsupported.into());
         }
         let user = self.admin_user.as_ref().map(|user| user.0.as_str());

@@ -1,7 +1,7 @@
 //! Accepting connections.
 
 use std::io;
-use std::net::{Ipv4Addr, SocketAddr};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 
 use reactor::{DetachedSocket, Socket};
@@ -65,6 +65,14 @@ impl Listener {
             tls,
             accepts_plaintext: self.accepts_plaintext,
         })
+    }
+}
+
+/// The address under which limits count a client. A machine with IPv6 can choose any address of its /64.
+pub fn machine_of(address: IpAddr) -> IpAddr {
+    match address.to_canonical() {
+        IpAddr::V6(address) => IpAddr::V6((address.to_bits() >> 64 << 64).into()),
+        address @ IpAddr::V4(_) => address,
     }
 }
 

@@ -261,6 +261,7 @@ pub mod tests {
             listener: "PLAINTEXT".into(),
             peer: Cell::new(([127, 0, 0, 1], 5000).into()),
             has_actor: Cell::new(false),
+            place: RefCell::default(),
             presence: Default::default(),
             principal: RefCell::new(Principal::anonymous()),
             client_id: RefCell::default(),

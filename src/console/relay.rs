@@ -101,12 +101,11 @@ impl Console {
         match readiness {
             Readiness::Closed(stage) => Target::Closed(stage),
             Readiness::Open { node, main, .. } => {
-                let shards = || Shards::through(main);
                 let mut broker = self.broker.borrow_mut();
                 let broker = broker.get_or_insert_with(|| {
                     Arc::new(LocalBroker {
                         node,
-                        shards: shards(),
+                        shards: Shards::through(main),
                     })
                 });
                 Target::Broker(broker.clone())

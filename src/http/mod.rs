@@ -3,7 +3,7 @@
 //! A connection begins as a short one: one request, in a few seconds. A service may [keep](Connection::keep) it, for browsers
 //! and streams. The two kinds have separate places, so kept connections never delay a probe.
 
-#![cfg_attr(not(feature = "console"), allow(dead_code))]
+#![cfg_attr(not(feature = "console"), allow(dead_code, unused_imports))]
 
 mod body;
 mod connection;

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::rc::Rc;
 
+use net::listener::machine_of;
 use reactor::Instant;
 use reactor::sync::{Budget, Reservation};
 
@@ -13,10 +14,10 @@ const SHORT_MAX: usize = 64;
 /// A guess: forty browsers with six connections each.
 const KEPT_MAX: usize = 256;
 /// All users behind one proxy share these.
-const KEPT_PER_ADDRESS_MAX: usize = 64;
+const KEPT_PER_ADDRESS_MAX: usize = 96;
 /// Beyond these numbers a connection closes after its response, so that idle ones never fill the places.
 const IDLE_MAX: usize = KEPT_MAX / 2;
-const IDLE_PER_ADDRESS_MAX: usize = KEPT_PER_ADDRESS_MAX / 2;
+const IDLE_PER_ADDRESS_MAX: usize = KEPT_PER_ADDRESS_MAX / 3;
 
 pub(super) struct Places {
     short: Budget,
@@ -56,7 +57,7 @@ impl Places {
 
     /// `None`: all places are taken, or all of this address.
     pub fn kept(self: &Rc<Places>, address: IpAddr) -> Option<Kept> {
-        let address = owner(address);
+        let address = machine_of(address);
         if self.kept_by(address) >= KEPT_PER_ADDRESS_MAX {
             return None;
         }
@@ -93,13 +94,5 @@ impl Drop for Kept {
             0 => counts.remove(&self.address),
             left => counts.insert(self.address, left),
         };
-    }
-}
-
-/// A machine with IPv6 can choose any address of its /64.
-fn owner(address: IpAddr) -> IpAddr {
-    match address {
-        IpAddr::V4(_) => address,
-        IpAddr::V6(address) => IpAddr::V6((address.to_bits() >> 64 << 64).into()),
     }
 }

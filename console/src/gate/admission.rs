@@ -8,11 +8,11 @@ use config::ConsoleMode;
 use http::{Method, StatusCode};
 use reactor::sync::Budget;
 
+use super::checks::Checks;
 use super::form::{self, FORM_BYTES_MAX, ROOM_BYTES};
-use super::login::{self, Checks};
 use super::pass::Pass;
 use super::sessions::Sessions;
-use super::{Broker, Request, origin, refusal};
+use super::{Broker, Request, login, origin, refusal};
 use crate::failure::Failure;
 use crate::fields::Fields;
 use crate::respond::{self, Body, Response};
@@ -40,7 +40,7 @@ impl Gate {
         let gate = Rc::new(Gate {
             sessions: Sessions::new(broker.config().console.clone()),
             broker,
-            checks: Checks::default(),
+            checks: Checks::new(),
             form_room: Budget::new(ROOM_BYTES),
         });
         let tidied = gate.clone();

@@ -1,12 +1,8 @@
 //! Finds the user of a request in a cluster with logins: by a cookie, a password or a certificate.
 
-use std::cell::RefCell;
-use std::collections::BTreeMap;
-use std::net::IpAddr;
-use std::rc::{Rc, Weak};
+use std::rc::Rc;
 
 use http::{Method, header};
-use reactor::sync::Budget;
 
 use super::form::{self, SMALL_FORM_BYTES_MAX};
 use super::pass::Pass;
@@ -19,25 +15,6 @@ use crate::route;
 
 /// The field of the login's address that names the page to return to. That page's query follows it.
 const RETURN_TO: &str = "return-to";
-
-/// Passwords of one address that are checked at once. With the delay after a failure, it limits guesses.
-const CHECKS_PER_ADDRESS_MAX: usize = 4;
-
-/// The places for checks, of each address that has one running.
-#[derive(Default)]
-pub struct Checks(RefCell<BTreeMap<IpAddr, Weak<Budget>>>);
-
-impl Checks {
-    fn of(&self, address: IpAddr) -> Rc<Budget> {
-        let mut all = self.0.borrow_mut();
-        all.retain(|_, places| places.strong_count() > 0);
-        all.get(&address).and_then(Weak::upgrade).unwrap_or_else(|| {
-            let places = Rc::new(Budget::new(CHECKS_PER_ADDRESS_MAX));
-            all.insert(address, Rc::downgrade(&places));
-            places
-        })
-    }
-}
 
 impl Gate {
     /// The cookie comes first: a browser also sends the password that it has remembered for `/metrics`.
@@ -118,11 +95,10 @@ impl Gate {
         if broker.passwords(&browser) != Passwords::Accepted {
             return None;
         }
-        let places = self.checks.of(browser.address.ip());
-        let place = places.reserve(1).await;
+        let place = self.checks.place(browser.address.ip()).await;
         // A task of its own: a guesser who leaves during the delay must not get the place back earlier.
         let checking = reactor::spawn(async move {
-            let _place = (places, place);
+            let _place = place;
             broker.check_password(&browser, &user, &password).await
         });
         checking.await

@@ -114,3 +114,37 @@ fn displaced(all: &[Rc<Session>], newcomer: Owner<'_>) -> Option<usize> {
         candidates.min_by_key(|(_, session)| (session.request_count.get() > 0, session.used.get()));
     least_used.map(|(index, _)| index)
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn sessions(user: &str, count: usize) -> impl Iterator<Item = Rc<Session>> {
+        (0..count).map(move |_| {
+            Rc::new(Session::new(
+                Some(user.to_owned()),
+                ([127, 0, 0, 1], 1).into(),
+                None,
+            ))
+        })
+    }
+
+    /// Breaks in production: a script that logs in for each request ends the sessions of everybody else.
+    #[test]
+    fn the_owner_with_most_sessions_makes_room() {
+        let test = async {
+            let user_of =
+                |all: &[Rc<Session>], newcomer| all[displaced(all, Owner::User(newcomer))?].user.clone();
+            let mut all: Vec<_> = sessions("alice", 1)
+                .chain(sessions("script", SESSIONS_PER_OWNER_MAX))
+                .collect();
+            assert_eq!(user_of(&all, "alice"), None);
+            assert_eq!(user_of(&all, "script").as_deref(), Some("script"));
+            while all.len() < SESSIONS_MAX {
+                all.extend(sessions(&all.len().to_string(), 1));
+            }
+            assert_eq!(user_of(&all, "bob").as_deref(), Some("script"));
+        };
+        reactor::run(reactor::Config::default(), test).expect("a reactor");
+    }
+}

@@ -1,5 +1,6 @@
 //! Requests and replies, as a service sees them.
 
+use std::any::Any;
 use std::borrow::Cow;
 use std::cell::{Cell, RefCell};
 use std::fmt;
@@ -99,6 +100,8 @@ pub struct ConnectionContext {
     pub peer: Cell<SocketAddr>,
     /// The console has made it the connection of a user.
     pub has_actor: Cell<bool>,
+    /// Its share of the limits on connections, until it ends.
+    pub place: RefCell<Option<Box<dyn Any>>>,
     /// Dropped with the connection. A weak reference tells other threads whether the client is still there.
     pub presence: Arc<()>,
     /// Who is logged in. Changes when the client authenticates.
@@ -124,6 +127,8 @@ impl ConnectionContext {
         self.principal.replace(actor.principal());
         self.peer.set(actor.peer);
         self.memory.limit_as_client();
+        // The console has limits of its own. Its users must not use up the connections that its broker needs to replicate.
+        self.place.take();
     }
 }
 

@@ -122,6 +122,7 @@ impl<S: Service> Connections<S> {
             listener: listener.clone(),
             peer: Cell::new(transport.peer_addr()),
             has_actor: Cell::new(false),
+            place: RefCell::new(Some(Box::new(place))),
             presence: Default::default(),
             principal: RefCell::new(transport.principal()),
             client_id: RefCell::default(),
@@ -150,7 +151,6 @@ impl<S: Service> Connections<S> {
             id,
         };
         reactor::spawn(async move {
-            let _place = place;
             let _listed = listed;
             serve(connection).await;
         })
@@ -301,7 +301,8 @@ struct Listed<S: Service> {
 impl<S: Service> Drop for Listed<S> {
     fn drop(&mut self) {
         let ended = self.shared.open.borrow_mut().remove(&self.id);
-        drop(ended);
+        // Handlers may keep the context for longer.
+        drop(ended.map(|connection| connection.context.place.take()));
         self.shared.ended.notify_waiters();
     }
 }
