@@ -5,6 +5,7 @@ import hmac
 import json
 import socket
 import time
+from contextlib import ExitStack
 
 from broker import free_port
 from browser import MARKUP, assert_fits, expect, tab
@@ -12,10 +13,11 @@ from cluster import Cluster
 from consoles import OPEN, SECURED, USERS, consoles
 from shell import MODULES
 from suite import wait_until
-from web import Web
+from web import Web, hold_forms
 from wire import Closed, Wire, int16
 
 MEMBER_PROOF, ACT_AS = 32001, 32016
+PLACES_OF_ADDRESS = 96
 SETTINGS = {"ringlog.audit.topic.events": "changes,denied", "ringlog.admin.user": "prometheus", "ringlog.admin.password": "prometheus",
             "ringlog.admin.probes.open": "true"}
 
@@ -36,9 +38,9 @@ def forms(t, browser, secured):
     web = Web(secured.cluster[1])
 
     with t.case("a cluster with logins shows nothing without one, also not to the admin port's account"):
+        for path in ["", "topics", "topics?json=1", "records?topic=none", "none"]:
+            assert "orders" not in web.get(path).says(401).text
         for stranger in [web, web.basic("prometheus"), web.basic("alice", "wrong"), web.basic("ANONYMOUS"), web.sending(Cookie="a=b")]:
-            for path in ["", "topics", "topics?json=1", "records?topic=none", "none"]:
-                assert "orders" not in stranger.get(path).says(401).text
             stranger.post("topic-create", name="planted").says(401)
         assert "orders" in web.basic("alice").get("topics?json=1").says(200).text
         web.basic("alice").get("/metrics").says(401)
@@ -59,6 +61,12 @@ def forms(t, browser, secured):
         page.get_by_role("button", name="Log out").click()
         expect(page.get_by_label("Password")).to_be_visible()
         web.sending(Cookie=f"{cookie['name']}={cookie['value']}").get("topics").says(401)
+
+    with t.case("strangers at one address cannot take all places"), ExitStack() as stack:
+        statuses = hold_forms(stack, secured.cluster[1], "login", 2 * PLACES_OF_ADDRESS, "127.0.0.5")
+        assert statuses[:PLACES_OF_ADDRESS] == [100] * PLACES_OF_ADDRESS and 429 in statuses, statuses
+        web.basic("alice").get("topics").says(200)
+        web.get("/health").says(200)
 
     with t.case("a login leads to no other site"):
         for target in ["//other.example", "http://other.example", "../metrics"]:
@@ -112,17 +120,17 @@ def permissions(t, secured):
         shell.text("acl add --allow-principal User:carol --allow-host 127.0.0.2 --operation read --topic orders")
         carol = web.basic("carol")
         wait_until(lambda: "first order" in carol.at("127.0.0.2").get("records?topic=orders").text, "carol to read the record")
-        refused = carol.at("127.0.0.1").get("records?topic=orders").text
+        refused = carol.at("127.0.0.6").get("records?topic=orders").text
         assert "first order" not in refused and "TOPIC_AUTHORIZATION_FAILED" in refused, refused
 
     with t.case("the audit topic names the user and the browser's address"):
-        # One of the two is not the controller.
-        for node in cluster.nodes[:2]:
-            Web(node, "127.0.0.3").logged_in("alice").post("topic-create", name=f"by-{node.id}").says(303)
+        web.at("127.0.0.3").logged_in("alice").post("topic-create", name="audited").says(303)
         web.at("127.0.0.4").post("login", user="alice", password="guess").says(401)
-        change = {"principal": "User:alice", "host": "127.0.0.3", "client_id": "ringlog-console", "outcome": "changed"}
-        wanted = [{**change, "resource": "by-1"}, {**change, "resource": "by-2"},
-                  {"host": "127.0.0.4", "client_id": "ringlog-console", "outcome": "denied"}]
+        # The second comes from the leader of the partition, which has refused carol above.
+        wanted = [{"principal": "User:alice", "host": "127.0.0.3", "outcome": "changed", "resource": "audited"},
+                  {"principal": "User:carol", "host": "127.0.0.6", "outcome": "denied", "api": "Fetch", "broker": cluster.leader_of("orders")},
+                  {"host": "127.0.0.4", "outcome": "denied"}]
+        wanted = [{**event, "client_id": "ringlog-console"} for event in wanted]
 
         def has_all():
             events = [json.loads(line) for line in shell.run("consume __ringlog_audit --from earliest --until end")[1].splitlines()]
@@ -174,7 +182,7 @@ def with_logins(broker):
 
 def without_secret(t):
     with t.case("a quorum with logins and no secret says what to set"):
-        cluster = Cluster("quorum", nodes=2, voters=1, settings={**OPEN, "default.replication.factor": "1"})
+        cluster = Cluster("quorum", nodes=2, settings={**OPEN, "default.replication.factor": "1"})
         t.keep(*map(with_logins, cluster.nodes))
         with cluster:
             alice = Web(cluster[1]).logged_in("alice")

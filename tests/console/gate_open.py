@@ -1,10 +1,9 @@
 """Who may open the console of a cluster without logins, and with which rights."""
 
 from broker import free_port
-from cluster import Cluster
 from shell import MODULES, Shell
 from suite import wait_until
-from web import Web
+from web import FarBroker, Web
 
 
 def run(t):
@@ -57,7 +56,7 @@ def run(t):
         assert "console at" not in broker.output()
         broker.remove()
 
-    with t.case("another machine gets in only if a property says so, here to read"), Cluster("quorum", nodes=1, network=True) as cluster:
+    with t.case("another machine gets in only if a property says so, here to read"), FarBroker() as cluster:
         t.keep(cluster[1])
         web = Web(cluster[1])
         web.get("topics").says(403, "ringlog.console.remote.open")

@@ -4,12 +4,11 @@ import socket
 from contextlib import ExitStack, closing, suppress
 from pathlib import Path
 
-from broker import PATIENCE_SECONDS, free_port
+from broker import free_port
 from cluster import Cluster
 from suite import wait_until
-from web import Web
+from web import Web, hold_forms, sent
 
-PLACES_OF_ADDRESS = 96
 REQUESTS_OF_USER = 32
 
 
@@ -57,11 +56,9 @@ def run(t):
             assert huge.recv(4096).startswith(b"HTTP/1.1 413 ")
 
     with t.case("slow browsers of one address take neither the places of probes nor those of others"):
-        slow = b"POST /console/topic-create HTTP/1.1\r\nContent-Length: 100\r\nExpect: 100-continue\r\n\r\n"
         with ExitStack() as stack:
-            # The console asks for a form when it has admitted the request. Each then waits for its form until it is closed.
-            statuses = [stack.enter_context(sent(broker, slow, "127.0.0.2")).recv(4096).split()[1] for _ in range(2 * PLACES_OF_ADDRESS)]
-            assert statuses[:REQUESTS_OF_USER] == [b"100"] * REQUESTS_OF_USER and b"429" in statuses, statuses
+            statuses = hold_forms(stack, broker, "topic-create", 2 * REQUESTS_OF_USER, "127.0.0.2")
+            assert statuses[:REQUESTS_OF_USER] == [100] * REQUESTS_OF_USER and 429 in statuses, statuses
             for _ in range(200):
                 stack.enter_context(sent(broker, b"GET /console/ HTTP/1.1\r\nHo", "127.0.0.2"))
             wait_until(lambda: is_served(web, "/health") and is_served(web, "topics"), "a probe and another browser to be served")
@@ -91,13 +88,6 @@ def is_served(web, path):
     with suppress(ConnectionError), web.response("GET", path) as response:
         return response.status == 200
     return False
-
-
-def sent(broker, request, source="127.0.0.1"):
-    connection = socket.create_connection((broker.host, broker.admin_port), PATIENCE_SECONDS, (source, 0))
-    with suppress(ConnectionError):
-        connection.sendall(request)
-    return connection
 
 
 def console_nice(broker):

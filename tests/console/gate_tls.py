@@ -6,10 +6,9 @@ from pathlib import Path
 
 from broker import free_port
 from certificates import Certificates
-from cluster import Cluster
 from consoles import SECURED, USERS
 from shell import MODULES
-from web import Web
+from web import FarBroker, Web
 
 PLAIN = {"sasl.enabled.mechanisms": "PLAIN",
          "listener.name.sasl_ssl.plain.sasl.jaas.config": f"{MODULES}.plain.PlainLoginModule required {USERS};"}
@@ -79,7 +78,7 @@ def certificates(t, folder, https):
 
 def remote_passwords(t, keys):
     with t.case("a cluster whose passwords travel in TLS takes none over plain HTTP from another machine"):
-        cluster = Cluster("quorum", nodes=1, network=True, settings={**keys, **PLAIN})
+        cluster = FarBroker({**keys, **PLAIN})
         node = cluster[1]
         t.keep(node)
         node.settings["listeners"] = f"PLAINTEXT://{node.bootstrap},SASL_SSL://{node.host}:{free_port()}"

@@ -3,13 +3,38 @@
 import base64
 import http.client
 import json
+import socket
 from collections import namedtuple
-from contextlib import closing, contextmanager
+from contextlib import closing, contextmanager, suppress
 from urllib.parse import urlencode
 
 from broker import PATIENCE_SECONDS
+from cluster import Cluster
 
 FORM = {"Content-Type": "application/x-www-form-urlencoded"}
+
+
+class FarBroker(Cluster):
+    """One broker in a network namespace. For it, the test runs on another machine."""
+
+    store_url = "embedded"
+
+    def __init__(self, settings=None):
+        super().__init__("quorum", nodes=1, network=True, settings={"default.replication.factor": "1", **(settings or {})})
+
+
+def sent(broker, request, source="127.0.0.1"):
+    """A connection to the admin port that has sent these bytes."""
+    connection = socket.create_connection((broker.host, broker.admin_port), PATIENCE_SECONDS, (source, 0))
+    with suppress(ConnectionError):
+        connection.sendall(request)
+    return connection
+
+
+def hold_forms(stack, broker, path, count, source):
+    """Announces forms and never sends them. Returns their statuses: 100 if the console waits for the form."""
+    head = f"POST /console/{path} HTTP/1.1\r\nContent-Length: 100\r\nExpect: 100-continue\r\n\r\n".encode()
+    return [int(stack.enter_context(sent(broker, head, source)).recv(4096).split()[1]) for _ in range(count)]
 
 
 class Answer(namedtuple("Answer", "status headers text")):
