@@ -56,11 +56,13 @@ impl Read for Stream {
             });
             let received = ready!(receiving.as_mut().poll(cx));
             this.receiving = None;
-            this.received = received?;
-            // A probe may end its side and still read the answer. hyper would take that for a client that has left.
-            if this.received.is_empty() && this.connection.is_short_request() {
+            // hyper drops the request of a client that has left. But a probe may end its side and still read the answer, and a
+            // client with a wrong password must keep its place during the delay.
+            let has_ended = !received.as_ref().is_ok_and(|bytes| !bytes.is_empty());
+            if has_ended && this.connection.is_short_request() {
                 return Poll::Pending;
             }
+            this.received = received?;
         }
         let count = room.remaining().min(this.received.len());
         room.put_slice(&this.received.split_to(count));

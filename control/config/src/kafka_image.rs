@@ -81,10 +81,8 @@ impl Settings {
             }
         }
         // The pages name topics and groups, which a broker with logins or permissions hides from strangers.
-        // An operator's own address was perhaps meant for Prometheus alone, so it does not open the console.
-        if self.is_open_to_all() && !self.values().contains_key("ringlog.admin.listener") {
+        if self.is_open_to_all() {
             self.add_default("ringlog.admin.listener", ":9644");
-            self.add_default("ringlog.console.remote.open", "true");
         }
     }
 
@@ -299,17 +297,11 @@ mod tests {
         assert_eq!(of_file("", "log.dirs"), "/var/lib/kafka/data");
         assert_eq!(of_file("log.dir=/d", "log.dirs"), "");
         assert_eq!(of_file("", "ringlog.admin.listener"), ":9644");
-        assert_eq!(of_file("", "ringlog.console.remote.open"), "true");
-        assert_eq!(
-            of_file("ringlog.admin.listener=:1", "ringlog.console.remote.open"),
-            ""
-        );
         for secured in [
             "listeners=PLAINTEXT://:1,SSL://:2",
             "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
         ] {
             assert_eq!(of_file(secured, "ringlog.admin.listener"), "", "{secured}");
-            assert_eq!(of_file(secured, "ringlog.console.remote.open"), "", "{secured}");
         }
     }
 
