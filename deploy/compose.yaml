@@ -27,6 +27,8 @@ x-environment: &environment
   KAFKA_INTER_BROKER_LISTENER_NAME: CONTAINERS
   KAFKA_DEFAULT_REPLICATION_FACTOR: 3
   KAFKA_MIN_INSYNC_REPLICAS: 2
+  # The browser is outside the container. The consoles need no login, so their ports are published on loopback only.
+  KAFKA_RINGLOG_CONSOLE_REMOTE_OPEN: "true"
   KAFKA_RINGLOG_CLUSTER_SECRET: ${RINGLOG_CLUSTER_SECRET:?set it in the file .env, to the output of openssl rand -hex 32}
 
 services:

@@ -1,6 +1,6 @@
 //! Refuses requests that a foreign web page has caused. Every page in an operator's browser reaches a port on loopback.
 
-use std::net::{Ipv4Addr, Ipv6Addr};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 use http::{Method, header};
 
@@ -8,11 +8,12 @@ use super::{Broker, Request};
 use crate::failure::Failure;
 
 /// A proxy on this machine passes on requests of other machines.
-const PROXY_HEADERS: [&str; 5] = [
+const PROXY_HEADERS: [&str; 6] = [
     "forwarded",
     "via",
     "x-forwarded-for",
     "x-forwarded-host",
+    "x-forwarded-proto",
     "x-real-ip",
 ];
 
@@ -34,7 +35,12 @@ pub fn check(request: &Request, broker: &dyn Broker) -> Result<(), Failure> {
 /// Whether the browser runs on the broker's machine, as far as the broker can tell.
 pub fn is_local(request: &Request) -> bool {
     let is_passed_on = PROXY_HEADERS.iter().any(|name| request.header(*name).is_some());
-    request.browser.address.ip().is_loopback() && !is_passed_on
+    is_localhost(request.browser.address.ip()) && !is_passed_on
+}
+
+/// Not all of loopback: the proxy of a service mesh delivers the requests of other pods from an address such as 127.0.0.6.
+fn is_localhost(address: IpAddr) -> bool {
+    address == Ipv4Addr::LOCALHOST || address == Ipv6Addr::LOCALHOST
 }
 
 /// The header `Host` without its port.
