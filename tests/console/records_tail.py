@@ -21,6 +21,16 @@ def run(t, page, cluster, tools):
     def write(*values):
         tools.ringlog("produce", "live", input="".join(f"{value}\n" for value in values).encode())
 
+    with t.case("a paused tail does not apply its offsets to a new topic of the same name"):
+        tools.ringlog("topic", "create", "again")
+        show(page, "records?topic=again&live=1")
+        page.get_by_role("button", name="Pause").click()
+        tools.ringlog("topic", "delete", "again")
+        tools.ringlog("topic", "create", "again")
+        cluster.await_in_sync("again")
+        page.get_by_role("button", name="Resume").click()
+        expect(status).to_contain_text("created again")
+
     with t.case("a tail shows new records, and joins no group"):
         show(page, "records?topic=live")
         page.get_by_role("link", name="Follow").click()

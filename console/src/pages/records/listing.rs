@@ -108,6 +108,7 @@ impl Listing {
     pub fn tail(&self, query: &Query) -> Link {
         query
             .link("records-tail")
+            .with("topic-id", self.extent.topic.id)
             .with("after", cursor::encode(&self.extent.partitions, &self.high))
     }
 

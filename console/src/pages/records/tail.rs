@@ -38,6 +38,16 @@ pub async fn follow(visit: &Visit) -> Outcome {
     let turn = turns::tail(visit)?;
     let query = Query::of(&visit.query)?;
     let extent = Extent::of(&visit.cluster, &query).await?;
+    // A paused tail comes back with the offsets of its topic, which may have been deleted and created again since.
+    if visit
+        .query
+        .get("topic-id")
+        .is_some_and(|id| id != extent.topic.id.to_string())
+    {
+        return Err(Failure::not_found(
+            "the topic has been created again: reload the page",
+        ));
+    }
     let mut positions = extent.ends();
     if let Some(cursor) = visit.query.get("after") {
         positions.extend(cursor::decode(&extent.partitions, cursor)?);
@@ -79,7 +89,7 @@ impl Tail {
 
     /// The positions move only if the round succeeds, so a change of leader loses nothing.
     async fn round(&mut self) -> Result<Value, Failure> {
-        let extent = Extent::at_a_glance(&self.visit.cluster, &self.query).await?;
+        let extent = self.extent.again(&self.visit.cluster, &self.query).await?;
         if extent.topic.id != self.extent.topic.id {
             return Err(AskError::NoTopic {
                 topic: extent.topic.name,

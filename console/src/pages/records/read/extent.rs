@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use cli::{Place, Ranges};
 use client::{AskError, Cluster, Isolation, OffsetSpec, Topic};
-use futures_util::future::{join_all, try_join3};
+use futures_util::future::{join_all, try_join};
 
 use super::Direction;
 use crate::pages::records::cursor::Positions;
@@ -36,15 +36,25 @@ pub struct Log {
 impl Extent {
     /// For a page, which shows what the other leaders have rather than wait for one that hangs.
     pub async fn at_a_glance(cluster: &Cluster, query: &Query) -> Result<Extent, AskError> {
-        Extent::ask(cluster, query, cluster.broker_patience()).await
+        Extent::ask(cluster, query, cluster.broker_patience(), &BTreeMap::new()).await
+    }
+
+    /// Like [`Extent::at_a_glance`], but a log whose end has not moved keeps its start.
+    pub async fn again(&self, cluster: &Cluster, query: &Query) -> Result<Extent, AskError> {
+        Extent::ask(cluster, query, cluster.broker_patience(), &self.logs).await
     }
 
     /// For a result that needs each of its partitions.
     pub async fn of(cluster: &Cluster, query: &Query) -> Result<Extent, AskError> {
-        Extent::ask(cluster, query, cluster.timeout()).await
+        Extent::ask(cluster, query, cluster.timeout(), &BTreeMap::new()).await
     }
 
-    async fn ask(cluster: &Cluster, query: &Query, patience: Duration) -> Result<Extent, AskError> {
+    async fn ask(
+        cluster: &Cluster,
+        query: &Query,
+        patience: Duration,
+        known: &BTreeMap<i32, Log>,
+    ) -> Result<Extent, AskError> {
         let mut pauses = PAUSES_MS.into_iter();
         loop {
             let topic = cluster.topic(&query.topic).await?;
@@ -52,28 +62,35 @@ impl Extent {
                 Some(partition) => vec![topic.partition(partition)?.index],
                 None => topic.indexes(),
             };
-            let ask = |spec| offsets(cluster, &topic, &partitions, spec, patience);
-            let (starts, stables, ends) = try_join3(
-                ask(OffsetSpec::Earliest),
-                ask(OffsetSpec::LastStable),
-                ask(OffsetSpec::Latest),
-            )
-            .await?;
+            let ends = offsets(cluster, &topic, &partitions, OffsetSpec::Latest, patience).await?;
+            // A broker tells the end of an idle log without opening it, but not its other offsets.
+            let unmoved = |partition: &i32| {
+                let end = *ends.offsets.get(partition)?;
+                known.get(partition).filter(|log| log.stable == end).copied()
+            };
+            let moved = ends
+                .offsets
+                .keys()
+                .filter(|partition| unmoved(partition).is_none());
+            let moved: Vec<i32> = moved.copied().collect();
+            let ask = |spec| offsets(cluster, &topic, &moved, spec, patience);
+            let (starts, stables) = try_join(ask(OffsetSpec::Earliest), ask(OffsetSpec::LastStable)).await?;
             if (starts.is_changing || stables.is_changing || ends.is_changing)
                 && let Some(ms) = pauses.next()
             {
                 reactor::sleep(Duration::from_millis(ms)).await;
                 continue;
             }
-            let log = |partition: &i32| {
+            let asked = |partition: &i32| {
                 let start = *starts.offsets.get(partition)?;
                 let stable = start.max(*stables.offsets.get(partition)?);
                 let end = match query.isolation {
                     Isolation::ReadCommitted => stable,
                     Isolation::ReadUncommitted => stable.max(*ends.offsets.get(partition)?),
                 };
-                Some((*partition, Log { start, stable, end }))
+                Some(Log { start, stable, end })
             };
+            let log = |partition: &i32| Some((*partition, unmoved(partition).or_else(|| asked(partition))?));
             let logs = partitions.iter().filter_map(log).collect();
             return Ok(Extent {
                 topic,
