@@ -28,6 +28,7 @@ def run(t):
         web.sending(Origin=f"http://127.0.0.1:{broker.admin_port}").post("topic-create", name="own").says(303)
 
     with t.case("a request that a proxy passes on is not local"):
+        web.at("127.0.0.6").get("topics").says(403, "ringlog.console.remote.open")
         web.sending(X_Forwarded_For="192.0.2.7").get("topics").says(403, "ringlog.console.remote.open")
 
     with t.case("a listener with logins that is added later closes the console and its streams"), web.tail("orders") as await_end:

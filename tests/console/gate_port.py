@@ -14,7 +14,7 @@ REQUESTS_OF_USER = 32
 
 def run(t):
     # Nothing listens at the advertised address, as inside a container whose port is mapped to another one.
-    broker = t.broker({"advertised.listeners": f"PLAINTEXT://127.0.0.1:{free_port()}"})
+    broker = t.broker({"advertised.listeners": f"PLAINTEXT://127.0.0.1:{free_port()}", "ringlog.console.remote.open": "true"})
     web = Web(broker)
 
     with t.case("the ready line ends with the console's address, and its thread starts with the first page"):
