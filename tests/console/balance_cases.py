@@ -1,10 +1,12 @@
 """The section Balance."""
 
 import json
+import re
 import tempfile
 from pathlib import Path
 
-from browser import MARKUP, assert_fits, assert_text, change, expect
+from broker import Broker
+from browser import MARKUP, assert_fits, assert_text, change, expect, tab
 from consoles import consoles
 from shell import Shell
 from suite import wait_until
@@ -51,7 +53,7 @@ def looking(t, page, shell):
         preview(page, "Rebalance")
         plan = shell.json("reassign --sample 0")
         assert json_of(page) == plan
-        assert rows(page, "moves", "Topic", "To") == [(move["topic"], ", ".join(map(str, move["to"]))) for move in plan["moves"]]
+        assert rows(page, "moves", "Topic", "To") == [(move["topic"], "\n".join(map(str, move["to"]))) for move in plan["moves"]]
         assert_fits(page)
         file = page.get_by_role("link", name="Download plan.json").get_attribute("href")
         page.get_by_role("table", name="moves").get_by_role("link", name="To copy").click()
@@ -77,10 +79,11 @@ def cancelling(t, page, shell):
         assert_done(page, "ringlog reassign --from plan.json --execute --no-wait --throttle 1kB")
         expect(row_of(page, "moves", "heavy")).to_contain_text("of 12.0 MB")
         expect(page.locator("#running")).to_contain_text("1.0 kB/s")
+        expect(page.get_by_role("dialog")).to_be_hidden()
         assert_fits(page)
         refused = page.request.post("remove-throttles", headers={"Accept": "application/json"})
         assert refused.status == 400 and "heavy" in throttles(shell), refused.text()
-        change(page, "Cancel moves")
+        change(page, "Stop moves")
         assert_done(page, "Cancelled the moves of 1 partition.")
         wait_until(lambda: replicas(shell) == FIRST and not throttles(shell), "the old replicas, without throttles")
 
@@ -125,7 +128,28 @@ def draining(t, c, shell):
         wait_until(lambda: not throttles(shell), "no throttle")
 
 
+def failing(t, c):
+    with t.case("a broker that hangs is marked, and the others keep their sizes"):
+        c.cluster.pause(2)
+        with c.tab("balance") as page:
+            expect(page.locator("tbody tr").nth(1)).to_contain_text(re.compile("does not answer|down"))
+            expect(page.locator("tbody tr").first.locator("td").nth(1)).to_contain_text("B")
+        c.cluster.resume(2)
+
+
+def alone(t, browser):
+    with t.case("one broker says how to get more brokers, and an authorizer"), Broker() as broker:
+        with tab(browser, f"http://127.0.0.1:{broker.admin_port}/console/") as page:
+            for path, advice in [("balance", "One broker has nothing to balance"), ("acls", "authorizer.class.name="),
+                                 ("check?principal=bob&operation=read&type=topic&name=orders", "Because the cluster has no authorizer")]:
+                page.goto(path)
+                expect(page.locator("main")).to_contain_text(advice)
+                expect(page.locator(".actions button")).to_have_count(0)
+                assert_fits(page)
+
+
 def run(t, browser):
+    alone(t, browser)
     with consoles(t, browser, settings={"auto.leader.rebalance.enable": "false"}) as c:
         # The broker of the console, so that both know the same.
         shell = Shell(c.cluster[1].bootstrap)
@@ -138,3 +162,4 @@ def run(t, browser):
             cancelling(t, page, shell)
             outdating(t, page, shell)
         draining(t, c, shell)
+        failing(t, c)

@@ -14,7 +14,7 @@ def auditing(t, page, shell):
         assert_fits(page)
         page.get_by_role("button", name="Switch auditing on").click()
         assert_done(page, "ringlog.audit.topic.events=changes,denied")
-        assert shell.json("audit")["recorded"] == ["changes", "denied"]
+        wait_until(lambda: shell.json("audit")["recorded"] == ["changes", "denied"], "the brokers to record events")
 
 
 def refusal(t, page, bob, shell):
@@ -101,13 +101,15 @@ def checks(t, page, shell):
 
 def trail(t, page, shell):
     with t.case("the audit trail names who made a change, and who was refused"):
-        def has(search, *row):
+        def has(search, user, outcome, resource):
             page.goto("audit?" + urlencode({"events.q": search}))
-            return row in rows(page, "events", "Principal", "Outcome", "Operation", "Resource", "Client id")
-        entry = "ALLOW DESCRIBE on CLUSTER LITERAL kafka-cluster for User:bob from *"
-        wait_until(lambda: has("acl bob", "User:alice", "changed", "create", entry, "ringlog-console"), "the new entry")
-        wait_until(lambda: has("bob denied", "User:bob", "denied", "alter", "kafka-cluster", "ringlog-console"), "the refusal")
-        wait_until(lambda: has("user delete", "User:alice", "changed", "delete", MARKUP, "ringlog-console"), "the deleted user")
+            found = rows(page, "events", "Who", "Outcome", "Resource")
+            who = f"User:{user}\n127.0.0.1 \N{MIDDLE DOT} ringlog-console"
+            return any(row[0] == who and row[1].startswith(outcome) and row[2].startswith(resource) for row in found)
+        entry = "acl ALLOW DESCRIBE on CLUSTER LITERAL kafka-cluster for User:bob from *"
+        wait_until(lambda: has("acl bob", "alice", "changed", entry), "the new entry")
+        wait_until(lambda: has("bob denied alter", "bob", "denied", "cluster kafka-cluster"), "the refusal")
+        wait_until(lambda: has("user delete scram", "alice", "changed", f"user {MARKUP}"), "the deleted user")
         assert_text(page)
         assert_fits(page)
         wait_until(lambda: json_of(page) == shell.json("audit --last 1000"), "the same events")

@@ -61,26 +61,49 @@ pub async fn start(visit: &Visit) -> Outcome {
     Ok(tabs::done("audit", text.to_owned(), &switch_on(), json))
 }
 
-fn table<'a>(visit: &Visit, events: &'a [Value], last: u64) -> Markup {
-    let text = |key: &'static str| move |event: &'a Value| html::text(&event[key]);
-    let words = |key: &'static str| move |event: &'a Value| html::name(&label(html::text(&event[key])));
-    let plain = |key: &'static str| move |event: &'a Value| html::value(&event[key]);
+/// An event with the texts of the columns that show several of its keys.
+struct Row<'a> {
+    event: &'a Value,
+    who: String,
+    operation: String,
+    resource: String,
+}
+
+impl Row<'_> {
+    fn of(event: &Value) -> Row<'_> {
+        let joined = |keys: &[&str]| {
+            let texts: Vec<&str> = keys.iter().map(|key| html::text(&event[key])).collect();
+            texts.join(" ")
+        };
+        Row {
+            event,
+            who: joined(&["principal", "host", "client_id"]),
+            operation: joined(&["operation", "api"]),
+            resource: joined(&["resource_type", "resource", "details"]),
+        }
+    }
+}
+
+fn table(visit: &Visit, events: &[Value], last: u64) -> Markup {
+    let rows: Vec<Row<'_>> = events.iter().rev().map(Row::of).collect();
     let counts = COUNTS.map(|count| (count, format!("the newest {}", number::grouped(count))));
     let controls = html! {
         label.check { span.muted { "Among" } (form::select("last", &last.to_string(), counts)) }
         a.check href=(Link::records("__ringlog_audit")) { "Search all records" }
     };
     let waiting = html! { p { "The first recorded event will show here." } };
-    List::new("events", events.iter().rev())
-        .column("Time (UTC)", |event| time::parse(html::text(&event["time"])).map_or_else(html::none, html::moment))
-        .text("Principal", text("principal"), plain("principal"))
-        .word("Outcome", text("outcome"), outcome)
-        .word("Operation", text("operation"), move |event| html! { span title=(html::name(html::text(&event["api"]))) { (words("operation")(event)) } })
-        .word("Type", text("resource_type"), words("resource_type"))
-        .text("Resource", text("resource"), plain("resource"))
-        .text("Details", text("details"), details)
-        .word("Host", text("host"), plain("host"))
-        .text("Client id", text("client_id"), plain("client_id"))
+    List::new("events", &rows)
+        .column("Time (UTC)", |row| {
+            time::parse(html::text(&row.event["time"])).map_or_else(html::none, html::moment)
+        })
+        .text("Who", |row| &row.who, |row| who(row.event))
+        .word(
+            "Outcome",
+            |row| html::text(&row.event["outcome"]),
+            |row| outcome(row.event),
+        )
+        .word("Operation", |row| &row.operation, |row| operation(row.event))
+        .text("Resource", |row| &row.resource, |row| resource(row.event))
         .controls(&["last"], controls)
         .render(visit, html::empty("No events yet", waiting))
 }
@@ -97,8 +120,24 @@ fn outcome(event: &Value) -> Markup {
     html! { (html::badge(tone, outcome)) @if let Some(times) = times { " " small { "× " (number::grouped(times)) } } }
 }
 
-fn details(event: &Value) -> Markup {
+fn who(event: &Value) -> Markup {
+    html! {
+        div.who { (html::value(&event["principal"])) }
+        small { (html::value(&event["host"])) @if let Some(id) = event["client_id"].as_str() { " · " (html::name(id)) } }
+    }
+}
+
+fn operation(event: &Value) -> Markup {
+    html! { div { (html::name(&label(html::text(&event["operation"])))) } small { (html::value(&event["api"])) } }
+}
+
+fn resource(event: &Value) -> Markup {
     let details = html::text(&event["details"]);
     let shown: String = details.chars().take(DETAILS_CHARS_MAX).collect();
-    html! { span.muted { (html::name(&shown)) @if shown.len() < details.len() { "…" } } }
+    html! {
+        div.resource {
+            span.muted { (html::name(&label(html::text(&event["resource_type"])))) } " " (html::name(html::text(&event["resource"])))
+        }
+        small { (html::name(&shown)) @if shown.len() < details.len() { "…" } }
+    }
 }

@@ -6,6 +6,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use cli::Invocation;
+use reactor::Task;
 use serde_json::{Value, json};
 
 use crate::failure::Failure;
@@ -24,11 +25,12 @@ thread_local! {
 }
 
 pub struct Plan {
-    pub id: String,
+    pub id: u64,
     /// Only this user finds the plan: others may not be allowed to see its topics.
     user: Option<String>,
     /// As text, which takes a tenth of the memory of a `Value`.
     json: String,
+    expiry: Task<()>,
 }
 
 /// Counts one of the [`PLANNERS`] while it lives.
@@ -54,28 +56,34 @@ impl Plan {
             let _planner = planner;
             asking.run(&command).await
         });
-        let plan = Rc::new(Plan {
-            id: format!("{:016x}", reactor::random_u64()),
-            user: visit.user.clone(),
-            json: planned.await?.to_string(),
-        });
-        PLANS.with_borrow_mut(|plans| {
-            plans.push_front(plan.clone());
-            plans.truncate(PLANS_MAX);
-        });
-        let id = plan.id.clone();
-        reactor::spawn(async move {
+        let json = planned.await?.to_string();
+        let id = reactor::random_u64();
+        let expiry = reactor::spawn(async move {
             reactor::sleep(LIFETIME).await;
             PLANS.with_borrow_mut(|plans| plans.retain(|plan| plan.id != id));
-        })
-        .detach();
+        });
+        let user = visit.user.clone();
+        let plan = Rc::new(Plan {
+            id,
+            user,
+            json,
+            expiry,
+        });
+        PLANS.with_borrow_mut(|plans| {
+            if plans.len() >= PLANS_MAX
+                && let Some(oldest) = plans.pop_front()
+            {
+                oldest.expiry.abort();
+            }
+            plans.push_back(plan.clone());
+        });
         Ok(plan)
     }
 
     /// The plan that the field `plan` of the query names.
     pub fn find(visit: &Visit) -> Result<Rc<Plan>, Failure> {
-        let id = visit.query.required("plan")?;
-        let is_meant = |plan: &&Rc<Plan>| plan.id == id && plan.user == visit.user;
+        let id = visit.query.number("plan")?;
+        let is_meant = |plan: &&Rc<Plan>| Some(plan.id) == id && plan.user == visit.user;
         let found = PLANS.with_borrow(|plans| plans.iter().find(is_meant).cloned());
         found.ok_or_else(|| {
             Failure::not_found("this plan has expired, or another user has made it: plan again")

@@ -12,7 +12,7 @@ use super::spread::Spread;
 use crate::fields::Fields;
 use crate::html::form::{self, Action};
 use crate::html::list::List;
-use crate::html::{self, items};
+use crate::html::{self, Tone, items};
 use crate::link::Link;
 use crate::reply::{Outcome, Page, Reply};
 use crate::visit::Visit;
@@ -61,7 +61,7 @@ pub async fn show(visit: &Visit) -> Outcome {
     };
     // Searching, sorting and paging must show this plan, and not make another one.
     let visit = &Visit {
-        query: visit.query.with("plan", &plan.id),
+        query: visit.query.with("plan", &plan.id.to_string()),
         ..visit.clone()
     };
     let json = plan.json();
@@ -86,7 +86,7 @@ pub async fn show(visit: &Visit) -> Outcome {
         (html::section("Brokers, before and after", brokers(visit, items(&json["brokers"]))))
         @if !moves.is_empty() { (html::section("Moves", moves_table(visit, moves))) }
     };
-    let file = Link::to("plan-file").with("plan", &plan.id);
+    let file = Link::to("plan-file").with("plan", plan.id);
     let actions = html! { @if !moves.is_empty() { a.button href=(file) { "Download plan.json" } } };
     let page = Page::new(title, command, json, body).actions(actions);
     Ok(page.summary(html! { "Preview: nothing has moved yet" }).into())
@@ -118,7 +118,7 @@ fn totals(moves: &[Value]) -> Markup {
 }
 
 fn start(visit: &Visit, plan: &Plan) -> Markup {
-    let start = Action::new("Start", Link::to("start-plan").with("plan", &plan.id));
+    let start = Action::new("Start", Link::to("start-plan").with("plan", plan.id));
     let hint = "Per broker and second. Without it, the copies compete with clients for disk and network. The moves go on if you close this page.";
     let throttle = form::field(
         "Throttle",
@@ -165,20 +165,22 @@ fn moves_table(visit: &Visit, moves: &[Value]) -> Markup {
             |row| row["partition"].as_u64(),
             |index| index.to_string(),
         )
-        .column("From", |row| replicas(&row["from"], &row["to"], "leaving"))
-        .column("To", |row| replicas(&row["to"], &row["from"], "arriving"))
+        .column("From", |row| replicas(&row["from"], &row["to"], Tone::Bad))
+        .column("To", |row| replicas(&row["to"], &row["from"], Tone::Good))
         .number("To copy", |row| row["copy"].as_u64(), number::bytes)
         .render(visit, html! {})
 }
 
-/// Marks the brokers that `others` lacks with a class.
-fn replicas(ids: &Value, others: &Value, class: &str) -> Markup {
-    html! {
-        @for (at, id) in items(ids).iter().enumerate() {
-            @if at > 0 { ", " }
-            span class=[(!items(others).contains(id)).then_some(class)] { (html::value(id)) }
+/// The brokers that `others` lacks get the tone.
+fn replicas(ids: &Value, others: &Value, tone: Tone) -> Markup {
+    let tone = |id| {
+        if items(others).contains(id) {
+            Tone::Plain
+        } else {
+            tone
         }
-    }
+    };
+    html! { span.replicas { @for id in items(ids) { (html::badge(tone(id), &id.to_string())) } } }
 }
 
 pub fn topic(name: &Value) -> Markup {

@@ -29,6 +29,9 @@ pub async fn show(visit: &Visit) -> Outcome {
     let is_alone = brokers.len() < 2;
     let summary = match (moves.len(), uneven.as_slice()) {
         _ if is_alone => html! {},
+        (0, _) if brokers.iter().any(|row| row["bytes"].is_null()) => {
+            html::badge(Tone::Warn, "a broker is missing")
+        }
         (0, []) => html::badge(Tone::Good, "even"),
         (0, uneven) => html::badge(Tone::Warn, &format!("uneven {}", uneven.join(", "))),
         (count, _) => html::badge(
@@ -149,7 +152,7 @@ fn electable(visit: &Visit, status: &Value) -> Markup {
 fn running(visit: &Visit, status: &Value) -> Markup {
     let moves = items(&status["moves"]);
     let left = |row: &Value| Some(row["copy"].as_u64()?.saturating_sub(row["copied"].as_u64()?));
-    let cancel = Action::new("Cancel moves", Link::to("cancel-moves")).destructive();
+    let cancel = Action::new("Stop moves", Link::to("cancel-moves")).destructive();
     let warning = html! { p { "Partitions that still move return to their old replicas, and the throttles are removed. Finished moves stay." } };
     let facts = [
         ("Partitions left", html! { (number::grouped(moves.len() as u64)) }),
@@ -163,7 +166,7 @@ fn running(visit: &Visit, status: &Value) -> Markup {
         ),
     ];
     let idle = html! {
-        p { "A plan moves partitions to even out the brokers, or to empty one. It changes nothing until you start it." }
+        p { "Rebalance the cluster, or drain a broker. Both show their plan first." }
         (html::command_line("ringlog reassign"))
     };
     let list = List::new("moves", moves)
@@ -184,7 +187,7 @@ fn running(visit: &Visit, status: &Value) -> Markup {
     html! {
         div #running data-live {
             @if !moves.is_empty() {
-                div.heading { h2 { "Reassignments" } (cancel.dialog(visit, "Cancel all running moves?", warning)) }
+                div.heading { h2 { "Reassignments" } div { (cancel.dialog(visit, "Stop all running moves?", warning)) } }
                 (html::figures(&facts))
             }
         }
@@ -197,7 +200,7 @@ fn progress(row: &Value) -> Markup {
         return html::none();
     };
     html! {
-        span.gauge {
+        span.measure {
             span { (number::bytes(copied)) span.muted { " of " (number::bytes(copy)) } }
             (html::bar(Tone::Plain, copied, copy))
         }
