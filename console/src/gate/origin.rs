@@ -82,7 +82,7 @@ fn is_cross_site(request: &Request) -> bool {
         // Over plain HTTP to another machine, a browser sends only the origin.
         (None, Some(origin)) => {
             let authorities = origin.split_once("://").zip(request.header(header::HOST));
-            !authorities.is_some_and(|((_, origin), host)| origin.eq_ignore_ascii_case(host))
+            authorities.is_none_or(|((_, origin), host)| !origin.eq_ignore_ascii_case(host))
         }
         (None, None) => false,
     }
