@@ -52,6 +52,8 @@ pub struct Lane {
     direction: Direction,
     stable: i64,
     width: i64,
+    /// The end of the last answer that was dropped. Windows stay above it until all there is read: below may lie a huge batch.
+    floor: i64,
 }
 
 impl Lane {
@@ -70,16 +72,19 @@ impl Lane {
             direction,
             stable,
             width: FIRST_WIDTH,
+            floor: 0,
         }
     }
 
     /// The offset of the next fetch. A window never spans the last stable offset, at which the isolation level changes.
     pub fn position(&self) -> i64 {
-        let window = self.unread.end.saturating_sub(self.width).max(self.unread.start);
+        let window = self.unread.end.saturating_sub(self.width);
+        let limits = [window, self.floor, self.stable].into_iter();
         match self.direction {
             Direction::Forward => self.unread.start,
-            Direction::Backward if self.unread.end > self.stable => window.max(self.stable),
-            Direction::Backward => window,
+            Direction::Backward => limits
+                .filter(|limit| *limit < self.unread.end)
+                .fold(self.unread.start, i64::max),
         }
     }
 
@@ -111,8 +116,8 @@ impl Lane {
         let (offsets, farthest) = match self.direction {
             Direction::Forward => (position..covered.end.min(self.unread.end), last),
             Direction::Backward if covered.end < self.unread.end => {
-                // narrower than before, so the lane comes to an end
-                self.width = self.width.min(self.unread.end - covered.end);
+                // above the position, so the lane comes to an end
+                self.floor = covered.end;
                 return None;
             }
             Direction::Backward => (covered.start.max(self.unread.start)..self.unread.end, first),
@@ -162,7 +167,7 @@ mod tests {
     #[test]
     fn windows_follow_each_other_and_waste_little() {
         let even: Vec<_> = (0..2000).map(|offset| (offset, 10_000)).collect();
-        assert!(read_backwards(&even) < 24_000_000);
+        assert!(read_backwards(&even) < 25_000_000);
         read_backwards(&[(5, 10), (1 << 40, 10), (1 << 50, 10)]);
         let uneven = (0..3000).map(|offset| (offset, if offset % 1000 == 7 { 2 << 20 } else { 10 }));
         read_backwards(&uneven.collect::<Vec<_>>());

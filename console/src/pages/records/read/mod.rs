@@ -7,6 +7,7 @@ mod connections;
 mod extent;
 mod findings;
 mod lane;
+mod request;
 mod scan;
 mod search;
 mod unpack;

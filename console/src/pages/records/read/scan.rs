@@ -8,17 +8,15 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use cli::Ranges;
-use client::{
-    AskError, Cluster, FetchConfig, FetchedBatches, Isolation, OffsetSpec, Position, Topic, Wanted,
-};
+use client::{AskError, FetchedBatches, OffsetSpec, Position, Topic};
 use net::client::{ClientError, ClientOptions};
 use net::frame_receiver::LostConnection;
+use reactor::Instant;
 use reactor::sync::Reservation;
-use reactor::{Instant, Task};
 use types::ErrorCode;
 
-use super::connections::ANSWER_BYTES_MAX;
 use super::lane::{Direction, FETCH_BYTES, Lane};
+use super::request::{Fetching, Request};
 use super::{Connections, Extent};
 use crate::failure::Failure;
 use crate::pages::records::turns::{self, Purpose};
@@ -47,26 +45,6 @@ pub struct Piece {
     pub(super) purpose: Purpose,
     /// The turn for large batches, if the answer has needed it.
     pub(super) turn: Option<Rc<Reservation>>,
-}
-
-#[derive(Clone)]
-struct Request {
-    topic: String,
-    leader: Option<i32>,
-    isolation: Isolation,
-    /// With the limit of each. Never empty.
-    positions: Vec<(Position, usize)>,
-}
-
-struct Fetching {
-    request: Request,
-    task: Task<Result<Vec<FetchedBatches>, AskError>>,
-}
-
-impl Drop for Fetching {
-    fn drop(&mut self) {
-        self.task.abort();
-    }
 }
 
 impl Scan {
@@ -115,11 +93,7 @@ impl Scan {
         if self.ahead.is_some() {
             return;
         }
-        self.ahead = self.plan().map(|request| {
-            let (cluster, asked) = (self.connections.0.clone(), request.clone());
-            let task = reactor::spawn(async move { asked.send(&cluster).await });
-            Fetching { request, task }
-        });
+        self.ahead = self.plan().map(|request| request.start(&self.connections));
     }
 
     /// The pieces of one fetch, which may be none. The caller drops them before it asks again.
@@ -241,30 +215,5 @@ impl Scan {
             self.lanes.retain(|lane| !lane.unread.is_empty());
         }
         Ok(())
-    }
-}
-
-impl Request {
-    async fn send(&self, cluster: &Cluster) -> Result<Vec<FetchedBatches>, AskError> {
-        let leader = self.leader.ok_or_else(|| AskError::NoLeader {
-            topic: self.topic.clone(),
-            partition: self.positions[0].0.partition,
-        })?;
-        let wanted = self.positions.iter().map(|(position, max_bytes)| Wanted {
-            topic: &self.topic,
-            position: *position,
-            max_bytes: Some(*max_bytes as i32),
-        });
-        let config = FetchConfig {
-            max_wait: Duration::ZERO,
-            max_bytes: FETCH_BYTES as i32,
-            ..FetchConfig::default()
-        };
-        turns::pace().await;
-        let answer = client::fetch(cluster, leader, &Vec::from_iter(wanted), config, self.isolation).await?;
-        let bytes: usize = answer.iter().map(|fetched| fetched.records.len()).sum();
-        // One huge batch must not make all other readers pause.
-        turns::count_fetched(bytes.min(ANSWER_BYTES_MAX));
-        Ok(answer)
     }
 }
