@@ -1,11 +1,12 @@
 """The section Records at its limits: long searches, huge values, many partitions, and browsers that do not read."""
 
+import tempfile
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, closing
 
 from broker import MemoryWatch
 from browser import expect, tab
-from records_page import Session, column, go, lines, settled
+from records_page import Session, column, go, lines, link, settled
 from suite import wait_until
 from wire import Wire, batch, int8, varint, zstd_bomb
 
@@ -44,6 +45,9 @@ def long_search(t, page, consoles):
         expect(progress).to_contain_text("2 records found, newest first · read 47 of 47 offsets")
         assert column(page, "size") == ["1.0 MB", "15.7 MB"], column(page, "size")
 
+    with t.case("JSON names a record that is too large for it"):
+        assert b'"omitted_bytes":15728645' in Session(page).read("record?topic=zeros&partition=0&offset=0&json=1")
+
     with t.case("without a script, a link continues the search"):
         with tab(consoles.browser, consoles.address(), java_script_enabled=False, storage_state=page.context.storage_state()) as plain:
             plain.goto(address)
@@ -70,17 +74,20 @@ def huge_value(t, page, consoles, tools):
         cluster = consoles.cluster
         # not on the broker whose memory is watched
         tools.ringlog("topic", "create", "huge", "--replica-assignment", "2", "--config", f"max.message.bytes={HUGE_BYTES + 1000}")
-        tools.ringlog("produce", "huge", input=b"x" * (HUGE_BYTES - 3) + b"end\n")
+        with tempfile.NamedTemporaryFile() as file:
+            file.write(b"x" * (HUGE_BYTES - 3) + b"end")
+            file.flush()
+            tools.kcat("-P", "-t", "huge", "-X", f"message.max.bytes={HUGE_BYTES + 1000}", file.name)
         session, one = Session(page), "topic=huge&partition=0&offset=0"
-        with consoles.tab("records") as other, MemoryWatch(cluster[1]) as watch, ThreadPoolExecutor(4) as pool:
-            requests = [(user, path) for user in [session, Session(other)] for path in ["records?topic=huge", f"record?{one}"]]
+        with consoles.tab("records") as other, MemoryWatch(cluster[1]) as watch, ThreadPoolExecutor(6) as pool:
+            paths = ["records?topic=huge", "records?topic=huge&from=0", f"record?{one}"]
+            requests = [(user, path) for user in [session, Session(other)] for path in paths]
             pages = list(pool.map(lambda request: request[0].read(request[1]), requests))
         assert all(b"of 100.0 MB" in shown and len(shown) < 200_000 for shown in pages), list(map(len, pages))
-        t.note(f"four readers of 100 MB: {watch.growth // MIB} MiB")
-        assert watch.growth < 3 * HUGE_BYTES, watch.growth
+        # One reader takes up to 280 MB, because its buffer grows by doubling. Six at a time would take over 600 MB.
+        assert watch.growth < 5 * HUGE_BYTES, watch.growth
         value = session.read(f"record-download?{one}")
         assert len(value) == HUGE_BYTES and value.endswith(b"xend")
-        assert b'"omitted_bytes":100000000' in session.read(f"record?{one}&json=1")
 
 
 def many_partitions(t, page, cluster, tools):
@@ -92,7 +99,7 @@ def many_partitions(t, page, cluster, tools):
         assert sorted(paged) == list(partitions)
         page.goto("records?topic=wide")
         settled(page)
-        go(page, page.get_by_role("link", name="Older"))
+        go(page, link(page, "Older"))
         assert len(column(page, "value")) == 50 and len(page.url) < 2000
 
 

@@ -8,15 +8,11 @@ import records_content
 import records_tail
 from browser import MARKUP, assert_fits, assert_text, change, expect
 from consoles import consoles
-from records_page import Session, Tools, column, downloaded, find, go, lines, places, run_shown, show
+from records_page import Session, Tools, column, downloaded, find, go, lines, link, places, run_shown, show
 from tables import assert_done
 
 MINUTE = 60_000
 COUNT = 130
-
-
-def link(page, name):
-    return page.get_by_role("link", name=name, exact=True)
 
 
 def values(numbers):

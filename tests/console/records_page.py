@@ -32,6 +32,11 @@ def show(page, address):
     settled(page)
 
 
+def link(page, name):
+    """Quicker than a search by role, which looks at each element of each record."""
+    return page.locator(f'main a:text-is("{name}")')
+
+
 def go(page, control):
     """Clicks a link or a button that leads to another list."""
     with page.expect_navigation():
@@ -41,7 +46,7 @@ def go(page, control):
 
 def find(page, **fields):
     """Fills the form above the records, and sends it."""
-    form = page.get_by_role("search")
+    form = page.locator("form[role=search]")
     for name, value in fields.items():
         control = form.locator(f"[name={name.rstrip('_')}]")
         control.select_option(value) if name == "partition" else control.fill(value)
@@ -113,4 +118,4 @@ class Session:
                 path = answer["older"]
 
 
-__all__ = ["Session", "Tools", "column", "downloaded", "find", "go", "lines", "places", "run_shown", "settled", "show"]
+__all__ = ["Session", "Tools", "column", "downloaded", "find", "go", "lines", "link", "places", "run_shown", "settled", "show"]
