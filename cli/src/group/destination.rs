@@ -70,7 +70,12 @@ impl Destination {
         if let Some(path) = &self.from_file {
             return OffsetsFile::read(path).map(Some);
         }
-        let offsets: Offsets = self.to_offsets.iter().cloned().flatten().collect();
+        let offsets: Offsets = self
+            .to_offsets
+            .iter()
+            .flatten()
+            .map(|(partition, offset)| (partition.clone(), *offset))
+            .collect();
         Ok((!offsets.is_empty()).then(|| OffsetsFile::of_one_group(offsets)))
     }
 
