@@ -23,7 +23,10 @@ def run(t, page, cluster, tools):
 
     with t.case("a paused tail does not apply its offsets to a new topic of the same name"):
         tools.ringlog("topic", "create", "again")
-        show(page, "records?topic=again&live=1")
+        cluster.await_in_sync("again")
+        show(page, "records?topic=again")
+        page.get_by_role("link", name="Follow").click()
+        expect(status).to_have_attribute("data-state", "following")
         page.get_by_role("button", name="Pause").click()
         tools.ringlog("topic", "delete", "again")
         tools.ringlog("topic", "create", "again")

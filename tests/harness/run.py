@@ -25,7 +25,7 @@ HERE = Path(__file__).resolve().parent
 # no simulation may run beside them.
 SENSITIVE = ["cluster", "exactly_once", "clients/shares", "clients/tls", "storage/directories", "released", "security", "operator",
              "lifecycle"]
-STEADY = ["administration", "packages", "console", "dataset", "adoption", "clients/kafkajs", "storage/cleaning", "clients/java", "recovery",
+STEADY = ["console", "administration", "packages", "dataset", "adoption", "clients/kafkajs", "storage/cleaning", "clients/java", "recovery",
           "clients/go", "records", "inspection", "clients/transactions", "clients/streams", "clients/groups", "clients/flink", "clients/connect",
           "storage/many", "storage/full_disk", "clients/confluent", "clients/authentication", "clients/kerberos", "clients/tokens",
           "clients/quotas", "monitoring", "clients/racks", "commands", "clients/permissions", "clients/listeners", "clients/oauthbearer",
