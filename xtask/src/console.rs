@@ -9,15 +9,14 @@ usage: cargo xtask console screenshots [FOLDER]   the two pictures of the README
 
 pub fn run(arguments: &[String]) -> Done {
     let words: Vec<&str> = arguments.iter().map(String::as_str).collect();
-    let script = match words[..] {
-        ["screenshots"] | ["screenshots", _] => "tests/console/screenshots.py",
-        ["figures"] => "tests/console/figures.py",
-        _ => return Err(USAGE.to_owned()),
-    };
+    if !matches!(words[..], ["screenshots"] | ["screenshots", _] | ["figures"]) {
+        return Err(USAGE.to_owned());
+    }
     install::browser()?;
     let mut python = shell::program("python3");
-    python.arg(script).args(&words[1..]);
-    python.env("PYTHONPATH", "tests/harness");
+    // As a module: the folder of a script would come first, and its `suite.py` would hide the harness's.
+    python.arg("-m").args(words);
+    python.env("PYTHONPATH", "tests/harness:tests/console");
     if std::env::var_os("RINGLOG_TEST_BINARY").is_none() {
         python.env("RINGLOG_TEST_BINARY", build::release_broker()?);
     }
