@@ -1,4 +1,4 @@
-"""Measures the figures of docs/CONSOLE.md on one broker with 10,000 partitions and 1,000 groups. It asserts no time."""
+"""Measures the figures of docs/CONSOLE.md on one broker, with few and with many partitions. It asserts no time."""
 
 import json
 import statistics
@@ -12,7 +12,7 @@ from shell import Shell
 from wire import Wire, int16, int32, int64, string
 
 OFFSET_COMMIT = 8
-TOPICS, PARTITIONS, GROUPS = 1000, 10, 1000
+FEW_TOPICS, MANY_TOPICS, PARTITIONS = 20, 1000, 10
 SEARCHED_RECORDS, RECORD_BYTES = 1_000_000, 1024
 LISTS = ["", "topics", "topics?topics.sort=size", "groups", "records", "transactions", "balance", "access", "topic?name=topic-7",
          "group?name=group-7", "records?topic=searched"]
@@ -30,15 +30,16 @@ def get(broker, path):
         return response.read(), time.monotonic() - began
 
 
-def fill(broker, shell):
-    """Each group has offsets for all partitions of one topic."""
+def fill(broker, shell, topic_count):
+    """Each topic has a group with offsets for all its partitions."""
+    print(f"{topic_count * PARTITIONS:,} partitions and {topic_count:,} groups:")
     with Wire(broker.address) as wire:
-        for number in range(TOPICS):
+        for number in range(topic_count):
             assert wire.create_topic(f"topic-{number}", PARTITIONS) == 0
         shell.produce("topic-0", 0, 1)
         shell.text("consume topic-0 --group group-0 --count 1")
         offsets = int32(PARTITIONS) + b"".join(int32(index) + int64(0) + string("") for index in range(PARTITIONS))
-        for number in range(GROUPS):
+        for number in range(topic_count):
             body = string(f"group-{number}") + int32(-1) + string("") + int64(-1) + int32(1) + string(f"topic-{number}") + offsets
             while not wire.call(OFFSET_COMMIT, 2, body).endswith(int16(0)):
                 time.sleep(0.05)
@@ -103,15 +104,21 @@ def memory():
                 print(f"resident memory after the first page: {broker.rss_bytes() / 2**20:.1f} MiB")
 
 
-def main():
-    memory()
+def small():
     with Broker() as broker:
         shell = Shell(broker.bootstrap)
-        fill(broker, shell)
+        fill(broker, shell, FEW_TOPICS)
+        disturbance(broker, shell)
+
+
+def large():
+    with Broker() as broker:
+        shell = Shell(broker.bootstrap)
+        fill(broker, shell, MANY_TOPICS)
         times = {path: [] for path in LISTS}
         for path in LISTS * 3:
             times[path].append(get(broker, path)[1] * 1000)
-            # Tabs share a result for a moment. Each figure is that of a new one.
+            # Tabs share a result for some seconds, so the highest figure is that of a new one.
             time.sleep(PAUSE_SECONDS / 2)
         for path, taken in times.items():
             print(f"/console/{path}: {', '.join(f'{ms:.0f}' for ms in taken)} ms")
@@ -122,4 +129,7 @@ def main():
         disturbance(broker, shell)
 
 
-main()
+if __name__ == "__main__":
+    memory()
+    small()
+    large()
