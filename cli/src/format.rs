@@ -62,7 +62,7 @@ pub fn escape(bytes: &[u8]) -> String {
     escaped.collect()
 }
 
-/// The bytes of [`parse_escaped`].
+/// The bytes that a text with escapes such as `\t` and `\xNN` stands for.
 pub fn unescape(text: &str) -> Vec<u8> {
     let mut bytes = Vec::new();
     let mut rest = text.as_bytes();
