@@ -51,15 +51,11 @@ def admin_port(t, home):
         wait_until(lambda: "wrong user or password" in broker.output(), "the line in the log")
         assert PASSWORD not in broker.output()
 
-    with t.case("ringlog group describe logs in to the admin port"):
+    with t.case("the page of a group needs the password, and ringlog group describe does not need the page"):
         command(["kcat", "-b", broker.bootstrap, "-P", "-t", "explained"], input=b"x\n")
         command(["kcat", "-b", broker.bootstrap, "-G", "readers", "-c", "1", "-X", "auto.offset.reset=earliest", "explained"])
-        properties = broker.home / "admin.properties"
-        properties.write_text(f"ssl.truststore.type=PEM\nssl.truststore.location={home}/ca.pem\n"
-                              f"ringlog.admin.user=prometheus\nringlog.admin.password={PASSWORD}\n")
-        describe = [RINGLOG, "group", "describe", "readers", "--bootstrap", broker.bootstrap]
-        assert "member joined" in command([*describe, "--command-config", properties])[1]
-        assert "member joined" not in command(describe)[1]
+        assert status("/groups/readers") == 401 and status("/groups/readers", PASSWORD) == 200
+        assert "member joined" in command([RINGLOG, "group", "describe", "readers", "--bootstrap", broker.bootstrap])[1]
 
 
 def run(t):
