@@ -142,15 +142,16 @@ def sessions(t, broker, issuer, port):
             return True
 
     with t.case("a session ends with its token, unless the client shows a new one"), Wire(("127.0.0.1", port)) as wire:
-        def renew(token):
+        def renew(seconds):
             # a client may renew its login after a second
             wait_until(lambda: code(wire.call(SASL_HANDSHAKE, 1, string("OAUTHBEARER"))) == 0, "the broker to accept the login")
-            answer = wire.call(SASL_AUTHENTICATE, 1, first(token))
+            # Issued only now: that second would use up a short token, whose expiry is rounded down to whole seconds.
+            answer = wire.call(SASL_AUTHENTICATE, 1, first(issuer.token(seconds=seconds)))
             assert code(answer) == 0, answer
             return int.from_bytes(answer[-8:], "big")
 
-        assert 590_000 < renew(issuer.token()) <= 600_000
-        assert 0 < renew(issuer.token(seconds=2)) <= 2000
+        assert 590_000 < renew(600) <= 600_000
+        assert 0 < renew(2) <= 2000
         assert not is_closed(wire)
         wait_until(lambda: is_closed(wire), "the session to end")
 
