@@ -1,0 +1,1 @@
+//! Tiered storage: old records of a partition in a bucket.
