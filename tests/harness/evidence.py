@@ -52,6 +52,11 @@ def run(name, command, seconds, **streams):
     return code, folder
 
 
+def mark():
+    """The variable that a process needs in its environment to belong to this run."""
+    return {VARIABLE: os.environ[VARIABLE]} if VARIABLE in os.environ else {}
+
+
 def set_aside(home):
     """Copies the logs of a directory that is about to be removed. Only the end of the run shows whether they are needed."""
     folder = _folder()
