@@ -15,9 +15,9 @@ use types::{AclOperation, ErrorCode, ResourceType};
 use super::Api;
 use crate::handling::reply::{optional, text};
 use crate::handling::{broker_loggers, config_permission};
-use crate::request::{Call, Outcome};
-use crate::shard::Shard;
+use crate::request::{Call, EncodedList, Outcome};
 use crate::shard::topic_config::{overrides, view};
+use crate::shard::{Shard, TimeSlice};
 
 pub static API: Api = Api::new(32, "DescribeConfigs", (1, 4), |shard, call| {
     Box::pin(answer(shard, call))
@@ -32,7 +32,7 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
     let request: DescribeConfigsRequest = call.decode()?;
     let image = shard.image();
     let mut left_bytes = shard.node.memory.work_bytes;
-    let results = request.resources.iter().map(|resource| {
+    let mut describe = |resource: &DescribeConfigsResource| {
         let answer = DescribeConfigsResult::default()
             .with_resource_type(resource.resource_type)
             .with_resource_name(resource.resource_name.clone());
@@ -69,9 +69,15 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
                 .with_error_code(code.code())
                 .with_error_message(Some(text(message))),
         }
-    });
-    let results = results.collect();
-    call.reply(&DescribeConfigsResponse::default().with_results(results))
+    };
+    let (mut results, mut slice) = (EncodedList::new(call.version()), TimeSlice::begin());
+    for resource in request.resources {
+        slice.pause_if_over().await;
+        results.push(&describe(&resource))?;
+    }
+    call.reply_with_list(&results, |results| {
+        DescribeConfigsResponse::default().with_results(results)
+    })
 }
 
 /// The memory of one config in a response, decoded and encoded. A name of a few bytes asks for hundreds of configs.

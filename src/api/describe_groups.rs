@@ -12,7 +12,7 @@ use super::describe_cluster::OPERATIONS_NOT_ASKED;
 use crate::coordinators::groups;
 use crate::handling::reply::{optional, text};
 use crate::request::{Call, Hangup, Outcome};
-use crate::shard::Shard;
+use crate::shard::{Shard, TimeSlice};
 
 pub static API: Api = Api::new(15, "DescribeGroups", (0, 6), |shard, call| {
     Box::pin(answer(shard, call))
@@ -24,7 +24,9 @@ const ERROR_MESSAGE_SINCE: i16 = 6;
 async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
     let request: DescribeGroupsRequest = call.decode()?;
     let mut groups = Vec::with_capacity(request.groups.len());
+    let mut slice = TimeSlice::begin();
     for group_id in request.groups {
+        slice.pause_if_over().await;
         let group_id = group_id.to_string();
         let describe = Describe {
             groups: vec![group_id.clone()],

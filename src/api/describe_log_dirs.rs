@@ -15,7 +15,7 @@ use super::Api;
 use crate::handling::reply::text;
 use crate::log_dirs::{DirIndex, LogDir};
 use crate::request::{Call, Outcome};
-use crate::shard::Shard;
+use crate::shard::{Shard, TimeSlice};
 
 pub static API: Api = Api::new(35, "DescribeLogDirs", (1, 5), |shard, call| {
     Box::pin(answer(shard, call))
@@ -54,7 +54,14 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
             .any(|(name, indexes)| name == topic && indexes.contains(&index)),
     };
     let mut by_dir: BTreeMap<DirIndex, Topics> = BTreeMap::new();
-    for row in shard.everywhere(rows).await?.into_iter().flatten() {
+    // A client that names no topic wants only the directories.
+    let of_shards = match wanted.as_ref().is_some_and(Vec::is_empty) {
+        true => Vec::new(),
+        false => shard.everywhere(rows).await?,
+    };
+    let mut slice = TimeSlice::begin();
+    for row in of_shards.into_iter().flatten() {
+        slice.pause_if_over().await;
         if wants(&row.topic, row.partition.partition_index) {
             let topics = by_dir.entry(row.dir).or_default();
             topics.entry(row.topic).or_default().push(row.partition);
@@ -72,8 +79,10 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
 }
 
 async fn rows(shard: Rc<Shard>) -> Vec<Row> {
-    let mut rows = Vec::new();
-    for measured in shard.measured().await {
+    let all = shard.measured().await;
+    let (mut rows, mut slice) = (Vec::with_capacity(all.len()), TimeSlice::begin());
+    for measured in all {
+        slice.pause_if_over().await;
         let row = |dir, bytes: u64, lag: i64, is_future| Row {
             dir,
             topic: measured.topic.clone(),

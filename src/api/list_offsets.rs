@@ -66,7 +66,8 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
         };
         (asked.partition_index, ask)
     };
-    let results = by_partition::run(&shard, &call.context, AnsweredBy::Leader, topics, ask, find).await?;
+    let results =
+        by_partition::run_in_steps(&shard, &call.context, AnsweredBy::Leader, topics, ask, find).await?;
     let topics = results.into_iter().map(|(name, partitions)| {
         let partitions = partitions.into_iter().map(|(index, result)| {
             let answer = ListOffsetsPartitionResponse::default().with_partition_index(index);

@@ -12,7 +12,7 @@ use types::{AclOperation, PartitionId, ResourceType};
 use super::Api;
 use crate::handling::reply::{broker_ids, topic_name};
 use crate::request::{Call, Outcome};
-use crate::shard::Shard;
+use crate::shard::{Shard, TimeSlice};
 
 pub static API: Api = Api::new(46, "ListPartitionReassignments", (0, 0), |shard, call| {
     Box::pin(answer(shard, call))
@@ -24,20 +24,24 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
     if let Err(code) = call.context.authorize_for_cluster() {
         return call.reply(&ListPartitionReassignmentsResponse::default().with_error_code(code.code()));
     }
-    let topics = ongoing(&shard.image(), &request);
+    let topics = ongoing(&shard.image(), &request).await;
     call.reply(&ListPartitionReassignmentsResponse::default().with_topics(topics))
 }
 
 /// Partitions that do not exist or do not move are omitted without an error, as in Kafka.
-fn ongoing(
+async fn ongoing(
     image: &ClusterImage,
     request: &ListPartitionReassignmentsRequest,
 ) -> Vec<OngoingTopicReassignment> {
-    let topics: Vec<OngoingTopicReassignment> = match &request.topics {
-        None => image
-            .topics()
-            .map(|topic| of_topic(topic, topic.partitions.keys().copied()))
-            .collect(),
+    let mut topics: Vec<OngoingTopicReassignment> = match &request.topics {
+        None => {
+            let (mut all, mut slice) = (Vec::new(), TimeSlice::begin());
+            for topic in image.topics() {
+                slice.pause_if_over().await;
+                all.push(of_topic(topic, topic.partitions.keys().copied()));
+            }
+            all
+        }
         Some(asked) => asked
             .iter()
             .filter_map(|asked| {
@@ -47,7 +51,6 @@ fn ongoing(
             })
             .collect(),
     };
-    let mut topics = topics;
     topics.retain(|topic| !topic.partitions.is_empty());
     topics
 }
@@ -129,7 +132,10 @@ mod tests {
             let indexes = topic.partitions.iter().map(|partition| partition.partition_index);
             (topic.name.to_string(), indexes.collect())
         };
-        ongoing(&image(), &request).into_iter().map(row).collect()
+        let found = reactor::run(reactor::Config::default(), async move {
+            ongoing(&image(), &request).await
+        });
+        found.expect("a reactor").into_iter().map(row).collect()
     }
 
     /// Breaks in production: kafka-reassign-partitions reports running moves as complete, and removes their

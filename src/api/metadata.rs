@@ -17,8 +17,8 @@ use super::describe_cluster::{OPERATIONS_NOT_ASKED, controller};
 use crate::handling::auto_create;
 use crate::handling::reachable_brokers::ReachableBrokers;
 use crate::handling::reply::{broker_ids, text, topic_name};
-use crate::request::{Call, Outcome};
-use crate::shard::Shard;
+use crate::request::{Call, EncodedList, Outcome};
+use crate::shard::{Shard, TimeSlice};
 
 pub static API: Api = Api::new(3, "Metadata", (0, 13), |shard, call| {
     Box::pin(answer(shard, call))
@@ -43,14 +43,25 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
         }
     };
     let may_create = version < 4 || request.allow_auto_topic_creation;
-    let mut topics = match asked {
+    let mut topics = EncodedList::new(version);
+    let mut add = |mut topic: MetadataResponseTopic| {
+        if request.include_topic_authorized_operations && topic.error_code == 0 {
+            let name: &str = topic.name.as_ref().map_or("", |name| &***name);
+            topic.topic_authorized_operations = call.context.authorized_operations(ResourceType::Topic, name);
+        }
+        topics.push(&topic)
+    };
+    let mut slice = TimeSlice::begin();
+    match asked {
         Asked::All => {
             let image = shard.image();
             let view = View::new(&shard, &image, &call);
-            let visible = image
-                .topics()
-                .filter(|topic| call.context.may_see(ResourceType::Topic, &topic.name));
-            visible.map(|topic| view.describe(topic)).collect()
+            for topic in image.topics() {
+                slice.pause_if_over().await;
+                if call.context.may_see(ResourceType::Topic, &topic.name) {
+                    add(view.describe(topic))?;
+                }
+            }
         }
         Asked::Some(asked) => {
             let mut refused = denied(&shard.image(), &call, &asked);
@@ -61,16 +72,10 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
             }
             let image = shard.image();
             let view = View::new(&shard, &image, &call);
-            asked
-                .into_iter()
-                .map(|(name, id)| describe_asked(&view, name, id, &refused))
-                .collect::<Vec<_>>()
-        }
-    };
-    if request.include_topic_authorized_operations {
-        for topic in topics.iter_mut().filter(|topic| topic.error_code == 0) {
-            let name: &str = topic.name.as_ref().map_or("", |name| &***name);
-            topic.topic_authorized_operations = call.context.authorized_operations(ResourceType::Topic, name);
+            for (name, id) in asked {
+                slice.pause_if_over().await;
+                add(describe_asked(&view, name, id, &refused))?;
+            }
         }
     }
     let controller = controller(&shard.cluster.endpoints(call.listener()), shard.node.id);
@@ -87,14 +92,12 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
     } else {
         OPERATIONS_NOT_ASKED
     };
-    call.reply(
-        &MetadataResponse::default()
-            .with_brokers(brokers.collect())
-            .with_cluster_id(Some(text(shard.node.cluster_id.as_str())))
-            .with_controller_id(controller)
-            .with_topics(topics)
-            .with_cluster_authorized_operations(operations),
-    )
+    let response = MetadataResponse::default()
+        .with_brokers(brokers.collect())
+        .with_cluster_id(Some(text(shard.node.cluster_id.as_str())))
+        .with_controller_id(controller)
+        .with_cluster_authorized_operations(operations);
+    call.reply_with_list(&topics, |topics| response.clone().with_topics(topics))
 }
 
 enum Asked {

@@ -14,7 +14,7 @@ use crate::coordinators::groups;
 use crate::handling::locate;
 use crate::handling::reply::text;
 use crate::request::{Call, Hangup, Outcome};
-use crate::shard::Shard;
+use crate::shard::{Shard, TimeSlice};
 
 pub static API: Api = Api::new(9, "OffsetFetch", (1, 10), |shard, call| {
     Box::pin(answer(shard, call))
@@ -29,7 +29,9 @@ const TOPIC_ID_SINCE: i16 = 10;
 async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
     let request: OffsetFetchRequest = call.decode()?;
     let mut groups = Vec::with_capacity(request.groups.len());
+    let mut slice = TimeSlice::begin();
     for group in request.groups {
+        slice.pause_if_over().await;
         groups.push(fetch(&shard, &call, group, request.require_stable).await?);
     }
     call.reply(&OffsetFetchResponse {

@@ -7,7 +7,10 @@ use types::{ErrorCode, TopicIdPartition};
 
 use super::locate;
 use crate::access::RequestContext;
-use crate::shard::{Shard, ShardGone, scatter};
+use crate::shard::{Shard, ShardGone, TimeSlice, scatter};
+
+/// A shard answers for so many closed logs in about one time slice.
+const STEP_PARTITIONS: usize = 256;
 
 /// Topics in the order of the request, each with its partition indexes and results.
 pub type Results<T> = Vec<(TopicName, Vec<(i32, Result<T, ErrorCode>)>)>;
@@ -50,10 +53,49 @@ where
     W: Fn(Rc<Shard>, TopicIdPartition, A) -> Fut + Copy + Send + 'static,
     Fut: Future<Output = Result<T, ErrorCode>> + 'static,
 {
+    run_at_most(usize::MAX, shard, context, answered_by, topics, ask, work).await
+}
+
+/// Like [`run`], for requests that may name all partitions of a broker: other clients are served between the steps. A step
+/// begins when the last one has ended, so `work` must not wait for a timeout.
+pub async fn run_in_steps<P, A, T, W, Fut>(
+    shard: &Rc<Shard>,
+    context: &RequestContext,
+    answered_by: AnsweredBy,
+    topics: Vec<(TopicName, Vec<P>)>,
+    ask: impl Fn(&P) -> (i32, A),
+    work: W,
+) -> Result<Results<T>, ShardGone>
+where
+    A: Send + 'static,
+    T: Send + 'static,
+    W: Fn(Rc<Shard>, TopicIdPartition, A) -> Fut + Copy + Send + 'static,
+    Fut: Future<Output = Result<T, ErrorCode>> + 'static,
+{
+    run_at_most(STEP_PARTITIONS, shard, context, answered_by, topics, ask, work).await
+}
+
+async fn run_at_most<P, A, T, W, Fut>(
+    step_partitions: usize,
+    shard: &Rc<Shard>,
+    context: &RequestContext,
+    answered_by: AnsweredBy,
+    topics: Vec<(TopicName, Vec<P>)>,
+    ask: impl Fn(&P) -> (i32, A),
+    work: W,
+) -> Result<Results<T>, ShardGone>
+where
+    A: Send + 'static,
+    T: Send + 'static,
+    W: Fn(Rc<Shard>, TopicIdPartition, A) -> Fut + Copy + Send + 'static,
+    Fut: Future<Output = Result<T, ErrorCode>> + 'static,
+{
+    let mut slice = TimeSlice::begin();
     let image = shard.image();
     let mut items = Vec::new();
     let mut slots = Vec::with_capacity(topics.len());
     for (name, partitions) in topics {
+        slice.pause_if_over().await;
         let topic = locate::by_name(context, &image, &name);
         let mut of_topic = Vec::with_capacity(partitions.len());
         for (index, asked) in partitions.iter().map(&ask) {
@@ -70,8 +112,13 @@ where
         }
         slots.push((name, of_topic));
     }
-    let mut done: Vec<Option<Result<T, ErrorCode>>> =
-        scatter(shard, items, work).await?.into_iter().map(Some).collect();
+    let mut done: Vec<Option<Result<T, ErrorCode>>> = Vec::with_capacity(items.len());
+    let mut items = items.into_iter();
+    while items.len() > 0 {
+        slice.pause_if_over().await;
+        let step = items.by_ref().take(step_partitions).collect();
+        done.extend(scatter(shard, step, work).await?.into_iter().map(Some));
+    }
     let mut fill = |slot: Result<usize, ErrorCode>| {
         slot.and_then(|position| {
             done[position]

@@ -1,7 +1,7 @@
 //! A handler gets a [`Call`] and returns an [`Outcome`]: a response, none (acks=0), or the reason to close
 //! the connection.
 
-use bytes::BytesMut;
+use bytes::{Bytes, BytesMut};
 use kafka_protocol::protocol::{Encodable, HeaderVersion, Request as Message};
 use net::connection::{Reply, Request};
 use net::message;
@@ -79,11 +79,20 @@ impl Call {
 
     /// Encodes `response` in the request's version.
     pub fn reply<T: Encodable + HeaderVersion + Throttled>(&self, response: &T) -> Outcome {
+        Ok(Reply::from(
+            self.encode(response, self.context.throttle_time_ms())?,
+        ))
+    }
+
+    pub(super) fn encode<T: Encodable + HeaderVersion + Throttled>(
+        &self,
+        response: &T,
+        throttle_time_ms: i32,
+    ) -> Result<Bytes, message::EncodeError> {
         let (version, correlation_id) = (self.version(), self.request.header.correlation_id);
-        let frame = match self.context.throttle_time_ms() {
-            0 => message::encode_response(version, correlation_id, response)?,
-            ms => message::encode_response(version, correlation_id, &response.throttled(ms))?,
-        };
-        Ok(Reply::from(frame))
+        match throttle_time_ms {
+            0 => message::encode_response(version, correlation_id, response),
+            ms => message::encode_response(version, correlation_id, &response.throttled(ms)),
+        }
     }
 }

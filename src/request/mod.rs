@@ -2,9 +2,11 @@
 
 mod call;
 mod control;
+mod encoded_list;
 mod entries;
 mod quota;
 
 pub use call::{Call, Hangup, Outcome};
+pub use encoded_list::EncodedList;
 pub use entries::UNCOUNTED_BYTES_MAX;
 pub use quota::{ChargedWork, bytes_at_once};

@@ -27,6 +27,7 @@ mod scatter;
 #[allow(clippy::module_inception)]
 mod shard;
 mod sizes;
+mod time_slice;
 pub mod topic_config;
 
 pub use clients::{Clients, ConnectClients};
@@ -41,3 +42,4 @@ pub use router::{Router, ShardGone, ShardId};
 pub use run::{Setup, adopt, apply, checkpoints, close, directories_failed, drain, end, run};
 pub use scatter::{on_owner, scatter};
 pub use shard::Shard;
+pub use time_slice::TimeSlice;

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use engine::directory::closed_log;
 
-use super::Shard;
+use super::{Shard, TimeSlice};
 use crate::log_dirs::DirIndex;
 use types::{PartitionId, TopicIdPartition};
 
@@ -37,8 +37,11 @@ impl Shard {
     pub async fn measured(self: &Rc<Shard>) -> Vec<Measured> {
         self.measure_closed().await;
         let image = self.image();
-        let mut measured = Vec::new();
-        for key in self.partitions.keys() {
+        let mut slice = TimeSlice::begin();
+        let keys = self.partitions.keys();
+        let mut measured = Vec::with_capacity(keys.len());
+        for key in keys {
+            slice.pause_if_over().await;
             if let Some(topic) = image.topic(key.topic_id) {
                 let future = self.moves.get(&key).map(|moving| Future {
                     dir: moving.to,
