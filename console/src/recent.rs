@@ -81,6 +81,24 @@ pub async fn optional<T: Question>(visit: &Visit) -> Option<Rc<Answer<T>>> {
     recent.since(change_count)
 }
 
+/// For a page that must never show an old state: only its updates share an answer, and they wait for a new one.
+pub async fn current<T: Question>(visit: &Visit) -> Result<Rc<T>, Failure> {
+    if !visit.is_refresh {
+        return T::ask(visit, None).await.map(Rc::new);
+    }
+    let change_count = change_count(visit);
+    let recent = visit.memory.of::<Recent<T>>();
+    let is_fresh = |answer: &Rc<Answer<T>>| reactor::now() < answer.taken + FRESH_MIN;
+    let mut answer = recent.since(change_count).filter(is_fresh);
+    loop {
+        if let Some(answer) = answer {
+            return answer.result.clone();
+        }
+        recent.ask(visit).await;
+        answer = recent.since(change_count);
+    }
+}
+
 fn change_count(visit: &Visit) -> u64 {
     visit.memory.of::<Changes>().0.get()
 }

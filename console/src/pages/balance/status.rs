@@ -1,5 +1,7 @@
 //! The front page: the load of each broker, running moves, and throttles.
 
+use std::rc::Rc;
+
 use cli::Invocation;
 use cli::output::number;
 use client::{Activity, Flow};
@@ -9,10 +11,12 @@ use serde_json::Value;
 
 use super::preview;
 use super::spread::Spread;
+use crate::failure::Failure;
 use crate::html::form::Action;
 use crate::html::list::List;
 use crate::html::{self, Tone, items};
 use crate::link::Link;
+use crate::recent::{self, Question};
 use crate::reply::{Outcome, Page};
 use crate::visit::Visit;
 
@@ -20,12 +24,31 @@ use crate::visit::Visit;
 const BYTES_GRAIN: u64 = 1_000_000;
 const TRAFFIC_GRAIN: u64 = 10_000;
 
+struct Load {
+    /// The JSON of the page's command.
+    status: Value,
+    activity: Activity,
+}
+
+impl Question for Load {
+    async fn ask(visit: &Visit, _: Option<Rc<Load>>) -> Result<Load, Failure> {
+        let (status, activity) = join(visit.run(&command()), visit.cluster.activity()).await;
+        Ok(Load {
+            status: status?,
+            activity: activity.unwrap_or_default(),
+        })
+    }
+}
+
+fn command() -> Invocation {
+    Invocation::new("reassign").flag("status")
+}
+
 pub async fn show(visit: &Visit) -> Outcome {
-    let command = Invocation::new("reassign").flag("status");
-    let (status, activity) = join(visit.run(&command), visit.cluster.activity()).await;
-    let (status, activity) = (status?, activity.unwrap_or_default());
+    let load = recent::current::<Load>(visit).await?;
+    let Load { status, activity } = &*load;
     let (brokers, moves) = (items(&status["brokers"]), items(&status["moves"]));
-    let (table, uneven) = brokers_table(visit, brokers, &activity);
+    let (table, uneven) = brokers_table(visit, brokers, activity);
     let is_alone = brokers.len() < 2;
     let summary = match (moves.len(), uneven.as_slice()) {
         _ if is_alone => html! {},
@@ -41,14 +64,14 @@ pub async fn show(visit: &Visit) -> Outcome {
     };
     let body = html! {
         div #advice data-live {
-            @if moves.is_empty() { (left_throttles(visit, &status)) }
-            (electable(visit, &status))
+            @if moves.is_empty() { (left_throttles(visit, status)) }
+            (electable(visit, status))
         }
         (table)
-        @if is_alone { (alone()) } @else { (running(visit, &status)) }
+        @if is_alone { (alone()) } @else { (running(visit, status)) }
     };
     let actions = html! { @if !is_alone { (preview::dialogs(visit, brokers)) } };
-    let page = Page::new("Balance", command, status, body);
+    let page = Page::new("Balance", command(), status.clone(), body);
     Ok(page.summary(summary).actions(actions).live().into())
 }
 

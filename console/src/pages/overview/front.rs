@@ -1,6 +1,7 @@
 //! The front page: the whole cluster at a glance.
 
 use std::collections::BTreeSet;
+use std::rc::Rc;
 
 use cli::output::number;
 use cli::{Invocation, Quoted};
@@ -9,13 +10,21 @@ use maud::{Markup, html};
 
 use super::survey::{Survey, Surveyed};
 use super::{broker, brokers, traffic, verdict};
+use crate::failure::Failure;
 use crate::html::{self, Tone};
 use crate::link::Link;
+use crate::recent::{self, Question};
 use crate::reply::{Outcome, Page};
 use crate::visit::Visit;
 
+impl Question for Survey {
+    async fn ask(visit: &Visit, _: Option<Rc<Survey>>) -> Result<Survey, Failure> {
+        Survey::take(&visit.cluster, visit.cluster.activity_with_history()).await
+    }
+}
+
 pub async fn show(visit: &Visit) -> Outcome {
-    let survey = Survey::take(&visit.cluster, visit.cluster.activity_with_history()).await?;
+    let survey = recent::current::<Survey>(visit).await?;
     let (found, all) = (Verdict::of(&survey.seen), survey.brokers());
     let body = html! {
         div #health data-live { (verdict::show(&found)) }
