@@ -25,6 +25,10 @@ const REMOVAL_THREADS_MAX: usize = 4;
 /// Next to a busy shard, such a thread gets a tenth of the processor. At equal priority, a checkpoint of 1,000 files
 /// delayed the shard's requests until it was done.
 const LOW_PRIORITY_NICE: i32 = 10;
+/// The longest time slice that Linux grants. A thread that wakes takes the core at once only from one with a longer slice, whatever
+/// their priorities. Measured beside a thread at nice 10 that computes 30 % of the time: a producer's p99 of 1.3 ms rose to 4.6 ms
+/// with the default slice, to 3.5 ms with `SCHED_IDLE`, and to 1.9 ms with this slice.
+const LOWERED_SLICE: Duration = Duration::from_millis(100);
 
 type Job = Box<dyn FnOnce() + Send>;
 
@@ -56,13 +60,16 @@ enum Class {
 
 thread_local!(static IS_LOWERED: Cell<bool> = const { Cell::new(false) });
 
-/// Gives this thread and its helpers low priority for the processor (nice 10), for good.
+/// Gives this thread and its helpers low priority for the processor (nice 10), for good. Other threads that wake do not wait
+/// for the end of its time slice.
 pub fn lower_priority() {
     if sim::current_disk().is_some() {
         return;
     }
     IS_LOWERED.set(true);
-    if let Err(error) = sys::thread::set_nice(LOW_PRIORITY_NICE) {
+    // A seccomp profile may forbid the first call.
+    let lowered = sys::thread::set_nice_and_slice(LOW_PRIORITY_NICE, LOWERED_SLICE);
+    if let Err(error) = lowered.or_else(|_| sys::thread::set_nice(LOW_PRIORITY_NICE)) {
         tracing::warn!(%error, "cannot lower the priority of a thread");
     }
 }

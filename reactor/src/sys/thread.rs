@@ -1,6 +1,7 @@
 //! CPU affinity, priority and counters of the calling thread.
 
 use std::io;
+use std::time::Duration;
 
 use super::check;
 
@@ -71,6 +72,22 @@ pub(crate) fn set_idle_priority() -> io::Result<()> {
 pub(crate) fn set_nice(nice: i32) -> io::Result<()> {
     // SAFETY: no pointers. On Linux 0 names the calling thread.
     check(unsafe { libc::setpriority(libc::PRIO_PROCESS, 0, nice) })?;
+    Ok(())
+}
+
+/// Like [`set_nice`], and asks for time slices of this length. Kernels before 6.12 ignore the length.
+pub(crate) fn set_nice_and_slice(nice: i32, slice: Duration) -> io::Result<()> {
+    // SAFETY: sched_attr is plain numbers, for which zero is valid. The kernel reads `size` bytes, and 0 names the calling thread.
+    unsafe {
+        let mut attributes: libc::sched_attr = std::mem::zeroed();
+        attributes.size = size_of::<libc::sched_attr>() as u32;
+        attributes.sched_policy = libc::SCHED_BATCH as u32;
+        attributes.sched_nice = nice;
+        attributes.sched_runtime = slice.as_nanos() as u64;
+        if libc::syscall(libc::SYS_sched_setattr, 0, &raw const attributes, 0) != 0 {
+            return Err(io::Error::last_os_error());
+        }
+    }
     Ok(())
 }
 
