@@ -26,7 +26,7 @@ pub fn passwords(entrances: &Entrances, browser: &Browser) -> Passwords {
             .any(|logins| mechanisms(logins).next().is_some())
     };
     let taking: Vec<&Entrance> = entrances.open.iter().filter(takes_passwords).collect();
-    let is_overheard = !browser.is_encrypted && !browser.address.ip().is_loopback();
+    let is_overheard = !browser.is_encrypted && !browser.is_at_localhost();
     let has_certificates = |entrance: &Entrance| {
         entrance.needs_certificate || (entrance.logins.is_none() && entrance.tls.is_some())
     };

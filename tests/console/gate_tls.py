@@ -87,3 +87,9 @@ def remote_passwords(t, keys):
             assert 'name="password"' not in form.text and "WWW-Authenticate" not in form.headers
             Web(node).post("login", user="alice", password="alice").says(401, "only over TLS")
             Web(node).basic("alice").get("topics").says(401)
+
+    with t.case("nor from the address of a service mesh's proxy, but from localhost"):
+        broker = t.broker({**keys, **PLAIN, "listeners": f"SASL_SSL://127.0.0.1:{free_port()}"})
+        Web(broker).at("127.0.0.6").post("login", user="alice", password="alice").says(401, "only over TLS")
+        Web(broker).logged_in("alice").get("topics").says(200, "alice")
+        broker.remove()

@@ -1,6 +1,6 @@
 //! Refuses requests that a foreign web page has caused. Every page in an operator's browser reaches a port on loopback.
 
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
+use std::net::{Ipv4Addr, Ipv6Addr};
 
 use http::{Method, header};
 
@@ -35,12 +35,7 @@ pub fn check(request: &Request, broker: &dyn Broker) -> Result<(), Failure> {
 /// Whether the browser runs on the broker's machine, as far as the broker can tell.
 pub fn is_local(request: &Request) -> bool {
     let is_passed_on = PROXY_HEADERS.iter().any(|name| request.header(*name).is_some());
-    is_localhost(request.browser.address.ip()) && !is_passed_on
-}
-
-/// Not all of loopback: the proxy of a service mesh delivers the requests of other pods from an address such as 127.0.0.6.
-fn is_localhost(address: IpAddr) -> bool {
-    address == Ipv4Addr::LOCALHOST || address == Ipv6Addr::LOCALHOST
+    request.browser.is_at_localhost() && !is_passed_on
 }
 
 /// The header `Host` without its port.

@@ -1,7 +1,7 @@
 //! A request, as the broker passes it to the console's thread.
 
 use std::io;
-use std::net::SocketAddr;
+use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
 
 use bytes::Bytes;
 use futures_util::stream::BoxStream;
@@ -29,6 +29,13 @@ pub struct Browser {
     pub certificates: Vec<CertificateDer<'static>>,
     /// It has what the admin port's own user or certificates demand.
     pub has_passed_guard: bool,
+}
+
+impl Browser {
+    /// Not all of loopback: the proxy of a service mesh delivers the requests of other pods from an address such as 127.0.0.6.
+    pub fn is_at_localhost(&self) -> bool {
+        self.address.ip() == Ipv4Addr::LOCALHOST || self.address.ip() == Ipv6Addr::LOCALHOST
+    }
 }
 
 impl Request {
