@@ -48,7 +48,7 @@ pub struct Cluster {
     brokers: RefCell<BTreeMap<i32, String>>,
     controller: Cell<i32>,
     connections: RefCell<BTreeMap<Node, Rc<Client>>>,
-    broker_patience: Cell<Duration>,
+    broker_patience: Duration,
     /// When `brokers` was last replaced.
     learnt_at: Cell<Instant>,
 }
@@ -80,7 +80,7 @@ impl Cluster {
             parse(address)?;
         }
         let cluster = Cluster {
-            broker_patience: Cell::new(BROKER_PATIENCE.min(config.timeout)),
+            broker_patience: BROKER_PATIENCE.min(config.timeout),
             config,
             bootstrap,
             answer_bytes_max: ClientOptions::default().answer_bytes_max,
@@ -112,7 +112,7 @@ impl Cluster {
             brokers: self.brokers.clone(),
             controller: self.controller.clone(),
             connections: RefCell::default(),
-            broker_patience: self.broker_patience.clone(),
+            broker_patience: self.broker_patience,
             learnt_at: self.learnt_at.clone(),
         }
     }
@@ -151,11 +151,14 @@ impl Cluster {
 
     /// How long a survey of all brokers waits for one of them. A slower broker is reported, and holds up nothing.
     pub fn broker_patience(&self) -> Duration {
-        self.broker_patience.get()
+        self.broker_patience
     }
 
-    pub fn set_broker_patience(&self, patience: Duration) {
-        self.broker_patience.set(patience);
+    pub fn with_broker_patience(self, broker_patience: Duration) -> Cluster {
+        Cluster {
+            broker_patience,
+            ..self
+        }
     }
 
     /// Why replicas by hand were refused: a broker that is not registered may be on its way.
@@ -196,13 +199,6 @@ impl Cluster {
             host: parse(name)?.0.to_owned(),
             security: self.config.security.clone(),
         })
-    }
-
-    /// Drops the connections that brokers have closed, so that the next request does not fail on one. For a client that pauses.
-    pub fn forget_closed(&self) {
-        self.connections
-            .borrow_mut()
-            .retain(|_, client| !client.is_lost());
     }
 
     /// Any broker: one of the bootstrap list, else one of those that the cluster has named.

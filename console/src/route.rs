@@ -1,7 +1,5 @@
 //! The table of pages, and the way of a request to its handler.
 
-use std::time::Duration;
-
 use futures_util::future::LocalBoxFuture;
 use http::Method;
 
@@ -10,9 +8,6 @@ use crate::pages::SECTIONS;
 use crate::reply::Outcome;
 use crate::respond::{self, Response};
 use crate::visit::Visit;
-
-/// A page waits no longer for a broker that hangs. It names that broker, and shows the others.
-const BROKER_PATIENCE: Duration = Duration::from_millis(1500);
 
 /// An entry of the navigation, with its pages. The first route is its front page.
 pub struct Section {
@@ -78,7 +73,6 @@ impl Route {
 
     /// A command begins with a new client, which knows the live brokers. The client of a session may be hours old.
     async fn handle(&self, visit: &Visit) -> Outcome {
-        visit.cluster.set_broker_patience(BROKER_PATIENCE);
         visit.cluster.refresh().await?;
         (self.handler)(visit).await
     }

@@ -19,6 +19,8 @@ pub const CLIENT_ID: &str = "ringlog-console";
 /// A person waits for the page, and can reload it.
 const TIMEOUT: Duration = Duration::from_secs(5);
 const PATIENCE: Duration = Duration::from_secs(1);
+/// A page waits no longer for a broker that hangs. It names that broker, and shows the others.
+const BROKER_PATIENCE: Duration = Duration::from_millis(1500);
 
 pub async fn connect(broker: Arc<dyn Broker>, actor: Actor) -> Result<Cluster, AskError> {
     let bootstrap = broker.address();
@@ -33,7 +35,9 @@ pub async fn connect(broker: Arc<dyn Broker>, actor: Actor) -> Result<Cluster, A
         patience: PATIENCE,
         security: Security::of_dialer(Arc::new(dialer)),
     };
-    Cluster::connect(config).await
+    Ok(Cluster::connect(config)
+        .await?
+        .with_broker_patience(BROKER_PATIENCE))
 }
 
 struct AsUser {

@@ -72,7 +72,6 @@ impl Session {
 
     pub async fn cluster(&self, broker: &Arc<dyn Broker>) -> Result<Rc<Cluster>, AskError> {
         if let Some(cluster) = &*self.cluster.borrow() {
-            cluster.forget_closed();
             return Ok(cluster.clone());
         }
         let anonymous = || Principal::anonymous().name().to_owned();
