@@ -8,15 +8,14 @@ use types::PartitionId;
 
 use super::Running;
 use super::question::Answer;
-use super::scrape::everywhere;
 use crate::handling::group_explanation;
-use crate::shard::{Shard, ShardGone, ShardId, join_all};
+use crate::shard::{Shard, ShardGone, ShardId};
 
 /// Only the coordinator of a group knows its rebalances. Other brokers name the coordinator.
 pub async fn answer(Running { node, main }: &Running, group_id: &str) -> Result<Answer, ShardGone> {
     let asked = group_id.to_owned();
     let explain = move |shard: Rc<Shard>| async move { group_explanation::page(&shard, &asked) };
-    for found in join_all(everywhere(main, explain)).await {
+    for found in main.everywhere(explain).await {
         if let Some(page) = found? {
             return Ok(Answer {
                 status: 200,

@@ -12,7 +12,6 @@ use std::time::Duration;
 use coordinator::share::Progress;
 use types::{BrokerId, PartitionId};
 
-use super::scrape::everywhere;
 use crate::metrics::{GROUPS_MAX, IDLE_SHARE_GROUPS_MAX, Snapshot};
 use crate::shard::{Router, Shard, ShardGone, ShardId, join_all};
 use crate::shares;
@@ -49,7 +48,7 @@ pub async fn collect(main: &Router, out: &mut Snapshot) -> Result<(), ShardGone>
     let mut members: BTreeMap<String, usize> = BTreeMap::new();
     let mut idle = BTreeSet::new();
     let mut committed = Vec::new();
-    for part in join_all(everywhere(main, groups)).await {
+    for part in main.everywhere(groups).await {
         let part = part?;
         for (state, count) in part.states {
             *states.entry(state).or_default() += count;
@@ -77,7 +76,7 @@ pub async fn collect(main: &Router, out: &mut Snapshot) -> Result<(), ShardGone>
         return Ok(());
     }
     let mut ends: HashMap<(String, i32), i64> = HashMap::new();
-    for part in join_all(everywhere(main, high_watermarks)).await {
+    for part in main.everywhere(high_watermarks).await {
         ends.extend(part?);
     }
     let elsewhere = committed.iter().map(Committed::partition);

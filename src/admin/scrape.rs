@@ -13,7 +13,7 @@ use super::{Life, Running, cluster, followers, lag, process, share_groups};
 use crate::log_dirs::LogDirs;
 use crate::metrics::{Format, Snapshot, render};
 use crate::partition::Partition;
-use crate::shard::{Router, Shard, ShardGone, ShardId, join_all};
+use crate::shard::{Router, Shard, ShardGone, ShardId};
 
 /// Why a scrape failed.
 #[derive(Debug, thiserror::Error)]
@@ -71,7 +71,7 @@ async fn broker(Running { node, main }: &Running, all: &mut Snapshot) -> Result<
         |shard: Rc<Shard>| async move { cluster::collect(&shard) },
     );
     all.merge(asked.await?);
-    for part in join_all(everywhere(main, collect)).await {
+    for part in main.everywhere(collect).await {
         all.merge(part?);
     }
     share_groups::collect(main, all).await?;
@@ -111,24 +111,9 @@ fn directories(dirs: &LogDirs, out: &mut Snapshot) {
 }
 
 pub async fn offline_partitions(main: &Router) -> Result<usize, ShardGone> {
-    let counts = join_all(everywhere(main, |shard: Rc<Shard>| async move {
-        shard.partitions.offline_count(&shard.node.log_dirs)
-    }));
+    let counts = main
+        .everywhere(|shard: Rc<Shard>| async move { shard.partitions.offline_count(&shard.node.log_dirs) });
     counts.await.into_iter().sum()
-}
-
-/// Runs `work` on every shard, from a thread that is not a shard.
-pub(super) fn everywhere<T, F, Fut>(
-    main: &Router,
-    work: F,
-) -> Vec<impl Future<Output = Result<T, ShardGone>> + use<T, F, Fut>>
-where
-    T: Send + 'static,
-    F: FnOnce(Rc<Shard>) -> Fut + Clone + Send + 'static,
-    Fut: Future<Output = T> + 'static,
-{
-    let asked = (0..main.shard_count()).map(|index| main.send(ShardId(index), work.clone()));
-    asked.collect()
 }
 
 /// The metrics of one shard. Runs on its thread.

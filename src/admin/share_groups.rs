@@ -5,9 +5,8 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::scrape::everywhere;
 use crate::metrics::{GROUPS_MAX, IDLE_SHARE_GROUPS_MAX, Snapshot};
-use crate::shard::{Router, Shard, ShardGone, join_all};
+use crate::shard::{Router, Shard, ShardGone};
 use crate::shares::GroupUsage;
 
 /// How long a group keeps its metrics after its work. Several scrapes must see the last values.
@@ -16,7 +15,7 @@ const SHOWN_UNUSED_FOR: Duration = Duration::from_secs(15 * 60);
 pub async fn collect(main: &Router, out: &mut Snapshot) -> Result<(), ShardGone> {
     let mut groups: BTreeMap<Arc<str>, GroupUsage> = BTreeMap::new();
     let usage = |shard: Rc<Shard>| async move { shard.share_partitions.usage(&shard) };
-    for part in join_all(everywhere(main, usage)).await {
+    for part in main.everywhere(usage).await {
         for (group, usage) in part? {
             groups
                 .entry(group)

@@ -14,7 +14,7 @@ use super::group_explanation;
 use crate::access::RequestContext;
 use crate::metrics::{Histogram, Sample, ShardSample};
 use crate::quotas::{Account, Delays};
-use crate::shard::{Node, Router, Shard, ShardGone, ShardId, join_all};
+use crate::shard::{Node, Router, Shard, ShardGone};
 
 const PRODUCE: i16 = 0;
 /// Bounds of a report. Clients choose their ids, and how many there are.
@@ -24,8 +24,7 @@ const NAME_CHARS_MAX: usize = 255;
 /// Keeps the broker's history until a shard ends. Runs on the main thread.
 pub async fn keep_history(node: Arc<Node>, main: Rc<Router>) {
     loop {
-        let ask = |index| main.send(ShardId(index), async |shard: Rc<Shard>| sample(&shard));
-        let answers = join_all((0..main.shard_count()).map(ask)).await;
+        let answers = main.everywhere(async |shard: Rc<Shard>| sample(&shard)).await;
         let Ok(shards) = answers.into_iter().collect::<Result<Vec<_>, _>>() else {
             return;
         };

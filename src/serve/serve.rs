@@ -51,8 +51,7 @@ use crate::machine::memory::CacheLimit;
 use crate::machine::memory_plan::MemoryPlan;
 use crate::machine::withheld_cpu::WithheldCpu;
 use crate::metrics::History;
-use crate::shard::{self, Mesh, Node, Router, Setup, Shard, ShardId};
-use crate::shard::{join_all, topic_config};
+use crate::shard::{self, Mesh, Node, Router, Setup, topic_config};
 use crate::tls::{self, Certificates, ListenerTlsError};
 use crate::watchdog::Guard;
 
@@ -295,7 +294,7 @@ async fn run_under<G>(
     });
     let mut shards = Shards::start(setups, &cores, backend, last_run).await?;
     let checkpoints = start_upkeep(&node, &directories, &main);
-    on_all_shards(&main, audit::start).await;
+    main.everywhere(audit::start).await;
 
     // Serve clients until the signal or a failure.
     let running = Running {
@@ -350,7 +349,7 @@ async fn run_under<G>(
     if let Err(error) = &ended {
         tracing::error!(%error, "stopping");
     } else if is_cluster {
-        on_all_shards(&main, audit::flush).await;
+        main.everywhere(audit::flush).await;
         controller.leave(HANDOVER_PATIENCE).await;
     }
     checkpoints.abort();
@@ -614,9 +613,9 @@ async fn stop(
     directories: &Directories,
     epoch: BrokerEpoch,
 ) -> Result<(), ServeError> {
-    on_all_shards(main, shard::drain).await;
-    on_all_shards(main, audit::finish).await;
-    let closed = join_all((0..main.shard_count()).map(|index| main.send(ShardId(index), shard::close))).await;
+    main.everywhere(shard::drain).await;
+    main.everywhere(audit::finish).await;
+    let closed = main.everywhere(shard::close).await;
     let mut written = log_dirs::write_checkpoints(directories, async || checkpoints(main).await).await;
     // If a shard does not answer, its logs are as after a crash.
     if let Ok(unclean) = closed.into_iter().collect::<Result<Vec<_>, _>>()
@@ -624,7 +623,7 @@ async fn stop(
     {
         written = directories.mark_clean(epoch, &unclean.concat());
     }
-    on_all_shards(main, shard::end).await;
+    main.everywhere(shard::end).await;
     shards.join()?;
     match written {
         // Nothing is lost, and a supervisor must not take the stop for a failure.
@@ -636,19 +635,8 @@ async fn stop(
     }
 }
 
-/// Returns when all shards have done the work, or have ended.
-async fn on_all_shards<F, Fut>(main: &Router, work: F)
-where
-    F: FnOnce(Rc<Shard>) -> Fut + Copy + Send + 'static,
-    Fut: Future<Output = ()> + 'static,
-{
-    join_all((0..main.shard_count()).map(|index| main.send(ShardId(index), work))).await;
-}
-
 /// The checkpoints of all partitions. `None` if a shard has ended.
 async fn checkpoints(main: &Router) -> Option<Vec<Checkpoint>> {
-    let asked = (0..main.shard_count()).map(|index| main.send(ShardId(index), shard::checkpoints));
-    let asked: Vec<_> = asked.collect();
-    let parts: Result<Vec<_>, _> = join_all(asked).await.into_iter().collect();
+    let parts: Result<Vec<_>, _> = main.everywhere(shard::checkpoints).await.into_iter().collect();
     Some(parts.ok()?.into_iter().flatten().collect())
 }

@@ -19,7 +19,7 @@ use std::time::Duration;
 use reactor::mailbox;
 use reactor::sync::Notify;
 
-use super::Shard;
+use super::{Shard, join_all};
 
 /// Calls that one mailbox holds. A guess: 64 connections of 16 requests each, all for one other shard.
 pub const MAILBOX_CALLS: usize = 1024;
@@ -103,6 +103,16 @@ impl Router {
         });
         self.push(to, task);
         async move { answered.await.map_err(|_| ShardGone) }
+    }
+
+    /// Runs `work` on every shard, from a thread that is not a shard. The answers are in the order of the shards.
+    pub async fn everywhere<T, F, Fut>(&self, work: F) -> Vec<Result<T, ShardGone>>
+    where
+        T: Send + 'static,
+        F: FnOnce(Rc<Shard>) -> Fut + Clone + Send + 'static,
+        Fut: Future<Output = T> + 'static,
+    {
+        join_all((0..self.shard_count()).map(|index| self.send(ShardId(index), work.clone()))).await
     }
 
     fn push(&self, to: ShardId, task: ShardTask) {
