@@ -30,11 +30,17 @@ impl ThrottledEntities {
     /// Further entities than [`ENTITIES_MAX`] count as one, without a name.
     pub fn add(&self, now: Instant, account: &Account, delay: Duration) {
         let mut times = self.0.borrow_mut();
-        let mut account = account.clone();
-        if times.len() >= ENTITIES_MAX && !times.contains_key(&account) {
-            (account.1.user, account.1.client_id) = (None, None);
-        }
-        let delays = times.entry(account).or_default();
+        let is_full = times.len() >= ENTITIES_MAX;
+        let delays = match times.get_mut(account) {
+            Some(delays) => delays,
+            None => {
+                let mut account = account.clone();
+                if is_full {
+                    (account.1.user, account.1.client_id) = (None, None);
+                }
+                times.entry(account).or_default()
+            }
+        };
         delays.total += delay;
         (delays.last, delays.last_began) = (delay, Some(now));
     }
