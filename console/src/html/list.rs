@@ -5,7 +5,7 @@ use std::cmp::Reverse;
 use cli::output::number;
 use maud::{Markup, html};
 
-use super::none;
+use super::{link, none};
 use crate::link::Link;
 use crate::visit::Visit;
 
@@ -98,6 +98,20 @@ impl<'a, T> List<'a, T> {
     /// A column that is neither searched nor sorted. One without a label holds the buttons of each row.
     pub fn column(self, label: &'static str, cell: impl Fn(&'a T) -> Markup + 'a) -> Self {
         self.with(label, Key::None, Box::new(cell))
+    }
+
+    /// The columns Topic, with a link to it, and Partition.
+    pub fn partition(
+        self,
+        topic: impl Fn(&'a T) -> &'a str + Copy + 'a,
+        index: impl Fn(&'a T) -> Option<u64> + Copy + 'a,
+    ) -> Self {
+        self.text("Topic", topic, move |row| {
+            link(&Link::topic(topic(row)), topic(row))
+        })
+        .number_as("Partition", index, move |row| {
+            index(row).map_or_else(none, |index| html! { (index) })
+        })
     }
 
     pub fn sorted_by(mut self, label: &'static str) -> Self {

@@ -155,16 +155,7 @@ fn brokers(visit: &Visit, brokers: &[Value]) -> Markup {
 
 fn moves_table(visit: &Visit, moves: &[Value]) -> Markup {
     List::new("moves", moves)
-        .text(
-            "Topic",
-            |row| html::text(&row["topic"]),
-            |row| topic(&row["topic"]),
-        )
-        .number(
-            "Partition",
-            |row| row["partition"].as_u64(),
-            |index| index.to_string(),
-        )
+        .partition(|row| html::text(&row["topic"]), |row| row["partition"].as_u64())
         .column("From", |row| replicas(&row["from"], &row["to"], Tone::Bad))
         .column("To", |row| replicas(&row["to"], &row["from"], Tone::Good))
         .number("To copy", |row| row["copy"].as_u64(), number::bytes)
@@ -181,8 +172,4 @@ fn replicas(ids: &Value, others: &Value, tone: Tone) -> Markup {
         }
     };
     html! { span.replicas { @for id in items(ids) { (html::badge(tone(id), &id.to_string())) } } }
-}
-
-pub fn topic(name: &Value) -> Markup {
-    html::link(&Link::topic(html::text(name)), html::text(name))
 }

@@ -193,16 +193,7 @@ fn running(visit: &Visit, status: &Value) -> Markup {
         (html::command_line("ringlog reassign"))
     };
     let list = List::new("moves", moves)
-        .text(
-            "Topic",
-            |row| html::text(&row["topic"]),
-            |row| preview::topic(&row["topic"]),
-        )
-        .number(
-            "Partition",
-            |row| row["partition"].as_u64(),
-            |index| index.to_string(),
-        )
+        .partition(|row| html::text(&row["topic"]), |row| row["partition"].as_u64())
         .column("Adding", |row| html::value(&row["adding"]))
         .column("Removing", |row| html::value(&row["removing"]))
         .number_as("Copied", |row| row["copied"].as_u64(), progress)

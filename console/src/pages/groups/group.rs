@@ -141,16 +141,7 @@ fn table(visit: &Visit, group: &Group, partitions: &[PartitionLag]) -> Markup {
     };
     let empty = html! { p.unavailable { "The group has committed no offset yet." } };
     List::new("partitions", partitions)
-        .text(
-            "Topic",
-            |row| &row.topic,
-            |row| html::link(&Link::topic(&row.topic), &row.topic),
-        )
-        .number_as(
-            "Partition",
-            |row| row.partition.try_into().ok(),
-            |row| html! { (row.partition) },
-        )
+        .partition(|row| &row.topic, |row| row.partition.try_into().ok())
         .number_as("Offset", committed, offset_cell)
         .number("End offset", |row| row.end?.try_into().ok(), number::grouped)
         .number_as("Lag", |row| lag(row).records, lag_cell)

@@ -191,12 +191,7 @@ fn table(visit: &Visit, moves: &[Move<'_>], ends: &Offsets) -> Markup {
         false => html! { b { (number::grouped(row.after)) } },
     };
     List::new("offsets", moves)
-        .column("Topic", |row| html::link(&Link::topic(row.topic), row.topic))
-        .number_as(
-            "Partition",
-            |row| row.partition.try_into().ok(),
-            |row| html! { (row.partition) },
-        )
+        .partition(|row| row.topic, |row| row.partition.try_into().ok())
         .number("Offset now", |row| row.before, number::grouped)
         .number_as("New offset", |row| Some(row.after), after)
         .number("Lag now", |row| lag(row, row.before?), number::grouped)

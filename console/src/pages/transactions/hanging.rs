@@ -61,14 +61,7 @@ fn table(visit: &Visit, found: &Value) -> Markup {
     };
     let advice = html! { p { "A coordinator will end each open transaction of this age." } };
     List::new("transactions", found.as_array().into_iter().flatten())
-        .text("Topic", topic, |row| {
-            html::link(&Link::topic(topic(row)), topic(row))
-        })
-        .number_as(
-            "Partition",
-            |row| row["partition"].as_u64(),
-            |row| html::value(&row["partition"]),
-        )
+        .partition(topic, |row| row["partition"].as_u64())
         .number(
             "Start offset",
             |row| row["start_offset"].as_u64(),

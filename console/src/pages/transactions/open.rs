@@ -132,16 +132,7 @@ fn held(visit: &Visit, open: &OpenTransactions) -> Markup {
         html! { @if let Some(start) = start { (abort::of_hanging(visit, &row.topic, row.partition.into(), start)) } }
     };
     List::new("partitions", &open.held)
-        .text(
-            "Topic",
-            |row| &row.topic,
-            |row| html::link(&Link::topic(&row.topic), &row.topic),
-        )
-        .number_as(
-            "Partition",
-            |row| row.partition.try_into().ok(),
-            |row| html! { (row.partition) },
-        )
+        .partition(|row| &row.topic, |row| row.partition.try_into().ok())
         .number(
             "Last stable offset",
             |row| row.last_stable.try_into().ok(),
