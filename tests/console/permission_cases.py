@@ -1,8 +1,11 @@
 """ACLs, their check, and the audit trail. `page` is that of alice, a super user."""
 
+import tempfile
+from pathlib import Path
 from urllib.parse import urlencode
 
 from browser import MARKUP, assert_fits, assert_text, change, expect
+from shell import Shell
 from suite import wait_until
 from tables import assert_done, json_of, row_of, rows
 
@@ -17,7 +20,7 @@ def auditing(t, page, shell):
         wait_until(lambda: shell.json("audit")["recorded"] == ["changes", "denied"], "the brokers to record events")
 
 
-def refusal(t, page, bob, shell):
+def refusal(t, c, page, bob, shell):
     with t.case("a user without permission sees nothing, and is refused a change"):
         for path in ["access", "acls", "quotas", "audit", "balance", "check?principal=bob&operation=read&type=topic&name=orders"]:
             bob.goto(path)
@@ -44,6 +47,15 @@ def refusal(t, page, bob, shell):
         bob.get_by_role("button", name="Start").click()
         expect(bob.get_by_role("alert")).to_contain_text("CLUSTER_AUTHORIZATION_FAILED")
         assert [move["topic"] for move in json_of(bob)["moves"]] == ["orders"]
+
+    with t.case("a drain warns if the broker keeps replicas of topics that the user may not describe"), tempfile.TemporaryDirectory() as folder:
+        warning = "topics that you may not describe"
+        bob.goto("plan?drain=3")
+        expect(bob.locator(".banner.warn")).to_contain_text(warning)
+        code, _, said = Shell.of_user(c.cluster[1].secured, "bob", Path(folder)).run("reassign --drain 3 --sample 0")
+        assert code == 0 and warning in said, said
+        assert "warning" not in bob.request.get("plan?drain=3&topics=orders&json=1").json()
+        assert "warning" not in shell.json("reassign --drain 3 --sample 0")
 
     with t.case("a plan is only for the user who has made it"):
         page.goto("plan?drain=3&topics=salaries")
@@ -122,7 +134,7 @@ def run(t, c, page, shell):
         shell.text(f"topic create {topic} --replica-assignment 3")
     c.cluster.await_in_sync("orders", "salaries", replicas=1)
     with c.tab("access", user="bob") as bob:
-        refusal(t, page, bob, shell)
+        refusal(t, c, page, bob, shell)
     entries(t, page, shell)
     checks(t, page, shell)
     trail(t, page, shell)

@@ -31,6 +31,9 @@ use crate::output::{self, Table};
 use crate::target::Target;
 use crate::{CliError, units};
 
+const HIDDEN_TOPICS: &str = "this drain leaves out topics that you may not describe, so the broker may keep replicas: \
+                             before you remove it, drain it as a user with DESCRIBE on all topics";
+
 /// Move partitions between brokers, to balance bytes and traffic or to empty a broker.
 ///
 /// Shows the plan, and asks before it executes it. Partitions keep their number of replicas, and stay in at
@@ -105,14 +108,20 @@ impl Reassign {
         if self.cancel {
             return self.print_cancelled(assignments);
         }
-        let (layout, plan) = self
-            .target
-            .run(async |cluster| self.plan(&cluster, assignments).await)?;
+        let ((layout, plan), warning) = self.target.run(async |cluster| {
+            Ok((
+                self.plan(&cluster, assignments).await?,
+                self.warning(&cluster).await?,
+            ))
+        })?;
         output::emit(
             self.target.json,
-            || show::json(&layout, &plan),
+            || show::json(&layout, &plan, warning),
             || show::text(&layout, &plan),
         );
+        if let Some(warning) = warning {
+            output::warn(warning);
+        }
         if let Some(path) = &self.write {
             file::write(path, &plan.moves)?;
         }
@@ -141,6 +150,13 @@ impl Reassign {
         let planned =
             reactor::background_low_priority(move || plan::plan(&layout, &goal).map(|plan| (layout, plan)));
         planned.await.map_err(|error| CliError::Usage(error.to_string()))
+    }
+
+    /// A user who names no topic expects an empty broker after a drain.
+    async fn warning(&self, cluster: &Cluster) -> Result<Option<&'static str>, CliError> {
+        let is_whole_drain = !self.drain.is_empty() && self.topic.is_empty();
+        let is_incomplete = is_whole_drain && observe::may_have_hidden_topics(cluster, &self.drain).await?;
+        Ok(is_incomplete.then_some(HIDDEN_TOPICS))
     }
 
     fn goal(&self) -> Goal {
@@ -252,7 +268,7 @@ impl Answer for Reassign {
         }
         let (layout, plan) = self.plan(cluster, assignments).await?;
         if plan.moves.is_empty() || !self.execute {
-            return Ok(show::json(&layout, &plan));
+            return Ok(show::json(&layout, &plan, self.warning(cluster).await?));
         }
         let (_, failures) = execute::begin(cluster, &plan.moves, self.throttle).await?;
         failures.explained()?;

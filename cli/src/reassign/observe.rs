@@ -69,6 +69,19 @@ pub async fn layout(cluster: &Cluster, topics: &[String], sample: Duration) -> R
     Ok(Layout { brokers, partitions })
 }
 
+/// Whether these brokers may have replicas of topics that the user may not describe. Metadata omits such topics, and DescribeLogDirs
+/// does not. A broker that is down cannot tell, so it may have any topic that the others have.
+pub async fn may_have_hidden_topics(cluster: &Cluster, brokers: &[i32]) -> Result<bool, AskError> {
+    let live: Vec<i32> = cluster.brokers().into_keys().collect();
+    let are_live = brokers.iter().all(|broker| live.contains(broker));
+    // Topics before and after, because one may be created or deleted meanwhile.
+    let mut topics = cluster.topics(None).await?;
+    let stored = sizes(cluster, if are_live { brokers } else { &live }).await?;
+    topics.extend(cluster.topics(None).await?);
+    let known: BTreeSet<&str> = topics.iter().map(|topic| &*topic.name).collect();
+    Ok(stored.keys().any(|(topic, _)| !known.contains(&**topic)))
+}
+
 fn is_healthy(partition: &client::Partition) -> bool {
     let in_sync = |replica| partition.isr.contains(replica);
     partition.leader >= 0 && partition.offline.is_empty() && partition.replicas.iter().all(in_sync)

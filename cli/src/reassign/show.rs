@@ -26,7 +26,7 @@ pub fn text(layout: &Layout, plan: &Plan) -> String {
     )
 }
 
-pub fn json(layout: &Layout, plan: &Plan) -> Value {
+pub fn json(layout: &Layout, plan: &Plan, warning: Option<&str>) -> Value {
     let load = |load: Option<&Load>| {
         let load = load.copied().unwrap_or_default();
         json!({
@@ -44,10 +44,14 @@ pub fn json(layout: &Layout, plan: &Plan) -> Value {
             "after": load(plan.after.get(id)),
         })
     });
-    json!({
+    let mut answer = json!({
         "moves": moves(plan, |bytes| json!(bytes)).to_json(),
         "brokers": brokers.collect::<Vec<_>>(),
-    })
+    });
+    if let Some(warning) = warning {
+        answer["warning"] = json!(warning);
+    }
+    answer
 }
 
 fn moves(plan: &Plan, size: impl Fn(u64) -> Value) -> Table {

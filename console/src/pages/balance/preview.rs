@@ -77,6 +77,7 @@ pub async fn show(visit: &Visit) -> Outcome {
         }
     };
     let body = html! {
+        @if let Some(warning) = json["warning"].as_str() { (html::banner(Tone::Warn, html! { "Warning: " (warning) "." })) }
         @if moves.is_empty() {
             (html::empty("Nothing to move", html! { p { (reason) } }))
         } @else {
