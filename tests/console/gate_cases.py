@@ -3,6 +3,7 @@
 import gate_logins
 import gate_open
 import gate_port
+import gate_proxy
 import gate_tls
 
 
@@ -11,3 +12,4 @@ def run(t, browser):
     gate_open.run(t)
     gate_logins.run(t, browser)
     gate_tls.run(t)
+    gate_proxy.run(t, browser)
