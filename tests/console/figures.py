@@ -1,14 +1,16 @@
 """Measures the figures of docs/CONSOLE.md on one broker, with few and with many partitions. It asserts no time."""
 
 import json
+import random
 import statistics
 import threading
 import time
-import urllib.request
-from contextlib import contextmanager
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager, nullcontext
 
 from broker import Broker
 from shell import Shell
+from web import Web
 from wire import Wire, int16, int32, int64, string
 
 OFFSET_COMMIT = 8
@@ -18,16 +20,20 @@ LISTS = ["", "topics", "topics?topics.sort=size", "groups", "records", "transact
          "group?name=group-7", "records?topic=searched"]
 # What ten people have open.
 OPEN = ["", "", "", "topics", "topics", "groups", "groups", "group?name=group-7", "topic?name=topic-7", "balance"]
-# As in console.js: a tab waits two seconds, or twenty times as long as its last load took.
-PAUSE_SECONDS, PAUSE_FACTOR = 2, 20
-ROUNDS = 7
+# Without logins, each address has a session of its own. So the ten share no answer, like ten users.
+ADDRESSES = [f"127.0.0.{10 + at}" for at in range(len(OPEN))]
+SETTINGS = {"ringlog.console.remote.open": "true"}
+PAUSE_SECONDS = 2
+# A turn is as long as the pause of a tab, so each tab loads its page once in it.
+ROUNDS, TURN_SECONDS = 15, 2
+# The first case is measured twice, which shows the noise.
+CASES = {"alone": None, "alone again": None, "with ten consoles": False, "with ten consoles and a search": True}
 
 
-def get(broker, path):
+def get(broker, path, source=None, **headers):
     """Returns the body and the seconds that it took."""
     began = time.monotonic()
-    with urllib.request.urlopen(f"http://127.0.0.1:{broker.admin_port}/console/{path}") as response:
-        return response.read(), time.monotonic() - began
+    return Web(broker, source).sending(**headers).get(path).says(200).text, time.monotonic() - began
 
 
 def fill(broker, shell, topic_count):
@@ -47,52 +53,62 @@ def fill(broker, shell, topic_count):
 
 
 def search(broker, stop=None):
-    """Searches the whole topic for a text that no record has."""
-    path = "records?topic=searched&text=no-record-has-this"
-    while path and not (stop and stop.is_set()):
+    """Searches the whole topic for a text that no record has. Returns MB/s, or `None` if it was stopped."""
+    path, began = "records?topic=searched&text=no-record-has-this", time.monotonic()
+    while path:
+        if stop and stop.is_set():
+            return None
         page = json.loads(get(broker, f"{path}&json=1")[0])
         assert not page["records"] and not page["errors"], page
         path = page["older"]
+    return SEARCHED_RECORDS * RECORD_BYTES / 1e6 / (time.monotonic() - began)
 
 
 @contextmanager
 def users(broker, is_searching):
     stop = threading.Event()
 
-    def tab(path, pause):
+    def tab(path, source, pause):
         while not stop.wait(pause):
-            pause = max(PAUSE_SECONDS, PAUSE_FACTOR * get(broker, path)[1])
+            took = get(broker, path, source, Ringlog_Refresh="1")[1]
+            # As in console.js.
+            pause = max(PAUSE_SECONDS, min(5, 20 * took), min(30, 3 * took))
 
     def searcher():
         while is_searching and not stop.is_set():
             search(broker, stop)
 
-    threads = [threading.Thread(target=tab, args=(path, at * PAUSE_SECONDS / len(OPEN))) for at, path in enumerate(OPEN)]
-    threads.append(threading.Thread(target=searcher))
-    for thread in threads:
-        thread.start()
-    try:
-        yield
-    finally:
-        stop.set()
-        for thread in threads:
-            thread.join()
+    with ThreadPoolExecutor(len(OPEN) + 1) as pool:
+        work = [pool.submit(tab, path, ADDRESSES[at], at * PAUSE_SECONDS / len(OPEN)) for at, path in enumerate(OPEN)]
+        work.append(pool.submit(searcher))
+        try:
+            yield
+        finally:
+            stop.set()
+    for one in work:
+        one.result()
+    # A question may outlast the page that has asked it, and must not count for the next turn.
+    time.sleep(0.3)
 
 
-def producer_p99_ms(shell):
-    return shell.json("bench produce --topic hot --partitions 6 --rate 10000 --seconds 4")["p99_us"] / 1000
+def produce(shell, seconds=TURN_SECONDS):
+    return shell.json(f"bench produce --topic hot --partitions 6 --rate 10000 --warmup 0.1 --seconds {seconds}")
 
 
-def disturbance(broker, shell):
-    """The three cases take turns, because the machine's speed changes."""
-    cases = {"alone": [], "with ten consoles": [], "with ten consoles and a search": []}
-    for _ in range(ROUNDS):
-        cases["alone"].append(producer_p99_ms(shell))
-        for name, is_searching in [("with ten consoles", False), ("with ten consoles and a search", True)]:
-            with users(broker, is_searching):
-                cases[name].append(producer_p99_ms(shell))
-    for name, times in cases.items():
-        print(f"a producer's p99 {name}: {statistics.median(times):.2f} ms of {[round(ms, 1) for ms in sorted(times)]}")
+def disturbance(broker, shell, rounds=ROUNDS):
+    """The cases take short turns in changing order, because the machine's speed changes. Each is compared with "alone" of its round."""
+    produce(shell)
+    turns, names = {name: [] for name in CASES}, list(CASES)
+    for _ in range(rounds):
+        for name in random.sample(names, len(names)):
+            with nullcontext() if CASES[name] is None else users(broker, CASES[name]):
+                turns[name].append(produce(shell))
+    for name, results in turns.items():
+        times = [f"{key} {statistics.median(result[f'{key}_us'] for result in results) / 1000:.2f} ms" for key in ["p50", "p90", "p99"]]
+        low, middle, high = statistics.quantiles(result["p99_us"] / alone["p99_us"] for result, alone in zip(results, turns["alone"], strict=True))
+        print(f"a producer {name}: {', '.join(times)}; p99 against alone: {middle:.2f}, quartiles {low:.2f} to {high:.2f}")
+    with shell.started("bench produce --topic hot --rate 10000 --seconds 600"), users(broker, False):
+        print(f"a search beside the producer and ten consoles: {search(broker):.0f} MB/s")
 
 
 def memory():
@@ -105,14 +121,14 @@ def memory():
 
 
 def small():
-    with Broker() as broker:
+    with Broker(SETTINGS) as broker:
         shell = Shell(broker.bootstrap)
         fill(broker, shell, FEW_TOPICS)
         disturbance(broker, shell)
 
 
 def large():
-    with Broker() as broker:
+    with Broker(SETTINGS) as broker:
         shell = Shell(broker.bootstrap)
         fill(broker, shell, MANY_TOPICS)
         times = {path: [] for path in LISTS}
@@ -123,9 +139,7 @@ def large():
         for path, taken in times.items():
             print(f"/console/{path}: {', '.join(f'{ms:.0f}' for ms in taken)} ms")
         for _ in range(3):
-            began = time.monotonic()
-            search(broker)
-            print(f"a search: {SEARCHED_RECORDS * RECORD_BYTES / 1e6 / (time.monotonic() - began):.0f} MB/s")
+            print(f"a search: {search(broker):.0f} MB/s")
         disturbance(broker, shell)
 
 
