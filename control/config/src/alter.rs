@@ -7,6 +7,7 @@ use super::layers::{Layers, Overrides};
 use super::property::{Applies, Owner, Property, Update};
 use super::providers::PROVIDERS;
 use super::read::Reader;
+use super::remote_rules;
 use super::rules;
 use super::scope;
 use super::table;
@@ -100,8 +101,7 @@ impl ConfigView<'_> {
                 }
             }
         }
-        self.check_changes(resource, current, &new)?;
-        Ok(difference(current, &new))
+        self.checked_writes(resource, current, &new)
     }
 
     /// Checks AlterConfigs, which replaces all overrides by `configs`.
@@ -112,9 +112,13 @@ impl ConfigView<'_> {
         configs: &[(&str, Option<&str>)],
     ) -> Result<Vec<Write>, ConfigError> {
         reject_duplicates(configs.iter().map(|(name, _)| *name))?;
-        let new = not_null(configs, |name| ConfigError::NullValue { name })?;
-        self.check_changes(resource, current, &new)?;
-        Ok(difference(current, &new))
+        let mut new = not_null(configs, |name| ConfigError::NullValue { name })?;
+        for (name, value) in current {
+            if remote_rules::outlives_replacement(name) {
+                new.entry(name.clone()).or_insert_with(|| value.clone());
+            }
+        }
+        self.checked_writes(resource, current, &new)
     }
 
     /// Checks the configs of a new topic, and returns its overrides.
@@ -122,6 +126,20 @@ impl ConfigView<'_> {
         let new = not_null(configs, |name| ConfigError::NullTopicConfig { name })?;
         self.check_changes(Resource::Topic, &Overrides::new(), &new)?;
         Ok(new)
+    }
+
+    /// Checks the change of an existing resource.
+    fn checked_writes(
+        &self,
+        resource: Resource,
+        current: &Overrides,
+        new: &Overrides,
+    ) -> Result<Vec<Write>, ConfigError> {
+        if resource == Resource::Topic {
+            remote_rules::restored_is_unchanged(current, new)?;
+        }
+        self.check_changes(resource, current, new)?;
+        Ok(difference(current, new))
     }
 
     /// Checks the new values, and then whether all values fit together. Existing overrides are not checked
@@ -140,7 +158,8 @@ impl ConfigView<'_> {
         match resource {
             Resource::Topic => {
                 check_known(Owner::Topic, "topic", &changed)?;
-                rules::topic(&Reader::of(Owner::Topic, self.layers, new))
+                rules::topic(&Reader::of(Owner::Topic, self.layers, new))?;
+                remote_rules::topic(self, current, new)
             }
             Resource::ClientMetrics => {
                 check_known(Owner::ClientMetrics, "client metrics", &changed)?;
@@ -155,12 +174,22 @@ impl ConfigView<'_> {
             }
             Resource::Broker | Resource::BrokerDefault => {
                 check_broker(resource, &changed)?;
+                remote_rules::orders_no_deletion(&changed)?;
                 let source = match resource {
                     Resource::BrokerDefault => ConfigSource::DynamicDefaultBroker,
                     _ => ConfigSource::DynamicBroker,
                 };
                 let layers: Layers<'_> = self.layers.with(source, new);
-                rules::while_running(&Reader::broker(layers))
+                let broker = Reader::broker(layers);
+                // Earlier releases stored any local limit. That must not block the changes of other properties.
+                let writes = difference(current, new);
+                if writes
+                    .iter()
+                    .any(|write| remote_rules::is_broker_limit(&write.name))
+                {
+                    remote_rules::broker_defaults(&broker.topic_defaults())?;
+                }
+                rules::while_running(&broker)
             }
         }
     }

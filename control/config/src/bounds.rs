@@ -4,6 +4,7 @@ use std::fmt;
 
 use super::broker::CoreList;
 use super::listener::Endpoint;
+use super::remote_topic::Restored;
 use super::value::Value;
 use crate::store_url::StoreUrl;
 
@@ -31,6 +32,8 @@ pub enum Bounds {
     /// `host:port`, or `none`.
     EndpointOrNone,
     StoreUrl,
+    /// Where a restored topic continues.
+    Restored,
 }
 
 /// A rejected value, as shown in the error, and the reason.
@@ -101,6 +104,7 @@ impl Bounds {
             (Bounds::StoreUrl, Value::Text(v)) => StoreUrl::parse(v)
                 .map(drop)
                 .or_else(|error| refuse(error.to_string())),
+            (Bounds::Restored, Value::Text(v)) => Restored::parse(v).map(drop).or_else(refuse),
             _ => Ok(()),
         }
     }
@@ -121,6 +125,7 @@ impl fmt::Display for Bounds {
             Bounds::OffsetReset => f.write_str("[latest, earliest, by_duration:PnDTnHnMn.nS]"),
             Bounds::Cores => f.write_str("auto or a list such as 0,2-3"),
             Bounds::EndpointOrNone => f.write_str("host:port or none"),
+            Bounds::Restored => f.write_str("GENERATION,LEADER_EPOCH,PRODUCER_ID,PREFIX"),
             Bounds::StoreUrl => f.write_str(
                 "embedded, etcd://HOST:PORT,..., zookeeper://HOST:PORT,... or quorum://ID@HOST:PORT,...",
             ),

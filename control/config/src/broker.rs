@@ -12,6 +12,7 @@ use super::delegation_tokens::DelegationTokenSettings;
 use super::inter_broker;
 use super::layers::Layers;
 use super::read::Reader;
+use super::remote_store::{RemoteConfig, SYSTEM_ENABLE};
 use super::rules;
 use super::security::{ListenerSecurity, SecurityProtocol};
 use super::settings::{Origin, Problem, Settings, StartError, Warning};
@@ -67,6 +68,8 @@ pub struct BrokerConfig {
     pub log: LogUpkeep,
     pub journal: JournalLimits,
     pub replication: Replication,
+    /// `None`: the broker has no `ringlog.remote.url`.
+    pub remote: Option<RemoteConfig>,
     /// Bytes of metadata records after which a snapshot is written.
     pub metadata_snapshot_bytes: u64,
     settings: Settings,
@@ -315,7 +318,12 @@ impl BrokerConfig {
                 .collect();
             return Err(StartError { problems });
         }
-        let config = read(settings);
+        let mut config = read(settings);
+        if config.remote.is_some() && !config.settings.values().contains_key(SYSTEM_ENABLE) {
+            // Tools ask DescribeConfigs for Kafka's property before they offer tiered topics.
+            let (name, value) = (SYSTEM_ENABLE.to_owned(), true.to_string());
+            config.settings.insert(name, value, Origin::Derived);
+        }
         warnings.extend(config.security_warnings());
         warnings.extend(config.control_warnings());
         warnings.extend(config.unmet().into_iter().map(Warning::Unmet));
@@ -592,6 +600,8 @@ pub(super) fn read(settings: Settings) -> BrokerConfig {
             listener: inter_broker::name(&reader).unwrap_or_default(),
             earlier_listener: inter_broker::earlier_name(&reader).unwrap_or_default(),
         },
+        // checked by the rules for the start
+        remote: RemoteConfig::read(&reader).unwrap_or_default(),
         metadata_snapshot_bytes: reader.amount("metadata.log.max.record.bytes.between.snapshots"),
         settings,
     }

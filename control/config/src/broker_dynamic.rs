@@ -30,6 +30,14 @@ pub struct BrokerDynamic {
     pub leader_throttled_bytes_per_second: u64,
     /// Limit for data fetched by throttled replicas.
     pub follower_throttled_bytes_per_second: u64,
+    /// Limit for the uploads of the whole broker. `None`: no limit.
+    pub remote_copy_bytes_per_second: Option<u64>,
+    /// Limit for the remote records that the whole broker reads. `None`: no limit.
+    pub remote_fetch_bytes_per_second: Option<u64>,
+    /// Longest wait of a fetch for a download.
+    pub remote_fetch_max_wait_ms: u64,
+    /// Longest search in the bucket, unless ListOffsets brings its own timeout.
+    pub remote_list_offsets_timeout_ms: u64,
     pub audited: AuditedEvents,
     /// Whether missing topics of dead-letter queues are created.
     pub dead_letter_topics_created: bool,
@@ -71,6 +79,12 @@ impl BrokerDynamic {
             leader_throttled_bytes_per_second: reader.amount("leader.replication.throttled.rate"),
             follower_throttled_bytes_per_second: reader.amount("follower.replication.throttled.rate"),
             cleaner_bytes_per_second: reader.ratio("log.cleaner.io.max.bytes.per.second"),
+            remote_copy_bytes_per_second: reader
+                .limit_below_max("remote.log.manager.copy.max.bytes.per.second"),
+            remote_fetch_bytes_per_second: reader
+                .limit_below_max("remote.log.manager.fetch.max.bytes.per.second"),
+            remote_fetch_max_wait_ms: reader.amount("remote.fetch.max.wait.ms"),
+            remote_list_offsets_timeout_ms: reader.amount("remote.list.offsets.request.timeout.ms"),
             audited: audited(reader),
             dead_letter_topics_created: reader.boolean("errors.deadletterqueue.auto.create.topics.enable"),
             dead_letter_prefix: reader

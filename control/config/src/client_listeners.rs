@@ -185,7 +185,7 @@ impl ConfigView<'_> {
         if !names.is_empty() {
             return Err(ConfigError::NotDynamic { names });
         }
-        let after = ConfigView { layers }.client_listeners()?;
+        let after = ConfigView { layers, ..*self }.client_listeners()?;
         // A stored override may not fit any more. It must not prevent its own correction.
         let Ok(before) = self.client_listeners() else {
             return Ok(after);

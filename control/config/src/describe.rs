@@ -6,6 +6,7 @@
 
 use super::layers::{Layers, Overrides};
 use super::property::{Owner, Property, Update};
+use super::remote_topic::RESTORED;
 use super::scope;
 use super::table;
 use super::value::Kind;
@@ -144,7 +145,7 @@ impl ConfigView<'_> {
         let layers = Layers::started_with(overrides);
         let row = |name: &String| {
             let mut row = match table::find(Owner::Broker, name) {
-                Some(row) => ConfigView { layers }.broker_row(row),
+                Some(row) => ConfigView { layers, ..*self }.broker_row(row),
                 None => unknown_row(&layers, name),
             };
             row.synonyms
@@ -193,7 +194,8 @@ impl ConfigView<'_> {
                     },
                 );
             }
-            described(row, value, false, synonyms)
+            // MirrorMaker copies no read-only config to another cluster.
+            described(row, value, row.name == RESTORED, synonyms)
         };
         detail.finish(known.map(describe).collect())
     }

@@ -287,6 +287,10 @@ impl Property {
         self.bounds(Bounds::StoreUrl)
     }
 
+    pub(super) const fn restored(self) -> Property {
+        self.bounds(Bounds::Restored)
+    }
+
     pub(super) const fn ms(self) -> Property {
         Property {
             unit: Unit::Milliseconds,

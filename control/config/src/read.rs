@@ -36,6 +36,12 @@ impl<'a> Reader<'a> {
         }
     }
 
+    /// The properties of a topic without overrides.
+    pub(super) fn topic_defaults(&self) -> Reader<'a> {
+        static NONE: Overrides = Overrides::new();
+        Reader::of(Owner::Topic, self.layers, &NONE)
+    }
+
     /// The same properties as one listener has them.
     pub(super) fn of_listener(&self, listener: &str) -> Reader<'a> {
         self.with_prefixes(vec![(Scope::Listener, scope::listener_prefix(listener))])
@@ -235,6 +241,7 @@ pub(super) mod tests {
             "ringlog.jaas.file",                   // becomes ringlog.jaas.text before the views are built
             "controller.quorum.voters",            // becomes ringlog.store before the views are built
             "controller.quorum.bootstrap.servers", // is only checked at the start
+            "remote.log.delete.on.disable",        // is only checked when the topic changes
             "config.providers",                    // changes other values before the views are built
         ];
         READ.with_borrow_mut(BTreeSet::clear);
@@ -249,6 +256,8 @@ pub(super) mod tests {
                          listener.name.sasl_ssl.gssapi.sasl.jaas.config=\
                          com.sun.security.auth.module.Krb5LoginModule required useKeyTab=true keyTab=k principal=p;";
         settings.add_file(listener).unwrap();
+        let bucket = b"ringlog.remote.url=s3://b\nringlog.remote.credentials=environment";
+        settings.add_file(bucket).unwrap();
         let broker = broker::read(settings);
         let none = Overrides::new();
         let view = ConfigView::new(&broker, &none, &none);

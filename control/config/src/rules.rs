@@ -13,6 +13,8 @@ use super::host_counts;
 use super::inter_broker;
 use super::listener::{Listener, ListenerError};
 use super::read::Reader;
+use super::remote_rules;
+use super::remote_store::RemoteConfig;
 use super::security::{self, SecurityProtocol};
 use crate::store_url::StoreUrl;
 
@@ -30,6 +32,7 @@ pub(super) fn at_start(broker: &Reader<'_>) -> Vec<ConfigError> {
     errors.extend(requests(broker).err());
     errors.extend(heartbeats(broker).err());
     errors.extend(while_running(broker).err());
+    errors.extend(tiered_storage(broker).err());
     errors
 }
 
@@ -248,6 +251,13 @@ fn directories(broker: &Reader<'_>) -> Result<(), ConfigError> {
     )
 }
 
+fn tiered_storage(broker: &Reader<'_>) -> Result<(), ConfigError> {
+    match RemoteConfig::read(broker)? {
+        Some(_) => remote_rules::broker_defaults(&broker.topic_defaults()),
+        None => Ok(()),
+    }
+}
+
 fn requests(broker: &Reader<'_>) -> Result<(), ConfigError> {
     at_most(
         broker,
@@ -410,7 +420,7 @@ fn at_most(reader: &Reader<'_>, smaller: &'static str, larger: &'static str) -> 
     })
 }
 
-fn require(holds: bool, otherwise: impl FnOnce() -> String) -> Result<(), ConfigError> {
+pub(super) fn require(holds: bool, otherwise: impl FnOnce() -> String) -> Result<(), ConfigError> {
     if holds {
         Ok(())
     } else {

@@ -18,6 +18,7 @@ use super::properties::{self, Entry, PropertiesError};
 use super::property::{Applies, Owner, Update};
 use super::providers::Providers;
 use super::read::Reader;
+use super::remote_store;
 use super::rules;
 use super::sasl;
 use super::scope::{self, Scope, ScopedName};
@@ -358,7 +359,8 @@ impl Settings {
             Some(row) if row.update == Update::DynamicOnly => no_effect("it can only be set dynamically"),
             Some(row) if row.scope == Scope::OnlyMechanism => no_effect(NEEDS_MECHANISM),
             Some(row) => match row.applies {
-                Applies::Yes | Applies::RefusedUnlessDefault(_) => None,
+                Applies::Yes => no_effect(remote_store::why_unused(name, &self.values)?),
+                Applies::RefusedUnlessDefault(_) => None,
                 Applies::AcceptedNoEffect(_) if row.parse(value).ok() == row.default_value() => None,
                 Applies::AcceptedNoEffect(reason) => no_effect(reason),
             },
@@ -429,9 +431,9 @@ const FAMILIES: [(&str, &str); 10] = [
     ("sasl.kerberos.", reason::NO_TICKET),
     ("sasl.", reason::NO_OWN_LOGIN),
     ("ssl.", reason::JVM),
-    ("remote.", reason::NO_TIERED),
-    ("rsm.config.", reason::NO_TIERED),
-    ("rlmm.config.", reason::NO_TIERED),
+    ("remote.", reason::REMOTE_TUNING),
+    ("rsm.config.", reason::OWN_TIERING),
+    ("rlmm.config.", reason::OWN_TIERING),
     ("share.", reason::SHARE_TUNING),
     ("group.share.", reason::SHARE_TUNING),
     ("controller.quorum.", reason::VOTERS_IN_STORE),

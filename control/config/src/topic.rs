@@ -1,7 +1,11 @@
 //! Typed configuration of a topic: its overrides, then the values of its broker.
 
 use super::read::Reader;
+use super::remote_topic::RemoteTopic;
 use super::throttled::ThrottledReplicas;
+
+/// Smaller segments would hold hardly a batch.
+const INTERNAL_SEGMENT_BYTES_MIN: u32 = 1024;
 
 /// All settings that a partition needs. Resolved once per change and shared, so that requests need no lookup.
 #[derive(Clone, Debug, PartialEq)]
@@ -36,6 +40,7 @@ pub struct TopicConfig {
     /// Per partition; `None`: no limit.
     pub retention_bytes: Option<u64>,
     pub file_delete_delay_ms: u64,
+    pub remote: RemoteTopic,
 
     pub min_cleanable_dirty_ratio: f64,
     pub min_compaction_lag_ms: u64,
@@ -92,14 +97,15 @@ pub enum TimestampType {
 }
 
 impl TopicConfig {
-    pub(super) fn read(reader: &Reader<'_>) -> TopicConfig {
+    pub(super) fn read(reader: &Reader<'_>, remote: RemoteTopic) -> TopicConfig {
         let policies = reader.list("cleanup.policy").unwrap_or_default();
         let throttled = |name| ThrottledReplicas::read(&reader.list(name).unwrap_or_default());
         let has = |policy: &str| policies.iter().any(|known| known == policy);
         TopicConfig {
             cleanup_policy: CleanupPolicy {
                 delete: has("delete"),
-                compact: has("compact"),
+                // A broker's default can become compact after the topic was tiered. Uploaded segments never change.
+                compact: has("compact") && !remote.is_tiered,
             },
             compression: compression(reader),
             max_message_bytes: reader.count("max.message.bytes"),
@@ -112,7 +118,10 @@ impl TopicConfig {
             },
             message_timestamp_before_max_ms: reader.amount("message.timestamp.before.max.ms"),
             message_timestamp_after_max_ms: reader.amount("message.timestamp.after.max.ms"),
-            segment_bytes: reader.count("segment.bytes"),
+            segment_bytes: match reader.count("internal.segment.bytes") {
+                0 => reader.count("segment.bytes"),
+                for_tests => for_tests.max(INTERNAL_SEGMENT_BYTES_MIN),
+            },
             segment_ms: reader.amount("segment.ms"),
             segment_jitter_ms: reader.amount("segment.jitter.ms"),
             segment_index_bytes: reader.count("segment.index.bytes"),
@@ -127,6 +136,7 @@ impl TopicConfig {
             retention_ms: reader.limit("retention.ms"),
             retention_bytes: reader.limit("retention.bytes"),
             file_delete_delay_ms: reader.amount("file.delete.delay.ms"),
+            remote,
             min_cleanable_dirty_ratio: reader.ratio("min.cleanable.dirty.ratio"),
             min_compaction_lag_ms: reader.amount("min.compaction.lag.ms"),
             max_compaction_lag_ms: reader.limit_below_max("max.compaction.lag.ms"),

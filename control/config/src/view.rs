@@ -9,6 +9,7 @@ use super::layers::{Layers, Overrides};
 use super::metrics_subscription::MetricsSubscription;
 use super::property::Owner;
 use super::read::Reader;
+use super::remote_topic::RemoteTopic;
 use super::topic::TopicConfig;
 
 /// Resolves configuration. Cheap to create. Resolving a topic parses some thirty short texts, so callers do
@@ -16,6 +17,10 @@ use super::topic::TopicConfig;
 #[derive(Clone, Copy)]
 pub struct ConfigView<'a> {
     pub(super) layers: Layers<'a>,
+    /// The broker has `ringlog.remote.url`.
+    pub(super) has_bucket: bool,
+    /// See [`ConfigView::before_tiering`].
+    pub(super) is_tiering_enabled: bool,
 }
 
 impl<'a> ConfigView<'a> {
@@ -28,11 +33,30 @@ impl<'a> ConfigView<'a> {
     ) -> ConfigView<'a> {
         ConfigView {
             layers: Layers::new(this_broker, all_brokers, broker.settings().values()),
+            has_bucket: broker.remote.is_some(),
+            is_tiering_enabled: true,
         }
     }
 
+    /// The view in a cluster that has not tiered a topic itself. If a topic has `remote.storage.enable=true` there, Kafka
+    /// has set it, and the topic is not tiered.
+    pub fn before_tiering(self) -> ConfigView<'a> {
+        ConfigView {
+            is_tiering_enabled: false,
+            ..self
+        }
+    }
+
+    fn may_tier(&self) -> bool {
+        self.has_bucket && self.is_tiering_enabled
+    }
+
     pub fn topic(&self, overrides: &Overrides) -> TopicConfig {
-        TopicConfig::read(&Reader::of(Owner::Topic, self.layers, overrides))
+        let reader = Reader::of(Owner::Topic, self.layers, overrides);
+        let mut remote = RemoteTopic::read(&reader);
+        remote.is_tiered &= self.may_tier();
+        remote.has_backup &= self.has_bucket && !remote.is_tiered;
+        TopicConfig::read(&reader, remote)
     }
 
     pub fn group(&self, overrides: &Overrides) -> GroupConfig {
@@ -47,7 +71,9 @@ impl<'a> ConfigView<'a> {
 
     /// The part of [`ConfigView::topic`] that elections need.
     pub fn election(&self, overrides: &Overrides) -> ElectionConfig {
-        ElectionConfig::read(&Reader::of(Owner::Topic, self.layers, overrides))
+        let mut config = ElectionConfig::read(&Reader::of(Owner::Topic, self.layers, overrides));
+        config.is_tiered &= self.may_tier();
+        config
     }
 
     pub fn dynamic(&self) -> BrokerDynamic {
@@ -107,6 +133,16 @@ mod tests {
             retention_ms: Some(604_800_000),
             retention_bytes: None,
             file_delete_delay_ms: 60_000,
+            remote: RemoteTopic {
+                is_tiered: false,
+                is_copy_disabled: false,
+                local_retention_ms: Some(604_800_000),
+                local_retention_bytes: None,
+                copy_lag_ms: Some(0),
+                copy_lag_bytes: Some(0),
+                has_backup: false,
+                restored: None,
+            },
             min_cleanable_dirty_ratio: 0.5,
             min_compaction_lag_ms: 0,
             max_compaction_lag_ms: None,

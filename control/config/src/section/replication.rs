@@ -88,7 +88,7 @@ pub(super) const SECTION: Section = Section {
         boolean("follower.fetch.last.tiered.offset.enable")
             .default("false")
             .cluster_wide()
-            .no_effect(reason::NO_TIERED)
+            .no_effect(reason::TIERED_END)
             .doc("Let an empty follower start at the last offset in remote storage."),
         int("controller.socket.timeout.ms")
             .default("30000")

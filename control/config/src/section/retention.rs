@@ -1,6 +1,5 @@
 //! Retention.
 
-use super::reason;
 use super::synonym;
 use crate::property::{Owner, Section, int, list, long};
 
@@ -66,14 +65,12 @@ pub(super) const SECTION: Section = Section {
             .at_least(-2)
             .ms()
             .cluster_wide()
-            .no_effect(reason::NO_TIERED)
-            .doc("Age at which segments that are also in remote storage are deleted here."),
+            .doc("Age at which uploaded segments of tiered topics leave the disk; -2: as log.retention.ms."),
         long("log.local.retention.bytes")
             .default("-2")
             .at_least(-2)
             .bytes()
             .cluster_wide()
-            .no_effect(reason::NO_TIERED)
-            .doc("Local size beyond which segments that are also in remote storage are deleted here."),
+            .doc("Local size beyond which uploaded segments of tiered topics leave the disk; -2: as log.retention.bytes."),
     ],
 };

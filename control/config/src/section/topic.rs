@@ -87,22 +87,19 @@ pub(super) const SECTION: Section = Section {
         int("internal.segment.bytes")
             .bytes()
             .internal()
-            .no_effect(reason::TEST_ONLY)
-            .doc("Segment size below the ordinary limit, for Kafka's own tests."),
+            .doc("Segment size below the ordinary limit, for tests; at least 1024."),
         long("local.retention.bytes")
             .default("-2")
             .at_least(-2)
             .bytes()
             .synonyms(&[same("log.local.retention.bytes")])
-            .no_effect(reason::NO_TIERED)
-            .doc("Local size beyond which segments that are also in remote storage are deleted here."),
+            .doc("Local size of a tiered partition beyond which uploaded segments leave the disk; -2: as retention.bytes."),
         long("local.retention.ms")
             .default("-2")
             .at_least(-2)
             .ms()
             .synonyms(&[same("log.local.retention.ms")])
-            .no_effect(reason::NO_TIERED)
-            .doc("Age at which segments that are also in remote storage are deleted here."),
+            .doc("Age at which uploaded segments of a tiered topic leave the disk; -2: as retention.ms."),
         long("max.compaction.lag.ms")
             .default("9223372036854775807")
             .at_least(1)
@@ -160,16 +157,13 @@ pub(super) const SECTION: Section = Section {
             .doc("Reserve the whole segment on disk when it is created."),
         boolean("remote.log.copy.disable")
             .default("false")
-            .no_effect(reason::NO_TIERED)
-            .doc("Stop copying segments to remote storage."),
+            .doc("Stop the uploads; remote records stay readable. The local limits must be -2, or those of the whole log."),
         boolean("remote.log.delete.on.disable")
             .default("false")
-            .no_effect(reason::NO_TIERED)
-            .doc("Delete remote segments when remote storage is switched off."),
+            .doc("Allow remote.storage.enable to be switched off, which deletes the remote records."),
         boolean("remote.storage.enable")
             .default("false")
-            .refused_unless_default(reason::NO_TIERED)
-            .doc("Keep old segments in remote storage."),
+            .doc("Upload closed segments to ringlog.remote.url, and keep only local.retention.* on the disks. Not with compaction."),
         long("retention.bytes")
             .default("-1")
             .bytes()
@@ -223,7 +217,6 @@ pub(super) const SECTION: Section = Section {
             .default("0")
             .at_least(-1)
             .ms()
-            .no_effect(reason::NO_TIERED)
             .doc(
                 "Age at which a closed segment may be copied to remote storage; 0: at once; -1: \
                  local.retention.ms. New in Kafka 4.4.",
@@ -232,7 +225,6 @@ pub(super) const SECTION: Section = Section {
             .default("0")
             .at_least(-1)
             .bytes()
-            .no_effect(reason::NO_TIERED)
             .doc(
                 "Bytes after a closed segment at which it may be copied to remote storage; 0: at \
                  once; -1: local.retention.bytes. New in Kafka 4.4.",
@@ -249,6 +241,13 @@ pub(super) const SECTION: Section = Section {
             .default("false")
             .synonyms(&[same("ringlog.delete.protection")])
             .doc("Reject requests to delete the topic. Set it to false first."),
+        boolean("ringlog.remote.backup")
+            .default("true")
+            .doc("Keep a copy of a compacted topic at ringlog.remote.url, for a restore. The topic stays whole on the disks."),
+        string("ringlog.remote.restored")
+            .restored()
+            .internal()
+            .doc("Where a restored topic continues in the bucket. ringlog topic restore sets it, and it never changes."),
         boolean("errors.deadletterqueue.group.enable")
             .default("false")
             .doc("Let share groups use this topic as their dead-letter queue. New in Kafka 4.4."),

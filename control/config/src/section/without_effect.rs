@@ -1,7 +1,7 @@
 //! Why it is safe to ignore the properties of each section that have no effect.
 
 /// Titles of sections, with their reasons.
-const REASONS: [(&str, &str); 22] = [
+const REASONS: [(&str, &str); 21] = [
     (
         "Node and roles",
         "These tune how long brokers and voters wait. They do not decide who belongs to the cluster.",
@@ -14,7 +14,6 @@ const REASONS: [(&str, &str); 22] = [
         "Log",
         "No record is at risk. To empty a directory, move its partitions: new ones can still be placed in it.",
     ),
-    ("Retention", NO_TIERED),
     ("Log cleaner", SIZES),
     ("Connections and sockets", SIZES),
     ("Fetch and request limits", SIZES),
@@ -48,20 +47,22 @@ const REASONS: [(&str, &str); 22] = [
         "Logins with tokens",
         "These describe how a broker would get a token for itself. The checks of clients' tokens all take effect.",
     ),
-    ("Tiered storage", NO_TIERED),
+    (
+        "Tiered storage",
+        "These name and tune Kafka's plug-ins. Without ringlog.remote.url, switching tiered storage on is rejected.",
+    ),
     (
         "Metrics",
         "These configure Java's reporters. The admin port has the metrics.",
     ),
     (
         "Topic configuration",
-        "Tiered storage cannot be switched on, and decompression has a limit of its own.",
+        "Decompression has a limit of its own.",
     ),
     ("Group configuration", ONE_ASSIGNOR),
 ];
 
 const SIZES: &str = "These tune threads, queues, buffers and waits that ringlog lacks or sizes itself. Clients get the same data.";
-const NO_TIERED: &str = "Kafka uses these only with tiered storage, and switching that on is rejected.";
 const ONE_ASSIGNOR: &str = "Every group gets Kafka's default assignor.";
 
 /// Empty for a section in which every property has an effect.
