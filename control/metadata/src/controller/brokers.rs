@@ -64,12 +64,12 @@ impl Controller {
             rack: request.rack,
             fenced: amended.is_none_or(|broker| broker.fenced),
             in_controlled_shutdown: amended.is_some_and(|broker| broker.in_controlled_shutdown),
-            log_dirs: request.log_dirs,
+            log_dirs: request.log_dirs.clone(),
             ..RegisterBrokerRecord::default()
         })];
         if amended.is_none() {
             let shutdown = request.previous_shutdown;
-            records.extend(self.remove_previous_process(id, shutdown, image));
+            records.extend(self.remove_previous_process(id, shutdown, &request.log_dirs, image));
             // The broker died and came back before its session ended.
             let has_failed = shutdown == PreviousShutdown::Unclean;
             if has_failed && predecessor.is_some_and(|broker| broker.is_active()) {

@@ -6,7 +6,7 @@ use super::decider::{Context, Controller, Decision};
 use super::error::ApiError;
 use super::request::{AlterConfigs, IncrementalAlterConfigs, IncrementalOperation};
 use super::response::{AlteredResource, Response};
-use super::topic_name;
+use super::{tiering, topic_name};
 use crate::image::{ClusterImage, ConfigResource, ResourceKind};
 use crate::record::{ConfigRecord, Record};
 use config::{Change, Overrides, Resource, Write};
@@ -43,6 +43,7 @@ impl Controller {
         if request.validate_only {
             records.clear();
         }
+        tiering::raise_level(image, &mut records);
         self.follow_configs(context, image, &mut records)?;
         Ok(Decision {
             response: Response::AlterConfigs(results),
@@ -74,6 +75,7 @@ impl Controller {
         if request.validate_only {
             records.clear();
         }
+        tiering::raise_level(image, &mut records);
         self.follow_configs(context, image, &mut records)?;
         Ok(Decision {
             response: Response::IncrementalAlterConfigs(results),
@@ -159,6 +161,11 @@ impl Controller {
             .filter_map(|write| write.value.as_deref())
             .try_for_each(check_length)?;
         check_exists(judged_as, name, image)?;
+        if judged_as == Resource::Topic {
+            for Write { name, value } in &writes {
+                tiering::check_brokers(name, value.as_deref().unwrap_or_default(), image)?;
+            }
+        }
         records.extend(
             writes
                 .into_iter()

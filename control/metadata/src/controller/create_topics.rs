@@ -8,7 +8,7 @@ use super::error::ApiError;
 use super::placement::{self, Placement};
 use super::request::{AutoCreateTopics, CreateTopics, NewTopic};
 use super::response::{CreatedTopic, NamedResult, Response};
-use super::{configs, topic_name};
+use super::{configs, tiering, topic_name};
 use crate::image::{ClusterImage, ConfigMap, ConfigResource, PartitionImage};
 use crate::record::{Record, TopicRecord};
 use config::Resource;
@@ -52,6 +52,8 @@ impl Controller {
         if request.validate_only {
             records.clear();
         }
+        tiering::raise_level(image, &mut records);
+        tiering::skip_producer_ids(image, &mut records);
         Ok(Decision {
             response: Response::CreateTopics(results),
             records,
@@ -169,11 +171,20 @@ impl Controller {
             ));
         }
         let configs = self.check_configs(topic, image)?;
-        let partitions = if topic.assignments.is_empty() {
+        let restored = tiering::restored(&configs);
+        if let Some(restored) = &restored {
+            tiering::check_folder(restored, image, records)?;
+        }
+        let mut partitions = if topic.assignments.is_empty() {
             self.place(context, topic, image, &mut taken.directories)?
         } else {
             place_manually(topic, image, &mut taken.directories)?
         };
+        if let Some(restored) = &restored {
+            for partition in &mut partitions {
+                tiering::continue_restored(partition, restored);
+            }
+        }
         context.pay_for(partitions.len())?;
         let id = context.new_id();
         records.push(Record::from(TopicRecord {
@@ -207,9 +218,10 @@ impl Controller {
         let configs = self
             .with_config_view(image, |view| view.create_topic(&pairs))
             .map_err(|error| ApiError::config(&error, Resource::Topic))?;
-        configs
-            .iter()
-            .try_for_each(|(_, value)| configs::check_length(value))?;
+        for (name, value) in &configs {
+            configs::check_length(value)?;
+            tiering::check_brokers(name, value, image)?;
+        }
         Ok(configs)
     }
 

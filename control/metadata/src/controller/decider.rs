@@ -18,6 +18,7 @@ use super::liveness::Liveness;
 use super::mutation_quota::MutationQuota;
 use super::request::Request;
 use super::response::Response;
+use super::tiering::serves_tiering;
 use crate::delegation_token::{TokenIndex, TokenKey};
 use crate::image::{ClusterImage, ConfigResource, ResourceKind};
 use crate::record::{FeatureLevelRecord, Record};
@@ -195,10 +196,14 @@ impl Controller {
         let node = ConfigResource::new(ResourceKind::Broker, &self.config.node_id.to_string());
         let all_brokers = image.config(&ConfigResource::all_brokers());
         let this_broker = image.config(&node);
-        judge(ConfigView::new(
+        let view = ConfigView::new(
             &self.config,
             all_brokers.map_or(&none, |configs| &**configs),
             this_broker.map_or(&none, |configs| &**configs),
-        ))
+        );
+        judge(match serves_tiering(image) {
+            true => view,
+            false => view.before_tiering(),
+        })
     }
 }

@@ -83,6 +83,7 @@ impl Controller {
             }
         }
         let mut records = Vec::with_capacity(found.len());
+        let mut deleted = Vec::with_capacity(found.len());
         for (id, name) in found {
             if self.is_protected(&name, image) {
                 answer(Some(name), id, Err(protected()));
@@ -97,8 +98,10 @@ impl Controller {
                 topic_id: id,
                 ..RemoveTopicRecord::default()
             }));
+            deleted.extend(image.topic(id).map(|topic| &**topic));
             answer(Some(name), id, Ok(()));
         }
+        records.extend(self.order_deletions(deleted.into_iter(), image));
         Ok(Decision {
             response: Response::DeleteTopics(results),
             records,

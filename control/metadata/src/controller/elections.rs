@@ -9,7 +9,7 @@ use super::decider::Controller;
 use super::directories::DirectoryChoice;
 use super::partition_change::{Election, PartitionChange};
 use super::request::PreviousShutdown;
-use crate::image::{BrokerImage, ClusterImage, ConfigResource, PartitionImage, TopicImage};
+use crate::image::{BrokerImage, ClusterImage, ConfigResource, LeaderRecovery, PartitionImage, TopicImage};
 use crate::record::{PartitionChangeRecord, Record};
 use config::{ConfigView, ElectionConfig, Overrides};
 use types::{BrokerId, DirectoryId, PartitionId};
@@ -68,6 +68,13 @@ fn has_directory(broker: &BrokerImage, partition: &PartitionImage) -> bool {
     }
 }
 
+/// Whether the broker's replica is known to be in none of these directories.
+fn is_elsewhere(partition: &PartitionImage, broker: BrokerId, log_dirs: &[DirectoryId]) -> bool {
+    partition.directory_of(broker).is_some_and(|directory| {
+        directory == DirectoryId::LOST || !directory.is_reserved() && !log_dirs.contains(&directory)
+    })
+}
+
 /// The election configs of topics. Consecutive partitions of a topic share one lookup.
 pub(super) struct ElectionConfigs<'a> {
     image: &'a ClusterImage,
@@ -98,6 +105,7 @@ impl<'a> ElectionConfigs<'a> {
         let config = self.of(topic);
         let mut change = PartitionChange::new(topic.id, id, partition, config.min_insync_replicas);
         change.election = Election::of_topic(config.unclean_election);
+        change.is_tiered = config.is_tiered;
         change
     }
 }
@@ -162,10 +170,14 @@ impl Controller {
     /// unclean shutdown it has no leader until the broker is unfenced. It then gets a new leader epoch, by
     /// which consumers notice the loss. After a clean shutdown nothing was lost, so a restart writes no
     /// record per partition.
+    ///
+    /// If the only replica of a tiered partition was in none of the new process's `log_dirs`, the broker recovers from the
+    /// bucket. Otherwise it would start an empty log, and give out the offsets of uploaded records again.
     pub(super) fn remove_previous_process(
         &self,
         broker: BrokerId,
         shutdown: PreviousShutdown,
+        log_dirs: &[DirectoryId],
         image: &ClusterImage,
     ) -> Vec<Record> {
         let without = BTreeSet::from([broker]);
@@ -179,10 +191,16 @@ impl Controller {
                 let is_touched = partition.isr.contains(&broker)
                     || partition.leader == Some(broker)
                     || was_unclean && partition.eligible_leader_replicas.contains(&broker);
-                if !is_touched || is_only_replica && !was_unclean {
+                let is_lost = is_only_replica
+                    && is_elsewhere(partition, broker, log_dirs)
+                    && configs.of(found.0).is_tiered;
+                if !is_touched || is_only_replica && !was_unclean && !is_lost {
                     continue;
                 }
                 let mut change = configs.change(found);
+                if is_lost {
+                    change.recovery = LeaderRecovery::Recovering;
+                }
                 change.isr.retain(|member| *member != broker);
                 if was_unclean && !is_only_replica {
                     change.unclean = Some(broker);
@@ -195,7 +213,7 @@ impl Controller {
 
     /// A broker is unregistered: no partition waits for its replicas.
     pub(super) fn remove_unregistered(&self, broker: BrokerId, image: &ClusterImage) -> Vec<Record> {
-        self.remove_previous_process(broker, PreviousShutdown::Unclean, image)
+        self.remove_previous_process(broker, PreviousShutdown::Unclean, &[], image)
     }
 
     /// `broker` may lead again: elects it for leaderless partitions whose records it has.

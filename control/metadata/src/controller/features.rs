@@ -6,6 +6,7 @@ use super::decider::{Controller, Decision};
 use super::error::ApiError;
 use super::request::{FeatureUpdate, RegisterBroker, UpdateFeatures};
 use super::response::{NamedResult, Response};
+use super::tiering::{self, REMOTE_VERSION, REMOTE_VERSION_FEATURE};
 use crate::image::ClusterImage;
 use crate::record::{FeatureLevelRecord, FeatureRange, Record};
 use types::ErrorCode;
@@ -45,7 +46,7 @@ const WITH_AUDIT: i16 = 7;
 /// Feature levels that this version supports: feature, minimum, maximum. Besides `metadata.version`, these
 /// are levels that an adopted Kafka 4 cluster may have. Support for a level does not mean that the feature's
 /// APIs are served.
-pub const FEATURE_RANGES: [(&str, i16, i16); 8] = [
+pub const FEATURE_RANGES: [(&str, i16, i16); 9] = [
     (
         METADATA_VERSION_FEATURE,
         METADATA_VERSION_MIN,
@@ -58,6 +59,8 @@ pub const FEATURE_RANGES: [(&str, i16, i16); 8] = [
     (STREAMS_VERSION_FEATURE, 0, 1),
     (TRANSACTION_VERSION_FEATURE, 0, 2),
     (RINGLOG_FEATURE, 0, WITH_AUDIT),
+    // A broker registers it only if it has a bucket.
+    (REMOTE_VERSION_FEATURE, 0, REMOTE_VERSION),
 ];
 /// Features whose APIs are served. Clients see them as supported, and operators can change their level.
 pub const SERVED_FEATURES: [&str; 5] = [
@@ -176,9 +179,10 @@ impl Controller {
             return invalid("A feature version cannot be less than 0.");
         }
         let controller = format!("Local controller {}", self.config.node_id);
+        let is_of_tiering = name == REMOTE_VERSION_FEATURE;
         let own = FEATURE_RANGES
             .iter()
-            .find(|(feature, ..)| feature == name && SERVED_FEATURES.contains(feature));
+            .find(|(feature, ..)| feature == name && (SERVED_FEATURES.contains(feature) || is_of_tiering));
         let own = own.map(|(_, min, max)| (*min, *max));
         if let Some(reason) = not_supported(*level, &controller, own) {
             return invalid(&reason);
@@ -215,6 +219,9 @@ impl Controller {
         }
         if *level > current && *upgrade_type != UPGRADE {
             return invalid("Can't downgrade to a newer version.");
+        }
+        if is_of_tiering && let Err(reason) = tiering::check_level(*level, image) {
+            return invalid(&reason);
         }
         let loses_metadata = name == METADATA_VERSION_FEATURE
             && (level + 1..=current).any(|passed| !METADATA_UNCHANGED.contains(&passed));
@@ -279,6 +286,10 @@ pub fn unsupported_level(image: &ClusterImage) -> Option<UnsupportedLevel> {
 
 /// Rejects a broker that does not support the cluster's feature levels.
 pub(super) fn check_registration(request: &RegisterBroker, image: &ClusterImage) -> Result<(), ApiError> {
+    if tiering::serves_tiering(image) && !tiering::has_bucket(&request.features) {
+        let message = format!("Unable to register because {}.", tiering::bucket_needed());
+        return Err(ApiError::new(ErrorCode::UnsupportedVersion, message));
+    }
     // ringlog's own brokers list no features.
     if request.features.is_empty() {
         return Ok(());

@@ -13,6 +13,7 @@ mod create_topics;
 mod decider;
 mod delegation_tokens;
 mod delete_topics;
+mod deleted_folders;
 mod directories;
 mod elect_leaders;
 mod elections;
@@ -31,9 +32,11 @@ mod request;
 mod response;
 mod scram_credentials;
 mod tick;
+mod tiering;
 mod topic_name;
 
 pub use decider::{Context, Controller, Decision, METADATA_VERSION};
+pub use deleted_folders::DeletedFolder;
 pub use error::ApiError;
 pub use features::{
     FEATURE_RANGES, METADATA_VERSION_FEATURE, METADATA_VERSION_MAX, METADATA_VERSION_MIN, RINGLOG_FEATURE,
@@ -58,6 +61,8 @@ pub use response::{
     ElectedPartition, NamedResult, PartitionState, ProducerIdBlock, ReassignedPartition, RegisteredBroker,
     Response,
 };
+pub(crate) use tiering::bucket_needed;
+pub use tiering::{REMOTE_VERSION_FEATURE, least_new_producer_id, serves_tiering};
 pub use topic_name::validate as validate_topic_name;
 
 #[cfg(test)]

@@ -58,6 +58,8 @@ pub(super) struct PartitionChange<'a> {
     pub(super) recovery: LeaderRecovery,
     /// A broker whose log may have lost records, so it is not eligible.
     pub(super) unclean: Option<BrokerId>,
+    /// The bucket is another copy, so even an only replica has something to recover.
+    pub(super) is_tiered: bool,
 }
 
 /// The result of an election.
@@ -85,6 +87,7 @@ impl<'a> PartitionChange<'a> {
             adding: before.adding_replicas.clone(),
             recovery: before.leader_recovery,
             unclean: None,
+            is_tiered: false,
         }
     }
 
@@ -107,7 +110,7 @@ impl<'a> PartitionChange<'a> {
             if elected.may_lose_records {
                 self.isr = vec![leader];
                 eligible.clear();
-                if self.replicas.len() > 1 {
+                if self.replicas.len() > 1 || self.is_tiered {
                     self.recovery = LeaderRecovery::Recovering;
                 }
             } else if self.isr.is_empty() {

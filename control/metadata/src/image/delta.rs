@@ -23,6 +23,8 @@ pub struct Delta {
     pub brokers: BTreeSet<BrokerId>,
     /// Features whose level changed.
     pub features: BTreeSet<String>,
+    /// The list of deleted topics' folders changed. It lies among the configs of all brokers, but configures nothing.
+    pub deleted_folders: bool,
     pub producer_ids: bool,
     /// Access control entries changed.
     pub acls: bool,
@@ -111,6 +113,7 @@ impl Delta {
         self.configs.extend(later.configs);
         self.brokers.extend(later.brokers);
         self.features.extend(later.features);
+        self.deleted_folders |= later.deleted_folders;
         self.producer_ids |= later.producer_ids;
         self.acls |= later.acls;
         self.security |= later.security;

@@ -302,7 +302,12 @@ impl ClusterImage {
                 }
             }
         }
-        delta.configs.insert(resource);
+        // A change for all brokers makes each of them visit all its partitions.
+        if record.name.starts_with(config::DELETING_PREFIX) {
+            delta.deleted_folders = true;
+        } else {
+            delta.configs.insert(resource);
+        }
         Ok(())
     }
 

@@ -11,14 +11,13 @@ use thiserror::Error;
 
 use super::replay::{ReplayError, replay};
 use super::start::StartError;
-use crate::controller::{UnsupportedLevel, unsupported_level};
+use crate::controller::{UnsupportedLevel, bucket_needed, serves_tiering, unsupported_level};
 use crate::image::{ApplyError, ClusterImage, ConfigResource};
 use crate::record::Record;
 use crate::store::embedded::EmbeddedMetaLog;
 use crate::store::{Member, MetaLog};
+use config::{REMOTE_STORAGE_ENABLE, asks_for_tiering};
 use types::{BrokerId, PartitionId};
-
-const REMOTE_STORAGE: &str = "remote.storage.enable";
 
 /// Why the cluster cannot be served. Each message says what was found and what to do about it in Kafka.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
@@ -52,10 +51,12 @@ pub enum AdmissionError {
     )]
     Level(UnsupportedLevel),
     #[error(
-        "topic {topic} has {REMOTE_STORAGE}=true (tiered topics: {count}), but ringlog cannot read remote storage. In Kafka, copy the \
+        "topic {topic} has {REMOTE_STORAGE_ENABLE}=true (tiered topics: {count}), but ringlog cannot read Kafka's remote storage. In Kafka, copy the \
          records that you need, then delete these topics or switch their remote storage off"
     )]
     Tiered { topic: String, count: usize },
+    #[error("{}", bucket_needed())]
+    NoBucket,
     #[error("bootstrap.checkpoint is inconsistent: {0}")]
     Formatted(#[from] ApplyError),
 }
@@ -73,16 +74,25 @@ pub(super) fn check_levels(image: &ClusterImage, formatted: &[Record]) -> Result
     }
 }
 
-/// Rejects topics with remote storage. Timeline of the loss otherwise: their logs start at the first local segment here.
+/// Rejects a broker without a bucket in a cluster that tiers, before it opens a log.
+pub(super) fn check_bucket(image: &ClusterImage, has_bucket: bool) -> Result<(), AdmissionError> {
+    match has_bucket || !serves_tiering(image) {
+        true => Ok(()),
+        false => Err(AdmissionError::NoBucket),
+    }
+}
+
+/// Rejects topics that Kafka has tiered. Timeline of the loss otherwise: their logs start at the first local segment here.
 /// Kafka gets the directory back, and deletes all remote segments below that log start.
 ///
 /// If an earlier release has adopted the directory, that has happened already, and the broker must survive its upgrade.
 pub(super) fn check_tiered(image: &ClusterImage, is_of_earlier_release: bool) -> Result<(), AdmissionError> {
+    if serves_tiering(image) {
+        return Ok(());
+    }
     let mut tiered = image.topics().filter(|topic| {
         let configs = image.config(&ConfigResource::topic(&topic.name));
-        let value = configs.and_then(|configs| configs.get(REMOTE_STORAGE));
-        // Kafka stores the text that the client sent.
-        value.is_some_and(|value| value.trim().eq_ignore_ascii_case("true"))
+        configs.is_some_and(|configs| asks_for_tiering(configs))
     });
     let Some(first) = tiered.next() else { return Ok(()) };
     let (topic, count) = (first.name.to_string(), 1 + tiered.count());
@@ -92,7 +102,7 @@ pub(super) fn check_tiered(image: &ClusterImage, is_of_earlier_release: bool) ->
     tracing::error!(
         topic,
         count,
-        "topics with {REMOTE_STORAGE}=true serve only their local segments. Kafka deletes the remote ones if it gets this directory back"
+        "topics with {REMOTE_STORAGE_ENABLE}=true serve only their local segments. Kafka deletes the remote ones if it gets this directory back"
     );
     Ok(())
 }
@@ -228,6 +238,28 @@ mod tests {
         assert_eq!(with(" TRUE", false), tiered);
         assert_eq!(with("false", false), Ok(()));
         assert_eq!(with("true", true), Ok(()));
+    }
+
+    /// Breaks in production: a broker without the URL serves only the local records, or one with it refuses its own topics.
+    #[test]
+    fn cluster_that_tiers_needs_a_bucket() {
+        let level = FeatureLevelRecord {
+            name: crate::controller::REMOTE_VERSION_FEATURE.to_owned(),
+            feature_level: 1,
+            ..FeatureLevelRecord::default()
+        };
+        let config = ConfigRecord {
+            resource_type: ResourceKind::Topic.id(),
+            resource_name: "t".to_owned(),
+            name: REMOTE_STORAGE_ENABLE.to_owned(),
+            value: Some("true".to_owned()),
+            ..ConfigRecord::default()
+        };
+        let tiering = image(&[level.into(), topic(), config.into()]);
+        assert_eq!(check_tiered(&tiering, false), Ok(()));
+        assert_eq!(check_bucket(&tiering, true), Ok(()));
+        assert_eq!(check_bucket(&tiering, false), Err(AdmissionError::NoBucket));
+        assert_eq!(check_bucket(&image(&[]), false), Ok(()));
     }
 
     #[test]

@@ -215,6 +215,7 @@ pub(super) async fn prepare(
     }
     let formatted = state.log.bootstrap_records()?.unwrap_or_default();
     admission::check_levels(&seen.image, &formatted)?;
+    admission::check_bucket(&seen.image, config.broker.remote.is_some())?;
     state.set_image(Arc::new(seen.image.clone()));
     let mut runner = Runner {
         state,

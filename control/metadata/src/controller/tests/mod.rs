@@ -26,6 +26,7 @@ mod features;
 mod heartbeats;
 mod placement;
 mod reassignments;
+mod tiering;
 mod topics;
 mod walk;
 

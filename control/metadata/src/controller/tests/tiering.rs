@@ -1,0 +1,188 @@
+//! Tiered storage: its feature level, restored topics, and the folders of deleted topics.
+
+use config::{REMOTE_STORAGE_ENABLE, RESTORED};
+use types::{ErrorCode, LeaderEpoch, ProducerId, UuidText};
+
+use super::*;
+
+const FOLDER: &str = "old/topics/t-id";
+
+fn with_bucket(id: i32, incarnation: u128) -> RegisterBroker {
+    RegisterBroker {
+        features: vec![FeatureRange {
+            name: REMOTE_VERSION_FEATURE.to_owned(),
+            max_supported_version: 1,
+            ..FeatureRange::default()
+        }],
+        ..registration(id, incarnation, PreviousShutdown::Clean)
+    }
+}
+
+fn cluster(brokers: i32) -> Cluster {
+    let mut cluster = Cluster::new(0, "ringlog.remote.url=file:///old");
+    for id in 1..=brokers {
+        cluster
+            .call(Request::RegisterBroker(with_bucket(id, 1)))
+            .expect("registered");
+        cluster.unfence(id, cluster.epoch(id));
+    }
+    cluster
+}
+
+fn tiered(name: &str) -> NewTopic {
+    with_config(new_topic(name, 1, 1), REMOTE_STORAGE_ENABLE, Some("true"))
+}
+
+fn restored(name: &str, folder: &str) -> NewTopic {
+    with_config(
+        new_topic(name, 1, 2),
+        RESTORED,
+        Some(&format!("1,70,5000,{folder}")),
+    )
+}
+
+fn disable(cluster: &mut Cluster) -> Result<Response, ApiError> {
+    cluster.call(Request::UpdateFeatures(UpdateFeatures {
+        updates: vec![FeatureUpdate {
+            name: REMOTE_VERSION_FEATURE.to_owned(),
+            level: 0,
+            upgrade_type: 2,
+        }],
+        validate_only: false,
+    }))
+}
+
+/// Breaks in production: a broker that cannot read the bucket leads a tiered partition.
+#[test]
+fn the_level_guards_the_first_tiered_topic_and_no_other() {
+    let mut cluster = cluster(1);
+    cluster.register(2, 1, PreviousShutdown::Clean);
+    cluster.create_one(new_topic("plain", 1, 1)).expect("created");
+    let refused = cluster
+        .create_one(tiered("t"))
+        .expect_err("broker 2 has no bucket");
+    assert_eq!(refused.code, ErrorCode::InvalidConfig);
+    let enable = [(REMOTE_STORAGE_ENABLE, 0, Some("true"))];
+    assert!(cluster.alter(2, "plain", &enable).is_err());
+    assert!(!serves_tiering(&cluster.image));
+
+    cluster
+        .call(Request::RegisterBroker(with_bucket(2, 2)))
+        .expect("registered");
+    assert_eq!(cluster.alter(2, "plain", &enable), Ok(()));
+    assert!(serves_tiering(&cluster.image));
+    let without = Request::RegisterBroker(registration(3, 1, PreviousShutdown::Clean));
+    assert_eq!(
+        cluster.call(without).expect_err("no bucket").code,
+        ErrorCode::UnsupportedVersion
+    );
+}
+
+#[test]
+fn topics_that_kafka_has_tiered_do_not_become_ours() {
+    let mut cluster = cluster(1);
+    cluster.create_one(new_topic("kafka", 1, 1)).expect("created");
+    let (resource, value) = (ConfigResource::topic("kafka"), Some("true".to_owned()));
+    cluster.replay(&[crate::controller::configs::record(
+        &resource,
+        REMOTE_STORAGE_ENABLE,
+        value,
+    )]);
+    assert_eq!(
+        cluster.alter(2, "kafka", &[("retention.ms", 0, Some("5"))]),
+        Ok(())
+    );
+    assert!(!serves_tiering(&cluster.image));
+    cluster.create_one(tiered("ours")).expect("created");
+    assert_eq!(
+        cluster.config(ResourceKind::Topic, "kafka", REMOTE_STORAGE_ENABLE),
+        None
+    );
+    assert_eq!(
+        cluster.config(ResourceKind::Topic, "ours", REMOTE_STORAGE_ENABLE),
+        Some("true")
+    );
+}
+
+#[test]
+fn a_restored_topic_continues_its_epochs_and_producer_ids() {
+    let mut cluster = cluster(2);
+    cluster.create_one(restored("t", FOLDER)).expect("created");
+    let partition = cluster.partition("t", 0);
+    assert_eq!(partition.leader_epoch, LeaderEpoch(70));
+    assert_eq!(partition.leader_recovery, LeaderRecovery::Recovering);
+    assert_eq!(partition.isr, Vec::from_iter(partition.leader));
+    assert_eq!(cluster.image.next_producer_id(), ProducerId(5000));
+    assert_eq!(least_new_producer_id(&cluster.image), ProducerId(5000));
+    assert!(serves_tiering(&cluster.image));
+}
+
+/// Breaks in production: two topics delete each other's objects.
+#[test]
+fn a_folder_has_one_topic() {
+    let mut cluster = cluster(2);
+    let results = cluster.create(vec![restored("a", FOLDER), restored("b", FOLDER)]);
+    assert!(results[0].result.is_ok() && results[1].result.is_err());
+    let id = cluster.create_one(tiered("t")).expect("created").id;
+    let own = format!("{CLUSTER}/topics/t-{}", UuidText(id));
+    for _before_and_after_deletion in 0..2 {
+        assert!(cluster.create_one(restored("c", FOLDER)).is_err());
+        assert!(cluster.create_one(restored("c", &own)).is_err());
+        cluster.delete(vec![named("a"), named("t")]);
+    }
+}
+
+#[test]
+fn a_deleted_topic_leaves_an_order_until_its_folder_is_empty() {
+    let mut cluster = cluster(2);
+    cluster.create_one(restored("t", FOLDER)).expect("created");
+    assert!(disable(&mut cluster).is_err());
+    cluster.delete(vec![named("t")]);
+    let deleted = DeletedFolder::all(&cluster.image).next().expect("an order");
+    assert_eq!(
+        deleted.restored.as_ref().map(|restored| &*restored.prefix),
+        Some(FOLDER)
+    );
+    assert!(disable(&mut cluster).is_err());
+    cluster.call(deleted.completion()).expect("decided");
+    assert_eq!(DeletedFolder::all(&cluster.image).count(), 0);
+    assert!(disable(&mut cluster).is_ok() && !serves_tiering(&cluster.image));
+}
+
+#[test]
+fn a_cluster_without_a_bucket_keeps_its_metadata() {
+    let mut cluster = Cluster::new(1, "");
+    cluster.create_one(new_topic("t", 1, 1)).expect("created");
+    cluster.delete(vec![named("t")]);
+    assert_eq!(cluster.image.configs().count(), 0);
+}
+
+/// Breaks in production: the broker starts an empty log, and gives out the offsets of uploaded records again.
+#[test]
+fn an_only_replica_recovers_after_the_loss_of_its_disk() {
+    let mut cluster = cluster(1);
+    cluster.create(vec![tiered("t"), new_topic("plain", 1, 1)]);
+    let crashed = |incarnation, disk| {
+        Request::RegisterBroker(RegisterBroker {
+            previous_shutdown: PreviousShutdown::Unclean,
+            log_dirs: vec![directory(disk)],
+            ..with_bucket(1, incarnation)
+        })
+    };
+    cluster.call(crashed(2, 1)).expect("registered");
+    assert_eq!(
+        cluster.partition("t", 0).leader_recovery,
+        LeaderRecovery::Recovered
+    );
+    cluster.call(crashed(3, 9)).expect("registered");
+    cluster.unfence(1, cluster.epoch(1));
+    assert_eq!(cluster.partition("t", 0).leader, Some(BrokerId(1)));
+    assert_eq!(
+        cluster.partition("t", 0).leader_recovery,
+        LeaderRecovery::Recovering
+    );
+    assert_eq!(
+        cluster.partition("plain", 0).leader_recovery,
+        LeaderRecovery::Recovered
+    );
+}
