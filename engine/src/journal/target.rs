@@ -72,6 +72,7 @@ impl Target {
         let rules = RecoveryRules {
             index_interval_bytes: 4096,
             is_compacted: owner.is_compacted,
+            is_tiered: false, // a replay does not look at the log start
             producer_id_expiration_ms: i64::MAX,
             now: Timestamp(reactor::wall_ms()),
         };

@@ -1,5 +1,6 @@
 //! The configuration of one partition, with Kafka's names, units and defaults.
 
+use super::tier::Tiering;
 use crate::batch::TimestampType;
 
 /// How old records are removed (`cleanup.policy`). Both ways may apply.
@@ -52,6 +53,9 @@ pub struct LogConfig {
     pub index_interval_bytes: u32,
     pub retention_ms: i64,
     pub retention_bytes: i64,
+    /// `None` if `remote.storage.enable` is false. A log that had remote records then gives them up, so the value must not
+    /// depend on whether the broker can reach a bucket.
+    pub tiering: Option<Tiering>,
     pub cleanup_policy: CleanupPolicy,
     pub durability: Durability,
     /// Number of unsynced records that starts a sync.
@@ -93,6 +97,7 @@ impl Default for LogConfig {
             index_interval_bytes: 4096,
             retention_ms: 7 * DAY_MS,
             retention_bytes: -1,
+            tiering: None,
             cleanup_policy: CleanupPolicy::DELETE,
             durability: Durability::Journal,
             flush_messages: i64::MAX,

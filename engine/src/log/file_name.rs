@@ -9,6 +9,7 @@
 //! 00000000000000000042.snapshot    producer state before offset 42
 //! leader-epoch-checkpoint          epoch -> first offset
 //! partition.metadata               topic id
+//! ringlog-remote                   totals of the records in the bucket
 //! ringlog-reused-segment           how much of the active segment is its own, while it has old bytes
 //! ringlog-synced-segments          the closed segments that are on stable storage
 //! ```
@@ -21,6 +22,7 @@ use types::Offset;
 
 pub const LEADER_EPOCH_CHECKPOINT: &str = "leader-epoch-checkpoint";
 pub const PARTITION_METADATA: &str = "partition.metadata";
+pub const REMOTE_PART: &str = "ringlog-remote";
 pub const REUSED_SEGMENT: &str = "ringlog-reused-segment";
 pub const SYNCED_SEGMENTS: &str = "ringlog-synced-segments";
 

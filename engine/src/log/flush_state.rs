@@ -183,6 +183,13 @@ impl FlushState {
         self.has_epoch_file = true;
     }
 
+    /// The next sync writes the epoch checkpoint, however small the log is.
+    pub(crate) fn require_epoch_file(&mut self) {
+        self.note_epoch_file();
+        self.epochs_changed();
+        self.directory_changed();
+    }
+
     /// There is no epoch checkpoint, and none is needed yet.
     pub(crate) fn defer_epochs(&mut self) {
         self.are_epochs_deferred = true;

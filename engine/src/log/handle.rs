@@ -210,12 +210,12 @@ impl Log {
         self.inner.state.borrow_mut().read(prefer, span, read_from)
     }
 
-    /// The first record from log start on whose timestamp is not older than `timestamp`.
+    /// The first local record from log start on whose timestamp is not older than `timestamp`.
     pub fn offset_for_timestamp(&self, timestamp: Timestamp) -> Result<Option<TimestampOffset>, ReadError> {
         self.inner.state.borrow_mut().offset_for_timestamp(timestamp)
     }
 
-    /// The first record with the greatest timestamp.
+    /// The first local record with the greatest timestamp.
     pub fn offset_of_max_timestamp(&self) -> Result<Option<TimestampOffset>, ReadError> {
         self.inner.state.borrow_mut().offset_of_max_timestamp()
     }
@@ -254,6 +254,7 @@ impl Log {
         }
     }
 
+    /// The start of the whole log. The disk may begin later, see [`Log::local_start_offset`].
     pub fn start_offset(&self) -> Offset {
         self.inner.state.borrow().log_start
     }
@@ -425,6 +426,15 @@ impl Log {
         Ok(())
     }
 
+    /// Removes the producers of the cluster from which the log was restored: their ids are below `id`, and their records are
+    /// before `epoch`. A producer of this cluster may have the same id, and its first records would count as duplicates.
+    pub fn forget_restored_producers(&self, id: ProducerId, epoch: LeaderEpoch) {
+        let mut state = self.inner.state.borrow_mut();
+        let first = state.epochs.entries().iter().find(|entry| entry.epoch >= epoch);
+        let offset = first.map_or(state.end_offset, |entry| entry.start_offset);
+        state.producers.forget_before(id, offset);
+    }
+
     /// Removes producers that have been idle for `producer.id.expiration.ms`.
     pub fn expire_producers(&self, now: Timestamp) {
         let mut state = self.inner.state.borrow_mut();
@@ -470,6 +480,7 @@ impl Log {
         rows.collect()
     }
 
+    /// Size of the local segments.
     pub fn size_bytes(&self) -> u64 {
         self.inner.state.borrow().size_bytes()
     }
@@ -493,9 +504,11 @@ impl Log {
         self.inner.state.borrow().config.clone()
     }
 
-    /// Applies a new configuration from the next append on.
+    /// Applies a new configuration from the next append on. Without tiering, the log start rises to the local log start.
     pub fn set_config(&self, config: Rc<LogConfig>) {
-        self.inner.state.borrow_mut().config = config;
+        let mut state = self.inner.state.borrow_mut();
+        state.config = config;
+        state.end_tiering_if_off();
     }
 
     /// The topic id of `partition.metadata`, if the directory has one.

@@ -3,6 +3,8 @@
 //! Read in this order: [`Log`] is the handle and states the contract. [`append`](mod@append) and `commit`
 //! are the write path, [`read`](mod@read) is the read path, and [`recovery`] starts a log.
 //!
+//! A log may keep its old records in a bucket, see [`tier`].
+//!
 //! Invariants: log start <= last stable offset <= high watermark <= end offset. Offsets and leader epochs only grow.
 //! Committed records survive a power failure, except with [`Durability::PageCache`].
 
@@ -51,6 +53,7 @@ mod state;
 mod synced_segments;
 mod tail;
 mod tail_cache;
+pub mod tier;
 pub mod time_index;
 pub mod time_lookup;
 pub mod transaction_index;
@@ -73,6 +76,7 @@ pub use recovery::{OpenError, OpenState, RecoveryReport, Truncation};
 pub use retention::Retained;
 pub use reuse::ReuseSpace;
 pub use scrub::{ScrubRules, Scrubbed};
+pub use tier::{RemotePart, Tiering, UploadSource};
 pub use time_lookup::TimestampOffset;
 pub use transaction_index::AbortedTransaction;
 pub use truncate::TruncateError;

@@ -16,6 +16,7 @@ use super::roll::jitter_ms;
 use super::segment::Segment;
 use super::state::{ActiveSegment, JournalPort, State};
 use super::tail_cache::TailCache;
+use super::tier::Tier;
 use crate::journal::Journal;
 use types::{Offset, PartitionId, Timestamp, TopicIdPartition};
 
@@ -26,7 +27,7 @@ impl Log {
     /// With a journal, commits wait for the journal. It must be that of the directory and shard, and it needs a
     /// `partition.metadata` file to identify the topic. Without a journal, commits sync the segment.
     ///
-    /// The high watermark starts at log start. The caller knows the real one, and sets it.
+    /// The high watermark starts at the local log start. The caller knows the real one, and sets it.
     pub async fn open(
         dir: &Path,
         config: Rc<LogConfig>,
@@ -118,7 +119,7 @@ impl Identity {
         } else if !loaded.epochs.entries().is_empty() {
             flush.defer_epochs();
         }
-        let state = State {
+        let mut state = State {
             dir: self.dir,
             partition: self.partition,
             topic_id: loaded.topic_id,
@@ -126,8 +127,13 @@ impl Identity {
             closed,
             active,
             log_start: loaded.log_start,
+            local_start: loaded.local_start,
+            tier: Tier {
+                part: loaded.remote_part,
+                change_count: 0,
+            },
             end_offset: loaded.end_offset,
-            high_watermark: loaded.log_start,
+            high_watermark: loaded.local_start,
             epochs: loaded.epochs,
             producers: loaded.producers,
             snapshots: loaded.snapshots,
@@ -153,6 +159,7 @@ impl Identity {
             next_segment_id,
             spares: Default::default(),
         };
+        state.end_tiering_if_off();
         state.assert_invariants();
         state
     }

@@ -29,6 +29,7 @@ pub(crate) struct Known<'r> {
     pub(crate) segments: &'r [Found],
     pub(crate) quarantines: &'r BTreeMap<Offset, Quarantine>,
     pub(crate) rules: &'r RecoveryRules,
+    /// The local one, if the log is tiered.
     pub(crate) log_start: Offset,
     pub(crate) end_offset: Offset,
 }
@@ -85,6 +86,37 @@ impl Known<'_> {
         states.advance_to(self.end_offset);
         states.expire(self.rules.now, self.rules.producer_id_expiration_ms);
         Ok((states, snapshots))
+    }
+
+    /// The content of the snapshot at the end of the segments. If that file is missing or damaged, rebuilds the content from
+    /// an earlier one of `snapshots` and the batch headers. Changes no file.
+    pub(crate) fn snapshot_at_end(&self, snapshots: &[Offset]) -> Result<Vec<u8>, ScanError> {
+        let mut states = ProducerStates::new(self.log_start);
+        for offset in snapshots
+            .iter()
+            .rev()
+            .take_while(|offset| **offset >= self.log_start)
+        {
+            match read(self.dir, *offset, self.rules) {
+                Ok(read) => {
+                    states = read;
+                    break;
+                }
+                Err(error)
+                    if matches!(error.kind(), io::ErrorKind::NotFound | io::ErrorKind::InvalidData) => {}
+                Err(error) => return Err(error.into()),
+            }
+        }
+        let from = states.end_offset();
+        if from < self.end_offset {
+            let after = self
+                .segments
+                .partition_point(|segment| segment.base_offset <= from);
+            for segment in self.segments.iter().skip(after.saturating_sub(1)) {
+                self.replay_segment(segment, from, &mut states, &mut Vec::new())?;
+            }
+        }
+        Ok(producer_snapshot::encode(&states))
     }
 
     /// Replays every batch between the end of `states` and the end of the log.

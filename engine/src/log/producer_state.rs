@@ -409,6 +409,15 @@ impl ProducerStates {
             .retain(|_, entry| !entry.is_expired(now, expiration_ms));
     }
 
+    /// Removes the producers with an id below `id` that have no open transaction and no batch from `offset` on.
+    pub fn forget_before(&mut self, id: ProducerId, offset: Offset) {
+        self.producers.retain(|known, entry| {
+            *known >= id
+                || entry.current_transaction_start.is_some()
+                || entry.last_batch().is_some_and(|batch| batch.last_offset >= offset)
+        });
+    }
+
     /// Removes a quarter of the producers at once, so that the sort is rare.
     fn forget_oldest(&mut self) {
         let mut idle: Vec<(Timestamp, ProducerId)> = self

@@ -79,6 +79,13 @@ pub enum ReadError {
         end: Offset,
         found: Offset,
     },
+    /// The offset is in the log, but only the bucket has it.
+    #[error("{partition}: offset {found} is in the remote tier; the local log starts at {local_start}")]
+    Remote {
+        partition: Arc<str>,
+        local_start: Offset,
+        found: Offset,
+    },
     /// A closed segment is damaged. The rest of the log is still readable.
     #[error("{partition} at offset {offset}: {damage}")]
     Damaged {
@@ -161,7 +168,10 @@ impl State {
     ) -> Result<ReadSlice, ReadError> {
         self.check_online()?;
         let from = span.from;
-        if from < self.log_start || from > self.end_offset {
+        if from < self.local_start || from > self.end_offset {
+            if (self.log_start..self.local_start).contains(&from) {
+                return Err(self.remote_error(from));
+            }
             return Err(ReadError::OffsetOutOfRange {
                 partition: self.partition.clone(),
                 start: self.log_start,

@@ -35,7 +35,11 @@ impl ReaderId {
         ReaderId(Arc::downgrade(presence))
     }
 
-    fn is_gone(&self) -> bool {
+    pub fn is(&self, other: &ReaderId) -> bool {
+        self.0.ptr_eq(&other.0)
+    }
+
+    pub fn is_gone(&self) -> bool {
         self.0.strong_count() == 0
     }
 }

@@ -95,7 +95,7 @@ impl State {
     fn claim_of_oldest_chunk(&self) -> Option<Claim> {
         let share = self.cache_share.as_ref()?;
         let (cache, oldest, now) = (share.cache(), share.oldest()?, reactor::now());
-        if oldest.end_offset <= self.log_start || oldest.has_expired(now) {
+        if oldest.end_offset <= self.local_start || oldest.has_expired(now) {
             return None;
         }
         if cache.is_newest(&oldest) {

@@ -43,6 +43,8 @@
 //! - There is no segment: begin an empty one at the log start. An acknowledged record implies a synced directory entry.
 //! - The last segment is reused: first cut it to its own bytes, see [`super::reuse`]. Each acknowledged batch is below
 //!   its length, has a receipt, or is in the journal.
+//! - The first segment of a tiered log begins after the log start: keep the log start, also without `ringlog-remote`. The
+//!   bucket has the records between, and the leader would delete them if the log start rose.
 //! - There are `.deleted`, `.cleaned`, `.swap` or `.tmp` files: see [`super::leftovers`].
 //!
 //! Recovery may be interrupted at any point: the next run has the same result. It removes segments from the end of the
@@ -71,7 +73,7 @@ use super::config::LogConfig;
 use super::damage::{Damage, DamageAt};
 use super::epoch_cache::EpochCache;
 use super::fault::{copy_of, is_disk_full};
-use super::file_name::{FileKind, FileName, PARTITION_METADATA, SYNCED_SEGMENTS, Suffix};
+use super::file_name::{FileKind, FileName, PARTITION_METADATA, REMOTE_PART, SYNCED_SEGMENTS, Suffix};
 use super::leftovers::{self, Leftovers};
 use super::partition_metadata::{self, PartitionMetadataError};
 use super::producer_recovery;
@@ -82,6 +84,7 @@ use super::segment::{remove_indexes, scan_index, write_whole};
 use super::segment_index::SegmentIndex;
 use super::synced_segments;
 use super::tail::{last_batch_end, read_tail, read_until};
+use super::tier::remote_part::{RemoteFile, RemotePart};
 use super::transaction_index::TransactionIndexes;
 use super::window::ScanError;
 use crate::journal::{Owner, aside};
@@ -165,6 +168,7 @@ impl OpenError {
 pub(crate) struct RecoveryRules {
     pub(crate) index_interval_bytes: u32,
     pub(crate) is_compacted: bool,
+    pub(crate) is_tiered: bool,
     pub(crate) producer_id_expiration_ms: i64,
     pub(crate) now: Timestamp,
 }
@@ -174,6 +178,7 @@ impl RecoveryRules {
         RecoveryRules {
             index_interval_bytes: config.index_interval_bytes,
             is_compacted: config.cleanup_policy.compact,
+            is_tiered: config.tiering.is_some(),
             producer_id_expiration_ms: config.producer_id_expiration_ms,
             now,
         }
@@ -196,6 +201,8 @@ pub(crate) struct Loaded {
     pub(crate) active_index: SegmentIndex,
     pub(crate) end_offset: Offset,
     pub(crate) log_start: Offset,
+    pub(crate) local_start: Offset,
+    pub(crate) remote_part: Option<RemotePart>,
     pub(crate) epochs: EpochCache,
     pub(crate) has_epoch_file: bool,
     pub(crate) producers: ProducerStates,
@@ -268,6 +275,7 @@ struct Recovery {
     segments: Vec<Found>,
     /// Everything below was synced, according to [`synced_segments`].
     synced: Option<Offset>,
+    remote: Option<RemoteFile>,
     epochs: EpochCache,
     /// Content of the checkpoint file.
     epochs_on_disk: EpochCache,
@@ -293,6 +301,7 @@ impl Recovery {
             rules,
             segments: Vec::new(),
             synced: None,
+            remote: None,
             epochs: EpochCache::default(),
             epochs_on_disk: EpochCache::default(),
             has_epoch_file: true,
@@ -321,11 +330,7 @@ impl Recovery {
         };
         self.forget_synced_beyond(end_offset)?;
 
-        let first = self
-            .segments
-            .first()
-            .map_or(Offset::ZERO, |segment| segment.base_offset);
-        let log_start = self.start.log_start.unwrap_or(first).max(first);
+        let (log_start, local_start) = self.starts();
         if log_start > end_offset || self.segments.is_empty() {
             self.begin_at(log_start)?;
             (active_index, end_offset) = (SegmentIndex::new(log_start), log_start);
@@ -340,7 +345,7 @@ impl Recovery {
             segments: &self.segments,
             quarantines: &self.quarantines,
             rules: &self.rules,
-            log_start,
+            log_start: local_start,
             end_offset,
         }
         .load(self.start, &mut self.transactions)
@@ -356,6 +361,8 @@ impl Recovery {
             active_index,
             end_offset,
             log_start,
+            local_start,
+            remote_part: self.remote.map(|file| file.part),
             epochs: std::mem::take(&mut self.epochs),
             has_epoch_file: self.has_epoch_file,
             producers,
@@ -364,6 +371,17 @@ impl Recovery {
             quarantines: std::mem::take(&mut self.quarantines),
             report: std::mem::take(&mut self.report),
         })
+    }
+
+    /// The log start and the local log start.
+    fn starts(&self) -> (Offset, Offset) {
+        let first = self.segments.first().map(|segment| segment.base_offset);
+        let known = self.start.log_start.max(self.remote.map(|file| file.log_start));
+        let local_start = known.max(first).unwrap_or(Offset::ZERO).max(Offset::ZERO);
+        match self.rules.is_tiered && !planted::is(Bug::LogStartFromFirstSegment) {
+            true => (known.unwrap_or(Offset::ZERO).max(Offset::ZERO), local_start),
+            false => (local_start, local_start),
+        }
     }
 
     fn io(&self, operation: &'static str, source: io::Error) -> OpenError {
@@ -465,6 +483,10 @@ impl Recovery {
                 None if entry.name == SYNCED_SEGMENTS => {
                     self.synced = synced_segments::read(&self.dir)
                         .map_err(|source| self.io("read synced segments", source))?;
+                }
+                None if entry.name == REMOTE_PART => {
+                    self.remote =
+                        RemoteFile::read(&self.dir).map_err(|source| self.io("read ringlog-remote", source))?;
                 }
                 _ => {}
             }

@@ -6,6 +6,8 @@
 //!   last change of the segment's file. A record with a future timestamp keeps its segment until then.
 //! - Segments below the log start are removed under every policy.
 //!
+//! A tiered log also has local limits, see [`super::tier`].
+//!
 //! Retention removes whole segments from the front, never beyond the high watermark, and never the last one. It rolls
 //! an expired active segment first, and removes it in the next call.
 //!
@@ -35,11 +37,22 @@ pub struct Retained {
 }
 
 /// Segments to remove, from the front.
-struct Expired {
-    /// Each with whether `retention.bytes` or `retention.ms` removes it. Others are only before the log start.
-    base_offsets: Vec<(Offset, bool)>,
+#[derive(Default)]
+pub(crate) struct Expired {
+    pub(crate) base_offsets: Vec<(Offset, Removal)>,
     /// The active segment expired as well.
-    is_active: bool,
+    pub(crate) is_active: bool,
+}
+
+/// Why a segment is removed.
+#[derive(Copy, Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Removal {
+    /// It exceeds `retention.bytes` or `retention.ms`.
+    Expired,
+    /// It exceeds a local limit, and the bucket has its records. They stay in the log.
+    Uploaded,
+    /// It is only before the log start.
+    BeforeStart,
 }
 
 impl State {
@@ -51,7 +64,10 @@ impl State {
             // have removed theirs.
             return Ok((Retained::default(), Vec::new()));
         }
-        let mut expired = self.expired(now)?;
+        let mut expired = match self.config.tiering {
+            Some(tiering) => self.expired_in_tiers(tiering, now)?,
+            None => self.expired(now)?,
+        };
         if expired.is_active && self.active.segment.size_bytes > 0 {
             // During a direct write, the next call removes the segment.
             match self.roll_unless_written(now) {
@@ -68,7 +84,7 @@ impl State {
             ..Retained::default()
         };
         let mut removed = Vec::new();
-        for (base_offset, is_by_policy) in expired.base_offsets.into_iter().take(REMOVE_MAX) {
+        for (base_offset, removal) in expired.base_offsets.into_iter().take(REMOVE_MAX) {
             let end = self.end_of_closed(base_offset);
             if !self.flush.is_named(end) && !planted::is(Bug::RetentionBeforeDirectorySync) {
                 retained.is_pending = true;
@@ -77,11 +93,14 @@ impl State {
             if let Some(segment) = self.closed.remove(&base_offset) {
                 retained.segments_removed += 1;
                 retained.bytes_removed += segment.size_bytes;
-                removed.push((segment, is_by_policy && self.wants_reuse()));
+                removed.push((segment, removal != Removal::BeforeStart && self.wants_reuse()));
                 self.transactions.base_offsets.remove(&base_offset);
                 self.quarantines.remove(&base_offset);
                 self.compaction_stop.take_if(|stop| *stop <= base_offset);
-                self.advance_log_start(end);
+                self.local_start = self.local_start.max(end);
+                if removal != Removal::Uploaded {
+                    self.advance_log_start(end);
+                }
             }
         }
         Ok((retained, removed))
@@ -89,6 +108,9 @@ impl State {
 
     /// Time at which the first segment expires, by its latest timestamp. `None`: never.
     pub(crate) fn next_expiry(&mut self) -> Result<Option<Timestamp>, ScanError> {
+        if let Some(tiering) = self.config.tiering {
+            return self.next_expiry_in_tiers(tiering);
+        }
         let retention_ms = self.config.retention_ms;
         let Some(first) = self.base_offsets().into_iter().next() else {
             return Ok(None);
@@ -106,6 +128,7 @@ impl State {
             return;
         }
         self.log_start = log_start;
+        self.local_start = self.local_start.max(log_start);
         if self.epochs.truncate_from_start(log_start) {
             self.flush.epochs_changed();
         }
@@ -120,10 +143,7 @@ impl State {
             Ok(bytes) if by_policy => self.size_bytes().saturating_sub(bytes),
             _ => 0,
         };
-        let mut expired = Expired {
-            base_offsets: Vec::new(),
-            is_active: false,
-        };
+        let mut expired = Expired::default();
         for base_offset in self.base_offsets() {
             let is_active = base_offset == self.active.segment.base_offset;
             let (end, size_bytes) = if is_active {
@@ -151,8 +171,10 @@ impl State {
             surplus_bytes = surplus_bytes.saturating_sub(size_bytes);
             if is_active {
                 expired.is_active = true;
+            } else if is_surplus || is_old {
+                expired.base_offsets.push((base_offset, Removal::Expired));
             } else {
-                expired.base_offsets.push((base_offset, is_surplus || is_old));
+                expired.base_offsets.push((base_offset, Removal::BeforeStart));
             }
         }
         self.limit_open_files();

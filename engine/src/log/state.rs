@@ -24,6 +24,7 @@ use super::scrub::Quarantine;
 use super::segment::Segment;
 use super::segment_index::SegmentIndex;
 use super::tail_cache::TailCache;
+use super::tier::Tier;
 use super::transaction_index::TransactionIndexes;
 use crate::journal::{Journal, JournalFault};
 use types::{LeaderEpoch, Offset, Timestamp, TopicIdPartition};
@@ -78,6 +79,7 @@ impl std::fmt::Debug for JournalPort {
 ///
 /// Invariants, checked by [`State::assert_invariants`]:
 /// - log start <= last stable offset <= high watermark <= end offset; recovery point <= end offset.
+/// - log start <= local log start <= high watermark. The two starts differ only with tiering.
 /// - base offsets of segments grow; the active segment's is the greatest; every base offset <= end offset.
 /// - epochs and their start offsets grow; all lie within the log.
 #[derive(Debug)]
@@ -88,7 +90,10 @@ pub(crate) struct State {
     pub(crate) config: Rc<LogConfig>,
     pub(crate) closed: BTreeMap<Offset, Segment>,
     pub(crate) active: ActiveSegment,
+    /// Start of the whole log, the remote tier included.
     pub(crate) log_start: Offset,
+    pub(crate) local_start: Offset,
+    pub(crate) tier: Tier,
     pub(crate) end_offset: Offset,
     pub(crate) high_watermark: Offset,
     pub(crate) epochs: EpochCache,
@@ -152,6 +157,7 @@ impl State {
             self.end_offset,
             self.flush.recovery_point(),
         );
+        debug_assert!(self.log_start <= self.local_start && self.local_start <= self.high_watermark);
         debug_assert!(self.active.segment.base_offset <= self.end_offset);
         debug_assert!(
             self.closed

@@ -282,7 +282,11 @@ impl State {
         file.set_len(file.len()?.saturating_sub(ENTRY_BYTES as u64))
     }
 
-    fn aborted_transactions(&self, from: Offset, below: Offset) -> io::Result<Vec<AbortedTransaction>> {
+    pub(crate) fn aborted_transactions(
+        &self,
+        from: Offset,
+        below: Offset,
+    ) -> io::Result<Vec<AbortedTransaction>> {
         let mut found = Vec::new();
         for (base, path) in self.transaction_files(from) {
             let entries = load(&path)?;

@@ -21,9 +21,12 @@ use super::fault::DiskFault;
 use super::file_name::{FileKind, FileName, LEADER_EPOCH_CHECKPOINT, Suffix};
 use super::handle::Log;
 use super::open::Identity;
+use super::producer_snapshot::SnapshotError;
 use super::recovery::{self, OpenError, OpenState, RecoveryRules};
 use super::state::State;
 use super::tail::floor_position;
+use super::tier::bootstrap::Bootstrap;
+use super::tier::remote_part::RemoteFile;
 use super::window::{SCAN_BYTES, ScanError, Window};
 use crate::journal::format::{EntryHeader, EntryKind};
 use types::Offset;
@@ -36,11 +39,16 @@ pub enum TruncateError {
     /// The log could not be loaded again, and is offline.
     #[error(transparent)]
     Reload(#[from] OpenError),
-    #[error("{partition}: cannot be cut at {found}, the log starts at {start}")]
+    #[error("{partition}: cannot be cut at {found}, the local log starts at {start}")]
     BelowStart {
         partition: Arc<str>,
         start: Offset,
         found: Offset,
+    },
+    #[error("{partition}: invalid producer snapshot at the tiered end: {source}")]
+    Snapshot {
+        partition: Arc<str>,
+        source: SnapshotError,
     },
 }
 
@@ -67,10 +75,10 @@ impl Log {
         {
             let state = self.inner.state.borrow();
             state.check_online()?;
-            if to < state.log_start {
+            if to < state.local_start {
                 return Err(TruncateError::BelowStart {
                     partition: state.partition.clone(),
-                    start: state.log_start,
+                    start: state.local_start,
                     found: to,
                 });
             }
@@ -106,14 +114,15 @@ impl Log {
         self.cut(Cut::All { start }).await
     }
 
-    async fn cut(&self, cut: Cut) -> Result<Offset, TruncateError> {
-        let (dir, partition, rules, start, segments) = {
+    pub(super) async fn cut(&self, cut: Cut) -> Result<Offset, TruncateError> {
+        let (dir, partition, rules, start, segments, remote_part) = {
             let mut state = self.inner.state.borrow_mut();
             state.check_online()?;
             if let Err(error) = state.settle() {
                 return Err(state.refuse("write segment", error).into());
             }
             state.flush.begin_truncation();
+            state.tier.change_count += 1;
             let rules = RecoveryRules::of(&state.config, State::now());
             let start = OpenState {
                 clean: false,
@@ -127,7 +136,8 @@ impl Log {
                 .chain([&state.active.segment])
                 .map(|segment| (segment.base_offset, segment.size_bytes))
                 .collect();
-            (state.dir.clone(), state.partition.clone(), rules, start, segments)
+            let (dir, partition) = (state.dir.clone(), state.partition.clone());
+            (dir, partition, rules, start, segments, state.tier.part)
         };
         let reloaded = reactor::background(move || {
             let failed = |source| OpenError::Io {
@@ -135,9 +145,17 @@ impl Log {
                 operation: "truncate",
                 source: Arc::new(source),
             };
+            // The file has a log start, which must not outlast a lower one.
+            let forget_remote_part = || match rules.is_tiered || remote_part.is_some() {
+                true => RemoteFile::remove(&dir).and_then(|()| disk::sync_dir(&dir)),
+                false => Ok(()),
+            };
             let start = match cut {
                 Cut::To(to) => {
                     let end = cut_files(&dir, &segments, to).map_err(failed)?;
+                    if start.log_start > Some(end) {
+                        forget_remote_part().map_err(failed)?;
+                    }
                     OpenState {
                         recovery_point: Some(end),
                         log_start: start.log_start.map(|log_start| log_start.min(end)),
@@ -146,9 +164,17 @@ impl Log {
                 }
                 Cut::All { start: at } => {
                     remove_files(&dir, &segments).map_err(failed)?;
+                    forget_remote_part().map_err(failed)?;
                     OpenState {
                         recovery_point: Some(at),
                         log_start: Some(at),
+                        ..start
+                    }
+                }
+                Cut::ToTieredEnd(bootstrap) => {
+                    bootstrap.install(&dir).map_err(failed)?;
+                    OpenState {
+                        recovery_point: Some(bootstrap.file.part.end),
                         ..start
                     }
                 }
@@ -219,7 +245,8 @@ impl State {
             segment_ids_used: self.next_segment_id,
         };
         let mut after = identity.state_of(loaded, State::now());
-        after.high_watermark = self.high_watermark.clamp(after.log_start, after.end_offset);
+        after.high_watermark = self.high_watermark.clamp(after.local_start, after.end_offset);
+        after.tier.change_count = self.tier.change_count + 1;
         after.flush.note_cut_from(&self.flush);
         after.flush.begin_truncation();
         after.active.tail.is_queued = self.active.tail.is_queued;
@@ -243,12 +270,14 @@ impl State {
 }
 
 /// The part of a log to truncate.
-#[derive(Copy, Clone, Debug)]
-enum Cut {
+#[derive(Clone, Debug)]
+pub(super) enum Cut {
     /// The batch that holds this offset, and everything after it.
     To(Offset),
     /// Everything. The log then begins at `start`.
     All { start: Offset },
+    /// Nothing, because the log is empty. It then ends at the tiered end.
+    ToTieredEnd(Box<Bootstrap>),
 }
 
 /// Removes the leader epochs, which would describe removed records, and all segments, last one first. If this is

@@ -8,6 +8,7 @@ mod recovery;
 mod retention;
 mod scrub;
 mod support;
+mod tier;
 mod timestamps;
 mod transaction_index;
 mod transactions;

@@ -1,0 +1,117 @@
+//! How a log learns what the bucket has, and forgets it when tiering is switched off.
+
+use std::io;
+use std::path::Path;
+
+use reactor::disk;
+
+use super::remote_part::{RemoteFile, RemotePart};
+use crate::log::fault::{DiskFault, is_shortage};
+use crate::log::file_name::REMOTE_PART;
+use crate::log::handle::Log;
+use crate::log::read::ReadError;
+use crate::log::segment::write_whole;
+use crate::log::state::State;
+use types::Offset;
+
+/// What a log knows of its remote tier.
+#[derive(Copy, Clone, Debug, Default)]
+pub(crate) struct Tier {
+    pub(crate) part: Option<RemotePart>,
+    /// Counts the changes that have begun. A confirmation that a later change has overtaken is dropped.
+    pub(crate) change_count: u64,
+}
+
+impl Log {
+    /// The first offset that the disk has. From [`Log::start_offset`] up to here, a read gives [`ReadError::Remote`].
+    pub fn local_start_offset(&self) -> Offset {
+        self.inner.state.borrow().local_start
+    }
+
+    /// The last confirmation. Its totals may include records that are below the log start by now, and on a follower its end
+    /// may be above the log end. `None`: nothing was confirmed, or the file was lost.
+    pub fn remote_part(&self) -> Option<RemotePart> {
+        self.inner.state.borrow().tier.part
+    }
+
+    /// Records durably what a manifest or the leader has confirmed. Local retention may then delete segments below `part.end`.
+    /// Never moves the log start. Does nothing if the log has no tiering, or if a later call overtakes this one.
+    ///
+    /// On a full disk only memory has the part. Only the deletion of uploaded segments can make room there, and recovery keeps
+    /// the log start with an older file, too.
+    pub async fn confirm_remote(&self, part: RemotePart) -> Result<(), DiskFault> {
+        self.wait_until(|state| !state.flush.is_truncating()).await;
+        let (change, dir, file, lacks_epochs) = {
+            let mut state = self.inner.state.borrow_mut();
+            state.check_online()?;
+            if state.config.tiering.is_none() || state.tier.part == Some(part) {
+                return Ok(());
+            }
+            state.tier.change_count += 1;
+            let log_start = state.log_start;
+            let lacks_epochs = state.tier.part.is_none();
+            let file = RemoteFile { log_start, part };
+            (state.tier.change_count, state.dir.clone(), file, lacks_epochs)
+        };
+        if lacks_epochs {
+            // A small log has no file of epochs. Recovery could not rebuild those of deleted segments.
+            self.inner.state.borrow_mut().flush.require_epoch_file();
+            self.sync().await?;
+        }
+        let staged = dir.join(format!("{REMOTE_PART}.{change}.tmp"));
+        let path = staged.clone();
+        let written =
+            reactor::background(move || write_whole(&path, &file.encode())?.sync_data_blocking()).await;
+        // The shard renames, so that an overtaken confirmation never replaces the file.
+        let renamed = match self.is_latest_change(change) {
+            true => written.and_then(|()| disk::rename(&staged, &dir.join(REMOTE_PART))),
+            false => Err(io::ErrorKind::Interrupted.into()),
+        };
+        let synced = reactor::background(move || finish(&dir, &staged, renamed)).await;
+        let is_latest = self.is_latest_change(change);
+        let mut state = self.inner.state.borrow_mut();
+        state.check_online()?;
+        if is_latest {
+            match synced {
+                Err(error) if !is_shortage(&error) => return Err(state.refuse("write ringlog-remote", error)),
+                _ => state.tier.part = Some(part),
+            }
+        }
+        Ok(())
+    }
+
+    fn is_latest_change(&self, change: u64) -> bool {
+        let state = self.inner.state.borrow();
+        state.tier.change_count == change && state.is_in_service()
+    }
+}
+
+fn finish(dir: &Path, staged: &Path, renamed: io::Result<()>) -> io::Result<()> {
+    if renamed.is_err() {
+        let _else_at_the_next_start = disk::remove_file(staged);
+    }
+    renamed.and_then(|()| disk::sync_dir(dir))
+}
+
+impl State {
+    /// If tiering is off, gives up the remote records: the log starts where the disk does. A crash repeats this.
+    pub(crate) fn end_tiering_if_off(&mut self) {
+        if self.config.tiering.is_some() {
+            return;
+        }
+        self.tier.change_count += 1;
+        let had_part = self.tier.part.take().is_some();
+        self.advance_log_start(self.local_start);
+        if had_part && let Err(error) = RemoteFile::remove(&self.dir) {
+            tracing::warn!(partition = %self.partition, %error, "cannot remove ringlog-remote");
+        }
+    }
+
+    pub(crate) fn remote_error(&self, offset: Offset) -> ReadError {
+        ReadError::Remote {
+            partition: self.partition.clone(),
+            local_start: self.local_start,
+            found: offset,
+        }
+    }
+}
