@@ -1,7 +1,7 @@
 //! The state that the broker keeps for a partition while its log is closed.
 
 use engine::directory::PartitionCheckpoint;
-use engine::log::OpenState;
+use engine::log::{OpenState, RemotePart};
 use types::{DirectoryId, LeaderEpoch, Offset, PartitionId, TopicIdPartition, TopicPartition};
 
 use super::set::DirIndex;
@@ -24,6 +24,8 @@ pub struct LastState {
     pub end: Option<(Offset, LeaderEpoch)>,
     /// `None`: not measured yet.
     pub size_bytes: Option<u64>,
+    /// `None` if the log is not tiered, or was not open in this run. Leader and follower compare it without opening the log.
+    pub remote_part: Option<Box<RemotePart>>,
     /// Wall-clock time at which to open the log for retention, compaction or recovery.
     pub visit_ms: i64,
     /// The directory existed in this run, or should have. If it is missing, it is not created again.
@@ -42,6 +44,7 @@ impl Default for LastState {
             high_watermark: None,
             end: None,
             size_bytes: None,
+            remote_part: None,
             visit_ms: i64::MAX,
             had_directory: false,
             is_missing: false,

@@ -7,7 +7,7 @@ pub trait Follower {
     /// The partition has records for this follower.
     fn records_available(&self, partition: &TopicIdPartition);
 
-    /// The high watermark has advanced.
+    /// The high watermark has advanced, or the remote part has changed.
     fn watermarks_changed(&self, partition: &TopicIdPartition);
 
     /// The session has ended.

@@ -3,7 +3,7 @@
 use std::rc::Rc;
 
 use engine::replica::{AlterIsr, AlterRefusal, FollowerFetch, Leader, LeaderAction, LogEnds};
-use types::{BrokerEpoch, BrokerId, Offset};
+use types::{BrokerEpoch, BrokerId, LeaderEpoch, Offset, ProducerId};
 
 use super::acknowledgements::Unacknowledged;
 use super::follower::Follower;
@@ -83,6 +83,10 @@ impl Partition {
     pub(super) fn lead(&self, facts: RoleFacts) {
         let epoch = facts.state.leader_epoch;
         self.log.begin_epoch(epoch);
+        if let Some(restored) = &self.config.borrow().remote.restored {
+            let (id, first_epoch) = (ProducerId(restored.producer_id), LeaderEpoch(restored.leader_epoch));
+            self.log.forget_restored_producers(id, first_epoch);
+        }
         let started_here = self.log.latest_epoch() == Some(epoch);
         let epoch_start = self.log.latest_epoch_start().filter(|_| started_here);
         let leader = Leader::new(

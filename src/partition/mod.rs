@@ -14,6 +14,7 @@ mod marker;
 mod partition;
 mod produce_error;
 mod purgatory;
+mod remote_tier;
 mod role;
 mod transaction_turns;
 mod usage;
@@ -29,6 +30,7 @@ pub use marker::Marker;
 pub use partition::{Partition, TopicMetrics};
 pub use produce_error::ProduceError;
 pub use purgatory::{FetchWaiter, Watchers};
+pub use remote_tier::RemoteTier;
 pub use role::RoleFacts;
 pub use transaction_turns::Turn;
 

@@ -10,7 +10,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use config::TopicConfig;
-use engine::log::{Log, OpenState};
+use engine::log::{Log, OpenState, RemotePart};
 use engine::replica::Leader;
 use reactor::sync::Notify;
 use types::{LeaderEpoch, Offset, TopicIdPartition};
@@ -75,6 +75,8 @@ pub struct Partition {
     /// The log is being truncated. [`Self::truncation_end`] is notified at the end.
     pub(super) is_truncating: Cell<bool>,
     pub(super) truncation_end: Notify,
+    /// The leader's remote part, while a task of this follower records it.
+    pub(super) unrecorded_part: Cell<Option<RemotePart>>,
     /// The log's extent when it was opened, if the last close left it clean.
     pub(super) clean_extent: Option<Extent>,
 }
@@ -130,6 +132,7 @@ impl Partition {
             busy_count: Cell::new(0),
             is_truncating: Cell::new(false),
             truncation_end: Notify::new(),
+            unrecorded_part: Cell::new(None),
             clean_extent: None,
         }
     }
@@ -147,6 +150,7 @@ impl Partition {
             high_watermark: Some(log.high_watermark()),
             end: Some((log.end_offset(), log.latest_epoch().unwrap_or(LeaderEpoch::NONE))),
             size_bytes: Some(log.size_bytes()),
+            remote_part: self.remote_tier().map(|tier| Box::new(tier.part)),
             visit_ms: i64::MAX,
             had_directory: true,
             is_missing: false,
@@ -160,7 +164,7 @@ impl Partition {
 
     /// Restores the high watermark from when the log was closed, as far as the log still has the records.
     pub fn with_high_watermark(self, high_watermark: Option<Offset>) -> Partition {
-        let (start, end) = (self.log.start_offset(), self.log.end_offset());
+        let (start, end) = (self.log.local_start_offset(), self.log.end_offset());
         if let Some(known) = high_watermark {
             self.log.set_high_watermark(known.clamp(start, end));
         }
@@ -198,7 +202,11 @@ impl Partition {
         if self.config.replace(config.clone()) != config {
             self.is_reconfigured.set(true);
         }
+        let start = self.log.start_offset();
         self.log.set_config(log_config);
+        if self.log.start_offset() != start {
+            self.log_start_moved(); // tiering was switched off
+        }
         if self.leading(Leader::is_alone) == Some(false) {
             let (now, ends) = (reactor::now(), self.ends());
             self.as_leader(|leader| leader.handle_min_insync(now, ends, min_insync));

@@ -53,6 +53,13 @@ impl FetchWaiter {
     }
 }
 
+/// A download wakes the fetch as an error does: Kafka answers with remote records whatever `min_bytes` is.
+impl std::task::Wake for FetchWaiter {
+    fn wake(self: Arc<Self>) {
+        self.fire();
+    }
+}
+
 /// The waiters of one partition.
 #[derive(Default)]
 pub struct Watchers {

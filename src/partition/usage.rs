@@ -41,6 +41,7 @@ impl Drop for Truncation<'_> {
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Extent {
     pub(super) start: Offset,
+    pub(super) local_start: Offset,
     pub(super) end: Offset,
     pub(super) cleaned: Option<Offset>,
     pub(super) latest_epoch: Option<LeaderEpoch>,
@@ -51,6 +52,7 @@ impl Extent {
     pub(super) fn of(log: &Log) -> Extent {
         Extent {
             start: log.start_offset(),
+            local_start: log.local_start_offset(),
             end: log.end_offset(),
             cleaned: log.cleaned_offset(),
             latest_epoch: log.latest_epoch(),

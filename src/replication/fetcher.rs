@@ -14,7 +14,7 @@ use std::time::Duration;
 use bytes::BytesMut;
 use engine::batch::{Batch, BatchHeader};
 use engine::log::{DiskFault, FollowerAppendError};
-use engine::replica::{Diverging, FetchedPartition, FollowerAction, Refusal};
+use engine::replica::{Diverging, FetchedPartition, FollowerAction, Refusal, Tiered};
 use futures_util::future::{Either, select};
 use net::fetch::{
     REPLICA_FETCH_VERSION, ReplicaFetch, ReplicaFetchPartition, ReplicaFetchResponse, ReplicaFetchedPartition,
@@ -24,13 +24,14 @@ use net::shape::ShapeError;
 use reactor::Instant;
 use types::{BrokerEpoch, BrokerId, ErrorCode, LeaderEpoch, Offset, PartitionId};
 
+use super::bootstrap::Bootstrap;
 use super::fetchers::Fetcher;
 use super::link::{Link, LinkError};
 use super::repair::repair;
 use super::room;
 use super::session::is_on_shard;
 use crate::cluster::connection_pool::BROKER_CLIENT_ID;
-use crate::partition::Partition;
+use crate::partition::{Partition, RemoteTier};
 use crate::shard::Shard;
 use types::TopicIdPartition;
 
@@ -334,10 +335,14 @@ async fn handle_response(shard: &Rc<Shard>, fetcher: &Rc<Fetcher>, answer: Repli
     let mut appended = Vec::new();
     for fetched in answer.partitions {
         let key = TopicIdPartition::new(fetched.topic_id, PartitionId(fetched.index));
-        let Some(partition) = open(shard, fetcher, &key, &fetched).await else {
+        let tier = fetched.remote_tier.as_deref().and_then(RemoteTier::parse);
+        let Some(partition) = open(shard, fetcher, &key, &fetched, tier).await else {
             continue;
         };
-        let result = to_fetched(&fetched);
+        if let Some(tier) = tier {
+            partition.follow_remote_tier(tier);
+        }
+        let result = to_fetched(&partition, &fetched, tier);
         let decided = fetcher.with_current(&key, |follower| {
             follower.handle_fetched(reactor::now(), &result, &partition.log);
             (follower.poll_action(), follower.leader_epoch())
@@ -385,6 +390,23 @@ async fn handle_response(shard: &Rc<Shard>, fetcher: &Rc<Fetcher>, answer: Repli
                 let commit = partition.log.commit(partition.log.end_offset());
                 await_commit(shard, fetcher, &partition, commit, |_| ()).await;
             }
+            Some(FollowerAction::StartAtTieredEnd) => {
+                let log_start = result.log_start;
+                if result.refusal == Some(Refusal::OffsetMovedToTieredStorage) {
+                    // The logs do not diverge. DeleteRecords must not wait for the bucket.
+                    partition.follow_watermarks(epoch, result.high_watermark, log_start);
+                }
+                let bootstrap = tier.map(|tier| Bootstrap {
+                    key,
+                    topic: partition.topic.clone(),
+                    epoch,
+                    log_start,
+                    tier,
+                });
+                bootstrap
+                    .into_iter()
+                    .for_each(|bootstrap| bootstrap.spawn(shard, fetcher));
+            }
             // In its own task: it may wait for compaction or another user of the log, and must not delay the
             // other partitions.
             Some(action) => {
@@ -431,22 +453,28 @@ fn spawn_repair(
     let number = fetcher.number_of(&key);
     reactor::spawn(async move {
         let repaired = repair(&shard, &partition, epoch, action).await;
-        if let Err(error) = &repaired
-            && !error.is_gone()
-        {
-            tracing::error!(topic = %partition.topic, partition = key.partition.0, %error, "cannot truncate a follower's log");
-            shard.disk_failed(&partition);
+        if let Err(error) = &repaired {
+            error.report(&shard, &partition);
         }
         match (repaired, action) {
             // A later follower may have a truncation of its own under way, and must not fetch before its end.
             _ if fetcher.number_of(&key) != number => {}
-            (Ok(()), FollowerAction::StartOverWith { high_watermark, log_start, .. }) => {
+            (
+                Ok(()),
+                FollowerAction::StartOverWith {
+                    high_watermark,
+                    log_start,
+                    ..
+                },
+            ) => {
                 let watermarks = (high_watermark, log_start);
                 if let Some(appended) = append(&shard, &fetcher, partition, epoch, records, watermarks) {
                     // The fetcher's own task goes on meanwhile, so the partition may get a later follower.
                     let result = appended.commit.await;
                     if result.is_ok() {
-                        appended.partition.follow_watermarks(epoch, high_watermark, log_start);
+                        appended
+                            .partition
+                            .follow_watermarks(epoch, high_watermark, log_start);
                     }
                     if fetcher.number_of(&key) == number {
                         committed(&shard, &fetcher, &key, &appended.partition, result);
@@ -470,6 +498,7 @@ async fn open(
     fetcher: &Rc<Fetcher>,
     key: &TopicIdPartition,
     fetched: &ReplicaFetchedPartition,
+    tier: Option<RemoteTier>,
 ) -> Option<Rc<Partition>> {
     if let Some(partition) = shard.partitions.opened(key) {
         if !fetched.records.is_empty() {
@@ -484,7 +513,8 @@ async fn open(
             fetched.log_start_offset > follower.position().log_start.0
         })
         .unwrap_or(false);
-    if has_watermarks_only && !has_records_to_delete {
+    let has_new_part = tier.is_some_and(|tier| tier.is_news_to(shard.partitions.known_remote_part(key)));
+    if has_watermarks_only && !has_records_to_delete && !has_new_part {
         shard
             .partitions
             .raise_high_watermark(key, Offset(fetched.high_watermark));
@@ -500,11 +530,23 @@ async fn open(
     }
 }
 
-fn to_fetched(fetched: &ReplicaFetchedPartition) -> FetchedPartition {
+fn to_fetched(
+    partition: &Partition,
+    fetched: &ReplicaFetchedPartition,
+    tier: Option<RemoteTier>,
+) -> FetchedPartition {
+    let tiered_end = tier.map(|tier| tier.tiered_end());
+    let tiered = tiered_end
+        .filter(|end| end.0 > fetched.log_start_offset)
+        .map(|end| Tiered {
+            end,
+            is_copy_disabled: partition.config().remote.is_copy_disabled,
+        });
     FetchedPartition {
         refusal: match fetched.error {
             ErrorCode::None => None,
             ErrorCode::OffsetOutOfRange => Some(Refusal::OffsetOutOfRange),
+            ErrorCode::OffsetMovedToTieredStorage => Some(Refusal::OffsetMovedToTieredStorage),
             ErrorCode::NotLeaderOrFollower
             | ErrorCode::FencedLeaderEpoch
             | ErrorCode::UnknownLeaderEpoch
@@ -519,6 +561,7 @@ fn to_fetched(fetched: &ReplicaFetchedPartition) -> FetchedPartition {
             end_offset: Offset(diverging.end_offset),
         }),
         first_offset: BatchHeader::peek(&fetched.records).map(|header| header.base_offset()),
+        tiered,
     }
 }
 

@@ -9,7 +9,7 @@ use std::collections::{HashMap, HashSet, VecDeque};
 use std::rc::Rc;
 use std::sync::Arc;
 
-use engine::log::{Absent, ReadError, ReadFrom, ReaderId};
+use engine::log::{Absent, ReadError, ReadFrom, ReaderId, RemotePart};
 use engine::planted::{self, Bug};
 use engine::replica::FollowerFetch;
 use reactor::Instant;
@@ -17,7 +17,7 @@ use types::{BrokerEpoch, BrokerId, ErrorCode, LeaderEpoch, Offset, TopicIdPartit
 
 use super::signal::Signal;
 use crate::fetch::read::PartitionRead;
-use crate::partition::{Follower, Partition};
+use crate::partition::{Follower, Partition, RemoteTier};
 use crate::shard::Shard;
 
 /// Identifies a fetcher: one connection of a follower's process.
@@ -41,10 +41,29 @@ pub struct Position {
 struct Followed {
     position: Position,
     sent: Watermarks,
+    /// Boxed, because most partitions are not tiered.
+    sent_part: Option<Box<RemotePart>>,
     is_ready: bool,
     has_new_watermarks: bool,
     /// The last response had more than watermarks.
     is_unconfirmed: bool,
+}
+
+impl Followed {
+    /// Whether the follower has yet to learn of this remote part.
+    fn lacks(&self, tier: Option<RemoteTier>) -> bool {
+        tier.is_some_and(|tier| self.sent_part.as_deref() != Some(&tier.part))
+    }
+
+    fn note_sent(&mut self, read: &PartitionRead, tier: Option<RemoteTier>) {
+        self.sent = Watermarks {
+            high_watermark: read.high_watermark,
+            log_start: read.log_start_offset,
+        };
+        if tier.is_none() || self.lacks(tier) {
+            self.sent_part = tier.map(|tier| Box::new(tier.part));
+        }
+    }
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -100,7 +119,7 @@ const WATERMARKS_MAX: usize = 1024;
 /// Fetchers that one shard serves. A guess: 256 brokers with 16 shards each.
 const FOLLOWERS_MAX: usize = 4096;
 
-pub type Answers = Vec<(TopicIdPartition, PartitionRead)>;
+pub type Answers = Vec<(TopicIdPartition, PartitionRead, Option<RemoteTier>)>;
 
 /// All fetchers that fetch partitions of this shard.
 #[derive(Default)]
@@ -186,6 +205,9 @@ impl FollowedPartitions {
         if let Some(position) = position {
             self.acknowledge(partition, &position);
             self.records_available(key);
+            if partition.remote_tier().is_some() {
+                self.watermarks_changed(key);
+            }
         }
     }
 
@@ -259,6 +281,7 @@ impl FollowedPartitions {
                     high_watermark: -1,
                     log_start: -1,
                 },
+                sent_part: None,
                 is_ready: false,
                 has_new_watermarks: false,
                 is_unconfirmed: false,
@@ -282,6 +305,8 @@ impl FollowedPartitions {
             None => {
                 if self.open_if_needed(shard, &key, &position) {
                     self.awaiting_metadata.borrow_mut().insert(key);
+                } else if shard.partitions.known_remote_part(&key).is_some() {
+                    self.watermarks_changed(&key);
                 }
             }
         }
@@ -343,8 +368,12 @@ impl FollowedPartitions {
                 ReadResult::Absent(absent) => self.load_page(key, absent),
                 ReadResult::Found(read) => {
                     left = left.saturating_sub(read.bytes);
-                    self.record_sent(&key, &read);
-                    answers.push((key, read));
+                    let tier = shard
+                        .partitions
+                        .opened(&key)
+                        .and_then(|partition| partition.remote_tier());
+                    self.record_sent(&key, &read, tier);
+                    answers.push((key, read, tier));
                 }
             }
         }
@@ -391,12 +420,9 @@ impl FollowedPartitions {
         (!entry.is_unconfirmed).then_some(entry.position)
     }
 
-    fn record_sent(&self, key: &TopicIdPartition, read: &PartitionRead) {
+    fn record_sent(&self, key: &TopicIdPartition, read: &PartitionRead, tier: Option<RemoteTier>) {
         if let Some(entry) = self.followed.borrow_mut().get_mut(key) {
-            entry.sent = Watermarks {
-                high_watermark: read.high_watermark,
-                log_start: read.log_start_offset,
-            };
+            entry.note_sent(read, tier);
             let needs_confirmation = read.bytes > 0 || read.diverging.is_some() || !read.code.is_ok();
             if needs_confirmation && !entry.is_unconfirmed {
                 entry.is_unconfirmed = true;
@@ -415,24 +441,44 @@ impl FollowedPartitions {
                 continue;
             };
             entry.has_new_watermarks = false;
-            let Some(partition) = shard.partitions.opened(&key).filter(|partition| {
-                partition.leads() && partition.leader_epoch() == entry.position.leader_epoch
-            }) else {
+            let Some((read, tier)) = self.current_watermarks(shard, &key, &entry.position) else {
                 continue;
             };
-            let current = Watermarks {
-                high_watermark: partition.log.high_watermark().0,
-                log_start: partition.log.start_offset().0,
-            };
             // A watermark helps the follower only up to the end of its own log.
-            let is_useful = current.high_watermark.min(entry.position.offset)
+            let is_useful = read.high_watermark.min(entry.position.offset)
                 > entry.sent.high_watermark.min(entry.position.offset)
-                || current.log_start > entry.sent.log_start;
+                || read.log_start_offset > entry.sent.log_start
+                || entry.lacks(tier);
             if is_useful && !entry.is_unconfirmed {
-                entry.sent = current;
-                answers.push((key, watermarks(&partition)));
+                entry.note_sent(&read, tier);
+                answers.push((key, read, tier));
             }
         }
+    }
+
+    /// `None` if this broker does not lead in the follower's epoch. A closed log has watermarks to send only if it is tiered.
+    fn current_watermarks(
+        &self,
+        shard: &Shard,
+        key: &TopicIdPartition,
+        position: &Position,
+    ) -> Option<(PartitionRead, Option<RemoteTier>)> {
+        if let Some(partition) = shard.partitions.opened(key) {
+            let leads = partition.leads() && partition.leader_epoch() == position.leader_epoch;
+            return leads.then(|| (watermarks(&partition), partition.remote_tier()));
+        }
+        let part = shard.partitions.known_remote_part(key)?;
+        let (high_watermark, _) = shard.led_closed_end(key)?;
+        let read = PartitionRead {
+            high_watermark: high_watermark.0,
+            log_start_offset: position.log_start,
+            ..PartitionRead::refused(ErrorCode::None)
+        };
+        // The follower has the whole log, so the local log start does not matter to it.
+        let local_start = Offset(position.log_start);
+        shard
+            .needs_no_response(key, self.replica.0, position)
+            .then_some((read, Some(RemoteTier { local_start, part })))
     }
 
     fn read(
@@ -492,6 +538,7 @@ impl FollowedPartitions {
             }
             Err(ReadError::Absent(absent)) => return ReadResult::Absent(absent),
             Err(ReadError::OffsetOutOfRange { .. }) => read.code = ErrorCode::OffsetOutOfRange,
+            Err(ReadError::Remote { .. }) => read.code = ErrorCode::OffsetMovedToTieredStorage,
             Err(error) => {
                 tracing::error!(topic = %partition.topic, partition = key.partition.0, %error, "cannot read records for a follower");
                 shard.disk_failed(&partition);

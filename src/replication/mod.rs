@@ -10,12 +10,14 @@
 //! A follower's fetch offset is the end of its log on disk, so each fetch acknowledges the response before
 //! it. An idle partition costs one map entry on each side, and no work per fetch.
 
+mod bootstrap;
 mod destination;
 mod fetcher;
 mod fetchers;
 mod followed_partitions;
 mod isr_changes;
 mod link;
+mod recoveries;
 mod repair;
 mod room;
 mod serve;
@@ -26,6 +28,7 @@ mod throttles;
 pub use destination::Destination;
 pub use fetchers::Fetchers;
 pub use followed_partitions::Followers;
+pub use repair::{Change, RepairError, apply as apply_change, write_checkpoint};
 pub use serve::{FollowerCall, answer};
 pub use session::FollowerSessions;
 pub use throttles::Throttles;
@@ -45,6 +48,8 @@ pub struct Replication {
     /// Followers of this shard's partitions.
     pub followers: Followers,
     pub fetchers: Fetchers,
+    bootstraps: bootstrap::Bootstraps,
+    pub recoveries: recoveries::Recoveries,
     pub throttles: Throttles,
 }
 

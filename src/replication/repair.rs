@@ -10,9 +10,10 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use engine::directory::PartitionCheckpoint;
-use engine::log::TruncateError;
+use engine::log::{RemotePart, TruncateError};
 use engine::replica::FollowerAction;
-use types::{LeaderEpoch, TopicPartition};
+use tiered::format::Indexes;
+use types::{LeaderEpoch, Offset, TopicPartition};
 
 use crate::log_dirs::DirectoryError;
 use crate::partition::Partition;
@@ -27,10 +28,26 @@ pub enum RepairError {
 }
 
 impl RepairError {
-    /// The log was closed or deleted meanwhile.
-    pub fn is_gone(&self) -> bool {
-        matches!(self, RepairError::Log(TruncateError::Offline(fault)) if fault.is_gone())
+    /// Logs the error, unless the log was closed or deleted meanwhile. Takes a failing disk offline.
+    pub(super) fn report(&self, shard: &Shard, partition: &Partition) {
+        if !matches!(self, RepairError::Log(TruncateError::Offline(fault)) if fault.is_gone()) {
+            tracing::error!(topic = %partition.topic, partition = partition.id.partition.0, error = %self, "cannot truncate a follower's log");
+            shard.disk_failed(partition);
+        }
     }
+}
+
+/// The ways in which a log loses records.
+#[derive(Clone, Copy)]
+pub enum Change<'a> {
+    TruncateTo(Offset),
+    StartOverAt(Offset),
+    /// See [`engine::log::Log::start_over_at_tiered_end`]. `indexes` are those of the segment that ends at `part.end`.
+    AtTieredEnd {
+        start: Offset,
+        part: RemotePart,
+        indexes: &'a Indexes,
+    },
 }
 
 /// How often to check whether compaction or a copy still uses the log.
@@ -39,14 +56,33 @@ const BUSY_CHECK_EVERY: Duration = Duration::from_millis(10);
 /// How often to check whether a full disk has space again.
 const ROOM_CHECK_EVERY: Duration = Duration::from_millis(500);
 
-/// Truncates the log as the rules of a follower in `epoch` decided. Waits until no other task uses the log.
-/// Does nothing if the replica's role has changed by then, because the records may be valid for the new
-/// leader. During the truncation the replica takes no new role ([`Partition::truncation_ended`]).
+/// Truncates the log as the rules of a follower in `epoch` decided, see [`apply`].
 pub async fn repair(
     shard: &Rc<Shard>,
     partition: &Rc<Partition>,
     epoch: LeaderEpoch,
     action: FollowerAction,
+) -> Result<(), RepairError> {
+    let change = match action {
+        FollowerAction::TruncateTo(to) => Change::TruncateTo(to),
+        FollowerAction::StartOverAt(start) | FollowerAction::StartOverWith { start, .. } => {
+            Change::StartOverAt(start)
+        }
+        FollowerAction::Append { .. } | FollowerAction::Commit | FollowerAction::StartAtTieredEnd => {
+            return Ok(());
+        }
+    };
+    apply(shard, partition, epoch, change).await
+}
+
+/// Changes the log of a replica that does not lead in `epoch`. Waits until no other task uses the log.
+/// Does nothing if the replica's role has changed by then, because the records may be valid for the new
+/// leader. During the truncation the replica takes no new role ([`Partition::truncation_ended`]).
+pub async fn apply(
+    shard: &Rc<Shard>,
+    partition: &Rc<Partition>,
+    epoch: LeaderEpoch,
+    change: Change<'_>,
 ) -> Result<(), RepairError> {
     let key = partition.id;
     // The journal of the last run would bring the truncated records back after a crash.
@@ -68,17 +104,21 @@ pub async fn repair(
     shard.moves.truncation_begins(&key);
     let (end, high_watermark) = (log.end_offset(), log.high_watermark());
     let had_records = log.start_offset() < end;
-    let truncated_to = match action {
-        FollowerAction::TruncateTo(to) => log.truncate(to).await?,
-        FollowerAction::StartOverAt(start) | FollowerAction::StartOverWith { start, .. } => {
-            log.start_over(start).await?
+    let truncated_to = match change {
+        Change::TruncateTo(to) => log.truncate(to).await?,
+        Change::StartOverAt(start) => log.start_over(start).await?,
+        Change::AtTieredEnd { start, part, indexes } => {
+            let (snapshot, epochs) = (&indexes.producer_snapshot, &indexes.leader_epochs);
+            log.start_over_at_tiered_end(start, part, snapshot, epochs)
+                .await?
         }
-        FollowerAction::Append { .. } | FollowerAction::Commit => return Ok(()),
     };
     let (topic, index) = (&partition.topic, partition.id.partition);
     if had_records && truncated_to < high_watermark {
-        tracing::warn!(%topic, partition = index.0, %end, %high_watermark, %truncated_to, ?action,
+        tracing::warn!(%topic, partition = index.0, %end, %high_watermark, %truncated_to,
             "truncated committed records that the leader lacks, after an unclean election or a loss on its disk");
+    } else if let Change::AtTieredEnd { start, .. } = change {
+        tracing::info!(%topic, partition = index.0, %end, log_start = %start, tiered_end = %truncated_to, "started at the tiered end");
     } else {
         tracing::info!(%topic, partition = index.0, %end, %truncated_to, "truncated to the leader's log");
     }
@@ -87,7 +127,7 @@ pub async fn repair(
 }
 
 /// Waits for space on a full disk, because the log must take no records before its checkpoint is written.
-async fn write_checkpoint(shard: &Shard, partition: &Partition) -> Result<(), RepairError> {
+pub async fn write_checkpoint(shard: &Shard, partition: &Partition) -> Result<(), RepairError> {
     let (key, log) = (partition.id, &partition.log);
     loop {
         let checkpoint = PartitionCheckpoint::of(TopicPartition::new(&*partition.topic, key.partition), log);

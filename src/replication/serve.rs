@@ -217,7 +217,7 @@ fn join(results: Vec<Result<Answers, ErrorCode>>) -> Result<Answers, ErrorCode> 
 
 fn respond(session_id: i32, answers: Answers) -> FetchResponse {
     let mut response = empty(ErrorCode::None, session_id);
-    for (key, read) in answers {
+    for (key, read, tier) in answers {
         let partition = FetchPartitionResponse {
             high_watermark: read.high_watermark,
             last_stable_offset: read.last_stable_offset,
@@ -225,6 +225,7 @@ fn respond(session_id: i32, answers: Answers) -> FetchResponse {
             diverging_epoch: read
                 .diverging
                 .map(|(epoch, end_offset)| EpochEndOffset { epoch, end_offset }),
+            remote_tier: tier.map(|tier| tier.encode()),
             records: read.records,
             ..FetchPartitionResponse::failed(key.partition.0, read.code)
         };

@@ -5,6 +5,7 @@
 //!                        TruncateTo(x)   our log diverges from the leader's
 //!                        StartOverAt(x)  our whole log lies before the leader's log start
 //!                        StartOverWith   our log is empty, and starts inside the leader's first batch
+//!                        StartAtTieredEnd  the bucket has records that we need not or cannot copy
 //!                        Commit          we were the leader, and our last records are not yet on our disk
 //!  error or throttle --> Paused until
 //! ```
@@ -17,6 +18,8 @@
 //! | a diverging epoch (KIP-595) | truncate to the lower of both ends of that epoch, fetch again | both logs are equal within an epoch, up to the lower end; the leader has all committed records |
 //! | out of range, the leader's log starts after our log end | start an empty log at the leader's log start | the leader has deleted the records before |
 //! | a batch that begins before our empty log, because DeleteRecords ended inside it | start the log at that batch, append it, adopt the leader's log start | our log had no record |
+//! | the offset has moved to the bucket, or our log is empty and the bucket has records after it | start at the tiered end | the bucket has all committed records before |
+//! | a truncation below our local log start | start at the tiered end; without one, at the leader's log start | our log start does not rise, so a later leadership deletes no remote record |
 //! | out of range, the leader's log ends before our log end | truncate to the leader's high watermark | only an unclean election elects such a leader, and the records that it lacks are already lost |
 
 use std::time::Duration;
@@ -29,6 +32,10 @@ use types::{LeaderEpoch, Offset};
 /// The log, as far as a follower needs it.
 pub trait FollowerLog {
     fn start_offset(&self) -> Offset;
+    /// Only the bucket has the records from the log start up to here.
+    fn local_start_offset(&self) -> Offset {
+        self.start_offset()
+    }
     fn end_offset(&self) -> Offset;
     /// All records below this offset are on stable storage.
     fn durable_offset(&self) -> Offset;
@@ -40,6 +47,10 @@ pub trait FollowerLog {
 impl FollowerLog for crate::log::Log {
     fn start_offset(&self) -> Offset {
         self.start_offset()
+    }
+
+    fn local_start_offset(&self) -> Offset {
+        self.local_start_offset()
     }
 
     fn end_offset(&self) -> Offset {
@@ -93,6 +104,7 @@ pub struct Diverging {
 #[derive(Copy, Clone, Debug, PartialEq, Eq)]
 pub enum Refusal {
     OffsetOutOfRange,
+    OffsetMovedToTieredStorage,
     /// That broker is not the leader, or not in this epoch. New metadata for that broker or for this one will resolve
     /// it.
     NotLeader,
@@ -108,6 +120,16 @@ pub struct FetchedPartition {
     pub diverging: Option<Diverging>,
     /// Base offset of the first batch. `None`: no records.
     pub first_offset: Option<Offset>,
+    /// `None`: the bucket has no record of the leader's log.
+    pub tiered: Option<Tiered>,
+}
+
+/// The remote tier of the leader's log.
+#[derive(Copy, Clone, Debug, PartialEq, Eq)]
+pub struct Tiered {
+    pub end: Offset,
+    /// `remote.log.copy.disable`. The remote records may soon be deleted, so a follower copies all that the leader's disk has.
+    pub is_copy_disabled: bool,
 }
 
 #[derive(Copy, Clone, Debug, PartialEq, Eq)]
@@ -126,6 +148,8 @@ pub enum FollowerAction {
         high_watermark: Offset,
         log_start: Offset,
     },
+    /// Replace the log by one that ends at the tiered end, with the producers and the epochs that the bucket has there.
+    StartAtTieredEnd,
     /// Sync the log, and ignore the response.
     Commit,
 }
@@ -149,6 +173,8 @@ pub struct Follower {
     state: FollowerState,
     position: FetchPosition,
     action: Option<FollowerAction>,
+    /// A start at the tiered end has failed. From then on, the follower takes all records that the leader sends.
+    avoids_bucket: bool,
 }
 
 impl Follower {
@@ -160,6 +186,7 @@ impl Follower {
             state: FollowerState::Fetching,
             position,
             action: None,
+            avoids_bucket: false,
         }
     }
 
@@ -195,6 +222,9 @@ impl Follower {
         let action = match fetched.refusal {
             None => match fetched.diverging.filter(|_| !planted::is(Bug::DivergenceIgnored)) {
                 None if log.end_offset() > self.position.offset => Some(FollowerAction::Commit),
+                None if !self.avoids_bucket && may_skip_to_tiered_end(fetched, log) => {
+                    Some(FollowerAction::StartAtTieredEnd)
+                }
                 None => Some(append(fetched, log)),
                 // We were the leader in an epoch and wrote no record: remove the epoch, keep all records.
                 Some(diverging)
@@ -204,15 +234,18 @@ impl Follower {
                     Some(FollowerAction::TruncateTo(log.end_offset()))
                 }
                 Some(_) if planted::is(Bug::TruncateByHighWatermark) => {
-                    truncate_to(fetched.high_watermark, log)
+                    truncate_to(fetched.high_watermark, fetched, log)
                 }
-                Some(diverging) => truncate_to(common_end(diverging, log), log),
+                Some(diverging) => truncate_to(common_end(diverging, log), fetched, log),
             },
             Some(Refusal::OffsetOutOfRange) if fetched.log_start > log.end_offset() => {
                 Some(FollowerAction::StartOverAt(fetched.log_start))
             }
             Some(Refusal::OffsetOutOfRange) if fetched.high_watermark.is_some() => {
-                truncate_to(fetched.high_watermark, log)
+                truncate_to(fetched.high_watermark, fetched, log)
+            }
+            Some(Refusal::OffsetMovedToTieredStorage) => {
+                fetched.tiered.map(|_| FollowerAction::StartAtTieredEnd)
             }
             Some(Refusal::OffsetOutOfRange | Refusal::NotLeader | Refusal::Other) => None,
         };
@@ -246,6 +279,12 @@ impl Follower {
     pub fn handle_failed(&mut self, now: Instant) {
         self.action = None;
         self.pause(now);
+    }
+
+    /// [`FollowerAction::StartAtTieredEnd`] has failed.
+    pub fn handle_tiered_start_failed(&mut self, now: Instant) {
+        self.avoids_bucket = true;
+        self.handle_failed(now);
     }
 
     /// The replication quota is used up: pause until `until`.
@@ -282,6 +321,12 @@ impl Follower {
     }
 }
 
+/// Whether an empty log may begin at the tiered end, although the leader's disk has earlier records (KIP-1023).
+fn may_skip_to_tiered_end(fetched: &FetchedPartition, log: &impl FollowerLog) -> bool {
+    let is_ahead = |tiered: Tiered| !tiered.is_copy_disabled && tiered.end > log.end_offset();
+    fetched.tiered.is_some_and(is_ahead) && log.start_offset() == log.end_offset()
+}
+
 fn append(fetched: &FetchedPartition, log: &impl FollowerLog) -> FollowerAction {
     let (high_watermark, log_start) = (fetched.high_watermark, fetched.log_start);
     let is_empty = log.start_offset() == log.end_offset();
@@ -315,14 +360,18 @@ fn common_end(diverging: Diverging, log: &impl FollowerLog) -> Offset {
     }
 }
 
-fn truncate_to(to: Offset, log: &impl FollowerLog) -> Option<FollowerAction> {
+fn truncate_to(to: Offset, fetched: &FetchedPartition, log: &impl FollowerLog) -> Option<FollowerAction> {
     if to >= log.end_offset() {
         return None; // nothing to truncate; an immediate fetch would get the same response
     }
-    Some(if to < log.start_offset() {
+    Some(if to >= log.local_start_offset() {
+        FollowerAction::TruncateTo(to)
+    } else if fetched.tiered.is_some() {
+        FollowerAction::StartAtTieredEnd
+    } else if to < log.start_offset() {
         FollowerAction::StartOverAt(to)
     } else {
-        FollowerAction::TruncateTo(to)
+        FollowerAction::StartOverAt(fetched.log_start.clamp(Offset::ZERO, to))
     })
 }
 
@@ -333,6 +382,7 @@ mod tests {
 
     struct TestLog {
         start: i64,
+        local_start: i64,
         durable: i64,
         end: i64,
         epochs: EpochCache,
@@ -341,6 +391,9 @@ mod tests {
     impl FollowerLog for TestLog {
         fn start_offset(&self) -> Offset {
             Offset(self.start)
+        }
+        fn local_start_offset(&self) -> Offset {
+            Offset(self.local_start)
         }
         fn end_offset(&self) -> Offset {
             Offset(self.end)
@@ -363,6 +416,7 @@ mod tests {
         }
         TestLog {
             start,
+            local_start: start,
             durable: end,
             end,
             epochs: cache,
@@ -376,7 +430,61 @@ mod tests {
             log_start: Offset(0),
             diverging: None,
             first_offset: None,
+            tiered: None,
         }
+    }
+
+    fn tiered(end: i64, fetched: FetchedPartition) -> FetchedPartition {
+        let tiered = Some(Tiered {
+            end: Offset(end),
+            is_copy_disabled: false,
+        });
+        FetchedPartition { tiered, ..fetched }
+    }
+
+    /// Breaks in production: a reassignment copies all that the bucket has, or waits for a bucket that it does not need.
+    #[test]
+    fn an_empty_follower_starts_at_the_tiered_end_if_it_can() {
+        let starts =
+            |log: &TestLog, fetched| after(log, &fetched).0 == Some(FollowerAction::StartAtTieredEnd);
+        let (empty, late) = (test_log(0, 0, &[]), test_log(0, 3, &[(1, 0)]));
+        let moved = FetchedPartition {
+            refusal: Some(Refusal::OffsetMovedToTieredStorage),
+            ..answer()
+        };
+        let mut read_only = tiered(5, answer());
+        read_only.tiered.as_mut().unwrap().is_copy_disabled = true;
+        assert!(starts(&empty, tiered(5, answer())) && starts(&late, tiered(5, moved)));
+        assert!(!starts(&late, tiered(5, answer())) && !starts(&empty, read_only));
+
+        let (now, pause) = (Instant::default(), Duration::from_secs(1));
+        let mut follower = Follower::new(LeaderEpoch(9), pause, FetchPosition::of(&empty));
+        follower.handle_tiered_start_failed(now);
+        follower.handle_timer(now + pause);
+        follower.handle_fetched(now + pause, &tiered(5, answer()), &empty);
+        assert!(matches!(
+            follower.poll_action(),
+            Some(FollowerAction::Append { .. })
+        ));
+    }
+
+    /// Breaks in production: the follower's log start rises, and as the leader it deletes the remote records below.
+    #[test]
+    fn a_truncation_below_the_local_start_keeps_the_log_start() {
+        let log = TestLog {
+            local_start: 15,
+            ..test_log(0, 20, &[(1, 0)])
+        };
+        let action = |fetched| after(&log, &fetched).0.unwrap();
+        assert_eq!(
+            action(tiered(12, diverging(1, 15))),
+            FollowerAction::TruncateTo(Offset(15))
+        );
+        assert_eq!(
+            action(tiered(12, diverging(1, 10))),
+            FollowerAction::StartAtTieredEnd
+        );
+        assert_eq!(action(diverging(1, 10)), FollowerAction::StartOverAt(Offset(0)));
     }
 
     fn after(log: &TestLog, fetched: &FetchedPartition) -> (Option<FollowerAction>, FollowerState) {

@@ -22,6 +22,7 @@ mod throttle;
 
 pub use follower::{
     Diverging, FetchPosition, FetchedPartition, Follower, FollowerAction, FollowerLog, FollowerState, Refusal,
+    Tiered,
 };
 pub use leader::{
     ASK_AGAIN_AFTER, AlterIsr, AlterRefusal, FollowerFetch, FollowerLag, FollowerView, Leader, LeaderAction,

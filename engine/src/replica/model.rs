@@ -382,6 +382,7 @@ impl World {
             log_start: Offset(0),
             diverging,
             first_offset: (!records.is_empty()).then_some(asked.offset),
+            tiered: None,
         };
         follower.handle_fetched(now, &fetched, &broker.log);
         match follower.poll_action() {
@@ -396,6 +397,7 @@ impl World {
                 broker.high_watermark = broker.high_watermark.min(to.0);
             }
             Some(FollowerAction::StartOverWith { .. }) => unreachable!("each batch has one record"),
+            Some(FollowerAction::StartAtTieredEnd) => unreachable!("the model has no bucket"),
             Some(FollowerAction::Commit) => broker.log.durable = broker.log.records.len(),
             None => return,
         }

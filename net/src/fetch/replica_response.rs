@@ -2,11 +2,11 @@
 
 use std::ops::Range;
 
-use bytes::BytesMut;
+use bytes::{Bytes, BytesMut};
 use uuid::Uuid;
 
 use super::replica_request::REPLICA_FETCH_VERSION;
-use super::response::EpochEndOffset;
+use super::response::{EpochEndOffset, REMOTE_TIER_TAG};
 use crate::frame::without_frame;
 use crate::shape::ShapeError;
 use crate::wire::{Encoding, Reader, Tag, WireError};
@@ -29,6 +29,8 @@ pub struct ReplicaFetchedPartition {
     pub high_watermark: i64,
     pub log_start_offset: i64,
     pub diverging_epoch: Option<EpochEndOffset>,
+    /// See [`super::FetchPartitionResponse::remote_tier`].
+    pub remote_tier: Option<Bytes>,
     /// Whole batches. Long ones share the frame's memory.
     pub records: BytesMut,
 }
@@ -96,6 +98,7 @@ fn read_partition(
         high_watermark: reader.i64()?,
         log_start_offset: -1,
         diverging_epoch: None,
+        remote_tier: None,
         records: BytesMut::new(),
     };
     let _last_stable_offset = reader.i64()?;
@@ -109,6 +112,10 @@ fn read_partition(
     let _preferred_read_replica = reader.i32()?;
     let range = reader.nullable_bytes_range()?.filter(|range| !range.is_empty());
     reader.tagged_fields(|tag, reader| {
+        if tag == REMOTE_TIER_TAG {
+            partition.remote_tier = Some(Bytes::copy_from_slice(reader.bytes()?));
+            return Ok(Tag::Known);
+        }
         if tag != 0 {
             return Ok(Tag::Unknown);
         }
@@ -126,7 +133,6 @@ fn read_partition(
 mod tests {
     use super::*;
     use crate::fetch::{FetchPartitionResponse, FetchResponse, FetchTopicResponse};
-    use bytes::Bytes;
     use reactor::SendChunk;
 
     static LONG: [u8; 5000] = [7; 5000];
@@ -157,6 +163,7 @@ mod tests {
                                 epoch: 3,
                                 end_offset: 30,
                             }),
+                            remote_tier: Some(Bytes::from_static(b"tier")),
                             ..FetchPartitionResponse::failed(4, ErrorCode::None)
                         },
                         partition(5, &LONG),
@@ -197,6 +204,7 @@ mod tests {
                 end_offset: 30
             })
         );
+        assert_eq!(response.partitions[2].remote_tier.as_deref(), Some(&b"tier"[..]));
         assert_eq!(response.partitions[4].error, ErrorCode::NotLeaderOrFollower);
         assert_eq!(response.partitions[3].topic_id, Uuid::from_u128(2));
     }

@@ -4,7 +4,7 @@
 //! | length, header, topic, partition 0 ... records length | records (memory or file) | tags, partition 1 ... | records |
 //! ```
 
-use bytes::{BufMut, BytesMut};
+use bytes::{BufMut, Bytes, BytesMut};
 use kafka_protocol::protocol::StrBytes;
 use reactor::SendChunk;
 use uuid::Uuid;
@@ -14,6 +14,9 @@ use crate::frame::interleave;
 use crate::header::write_response_header;
 use crate::wire::{Encoding, Writer};
 use types::ErrorCode;
+
+/// The tag of [`FetchPartitionResponse::remote_tier`], far above those of Kafka.
+pub(super) const REMOTE_TIER_TAG: u32 = 10_200;
 
 #[derive(Debug, Clone)]
 pub struct FetchResponse {
@@ -48,6 +51,8 @@ pub struct FetchPartitionResponse {
     pub current_leader: Option<LeaderIdAndEpoch>,
     /// For followers that must begin with a snapshot.
     pub snapshot_id: Option<EpochEndOffset>,
+    /// For followers of a tiered partition: what the bucket has. Only ringlog knows this field.
+    pub remote_tier: Option<Bytes>,
     /// `None` is written as null: what Kafka answers to read-uncommitted fetches.
     pub aborted_transactions: Option<Vec<AbortedTransaction>>,
     /// -1 = read from this broker.
@@ -79,6 +84,7 @@ impl FetchPartitionResponse {
             diverging_epoch: None,
             current_leader: None,
             snapshot_id: None,
+            remote_tier: None,
             aborted_transactions: None,
             preferred_read_replica: -1,
             records: Vec::new(),
@@ -185,6 +191,11 @@ impl FetchPartitionResponse {
             out.end_struct();
             fields.push((2, out.into_inner()));
         }
+        if let Some(tier) = &self.remote_tier {
+            let mut out = Writer::new(Vec::with_capacity(1 + tier.len()), encoding);
+            out.bytes(tier);
+            fields.push((REMOTE_TIER_TAG, out.into_inner()));
+        }
         fields
     }
 }
@@ -192,7 +203,7 @@ impl FetchPartitionResponse {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use bytes::{Buf, Bytes};
+    use bytes::Buf;
     use kafka_protocol::messages::{FetchResponse as Theirs, ResponseHeader};
     use kafka_protocol::protocol::Decodable;
 
