@@ -6,6 +6,7 @@ use std::{fs, io};
 use bytes::{BufMut, BytesMut};
 use engine::batch::{BatchBuilder, BatchProducer};
 use engine::directory::{MetaProperties, encode_topic_ids};
+use engine::log::epoch_cache::EpochEntry;
 use engine::log::producer_state::{Appended, ProducerStates};
 use engine::log::{
     AbortedTransaction, CheckStart, check_segment, checkpoint, partition_metadata, producer_snapshot,
@@ -19,6 +20,9 @@ use net::header::RequestHeader;
 use net::member_proof::MEMBER_PROOF;
 use net::shape::{self, Api, Field, Kind};
 use net::wire::Encoding;
+use tiered::format::{
+    Chunk, Entry, Garbage, Indexes, Manifest, Object, ObjectName, Page, PageEntry, RandomId, Writer,
+};
 use types::{BrokerId, ControllerEpoch, DirectoryId};
 use types::{LeaderEpoch, Offset, ProducerEpoch, ProducerId, Sequence, Timestamp};
 
@@ -47,6 +51,7 @@ pub fn made() -> io::Result<Vec<Seed>> {
     metadata_records(&mut seeds)?;
     group_records(&mut seeds)?;
     transaction_records(&mut seeds);
+    bucket_objects(&mut seeds);
     logins(&mut seeds);
     requests(&mut seeds);
     Ok(seeds.0)
@@ -83,6 +88,71 @@ fn batches(seeds: &mut Seeds) -> io::Result<()> {
         }
     }
     Ok(())
+}
+
+/// A manifest with a page, an entry and garbage, that page, and the indexes of a segment.
+fn bucket_objects(seeds: &mut Seeds) {
+    let writer = Writer {
+        generation: 0,
+        leader_epoch: LeaderEpoch(3),
+    };
+    let [released, first, second, newest] = [0, 10, 20, 30].map(|base| Entry {
+        name: ObjectName {
+            base_offset: Offset(base),
+            writer,
+            random: RandomId(7),
+        },
+        base_offset: Offset(base),
+        end: Offset(base + 10),
+        size_bytes: 1000,
+        indexes_bytes: 150,
+        max_timestamp: Timestamp(1000 + base),
+        uploaded_at: Timestamp(2000),
+    });
+    let epoch = EpochEntry {
+        epoch: writer.leader_epoch,
+        start_offset: Offset::ZERO,
+    };
+    let page = Page {
+        entries: vec![first, second],
+    };
+    let manifest = Manifest {
+        end: newest.end,
+        leader_epochs: vec![epoch.into()],
+        pages: PageEntry::of(first.name, &page.entries).into_iter().collect(),
+        entries: vec![newest],
+        garbage: vec![Garbage {
+            object: Object::Segment(released.name),
+            size_bytes: released.size_bytes,
+            released_at: Timestamp(2500),
+        }],
+        ..Manifest::empty(writer, RandomId(8), first.base_offset)
+    };
+    for (name, sealed) in [("manifest", manifest.encode()), ("page", page.encode())] {
+        // The target writes the frame around the content.
+        let start = sealed.iter().skip(1).position(|byte| *byte == b'{').unwrap_or(0) + 1;
+        seeds.add("bucket_objects", name, &sealed[start..sealed.len() - 2]);
+    }
+    let chunks = [(0, 0), (5, 500)].map(|(base, position)| Chunk {
+        base_offset: Offset(base),
+        position,
+        max_timestamp: Timestamp(1000),
+    });
+    let indexes = Indexes {
+        base_offset: released.base_offset,
+        end: released.end,
+        size_bytes: released.size_bytes,
+        chunks: chunks.into(),
+        aborted: vec![AbortedTransaction {
+            producer_id: ProducerId(9),
+            first_offset: Offset(2),
+            last_offset: Offset(12),
+            last_stable_offset: Offset(2),
+        }],
+        leader_epochs: vec![epoch],
+        producer_snapshot: producer_snapshot::encode(&ProducerStates::new(released.end)).into(),
+    };
+    seeds.add("bucket_objects", "indexes", &indexes.encode());
 }
 
 /// The first messages of each mechanism, and rules of Kafka's documentation.

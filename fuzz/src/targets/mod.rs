@@ -1,5 +1,6 @@
 //! The fuzz targets: each is a function that panics if an input breaks its rule.
 
+pub mod bucket_objects;
 pub mod epoch_checkpoint;
 pub mod group_records;
 pub mod journal_file;
@@ -33,6 +34,7 @@ macro_rules! targets {
 }
 
 pub const ALL: &[Target] = targets! {
+    bucket_objects: 5_000,
     epoch_checkpoint: 50_000,
     group_records: 1_000,
     journal_file: 10_000,
