@@ -1,0 +1,104 @@
+//! The rule by which a leader takes over a manifest.
+
+use engine::log::Log;
+use thiserror::Error;
+use types::{Offset, Timestamp};
+
+use super::policy::after;
+use crate::format::{Manifest, RandomId, Writer};
+use crate::planted::{self, Bug};
+
+/// A leader that wants to write, and the facts of its log that the manifest must agree with.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Claim {
+    pub writer: Writer,
+    /// `Log::start_offset`.
+    pub log_start: Offset,
+    /// `Log::local_start_offset`. The records between the two are only in the bucket.
+    pub local_start: Offset,
+    /// The tiered end that the log has on its disk.
+    pub confirmed_end: Option<Offset>,
+}
+
+/// Reason why a leader must not write.
+#[derive(Clone, Debug, PartialEq, Eq, Error)]
+pub enum Refusal {
+    #[error("a later leader has taken over ({found}); this one has {own}")]
+    Fenced { own: Writer, found: Writer },
+    #[error(
+        "the manifest is missing, but offsets {from} to {below} were uploaded: check ringlog.remote.url, and restore the manifest; \
+         if the records are gone for good, delete the records before {below}"
+    )]
+    Missing { from: Offset, below: Offset },
+    #[error(
+        "the manifest ends at offset {found}, but the records below {expected} were uploaded: restore its newest version; \
+         if the records are gone for good, delete the records before {expected}"
+    )]
+    Outdated { expected: Offset, found: Offset },
+    #[error("the uploaded records below offset {end} are not those of this replica's log")]
+    Diverged { end: Offset },
+}
+
+impl Claim {
+    pub fn of(writer: Writer, log: &Log) -> Claim {
+        Claim {
+            writer,
+            log_start: log.start_offset(),
+            local_start: log.local_start_offset(),
+            confirmed_end: log.remote_part().map(|part| part.end),
+        }
+    }
+
+    /// The manifest that replaces the one that was `found`.
+    ///
+    /// A leader before this one may have left objects that it never committed. A sweep removes them after `delete_delay_ms`, when its
+    /// last requests have ended.
+    pub fn take(
+        &self,
+        now: Timestamp,
+        write_id: RandomId,
+        found: Option<Manifest>,
+        delete_delay_ms: u64,
+    ) -> Result<Manifest, Refusal> {
+        self.check(found.as_ref())?;
+        let Some(mut found) = found else {
+            return Ok(Manifest::empty(self.writer, write_id, self.log_start));
+        };
+        if planted::is(Bug::LastSegmentDropped)
+            && let Some(last) = found.entries.pop_if(|last| last.base_offset >= self.local_start)
+        {
+            found.end = last.base_offset;
+        }
+        let sweep_at = (!planted::is(Bug::NoSweepAfterTakeOver)).then_some(after(now, delete_delay_ms));
+        Ok(Manifest {
+            writer: self.writer,
+            write_id,
+            sweep_at: found.sweep_at.or(sweep_at),
+            ..found
+        })
+    }
+
+    /// A missing or short manifest is no reason to begin again. Timeline otherwise: the URL names a wrong bucket, the leader begins a
+    /// new list at its local log start, and the older records are out of range for ever.
+    pub(super) fn check(&self, found: Option<&Manifest>) -> Result<(), Refusal> {
+        let needs_bucket = self.log_start < self.local_start;
+        let uploaded_end = self.local_start.max(self.confirmed_end.unwrap_or(Offset::NONE));
+        match found {
+            Some(found) if found.writer > self.writer && !planted::is(Bug::LaterWriterIgnored) => {
+                Err(Refusal::Fenced {
+                    own: self.writer,
+                    found: found.writer,
+                })
+            }
+            Some(found) if needs_bucket && found.end < self.local_start => Err(Refusal::Outdated {
+                expected: self.local_start,
+                found: found.end,
+            }),
+            None if self.log_start < uploaded_end => Err(Refusal::Missing {
+                from: self.log_start,
+                below: uploaded_end,
+            }),
+            Some(_) | None => Ok(()),
+        }
+    }
+}

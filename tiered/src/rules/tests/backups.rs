@@ -1,0 +1,69 @@
+use types::Offset;
+
+use super::world::{ROLL_MS, World};
+use crate::rules::Mode;
+
+fn backed_up(segment_count: usize) -> World {
+    let mut world = World::new(Mode::Backup);
+    world.add_segments(segment_count);
+    world.run();
+    world
+}
+
+/// Breaks in production: a compacted log deletes local segments, or is uploaded whole for each new one.
+#[test]
+fn a_backup_grows_and_is_never_confirmed() {
+    let mut world = backed_up(2);
+    world.elect(2);
+    assert_eq!(world.run(), "read");
+    world.add_segments(1);
+    assert_eq!(world.run(), "take-over upload write");
+    assert_eq!((world.range(), world.log.confirmed), ((0, 30), None));
+}
+
+/// Breaks in production: the backup keeps every value that a key ever had, or is incomplete for a while.
+#[test]
+fn one_write_replaces_the_list_after_a_compaction() {
+    let mut world = backed_up(3);
+    world.log.closed.remove(&10);
+    world.log.cleaned = 20;
+    assert_eq!(world.run(), "");
+    world.wait(ROLL_MS);
+    assert_eq!(world.run(), "read upload upload write");
+    assert_eq!(
+        (world.manifest().segment_count(), world.manifest().compacted_to),
+        (2, Some(Offset(20)))
+    );
+    world.assert_becomes_clean();
+}
+
+/// Breaks in production: the backup has a value but not its tombstone, and a restore brings the key back.
+#[test]
+fn a_backup_that_the_cleaner_has_passed_is_replaced_at_once() {
+    let mut world = backed_up(1);
+    world.add_segments(1);
+    world.log.cleaned = 20;
+    assert_eq!(world.run(), "upload upload write");
+}
+
+/// Breaks in production: a new leader's backup lacks records that the old one had.
+#[test]
+fn a_replacement_is_not_shorter_than_the_old_list() {
+    let mut world = backed_up(2);
+    world.elect(2);
+    world.log.closed.remove(&20);
+    world.log.cleaned = 10;
+    world.wait(ROLL_MS);
+    assert_eq!(world.run(), "read take-over upload roll upload write");
+    assert_eq!(world.range(), (0, 20));
+}
+
+/// Breaks in production: consumers of a topic that is tiered now get records that compaction has removed.
+#[test]
+fn a_backup_never_becomes_a_tier() {
+    let mut world = backed_up(2);
+    let old = world.named();
+    world.policy.mode = Mode::Tiered;
+    assert_eq!(world.run(), "upload upload write confirm");
+    assert!(world.named().is_disjoint(&old));
+}

@@ -1,0 +1,140 @@
+use types::{LeaderEpoch, Offset, Timestamp};
+
+use super::world::{DELAY_MS, World};
+use crate::format::{Manifest, RandomId, Writer};
+use crate::rules::{Claim, Mode, Outcome, Refusal};
+
+const PAUSE_MS: u64 = 1000;
+
+/// Breaks in production: the leader takes its own write for a foreign one, and uploads the segment again.
+#[test]
+fn a_write_without_an_answer_is_recognised() {
+    let mut world = World::new(Mode::Tiered);
+    world.add_segments(1);
+    let write = world.run_until("write");
+    world.carry_out(&write);
+    world.answer(write, Outcome::Failed);
+    assert_eq!(world.run(), "");
+    world.wait(PAUSE_MS);
+    assert_eq!(world.run(), "read confirm");
+    assert!(!world.leader.is_failing());
+}
+
+/// Breaks in production: a delayed write arrives after the leader has given its objects up.
+#[test]
+fn a_write_that_may_still_arrive_is_repeated_unchanged() {
+    let mut world = World::new(Mode::Tiered);
+    world.add_segments(1);
+    let delayed = world.run_until("write");
+    world.answer(delayed.clone(), Outcome::Failed);
+    world.add_segments(1);
+    world.wait(PAUSE_MS);
+    let repeated = world.run_until("write");
+    assert_eq!(repeated, delayed);
+    world.carry_out(&delayed);
+    let outcome = world.carry_out(&repeated);
+    world.answer(repeated, outcome);
+    world.wait(PAUSE_MS);
+    assert_eq!(world.run(), "read confirm upload write confirm");
+    world.assert_becomes_clean();
+}
+
+/// Breaks in production: a paused leader overwrites the manifest of its successor, or its upload stays for ever.
+#[test]
+fn a_deposed_leader_changes_nothing() {
+    let mut world = World::new(Mode::Tiered);
+    world.add_segments(1);
+    let paused = world.run_until("write");
+    let deposed = world.elect(2);
+    world.run();
+    let successor = std::mem::replace(&mut world.leader, deposed);
+    let outcome = world.carry_out(&paused);
+    world.answer(paused, outcome);
+    world.wait(PAUSE_MS);
+    assert_eq!(world.run(), "read");
+    assert!(matches!(world.leader.refusal(), Some(Refusal::Fenced { .. })));
+    world.leader = successor;
+    assert_eq!(world.objects.len(), 2);
+    world.assert_becomes_clean();
+}
+
+/// Breaks in production: each failed upload leaves an object that is billed for ever.
+#[test]
+fn the_sweep_removes_failed_uploads_also_between_pages() {
+    let mut world = World::new(Mode::Tiered);
+    world.add_segments(300);
+    let upload = world.run_until("upload");
+    world.carry_out(&upload);
+    world.answer(upload, Outcome::Failed);
+    world.wait(PAUSE_MS);
+    world.run();
+    world.wait(DELAY_MS);
+    assert_eq!(world.run(), "read survey write delete write confirm");
+    world.assert_becomes_clean();
+}
+
+/// Breaks in production: a broker without the permission to delete stops its uploads, and its disk fills.
+#[test]
+fn failed_deletions_do_not_hold_up_uploads() {
+    let mut world = World::new(Mode::Tiered);
+    world.add_segments(2);
+    world.run();
+    world.log.start = 10;
+    world.run();
+    world.wait(DELAY_MS);
+    world.add_segments(1);
+    let delete = world.run_until("delete");
+    world.answer(delete, Outcome::Failed);
+    assert_eq!(world.run(), "upload write confirm");
+    assert!(world.leader.is_failing());
+    world.assert_becomes_clean();
+}
+
+/// Breaks in production: a lost `ringlog-remote` stops the retention of an idle partition.
+#[test]
+fn a_leader_without_its_totals_asks_the_bucket() {
+    let mut world = World::new(Mode::Tiered);
+    world.add_segments(2);
+    world.run();
+    (world.log.local_start, world.log.confirmed) = (20, None);
+    world.elect(2);
+    assert_eq!(world.run(), "take-over confirm");
+}
+
+/// Breaks in production: a wrong URL begins a new list, or an old cluster writes after a restore.
+#[test]
+fn a_missing_short_or_later_manifest_is_not_taken_over() {
+    let writer = |generation, epoch| Writer {
+        generation,
+        leader_epoch: LeaderEpoch(epoch),
+    };
+    let take = |local_start, confirmed_end: Option<i64>, found: Option<(Writer, i64)>| {
+        let claim = Claim {
+            writer: writer(0, 5),
+            log_start: Offset(10),
+            local_start: Offset(local_start),
+            confirmed_end: confirmed_end.map(Offset),
+        };
+        let found = found.map(|(writer, end)| Manifest::empty(writer, RandomId(1), Offset(end)));
+        claim
+            .take(Timestamp(0), RandomId(2), found, 0)
+            .map(|manifest| manifest.end.0)
+    };
+    assert_eq!(take(10, None, None), Ok(10));
+    assert_eq!(take(10, Some(10), None), Ok(10));
+    assert!(matches!(take(20, None, None), Err(Refusal::Missing { .. })));
+    assert!(matches!(take(10, Some(20), None), Err(Refusal::Missing { .. })));
+    assert!(matches!(
+        take(20, None, Some((writer(0, 4), 19))),
+        Err(Refusal::Outdated { .. })
+    ));
+    assert!(matches!(
+        take(10, None, Some((writer(0, 6), 20))),
+        Err(Refusal::Fenced { .. })
+    ));
+    assert!(matches!(
+        take(10, None, Some((writer(1, 0), 20))),
+        Err(Refusal::Fenced { .. })
+    ));
+    assert_eq!(take(20, Some(20), Some((writer(0, 5), 20))), Ok(20));
+}
