@@ -12,7 +12,7 @@ use super::partitions::Slot;
 use super::topic_config;
 use crate::log_dirs::{ClosedPartition, LastState};
 use crate::partition::Partition;
-use types::{ErrorCode, TopicIdPartition};
+use types::{ErrorCode, Offset, TopicIdPartition};
 
 /// How often to look for logs that are idle, or due for maintenance.
 const CHECK_EVERY: Duration = Duration::from_secs(1);
@@ -64,12 +64,17 @@ pub async fn visit_closed(shard: Rc<Shard>) {
             }
             drop(busy);
             drop(partition);
-            close(&shard, &key, Partition::is_unused).await;
+            close_if_unused(&shard, &key).await;
         }
         for key in shard.partitions.due_for_retry() {
             drop(shard.visit(&key).await);
         }
     }
+}
+
+/// Ends a visit: closes the log unless a client has used it since it was opened.
+pub async fn close_if_unused(shard: &Rc<Shard>, key: &TopicIdPartition) {
+    close(shard, key, Partition::is_unused).await;
 }
 
 /// Closes a log if `may` allows it and nobody holds the partition. If a caller comes meanwhile, the log is
@@ -189,6 +194,18 @@ impl super::Partitions {
                 last_state.visit_ms = 0;
             }
         });
+    }
+
+    /// The start, the end and the cleaned offset of a closed log, if it was open in this run.
+    pub fn closed_offsets(&self, key: &TopicIdPartition) -> Option<(Offset, Offset, Option<Offset>)> {
+        self.slots.borrow().get(key)?.with_closed(|closed| {
+            let last_state = closed.last_state.as_ref()?;
+            Some((
+                last_state.state.log_start?,
+                last_state.end?.0,
+                last_state.state.cleaned,
+            ))
+        })?
     }
 
     fn due_for_a_visit(&self, now_ms: i64) -> Vec<TopicIdPartition> {
