@@ -129,6 +129,7 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
             }
         }
     }
+    reads.iter_mut().for_each(PartitionRead::hand_out);
     let mut response = respond(&shard, &plan, reads, read_committed);
     if response
         .topics

@@ -1,18 +1,21 @@
 //! ListOffsets: the earliest and latest offsets, and offsets by timestamp.
 
 use std::rc::Rc;
+use std::time::Duration;
 
+use futures_util::FutureExt;
 use kafka_protocol::messages::list_offsets_request::ListOffsetsPartition;
 use kafka_protocol::messages::list_offsets_response::{
     ListOffsetsPartitionResponse, ListOffsetsTopicResponse,
 };
 use net::messages::{ListOffsetsRequest, ListOffsetsResponse};
-use types::{AclOperation, ResourceType, Timestamp};
+use reactor::Instant;
+use types::{AclOperation, Offset, ResourceType, Timestamp};
 use types::{ErrorCode, TopicIdPartition};
 
 use super::Api;
 use crate::handling::by_partition::{self, AnsweredBy};
-use crate::partition::check_leader_epoch;
+use crate::partition::{Partition, check_leader_epoch};
 use crate::request::{Call, Outcome};
 use crate::shard::Shard;
 
@@ -25,11 +28,9 @@ pub static API: Api = Api::new(2, "ListOffsets", (1, 11), |shard, call| {
 const LATEST: i64 = -1;
 const EARLIEST: i64 = -2;
 const MAX_TIMESTAMP: i64 = -3;
-/// The first offset on local disks; older data may be in remote storage (KIP-405). Here it is always the log
-/// start offset.
+/// The first offset on local disks; older data may be in remote storage (KIP-405).
 const EARLIEST_LOCAL: i64 = -4;
-/// The last offset in remote storage (KIP-1005), and the first that waits for upload (KIP-1023). ringlog has
-/// no remote storage.
+/// The last offset in remote storage (KIP-1005), and the first that waits for upload (KIP-1023).
 const LATEST_TIERED: i64 = -5;
 const EARLIEST_PENDING_UPLOAD: i64 = -6;
 const READ_COMMITTED: i8 = 1;
@@ -51,6 +52,12 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
     let version = call.version();
     let request: ListOffsetsRequest = call.decode()?;
     let committed = request.isolation_level == READ_COMMITTED;
+    // As in Kafka, it limits only searches in the bucket (KIP-1075).
+    let timeout_ms = match u64::try_from(request.0.timeout_ms) {
+        Ok(timeout_ms @ 1..) => timeout_ms,
+        _ => shard.dynamic().remote_list_offsets_timeout_ms,
+    };
+    let deadline = reactor::now() + Duration::from_millis(timeout_ms);
     let topics = request
         .0
         .topics
@@ -63,6 +70,7 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
             known_epoch: asked.current_leader_epoch,
             committed,
             version,
+            deadline,
         };
         (asked.partition_index, ask)
     };
@@ -103,6 +111,7 @@ struct Ask {
     known_epoch: i32,
     committed: bool,
     version: i16,
+    deadline: Instant,
 }
 
 struct Found {
@@ -160,27 +169,44 @@ async fn find(shard: Rc<Shard>, key: TopicIdPartition, ask: Ask) -> Result<Found
     } else {
         ErrorCode::LeaderNotAvailable
     };
-    let found = match ask.timestamp {
+    let with_epoch = |offset: Offset| Found {
+        timestamp: -1,
+        offset: offset.0,
+        epoch: log.epoch_of(offset).map_or(-1, |epoch| epoch.0),
+    };
+    match ask.timestamp {
         LATEST if !is_settled => return Err(not_yet),
         LATEST => return Ok(position(limit.0)),
-        EARLIEST | EARLIEST_LOCAL => {
-            let start = log.start_offset();
-            let epoch = log.epoch_of(start).map_or(-1, |epoch| epoch.0);
-            return Ok(Found {
-                timestamp: -1,
-                offset: start.0,
-                epoch,
-            });
+        EARLIEST => return Ok(with_epoch(log.start_offset())),
+        EARLIEST_LOCAL => return Ok(with_epoch(log.local_start_offset())),
+        LATEST_TIERED => {
+            let last = tiered_end(&partition).map(|end| end.saturating_add(-1));
+            return Ok(last.map_or(Found::NOTHING, with_epoch));
         }
-        LATEST_TIERED | EARLIEST_PENDING_UPLOAD => return Ok(Found::NOTHING),
-        MAX_TIMESTAMP => log.offset_of_max_timestamp(),
-        timestamp if timestamp < 0 => return Err(ErrorCode::UnsupportedVersion),
-        timestamp => log.offset_for_timestamp(Timestamp(timestamp)),
+        EARLIEST_PENDING_UPLOAD => return Ok(pending_upload(&partition).map_or(Found::NOTHING, with_epoch)),
+        MAX_TIMESTAMP | 0.. => {}
+        _ => return Err(ErrorCode::UnsupportedVersion),
+    }
+    // boxed: large, and rare beside the other questions
+    let mut search = Box::pin(async {
+        match ask.timestamp {
+            MAX_TIMESTAMP => shard.offset_of_max_timestamp(&partition).await,
+            timestamp => shard.offset_for_timestamp(&partition, Timestamp(timestamp)).await,
+        }
+    });
+    let found = match search.as_mut().now_or_never() {
+        Some(found) => found?,
+        None => {
+            let left = ask.deadline.saturating_since(reactor::now());
+            let found = reactor::timeout(left, search).await;
+            // This broker may have lost the partition or its session during the wait.
+            let current = shard.led_partition(&key).await?;
+            if current.leader_epoch() != ours {
+                return Err(ErrorCode::NotLeaderOrFollower);
+            }
+            found.map_err(|_| ErrorCode::RequestTimedOut)??
+        }
     };
-    let found = found.map_err(|error| {
-        tracing::warn!(%error, topic = %partition.topic, partition = partition.id.partition.0, "cannot find an offset by timestamp");
-        ErrorCode::KafkaStorageError
-    })?;
     Ok(match found {
         Some(found) if found.offset >= limit && !is_settled => return Err(not_yet),
         Some(found) if found.offset < limit => Found {
@@ -190,4 +216,25 @@ async fn find(shard: Rc<Shard>, key: TopicIdPartition, ask: Ask) -> Result<Found
         },
         _ => Found::NOTHING,
     })
+}
+
+/// `None` until a segment has been uploaded.
+fn tiered_end(partition: &Partition) -> Option<Offset> {
+    let part = partition
+        .log
+        .remote_part()
+        .filter(|part| part.segment_count > 0)?;
+    partition.config().remote.is_tiered.then_some(part.end)
+}
+
+/// `None` without tiering, for an empty log, and while the tiered end is unknown.
+fn pending_upload(partition: &Partition) -> Option<Offset> {
+    let (log, start) = (&partition.log, partition.log.start_offset());
+    if !partition.config().remote.is_tiered {
+        return None;
+    }
+    match tiered_end(partition) {
+        Some(end) => Some(end.max(start)),
+        None => (start == log.local_start_offset() && start < log.end_offset()).then_some(start),
+    }
 }

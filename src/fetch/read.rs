@@ -8,8 +8,10 @@ use engine::planted::{self, Bug};
 use reactor::SendChunk;
 use types::{ErrorCode, LeaderEpoch, Offset};
 
+use crate::fetch::remote::{self, RemoteRead, RemoteTier};
 use crate::fetch::session::FetchSpec;
 use crate::partition::{FetchWaiter, Partition, check_leader_epoch};
+use crate::remote::counters::TopicCounters;
 
 /// The limits of a whole fetch.
 #[derive(Clone, Debug)]
@@ -48,6 +50,18 @@ pub struct PartitionRead {
     pub diverging: Option<(i32, i64)>,
     /// See [`is_unsettled`].
     pub is_withheld: bool,
+    /// `None` if the offset is in the local log.
+    pub remote: Option<RemoteState>,
+}
+
+/// How far the read of an offset in the bucket has come.
+#[derive(Debug)]
+pub enum RemoteState {
+    Loading,
+    Read {
+        counters: Arc<TopicCounters>,
+        needs_copy: bool,
+    },
 }
 
 impl PartitionRead {
@@ -63,6 +77,7 @@ impl PartitionRead {
             preferred_replica: None,
             diverging: None,
             is_withheld: false,
+            remote: None,
         }
     }
 
@@ -92,13 +107,33 @@ impl PartitionRead {
         self.bytes = self.records.iter().map(SendChunk::len).sum::<usize>() as u32; // less than before
     }
 
-    /// Whether the client should get the result now instead of after `max_wait`.
+    /// Whether the client should get the result now instead of after `max_wait`. As in Kafka, remote records do not wait for `min_bytes`.
     pub fn is_urgent(&self) -> bool {
-        self.code != ErrorCode::None || self.diverging.is_some() || self.preferred_replica.is_some()
+        self.code != ErrorCode::None
+            || self.diverging.is_some()
+            || self.preferred_replica.is_some()
+            || (self.remote.is_some() && self.bytes > 0)
+    }
+
+    pub fn is_loading(&self) -> bool {
+        matches!(self.remote, Some(RemoteState::Loading))
+    }
+
+    /// Counts remote records as sent, and prepares them for that. Call it when no more records are removed.
+    pub fn hand_out(&mut self) {
+        if let Some(RemoteState::Read { counters, needs_copy }) = &self.remote
+            && self.bytes > 0
+        {
+            remote::count_sent(counters, self.bytes);
+            if *needs_copy {
+                remote::copy(&mut self.records);
+            }
+        }
     }
 }
 
-/// Reads, and registers the waiter in the same step, so that no append is missed between the two.
+/// Reads, and registers the waiter in the same step, so that no append is missed between the two. `tier` is the remote part of the log,
+/// if the offset is in it.
 pub fn read_here(
     partition: &Partition,
     spec: &FetchSpec,
@@ -106,6 +141,7 @@ pub fn read_here(
     waiter: Option<Arc<FetchWaiter>>,
     closer: Option<i32>,
     read_from: ReadFrom,
+    tier: Option<RemoteTier>,
 ) -> Result<PartitionRead, Absent> {
     let ours = partition.leader_epoch();
     if let Err(code) = check_leader_epoch(spec.current_leader_epoch, ours) {
@@ -136,7 +172,7 @@ pub fn read_here(
         log.high_watermark()
     };
     let max_bytes = bounds.max_bytes.min(u32::try_from(spec.max_bytes).unwrap_or(0));
-    let from = Offset(spec.fetch_offset);
+    let mut from = Offset(spec.fetch_offset);
     if is_unsettled(partition, from) {
         read.is_withheld = true;
         match waiter {
@@ -144,6 +180,39 @@ pub fn read_here(
             None => read.withhold(),
         }
         return Ok(read);
+    }
+    if let Some(tier) = tier {
+        match tier.read(&bounds.reader, from..below, max_bytes, waiter.as_ref()) {
+            Ok(RemoteRead::Local(offset)) => from = offset,
+            Ok(RemoteRead::Loading) => {
+                // for a new leader, a deleted topic or a new log start
+                waiter.into_iter().for_each(|waiter| partition.watch(waiter));
+                read.remote = Some(RemoteState::Loading);
+                return Ok(read);
+            }
+            Ok(RemoteRead::Records(records)) => {
+                partition.count_sent(from, &records.slice);
+                (read.records, read.bytes) = (records.slice.pieces, records.slice.bytes);
+                read.remote = Some(RemoteState::Read {
+                    counters: tier.counters,
+                    needs_copy: records.needs_copy,
+                });
+                if bounds.read_committed {
+                    read.aborted = records.aborted;
+                }
+                if let Some(waiter) = waiter.filter(|_| read.bytes == 0) {
+                    partition.watch(waiter);
+                }
+                return Ok(read);
+            }
+            // The reader has logged it.
+            Err(error) => {
+                return Ok(PartitionRead {
+                    code: error.code(),
+                    ..read
+                });
+            }
+        }
     }
     let slice = partition
         .read(bounds.prefer, read_from, from, max_bytes, below)

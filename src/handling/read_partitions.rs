@@ -7,8 +7,10 @@ use std::time::Duration;
 
 use engine::log::ReadFrom;
 use net::connection::ConnectionContext;
+use reactor::Instant;
 use types::{ErrorCode, Offset, TopicIdPartition};
 
+use crate::fetch::division::divide;
 use crate::fetch::read::{FetchBounds, PartitionRead, read_here};
 use crate::fetch::session::{FetchKey, FetchSpec};
 use crate::partition::{FetchWaiter, Partition};
@@ -28,21 +30,49 @@ const POLL_EVERY: Duration = Duration::from_millis(100);
 /// for more and reads again. Results are in the order of `targets`. They have at most `max_bytes`, unless the
 /// first batch is larger.
 ///
-/// The second read is the answer, however small. Two partitions may have enough together while only one fits
-/// into `max_bytes`. Repeating until there were enough would then never end, and block other tasks.
+/// A fetch that would be empty while a download runs waits for it, up to `remote.fetch.max.wait.ms` after its start (KIP-1018).
+/// Otherwise a client that does not want to wait for new records would poll for old ones.
 pub async fn read(
     shard: &Rc<Shard>,
     connection: &ConnectionContext,
     targets: &[Target],
     bounds: FetchBounds,
 ) -> Result<Vec<PartitionRead>, ShardGone> {
+    let began = shard.node.remote.is_some().then(reactor::now);
+    let reads = read_or_wait(shard, connection, targets, &bounds).await?;
+    let has_news = |read: &PartitionRead| read.bytes > 0 || read.is_urgent();
+    let is_due = |_: &Instant| reads.iter().any(PartitionRead::is_loading) && !reads.iter().any(has_news);
+    let Some(began) = began.filter(is_due) else {
+        return Ok(reads);
+    };
+    let deadline = began + Duration::from_millis(shard.dynamic().remote_fetch_max_wait_ms);
+    let bounds = FetchBounds {
+        min_bytes: 1,
+        max_wait: deadline.saturating_since(reactor::now()),
+        ..bounds
+    };
+    if bounds.max_wait.is_zero() {
+        return Ok(reads);
+    }
+    // boxed: rare, and it would double the size of every fetch's future
+    Box::pin(read_or_wait(shard, connection, targets, &bounds)).await
+}
+
+/// The second read is the answer, however small. Two partitions may have enough together while only one fits
+/// into `max_bytes`. Repeating until there were enough would then never end, and block other tasks.
+async fn read_or_wait(
+    shard: &Rc<Shard>,
+    connection: &ConnectionContext,
+    targets: &[Target],
+    bounds: &FetchBounds,
+) -> Result<Vec<PartitionRead>, ShardGone> {
     let wanted_bytes = bounds.wanted_bytes();
     if wanted_bytes == 0 || bounds.max_wait.is_zero() || targets.is_empty() {
-        return read_once(shard, targets, &bounds, None).await;
+        return read_once(shard, targets, bounds, None).await;
     }
     let deadline = reactor::now() + bounds.max_wait;
     let (waiter, woken) = FetchWaiter::new(wanted_bytes);
-    let mut reads = read_once(shard, targets, &bounds, Some(waiter.clone())).await?;
+    let mut reads = read_once(shard, targets, bounds, Some(waiter.clone())).await?;
     let found: i64 = reads.iter().map(|read| i64::from(read.bytes)).sum();
     let mut idle = None;
     if found < wanted_bytes && !reads.iter().any(PartitionRead::is_urgent) {
@@ -62,7 +92,7 @@ pub async fn read(
         let _woken_or_late = reactor::timeout(deadline.saturating_since(reactor::now()), woken).await;
     }
     idle.end().await;
-    read_once(shard, targets, &bounds, None).await
+    read_once(shard, targets, bounds, None).await
 }
 
 /// Counts a waiting fetch until it ends, or is dropped because the client disconnected.
@@ -95,24 +125,14 @@ async fn read_once(
         .map(|(key, spec)| (key, (spec, bounds.clone(), waiter.clone())))
         .collect();
     let mut done = scatter(shard, items, read_partition).await?.into_iter();
-    let mut left = bounds.max_bytes;
-    let mut has_records = false;
     let mut reads = Vec::with_capacity(targets.len());
     for (key, _) in targets {
-        let mut read = match key {
+        reads.push(match key {
             Ok(_) => done.next().ok_or(ShardGone)?,
             Err(code) => PartitionRead::refused(*code),
-        };
-        // Each partition was read with the full limit. Records that exceed the rest of the limit wait for the
-        // next fetch.
-        if read.bytes > left && has_records {
-            read.records = Vec::new();
-            read.bytes = 0;
-        }
-        has_records |= read.bytes > 0;
-        left = left.saturating_sub(read.bytes);
-        reads.push(read);
+        });
     }
+    divide(&mut reads, bounds.max_bytes);
     Ok(reads)
 }
 
@@ -142,7 +162,16 @@ async fn read_partition(
         } else {
             ReadFrom::Disk
         };
-        match read_here(&partition, &spec, &bounds, waiter.clone(), closer, read_from) {
+        let tier = shard.remote_tier_for(&bounds.reader, &partition, Offset(spec.fetch_offset));
+        match read_here(
+            &partition,
+            &spec,
+            &bounds,
+            waiter.clone(),
+            closer,
+            read_from,
+            tier,
+        ) {
             Ok(read) => return read,
             // boxed: rare, and large if hundreds of partitions are read at once
             Err(absent) => Box::pin(absent.fetch()).await,

@@ -3,6 +3,8 @@
 //! Every use that clients can increase has a limit here. All limits together fit into the memory, unless the operator has
 //! set larger ones.
 
+use std::ops::Range;
+
 use config::{BrokerConfig, BrokerDynamic, ConfigView, Overrides};
 
 use super::cores::MEMORY_PER_SHARD;
@@ -19,6 +21,8 @@ pub(super) const CACHE_BYTES_MIN: u64 = 16 * MIB;
 /// The default cache, in percent of the memory beyond [`MEMORY_PER_SHARD`]. Records that are written directly are not in the
 /// page cache, so nothing else needs that memory.
 const CACHE_PERCENT: u64 = 60;
+/// Downloads from a bucket get a third of a shard's cache, within this range. At its end, one consumer can have 90 MiB on their way.
+const REMOTE_READ_BYTES: Range<u64> = 16 * MIB..256 * MIB;
 /// The most that the other uses get, in percent of a shard's memory, if that is more than [`MEMORY_PER_SHARD`].
 const OTHERS_PERCENT: u64 = 60;
 /// The other uses get so many equal parts. [`MemoryPlan::new`] hands them out.
@@ -54,6 +58,8 @@ pub struct MemoryPlan {
     pub fetch_session_bytes: usize,
     /// Long messages of clients that log in.
     pub login_bytes: usize,
+    /// Records from the bucket, and their manifests and indexes. 0 without a bucket.
+    pub remote_read_bytes: usize,
     cleaner_bytes: u64,
     /// Of all shards together.
     pub cache_bytes: u64,
@@ -65,9 +71,10 @@ impl MemoryPlan {
     pub fn new(config: &BrokerConfig, memory_bytes: u64, shard_count: usize, dir_count: usize) -> MemoryPlan {
         let (shard_count, dir_count) = (shard_count.max(1) as u64, dir_count.max(1) as u64);
         let of_shard = memory_bytes.saturating_sub(PROCESS_BYTES) / shard_count;
+        let remote_min = config.remote.as_ref().map_or(0, |_| REMOTE_READ_BYTES.start);
         let others = (of_shard / 100 * OTHERS_PERCENT)
             .max(MEMORY_PER_SHARD)
-            .min(of_shard.saturating_sub(with_pinned(CACHE_BYTES_MIN)));
+            .min(of_shard.saturating_sub(with_pinned(CACHE_BYTES_MIN + remote_min)));
         let part = (others.saturating_sub(FIXED_BYTES) / PART_COUNT).max(PART_BYTES_MIN);
 
         let (request_bytes, kept_request_bytes) = requests(config, 5 * part);
@@ -82,6 +89,7 @@ impl MemoryPlan {
             kept_tail_bytes: (part / dir_count).min(AMPLE_BYTES),
             fetch_session_bytes: size(part.min(AMPLE_BYTES)),
             login_bytes: size(part.min(16 * MIB)),
+            remote_read_bytes: 0,
             cleaner_bytes: (3 * part).min(128 * MIB),
             cache_bytes: 0,
             connection_count: u32::try_from(2 * part / CONNECTION_BYTES * shard_count).unwrap_or(u32::MAX),
@@ -90,7 +98,14 @@ impl MemoryPlan {
         let wanted = (memory_bytes / shard_count).saturating_sub(MEMORY_PER_SHARD) / 100 * CACHE_PERCENT;
         let default = wanted.min(left / 5 * 4) * shard_count;
         let configured = config.journal.cache_bytes;
-        plan.cache_bytes = configured.unwrap_or(default).max(CACHE_BYTES_MIN * shard_count);
+        let mut cache_bytes = configured.unwrap_or(default);
+        if config.remote.is_some() {
+            let remote =
+                (cache_bytes / shard_count / 3).clamp(REMOTE_READ_BYTES.start, REMOTE_READ_BYTES.end);
+            plan.remote_read_bytes = size(remote);
+            cache_bytes = cache_bytes.saturating_sub(remote * shard_count);
+        }
+        plan.cache_bytes = cache_bytes.max(CACHE_BYTES_MIN * shard_count);
         // Unsent records stay in memory after the cache has dropped them. Whoever chooses a small cache expects few of them.
         let beside_cache = AMPLE_BYTES + plan.cache_bytes / shard_count / 8;
         plan.unsent_record_bytes = size(beside_cache.min(work_bytes / 2));
@@ -104,7 +119,8 @@ impl MemoryPlan {
         let clients = self.held_back_bytes + self.work_bytes + self.fetch_session_bytes + self.login_bytes;
         let connections = u64::from(self.connection_count) / shard_count * CONNECTION_BYTES;
         let tails = (self.unwritten_bytes + self.kept_tail_bytes) * dir_count;
-        FIXED_BYTES + requests + clients as u64 + connections + tails + self.cleaner_bytes
+        let remote = self.remote_read_bytes as u64;
+        FIXED_BYTES + requests + clients as u64 + connections + tails + self.cleaner_bytes + remote
     }
 
     /// The most elements that the arrays of one request may have.
@@ -190,8 +206,8 @@ mod tests {
                 .into_iter()
                 .filter(|count| count * 256 <= memory_mib)
             {
-                for dir_count in [1, 12] {
-                    let (plan, _) = plan("", memory_mib, shard_count as usize, dir_count as usize);
+                for (dir_count, file) in [(1, ""), (12, ""), (12, "ringlog.remote.url=file:///bucket\n")] {
+                    let (plan, _) = plan(file, memory_mib, shard_count as usize, dir_count as usize);
                     let others = plan.others_bytes(shard_count, dir_count) * shard_count;
                     let all = PROCESS_BYTES + others + with_pinned(plan.cache_bytes);
                     assert!(

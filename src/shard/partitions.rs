@@ -11,7 +11,7 @@
 //!                                idle, or moving to another directory
 //! ```
 
-use std::cell::{Cell, RefCell};
+use std::cell::{Cell, OnceCell, RefCell};
 use std::collections::BTreeMap;
 use std::hash::BuildHasherDefault;
 use std::rc::Rc;
@@ -22,6 +22,7 @@ use engine::directory::PartitionCheckpoint;
 use hashbrown::HashMap;
 use reactor::Instant;
 use reactor::sync::Budget;
+use tiered::read::Reader;
 use types::{ErrorCode, LeaderEpoch, Offset, TopicIdPartition, TopicPartition};
 use uuid::Uuid;
 
@@ -104,6 +105,8 @@ pub struct Partitions {
     /// The counts of topics that were deleted.
     forgotten: Cell<Traffic>,
     pub(super) opening: Budget,
+    /// Created by the first read of the bucket.
+    pub(super) remote_reader: OnceCell<Rc<Reader>>,
     /// The broker is stopping: no more logs are opened.
     is_stopping: Cell<bool>,
 }
@@ -115,6 +118,7 @@ impl Default for Partitions {
             metrics: RefCell::default(),
             forgotten: Cell::default(),
             opening: Budget::new(OPENING_AT_ONCE),
+            remote_reader: OnceCell::new(),
             is_stopping: Cell::new(false),
         }
     }
@@ -199,6 +203,14 @@ impl Partitions {
                 }
                 Some(_) => None,
             },
+            _ => None,
+        }
+    }
+
+    /// The remote part of a closed log, if it is tiered and was open in this run.
+    pub fn known_remote_part(&self, key: &TopicIdPartition) -> Option<engine::log::RemotePart> {
+        match self.slots.borrow().get(key)? {
+            Slot::Closed(closed) => closed.last_state.as_ref()?.remote_part.as_deref().copied(),
             _ => None,
         }
     }

@@ -12,6 +12,7 @@ use types::{ErrorCode, Offset, TopicIdPartition};
 use super::aborted;
 use super::layout::Layout;
 use super::share_partition::{ShareGroupSettings, SharePartition, now};
+use super::source::{Source, SourceError};
 use crate::partition::{FetchWaiter, Partition};
 use crate::shard::{Shard, ShardGone, scatter};
 
@@ -142,7 +143,7 @@ async fn read_partition(shard: Rc<Shard>, key: TopicIdPartition, (fetch, waiter)
         } else {
             ReadFrom::Disk
         };
-        match next_records(&share, &partition, &fetch, read_from).await {
+        match next_records(&shard, &share, &partition, &fetch, read_from, waiter.as_ref()).await {
             Ok(Some(next)) => {
                 // Both are checked after the disk read. While this process was suspended, another leader may have delivered
                 // these records.
@@ -168,8 +169,19 @@ async fn read_partition(shard: Rc<Shard>, key: TopicIdPartition, (fetch, waiter)
                 }
                 return ShareRead::refused(ErrorCode::None);
             }
-            Err(ReadError::Absent(absent)) => Box::pin(absent.fetch()).await,
-            Err(ReadError::OffsetOutOfRange { .. }) => {
+            Err(SourceError::Loading) => {
+                if let Some(waiter) = waiter {
+                    share.watch(waiter);
+                }
+                return ShareRead::refused(ErrorCode::None);
+            }
+            // The reader has logged it.
+            Err(SourceError::Remote(error)) => return ShareRead::refused(error.code()),
+            Err(SourceError::Local(ReadError::Absent(absent))) => Box::pin(absent.fetch()).await,
+            // Local retention has deleted the segment during the read.
+            Err(SourceError::Local(ReadError::Remote { .. }))
+                if shard.node.remote.is_some() && tries < ABSENT_MAX => {}
+            Err(SourceError::Local(ReadError::OffsetOutOfRange { .. })) => {
                 // Retention has deleted records that the group had not finished.
                 let start = partition.log.start_offset().0;
                 if share.rules.borrow().start() >= start {
@@ -196,11 +208,13 @@ struct NextRecords {
 }
 
 async fn next_records(
+    shard: &Shard,
     share: &SharePartition,
     partition: &Partition,
     fetch: &ShareFetch,
     read_from: ReadFrom,
-) -> Result<Option<NextRecords>, ReadError> {
+    waiter: Option<&Arc<FetchWaiter>>,
+) -> Result<Option<NextRecords>, SourceError> {
     let log = &partition.log;
     let below = match fetch.settings.read_committed {
         true => log.last_stable_offset(),
@@ -215,7 +229,8 @@ async fn next_records(
         return Ok(None);
     };
     let wanted = fetch.max_records.min(share.rules.borrow().portion_max());
-    let read = |from, count, max_bytes| read_batches(partition, read_from, from..below, count, max_bytes);
+    let source = Source::new(shard, partition, from, read_from, reader.clone(), waiter);
+    let read = |from, count, max_bytes| read_batches(&source, from..below, count, max_bytes);
     let unreadable = |error| ReadError::Io {
         partition: partition.topic.clone(),
         offset: from,
@@ -238,12 +253,13 @@ async fn next_records(
             .map_err(unreadable)?;
     }
     let aborted = match fetch.settings.read_committed {
-        true => log.aborted_transactions(from, slice.next_offset)?,
+        true => source.aborted(from..slice.next_offset)?,
         false => Vec::new(),
     };
     let aborted = aborted::offsets(&slice.pieces, &aborted)
         .await
         .map_err(unreadable)?;
+    source.hand_out(&mut slice);
     Ok(Some(NextRecords {
         from,
         slice,
@@ -254,19 +270,18 @@ async fn next_records(
 
 /// Reads whole batches, up to the one with the last of `count` offsets.
 fn read_batches(
-    partition: &Partition,
-    read_from: ReadFrom,
+    source: &Source<'_>,
     offsets: std::ops::Range<Offset>,
     count: usize,
     max_bytes: u32,
-) -> Result<ReadSlice, ReadError> {
+) -> Result<ReadSlice, SourceError> {
     let (from, below) = (offsets.start, offsets.end);
-    let read = |from, max_bytes, below| partition.log.read_within(read_from, from, max_bytes, below, true);
+    let read = |from, max_bytes, below| source.read(from..below, max_bytes);
     let slice = read(from, max_bytes, below)?;
     let wanted = from.saturating_add(i64::try_from(count).unwrap_or(i64::MAX));
     if slice.next_offset > wanted {
         let last = read(Offset(wanted.0 - 1), 1, below)?;
-        if last.next_offset < slice.next_offset {
+        if last.bytes > 0 && last.next_offset < slice.next_offset {
             return read(from, max_bytes, last.next_offset);
         }
     }
@@ -279,7 +294,7 @@ async fn fill(
     layout: &mut Layout,
     from: Offset,
     (mut wanted, max_bytes): (usize, u32),
-    read: impl Fn(Offset, usize, u32) -> Result<ReadSlice, ReadError>,
+    read: impl Fn(Offset, usize, u32) -> Result<ReadSlice, SourceError>,
 ) -> std::io::Result<ReadSlice> {
     let mut all = ReadSlice {
         pieces: Vec::new(),

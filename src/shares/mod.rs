@@ -12,6 +12,7 @@ pub mod fetch;
 mod layout;
 pub mod sessions;
 mod share_partition;
+mod source;
 
 pub use counters::GroupUsage;
 pub use end_offset::{end_offset, end_offsets};

@@ -138,7 +138,7 @@ impl SharePartitions {
             })?
             .ok_or(ErrorCode::CoordinatorNotAvailable)?;
         if progress.start_offset == Progress::NOT_STARTED {
-            progress.start_offset = first_offset(partition, settings.offset_reset)?;
+            progress.start_offset = first_offset(shard, partition, settings.offset_reset).await?;
             // Otherwise, the next leader would start at its own latest offset, and skip records.
             let write = StateWrite {
                 state_epoch: progress.state_epoch,
@@ -250,17 +250,21 @@ impl SharePartitions {
     }
 }
 
-fn first_offset(partition: &Partition, reset: OffsetReset) -> Result<i64, ErrorCode> {
+async fn first_offset(shard: &Shard, partition: &Partition, reset: OffsetReset) -> Result<i64, ErrorCode> {
     let log = &partition.log;
     Ok(match reset {
         OffsetReset::Latest => log.high_watermark().0,
         OffsetReset::Earliest => log.start_offset().0,
         OffsetReset::ByDuration { ms } => {
             let since = Timestamp(reactor::wall_ms().saturating_sub(i64::try_from(ms).unwrap_or(i64::MAX)));
-            let found = log
-                .offset_for_timestamp(since)
-                .map_err(|_| ErrorCode::KafkaStorageError)?;
-            found.map_or(log.high_watermark().0, |found| found.offset.0)
+            // Records may arrive during a search in the bucket. They are not too old.
+            let end = log.high_watermark();
+            let patience = Duration::from_millis(shard.dynamic().remote_list_offsets_timeout_ms);
+            let search = Box::pin(shard.offset_for_timestamp(partition, since));
+            let Ok(Ok(found)) = reactor::timeout(patience, search).await else {
+                return Err(ErrorCode::KafkaStorageError);
+            };
+            found.map_or(end.0, |found| found.offset.0)
         }
     })
 }

@@ -18,7 +18,7 @@ use types::{ErrorCode, Offset, PartitionId, Timestamp, TopicIdPartition};
 
 use crate::cluster::connection_pool::Purpose;
 use crate::coordinators::groups;
-use crate::partition::whole_log::{self, CHUNK_BYTES};
+use crate::partition::whole_log::CHUNK_BYTES;
 use crate::shard::Shard;
 use batch::{Built, Copies, Origin};
 use queue::{Queue, QueueError};
@@ -173,9 +173,7 @@ async fn source(shard: &Rc<Shard>, key: &ShareKey, from: i64) -> (BytesMut, Offs
     let Ok(partition) = shard.led_partition_to_write(&id).await else {
         return nothing;
     };
-    let kept_from = partition.log.start_offset().max(Offset(from));
-    let end = partition.log.high_watermark();
-    let read = whole_log::read_chunk(&partition.log, kept_from, end).await;
+    let read = super::source::read_chunk(shard, &partition, Offset(from)).await;
     read.unwrap_or_else(|error| {
         tracing::debug!(group = %key.group, topic = %partition.topic, offset = from, %error, "a record is not copied to the dead-letter queue");
         nothing
