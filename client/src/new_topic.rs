@@ -1,12 +1,14 @@
 //! Creates topics.
 
+use std::collections::BTreeMap;
+
 use kafka_protocol::messages::create_topics_request::{
     CreatableReplicaAssignment, CreatableTopic, CreatableTopicConfig,
 };
 use kafka_protocol::messages::{BrokerId, CreateTopicsRequest, TopicName};
 use types::ErrorCode;
 
-use crate::{AskError, Cluster, Made, Partition, Topic, change, refused, text};
+use crate::{AskError, Cluster, Made, Partition, Topic, change, refused, retry, text};
 
 /// A topic to create.
 #[derive(Debug, Clone, Copy)]
@@ -31,6 +33,29 @@ impl Cluster {
             Err(error) if error.code() == Some(ErrorCode::TopicAlreadyExists) => Ok(()),
             created => created,
         }
+    }
+
+    /// Checks that the topic could be created, and returns the configs that it would have.
+    pub async fn validate_topic(&self, topic: NewTopic<'_>) -> Result<BTreeMap<String, String>, AskError> {
+        let request = CreateTopicsRequest::default()
+            .with_topics(vec![topic.creatable()])
+            .with_timeout_ms(self.timeout().as_millis() as i32)
+            .with_validate_only(true);
+        retry(self.patience(), async || {
+            let answer = self.ask_controller(&request).await?;
+            let what = format!("topic {}", topic.name);
+            let Some(found) = answer.topics.into_iter().next() else {
+                return Err(AskError::Incomplete {
+                    what: "CreateTopics",
+                    lacks: what,
+                });
+            };
+            refused(what, found.error_code, found.error_message.as_ref())?;
+            let configs = found.configs.into_iter().flatten();
+            let configs = configs.filter_map(|config| Some((config.name.to_string(), config.value?.to_string())));
+            Ok(configs.collect())
+        })
+        .await
     }
 
     pub async fn create_topic(&self, topic: NewTopic<'_>) -> Result<(), AskError> {

@@ -23,7 +23,7 @@ use futures_util::future::{Either, select};
 use metadata::image::{ClusterImage, Delta};
 use reactor::oneshot;
 use reactor::sync::Notify;
-use types::{ErrorCode, LeaderEpoch, Offset, ProducerEpoch, ProducerId, Sequence, Timestamp};
+use types::{ErrorCode, LeaderEpoch, Offset, PartitionId, ProducerEpoch, ProducerId, Sequence, Timestamp};
 
 use super::commit_deadlines::CommitDeadlines;
 use super::hosts::Hosted;
@@ -107,6 +107,12 @@ impl<C: Hosted> Host<C> {
     /// Reads the coordinator, for metrics.
     pub fn inspect<T>(&self, read: impl FnOnce(&C) -> T) -> T {
         read(&self.coordinator.borrow())
+    }
+
+    /// The partition and its leader epoch. `None` unless the coordinator is loaded and serves.
+    pub fn leadership(&self) -> Option<(PartitionId, LeaderEpoch)> {
+        let serves = self.loaded.get() && !self.stopped.get();
+        serves.then(|| (self.partition.id.partition, LeaderEpoch(self.partition.leader_epoch())))
     }
 
     pub(super) fn with_coordinator<T>(&self, load: impl FnOnce(&mut C) -> T) -> T {

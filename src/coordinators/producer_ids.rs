@@ -6,7 +6,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use config::StoreUrl;
-use metadata::controller::{AllocateProducerIds, Request, Response};
+use metadata::controller::{AllocateProducerIds, Request, Response, least_new_producer_id, serves_tiering};
 use reactor::sync::Notify;
 use types::{ErrorCode, ProducerId};
 
@@ -23,13 +23,27 @@ pub struct ProducerIds {
     /// The next block, so that producers can start while the controller is unavailable.
     spare: Cell<Option<(i64, i64)>>,
     spare_taken: Notify,
+    /// The cluster's next producer id when the blocks were last compared with the restored topics.
+    checked_at: Cell<i64>,
+    least: Cell<i64>,
 }
 
 impl ProducerIds {
+    /// Gives up the ids below `first`. Producers of a restored topic's old cluster may still use them.
+    pub fn discard_below(&self, first: ProducerId) {
+        let mut block = self.block.borrow_mut();
+        block.start = block.start.max(first.0);
+        if self.spare.get().is_some_and(|(start, _)| start < first.0) {
+            self.spare.set(None);
+            self.spare_taken.notify_one();
+        }
+    }
+
     /// The next id. It is never used again in this cluster.
     pub async fn next(&self, shard: &Shard) -> Result<ProducerId, ErrorCode> {
         loop {
-            if let Some(id) = self.block.borrow_mut().next() {
+            let least = self.least(shard);
+            if let Some(id) = self.block.borrow_mut().find(|id| *id >= least) {
                 return Ok(ProducerId(id));
             }
             let block = match self.spare.take() {
@@ -43,6 +57,16 @@ impl ProducerIds {
             };
             *self.block.borrow_mut() = block;
         }
+    }
+
+    /// A block from before a restore may have ids that the restored logs know from the old cluster.
+    fn least(&self, shard: &Shard) -> i64 {
+        let image = shard.image();
+        let next = image.next_producer_id().0;
+        if serves_tiering(&image) && self.checked_at.replace(next) != next {
+            self.least.set(least_new_producer_id(&image).0);
+        }
+        self.least.get()
     }
 }
 

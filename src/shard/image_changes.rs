@@ -11,7 +11,7 @@ use futures_util::StreamExt;
 use futures_util::stream;
 use metadata::controller::InternalTopic;
 use metadata::image::{ClusterImage, Delta, PartitionImage, TopicImage};
-use types::{BrokerId, DirectoryId, PartitionId, TopicIdPartition};
+use types::{BrokerId, DirectoryId, PartitionId, ProducerId, TopicIdPartition};
 
 use super::directory_reports;
 use super::empty_replica;
@@ -140,6 +140,7 @@ pub async fn apply(shard: &Rc<Shard>, image: Arc<ClusterImage>, delta: &Delta) {
     }
     if !delta.configs.is_empty() {
         topic_config::refresh(shard, &image, &delta.configs);
+        discard_restored_producer_ids(shard, &image, delta);
     }
     if delta.security {
         apply_quotas(shard, &image);
@@ -150,6 +151,15 @@ pub async fn apply(shard: &Rc<Shard>, image: Arc<ClusterImage>, delta: &Delta) {
         .replication
         .sessions
         .leaderships_gained(reactor::now(), &followers);
+}
+
+/// The controller has skipped the producer ids of a restored topic, but this shard may hold some of them already.
+fn discard_restored_producer_ids(shard: &Shard, image: &ClusterImage, delta: &Delta) {
+    let changed = delta.configs.iter();
+    let values = changed.filter_map(|resource| image.config(resource)?.get(config::RESTORED));
+    for restored in values.filter_map(|value| config::Restored::parse(value).ok()) {
+        shard.producer_ids.discard_below(ProducerId(restored.producer_id));
+    }
 }
 
 /// Internal topics do not grow with the cluster. One shard speaks for the broker.
@@ -199,8 +209,12 @@ fn is_replica(shard: &Shard, partition: &PartitionImage) -> bool {
     partition.replicas.contains(&shard.node.id)
 }
 
-/// Starts to fetch from the partition's leader. Stops if this broker leads, or if there is no leader.
+/// Starts to fetch from the partition's leader. Stops if this broker leads, or if there is no leader. A recovering leader
+/// follows the bucket.
 fn follow_leader(shard: &Rc<Shard>, key: TopicIdPartition, partition: &PartitionImage) {
+    if partition.leader == Some(shard.node.id) && shard.is_recovering(partition) {
+        shard.replication.recoveries.want(key, partition.leader_epoch);
+    }
     let fetchers = &shard.replication.fetchers;
     match partition.leader.filter(|leader| *leader != shard.node.id) {
         Some(leader) => fetchers.follow(shard, key, leader, partition.leader_epoch),

@@ -11,7 +11,7 @@ use engine::journal::JournalMetrics;
 use engine::log::{RecordCache, ReuseSpace};
 use futures_util::future::Either;
 use metadata::controller::{ApiError, Request, Response};
-use metadata::image::{ClusterImage, PartitionImage};
+use metadata::image::{ClusterImage, LeaderRecovery, PartitionImage};
 use metadata::service::{CallError, ControllerHandle};
 use types::{ErrorCode, TopicIdPartition};
 
@@ -171,7 +171,15 @@ impl Shard {
         min_insync: u32,
     ) -> RoleFacts {
         let lag_max = Duration::from_millis(self.node.config.replication.lag_max_ms);
-        RoleFacts::of(self.node.id, image, partition, lag_max, min_insync)
+        let mut facts = RoleFacts::of(self.node.id, image, partition, lag_max, min_insync);
+        facts.leads &= !self.is_recovering(partition);
+        facts
+    }
+
+    /// Whether the partition's leader has yet to compare its log with the bucket, after an unclean election or a restore.
+    /// Until then it has the role of a follower, and no replica serves clients.
+    pub fn is_recovering(&self, partition: &PartitionImage) -> bool {
+        self.node.remote.is_some() && partition.leader_recovery == LeaderRecovery::Recovering
     }
 
     /// The shard that owns a partition. Partitions of a topic are spread over the shards. Topics start at

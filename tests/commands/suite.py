@@ -85,6 +85,8 @@ OTHERS = {"serve", "bench ceiling", "cluster quorum", "cluster unregister", "clu
           "cluster rebuild-quorum"}
 # Commands that need an open transaction or a login: see tests/inspection.
 OTHERS |= {"transaction describe", "transaction abort", "token create", "token list", "token renew", "token expire"}
+# Commands that need a bucket: see tests/tiered.
+OTHERS |= {"topic restore", "cluster restore"}
 # Only the broker or the build of a package starts them, so `--help` does not list them.
 HIDDEN = {"watchdog", "manual"}
 WITHOUT_BROKER = {"probe", "log dump", "log verify", "bench disk", "profile list", "profile use", "profile delete", "completion"}

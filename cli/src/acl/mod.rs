@@ -14,6 +14,8 @@ use serde_json::Value;
 use crate::CliError;
 use crate::invocation::Answer;
 
+pub use change::add as add_entries;
+
 /// Show and change who may do what.
 #[derive(Debug, Args)]
 pub struct Acl {

@@ -43,6 +43,8 @@ pub enum ClusterAction {
     AddVoter(voter::AddVoter),
     /// Remove a voter from the metadata quorum.
     RemoveVoter(voter::RemoveVoter),
+    /// Restore the topics, configs, offsets, quotas and ACLs of a lost cluster from the bucket of tiered storage.
+    Restore(crate::restore::RestoreCluster),
 }
 
 impl ClusterAction {
@@ -59,6 +61,7 @@ impl ClusterAction {
             Self::Quorum(action) => action.run(),
             Self::AddVoter(action) => action.run(),
             Self::RemoveVoter(action) => action.run(),
+            Self::Restore(action) => action.run(),
         }
     }
 }
@@ -73,7 +76,7 @@ impl Answer for ClusterAction {
             Self::LogDirs(action) => action.answer(cluster).await,
             Self::ElectLeaders(action) => action.answer(cluster).await,
             Self::Quorum(action) => action.answer(cluster).await,
-            Self::Features(_) | Self::Unregister(_) | Self::AddVoter(_) | Self::RemoveVoter(_) => {
+            Self::Features(_) | Self::Unregister(_) | Self::AddVoter(_) | Self::RemoveVoter(_) | Self::Restore(_) => {
                 Err(needs_terminal())
             }
         }

@@ -105,7 +105,7 @@ impl Change {
     }
 }
 
-async fn alter(cluster: &Cluster, entity: &Entity, changes: Vec<OpData>) -> Result<(), AskError> {
+pub async fn alter(cluster: &Cluster, entity: &Entity, changes: Vec<OpData>) -> Result<(), AskError> {
     let parts = entity.0.iter().map(|(kind, name)| {
         EntityData::default()
             .with_entity_type(text(kind))

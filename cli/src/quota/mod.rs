@@ -11,6 +11,9 @@ use serde_json::Value;
 use crate::CliError;
 use crate::invocation::Answer;
 
+pub use alter::alter as alter_entity;
+pub use entity::Entity;
+
 /// Show and change the quotas of users, client ids and addresses.
 #[derive(Debug, Args)]
 pub struct Quota {

@@ -40,6 +40,8 @@ enum Action {
     DeleteRecords(delete_records::DeleteRecords),
     /// Show first and last offsets, or the offsets at a time.
     Offsets(offsets::Offsets),
+    /// Restore a topic of another cluster from the bucket of tiered storage.
+    Restore(crate::restore::RestoreTopic),
 }
 
 impl Topic {
@@ -52,6 +54,7 @@ impl Topic {
             Action::AddPartitions(action) => action.run(),
             Action::DeleteRecords(action) => action.run(),
             Action::Offsets(action) => action.run(),
+            Action::Restore(action) => action.run(),
         }
     }
 }
@@ -65,7 +68,7 @@ impl Answer for Topic {
             Action::Delete(action) => action.answer(cluster).await,
             Action::AddPartitions(action) => action.answer(cluster).await,
             Action::DeleteRecords(action) => action.answer(cluster).await,
-            Action::Offsets(_) => Err(needs_terminal()),
+            Action::Offsets(_) | Action::Restore(_) => Err(needs_terminal()),
         }
     }
 }

@@ -106,6 +106,12 @@ impl GroupCoordinator {
             .map(|(group, topic, p, c)| (group, topic, p, c.value.offset))
     }
 
+    /// Like [`Self::committed_offsets`], with the metadata of each commit, for a backup.
+    pub fn commits(&self) -> impl Iterator<Item = (&str, &str, i32, Offset, &str)> {
+        let commits = self.offsets.committed().iter();
+        commits.map(|(group, topic, p, c)| (group, topic, p, c.value.offset, c.value.metadata.as_str()))
+    }
+
     /// The committed offset of one partition.
     pub fn committed_offset(&self, group: &str, topic: &str, partition: i32) -> Option<(Offset, Timestamp)> {
         let committed = self.offsets.committed().get(group, topic, partition)?;

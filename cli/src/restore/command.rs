@@ -1,0 +1,129 @@
+//! The flags of the two commands, and the order of their steps.
+
+use std::io::IsTerminal;
+
+use clap::Args;
+use client::Cluster;
+use tiered::bucket::Bucket;
+
+use super::destination::Destination;
+use super::plan::Plan;
+use super::source::Source;
+use super::{apply, report};
+use crate::bucket::BucketFlags;
+use crate::confirm::Confirm;
+use crate::target::Target;
+use crate::{CliError, output};
+
+#[derive(Debug, Args)]
+pub struct RestoreCluster {
+    #[command(flatten)]
+    restore: Restore,
+}
+
+#[derive(Debug, Args)]
+pub struct RestoreTopic {
+    #[command(flatten)]
+    restore: Restore,
+    /// The topic's name in the old cluster. The new cluster must not have a topic of that name.
+    #[arg(value_name = "TOPIC")]
+    topic: String,
+}
+
+#[derive(Debug, Args)]
+struct Restore {
+    /// The old cluster's ringlog.remote.url. The new cluster must have the same.
+    #[arg(value_name = "URL")]
+    url: String,
+    /// The id of the old cluster, if the bucket has several.
+    #[arg(long, value_name = "ID", allow_hyphen_values = true)]
+    from_cluster: Option<String>,
+    /// Replicas of each partition [default: as before, but at most the number of brokers].
+    #[arg(long, short, value_name = "N", value_parser = clap::value_parser!(i16).range(1..))]
+    replication_factor: Option<i16>,
+    /// Show what would be restored and what may be lost, and change nothing.
+    #[arg(long)]
+    dry_run: bool,
+    #[command(flatten)]
+    confirm: Confirm,
+    #[command(flatten)]
+    bucket: BucketFlags,
+    #[command(flatten)]
+    target: Target,
+}
+
+impl RestoreCluster {
+    pub fn run(self) -> Result<(), CliError> {
+        self.restore.run(None)
+    }
+}
+
+impl RestoreTopic {
+    pub fn run(self) -> Result<(), CliError> {
+        self.restore.run(Some(&self.topic))
+    }
+}
+
+impl Restore {
+    /// Without a topic, restores the cluster.
+    fn run(&self, topic: Option<&str>) -> Result<(), CliError> {
+        let bucket = self.bucket.open(&self.url)?;
+        self.target
+            .run(async |cluster| self.restore(&cluster, &bucket, topic).await)
+    }
+
+    async fn restore(&self, cluster: &Cluster, bucket: &Bucket, topic: Option<&str>) -> Result<(), CliError> {
+        let destination = Destination::check(cluster, bucket, &self.url).await?;
+        let source = Source::choose(
+            bucket,
+            self.from_cluster.as_deref(),
+            &destination.cluster_id,
+            topic,
+        )
+        .await?;
+        let plan = Plan::make(
+            cluster,
+            bucket,
+            &destination,
+            source,
+            topic,
+            self.replication_factor,
+        )
+        .await?;
+        let is_json = self.target.json;
+        if !is_json {
+            // A restore must not begin if nobody can read what it loses.
+            output::try_lines(&report::plan_text(&plan))?;
+        } else if !self.dry_run && std::io::stderr().is_terminal() {
+            report::plan_text(&plan).lines().for_each(output::note);
+        }
+        if self.dry_run {
+            let text = || "dry run: nothing was changed".to_owned();
+            output::emit(is_json, || report::json(&plan, None), text);
+            return Ok(());
+        }
+        let change = match topic {
+            Some(topic) => format!("Restore topic {topic} of cluster {}", plan.source.cluster_id),
+            None => format!("Restore cluster {}", plan.source.cluster_id),
+        };
+        self.confirm.ask(cluster, &change)?;
+        let outcome = apply::restore(cluster, bucket, &plan, &destination.cluster_id).await;
+        let outcome = outcome.map_err(|error| CliError::Explained {
+            text: format!("{error}; the restore is incomplete, and the same command continues it"),
+            cause: Box::new(error),
+        })?;
+        output::emit(
+            is_json,
+            || report::json(&plan, Some(&outcome)),
+            || report::outcome_text(&outcome),
+        );
+        match outcome.settings.failures.len() {
+            0 => Ok(()),
+            failed => Err(CliError::Some {
+                failed,
+                total: outcome.settings.change_count,
+                what: "changes of configs, offsets, quotas and ACLs",
+            }),
+        }
+    }
+}

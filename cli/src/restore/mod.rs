@@ -1,0 +1,24 @@
+//! `ringlog topic restore` and `ringlog cluster restore`: from the bucket alone, into a running cluster.
+//!
+//! | step | file | changes |
+//! |---|---|---|
+//! | choose the old cluster, and read its backups and manifests | `source`, `topic`, `partition` | nothing |
+//! | compare them with the new cluster, and say what may be lost | `destination`, `plan`, `report` | nothing |
+//! | raise the generation, so that the old cluster writes no more | `fence` | the bucket |
+//! | create the topics, whose leaders continue from the bucket | `apply` | the new cluster |
+//! | set configs, offsets and quotas, and at last the ACLs | `settings` | the new cluster |
+//!
+//! Each step leaves alone what an earlier run has restored, so an interrupted restore can be repeated.
+
+mod apply;
+mod command;
+mod destination;
+mod fence;
+mod partition;
+mod plan;
+mod report;
+mod settings;
+mod source;
+mod topic;
+
+pub use command::{RestoreCluster, RestoreTopic};

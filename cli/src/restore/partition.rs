@@ -1,0 +1,73 @@
+//! What the bucket has of one partition.
+
+use futures_util::{StreamExt, TryStreamExt, stream};
+use tiered::bucket::Bucket;
+use tiered::catalog::Catalog;
+use tiered::format::{EpochStart, Manifest, TopicFolder, Writer};
+use types::{LeaderEpoch, Offset, PartitionId};
+
+use super::source::folders;
+use crate::CliError;
+
+/// Manifests of one topic that are read or written at a time.
+pub const MANIFESTS_AT_ONCE: usize = 16;
+
+/// The summary of a manifest.
+#[derive(Clone, Debug)]
+pub struct Uploaded {
+    pub index: i32,
+    pub writer: Writer,
+    pub start: Offset,
+    pub end: Offset,
+    pub size_bytes: u64,
+    /// The greatest timestamp of the last segment.
+    pub last_record_ms: Option<i64>,
+    pub is_compacted: bool,
+    epochs: Vec<EpochStart>,
+}
+
+impl Uploaded {
+    pub fn of(index: i32, manifest: Manifest) -> Uploaded {
+        let of_entry = manifest.entries.last().map(|entry| entry.max_timestamp);
+        let last = of_entry.or(manifest.pages.last().map(|page| page.max_timestamp));
+        Uploaded {
+            index,
+            writer: manifest.writer,
+            start: manifest.log_start,
+            end: manifest.end,
+            size_bytes: manifest.size_bytes(),
+            last_record_ms: last.filter(|time| time.is_some()).map(|time| time.0),
+            is_compacted: manifest.compacted_to.is_some(),
+            epochs: manifest.leader_epochs,
+        }
+    }
+
+    /// The partitions of a topic that have a manifest, in order.
+    pub async fn all(bucket: &Bucket, folder: &TopicFolder) -> Result<Vec<Uploaded>, CliError> {
+        let names = folders(bucket, folder.as_str()).await?;
+        let mut indexes: Vec<i32> = names.iter().filter_map(|name| name.parse().ok()).collect();
+        indexes.retain(|index| (0..i32::MAX).contains(index));
+        indexes.sort_unstable();
+        let loads = stream::iter(indexes).map(async |index| {
+            let catalog = Catalog::new(bucket.clone(), folder.partition(PartitionId(index)));
+            let stored = catalog.manifest().await;
+            let stored = stored.map_err(|error| CliError::Restore(error.to_string()))?;
+            Ok::<_, CliError>(stored.map(|stored| Uploaded::of(index, stored.manifest)))
+        });
+        let loaded: Vec<Option<Uploaded>> = loads.buffered(MANIFESTS_AT_ONCE).try_collect().await?;
+        Ok(loaded.into_iter().flatten().collect())
+    }
+
+    /// The end of the old cluster's records, if the new cluster has begun in `epoch` and may have uploaded its own since.
+    pub fn end_before(&self, epoch: LeaderEpoch) -> Offset {
+        let first = self.epochs.iter().find(|entry| entry.epoch >= epoch);
+        first.map_or(self.end, |entry| entry.start_offset)
+    }
+
+    pub fn latest_epoch(&self) -> LeaderEpoch {
+        let of_records = self.epochs.last().map(|last| last.epoch);
+        of_records.map_or(self.writer.leader_epoch, |epoch| {
+            epoch.max(self.writer.leader_epoch)
+        })
+    }
+}

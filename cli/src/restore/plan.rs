@@ -1,0 +1,208 @@
+//! What a restore will do. Making the plan changes nothing, and finds the refusals of the new cluster.
+
+use client::{Cluster, NewTopic, Resource, retry};
+use config::{RESTORED, Restored};
+use futures_util::{StreamExt, TryStreamExt, stream};
+use kafka_protocol::messages::DescribeAclsRequest;
+use tiered::bucket::Bucket;
+use tiered::format::backup::{Configs, OffsetsBackup, SavedRecords};
+use types::{ErrorCode, LeaderEpoch, ResourceType};
+
+use super::destination::Destination;
+use super::source::Source;
+use super::topic::{OldTopic, TOPICS_AT_ONCE};
+use crate::CliError;
+use crate::confirm::listed;
+
+pub struct Plan {
+    pub source: Source,
+    /// Sorted by name.
+    pub topics: Vec<PlannedTopic>,
+    /// `None`: only a topic is restored.
+    pub cluster: Option<PlannedCluster>,
+}
+
+pub struct PlannedCluster {
+    pub offsets: Vec<OffsetsBackup>,
+    /// Without an authorizer, the new cluster rejects ACLs.
+    pub takes_acls: bool,
+}
+
+pub struct PlannedTopic {
+    pub old: OldTopic,
+    pub action: Action,
+    pub replication_factor: i16,
+    pub configs: Configs,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Action {
+    /// Create the topic, with its records in the bucket.
+    Restore,
+    /// The bucket has no records of it.
+    CreateEmpty,
+    /// An earlier run has created it.
+    Keep(Option<Restored>),
+}
+
+impl Plan {
+    pub async fn make(
+        cluster: &Cluster,
+        bucket: &Bucket,
+        destination: &Destination,
+        mut source: Source,
+        wanted: Option<&str>,
+        replication_factor: Option<i16>,
+    ) -> Result<Plan, CliError> {
+        let old = OldTopic::find(bucket, &source, wanted).await?;
+        if let Some(name) = wanted
+            && old.iter().all(|topic| topic.saved.records == SavedRecords::None)
+        {
+            return Err(CliError::Restore(format!(
+                "the bucket has no records of topic {name}: it was deleted, or was neither tiered nor compacted"
+            )));
+        }
+        let broker_count = i16::try_from(destination.broker_count).unwrap_or(i16::MAX);
+        if replication_factor.is_some_and(|wanted| wanted > broker_count) {
+            return Err(CliError::Usage(format!(
+                "--replication-factor exceeds the number of brokers, {broker_count}"
+            )));
+        }
+        let defaults = match old
+            .iter()
+            .find(|topic| !destination.topics.contains_key(&topic.saved.name))
+        {
+            Some(new) => cluster.validate_topic(probe(&new.saved.name)).await?,
+            None => Configs::new(),
+        };
+        let planned = stream::iter(old).map(async |old| {
+            let name = old.saved.name.clone();
+            let Some(action) = action(cluster, destination, &old).await? else {
+                return Ok::<_, CliError>(Err(name));
+            };
+            Ok(Ok(PlannedTopic {
+                action,
+                replication_factor: replication_factor
+                    .unwrap_or(old.saved.replication_factor.min(broker_count)),
+                configs: old.configs(&defaults),
+                old,
+            }))
+        });
+        let planned: Vec<_> = planned.buffered(TOPICS_AT_ONCE).try_collect().await?;
+        let taken: Vec<&String> = planned.iter().filter_map(|topic| topic.as_ref().err()).collect();
+        if !taken.is_empty() {
+            return Err(CliError::Restore(format!(
+                "the new cluster already has {}, not from this backup: keep clients away, and delete it first",
+                listed("topic", &taken)
+            )));
+        }
+        let topics: Vec<PlannedTopic> = planned.into_iter().flatten().collect();
+        let checks = stream::iter(&topics).map(|topic| topic.validate(cluster));
+        checks.buffered(TOPICS_AT_ONCE).try_collect::<()>().await?;
+        let whole = match wanted {
+            Some(_) => None,
+            None => Some(PlannedCluster {
+                offsets: source.offsets(bucket).await?,
+                takes_acls: source.metadata.acls.is_empty() || takes_acls(cluster).await?,
+            }),
+        };
+        Ok(Plan {
+            source,
+            topics,
+            cluster: whole,
+        })
+    }
+}
+
+/// `None`: the new cluster has another topic of that name.
+async fn action(
+    cluster: &Cluster,
+    destination: &Destination,
+    old: &OldTopic,
+) -> Result<Option<Action>, CliError> {
+    let (saved, name) = (&old.saved, &old.saved.name);
+    Ok(match (destination.topics.get(name), saved.records) {
+        (None, SavedRecords::None) => Some(Action::CreateEmpty),
+        (None, _) => Some(Action::Restore),
+        (Some(count), SavedRecords::None) => {
+            let has_partitions = i32::try_from(*count).is_ok_and(|count| count >= saved.partition_count);
+            has_partitions.then_some(Action::Keep(None))
+        }
+        (Some(_), _) => {
+            let configs = cluster.configs(&Resource::Topic(name.clone())).await?;
+            let restored = configs.into_iter().find(|config| config.name == RESTORED);
+            let restored = restored.and_then(|config| Restored::parse(&config.value?).ok());
+            let own = restored.filter(|restored| restored.prefix == saved.folder);
+            own.map(|restored| Action::Keep(Some(restored)))
+        }
+    })
+}
+
+/// A topic without configs, which any cluster can have.
+fn probe(name: &str) -> NewTopic<'_> {
+    NewTopic {
+        partitions: 1,
+        replication_factor: 1,
+        ..NewTopic::named(name)
+    }
+}
+
+async fn takes_acls(cluster: &Cluster) -> Result<bool, CliError> {
+    const ANY: i8 = 1;
+    let request = DescribeAclsRequest::default()
+        .with_resource_type_filter(ResourceType::Cluster.code())
+        .with_resource_name_filter(None)
+        .with_pattern_type_filter(ANY)
+        .with_principal_filter(None)
+        .with_host_filter(None)
+        .with_operation(ANY)
+        .with_permission_type(ANY);
+    let answer = retry(cluster.timeout(), async || cluster.ask_any(&request).await).await?;
+    Ok(ErrorCode::from_code(answer.error_code) != ErrorCode::SecurityDisabled)
+}
+
+impl PlannedTopic {
+    /// A refusal must come before the old cluster is fenced.
+    async fn validate(&self, cluster: &Cluster) -> Result<(), CliError> {
+        let restored = match self.action {
+            Action::Keep(_) => return Ok(()),
+            Action::CreateEmpty => None,
+            Action::Restore => Some(Restored {
+                generation: 1,
+                leader_epoch: 0,
+                producer_id: 0,
+                prefix: self.old.saved.folder.clone(),
+            }),
+        };
+        cluster
+            .validate_topic(self.request(&self.all_configs(restored.as_ref())))
+            .await?;
+        Ok(())
+    }
+
+    pub fn all_configs(&self, restored: Option<&Restored>) -> Vec<(String, String)> {
+        let restored = restored.map(|restored| (RESTORED.to_owned(), restored.to_string()));
+        self.configs.clone().into_iter().chain(restored).collect()
+    }
+
+    pub fn request<'a>(&'a self, configs: &'a [(String, String)]) -> NewTopic<'a> {
+        NewTopic {
+            name: &self.old.saved.name,
+            partitions: self.old.saved.partition_count,
+            replication_factor: self.replication_factor,
+            assignment: &[],
+            configs,
+        }
+    }
+
+    /// The offset after the last restored record of a partition, as far as the plan knows.
+    pub fn end(&self, index: i32) -> i64 {
+        let uploaded = self.old.partition(index);
+        let end = uploaded.and_then(|uploaded| match &self.action {
+            Action::Restore => Some(uploaded.end),
+            Action::Keep(Some(restored)) => Some(uploaded.end_before(LeaderEpoch(restored.leader_epoch))),
+            Action::CreateEmpty | Action::Keep(None) => None,
+        });
+        end.map_or(0, |end| end.0)
+    }
+}

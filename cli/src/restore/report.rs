@@ -1,0 +1,246 @@
+//! Tells what a restore brings back and what may be lost, as text and as JSON.
+
+use std::collections::BTreeSet;
+
+use serde_json::{Value, json};
+use tiered::format::backup::SavedRecords;
+
+use super::apply::Outcome;
+use super::plan::{Action, Plan, PlannedCluster, PlannedTopic};
+use super::settings::{is_of_one_broker, resource_name};
+use crate::confirm::listed;
+use crate::output::{Table, number, time};
+
+pub fn plan_text(plan: &Plan) -> String {
+    let source = &plan.source;
+    let mut lines = vec![match source.saved_ms {
+        Some(saved_ms) => format!(
+            "cluster {}, last backup of its metadata: {}",
+            source.cluster_id,
+            time::format(saved_ms)
+        ),
+        None => format!("cluster {}, without a backup of its metadata", source.cluster_id),
+    }];
+    let table = partitions(plan);
+    if !table.is_empty() {
+        lines.push(table.to_string().trim_end().to_owned());
+    }
+    if let Some(whole) = &plan.cluster {
+        let [configs, groups, quotas, acls] = counts(plan, whole);
+        lines.push(format!(
+            "also restored: {configs} configs, the offsets of {groups} groups, {quotas} quotas, {acls} ACLs"
+        ));
+    }
+    for (title, texts) in [("may be lost:", losses(plan)), ("note:", notes(plan))] {
+        lines.push(title.to_owned());
+        lines.extend(texts.iter().map(|text| format!("  - {text}")));
+    }
+    lines.join("\n")
+}
+
+pub fn outcome_text(outcome: &Outcome) -> String {
+    let (restored, empty, kept) = (outcome.restored_count, outcome.empty_count, outcome.kept_count);
+    let mut lines = vec![format!(
+        "topics: {restored} restored, {empty} created empty, {kept} there already"
+    )];
+    if outcome.settings.clamped_count > 0 {
+        lines.push(format!(
+            "offsets of groups moved back to the end of their partition: {}",
+            outcome.settings.clamped_count
+        ));
+    }
+    if let Some(why) = &outcome.not_ready {
+        lines.push(format!(
+            "some leaders still load their partitions from the bucket; their logs tell of any failure ({why})"
+        ));
+    }
+    lines.extend(
+        outcome
+            .settings
+            .failures
+            .iter()
+            .map(|failure| format!("not restored: {failure}")),
+    );
+    lines.join("\n")
+}
+
+/// Without an outcome, it was a dry run.
+pub fn json(plan: &Plan, outcome: Option<&Outcome>) -> Value {
+    let [configs, groups, quotas, acls] = plan.cluster.as_ref().map_or([0; 4], |whole| counts(plan, whole));
+    json!({
+        "from_cluster": plan.source.cluster_id,
+        "backup_time": plan.source.saved_ms.map(time::format),
+        "dry_run": outcome.is_none(),
+        "partitions": partitions(plan).to_json(),
+        "configs": configs,
+        "groups": groups,
+        "quotas": quotas,
+        "acls": acls,
+        "may_be_lost": losses(plan),
+        "notes": notes(plan),
+        "result": outcome.map(|outcome| json!({
+            "restored": outcome.restored_count,
+            "created_empty": outcome.empty_count,
+            "kept": outcome.kept_count,
+            "clamped_offsets": outcome.settings.clamped_count,
+            "serving": outcome.not_ready.is_none(),
+            "failures": outcome.settings.failures,
+        })),
+    })
+}
+
+fn partitions(plan: &Plan) -> Table {
+    let columns = [
+        "topic",
+        "partition",
+        "replicas",
+        "action",
+        "start",
+        "end",
+        "size",
+        "last_record",
+    ];
+    let mut table = Table::new(columns).with_unit(&["size"], number::bytes);
+    for topic in &plan.topics {
+        let saved = &topic.old.saved;
+        let action = match (&topic.action, saved.records) {
+            (Action::Keep(_), _) => "keep",
+            (Action::CreateEmpty, _) => "create empty",
+            (Action::Restore, SavedRecords::Compacted) => "download",
+            (Action::Restore, _) => "attach",
+        };
+        for index in 0..saved.partition_count {
+            let uploaded = topic
+                .old
+                .partition(index)
+                .filter(|_| saved.records != SavedRecords::None);
+            table.row([
+                json!(saved.name),
+                json!(index),
+                json!(topic.replication_factor),
+                json!(action),
+                json!(uploaded.map_or(0, |uploaded| uploaded.start.0)),
+                json!(uploaded.map_or(0, |uploaded| uploaded.end.0)),
+                json!(uploaded.map_or(0, |uploaded| uploaded.size_bytes)),
+                json!(
+                    uploaded
+                        .and_then(|uploaded| uploaded.last_record_ms)
+                        .map(time::format)
+                ),
+            ]);
+        }
+    }
+    table
+}
+
+/// Configs, groups, quotas and ACLs.
+fn counts(plan: &Plan, whole: &PlannedCluster) -> [usize; 4] {
+    let metadata = &plan.source.metadata;
+    let configs = metadata
+        .configs
+        .iter()
+        .filter(|configs| !is_of_one_broker(configs));
+    let groups: BTreeSet<&String> = whole
+        .offsets
+        .iter()
+        .flat_map(|backup| backup.groups.keys())
+        .collect();
+    [
+        configs.map(|configs| configs.values.len()).sum(),
+        groups.len(),
+        metadata.quotas.len(),
+        if whole.takes_acls { metadata.acls.len() } else { 0 },
+    ]
+}
+
+fn losses(plan: &Plan) -> Vec<String> {
+    let metadata = &plan.source.metadata;
+    let mut losses = vec![
+        "the records of each partition after its last record above: they were not uploaded".to_owned(),
+        "parts of transactions: each partition ends at its own time, so a committed transaction may be incomplete".to_owned(),
+    ];
+    if let Some(topics) = named(plan, |topic| topic.old.saved.records == SavedRecords::None) {
+        losses.push(format!(
+            "all records of {topics}: neither tiered nor compacted with a backup"
+        ));
+    }
+    if let Some(topics) = named(plan, |topic| topic.old.is_newer) {
+        losses.push(format!(
+            "the configs of {topics}, and any last partitions without uploads: newer than the backup. Retention is unlimited until you set it"
+        ));
+    }
+    let damaged = plan.source.damaged.iter();
+    losses.extend(
+        damaged.map(|why| format!("the changes in a damaged backup; the one before it is used ({why})")),
+    );
+    let Some(whole) = &plan.cluster else {
+        losses.push(
+            "the offsets of groups, and the topic's ACLs: only `ringlog cluster restore` restores them"
+                .to_owned(),
+        );
+        return losses;
+    };
+    losses.push("offsets, configs, quotas and ACLs that changed after their last backup: groups may read records again".to_owned());
+    if !metadata.users.is_empty() {
+        let users = listed("user", &metadata.users);
+        losses.push(format!(
+            "the passwords of {users}, and all delegation tokens: set passwords with `ringlog user create`"
+        ));
+    }
+    for configs in &metadata.configs {
+        let unused = configs.values.keys().filter(|_| is_of_one_broker(configs));
+        let names: Vec<&String> = configs.omitted.iter().chain(unused).collect();
+        if !names.is_empty() {
+            let (names, resource) = (listed("config", &names), resource_name(configs));
+            losses.push(format!(
+                "{names} of {resource}: secrets and the configs of single brokers are not restored"
+            ));
+        }
+    }
+    if !whole.takes_acls {
+        losses.push(format!(
+            "all {} ACLs: the new cluster has no authorizer, so every client may do everything",
+            metadata.acls.len()
+        ));
+    }
+    losses
+}
+
+fn notes(plan: &Plan) -> Vec<String> {
+    let mut notes = vec![match plan.cluster {
+        Some(_) => "the old cluster can never write to the bucket again; keep clients away from the new one until the restore has ended",
+        None => "the topic's objects belong to the new cluster from now on; the old one can never upload to them again",
+    }
+    .to_owned()];
+    let is_taken = |topic: &PlannedTopic| {
+        let own = topic.old.restored().map_or(0, |restored| restored.generation);
+        topic.action == Action::Restore
+            && topic
+                .old
+                .uploaded
+                .iter()
+                .any(|uploaded| uploaded.writer.generation > own)
+    };
+    if let Some(topics) = named(plan, is_taken) {
+        notes.push(format!(
+            "an earlier restore has taken {topics}: if that was into another cluster, its uploads stop"
+        ));
+    }
+    if let Some(topics) = named(plan, |topic| {
+        topic.replication_factor < topic.old.saved.replication_factor && !topic.old.is_newer
+    }) {
+        notes.push(format!("fewer replicas than before: {topics}"));
+    }
+    notes.push(
+        "retention applies as soon as a topic is restored, also to records that have expired meanwhile"
+            .to_owned(),
+    );
+    notes
+}
+
+/// The names of some topics. `None` if there is none.
+fn named(plan: &Plan, is_named: impl Fn(&PlannedTopic) -> bool) -> Option<String> {
+    let topics = plan.topics.iter().filter(|topic| is_named(topic));
+    let names: Vec<&String> = topics.map(|topic| &topic.old.saved.name).collect();
+    (!names.is_empty()).then(|| listed("topic", &names))
+}

@@ -1,0 +1,171 @@
+//! The old cluster: its folder in the bucket, and its newest backups.
+
+use std::collections::BTreeMap;
+
+use bytes::Bytes;
+use futures_util::{StreamExt, TryStreamExt, stream};
+use tiered::bucket::{Bucket, BucketError};
+use tiered::format::TopicFolder;
+use tiered::format::backup::{self, BackupError, MetadataBackup, OffsetsBackup};
+
+use crate::CliError;
+use crate::output::time;
+
+/// Requests to the bucket at a time. A guess: ten thousand manifests take half a minute.
+pub const REQUESTS_AT_ONCE: usize = 32;
+
+pub struct Source {
+    pub cluster_id: String,
+    /// Empty if the cluster has written none.
+    pub metadata: MetadataBackup,
+    pub saved_ms: Option<i64>,
+    /// The folders of the topics that this cluster has created.
+    pub folders: Vec<TopicFolder>,
+    /// Backups that cannot be read.
+    pub damaged: Vec<String>,
+}
+
+impl Source {
+    /// The cluster with the id `wanted`, or the only one that has something to restore. With a topic, only clusters that had it count.
+    pub async fn choose(
+        bucket: &Bucket,
+        wanted: Option<&str>,
+        own_id: &str,
+        topic: Option<&str>,
+    ) -> Result<Source, CliError> {
+        let url = bucket.url();
+        if wanted == Some(own_id) {
+            return Err(CliError::Restore(format!(
+                "{own_id} is the id of the new cluster: a cluster can only be restored into one with another id"
+            )));
+        }
+        let mut found = Vec::new();
+        for cluster_id in folders(bucket, "").await? {
+            if cluster_id != own_id && wanted.is_none_or(|wanted| wanted == cluster_id) {
+                found.push(Source::load(bucket, cluster_id).await?);
+            }
+        }
+        found.retain(|source| {
+            topic.map_or(source.saved_ms.is_some() || !source.folders.is_empty(), |topic| {
+                source.has(topic)
+            })
+        });
+        if found.len() > 1 {
+            let each: Vec<String> = found.iter().map(Source::summary).collect();
+            let each = each.join(", ");
+            return Err(CliError::Restore(format!(
+                "{url} has several clusters; choose one with --from-cluster: {each}"
+            )));
+        }
+        found.pop().ok_or_else(|| {
+            let cluster = wanted.map_or("other cluster".to_owned(), |id| format!("cluster {id}"));
+            let topic = topic.map_or("a backup or a topic".to_owned(), |topic| format!("a topic {topic}"));
+            CliError::Restore(format!(
+                "nothing to restore: {url} has no {cluster} with {topic}. The new cluster is {own_id}, and needs another id than the old one"
+            ))
+        })
+    }
+
+    async fn load(bucket: &Bucket, cluster_id: String) -> Result<Source, CliError> {
+        let mut damaged = Vec::new();
+        let keys = keys(bucket, &backup::metadata_folder(&cluster_id)).await?;
+        let newest = newest(bucket, &keys, backup::parse::<MetadataBackup>, &mut damaged).await?;
+        let (saved_ms, metadata) = newest.unzip();
+        let parent = TopicFolder::parent(&cluster_id);
+        let names = folders(bucket, &parent).await?.into_iter();
+        let folders = names.map(|name| TopicFolder::at(&format!("{parent}{name}")));
+        Ok(Source {
+            cluster_id,
+            metadata: metadata.unwrap_or_default(),
+            saved_ms,
+            folders: folders.filter(|folder| folder.topic().is_some()).collect(),
+            damaged,
+        })
+    }
+
+    /// The newest backup of each coordinator.
+    pub async fn offsets(&mut self, bucket: &Bucket) -> Result<Vec<OffsetsBackup>, CliError> {
+        let mut by_folder: BTreeMap<String, Vec<String>> = BTreeMap::new();
+        for key in keys(bucket, &backup::offsets_folder(&self.cluster_id)).await? {
+            if let Some((folder, _)) = backup::parse_key(&key) {
+                by_folder.entry(folder.to_owned()).or_default().push(key);
+            }
+        }
+        let loads = stream::iter(by_folder.values()).map(async |keys| {
+            let mut damaged = Vec::new();
+            let newest = newest(bucket, keys, backup::parse::<OffsetsBackup>, &mut damaged).await?;
+            Ok::<_, CliError>((newest, damaged))
+        });
+        let loaded: Vec<_> = loads.buffered(REQUESTS_AT_ONCE).try_collect().await?;
+        let mut offsets = Vec::new();
+        for (newest, damaged) in loaded {
+            offsets.extend(newest.map(|(_, backup)| backup));
+            self.damaged.extend(damaged);
+        }
+        Ok(offsets)
+    }
+
+    fn has(&self, topic: &str) -> bool {
+        let mut names = self.folders.iter().filter_map(TopicFolder::topic);
+        self.metadata.topics.iter().any(|saved| saved.name == topic) || names.any(|(name, _)| name == topic)
+    }
+
+    fn summary(&self) -> String {
+        let (id, topic_count) = (&self.cluster_id, self.metadata.topics.len());
+        match self.saved_ms {
+            Some(saved_ms) => format!(
+                "{id} ({topic_count} topics in its backup of {})",
+                time::format(saved_ms)
+            ),
+            None => format!("{id} (no backup)"),
+        }
+    }
+}
+
+/// The newest of the backups that can be read, with its time. `keys` are sorted.
+async fn newest<T>(
+    bucket: &Bucket,
+    keys: &[String],
+    parse: impl Fn(&[u8]) -> Result<T, BackupError>,
+    damaged: &mut Vec<String>,
+) -> Result<Option<(i64, T)>, CliError> {
+    for key in keys.iter().rev() {
+        let Some((_, saved_ms)) = backup::parse_key(key) else {
+            continue;
+        };
+        // A cluster that still runs deletes its old backups.
+        let Some(bytes) = get(bucket, key).await? else {
+            continue;
+        };
+        match parse(&bytes) {
+            Ok(content) => return Ok(Some((saved_ms, content))),
+            Err(error @ BackupError::Version(_)) => return Err(CliError::Restore(format!("{key}: {error}"))),
+            Err(error) => damaged.push(format!("{key}: {error}")),
+        }
+    }
+    Ok(None)
+}
+
+/// `None` if the object does not exist.
+pub async fn get(bucket: &Bucket, key: &str) -> Result<Option<Bytes>, CliError> {
+    match bucket.get(key).await {
+        Ok(object) => Ok(Some(object.bytes)),
+        Err(BucketError::NotFound) => Ok(None),
+        Err(error) => Err(failed(bucket, "read", key, &error)),
+    }
+}
+
+pub async fn folders(bucket: &Bucket, prefix: &str) -> Result<Vec<String>, CliError> {
+    let listed = bucket.list_folders(prefix).await;
+    listed.map_err(|error| failed(bucket, "list", prefix, &error))
+}
+
+async fn keys(bucket: &Bucket, prefix: &str) -> Result<Vec<String>, CliError> {
+    let listed = bucket.list(prefix).await;
+    let listed = listed.map_err(|error| failed(bucket, "list", prefix, &error))?;
+    Ok(listed.into_iter().map(|object| object.key).collect())
+}
+
+pub fn failed(bucket: &Bucket, verb: &str, key: &str, error: &BucketError) -> CliError {
+    CliError::Restore(format!("cannot {verb} {}/{key}: {error}", bucket.url()))
+}

@@ -1,0 +1,195 @@
+//! The topics of the old cluster: those of its backup, and those that only have a folder because they are newer.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use config::{REMOTE_STORAGE_ENABLE, RESTORED, Restored};
+use futures_util::{StreamExt, TryStreamExt, stream};
+use metadata::controller::InternalTopic;
+use tiered::bucket::Bucket;
+use tiered::format::TopicFolder;
+use tiered::format::backup::{Configs, SavedRecords, SavedTopic};
+
+use super::partition::Uploaded;
+use super::source::Source;
+use crate::CliError;
+
+/// Topics that are read or restored at a time.
+pub const TOPICS_AT_ONCE: usize = 8;
+
+const CLEANUP_POLICY: &str = "cleanup.policy";
+/// These name brokers of the old cluster.
+const THROTTLES: [&str; 2] = [
+    "leader.replication.throttled.replicas",
+    "follower.replication.throttled.replicas",
+];
+
+pub struct OldTopic {
+    /// With the partitions and the kind of records that the manifests reveal.
+    pub saved: SavedTopic,
+    /// No backup has the topic, so its configs are guessed.
+    pub is_newer: bool,
+    pub uploaded: Vec<Uploaded>,
+}
+
+impl OldTopic {
+    /// All topics, or the one that is `wanted`, by name.
+    pub async fn find(
+        bucket: &Bucket,
+        source: &Source,
+        wanted: Option<&str>,
+    ) -> Result<Vec<OldTopic>, CliError> {
+        let metadata = &source.metadata;
+        let own: BTreeSet<&str> = source.folders.iter().map(TopicFolder::as_str).collect();
+        let saved_folders = metadata.topics.iter().map(|topic| &topic.folder);
+        let known: BTreeSet<&str> = saved_folders
+            .chain(&metadata.deleted_folders)
+            .map(String::as_str)
+            .collect();
+        let newer = source
+            .folders
+            .iter()
+            .filter(|folder| !known.contains(folder.as_str()));
+        let saved = metadata.topics.iter().map(|topic| (topic.clone(), false));
+        let all = saved.chain(newer.filter_map(|folder| Some((guess(folder)?, true))));
+        let all = all.filter(|(topic, _)| {
+            !InternalTopic::is_one(&topic.name) && wanted.is_none_or(|name| name == topic.name)
+        });
+        let loads = stream::iter(all).map(async |(saved, is_newer)| {
+            let uploaded = match own.contains(saved.folder.as_str()) || saved.configs.contains_key(RESTORED) {
+                true => Uploaded::all(bucket, &TopicFolder::at(&saved.folder)).await?,
+                false => Vec::new(),
+            };
+            Ok::<_, CliError>(OldTopic::new(saved, is_newer, uploaded))
+        });
+        let loaded: Vec<OldTopic> = loads.buffered(TOPICS_AT_ONCE).try_collect().await?;
+        // A topic may have been deleted and created again since the backup. The folder with the latest records is the new one.
+        let mut by_name: BTreeMap<String, OldTopic> = BTreeMap::new();
+        for topic in loaded
+            .into_iter()
+            .filter(|topic| !(topic.is_newer && topic.uploaded.is_empty()))
+        {
+            let is_later = |other: &OldTopic| topic.last_record_ms() >= other.last_record_ms();
+            if by_name.get(&topic.saved.name).is_none_or(is_later) {
+                by_name.insert(topic.saved.name.clone(), topic);
+            }
+        }
+        Ok(by_name.into_values().collect())
+    }
+
+    fn new(mut saved: SavedTopic, is_newer: bool, uploaded: Vec<Uploaded>) -> OldTopic {
+        let last_index = uploaded.last().map_or(0, |last| last.index);
+        saved.partition_count = saved.partition_count.max(last_index + 1);
+        if let Some(with_records) = uploaded.iter().find(|partition| partition.size_bytes > 0) {
+            saved.records = match with_records.is_compacted {
+                true => SavedRecords::Compacted,
+                false => SavedRecords::Tiered,
+            };
+        }
+        OldTopic {
+            saved,
+            is_newer,
+            uploaded,
+        }
+    }
+
+    pub fn partition(&self, index: i32) -> Option<&Uploaded> {
+        let position = self
+            .uploaded
+            .binary_search_by_key(&index, |partition| partition.index);
+        self.uploaded.get(position.ok()?)
+    }
+
+    /// Set if the old cluster had itself restored the topic.
+    pub fn restored(&self) -> Option<Restored> {
+        Restored::parse(self.saved.configs.get(RESTORED)?).ok()
+    }
+
+    fn last_record_ms(&self) -> Option<i64> {
+        self.uploaded
+            .iter()
+            .filter_map(|partition| partition.last_record_ms)
+            .max()
+    }
+
+    /// The configs for a cluster with these `defaults`. A limit that the topic inherited becomes its own where they differ.
+    pub fn configs(&self, defaults: &Configs) -> Configs {
+        let saved = &self.saved;
+        let mut configs = saved.inherited.clone();
+        configs.retain(|name, value| defaults.get(name) != Some(value));
+        configs.extend(saved.configs.clone());
+        configs.retain(|name, _| name != RESTORED && !THROTTLES.contains(&name.as_str()));
+        let policy = configs.get(CLEANUP_POLICY).or(defaults.get(CLEANUP_POLICY));
+        let is_compacted = policy.is_some_and(|policy| policy.contains("compact"));
+        let mut set = |name: &str, value: &str| configs.insert(name.to_owned(), value.to_owned());
+        // The manifests are newer than the backup, so their kind of records counts.
+        match saved.records {
+            SavedRecords::Tiered => {
+                set(REMOTE_STORAGE_ENABLE, "true");
+                if is_compacted {
+                    set(CLEANUP_POLICY, "delete");
+                }
+            }
+            SavedRecords::Compacted => {
+                if !is_compacted {
+                    set(CLEANUP_POLICY, "compact");
+                }
+                configs.remove(REMOTE_STORAGE_ENABLE);
+                configs.remove("ringlog.remote.backup");
+            }
+            SavedRecords::None => {
+                configs.remove(REMOTE_STORAGE_ENABLE);
+            }
+        }
+        configs
+    }
+}
+
+/// A topic that no backup has. Its retention is unknown, so it keeps all records.
+fn guess(folder: &TopicFolder) -> Option<SavedTopic> {
+    let unlimited = ["retention.bytes", "retention.ms"].map(|name| (name.to_owned(), "-1".to_owned()));
+    Some(SavedTopic {
+        name: folder.topic()?.0.to_owned(),
+        folder: folder.to_string(),
+        records: SavedRecords::Tiered,
+        partition_count: 1,
+        replication_factor: 3,
+        configs: Configs::new(),
+        inherited: unlimited.into(),
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn configs(pairs: &[(&str, &str)]) -> Configs {
+        pairs
+            .iter()
+            .map(|(name, value)| (name.to_string(), value.to_string()))
+            .collect()
+    }
+
+    /// Breaks in production: the new cluster's default retention deletes the records that were just restored.
+    #[test]
+    fn inherited_limits_are_set_where_the_defaults_differ() {
+        let mut saved = guess(&TopicFolder::new("c", "t", uuid::Uuid::from_u128(7))).unwrap();
+        saved.configs = configs(&[
+            ("segment.ms", "5"),
+            (THROTTLES[0], "0:1"),
+            (RESTORED, "1,1,1,c/topics/t"),
+        ]);
+        let topic = OldTopic::new(saved, false, Vec::new());
+        let defaults = configs(&[
+            ("retention.ms", "1000"),
+            ("retention.bytes", "-1"),
+            (CLEANUP_POLICY, "compact"),
+        ]);
+        let expected = [
+            (CLEANUP_POLICY, "delete"),
+            (REMOTE_STORAGE_ENABLE, "true"),
+            ("retention.ms", "-1"),
+            ("segment.ms", "5"),
+        ];
+        assert_eq!(topic.configs(&defaults), configs(&expected));
+    }
+}

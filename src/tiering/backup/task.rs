@@ -1,0 +1,55 @@
+//! The task of a shard that writes the backups.
+
+use std::rc::Rc;
+use std::sync::Arc;
+use std::time::Duration;
+
+use tiered::bucket::BucketError;
+use tiered::format::backup::BackupError;
+
+use super::cluster::ClusterSaver;
+use super::offsets::OffsetsSaver;
+use crate::remote::RemoteStorage;
+use crate::shard::{Shard, ShardId};
+
+#[derive(Debug, thiserror::Error)]
+pub enum SaveError {
+    #[error("{0}")]
+    Bucket(#[from] BucketError),
+    #[error("{0}")]
+    Encode(#[from] BackupError),
+}
+
+/// Runs as long as the shard.
+pub async fn run(shard: Rc<Shard>, remote: Arc<RemoteStorage>) {
+    let every = Duration::from_millis(remote.config.backup_ms);
+    let look_every = every.min(Duration::from_millis(remote.config.task_interval_ms));
+    let (mut cluster, mut offsets) = (ClusterSaver::default(), OffsetsSaver::default());
+    let mut has_failed = false;
+    while !shard.partitions.is_stopping() {
+        reactor::sleep(look_every).await;
+        if !may_write(&shard, &remote) {
+            // Another broker may write the metadata meanwhile.
+            cluster = ClusterSaver::default();
+            continue;
+        }
+        let of_cluster = match shard.id() {
+            ShardId(0) => cluster.save_if_due(&shard, &remote, every).await,
+            _ => Ok(()),
+        };
+        let saved = of_cluster.and(offsets.save_due(&shard, &remote, every).await);
+        match &saved {
+            Err(error) if !has_failed => {
+                tracing::warn!(%error, "cannot write a backup to the bucket: trying again")
+            }
+            Ok(()) if has_failed => tracing::info!("backups are written to the bucket again"),
+            _ => {}
+        }
+        has_failed = saved.is_err();
+    }
+}
+
+/// Without a live session this broker's image and offsets may be older than the newest backup.
+pub fn may_write(shard: &Shard, remote: &RemoteStorage) -> bool {
+    remote.is_writable() && shard.node.session.is_live(reactor::now())
+}

@@ -1,0 +1,164 @@
+//! One attempt to bring a leader's log into agreement with the bucket.
+
+use std::rc::Rc;
+
+use bytes::BytesMut;
+use tiered::catalog::Catalog;
+use tiered::format::{Manifest, Writer};
+use tiered::rules::Claim;
+use types::{LeaderEpoch, Offset, TopicIdPartition};
+
+use super::comparison::LocalLog;
+use super::error::RecoveryError;
+use super::markers;
+use super::task::Recoverer;
+use crate::partition::Partition;
+use crate::remote::topic_folder;
+use crate::replication::{Change, apply_change, write_checkpoint};
+use crate::shard::topic_config;
+use crate::tiering::takeover::take_over;
+
+pub struct Recovery<'a> {
+    recoverer: &'a Recoverer,
+    epoch: LeaderEpoch,
+    pub partition: Rc<Partition>,
+    pub catalog: Catalog,
+}
+
+impl Recovery<'_> {
+    /// All changes of the log are on stable storage when this succeeds.
+    pub async fn run(
+        recoverer: &Recoverer,
+        key: TopicIdPartition,
+        epoch: LeaderEpoch,
+    ) -> Result<(), RecoveryError> {
+        let (shard, remote) = (&recoverer.shard, &recoverer.remote);
+        let (config, folder) = {
+            let image = shard.image();
+            let topic = image.topic(key.topic_id).ok_or(RecoveryError::Superseded)?;
+            let config = topic_config::resolve(shard, &image, &topic.name);
+            let folder = topic_folder(&shard.node.cluster_id, &topic.name, topic.id, &config);
+            (config, folder)
+        };
+        let restored = config.remote.restored.as_ref();
+        let is_downloaded = restored.is_some() && config.remote.has_backup;
+        if !config.remote.is_tiered && !is_downloaded {
+            return Ok(());
+        }
+        // Downloads take long, and must not keep the other partitions waiting.
+        let turns = if is_downloaded {
+            &recoverer.download_turns
+        } else {
+            &recoverer.turns
+        };
+        let _turn = turns.reserve(1).await;
+        let recovery = Recovery {
+            recoverer,
+            epoch,
+            partition: shard.visit(&key).await.map_err(RecoveryError::Open)?,
+            catalog: Catalog::new(remote.bucket.clone(), folder.partition(key.partition)),
+        };
+        recovery.partition.truncation_ended().await;
+        recovery.check_role()?;
+        let log = &recovery.partition.log;
+        let writer = Writer {
+            generation: restored.map_or(0, |restored| restored.generation),
+            leader_epoch: epoch,
+        };
+        let claim = Claim::of(writer, log);
+        let manifest = take_over(remote, &recovery.catalog, claim).await?.manifest;
+        // Records between the tiers were deleted, although a crash has undone the rise of the log start. The uploader repeats that rise.
+        let has_gap = manifest.end < log.local_start_offset();
+        let local = LocalLog {
+            start: if has_gap {
+                log.local_start_offset()
+            } else {
+                log.start_offset()
+            },
+            end: log.end_offset(),
+            latest_epoch: log.latest_epoch(),
+            epoch_of: |offset| log.epoch_of(offset),
+        };
+        match (local.continues(&manifest), is_downloaded) {
+            (true, _) => {}
+            (false, true) => {
+                recovery
+                    .change(Change::StartOverAt(manifest.list_start()))
+                    .await?;
+                let _busy = recovery.partition.mark_busy();
+                recovery.download(&manifest).await?;
+            }
+            (false, false) => {
+                recovery
+                    .start_at_tiered_end(&manifest, local.next_start(&manifest))
+                    .await?
+            }
+        }
+        recovery.end_transactions(&manifest).await?;
+        recovery.commit(&manifest).await?;
+        // Timeline otherwise: the log start of the manifest is only in memory, power fails, and deleted records are served.
+        write_checkpoint(shard, &recovery.partition).await?;
+        tracing::debug!(topic = %recovery.partition.topic, partition = key.partition.0, tiered_end = %manifest.end,
+            end = %log.end_offset(), "recovered from the bucket");
+        Ok(())
+    }
+
+    async fn start_at_tiered_end(&self, manifest: &Manifest, start: Offset) -> Result<(), RecoveryError> {
+        let Some(last) = self.catalog.last_entry(manifest).await? else {
+            return self.change(Change::StartOverAt(manifest.end)).await;
+        };
+        let indexes = &self.catalog.indexes(&last).await?;
+        let part = manifest.remote_part(self.recoverer.remote.config.delete_delay_ms);
+        self.change(Change::AtTieredEnd { start, part, indexes }).await
+    }
+
+    /// Also for a log that has the tiered end: it may lack a later marker.
+    async fn end_transactions(&self, manifest: &Manifest) -> Result<(), RecoveryError> {
+        let log = &self.partition.log;
+        let open = markers::open_below(log, manifest.end);
+        if open.is_empty() {
+            return Ok(());
+        }
+        let Some(last) = self.catalog.last_entry(manifest).await? else {
+            return Ok(());
+        };
+        let indexes = self.catalog.indexes(&last).await?;
+        open.iter().try_for_each(|producer| {
+            self.append(markers::marker(producer, &indexes, log.end_offset(), self.epoch)?)
+        })
+    }
+
+    async fn change(&self, change: Change<'_>) -> Result<(), RecoveryError> {
+        self.check_role()?;
+        apply_change(&self.recoverer.shard, &self.partition, self.epoch, change).await?;
+        self.check_role()
+    }
+
+    pub fn append(&self, batch: BytesMut) -> Result<(), RecoveryError> {
+        self.check_role()?;
+        let appended = self.partition.append_as_follower(self.epoch, batch);
+        appended.ok_or(RecoveryError::Superseded)??;
+        Ok(())
+    }
+
+    /// Uploaded records were committed, so consumers may read them before a follower has caught up.
+    pub async fn commit(&self, manifest: &Manifest) -> Result<(), RecoveryError> {
+        let partition = &self.partition;
+        let committed = partition.log.commit(partition.log.end_offset()).await;
+        committed.inspect_err(|_| self.recoverer.shard.disk_failed(partition))?;
+        partition.follow_watermarks(self.epoch, manifest.end, manifest.log_start);
+        Ok(())
+    }
+
+    /// After any wait, this replica may lead, or follow another broker.
+    fn check_role(&self) -> Result<(), RecoveryError> {
+        let is_wanted = self
+            .recoverer
+            .recovering(&self.partition.id, self.epoch)
+            .is_some();
+        let has_role = !self.partition.leads() && self.partition.leader_epoch() == self.epoch.0;
+        (is_wanted && has_role)
+            .then_some(())
+            .ok_or(RecoveryError::Superseded)
+    }
+}

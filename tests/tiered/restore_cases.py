@@ -1,0 +1,265 @@
+"""Leaders that recover from the bucket after an unclean election, and clusters that are restored from it."""
+
+import json
+
+from cluster import STEADY, Cluster
+from restore_tools import COMPACTED, TIERED, Tools, below, latest, same
+from suite import command, wait_until
+from wire import Wire, batch, record
+
+SMALL = {"offsets.topic.num.partitions": "2", "transaction.state.log.num.partitions": "1", "log.cleaner.backoff.ms": "200",
+         "share.coordinator.state.topic.num.partitions": "2", "auto.create.topics.enable": "false"}
+NOT_LEADER = 6
+PASSWORD = "a password of the test"
+
+
+def run(t, store):
+    place = store.fresh("restore")
+    # Only the old cluster uses the place's own proxy after the disaster, so that its requests can be counted.
+    old = Cluster("quorum", settings=STEADY | SMALL | place.settings | {"log.retention.ms": "-1"}, name="old")
+    t.keep(*old.nodes)
+    old.start()
+    unclean_elections(t, old, place)
+    lost_cluster(t, store, old, place)
+    t.close()
+    secured(t, store)
+
+
+def unclean_elections(t, cluster, place):
+    tools = Tools(cluster[3].bootstrap, place)
+    tools.run("topic", "create", "unclean", "--replica-assignment", "1:2", *TIERED, "-c", "min.insync.replicas=1")
+
+    def stop(number):
+        assert cluster[number].stop() == 0
+
+    def elect(number):
+        cluster[number].start()
+        tools.run("cluster", "elect-leaders", "unclean", "--unclean")
+        wait_until(lambda: cluster.metadata("unclean", of=cluster[number]).partitions["unclean", 0].leader == number, "the election")
+
+    with t.case("an unclean leader behind the tiered end serves nothing without the bucket, then all uploaded records"):
+        tools.write("unclean", 0, 10, "both")
+        stop(2)
+        tools.write("unclean", 0, 60, "first")
+        tools.await_upload("unclean", 0, 50)
+        written = tools.read("unclean")
+        stop(1)
+        end = tools.manifest("unclean")["end"]
+        with place.proxy.outage("GET", "manifest") as outage:
+            elect(2)
+            wait_until(lambda: outage.hits, "a request for the manifest")
+            with Wire(cluster[2].address) as wire:
+                assert wire.fetch("unclean", 0, 30)[0] == NOT_LEADER
+                assert wire.produce("unclean", 0, batch([record(b"early")]))[0] == NOT_LEADER
+        same(tools.read("unclean"), below(written, end), "the log of the second leader")
+
+    with t.case("an unclean leader keeps a tail that continues the bucket, and gives up one that has diverged"):
+        tools.write("unclean", 0, 500, "", size=1)  # less than a segment, so it is not uploaded
+        stop(2)
+        elect(1)
+        same(tools.read("unclean"), written, "the log of the first leader")
+        tools.write("unclean", 0, 60, "again")
+        tools.await_upload("unclean", 0, 110)
+        written = tools.read("unclean")
+        stop(1)
+        end = tools.manifest("unclean")["end"]
+        elect(2)
+        same(tools.read("unclean"), below(written, end), "the log of the second leader")
+        cluster[1].start()
+        cluster.await_in_sync("unclean", replicas=2)
+
+
+def fill(old, place):
+    """Returns the records of each partition."""
+    tools = Tools(old.bootstrap, place)
+    wait_until(lambda: len(old.brokers()) == 3, "all brokers")
+    tools.run("topic", "create", "orders", "-p", 3, *TIERED, "-c", "max.message.bytes=18000")
+    tools.run("topic", "create", "ledger", "-p", 1, *TIERED)
+    tools.run("topic", "create", "profiles", "-p", 1, *COMPACTED)
+    tools.run("topic", "create", "plain", "-p", 2, "-c", "retention.ms=77000000")
+    for partition in [0, 1]:
+        tools.write("orders", partition, 100, f"order{partition}-")
+    tools.write("profiles", 0, 100, "profile", keys=40)
+    tools.write("plain", 0, 5, "plain")
+    tools.client("transactions", "ledger")
+    tools.client("commit", "billing", "orders", 20, 100, 0)
+    tools.run("config", "set", "--broker", "default", "message.max.bytes=2000000")
+    tools.run("config", "set", "--group", "billing", "consumer.session.timeout.ms=50000")
+    tools.run("quota", "set", "--user", "alice", "producer_byte_rate=1234567")
+    for topic, partition, end in [("orders", 0, 80), ("orders", 1, 80), ("ledger", 0, 4), ("profiles", 0, 80)]:
+        tools.await_upload(topic, partition, end)
+    tools.run("topic", "delete-records", "orders:1", "--before", 23)
+    wait_until(lambda: tools.manifest("orders", 1)["log_start"] == 23, "the new log start in the manifest")
+    cluster_id = tools.cluster_id()
+    tools.await_backup(cluster_id, "metadata", "1234567")
+    tools.await_backup(cluster_id, "offsets", "billing")
+    return cluster_id, {key: tools.read(*key) for key in [("orders", 0), ("orders", 1), ("profiles", 0), ("unclean", 0)]}
+
+
+def check_records(tools, written, ends):
+    for key, records in written.items():
+        view = latest if key[0] == "profiles" else dict
+        same(view(tools.read(*key)), view(below(records, ends[key])), key)
+    values = [value[:9] for _, value in tools.read("ledger").values()]
+    assert values[:3] == ["committed", "x" * 9, "x" * 9] and "aborted" not in values, values
+
+
+def lost_cluster(t, store, old, place):
+    old_id, written = fill(old, place)
+    old.kill_all()
+    proxy = store.proxy()
+    place.access |= {"ringlog.remote.endpoint": proxy.endpoint}
+    new = Cluster("quorum", settings=STEADY | SMALL | place.settings, name="new")
+    t.keep(*new.nodes)
+    tools = Tools(new.start().bootstrap, place)
+    new_id = tools.cluster_id()
+    wait_until(lambda: place.get(f"{new_id}/owner.json"), "the new cluster's first write")
+    ends = {key: tools.manifest(*key)["end"] for key in written}
+
+    with t.case("a dry run tells the end of each partition and the losses, and changes nothing"):
+        before = {key: place.get(key) for key in place.keys(rf"^{old_id}/.*(manifest|owner)\.json$")}
+        plan = json.loads(tools.restore("--dry-run", "--json")[1])
+        rows = {(row["topic"], row["partition"]): row for row in plan["partitions"]}
+        assert all(rows[key]["end"] == end and rows[key]["last_record"] for key, end in ends.items()), rows
+        assert (plan["from_cluster"], rows["orders", 1]["start"], rows["orders", 2]["end"]) == (old_id, 23, 0), plan
+        assert "all records of topic plain" in tools.restore("--dry-run")[1]
+        assert before == {key: place.get(key) for key in before} and tools.json("topic", "list") == []
+
+    with t.case("a restore that was interrupted continues, and every uploaded record is at its offset"):
+        with proxy.fail(403, "PUT", "/profiles-.*manifest", code="AccessDenied"):
+            assert "the same command continues it" in tools.refusal()
+        result = json.loads(tools.restore("--json", "--timeout-ms", 120_000)[1])["result"]
+        assert result["kept"] and result["restored"] and result["serving"], result
+        check_records(tools, written, ends)
+        assert min(tools.read("orders", 1)) == 23
+        new.await_in_sync("orders", "ledger", "profiles", "plain")
+
+    with t.case("configs, quotas and offsets are back, and no offset is beyond its partition"):
+        orders = tools.configs("--topic", "orders")
+        assert "max.message.bytes 18000" in orders and " retention.ms -1" in orders, orders
+        assert "retention.ms 77000000" in tools.configs("--topic", "plain")
+        assert "message.max.bytes 2000000" in tools.configs("--broker", "default")
+        assert "consumer.session.timeout.ms 50000" in tools.configs("--group", "billing")
+        assert "1234567" in tools.run("quota", "list")[1]
+        found = json.loads(tools.client("committed", "billing", "orders", 3))
+        assert found == [[20, "note 0"], [ends["orders", 1], "note 1"], [0, "note 2"]], found
+
+    with t.case("restored partitions take new records, no transaction hangs, and a second run changes nothing"):
+        for topic, partition in [("orders", 0), ("orders", 2), ("profiles", 0), ("ledger", 0)]:
+            tools.write(topic, partition, 50, "new")
+            records = tools.read(topic, partition)
+            assert records[max(records)][1].startswith("new49."), topic
+        assert tools.read("orders")[ends["orders", 0]][1].startswith("new0.")
+        tools.client("commit", "billing", "orders", 30)
+        assert json.loads(tools.restore("--json")[1])["result"]["restored"] == 0
+        assert json.loads(tools.client("committed", "billing", "orders", 1))[0][0] == 30
+        tools.await_upload("orders", 0, ends["orders", 0] + 30)
+        tools.await_upload("profiles", 0, ends["profiles", 0] + 30)
+
+    with t.case("the old cluster comes back, and writes nothing"):
+        requests = len(place.proxy.requests)
+        marks = [len(node.output()) for node in old.nodes]
+        old.start_all()
+        stale = Tools(old.bootstrap, place)
+        stale.run("topic", "create", "late", "-p", 1, *TIERED)
+        stale.write("late", 0, 50, "late")
+        wait_until(lambda: all("uploads are stopped" in node.output()[mark:] for node, mark in zip(old.nodes, marks, strict=True)), "the fence")
+        assert {request.method for request in place.proxy.requests[requests:]} == {"GET"}
+    old.kill_all()
+
+    with t.case("a restored cluster is restored into one broker, which is killed during its download"):
+        tools.await_backup(new_id, "metadata", "1234567")
+        written = {key: tools.read(*key) for key in written}
+        new.kill_all()
+        ends = {key: tools.manifest(*key)["end"] for key in written}
+        broker = t.broker(SMALL | place.settings)
+        tools = Tools(broker.bootstrap, place)
+        own_id = tools.cluster_id()
+        wait_until(lambda: place.get(f"{own_id}/owner.json"), "the broker's first write")
+        said = tools.refusal()
+        assert all(word in said for word in ["--from-cluster", old_id, new_id]), said
+        with proxy.hang("GET", r"/profiles-.*\.log$", after=1) as hang:
+            tools.restore("--from-cluster", new_id, "--timeout-ms", 1500, topic="profiles", check=False)
+            wait_until(lambda: hang.hits, "the download of the second segment")
+            broker.kill()
+        broker.start()
+        tools.restore("--from-cluster", new_id)
+        check_records(tools, written, ends)
+
+
+def secured(t, store):
+    place = store.fresh_folder("restore")
+
+    def start(settings):
+        broker = t.broker(SMALL | settings | {
+            "sasl.enabled.mechanisms": "SCRAM-SHA-512", "ringlog.first.user": "admin", "ringlog.first.user.password": PASSWORD,
+            "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer"}, start=False)
+        broker.settings["listeners"] = f"SASL_PLAINTEXT://{broker.bootstrap}"
+        return broker.start()
+
+    def login(broker, user):
+        path = broker.home / f"{user}.properties"
+        path.touch(0o600)
+        path.write_text(f"security.protocol=SASL_PLAINTEXT\nsasl.mechanism=SCRAM-SHA-512\nsasl.username={user}\nsasl.password={PASSWORD}\n")
+        return Tools(broker.bootstrap, place, path)
+
+    old = start(place.settings | {"super.users": "User:admin"})
+    tools = login(old, "admin")
+    old_id = tools.cluster_id()
+
+    with t.case("backups have ACLs and offsets but no secret, follow only changes, and the last five stay"):
+        tools.run("user", "create", "alice", input=PASSWORD.encode())
+        tools.run("topic", "create", "guarded", "-p", 1, *TIERED)
+        tools.write("guarded", 0, 50, "guarded")
+        tools.run("acl", "add", "--allow-principal", "User:alice", "--consumer", "--topic", "guarded", "--group", "readers")
+        tools.run("acl", "add", "--allow-principal", "User:alice", "--operation", "describe", "--cluster")
+        tools.run("config", "set", "--broker", "default", "plugin.password=hush-hush")
+        tools.run("consume", "guarded", "--to-end", "--group", "readers")
+        for number in range(6):
+            tools.run("config", "set", "--topic", "guarded", f"segment.ms={7_000_000 + number}")
+            tools.await_backup(old_id, "metadata", str(7_000_000 + number))
+        tools.await_backup(old_id, "offsets", "readers")
+        tools.await_upload("guarded", 0, 30)
+        wait_until(lambda: len(place.keys("/cluster/metadata/")) == 5, "the deletion of old backups")
+        bodies = [place.get(key) for key in place.keys("/cluster/metadata/")]
+        assert len(set(bodies)) == 5 and not any(word in b"".join(bodies) for word in [b"hush-hush", b"salt", PASSWORD.encode()])
+
+    # This topic is newer than the last backup that is left.
+    kept = {key: place.get(key) for key in place.keys("/cluster/metadata/")}
+    tools.run("topic", "create", "newest", "-p", 1, *TIERED)
+    tools.write("newest", 0, 50, "newest")
+    tools.await_upload("newest", 0, 30)
+    written = {topic: tools.read(topic) for topic in ["guarded", "newest"]}
+    old.kill()
+    for key in set(place.keys("/cluster/metadata/")) - set(kept):
+        place.put(key, b'{"version":1,"top')
+    written = {topic: below(records, tools.manifest(topic)["end"]) for topic, records in written.items()}
+
+    with t.case("a cluster with another bucket is refused"):
+        elsewhere = start(store.fresh_folder("elsewhere").settings | {"super.users": "User:admin"})
+        assert "another place" in login(elsewhere, "admin").refusal()
+        assert place.json(f"{old_id}/owner.json")["generation"] == 0
+
+    # The ACLs take all rights from the user who restores them.
+    new = start(place.settings | {"allow.everyone.if.no.acl.found": "true"})
+    tools = login(new, "admin")
+    new_id = tools.cluster_id()
+    wait_until(lambda: place.get(f"{new_id}/owner.json"), "the new cluster's first write")
+
+    with t.case("a topic that is newer than the backup is restored alone, and never over another topic"):
+        tools.run("topic", "create", "newest")
+        assert "already has topic newest" in tools.refusal(topic="newest")
+        assert "nothing to restore" in tools.refusal(topic="unknown")
+        tools.run("topic", "delete", "newest")
+        assert "newer than the backup" in tools.restore(topic="newest")[1]
+        same(tools.read("newest"), written["newest"], "newest")
+        assert place.json(f"{old_id}/owner.json")["generation"] == 0
+
+    with t.case("a cluster with logins is restored, with its ACLs last and without its passwords"):
+        tools.run("user", "create", "alice", input=PASSWORD.encode())
+        said = tools.restore()[1]
+        assert "passwords of users admin, alice" in said and "plugin.password" in said, said
+        alice = login(new, "alice")
+        same(alice.read("guarded"), written["guarded"], "guarded")
+        assert f" {len(written['guarded'])} " in " ".join(alice.run("group", "lag", "readers")[1].split())
+        assert command(["kcat", *tools.flags, "-C", "-t", "guarded", "-e"], check=False)[0] != 0
