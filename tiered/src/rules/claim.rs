@@ -80,9 +80,12 @@ impl Claim {
 
     /// A missing or short manifest is no reason to begin again. Timeline otherwise: the URL names a wrong bucket, the leader begins a
     /// new list at its local log start, and the older records are out of range for ever.
+    ///
+    /// Only a confirmed end shows that the manifest lacks records. Above it, the disk has lost records to the retention of the whole log or
+    /// to DeleteRecords, and a crash has undone the rise of the log start.
     pub(super) fn check(&self, found: Option<&Manifest>) -> Result<(), Refusal> {
-        let needs_bucket = self.log_start < self.local_start;
-        let uploaded_end = self.local_start.max(self.confirmed_end.unwrap_or(Offset::NONE));
+        let uploaded_end = self.confirmed_end.unwrap_or(Offset::NONE);
+        let needs_bucket = self.log_start < self.local_start && self.local_start <= uploaded_end;
         match found {
             Some(found) if found.writer > self.writer && !planted::is(Bug::LaterWriterIgnored) => {
                 Err(Refusal::Fenced {

@@ -60,6 +60,12 @@ impl LogFacts<'_> {
         self.segments.list(tiered_end.max(self.log_start))
     }
 
+    /// Whether neither tier has the records before the local log. If `tiered_end` is that of the manifest, they were deleted with reason:
+    /// a segment leaves the disk before the higher log start is durable, and a crash has come in between.
+    pub(super) fn has_gap_after(&self, tiered_end: Offset) -> bool {
+        tiered_end.max(self.log_start) < self.local_start
+    }
+
     /// Size of the records after the tiered end. A segment that is partly uploaded does not count, so no record counts twice.
     pub(super) fn bytes_after(&self, tiered_end: Offset) -> u64 {
         let tiered_end = if planted::is(Bug::BothTiersCounted) {

@@ -251,7 +251,7 @@ impl Uploader {
     fn known(&self, facts: &LogFacts<'_>, policy: &Policy) -> Option<Summary> {
         match (&self.state, policy.mode) {
             (State::Outside, Mode::Tiered) => {
-                let is_lost = facts.confirmed.is_none() && facts.log_start < facts.local_start;
+                let is_lost = facts.has_gap_after(facts.confirmed.map_or(Offset::ZERO, |part| part.end));
                 (!is_lost).then(|| Summary::of_part(facts.confirmed))
             }
             (State::Outside, Mode::Backup | Mode::Off) if facts.end == Offset::ZERO => {
@@ -287,7 +287,10 @@ impl Uploader {
             .summary
             .filter(|summary| is_own && policy.mode == Mode::Tiered && summary.compacted_to.is_none())?;
         // The high watermark of a new leader may be below the tiered end for a moment.
-        let start = summary.part.start.min(facts.high_watermark);
+        let start = match facts.has_gap_after(summary.part.end) {
+            true => facts.local_start,
+            false => summary.part.start.min(facts.high_watermark),
+        };
         (facts.confirmed != Some(summary.part) || facts.log_start < start)
             .then_some(Action::Confirm(start, summary.part))
     }
