@@ -1,6 +1,8 @@
 //! Topics with their configs.
 
-use crate::{AskError, Cluster, Resource, Topic};
+use std::collections::BTreeMap;
+
+use crate::{AskError, Cluster, ConfigEntry, Resource, Tiers, Topic};
 
 #[derive(Debug, Clone)]
 pub struct DescribedTopic {
@@ -9,6 +11,8 @@ pub struct DescribedTopic {
     pub configs: Vec<(String, String)>,
     /// The value in effect, wherever it is set.
     pub min_insync_replicas: usize,
+    /// Empty unless the topic has records in a bucket, or will have.
+    pub tiers: Vec<Tiers>,
 }
 
 impl Cluster {
@@ -16,6 +20,7 @@ impl Cluster {
     pub async fn describe_topics(&self, names: Option<&[&str]>) -> Result<Vec<DescribedTopic>, AskError> {
         let topics = self.topics(names).await?;
         let mut described = Vec::new();
+        let mut remote = Vec::new();
         for topic in topics {
             let configs = self.configs(&Resource::Topic(topic.name.clone())).await?;
             let min_insync_replicas = configs
@@ -23,6 +28,9 @@ impl Cluster {
                 .find(|config| config.name == "min.insync.replicas")
                 .and_then(|config| config.value.as_ref()?.parse().ok())
                 .unwrap_or(1);
+            if configs.iter().any(may_use_bucket) {
+                remote.push(described.len());
+            }
             let configs = configs
                 .into_iter()
                 .filter(|config| config.is_of_resource())
@@ -32,8 +40,27 @@ impl Cluster {
                 topic,
                 configs,
                 min_insync_replicas,
+                tiers: Vec::new(),
             });
         }
+        let topics: Vec<&Topic> = remote.iter().map(|at| &described[*at].topic).collect();
+        let mut by_topic: BTreeMap<String, Vec<Tiers>> = BTreeMap::new();
+        for tiers in self.tiers(&topics).await {
+            by_topic.entry(tiers.topic.clone()).or_default().push(tiers);
+        }
+        for one in &mut described {
+            one.tiers = by_topic.remove(&one.topic.name).unwrap_or_default();
+        }
         Ok(described)
+    }
+}
+
+/// The topic is tiered, or compacted and so may have a backup.
+fn may_use_bucket(config: &ConfigEntry) -> bool {
+    let value = config.value.as_deref().unwrap_or_default();
+    match config.name.as_str() {
+        "remote.storage.enable" => value.trim().eq_ignore_ascii_case("true"),
+        "cleanup.policy" => value.contains("compact"),
+        _ => false,
     }
 }

@@ -9,6 +9,7 @@
 //! | configs | `configs` | [`ConfigEntry`] |
 //! | groups | `groups`, `group` | [`ListedGroup`], [`Group`] |
 //! | sizes and rates | `usage`, `sample`, `rates` | [`Usage`], [`Sample`], [`Rate`] |
+//! | bytes on the disks and in the bucket | `tiers` | [`Tiers`] |
 //! | lag | `lag`, `lags` | [`PartitionLag`], [`Lags`] |
 //! | health | `health`, `describe_brokers`, `observe` | [`Health`], [`Broker`], [`Observation`] and its [`Verdict`] |
 //! | traffic, latency, throttled clients | `activity` | [`Activity`], [`Flow`] |
@@ -49,6 +50,7 @@ mod reader;
 mod resource;
 mod retry;
 mod security;
+mod tiers;
 mod token;
 mod topic;
 mod transaction;
@@ -84,6 +86,7 @@ pub use reader::Reader;
 pub use resource::Resource;
 pub use retry::{Made, Tries, change, retry, wait_silently};
 pub use security::{Security, SecurityError};
+pub use tiers::Tiers;
 pub use topic::{Partition, Topic};
 pub use transaction::{HeldPartition, ListedTransaction, OpenTransactions, ProducerState, Transaction};
 pub use usage::{Rate, Sample, Size, Usage};

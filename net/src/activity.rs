@@ -24,6 +24,10 @@ pub enum Question {
     Broker { with_history: bool },
     /// Gets the page `/groups/GROUP` of the admin port, or `null`. Needs DESCRIBE on the group.
     Group { group: String },
+    /// Gets a [`tiers::Bucket`](crate::tiers::Bucket), or `null` from a broker without one. Needs DESCRIBE on the cluster.
+    Bucket,
+    /// Gets the [`tiers::Partition`](crate::tiers::Partition)s that the broker leads. Topics without DESCRIBE are left out.
+    Tiers { topics: Vec<String> },
 }
 
 impl Question {

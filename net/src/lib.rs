@@ -41,6 +41,7 @@ pub mod sasl;
 pub mod share_fetch;
 mod substitution;
 mod text;
+pub mod tiers;
 pub mod tls;
 pub mod transport;
 

@@ -10,6 +10,7 @@ mod lag;
 mod life;
 mod process;
 mod question;
+mod remote;
 mod scrape;
 mod share_groups;
 #[cfg(feature = "console")]
@@ -28,7 +29,7 @@ pub use life::{Life, Running, Stage};
 use crate::admission::{Rejected, RejectionLog};
 use crate::http::{self, Connection, Request, Response};
 use crate::metrics::Format;
-use crate::shard::{Router, Shard, ShardId};
+use crate::shard::{Shard, ShardId};
 use guard::Verdict;
 use life::Readiness;
 use question::{Answer, Question};
@@ -130,7 +131,7 @@ async fn answer(question: Question, life: Rc<Life>) -> Option<Answer> {
             })
         }
         "/health" => Some(match (life.start(), life.running()) {
-            (None, Some(running)) => health(&running.main).await,
+            (None, Some(running)) => health(&running).await,
             // The process works, so a restart would not help.
             (stage, _) => Answer::text(200, format!("ok\n{}\n", stage.unwrap_or_default())),
         }),
@@ -158,9 +159,10 @@ fn probed(readiness: Readiness) -> Answer {
 }
 
 /// Healthy if every shard answers and no partition is offline.
-async fn health(main: &Router) -> Answer {
+async fn health(Running { node, main }: &Running) -> Answer {
     match scrape::offline_partitions(main).await {
-        Ok(0) => Answer::text(200, "ok\n"),
+        // A restart does not help against a bucket that is away.
+        Ok(0) => Answer::text(200, format!("ok\n{}", remote::warning(node))),
         Ok(offline) => Answer::text(503, format!("{offline} partitions are offline\n")),
         Err(error) => Answer::text(503, format!("{error}\n")),
     }

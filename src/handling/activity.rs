@@ -10,7 +10,7 @@ use bytes::Bytes;
 use net::activity::{self, INTERVAL_MS, Question, Report, Store, Throttled};
 use types::{AclOperation, ErrorCode, ResourceType};
 
-use super::group_explanation;
+use super::{group_explanation, tiers};
 use crate::access::RequestContext;
 use crate::metrics::{Histogram, Sample, ShardSample};
 use crate::quotas::{Account, Delays};
@@ -62,6 +62,12 @@ pub async fn answer(
                 Ok(activity::encode(&report))
             }
         },
+        Some(Question::Bucket) => context
+            .require_on_cluster(AclOperation::Describe)
+            .map(|()| activity::encode(&tiers::bucket(&shard.node, context))),
+        Some(Question::Tiers { topics }) => {
+            Ok(activity::encode(&tiers::partitions(shard, context, topics).await?))
+        }
         Some(Question::Group { group }) => {
             match context.require(AclOperation::Describe, ResourceType::Group, &group) {
                 Err(code) => Err(code),

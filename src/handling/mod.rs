@@ -22,4 +22,5 @@ pub mod reply;
 pub mod sasl_token;
 pub mod share_acknowledgements;
 pub mod share_version;
+pub mod tiers;
 pub mod token_requests;

@@ -35,6 +35,11 @@ pub struct Future {
 impl Shard {
     /// All partitions except those in a missing directory. Closed logs stay closed.
     pub async fn measured(self: &Rc<Shard>) -> Vec<Measured> {
+        self.measured_in(|_| true).await
+    }
+
+    /// Like [`Shard::measured`], of the topics with these names.
+    pub async fn measured_in(self: &Rc<Shard>, is_wanted: impl Fn(&str) -> bool) -> Vec<Measured> {
         self.measure_closed().await;
         let image = self.image();
         let mut slice = TimeSlice::begin();
@@ -42,7 +47,7 @@ impl Shard {
         let mut measured = Vec::with_capacity(keys.len());
         for key in keys {
             slice.pause_if_over().await;
-            if let Some(topic) = image.topic(key.topic_id) {
+            if let Some(topic) = image.topic(key.topic_id).filter(|topic| is_wanted(&topic.name)) {
                 let future = self.moves.get(&key).map(|moving| Future {
                     dir: moving.to,
                     bytes: moving.copied_bytes.get(),

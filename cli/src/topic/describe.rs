@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 use crate::CliError;
 use crate::invocation::Answer;
-use crate::output::{self, Table};
+use crate::output::{self, Table, number};
 use crate::target::Target;
 
 #[derive(Debug, Args)]
@@ -103,13 +103,17 @@ fn to_json(described: &DescribedTopic) -> Value {
         .iter()
         .map(|(name, value)| (name.clone(), json!(value)))
         .collect();
-    json!({
+    let mut object = json!({
         "topic": described.topic.name,
         "id": engine::log::partition_metadata::to_base64(described.topic.id),
         "internal": described.topic.is_internal,
         "configs": Value::Object(configs),
         "partitions": partitions(described).to_json(),
-    })
+    });
+    if !described.tiers.is_empty() {
+        object["tiers"] = tiers(described).to_json();
+    }
+    object
 }
 
 fn to_text(described: &DescribedTopic) -> String {
@@ -122,7 +126,37 @@ fn to_text(described: &DescribedTopic) -> String {
     for (name, value) in &described.configs {
         text.push_str(&format!("\n  {name}={}", types::printable::line(value)));
     }
-    format!("{text}\n{}", partitions(described))
+    text.push_str(&format!("\n{}", partitions(described)));
+    if !described.tiers.is_empty() {
+        text.push_str(&format!("\n{}", tiers(described)));
+    }
+    text
+}
+
+fn tiers(described: &DescribedTopic) -> Table {
+    let columns = [
+        "PARTITION",
+        "LOCAL-BYTES",
+        "REMOTE-BYTES",
+        "TIERED-END",
+        "LAG-BYTES",
+        "LAG-SECONDS",
+        "CAUSE",
+    ];
+    let in_bytes = ["LOCAL-BYTES", "REMOTE-BYTES", "LAG-BYTES"];
+    let mut table = Table::new(columns).with_unit(&in_bytes, number::bytes);
+    for tiers in &described.tiers {
+        table.row([
+            json!(tiers.partition),
+            json!(tiers.local_bytes),
+            json!(tiers.remote_bytes),
+            json!(tiers.tiered_end),
+            json!(tiers.lag_bytes),
+            json!(tiers.lag_ms / 1000),
+            json!(tiers.cause),
+        ]);
+    }
+    table
 }
 
 fn partitions(described: &DescribedTopic) -> Table {

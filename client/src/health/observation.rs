@@ -9,6 +9,7 @@ use kafka_protocol::messages::{
     DescribeConfigsRequest, DescribeLogDirsRequest, DescribeQuorumRequest, MetadataRequest, TopicName,
 };
 use net::client::ClientError;
+use net::tiers::Bucket;
 
 use super::summary::{brokers, controller, may_describe, metadata_log};
 use super::{Broker, MetadataLog};
@@ -39,6 +40,8 @@ pub struct Observation {
     /// Voters of the metadata quorum that do not fetch from its leader.
     pub silent_voters: Vec<i32>,
     pub directories: Vec<Directory>,
+    /// Of the brokers that have tiered storage.
+    pub buckets: Vec<(i32, Bucket)>,
     pub topics: Vec<Topic>,
     /// `min.insync.replicas` of the topics that have an under-replicated partition.
     pub min_insync_replicas: BTreeMap<String, usize>,
@@ -89,6 +92,7 @@ async fn observe_now(cluster: &Cluster) -> Result<Observation, AskError> {
     seen.controller = controller(control.as_ref(), registered.controller_id.0);
     seen.metadata_log = metadata_log(control);
     seen.ask_quorum(cluster).await?;
+    seen.ask_buckets(cluster).await;
     seen.topics = cluster.topics(None).await?;
     seen.ask_configs(cluster).await?;
     seen.cluster_id = registered.cluster_id.to_string();
@@ -135,6 +139,15 @@ impl Observation {
                 Err(error) => self.unreachable_brokers.push((broker, error.to_string())),
             }
         }
+    }
+
+    /// Asks only brokers that have just described their directories, so that a broker that hangs costs no second timeout.
+    async fn ask_buckets(&mut self, cluster: &Cluster) {
+        let mut brokers: Vec<i32> = self.directories.iter().map(|dir| dir.broker).collect();
+        brokers.dedup();
+        let ask = async |broker| Some((broker, cluster.bucket_of(broker).await.ok()??));
+        let answers = join_all(brokers.into_iter().map(ask)).await;
+        self.buckets = answers.into_iter().flatten().collect();
     }
 
     async fn ask_quorum(&mut self, cluster: &Cluster) -> Result<(), AskError> {

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use net::tiers::Bucket;
 use serde_json::{Value, json};
 
 use super::{Directory, MetadataLog, Observation};
@@ -89,7 +90,7 @@ struct Rule {
 }
 
 /// The worst first, and within a status causes before their effects.
-const RULES: [Rule; 13] = [
+const RULES: [Rule; 15] = [
     Rule {
         code: "no_controller",
         status: Status::Unavailable,
@@ -177,6 +178,31 @@ const RULES: [Rule; 13] = [
         problem: "partitions with replicas that are out of sync",
         action: "stop no other broker until they have caught up (`ringlog topic describe --under-replicated-partitions`)",
         find: |seen| partitions(seen, |_, partition| is_led_short(partition)),
+    },
+    Rule {
+        code: "bucket_not_writable",
+        status: Status::Degraded,
+        problem: "brokers that cannot write to their bucket, so old segments stay on the disks",
+        action: "check ringlog.remote.url, the credentials and the bucket's permissions; uploads continue by themselves",
+        find: |seen| {
+            let of_broker =
+                |(id, bucket): &(i32, Bucket)| Some(format!("{id} ({})", bucket.problem.as_ref()?));
+            any(seen.buckets.iter().filter_map(of_broker))
+        },
+    },
+    Rule {
+        code: "uploads_late",
+        status: Status::Degraded,
+        problem: "partitions whose uploads are late, so their disks fill",
+        action: "mend the cause, end a hanging transaction (`ringlog transaction find-hanging`), or raise \
+                 remote.log.manager.copy.max.bytes.per.second",
+        find: |seen| {
+            let late = seen.buckets.iter().flat_map(|(_, bucket)| &bucket.late);
+            any(late.map(|late| match &late.cause {
+                Some(cause) => format!("{}-{} ({cause})", late.topic, late.partition),
+                None => format!("{}-{}", late.topic, late.partition),
+            }))
+        },
     },
     Rule {
         code: "log_dirs_low",

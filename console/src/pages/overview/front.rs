@@ -73,6 +73,13 @@ fn figures(survey: &Survey, brokers: &[Surveyed<'_>]) -> Markup {
         ("Topics", html! { (count(topics.count())) }),
         ("Partitions", html! { (count(partition_count)) }),
     ];
+    let buckets = survey.seen.buckets.iter().map(|(_, bucket)| bucket);
+    if !survey.seen.buckets.is_empty() {
+        let remote_bytes = buckets.clone().map(|bucket| bucket.remote_bytes).sum();
+        let lag_bytes = buckets.map(|bucket| bucket.lag_bytes).sum();
+        figures.push(("In the bucket", html! { (number::bytes(remote_bytes)) }));
+        figures.push(("To upload", html! { (number::bytes(lag_bytes)) }));
+    }
     figures.extend(survey.activity.iter().flat_map(traffic::figures));
     html::figures(&figures)
 }

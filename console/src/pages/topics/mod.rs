@@ -7,6 +7,7 @@ mod groups;
 mod list;
 mod partitions;
 mod readable;
+mod tiers;
 mod traffic;
 
 use crate::route::{Section, route};

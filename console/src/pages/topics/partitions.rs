@@ -3,11 +3,11 @@
 use cli::Invocation;
 use cli::output::number;
 use client::{OffsetSpec, Offsets, Partition, Topic};
-use futures_util::future::join;
+use futures_util::future::join3;
 use maud::{Markup, html};
 
-use super::frame;
 use super::traffic::{TopicTraffic, Traffic};
+use super::{frame, tiers};
 use crate::html::list::List;
 use crate::html::{self, Tone};
 use crate::link::Link;
@@ -32,7 +32,12 @@ pub async fn show(visit: &Visit) -> Outcome {
         return visit.json_of(command).await;
     }
     let topic = visit.cluster.topic(name).await?;
-    let ((firsts, ends), sizes) = join(offsets(visit, &topic), recent::optional::<Traffic>(visit)).await;
+    let ((firsts, ends), sizes, remote) = join3(
+        offsets(visit, &topic),
+        recent::optional::<Traffic>(visit),
+        visit.cluster.tiers(&[&topic]),
+    )
+    .await;
     let traffic = recent::value(&sizes).and_then(|traffic| traffic.topics.get(name));
     let rows = topic.partitions.iter().enumerate().map(|(at, partition)| {
         let key = (name.to_owned(), partition.index);
@@ -49,6 +54,7 @@ pub async fn show(visit: &Visit) -> Outcome {
     let body = html! {
         div #figures data-live { (figures(&topic, traffic)) }
         (table(visit, name, &rows))
+        (tiers::section(visit, &remote))
         div #remarks data-live {
             (recent::remark("Sizes and rates", sizes.as_deref()))
             @if firsts.is_none() {

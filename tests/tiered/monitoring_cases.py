@@ -1,0 +1,62 @@
+"""What an operator sees of tiered storage: `topic describe`, `cluster health`, `/health`, the metrics and the console."""
+
+import json
+import re
+
+from shell import Shell
+from suite import wait_until
+
+TOPIC = "orders"
+
+
+def sample(broker, name):
+    found = re.search(rf'^ringlog_{name}\{{(?:topic="{TOPIC}")?\}} (\S+)$', broker.http("/metrics")[1], re.MULTILINE)
+    return found and float(found[1])
+
+
+def run(t, store):
+    place = store.fresh("monitoring")
+    broker = t.broker(place.settings)
+    shell = Shell(broker.bootstrap)
+    shell.text(f"topic create {TOPIC} -p 1 -c remote.storage.enable=true -c segment.bytes=1048576 -c local.retention.bytes=1")
+    shell.text("topic create plain -p 1")
+
+    def tiers():
+        return shell.json(f"topic describe {TOPIC}")[0]["tiers"][0]
+
+    def reasons():
+        found = json.loads(shell.run("cluster health --json")[1])["reasons"]
+        return {reason["code"]: reason["subjects"] for reason in found if reason["status"] != "healthy"}
+
+    def uploaded():
+        return sum(size for key, size in place.list().items() if key.endswith(".log"))
+
+    def is_settled():
+        now = tiers()
+        return now["lag_bytes"] == 0 and now["local_bytes"] <= 1 << 20 and 0 < now["remote_bytes"] == uploaded()
+
+    with t.case("topic describe, the metrics and the console show the bytes that the bucket and the disk have"):
+        shell.produce(TOPIC, 0, 4000, size=1000)
+        wait_until(is_settled, "the uploads, and the removal of their segments")
+        assert tiers()["cause"] is None and 0 < tiers()["tiered_end"] <= 4000, tiers()
+        assert "tiers" not in shell.json("topic describe plain")[0]
+        assert "REMOTE-BYTES" in shell.text(f"topic describe {TOPIC}")
+        wait_until(lambda: sample(broker, "remote_size_bytes") == uploaded(), "the size in the metrics")
+        assert sample(broker, "remote_writable") == 1 and sample(broker, "remote_copy_bytes_total") >= uploaded()
+        assert "Tiered storage" in broker.http(f"/console/topic?name={TOPIC}")[1]
+        assert "Tiered storage" not in broker.http("/console/topic?name=plain")[1]
+        assert "In the bucket" in broker.http("/console/")[1]
+        assert reasons() == {} and broker.http("/health") == (200, "ok\n")
+
+    with t.case("uploads that fail show with their cause, until they have caught up"):
+        with place.proxy.fail(503, "PUT"):
+            shell.produce(TOPIC, 0, 3000, size=1000)
+            wait_until(lambda: "uploads_late" in reasons(), "the verdict")
+            assert reasons()["uploads_late"][0].startswith(f"{TOPIC}-0 ("), reasons()
+            wait_until(lambda: tiers()["lag_bytes"] > 1 << 20, "the lag")
+            assert tiers()["cause"], tiers()
+            assert sample(broker, "remote_copy_lag_bytes") > 1 << 20 and sample(broker, "remote_copy_errors_total") > 0
+            status, text = broker.http("/health")
+            assert status == 200 and text.startswith("ok\nuploads fail"), text
+            assert "held back" in broker.http(f"/console/topic?name={TOPIC}")[1]
+        wait_until(lambda: reasons() == {} and tiers()["lag_bytes"] == 0, "the uploads to catch up")
