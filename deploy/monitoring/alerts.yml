@@ -132,3 +132,17 @@ groups:
     annotations:
       summary: "Events of {{ $labels.instance }} are missing in the audit topic"
       runbook: docs/OPERATIONS.md#ringlogauditeventslost
+  - alert: RinglogBucketNotWritable
+    expr: ringlog_remote_writable == 0
+    for: 5m
+    labels: {severity: warning}
+    annotations:
+      summary: "{{ $labels.instance }} cannot write to its bucket"
+      runbook: docs/OPERATIONS.md#ringlogbucketnotwritable
+  - alert: RinglogUploadsLate
+    expr: ringlog_remote_copy_lag_seconds > 600
+    for: 5m
+    labels: {severity: warning}
+    annotations:
+      summary: "Segments of {{ $labels.topic }} on {{ $labels.instance }} wait for their upload since {{ $value | humanizeDuration }}"
+      runbook: docs/OPERATIONS.md#ringloguploadslate

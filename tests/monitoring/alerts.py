@@ -34,6 +34,8 @@ FAULTS = {
     # promtool's clock begins at 0
     "RinglogCertificateExpires": {"ringlog_certificate_expiry_timestamp_seconds": (f"{15 * 86400}x30", f"{13 * 86400}x30")},
     "RinglogAuditEventsLost": {"ringlog_audit_events_lost_total": (ONE, RISING)},
+    "RinglogBucketNotWritable": {"ringlog_remote_writable": (ONE, ZERO)},
+    "RinglogUploadsLate": {'ringlog_remote_copy_lag_seconds{topic="orders"}': ("30x30", "0+60x30")},
 }
 # The machine of the test decides these: its disk may be nearly full, or it may stand still for seconds.
 OF_THE_MACHINE = {"RinglogDiskFillsUp", "RinglogSlowProduce"}

@@ -29,10 +29,12 @@ def run(t):
     cluster = Cluster("quorum", settings={**STEADY, "offsets.topic.num.partitions": "3"}, name="monitoring")
     t.keep(*cluster.nodes)
     home = cluster[1].home
+    (home / "bucket").mkdir()
     Certificates(home).issue("broker", "/CN=broker", "IP:127.0.0.1")
     keystore = {"ssl.keystore.type": "PEM", "ssl.keystore.location": home / "broker-both.pem"}
     for node in cluster.nodes:
-        node.settings |= {"listeners": f"PLAINTEXT://{node.bootstrap},SSL://127.0.0.1:{free_port()}", **keystore}
+        node.settings |= {"listeners": f"PLAINTEXT://{node.bootstrap},SSL://127.0.0.1:{free_port()}", **keystore,
+                          "ringlog.remote.url": f"file://{home}/bucket", "remote.log.manager.task.interval.ms": "200"}
     cluster.start()
     with Prometheus(home, cluster.nodes) as prometheus:
         # Prometheus takes some seconds to find its targets, so these come first.
@@ -54,6 +56,7 @@ def run(t):
 
 def steady_load(cluster):
     cluster.create_topic(TOPIC, 3)
+    command([RINGLOG, "config", "set", "--topic", TOPIC, "remote.storage.enable=true", "segment.ms=1000", "--bootstrap", cluster.bootstrap])
     command([RINGLOG, "quota", "set", "--user", "ANONYMOUS", "--client-id", "wire", "producer_byte_rate=1000",
              "--bootstrap", cluster.bootstrap])
     return Client(cluster[1].home, "producer", [RINGLOG, "bench", "produce", "--topic", TOPIC, "--rate", 100, "--batch-records", 1,
