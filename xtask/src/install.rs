@@ -29,6 +29,10 @@ const ZOOKEEPER: (&str, &str) = ("/usr/share/java/zookeeper.jar", "zookeeper");
 
 const JAVA_CLIENTS: [&str; 2] = ["4.3.1", "4.4.0"];
 
+/// SeaweedFS as a package of conda-forge, and as a Go module. Its releases have no versions that Go accepts, so a commit names it.
+const SEAWEEDFS_PACKAGE: &str = "seaweedfs=4.18";
+const SEAWEEDFS_MODULE: &str = "github.com/seaweedfs/seaweedfs@v0.0.0-20261109003541-7506e5f91cd6";
+
 /// Suites in `tests/clients` that run a Java application. Their folders contain its source and a pom.xml that names its library.
 const JAVA_APPLICATIONS: [&str; 3] = ["streams", "connect", "flink"];
 
@@ -45,6 +49,7 @@ pub fn all() -> Done {
     java_applications()?;
     kerberos()?;
     prometheus()?;
+    seaweedfs()?;
     package_checkers()?;
     dataset::run().map(drop)
 }
@@ -68,6 +73,21 @@ pub fn fuzzer() -> Done {
 pub fn kafka() -> Done<PathBuf> {
     programs(&[("javac", "default-jdk-headless"), ("mvn", "maven")])?;
     console_tools()
+}
+
+/// Installs the S3 server, kcat, and Kafka with its `LocalTieredStorage`, for `tiered`.
+pub fn tiered() -> Done {
+    kafka()?;
+    programs(&[("python3", "python3"), ("kcat", "kcat")])?;
+    seaweedfs()?;
+    let pom = shell::root().join("tests/tiered/kafka/pom.xml");
+    let folder = shell::cache().join("java/tiered");
+    once(
+        "java-tiered",
+        std::slice::from_ref(&pom),
+        &folder.join("kafka-storage-4.3.1-test.jar"),
+        || copy_dependencies(&pom, &folder, &["-DexcludeTransitive=true"]),
+    )
 }
 
 /// Installs Python with the clients of the tests, for `powercut`.
@@ -268,6 +288,22 @@ fn package_checkers() -> Done {
     })
 }
 
+/// The S3 server of the tests. Debian has none. Without micromamba, Go builds it, which takes minutes.
+fn seaweedfs() -> Done {
+    let program = shell::cache().join("seaweedfs/bin/weed");
+    if program.exists() {
+        return Ok(());
+    }
+    shell::step("installing seaweedfs into .cache");
+    if shell::have("micromamba") {
+        return conda_forge("seaweedfs", &[SEAWEEDFS_PACKAGE]);
+    }
+    // `go install` refuses a module that replaces some of its dependencies.
+    let build = r#"go mod download "$1" && go build -C "$(go env GOMODCACHE)/$1" -buildvcs=false -o "$2" ./weed"#;
+    let mut go = shell::program("sh");
+    shell::run(go.args(["-c", build, "sh", SEAWEEDFS_MODULE]).arg(program))
+}
+
 /// Creates the environment `.cache/NAME`.
 fn conda_forge(name: &str, packages: &[&str]) -> Done {
     let mut install = shell::program("micromamba");
@@ -344,6 +380,7 @@ fn go() -> Done {
             "./shares",
             "./tokens",
             "./logins",
+            "./replay",
         ]);
     shell::run(&mut build)
         .map_err(|why| format!("{why} (tests/clients/go/go.mod names the required version of Go)"))

@@ -22,6 +22,7 @@ mod soak;
 mod stages;
 mod suites;
 mod test;
+mod tiered;
 mod unread_settings;
 mod verify;
 
@@ -39,6 +40,7 @@ usage: cargo xtask COMMAND
   compare [ROW]... [--quick]                 measure ringlog and Apache Kafka (`compare help`)
   cluster [ROW]... [--quick]                 measure three brokers and three-node Kafka (`cluster help`)
   console screenshots|figures                take the README's pictures of the console, or measure it (`console help`)
+  tiered [ROW]...                            measure tiered storage: replay, folder, idle, outage, hot
   powercut [--rounds N]                      cut the power of a real ext4 under load: no acknowledged record may be lost
   dataset                                    write Debian's package indexes into one file in .cache/dataset/
 ";
@@ -59,6 +61,7 @@ fn main() -> ExitCode {
         "compare" => compare::run(rest),
         "cluster" => cluster::run(rest),
         "console" => console::run(rest),
+        "tiered" => tiered::run(rest),
         "powercut" => powercut::run(rest),
         "dataset" => dataset::run().map(|_| ()),
         "help" | "--help" | "-h" => {

@@ -1,0 +1,247 @@
+"""Measures the figures of docs/TIERED.md. It asserts no time. The arguments choose rows; RINGLOG_TEST_GB changes the size."""
+
+import http.client
+import json
+import os
+import statistics
+import subprocess
+import sys
+import time
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager, suppress
+from pathlib import Path
+from urllib.parse import quote
+
+from broker import Broker, java
+from cluster import STEADY, Cluster
+from places import Store
+from s3 import signature
+from shell import Shell
+from suite import command, wait_until
+
+RECORD_BYTES = 1024
+RECORDS = int(float(os.environ.get("RINGLOG_TEST_GB", "5")) * 1e9) // RECORD_BYTES
+SEGMENT_BYTES, LOCAL_BYTES = 128 << 20, 100_000_000
+TIERED = f"-c remote.storage.enable=true -c segment.bytes={SEGMENT_BYTES} -c local.retention.bytes=1 -c file.delete.delay.ms=0"
+DELAY_SECONDS, OUTAGE_SECONDS, ROUNDS = 0.05, 600, 3
+# The store and the clients would have machines of their own.
+ELSEWHERE = ["chrt", "--idle", "0"]
+
+
+def listed(values, digits=0):
+    return f"{statistics.median(values):.{digits}f} of {[round(value, digits or None) for value in values]}"
+
+
+def fill(shell, topic, records):
+    shell.text(f"bench produce --topic {topic} --records {records} --record-bytes {RECORD_BYTES} --batch-records 64")
+
+
+def tiers(shell, topic):
+    return shell.json(f"topic describe {topic}")[0]["tiers"]
+
+
+def await_uploads(shell, topic):
+    def is_done():
+        return all(one["lag_bytes"] == 0 and one["remote_bytes"] and one["local_bytes"] <= SEGMENT_BYTES for one in tiers(shell, topic))
+
+    wait_until(is_done, "the uploads", seconds=1200)
+
+
+def replay_mb_per_second(shell, topic, records):
+    """With the limits of a fetch that Kafka's consumer has."""
+    began = time.monotonic()
+    shell.text(f"bench consume --topic {topic} --records {records}")
+    return records * RECORD_BYTES / 1e6 / (time.monotonic() - began)
+
+
+def download_mb_per_second(place, connections, range_bytes):
+    """Reads all segments through the proxy, and drops the bytes."""
+    sizes = {key: size for key, size in place.list().items() if key.endswith(".log")}
+    ranges = iter([(key, at, min(at + range_bytes, size)) for key, size in sizes.items() for at in range(0, size, range_bytes)])
+
+    def download(_):
+        connection, buffer = http.client.HTTPConnection(*place.proxy.address), bytearray(range_bytes)
+        for key, first, end in ranges:
+            path = quote(f"/{place.s3.bucket}/{place.prefix}/{key}")
+            connection.request("GET", path, headers=signature(place.proxy.address, "GET", path, "") | {"range": f"bytes={first}-{end - 1}"})
+            assert connection.getresponse().readinto(buffer) == end - first
+
+    began = time.monotonic()
+    with ThreadPoolExecutor(connections) as pool:
+        list(pool.map(download, range(connections)))
+    return sum(sizes.values()) / 1e6 / (time.monotonic() - began)
+
+
+def replay(store):
+    """Also the new replica, which needs the same records."""
+    place = store.fresh()
+    with Cluster("quorum", settings=STEADY | place.settings) as cluster:
+        shell = Shell(cluster.bootstrap)
+        shell.text(f"topic create old -p 1 -r 1 {TIERED}")
+        fill(shell, "old", RECORDS)
+        await_uploads(shell, "old")
+        place.proxy.delay = DELAY_SECONDS
+        records = tiers(shell, "old")[0]["tiered_end"]
+        ours, plain, requests = [], [], []
+        for connections, range_bytes in [(16, 4 << 20), (16, 16 << 20), (48, 8 << 20)]:
+            before = place.proxy.count("GET")
+            ours.append(replay_mb_per_second(shell, "old", records))
+            requests.append((place.proxy.count("GET") - before) / (records * RECORD_BYTES / 1e9))
+            plain.append(download_mb_per_second(place, connections, range_bytes))
+        print(f"replay from S3, MB/s: {listed(ours)}; requests a GB: {listed(requests)}")
+        print(f"plain downloads, MB/s: {[round(rate) for rate in plain]}; ratio to the best: {statistics.median(ours) / max(plain):.2f}")
+        new_replica(cluster, shell)
+
+
+def new_replica(cluster, shell):
+    fill(shell, "old", max(1, (LOCAL_BYTES - tiers(shell, "old")[0]["local_bytes"]) // RECORD_BYTES))
+    before, leader = tiers(shell, "old")[0], cluster.leader_of("old")
+    plan = cluster[1].home / "plan.json"
+    replicas = [leader, cluster.others(leader)[0]]
+    plan.write_text(json.dumps({"version": 1, "partitions": [{"topic": "old", "partition": 0, "replicas": replicas}]}))
+    began = time.monotonic()
+    shell.text(f"reassign --from {plan} --execute")
+    wait_until(lambda: len(shell.json("topic describe old")[0]["partitions"][0]["isr"]) == 2, "the new replica")
+    print(f"a new replica, {before['remote_bytes'] / 1e9:.1f} GB in the bucket and {before['local_bytes'] / 1e6:.0f} MB on the disk: "
+          f"in sync after {time.monotonic() - began:.1f} s")
+
+
+class TieredKafka(Broker):
+    """With the compiler and the collector that Kafka's own script chooses."""
+
+    def _kafka_command(self):
+        properties = super()._kafka_command()[-1]
+        classes = java("tools-4.3.1+tiered", "kafka.Kafka", properties)
+        return ["java", "-Xms1G", "-Xmx1G", "-XX:+UseG1GC", "-Dorg.slf4j.simpleLogger.defaultLogLevel=info", *classes[classes.index("-cp"):]]
+
+
+def folder(store):
+    """Both brokers read from the page cache: the folders of 2 GB fit beside each other."""
+    records = min(RECORDS, 2_000_000)
+    settings = {"remote.log.storage.system.enable": "true", "remote.log.manager.task.interval.ms": "100",
+                "remote.log.storage.manager.class.name": "org.apache.kafka.server.log.remote.storage.LocalTieredStorage",
+                "remote.log.metadata.manager.listener.name": "PLAINTEXT", "rsm.config.dir": store.fresh_folder().folder,
+                "rlmm.config.remote.log.metadata.topic.replication.factor": "1", "rlmm.config.remote.log.metadata.topic.min.isr": "1",
+                "log.retention.check.interval.ms": "200", "log.initial.task.delay.ms": "0"}
+    with Broker(store.fresh_folder().settings) as ours, TieredKafka(settings, "kafka", "kafka") as kafka:
+        rates = {ours: [], kafka: []}
+        for broker in rates:
+            Shell(broker.bootstrap).text(f"topic create old -p 1 {TIERED}")
+            fill(Shell(broker.bootstrap), "old", records)
+            wait_until(lambda broker=broker: len(list(broker.data_dir.glob("old-0/*.log"))) == 1, "the uploads", seconds=600)
+        remote_records = min(int(next(broker.data_dir.glob("old-0/*.log")).stem) for broker in rates)
+        for _ in range(ROUNDS + 1):
+            for broker, taken in rates.items():
+                taken.append(replay_mb_per_second(Shell(broker.bootstrap), "old", remote_records))
+        # The first round warms Kafka's compiler.
+        ratio = statistics.median(rates[ours][1:]) / statistics.median(rates[kafka][1:])
+        print(f"replay from a folder, MB/s: {listed(rates[ours][1:])}; Kafka: {listed(rates[kafka][1:])}; ratio {ratio:.2f}")
+
+
+@contextmanager
+def running(line):
+    with subprocess.Popen(line, stdout=subprocess.PIPE) as process:
+        try:
+            yield process
+        finally:
+            process.kill()
+
+
+def run_last(*pids):
+    """Their threads get a core only when no other thread wants it. New threads inherit that."""
+    for task in (task for pid in pids for task in Path(f"/proc/{pid}/task").iterdir()):
+        with suppress(ProcessLookupError):
+            os.sched_setscheduler(int(task.name), os.SCHED_IDLE, os.sched_param(0))
+
+
+def hot(store):
+    """Each round uploads 500 MB, which were written before it."""
+    place = store.fresh()
+    with Broker(place.settings) as broker:
+        shell = Shell(broker.bootstrap)
+        shell.text(f"topic create old -p 1 {TIERED}")
+        fill(shell, "old", 1_000_000)
+        await_uploads(shell, "old")
+        run_last(store.server.process.pid, os.getpid())
+        place.proxy.delay = DELAY_SECONDS
+
+        def p99_ms():
+            line = shell.line("bench produce --topic hot --partitions 6 --rate 10000 --seconds 3 --json")
+            return json.loads(command(["chrt", "--other", "0", *line])[1])["p99_us"] / 1000
+
+        alone, beside, uploaded = [], [], []
+        for number in range(2 * ROUNDS + 1):
+            topic = f"new-{number}"
+            shell.text(f"topic create {topic} -p 1 -c segment.bytes={SEGMENT_BYTES}")
+            fill(shell, topic, 500_000)
+            os.sync()
+            alone.append(p99_ms())
+            shell.text(f"config set --topic {topic} remote.storage.enable=true")
+            with running([*ELSEWHERE, *shell.line("bench consume --topic old --again --seconds 60")]):
+                beside.append(p99_ms())
+            uploaded.append(tiers(shell, topic)[0]["remote_bytes"] / 1e6)
+            wait_until(lambda topic=topic: tiers(shell, topic)[0]["lag_bytes"] == 0, "the uploads")
+        ratios = [one / other for one, other in zip(beside, alone, strict=True)]
+        print(f"a hot stream's p99 in ms, alone: {listed(alone, 2)}; beside uploads and a replay: {listed(beside, 2)}")
+        print(f"ratio: {listed(ratios, 2)}; MB uploaded meanwhile: {listed(uploaded)}")
+
+
+def idle(store):
+    """Each partition has one segment in the bucket."""
+    for is_tiered in [False, True]:
+        place = store.fresh_folder()
+        settings = place.settings | {"ringlog.remote.upload.ms": "1000", "log.retention.check.interval.ms": "300000"} if is_tiered else {}
+        with Broker(settings | {"ringlog.log.idle.ms": "2000"}) as broker:
+            shell = Shell(broker.bootstrap)
+            shell.text(f"topic create idle -p 10000 -c remote.storage.enable={str(is_tiered).lower()}")
+            shell.text("bench produce --topic idle --records 10000 --batch-records 1")
+            if is_tiered:
+                wait_until(lambda shell=shell: all(one["remote_bytes"] for one in tiers(shell, "idle")), "the uploads", seconds=1200)
+            starts = [broker.restart().ready_seconds for _ in range(5)]
+            time.sleep(5)
+
+            def requests(broker=broker):
+                lines = broker.http("/metrics")[1].splitlines()
+                return sum(int(line.split()[-1]) for line in lines if line.startswith("ringlog_remote_requests_total"))
+
+            before = requests()
+            time.sleep(20)
+            print(f"10,000 idle partitions, {'tiered' if is_tiered else 'not tiered'}: start in {listed(starts, 3)} s; "
+                  f"{broker.descriptors()} descriptors; {before} requests at the start, and {requests() - before} in the next 20 s")
+
+
+def outage(store):
+    """A consumer at the end and one that begins at the first offset during the outage must both get each record once."""
+    place, rate = store.fresh(), 1000
+    records = rate * (OUTAGE_SECONDS + 40)
+    with Cluster("quorum", settings=STEADY | place.settings) as cluster:
+        shell = Shell(cluster.bootstrap)
+        shell.text("topic create load -p 1 -r 3 -c remote.storage.enable=true -c segment.bytes=4194304 -c local.retention.bytes=1")
+
+        def offsets():
+            line = ["kcat", "-C", "-b", cluster.bootstrap, "-t", "load", "-o", "0", "-c", str(records), "-f", "%o\n", "-q"]
+            read = subprocess.run([*line, "-X", "auto.offset.reset=error"], stdout=subprocess.PIPE, check=True, timeout=2 * OUTAGE_SECONDS)
+            return list(map(int, read.stdout.split()))
+
+        with ThreadPoolExecutor(2) as pool, running(shell.line(f"bench produce --topic load --rate {rate} --records {records} --json")) as load:
+            readers = [pool.submit(offsets)]
+            time.sleep(20)
+            with place.proxy.outage():
+                readers.append(pool.submit(offsets))
+                time.sleep(OUTAGE_SECONDS)
+                lag = tiers(shell, "load")[0]["lag_bytes"]
+            produced = json.loads(load.stdout.read())
+            assert load.wait() == 0 and all(reader.result() == list(range(records)) for reader in readers)
+        wait_until(lambda: tiers(shell, "load")[0]["lag_bytes"] == 0, "the uploads")
+        place.verify()
+        print(f"{OUTAGE_SECONDS} s without the bucket: {lag / 1e6:.0f} MB waited; both consumers got {records:,} records; {produced}")
+
+
+ROWS = {row.__name__: row for row in [replay, folder, idle, outage, hot]}
+
+if __name__ == "__main__":
+    if unknown := set(sys.argv[1:]) - set(ROWS):
+        sys.exit(f"unknown rows {sorted(unknown)}: expected some of {list(ROWS)}")
+    for name in sys.argv[1:] or ROWS:
+        with Store() as places:
+            ROWS[name](places)
