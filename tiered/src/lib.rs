@@ -1,1 +1,13 @@
 //! Tiered storage: old records of a partition in a bucket.
+//!
+//! Read first: [`bucket`] reaches the store, [`format`](mod@format) describes the objects, and [`rules`] decides what a leader uploads
+//! and deletes. [`catalog`] finds the segment of an offset or a time, and [`read`] downloads it. [`owner`] says which cluster may write.
+
+pub mod bucket;
+pub mod catalog;
+pub mod format;
+pub mod owner;
+pub mod planted;
+pub mod read;
+pub mod rules;
+pub mod verify;

@@ -1,0 +1,26 @@
+//! A bucket of an object store, or a folder that acts as one.
+//!
+//! [`Bucket`] is the interface for all users. It counts requests and checks answers. A [`Driver`] speaks to one kind of store.
+
+#[allow(clippy::module_inception)] // the folder is named after its main type
+mod bucket;
+#[cfg(feature = "object-store")]
+mod cloud;
+mod conditions;
+mod driver;
+mod error;
+mod folder;
+mod object;
+mod open;
+mod requests;
+pub mod simulated;
+mod upload;
+
+pub use bucket::Bucket;
+pub use conditions::ProbeError;
+pub use driver::{Answer, Driver, Parts};
+pub use error::BucketError;
+pub use object::{Condition, Listed, Object, Version};
+pub use open::OpenError;
+pub use requests::{Outcome, Requests, Verb};
+pub use upload::Upload;
