@@ -22,11 +22,13 @@ mod machine;
 mod metrics;
 mod partition;
 mod quotas;
+mod remote;
 mod replication;
 mod request;
 pub mod serve;
 mod shard;
 mod shares;
+mod tiering;
 mod tls;
 pub mod watchdog;
 

@@ -19,6 +19,7 @@ use metadata::store::{ClusterSecret, Member, StoreConfig};
 use net::listener::Listener;
 use net::tls::ClientTlsError;
 use reactor::{BackendChoice, Task, oneshot};
+use tiered::bucket::{Bucket, OpenError as BucketOpenError};
 use types::{BrokerEpoch, BrokerId, Principal, UuidText};
 
 use super::accept;
@@ -51,7 +52,9 @@ use crate::machine::memory::CacheLimit;
 use crate::machine::memory_plan::MemoryPlan;
 use crate::machine::withheld_cpu::WithheldCpu;
 use crate::metrics::History;
+use crate::remote::RemoteStorage;
 use crate::shard::{self, Mesh, Node, Router, Setup, topic_config};
+use crate::tiering;
 use crate::tls::{self, Certificates, ListenerTlsError};
 use crate::watchdog::Guard;
 
@@ -78,6 +81,8 @@ pub enum ServeError {
     BrokerTls(#[from] ClientTlsError),
     #[error("{0}")]
     Store(#[from] StoreConfigError),
+    #[error("cannot use ringlog.remote.url: {0}")]
+    Bucket(#[from] BucketOpenError),
     #[error("ringlog.io.backend: {0}")]
     Backend(std::io::Error),
     #[error("cannot start a thread: {0}")]
@@ -104,7 +109,8 @@ pub fn serve(config: BrokerConfig, announce: &dyn Fn(&str)) -> Result<(), ServeE
         patience.map(|patience| Guard::start(patience, serving.listeners.clone()))
     };
     let manager = ServiceManager::of_process(&config);
-    reactor::run(main, run_under(manager, config, backend, None, served)).map_err(ServeError::Thread)?
+    let life = run_under(manager, config, backend, None, None, served);
+    reactor::run(main, life).map_err(ServeError::Thread)?
 }
 
 /// `None` for a single broker: its clients have no other one to use.
@@ -145,15 +151,16 @@ fn plan_memory(config: &BrokerConfig, shard_count: usize, dir_count: usize) -> M
 }
 
 /// Runs the broker on the reactor of its first thread, until it is asked to stop or cannot continue. A
-/// simulation passes its own `store`, which replaces the configured one. Calls `ready` once clients are
-/// accepted, and drops its result when the broker stops.
+/// simulation passes its own `store` and `bucket`, which replace the configured ones. Calls `ready` once
+/// clients are accepted, and drops its result when the broker stops.
 pub async fn run<G>(
     config: BrokerConfig,
     backend: BackendChoice,
     store: Option<StoreConfig>,
+    bucket: Option<Bucket>,
     ready: impl FnOnce(&Serving) -> G,
 ) -> Result<(), ServeError> {
-    run_under(None, config, backend, store, ready).await
+    run_under(None, config, backend, store, bucket, ready).await
 }
 
 /// Like [`run`], with reports to the service manager that has started the process.
@@ -162,6 +169,7 @@ async fn run_under<G>(
     config: BrokerConfig,
     backend: BackendChoice,
     store: Option<StoreConfig>,
+    bucket: Option<Bucket>,
     ready: impl FnOnce(&Serving) -> G,
 ) -> Result<(), ServeError> {
     let began = reactor::now();
@@ -181,6 +189,7 @@ async fn run_under<G>(
     let mut config = log_dirs::adopt_node_id(config)?;
     config.listeners = address::name_this_machine(config.listeners).await;
     let config = Arc::new(config);
+    let bucket = open_bucket(&config, bucket)?;
     let locked = Locked::open_after_predecessor(&config, config.store.scheme(), PREDECESSOR_PATIENCE).await?;
     let meeting = Meeting::new();
     let secret = store::cluster_secret(&config);
@@ -249,6 +258,8 @@ async fn run_under<G>(
     // Start the shards.
     life.enter(Stage::Opening);
     let memory = plan_memory(&config, cores.len(), directories.set().iter().count());
+    let remote = bucket.zip(config.remote.clone());
+    let remote = remote.map(|(bucket, config)| RemoteStorage::new(bucket, config, directories.cluster_id()));
     let node = Arc::new(Node {
         id: BrokerId(config.node_id),
         cluster_id: directories.cluster_id().to_owned(),
@@ -267,6 +278,7 @@ async fn run_under<G>(
         withheld_cpu: WithheldCpu::default(),
         client_metrics: ClientMetrics::default(),
         history: History::default(),
+        remote: remote.map(Arc::new),
         memory,
         cache_limit: CacheLimit::new(memory.cache_bytes, cores.len()),
         config: config.clone(),
@@ -295,6 +307,10 @@ async fn run_under<G>(
     let mut shards = Shards::start(setups, &cores, backend, last_run).await?;
     let checkpoints = start_upkeep(&node, &directories, &main);
     main.everywhere(audit::start).await;
+    if let Some(remote) = node.remote.clone() {
+        reactor::spawn(remote.watch(node.id)).detach();
+        main.everywhere(|shard| async move { tiering::start(&shard) }).await;
+    }
 
     // Serve clients until the signal or a failure.
     let running = Running {
@@ -358,6 +374,12 @@ async fn run_under<G>(
     ended?;
     stopped?;
     Ok(controller.stop().await?)
+}
+
+/// `None` without `ringlog.remote.url`. Makes no request: a broker starts and serves while its bucket is away.
+fn open_bucket(config: &BrokerConfig, simulated: Option<Bucket>) -> Result<Option<Bucket>, BucketOpenError> {
+    let opened = |remote: &config::RemoteConfig| simulated.map_or_else(|| Bucket::open(&remote.store), Ok);
+    config.remote.as_ref().map(opened).transpose()
 }
 
 /// `None`: every client may do everything.

@@ -17,6 +17,7 @@ use crate::machine::memory::CacheLimit;
 use crate::machine::memory_plan::MemoryPlan;
 use crate::machine::withheld_cpu::WithheldCpu;
 use crate::metrics::History;
+use crate::remote::RemoteStorage;
 use crate::tls::Certificates;
 
 /// Only the listeners and what is measured or counted change while the broker runs.
@@ -47,4 +48,6 @@ pub struct Node {
     pub cache_limit: CacheLimit,
     pub client_metrics: ClientMetrics,
     pub history: History,
+    /// `None` without `ringlog.remote.url`.
+    pub remote: Option<Arc<RemoteStorage>>,
 }

@@ -1,0 +1,10 @@
+//! The broker's bucket, for all shards: whether it may be written, where a topic's objects are, and the counters of tiered storage.
+
+pub mod counters;
+mod folder;
+mod problem;
+mod storage;
+
+pub use folder::topic_folder;
+pub use problem::Problem;
+pub use storage::RemoteStorage;

@@ -1,0 +1,138 @@
+//! The broker's bucket, and the checks that allow writes to it.
+
+use std::mem::discriminant;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use config::RemoteConfig;
+use tiered::bucket::Bucket;
+use tiered::owner::Owner;
+use tiered::read::{FetchQuota, ReadCounters};
+use types::BrokerId;
+
+use super::Problem;
+use super::counters::Counters;
+
+/// The pause between failed checks doubles up to ten task intervals, and up to this time.
+const PAUSE_MAX: Duration = Duration::from_secs(30);
+const FIRST_PAUSE: Duration = Duration::from_millis(100);
+
+#[derive(Debug)]
+pub struct RemoteStorage {
+    pub bucket: Bucket,
+    pub config: RemoteConfig,
+    pub counters: Counters,
+    /// The readers of all shards share these two.
+    pub reads: Arc<ReadCounters>,
+    pub fetch_quota: Arc<FetchQuota>,
+    cluster_id: String,
+    /// Changes only under the lock of `problem`, and is true only without a problem.
+    is_writable: AtomicBool,
+    problem: Mutex<Option<Problem>>,
+}
+
+impl RemoteStorage {
+    /// Makes no request. Nothing may be written until [`RemoteStorage::watch`] has checked the bucket.
+    pub fn new(bucket: Bucket, config: RemoteConfig, cluster_id: &str) -> RemoteStorage {
+        RemoteStorage {
+            bucket,
+            config,
+            counters: Counters::default(),
+            reads: Arc::default(),
+            fetch_quota: Arc::default(),
+            cluster_id: cluster_id.to_owned(),
+            is_writable: AtomicBool::new(false),
+            problem: Mutex::new(None),
+        }
+    }
+
+    /// Whether the broker may write and delete objects. Reads need no check. An outage after the checks does not change this.
+    pub fn is_writable(&self) -> bool {
+        self.is_writable.load(Relaxed)
+    }
+
+    /// Why the bucket is not writable. `None` also until the first check ends.
+    pub fn problem(&self) -> Option<Problem> {
+        self.lock().clone()
+    }
+
+    /// Reads `owner.json`. If a restore has raised its generation, all writes of this broker stop for good.
+    pub async fn check_owner(&self) -> Result<(), Problem> {
+        let owner = Owner::read(&self.bucket, &self.cluster_id).await?;
+        owner.map_or(Ok(()), |owner| self.accept(owner))
+    }
+
+    /// Checks the bucket until it passes, and again whenever the store refuses the broker. In between it makes no request.
+    pub async fn watch(self: Arc<Self>, broker: BrokerId) {
+        let pause_max = PAUSE_MAX.min(Duration::from_millis(
+            self.config.task_interval_ms.saturating_mul(10),
+        ));
+        let mut pause = FIRST_PAUSE;
+        loop {
+            let problem = match self.check(broker).await {
+                Ok(()) => {
+                    let refusal = self.bucket.next_refusal();
+                    self.allow_writes();
+                    let Ok(error) = refusal.await else { return };
+                    error.into()
+                }
+                Err(Problem::Superseded { .. }) => return,
+                Err(problem) => problem,
+            };
+            self.stop_writes(problem);
+            reactor::sleep(pause).await;
+            pause = pause_max.min(pause * 2).max(FIRST_PAUSE);
+        }
+    }
+
+    /// The owner comes first: a superseded cluster must not even write the objects of the probe.
+    async fn check(&self, broker: BrokerId) -> Result<(), Problem> {
+        self.check_owner().await?;
+        let folder = format!("{}/probes/{}", self.cluster_id, broker.0);
+        self.bucket.probe_conditions(&folder).await?;
+        self.accept(Owner::claim(&self.bucket, &self.cluster_id).await?)
+    }
+
+    fn accept(&self, owner: Owner) -> Result<(), Problem> {
+        if owner.generation == 0 && owner.cluster_id == self.cluster_id {
+            return Ok(());
+        }
+        let problem = Problem::Superseded {
+            key: Owner::key(&self.cluster_id),
+            generation: owner.generation,
+            cluster_id: owner.cluster_id,
+        };
+        self.stop_writes(problem.clone());
+        Err(problem)
+    }
+
+    fn allow_writes(&self) {
+        let mut known = self.lock();
+        if !matches!(*known, Some(Problem::Superseded { .. })) {
+            *known = None;
+            self.is_writable.store(true, Relaxed);
+            tracing::info!(url = self.bucket.url(), "the bucket is ready");
+        }
+    }
+
+    /// Logs each kind of problem once, however long it lasts.
+    fn stop_writes(&self, problem: Problem) {
+        let mut known = self.lock();
+        self.is_writable.store(false, Relaxed);
+        match (&*known, &problem) {
+            // An outage does not show that an earlier problem has ended.
+            (Some(Problem::Superseded { .. }), _) | (Some(_), Problem::Unavailable(_)) => return,
+            (Some(earlier), _) if discriminant(earlier) == discriminant(&problem) => {}
+            (_, Problem::Unavailable(_)) => {
+                tracing::warn!(url = self.bucket.url(), "uploads wait: {problem}")
+            }
+            _ => tracing::error!(url = self.bucket.url(), "uploads are stopped: {problem}"),
+        }
+        *known = Some(problem);
+    }
+
+    fn lock(&self) -> MutexGuard<'_, Option<Problem>> {
+        self.problem.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
