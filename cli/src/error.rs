@@ -39,6 +39,12 @@ pub enum CliError {
     /// The topics of a copy are in a state in which it could lose or double records.
     #[error("{0}")]
     Copy(String),
+    /// The bucket or the cluster is in a state that does not allow a restore.
+    #[error("{0}")]
+    Restore(String),
+    /// The bucket cannot be reached or read.
+    #[error("{0}")]
+    Bucket(String),
     #[error("interrupted")]
     Interrupted,
     /// A failure with its circumstances. The text includes that of the cause.
@@ -73,13 +79,14 @@ impl CliError {
         Cause::named(match self {
             CliError::Ask(error) => return error.cause(),
             CliError::Explained { cause, .. } => return cause.cause(),
-            CliError::File { .. } | CliError::Input(_) => "CANNOT_READ",
+            CliError::File { .. } | CliError::Input(_) | CliError::Bucket(_) => "CANNOT_READ",
             CliError::Write { .. } | CliError::Output(_) => "CANNOT_WRITE",
             CliError::Connection(_) | CliError::NoVerdict => "UNREACHABLE",
             CliError::Security(_) | CliError::Exposed { .. } => "BAD_PROFILE",
             CliError::Usage(_) => "USAGE",
             CliError::Declined => "DECLINED",
             CliError::Copy(_) => "CANNOT_COPY",
+            CliError::Restore(_) => "CANNOT_RESTORE",
             CliError::Interrupted => "INTERRUPTED",
             CliError::Some { .. } => "SOME_FAILED",
             CliError::Damaged { .. } => "DAMAGED",

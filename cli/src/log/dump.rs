@@ -6,6 +6,7 @@ use clap::Args;
 use engine::directory::{MetaProperties, OffsetCheckpoint};
 use engine::log::epoch_cache::EpochCache;
 use engine::log::scrub::Quarantine;
+use engine::log::tier::remote_part::RemoteFile;
 use engine::log::{partition_metadata, producer_snapshot};
 use serde_json::{Value, json};
 
@@ -118,6 +119,13 @@ impl Dump {
                     .map_err(|error| damaged(&file.path, error))?;
                 let mut table = Table::new(["TOPIC ID"]);
                 table.row([json!(partition_metadata::to_base64(id))]);
+                table
+            }
+            Kind::RemotePart => {
+                let RemoteFile { log_start, part } =
+                    RemoteFile::parse(&read(&file.path)?).map_err(|error| damaged(&file.path, error))?;
+                let mut table = Table::new(["LOG START", "TIERED END", "SEGMENTS", "BYTES"]);
+                table.row([json!(log_start.0), json!(part.end.0), json!(part.segment_count), json!(part.size_bytes)]);
                 table
             }
             Kind::OffsetCheckpoint(_) => offsets(&file.path)?,

@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use engine::journal::format;
-use engine::log::file_name::{FileKind, FileName, LEADER_EPOCH_CHECKPOINT, PARTITION_METADATA, Suffix};
+use engine::log::file_name::{FileKind, FileName, LEADER_EPOCH_CHECKPOINT, PARTITION_METADATA, REMOTE_PART, Suffix};
 use types::Offset;
 
 use super::content::Content;
@@ -56,6 +56,8 @@ pub enum Kind {
     MetadataSnapshot,
     LeaderEpochs,
     PartitionMetadata,
+    /// The totals of a log's records in the bucket.
+    RemotePart,
     OffsetCheckpoint(OffsetKind),
     Journal,
     MetaProperties,
@@ -89,6 +91,7 @@ impl LogFile {
             },
             None if name == LEADER_EPOCH_CHECKPOINT => Kind::LeaderEpochs,
             None if name == PARTITION_METADATA => Kind::PartitionMetadata,
+            None if name == REMOTE_PART => Kind::RemotePart,
             None if name == META_PROPERTIES => Kind::MetaProperties,
             None if name == CLEAN_SHUTDOWN => Kind::CleanShutdown,
             None if name == TOPIC_IDS => Kind::TopicIds,

@@ -11,6 +11,7 @@ mod dump_segment;
 mod files;
 mod finding;
 mod verify;
+mod verify_bucket;
 mod verify_directory;
 mod verify_journal;
 mod verify_quarantine;
@@ -32,7 +33,7 @@ pub struct Log {
 enum Action {
     /// Show the content of files.
     Dump(dump::Dump),
-    /// Check files and compare them with each other. The exit code is 1 if something is wrong.
+    /// Check files or a bucket, and compare their parts with each other. The exit code is 1 if something is wrong.
     Verify(verify::Verify),
 }
 

@@ -7,6 +7,7 @@ use clap::Args;
 use engine::directory::{MetaProperties, OffsetCheckpoint};
 use engine::log::epoch_cache::EpochCache;
 use engine::log::file_name::LEADER_EPOCH_CHECKPOINT;
+use engine::log::tier::remote_part::RemoteFile;
 use engine::log::{partition_metadata, producer_snapshot};
 use serde_json::{Value, json};
 use types::Offset;
@@ -15,26 +16,42 @@ use super::derived;
 use super::dump::read;
 use super::files::{self, Kind, LogFile};
 use super::finding::Findings;
+use super::verify_bucket;
 use super::verify_directory::Directories;
 use super::verify_journal::Journal;
 use super::verify_quarantine;
 use super::verify_segment::{Reached, Segment};
+use crate::bucket::BucketFlags;
 use crate::output::Progress;
 use crate::{CliError, output};
 
 #[derive(Debug, Args)]
 pub struct Verify {
     /// A file, a partition's directory or a data directory. While the broker runs, the end of a log may look
-    /// truncated.
-    #[arg(value_name = "DIR-or-FILE", required = true)]
+    /// truncated. Or the URL of tiered storage, or of a folder in it: all its objects are downloaded.
+    #[arg(value_name = "DIR-or-FILE-or-URL", required = true)]
     paths: Vec<PathBuf>,
     /// Print one JSON object.
     #[arg(long)]
     json: bool,
+    #[command(flatten)]
+    bucket: BucketFlags,
 }
 
 impl Verify {
     pub fn run(self) -> Result<(), CliError> {
+        let mut texts = self.paths.iter().filter_map(|path| path.to_str());
+        match texts.find(|text| text.contains("://")) {
+            Some(url) if self.paths.len() == 1 => verify_bucket::run(&self.bucket.open(url)?, self.json),
+            Some(_) => Err(CliError::Usage("a URL must be the only argument".to_owned())),
+            None if self.bucket.is_empty() => self.verify_files(),
+            None => Err(CliError::Usage(
+                "--broker-config and --set need a URL, such as s3://BUCKET/PREFIX".to_owned(),
+            )),
+        }
+    }
+
+    fn verify_files(self) -> Result<(), CliError> {
         let mut findings = Findings::default();
         let mut count = 0;
         for path in &self.paths {
@@ -152,6 +169,11 @@ impl Verifier {
                 Ok(id) => self.directories.add_topic_id(path, id, findings),
                 Err(error) => findings.unreadable(path, None, "partition metadata", error),
             },
+            Kind::RemotePart => {
+                if let Err(error) = RemoteFile::parse(&read(path)?) {
+                    findings.unreadable(path, None, "remote part", error);
+                }
+            }
             Kind::OffsetCheckpoint(kind) => match OffsetCheckpoint::parse(&read(path)?) {
                 Ok(checkpoint) => self.directories.add_checkpoint(path, kind, checkpoint),
                 Err(error) => findings.unreadable(path, None, "checkpoint", error),
