@@ -21,6 +21,8 @@ from s3_proxy import S3Proxy
 from seaweedfs import BUCKET, SeaweedFs
 from suite import command
 
+# A web proxy in the developer's environment must not get the requests of brokers and commands.
+os.environ |= {"NO_PROXY": "127.0.0.1", "no_proxy": "127.0.0.1"}
 # Uploads and deletions follow their cause at once.
 SHORT_INTERVALS = {
     "remote.log.manager.task.interval.ms": "100",

@@ -63,7 +63,9 @@ class SeaweedFs:
         assert self.process.poll() is None, f"SeaweedFS has ended: {(self.home / 'output.txt').read_text()[-800:]}"
         try:
             self.s3.create_bucket()
-            self.s3.put("ready", bytes(1 << 16))
+            # Once it has a volume, the master delays all writes until it is 15 s old. No case must take that for a fault.
+            for _ in range(2):
+                self.s3.put("ready", b"ready")
             self.s3.delete("ready")
         except (OSError, S3Error):
             return False
