@@ -36,7 +36,7 @@ fn slips_are_rejected_without_their_secrets() {
             "needs ringlog.remote.url",
         ),
         (
-            &format!("{s3}\nremote.log.storage.system.enable=false"),
+            &*format!("{s3}\nremote.log.storage.system.enable=false"),
             "is false",
         ),
         ("ringlog.remote.url=/mnt/old", "file:///PATH"),
@@ -48,7 +48,7 @@ fn slips_are_rejected_without_their_secrets() {
             "needs credentials",
         ),
         (
-            &format!("{s3}\nringlog.remote.credentials=instance"),
+            &*format!("{s3}\nringlog.remote.credentials=instance"),
             "does not use",
         ),
         (
@@ -56,7 +56,7 @@ fn slips_are_rejected_without_their_secrets() {
             "storage account",
         ),
         (
-            &format!("{s3}\nringlog.remote.endpoint=localhost:9000"),
+            &*format!("{s3}\nringlog.remote.endpoint=localhost:9000"),
             "https://HOST",
         ),
         ("ringlog.remote.endpoint=http://id:geheim@localhost", "password"),
@@ -65,7 +65,7 @@ fn slips_are_rejected_without_their_secrets() {
             "inside log.dirs",
         ),
         (
-            &format!("{s3}\nlog.retention.hours=1\nlog.local.retention.ms=-1"),
+            &*format!("{s3}\nlog.retention.hours=1\nlog.local.retention.ms=-1"),
             "must not be -1",
         ),
     ] {

@@ -55,10 +55,7 @@ const REASONS: [(&str, &str); 21] = [
         "Metrics",
         "These configure Java's reporters. The admin port has the metrics.",
     ),
-    (
-        "Topic configuration",
-        "Decompression has a limit of its own.",
-    ),
+    ("Topic configuration", "Decompression has a limit of its own."),
     ("Group configuration", ONE_ASSIGNOR),
 ];
 

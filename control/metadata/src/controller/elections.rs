@@ -171,8 +171,8 @@ impl Controller {
     /// which consumers notice the loss. After a clean shutdown nothing was lost, so a restart writes no
     /// record per partition.
     ///
-    /// If the only replica of a tiered partition was in none of the new process's `log_dirs`, the broker recovers from the
-    /// bucket. Otherwise it would start an empty log, and give out the offsets of uploaded records again.
+    /// If the only replica of a tiered partition was in none of the new process's `log_dirs`, it must recover from the
+    /// bucket before it serves. Otherwise an empty log would give out the offsets of uploaded records again.
     pub(super) fn remove_previous_process(
         &self,
         broker: BrokerId,

@@ -3,6 +3,7 @@
 use std::cell::Cell;
 use std::rc::Rc;
 
+use crate::controller::serves_tiering;
 use crate::image::ClusterImage;
 use crate::store::MetaLog;
 
@@ -18,6 +19,8 @@ pub(super) struct Snapshots {
     /// disk.
     retry_bytes: Rc<Cell<u64>>,
     running: Option<reactor::Task<()>>,
+    /// The log may have the record that raised the level of tiered storage. Kafka rejects it even if a later one lowers the level.
+    has_tiering_level: bool,
 }
 
 impl Snapshots {
@@ -26,13 +29,16 @@ impl Snapshots {
             due_bytes,
             retry_bytes: Rc::default(),
             running: None,
+            has_tiering_level: false,
         }
     }
 
     pub(super) fn make_if_due(&mut self, log: &MetaLog, image: &ClusterImage) {
         let bytes = log.bytes_since_snapshot();
         let is_running = self.running.as_ref().is_some_and(|task| !task.is_finished());
-        if bytes >= self.due_bytes.max(self.retry_bytes.get()) && !is_running {
+        self.has_tiering_level |= serves_tiering(image);
+        let is_due = bytes >= self.due_bytes.max(self.retry_bytes.get());
+        if (is_due || self.has_given_up_tiering(image)) && !is_running {
             self.make(log, image, bytes);
         }
     }
@@ -42,7 +48,7 @@ impl Snapshots {
             running.await;
         }
         let bytes = log.bytes_since_snapshot();
-        if bytes >= SNAPSHOT_AT_CLOSE_BYTES.min(self.due_bytes) {
+        if bytes >= SNAPSHOT_AT_CLOSE_BYTES.min(self.due_bytes) || self.has_given_up_tiering(image) {
             self.make(log, image, bytes);
         }
         if let Some(running) = self.running.take() {
@@ -50,7 +56,12 @@ impl Snapshots {
         }
     }
 
+    fn has_given_up_tiering(&self, image: &ClusterImage) -> bool {
+        self.has_tiering_level && !serves_tiering(image)
+    }
+
     fn make(&mut self, log: &MetaLog, image: &ClusterImage, bytes: u64) {
+        self.has_tiering_level = serves_tiering(image);
         let (log, image) = (log.clone(), image.clone());
         let (retry_bytes, due_bytes) = (Rc::clone(&self.retry_bytes), self.due_bytes);
         self.running = Some(reactor::spawn(async move {
