@@ -2,7 +2,7 @@
 
 use std::rc::Rc;
 
-use config::Detail;
+use config::{Detail, RESTORED};
 use kafka_protocol::messages::create_topics_request::CreatableTopic;
 use kafka_protocol::messages::create_topics_response::{CreatableTopicConfigs, CreatableTopicResult};
 use kafka_protocol::messages::{CreateTopicsRequest, CreateTopicsResponse, TopicName};
@@ -27,16 +27,13 @@ const CONFIGS_SINCE: i16 = 5;
 async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
     let version = call.version();
     let request: CreateTopicsRequest = call.decode()?;
-    let authorize = |topic: &CreatableTopic| call.context.authorize(ResourceType::Topic, &topic.name);
-    let (permitted, denied): (Vec<_>, Vec<_>) = request
-        .topics
-        .into_iter()
-        .partition(|topic| authorize(topic).is_ok());
-    let denied = denied.into_iter().map(|topic| {
-        let error = ApiError::of(ErrorCode::TopicAuthorizationFailed);
-        refused(&topic.name, error, version)
-    });
-    let denied: Vec<CreatableTopicResult> = denied.collect();
+    let (mut permitted, mut denied) = (Vec::new(), Vec::new());
+    for topic in request.topics {
+        match authorize(&call, &topic) {
+            Ok(()) => permitted.push(topic),
+            Err(error) => denied.push(refused(&topic.name, error, version)),
+        }
+    }
     if permitted.is_empty() && !denied.is_empty() {
         return call.reply(&CreateTopicsResponse::default().with_topics(denied));
     }
@@ -60,6 +57,18 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
         .map(|result| topic_result(&shard, &call, result))
         .chain(denied);
     call.reply(&CreateTopicsResponse::default().with_topics(results.collect()))
+}
+
+fn authorize(call: &Call, topic: &CreatableTopic) -> Result<(), ApiError> {
+    let may_create = call.context.authorize(ResourceType::Topic, &topic.name);
+    may_create.map_err(ApiError::of)?;
+    // A restored topic reads, changes and finally deletes the folder of any other topic.
+    if topic.configs.iter().any(|config| &*config.name == RESTORED) {
+        let may_restore = call.context.require_on_cluster(AclOperation::Alter);
+        may_restore
+            .map_err(|code| ApiError::new(code, "A restore needs the permission ALTER on the cluster."))?;
+    }
+    Ok(())
 }
 
 /// -1 selects the broker's default in every version, as in Kafka. KIP-464 documents it from version 4 on, but

@@ -73,6 +73,10 @@ async fn create(shard: &Rc<Shard>, call: &Call, missing: Vec<StreamsTopic>) -> R
     if !denied.is_empty() {
         return Err(format!("Unauthorized to CREATE on topics {}.", denied.join(", ")));
     }
+    let mut configs = missing.iter().flat_map(|topic| &topic.configs);
+    if configs.any(|(name, _)| name == config::RESTORED) {
+        return Err(format!("Only a restore may set {}.", config::RESTORED));
+    }
     let topics = missing.into_iter().map(|topic| NewTopic {
         name: topic.name,
         partition_count: topic.partition_count,

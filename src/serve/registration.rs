@@ -1,6 +1,6 @@
 //! The data with which this broker registers at the controller.
 
-use metadata::controller::{FEATURE_RANGES, PreviousShutdown};
+use metadata::controller::{FEATURE_RANGES, PreviousShutdown, REMOTE_VERSION_FEATURE};
 use metadata::record::{BrokerEndpoint, FeatureRange};
 use metadata::service::{CONTROL_LISTENER, Registration};
 
@@ -32,6 +32,7 @@ pub fn of(node: &Node, directories: &Directories) -> Registration {
         endpoints: endpoints(node),
         features: FEATURE_RANGES
             .into_iter()
+            .filter(|(name, ..)| *name != REMOTE_VERSION_FEATURE || node.config.remote.is_some())
             .map(
                 |(name, min_supported_version, max_supported_version)| FeatureRange {
                     name: name.to_owned(),

@@ -4,23 +4,30 @@
 //! replica that is in one of them may not start empty. Records that this broker acknowledged would be
 //! missing, and a leader with an empty log would make all others truncate theirs. Without a leader it may not
 //! start empty either: an unclean election could choose the empty log.
+//!
+//! The only replica of a tiered partition may start empty, because it recovers from the bucket before it serves. That loses the
+//! records that were not uploaded, so the topic must allow unclean elections.
 
-use metadata::image::PartitionImage;
+use metadata::image::{ConfigResource, PartitionImage, TopicImage};
 use types::BrokerId;
 
-use super::Shard;
 use super::image_changes::assigned;
+use super::{Shard, topic_config};
 use crate::log_dirs::Assigned;
 use crate::log_dirs::ClosedPartition;
 
 /// The new place of a replica that is in none of this broker's directories; `None` if it may not start empty.
-pub(super) fn new_place(shard: &Shard, partition: &PartitionImage) -> Option<ClosedPartition> {
+pub(super) fn new_place(
+    shard: &Shard,
+    topic: &TopicImage,
+    partition: &PartitionImage,
+) -> Option<ClosedPartition> {
     let dirs = &shard.node.log_dirs;
     // The replica may be in a directory that is offline now.
     if dirs.offline_count() > 0 || dirs.assigned(assigned(shard, partition)) != Assigned::Unknown {
         return None;
     }
-    if !may_start_empty(shard.node.id, partition) {
+    if !may_start_empty(shard.node.id, partition) && !may_start_from_bucket(shard, topic, partition) {
         return None;
     }
     dirs.least_loaded().map(ClosedPartition::new)
@@ -32,6 +39,16 @@ fn may_start_empty(own: BrokerId, partition: &PartitionImage) -> bool {
         && !partition.isr.contains(&own)
         && !partition.eligible_leader_replicas.contains(&own)
         && !partition.last_known_elr.contains(&own)
+}
+
+fn may_start_from_bucket(shard: &Shard, topic: &TopicImage, partition: &PartitionImage) -> bool {
+    if partition.replicas.len() > 1 || !shard.is_recovering(partition) {
+        return false;
+    }
+    let image = shard.image();
+    let overrides = topic_config::overrides(&image, &ConfigResource::topic(&topic.name));
+    let config = topic_config::view(&shard.node, &image).election(overrides);
+    config.is_tiered && config.unclean_election
 }
 
 #[cfg(test)]

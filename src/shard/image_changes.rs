@@ -46,7 +46,7 @@ pub async fn start(shard: &Rc<Shard>, image: &ClusterImage, last_run: &impl Last
                     .is_some_and(|last_state| last_state.is_missing)
             };
             if closed.as_ref().is_none_or(is_missing) {
-                match empty_replica::new_place(shard, partition) {
+                match empty_replica::new_place(shard, topic, partition) {
                     Some(begun) => {
                         unreported.extend(directory_of(shard, key, &begun));
                         closed = Some(begun);
@@ -296,7 +296,7 @@ pub(super) fn start_empty(
     topic: &TopicImage,
     partition: &PartitionImage,
 ) {
-    if let Some(closed) = empty_replica::new_place(shard, partition)
+    if let Some(closed) = empty_replica::new_place(shard, topic, partition)
         && shard.partitions.forget_missing(&key, &shard.node.log_dirs)
     {
         tracing::warn!(topic = %topic.name, partition = key.partition.0, "the replica starts empty and copies the records of its leader");

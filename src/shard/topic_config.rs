@@ -5,7 +5,8 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use config::{BrokerDynamic, ConfigView, Durability as Outlives, Overrides, TopicConfig};
-use engine::log::{CleanupPolicy, Durability, LogConfig};
+use engine::log::{CleanupPolicy, Durability, LogConfig, Tiering};
+use metadata::controller::serves_tiering;
 use metadata::image::{ClusterImage, ConfigResource, ResourceKind};
 
 use super::{Node, Shard};
@@ -16,14 +17,18 @@ static NO_OVERRIDES: Overrides = Overrides::new();
 
 /// The broker's current configuration. Topics and groups override it.
 pub fn view<'a>(node: &'a Node, image: &'a ClusterImage) -> ConfigView<'a> {
-    ConfigView::new(
+    let view = ConfigView::new(
         &node.config,
         overrides(image, &ConfigResource::all_brokers()),
         overrides(
             image,
             &ConfigResource::new(ResourceKind::Broker, &node.id.0.to_string()),
         ),
-    )
+    );
+    match serves_tiering(image) {
+        true => view,
+        false => view.before_tiering(),
+    }
 }
 
 /// Lets the main thread follow changes of the listeners.
@@ -101,6 +106,10 @@ pub fn log_config(shard: &Shard, config: &TopicConfig, dynamic: &BrokerDynamic) 
         index_interval_bytes: config.index_interval_bytes,
         retention_ms: config.retention_ms.map_or(-1, ms),
         retention_bytes: config.retention_bytes.map_or(-1, ms),
+        tiering: config.remote.is_tiered.then(|| Tiering {
+            local_retention_ms: config.remote.local_retention_ms.map_or(-1, ms),
+            local_retention_bytes: config.remote.local_retention_bytes.map_or(-1, ms),
+        }),
         cleanup_policy: CleanupPolicy {
             delete: config.cleanup_policy.delete,
             compact: config.cleanup_policy.compact,
