@@ -8,6 +8,7 @@
 mod acl;
 pub mod arguments;
 mod audit;
+mod bucket;
 mod cluster;
 mod config;
 mod confirm;
@@ -30,6 +31,7 @@ mod profile;
 mod quota;
 mod ranges;
 mod reassign;
+mod restore;
 mod shutdown;
 mod source_topic;
 pub mod target;

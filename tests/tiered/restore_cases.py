@@ -1,7 +1,10 @@
 """Leaders that recover from the bucket after an unclean election, and clusters that are restored from it."""
 
 import json
+import struct
+import subprocess
 
+from broker import RINGLOG
 from cluster import STEADY, Cluster
 from restore_tools import COMPACTED, TIERED, Tools, below, latest, same
 from suite import command, wait_until
@@ -44,14 +47,13 @@ def unclean_elections(t, cluster, place):
         tools.await_upload("unclean", 0, 50)
         written = tools.read("unclean")
         stop(1)
-        end = tools.manifest("unclean")["end"]
         with place.proxy.outage("GET", "manifest") as outage:
             elect(2)
             wait_until(lambda: outage.hits, "a request for the manifest")
             with Wire(cluster[2].address) as wire:
                 assert wire.fetch("unclean", 0, 30)[0] == NOT_LEADER
                 assert wire.produce("unclean", 0, batch([record(b"early")]))[0] == NOT_LEADER
-        same(tools.read("unclean"), below(written, end), "the log of the second leader")
+        same(tools.read("unclean"), below(written, tools.manifest("unclean")["end"]), "the log of the second leader")
 
     with t.case("an unclean leader keeps a tail that continues the bucket, and gives up one that has diverged"):
         tools.write("unclean", 0, 500, "", size=1)  # less than a segment, so it is not uploaded
@@ -62,9 +64,8 @@ def unclean_elections(t, cluster, place):
         tools.await_upload("unclean", 0, 110)
         written = tools.read("unclean")
         stop(1)
-        end = tools.manifest("unclean")["end"]
         elect(2)
-        same(tools.read("unclean"), below(written, end), "the log of the second leader")
+        same(tools.read("unclean"), below(written, tools.manifest("unclean")["end"]), "the log of the second leader")
         cluster[1].start()
         cluster.await_in_sync("unclean", replicas=2)
 
@@ -83,6 +84,7 @@ def fill(old, place):
     tools.write("plain", 0, 5, "plain")
     tools.client("transactions", "ledger")
     tools.client("commit", "billing", "orders", 20, 100, 0)
+    tools.run("group", "reset-offsets", "workers", "--share", "--topic", "orders:0", "--to-offset", 17)
     tools.run("config", "set", "--broker", "default", "message.max.bytes=2000000")
     tools.run("config", "set", "--group", "billing", "consumer.session.timeout.ms=50000")
     tools.run("quota", "set", "--user", "alice", "producer_byte_rate=1234567")
@@ -92,7 +94,7 @@ def fill(old, place):
     wait_until(lambda: tools.manifest("orders", 1)["log_start"] == 23, "the new log start in the manifest")
     cluster_id = tools.cluster_id()
     tools.await_backup(cluster_id, "metadata", "1234567")
-    tools.await_backup(cluster_id, "offsets", "billing")
+    tools.await_backup(cluster_id, "offsets", "billing", "workers")
     return cluster_id, {key: tools.read(*key) for key in [("orders", 0), ("orders", 1), ("profiles", 0), ("unclean", 0)]}
 
 
@@ -143,6 +145,12 @@ def lost_cluster(t, store, old, place):
         assert "1234567" in tools.run("quota", "list")[1]
         found = json.loads(tools.client("committed", "billing", "orders", 3))
         assert found == [[20, "note 0"], [ends["orders", 1], "note 1"], [0, "note 2"]], found
+        assert "orders 0 17 " in " ".join(tools.run("group", "lag", "workers")[1].split())
+
+    with t.case("a new producer with the id of an old one is not taken for it"), Wire(new[new.leader_of("orders", 1)].address) as wire:
+        producer_id, epoch = struct.unpack_from(">qh", wait_until(lambda: wire.fetch("orders", 1, 30)[2], "old records"), 43)
+        first = batch([record(b"v", key=b"k")], producer_id=producer_id, producer_epoch=epoch, base_sequence=0)
+        assert wire.produce("orders", 1, first) == (0, ends["orders", 1])
 
     with t.case("restored partitions take new records, no transaction hangs, and a second run changes nothing"):
         for topic, partition in [("orders", 0), ("orders", 2), ("profiles", 0), ("ledger", 0)]:
@@ -171,19 +179,20 @@ def lost_cluster(t, store, old, place):
         tools.await_backup(new_id, "metadata", "1234567")
         written = {key: tools.read(*key) for key in written}
         new.kill_all()
-        ends = {key: tools.manifest(*key)["end"] for key in written}
         broker = t.broker(SMALL | place.settings)
         tools = Tools(broker.bootstrap, place)
         own_id = tools.cluster_id()
         wait_until(lambda: place.get(f"{own_id}/owner.json"), "the broker's first write")
         said = tools.refusal()
         assert all(word in said for word in ["--from-cluster", old_id, new_id]), said
-        with proxy.hang("GET", r"/profiles-.*\.log$", after=1) as hang:
-            tools.restore("--from-cluster", new_id, "--timeout-ms", 1500, topic="profiles", check=False)
+        line = [RINGLOG, "topic", "restore", *place.flags, "profiles", "--from-cluster", new_id, *tools.flags]
+        with proxy.hang("GET", r"/profiles-.*\.log$", after=1) as hang, subprocess.Popen(line, stdout=subprocess.DEVNULL) as restoring:
             wait_until(lambda: hang.hits, "the download of the second segment")
+            restoring.kill()
             broker.kill()
         broker.start()
         tools.restore("--from-cluster", new_id)
+        ends = {key: tools.manifest(*key)["end"] for key in written}
         check_records(tools, written, ends)
 
 
@@ -218,7 +227,7 @@ def secured(t, store):
         for number in range(6):
             tools.run("config", "set", "--topic", "guarded", f"segment.ms={7_000_000 + number}")
             tools.await_backup(old_id, "metadata", str(7_000_000 + number))
-        tools.await_backup(old_id, "offsets", "readers")
+        tools.await_backup(old_id, "offsets", "readers", '"offset":50')
         tools.await_upload("guarded", 0, 30)
         wait_until(lambda: len(place.keys("/cluster/metadata/")) == 5, "the deletion of old backups")
         bodies = [place.get(key) for key in place.keys("/cluster/metadata/")]

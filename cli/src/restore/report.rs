@@ -28,7 +28,7 @@ pub fn plan_text(plan: &Plan) -> String {
     if let Some(whole) = &plan.cluster {
         let [configs, groups, quotas, acls] = counts(plan, whole);
         lines.push(format!(
-            "also restored: {configs} configs, the offsets of {groups} groups, {quotas} quotas, {acls} ACLs"
+            "also restored: configs ({configs}), groups with their offsets ({groups}), quotas ({quotas}), ACLs ({acls})"
         ));
     }
     for (title, texts) in [("may be lost:", losses(plan)), ("note:", notes(plan))] {

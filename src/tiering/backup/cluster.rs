@@ -70,7 +70,7 @@ impl ClusterSaver {
             if !may_write(shard, remote) {
                 return Ok(());
             }
-            series.save(&remote.bucket, prepared.encoded).await?;
+            series.save(remote, prepared.encoded).await?;
             self.series = Some(series);
             self.saved = Some(Saved {
                 at: began,

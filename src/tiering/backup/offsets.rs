@@ -56,7 +56,7 @@ impl OffsetsSaver {
                 if !may_write(shard, remote) {
                     return Ok(());
                 }
-                series.save(&remote.bucket, encoded).await?;
+                series.save(remote, encoded).await?;
             }
             self.saved.insert(term, (series, began));
         }

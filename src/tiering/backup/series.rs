@@ -7,6 +7,9 @@ use bytes::Bytes;
 use tiered::bucket::{Bucket, BucketError};
 use tiered::format::backup;
 
+use super::task::SaveError;
+use crate::remote::RemoteStorage;
+
 /// Backups that stay in a folder. A restore takes an earlier one if the newest is damaged.
 const KEPT_COUNT: usize = 5;
 
@@ -60,10 +63,13 @@ impl Series {
     }
 
     /// Writes the backup unless it equals the newest one. After an error the series must be loaded again.
-    pub async fn save(&mut self, bucket: &Bucket, encoded: Encoded) -> Result<(), BucketError> {
+    pub async fn save(&mut self, remote: &RemoteStorage, encoded: Encoded) -> Result<(), SaveError> {
         if self.newest_digest == Some(encoded.digest) {
             return Ok(());
         }
+        // A restore may have replaced this cluster while it runs.
+        remote.check_owner().await?;
+        let bucket = &remote.bucket;
         // The clock of the broker that wrote before may be ahead.
         let earliest_ms = self.times_ms.back().map_or(0, |newest_ms| newest_ms + 1);
         let saved_ms = reactor::wall_ms().max(earliest_ms);

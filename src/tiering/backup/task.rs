@@ -9,7 +9,7 @@ use tiered::format::backup::BackupError;
 
 use super::cluster::ClusterSaver;
 use super::offsets::OffsetsSaver;
-use crate::remote::RemoteStorage;
+use crate::remote::{Problem, RemoteStorage};
 use crate::shard::{Shard, ShardId};
 
 #[derive(Debug, thiserror::Error)]
@@ -18,6 +18,8 @@ pub enum SaveError {
     Bucket(#[from] BucketError),
     #[error("{0}")]
     Encode(#[from] BackupError),
+    #[error("{0}")]
+    Owner(#[from] Problem),
 }
 
 /// Runs as long as the shard.
