@@ -62,7 +62,13 @@ impl Shard {
         key: &TopicIdPartition,
     ) -> Result<Rc<Partition>, ErrorCode> {
         let partition = self.partition(key).await?;
-        match self.node.session.is_live(reactor::now()) {
+        // Timeline otherwise: a consumer asks a log that lacks uploaded records, gets OFFSET_OUT_OF_RANGE, and resets its position.
+        let is_recovering = || {
+            let image = self.image();
+            let found = image.partition(key.topic_id, key.partition);
+            found.is_some_and(|found| self.is_recovering(found))
+        };
+        match self.node.session.is_live(reactor::now()) && (partition.leads() || !is_recovering()) {
             true => Ok(partition),
             false => Err(ErrorCode::NotLeaderOrFollower),
         }
@@ -81,7 +87,7 @@ impl Shard {
         let image = self.image();
         let partition = image.partition(key.topic_id, key.partition)?;
         let leads = partition.leader == Some(self.node.id) && self.node.session.is_live(reactor::now());
-        leads.then_some((end, partition.leader_epoch))
+        (leads && !self.is_recovering(partition)).then_some((end, partition.leader_epoch))
     }
 
     /// Like [`Shard::led_partition`], but needs no session. For work that counts only when all in-sync replicas have its
