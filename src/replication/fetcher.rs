@@ -396,16 +396,17 @@ async fn handle_response(shard: &Rc<Shard>, fetcher: &Rc<Fetcher>, answer: Repli
                     // The logs do not diverge. DeleteRecords must not wait for the bucket.
                     partition.follow_watermarks(epoch, result.high_watermark, log_start);
                 }
-                let bootstrap = tier.map(|tier| Bootstrap {
-                    key,
-                    topic: partition.topic.clone(),
-                    epoch,
-                    log_start,
-                    tier,
-                });
-                bootstrap
-                    .into_iter()
-                    .for_each(|bootstrap| bootstrap.spawn(shard, fetcher));
+                if let Some(tier) = tier {
+                    let topic = partition.topic.clone();
+                    let bootstrap = Bootstrap {
+                        key,
+                        topic,
+                        epoch,
+                        log_start,
+                        tier,
+                    };
+                    bootstrap.spawn(shard, fetcher);
+                }
             }
             // In its own task: it may wait for compaction or another user of the log, and must not delay the
             // other partitions.

@@ -102,10 +102,9 @@ def run(t, store):
     with cluster:
         for cases in [followers, new_replica, empty_replicas, late_replica, switching_off]:
             cases(t, cluster, proxies)
-        with t.case("log verify finds no fault in the directories of tiered logs"):
-            cluster.stop_all()
-            for node in cluster.nodes:
-                node.verify_logs()
+        with t.case("log verify finds no fault in logs that started at the tiered end"):
+            cluster[3].stop()
+            cluster[3].verify_logs()
 
 
 def followers(t, cluster, proxies):

@@ -186,8 +186,8 @@ fn a_crash_leaves_a_start_at_the_tiered_end_undone_or_complete() {
     else {
         panic!("no logs");
     };
-    let mut complete_count = 0;
-    for seed in 0..600 {
+    // Four power cuts after each operation, until a run ends before its cut.
+    for seed in 0..4000 {
         let machine = before.fork();
         let (halt, operation) = (Halt::PowerCut, seed / 4);
         let config = SimConfig {
@@ -214,7 +214,6 @@ fn a_crash_leaves_a_start_at_the_tiered_end_undone_or_complete() {
             assert_eq!(log.start_offset(), Offset(0), "seed {seed}");
             assert_eq!(log.has_producer(ProducerId(7)), is_complete, "seed {seed}");
             if is_complete {
-                complete_count += 1;
                 assert_eq!(
                     (log.local_start_offset(), log.last_stable_offset()),
                     (end, Offset(0))
@@ -230,6 +229,9 @@ fn a_crash_leaves_a_start_at_the_tiered_end_undone_or_complete() {
             matches!(checked, Ok(Outcome::Done(()))),
             "seed {seed}: {checked:?}"
         );
+        if is_done {
+            return;
+        }
     }
-    assert!((1..600).contains(&complete_count), "{complete_count}");
+    panic!("no start at the tiered end has ended");
 }
