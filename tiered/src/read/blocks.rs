@@ -27,6 +27,7 @@ use super::block::Block;
 use super::counters::add;
 use super::cursor::Cursor;
 use super::loan::Lender;
+use crate::format::CHUNK_BYTES;
 
 /// How long a claim protects a block. Slow consumers could otherwise keep all memory from the others. A guess.
 const LEASE: Duration = Duration::from_secs(10);
@@ -43,6 +44,8 @@ pub(super) struct Blocks {
     slots: BTreeMap<Key, Slot>,
     cursors: BTreeMap<TopicIdPartition, Vec<SharedCursor>>,
     cursor_count: usize,
+    /// Partitions with a consumer that reads ahead, at the last [`Blocks::remove_unused`].
+    replayed_count: usize,
     memory: Budget,
     counters: Arc<ReadCounters>,
 }
@@ -72,6 +75,7 @@ impl Blocks {
             slots: BTreeMap::new(),
             cursors: BTreeMap::new(),
             cursor_count: 0,
+            replayed_count: 0,
             memory: Budget::new(bytes_max),
             counters,
         }
@@ -120,9 +124,9 @@ impl Blocks {
         self.cursors.get(&partition).map_or(&[], Vec::as_slice)
     }
 
-    /// The longest window if all partitions that are being read get the same.
+    /// The longest window if all partitions that are being replayed get the same. A look at a few records does not count.
     pub fn fair_window_bytes(&self) -> usize {
-        self.claimable_bytes() / self.cursors.len().max(1) / 4 * 3
+        self.claimable_bytes() / self.replayed_count.max(1) / 4 * 3
     }
 
     pub fn covering(&mut self, partition: TopicIdPartition, offset: Offset) -> Option<&mut Slot> {
@@ -230,6 +234,9 @@ impl Blocks {
             }
         }
         self.cursors.retain(|_, cursors| !cursors.is_empty());
+        let reads_ahead = |cursor: &SharedCursor| cursor.borrow().window_bytes as u64 >= CHUNK_BYTES;
+        let partitions = self.cursors.values();
+        self.replayed_count = partitions.filter(|all| all.iter().any(reads_ahead)).count();
         let leaves = |(key, slot): &(&Key, &Slot)| {
             let is_old = now.saturating_since(slot.arrived_at) >= LEASE;
             let is_damaged = || slot.block.as_ref().is_some_and(|block| block.damage().is_some());
