@@ -21,6 +21,7 @@ mod opening;
 mod partitions;
 mod quota;
 mod recently_fenced;
+mod remote_reads;
 pub mod router;
 mod run;
 mod scatter;
@@ -32,6 +33,7 @@ pub mod topic_config;
 
 pub use clients::{Clients, ConnectClients};
 pub use cluster_view::Endpoint;
+pub use idle::close_if_unused;
 pub use join::join_all;
 pub use mesh::{Mesh, ShardPorts};
 pub use moving::alter_directory;
