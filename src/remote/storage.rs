@@ -14,7 +14,7 @@ use types::BrokerId;
 use super::Problem;
 use super::counters::Counters;
 
-/// The pause between failed checks doubles up to ten task intervals, and up to this time.
+/// The pause between checks doubles up to ten task intervals, and up to this time.
 const PAUSE_MAX: Duration = Duration::from_secs(30);
 const FIRST_PAUSE: Duration = Duration::from_millis(100);
 
@@ -70,17 +70,16 @@ impl RemoteStorage {
         ));
         let mut pause = FIRST_PAUSE;
         loop {
-            let problem = match self.check(broker).await {
+            match self.check(broker).await {
                 Ok(()) => {
                     let refusal = self.bucket.next_refusal();
                     self.allow_writes();
-                    let Ok(error) = refusal.await else { return };
-                    error.into()
+                    // The store may refuse just one object, such as an archived one. Only a failed check stops all uploads.
+                    let _ = refusal.await;
                 }
                 Err(Problem::Superseded { .. }) => return,
-                Err(problem) => problem,
-            };
-            self.stop_writes(problem);
+                Err(problem) => self.stop_writes(problem),
+            }
             reactor::sleep(pause).await;
             pause = pause_max.min(pause * 2).max(FIRST_PAUSE);
         }
@@ -111,8 +110,9 @@ impl RemoteStorage {
         let mut known = self.lock();
         if !matches!(*known, Some(Problem::Superseded { .. })) {
             *known = None;
-            self.is_writable.store(true, Relaxed);
-            tracing::info!(url = self.bucket.url(), "the bucket is ready");
+            if !self.is_writable.swap(true, Relaxed) {
+                tracing::info!(url = self.bucket.url(), "the bucket is ready");
+            }
         }
     }
 

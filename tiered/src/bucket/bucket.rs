@@ -23,7 +23,7 @@ struct Shared {
     url: String,
     driver: Box<dyn Driver>,
     requests: Requests,
-    refusal_waiter: Mutex<Option<oneshot::Sender<BucketError>>>,
+    refusal_waiter: Mutex<Option<oneshot::Sender<()>>>,
 }
 
 impl Bucket {
@@ -99,8 +99,8 @@ impl Bucket {
         Ok(())
     }
 
-    /// Reports the next read or write that is denied, or that finds no bucket. Only the last caller gets the report.
-    pub fn next_refusal(&self) -> oneshot::Receiver<BucketError> {
+    /// Ends with the next read or write that is denied, or that finds no bucket. A later call ends an earlier one.
+    pub fn next_refusal(&self) -> oneshot::Receiver<()> {
         let (sender, receiver) = oneshot::channel();
         *self.refusal_waiter() = Some(sender);
         receiver
@@ -125,16 +125,16 @@ impl Bucket {
     pub(super) fn counted<T>(&self, verb: Verb, result: Result<T, BucketError>) -> Result<T, BucketError> {
         self.0.requests.add(verb, Outcome::of(&result));
         // Uploads continue without the permission to delete.
-        if let Err(error @ (BucketError::Denied(_) | BucketError::NoBucket)) = &result
+        if let Err(BucketError::Denied(_) | BucketError::NoBucket) = &result
             && matches!(verb, Verb::Get | Verb::Put)
             && let Some(waiter) = self.refusal_waiter().take()
         {
-            let _ = waiter.send(error.clone());
+            let _ = waiter.send(());
         }
         result
     }
 
-    fn refusal_waiter(&self) -> MutexGuard<'_, Option<oneshot::Sender<BucketError>>> {
+    fn refusal_waiter(&self) -> MutexGuard<'_, Option<oneshot::Sender<()>>> {
         self.0
             .refusal_waiter
             .lock()
