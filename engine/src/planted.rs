@@ -183,4 +183,14 @@ types::planted_bugs! {
         /// A share group's member is told that it has accepted a record before that is stored.
         AcknowledgedBeforeStored,
     }
+
+    /// The scenario `tiered` of clusters finds these.
+    OF_TIERED {
+        /// The local limits remove a segment that is not uploaded.
+        DeletedBeforeUpload,
+        /// A start takes the first local segment for the start of the whole log.
+        LogStartFromFirstSegment,
+        /// An upload has only the aborted transactions whose markers are in its own segment.
+        LaterMarkersNotUploaded,
+    }
 }

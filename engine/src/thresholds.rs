@@ -48,7 +48,7 @@ pub fn count(path: Guarded) -> u64 {
 
 /// The threshold of the product, or the lowered one.
 #[inline(always)]
-pub(crate) fn pick(product: u64, _lowered: u64) -> u64 {
+pub fn pick(product: u64, _lowered: u64) -> u64 {
     #[cfg(feature = "planted-bugs")]
     if ARE_LOWERED.get() {
         return _lowered;

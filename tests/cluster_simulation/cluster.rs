@@ -9,6 +9,7 @@ use metadata::store::kv::memory::MemoryCluster;
 use metadata::store::shared::SharedConfig;
 use reactor::BackendChoice;
 use reactor::sim::{HostId, ProcessId, World, WorldConfig};
+use tiered::bucket::simulated::SimulatedBucket;
 
 use crate::model::Model;
 use crate::nemesis;
@@ -25,6 +26,8 @@ pub struct Cluster {
     /// The store, which runs on a machine of its own.
     pub store: MemoryCluster,
     store_host: HostId,
+    /// Brokers use it if the plan sets `ringlog.remote.url`. Its clients are their indexes.
+    pub bucket: SimulatedBucket,
     /// Each client has its own machine, and with it its own network links.
     clients: Vec<HostId>,
 }
@@ -59,6 +62,7 @@ impl Cluster {
         Cluster {
             store,
             store_host: world.add_host("store"),
+            bucket: SimulatedBucket::new(!seed),
             model: Model::new(plan.partitions),
             world,
             plan,
@@ -107,8 +111,9 @@ impl Cluster {
                 },
             }),
         };
+        let bucket = Some(self.bucket.connect(index));
         let life = async move {
-            let ended = ringlog::serve::run(config, BackendChoice::Auto, store, |serving| {
+            let ended = ringlog::serve::run(config, BackendChoice::Auto, store, bucket, |serving| {
                 reactor::sim::trace_line(&serving.announcement);
             });
             match ended.await {

@@ -43,3 +43,15 @@ pub const ACCEPTED: &str = "an accepted record is never delivered again";
 pub const DELIVERED: &str = "no record is lost to a share group";
 /// Before its start offset, a share group delivers nothing any more.
 pub const SHARE_START: &str = "the start offset of a share group never goes back";
+/// Only DeleteRecords and the limits of the whole log make a record unreadable. A replica deletes nothing else before its upload.
+pub const IN_A_TIER: &str = "no record inside the retention is in neither tier";
+/// The writers of a manifest never decrease, and each one is a single broker.
+pub const DEPOSED_WRITER: &str = "a deposed leader changes nothing";
+/// The list of a manifest grows only at its end and shrinks only at its start. Each segment has exactly the offsets of its entry.
+pub const NO_HOLE: &str = "the list of segments has no hole and no overlap";
+/// An object exists before a manifest names it, never changes, and stays until a manifest has released it.
+pub const NAMED_OBJECTS: &str = "no object that a manifest names is deleted";
+/// Whatever happens to the bucket, no consumer has to reset its position.
+pub const IN_RANGE: &str = "no consumer gets OFFSET_OUT_OF_RANGE inside the log";
+/// After a new leader has swept, the bucket has only what the manifests name. A deleted topic has nothing.
+pub const NO_ORPHAN: &str = "no orphan remains after the sweep";

@@ -36,6 +36,7 @@ mod shares;
 mod steps;
 mod suspension;
 mod takeover;
+mod tiering;
 mod transactional_producer;
 mod transactions;
 
@@ -46,7 +47,7 @@ use reactor::sim::seeds;
 use crate::scenario::Entry;
 
 /// The last one takes the most time.
-static SCENARIOS: [Entry; 13] = [
+static SCENARIOS: [Entry; 15] = [
     Entry::of::<first_requests::FirstRequests>(),
     Entry::of::<late_fetch::LateFetch>(),
     Entry::of::<checkpoint::Checkpoint>(),
@@ -59,6 +60,8 @@ static SCENARIOS: [Entry; 13] = [
     Entry::of::<shares::Shares>(),
     Entry::of::<full_store::FullStore>(),
     Entry::of::<full_disk::FullDisk>(),
+    Entry::of::<tiering::LongOutage>(),
+    Entry::of::<tiering::Tiered>(),
     Entry::of::<faults::Faults>(),
 ];
 

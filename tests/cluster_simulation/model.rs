@@ -324,6 +324,11 @@ impl State {
     /// The last reader has read the whole partition up to the high watermark.
     pub fn check_whole(&mut self, partition: usize, end: i64) {
         self.skipped_in_read(partition, end);
+        self.check_order(partition);
+    }
+
+    /// The records that readers received from each idempotent producer are there once, and in order.
+    pub fn check_order(&mut self, partition: usize) {
         let mut found = Vec::new();
         let entry = &self.partitions[partition];
         let mut seen = BTreeMap::new();

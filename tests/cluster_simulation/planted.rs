@@ -7,6 +7,7 @@ use coordinator::planted as coordinators;
 use engine::planted as broker;
 use metadata::quorum::planted as quorum;
 use reactor::sim::seeds;
+use tiered::planted as remote;
 
 use crate::checkpoint::Checkpoint;
 use crate::faults::Faults;
@@ -14,6 +15,7 @@ use crate::groups::Groups;
 use crate::late_fetch::LateFetch;
 use crate::scenario::{Scenario, Simulated};
 use crate::shares::Shares;
+use crate::tiering::{LongOutage, Tiered};
 use crate::transactions::Transactions;
 
 /// The simulation must find each bug within this number of seeds.
@@ -46,6 +48,7 @@ pub enum Planted {
     Broker(broker::Bug),
     Coordinator(coordinators::Bug),
     Quorum(quorum::Bug),
+    Tiered(remote::Bug),
 }
 
 impl fmt::Debug for Planted {
@@ -54,6 +57,7 @@ impl fmt::Debug for Planted {
             Planted::Broker(bug) => bug.fmt(f),
             Planted::Coordinator(bug) => bug.fmt(f),
             Planted::Quorum(bug) => write!(f, "Quorum{bug:?}"),
+            Planted::Tiered(bug) => bug.fmt(f),
         }
     }
 }
@@ -63,7 +67,8 @@ impl Planted {
         let brokers = broker::Bug::ALL.iter().copied().map(Planted::Broker);
         let coordinators = coordinators::Bug::ALL.iter().copied().map(Planted::Coordinator);
         let quorum = quorum::Bug::ALL.iter().copied().map(Planted::Quorum);
-        brokers.chain(coordinators).chain(quorum).collect()
+        let tiered = remote::Bug::ALL.iter().copied().map(Planted::Tiered);
+        brokers.chain(coordinators).chain(quorum).chain(tiered).collect()
     }
 
     /// Activates the bug on this thread.
@@ -72,6 +77,7 @@ impl Planted {
             Planted::Broker(bug) => broker::plant(Some(bug)),
             Planted::Coordinator(bug) => coordinators::plant(Some(bug)),
             Planted::Quorum(bug) => quorum::plant(Some(bug)),
+            Planted::Tiered(bug) => remote::plant(Some(bug)),
         }
     }
 }
@@ -91,6 +97,11 @@ impl Hunt {
             run: seeds::hunt::<Simulated<S>>,
         }
     }
+
+    fn and(mut self, tiered: &[remote::Bug]) -> Hunt {
+        self.bugs.extend(tiered.iter().copied().map(Planted::Tiered));
+        self
+    }
 }
 
 fn schedules() -> [Hunt; 2] {
@@ -105,6 +116,8 @@ fn hunts() -> Vec<Hunt> {
     faults.bugs.extend(OF_QUORUM.iter().copied().map(Planted::Quorum));
     let searches = [
         faults,
+        Hunt::of::<Tiered>(&[broker::Bug::OF_TIERED], &[]).and(remote::Bug::OF_TIERED),
+        Hunt::of::<LongOutage>(&[], &[]).and(remote::Bug::OF_OUTAGE),
         Hunt::of::<Transactions>(
             &[broker::Bug::OF_TRANSACTIONS],
             coordinators::Bug::OF_TRANSACTIONS,

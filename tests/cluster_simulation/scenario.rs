@@ -18,6 +18,8 @@ pub trait Scenario: 'static {
     const SEEDS: u64;
     /// The word that selects the scenario.
     const NAME: &'static str;
+    /// Counters of [`Figures::faults`] that the fixed seeds must raise.
+    const CASES: &'static [&'static str] = &[];
 
     fn plan(seed: u64) -> Plan;
 
@@ -76,6 +78,15 @@ impl<S: Scenario> Simulation for Simulated<S> {
         let mut sum = Figures::default();
         figures.iter().for_each(|figures| sum.add(figures));
         sum.print();
+    }
+
+    fn unreached(figures: &[Figures]) -> Vec<&'static str> {
+        let is_reached = |case: &str| figures.iter().any(|figures| figures.faults.contains_key(case));
+        S::CASES
+            .iter()
+            .copied()
+            .filter(|case| !is_reached(case))
+            .collect()
     }
 }
 

@@ -131,7 +131,8 @@ pub fn step(cluster: &mut Cluster, duration: Duration) -> Result<(), Violation> 
     check(cluster, outcome)
 }
 
-fn check(cluster: &Cluster, outcome: Result<(), Stuck>) -> Result<(), Violation> {
+/// Reports what went wrong while the world ran.
+pub fn check(cluster: &Cluster, outcome: Result<(), Stuck>) -> Result<(), Violation> {
     if let Some(violation) = cluster.model.violation() {
         return Err(violation);
     }

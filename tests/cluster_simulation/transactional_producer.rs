@@ -16,6 +16,7 @@ use kafka_protocol::messages::{
 };
 use kafka_protocol::protocol::{Request, StrBytes};
 use net::produce::{ProducePartition, ProduceRequest, ProduceTopic};
+use reactor::Chance;
 use types::{ErrorCode, Offset, ProducerEpoch, ProducerId, Sequence, Timestamp};
 
 use crate::access::{Access, Coordinated, Leaders, TOPIC, pause};
@@ -42,6 +43,8 @@ pub struct TransactionalProducer {
     former: Option<Identity>,
     next_sequences: [i32; PARTITIONS],
     outcomes: Outcomes,
+    /// The longest time for which a transaction stays open after its last write.
+    linger_max: Option<Duration>,
 }
 
 /// The transaction is lost, and the producer needs a new identity.
@@ -57,7 +60,14 @@ impl TransactionalProducer {
             former: None,
             next_sequences: [0; PARTITIONS],
             outcomes,
+            linger_max: None,
         }
+    }
+
+    /// Keeps each transaction open for a random time.
+    pub fn lingering(mut self, linger_max: Duration) -> TransactionalProducer {
+        self.linger_max = Some(linger_max);
+        self
     }
 
     /// Writes one transaction after the other, until the process is killed.
@@ -96,6 +106,9 @@ impl TransactionalProducer {
         if groups::committed_offset(&self.access, GROUP, 0, false).await == Some(offset_of(number)) {
             let text = format!("the offset of transaction {number} is visible before its end");
             self.access.model.violate(TRANSACTION_OFFSETS, text);
+        }
+        if let Some(linger_max) = self.linger_max {
+            reactor::sleep(Chance::new(reactor::random_u64()).duration_below(linger_max)).await;
         }
         self.end(is_committed).await
     }

@@ -4,6 +4,7 @@ use std::rc::Rc;
 
 use tiered::bucket::Condition;
 use tiered::format::{Manifest, Object};
+use tiered::planted::{self, Bug};
 use tiered::rules::{Action, Outcome, Survey};
 
 use super::error::ActionError;
@@ -107,6 +108,9 @@ impl Job {
             (Action::Write(manifest, version), _) => {
                 let (key, manifest) = (folder.manifest(), manifest.clone());
                 let bytes = reactor::background_low_priority(move || manifest.encode()).await;
+                if planted::is(Bug::UnconditionalWrite) {
+                    let _read_back_after_the_failure_below = bucket.put(&key, bytes.clone()).await;
+                }
                 let written = bucket
                     .put_if(&key, bytes, Condition::Matches(version.clone()))
                     .await;

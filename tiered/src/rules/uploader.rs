@@ -188,7 +188,7 @@ impl Uploader {
         };
         let (id, writer) = (found.manifest.write_id, found.manifest.writer);
         self.summary = Some(Summary::of(&found.manifest, policy));
-        if writer > self.writer && !planted::is(Bug::ForeignManifestOverwritten) {
+        if writer > self.writer {
             self.refusal = Some(Refusal::Fenced {
                 own: self.writer,
                 found: writer,
@@ -204,9 +204,7 @@ impl Uploader {
                 self.schedule.manifest = Backoff::default();
                 State::Working(draft)
             }
-            State::Unsure(mut draft)
-                if draft.stored.manifest.write_id == id || planted::is(Bug::ForeignManifestOverwritten) =>
-            {
+            State::Unsure(mut draft) if draft.stored.manifest.write_id == id => {
                 draft.stored.version = found.version;
                 State::Repeating(draft)
             }
