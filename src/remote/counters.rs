@@ -16,6 +16,9 @@ use std::time::Duration;
 use reactor::Instant;
 use types::{Offset, ProducerId, Timestamp, TopicIdPartition};
 
+/// The largest burst of uploads, in time of the copy quota.
+const COPY_CREDIT_MAX: Duration = Duration::from_secs(1);
+
 /// One for each broker. The maps are bounded by the cluster's topics and this broker's partitions.
 #[derive(Debug, Default)]
 pub struct Counters {
@@ -145,12 +148,14 @@ impl Counters {
         };
     }
 
-    /// Charges an upload of `bytes` to the broker's copy quota. Returns the time at which they are paid. Unused time does not add up.
+    /// Charges an upload of `bytes` to the broker's copy quota. Returns the time at which they are paid.
+    ///
+    /// A short pause since the last charge counts as payment: the upload has read or sent its piece. Longer ones do not add up.
     pub fn charge_copy(&self, now: Instant, bytes: u64, bytes_per_second: u64) -> Instant {
         let mut used_until = locked(&self.copy_quota_used_until);
         let cost = Duration::from_secs_f64(bytes as f64 / bytes_per_second.max(1) as f64);
-        let paid_at = used_until.map_or(now, |until| until.max(now)) + cost;
-        *used_until.insert(paid_at)
+        let recent = used_until.filter(|until| now.saturating_since(*until) <= COPY_CREDIT_MAX);
+        *used_until.insert(recent.unwrap_or(now) + cost)
     }
 
     /// Cancels all charges, because the quota has changed.

@@ -97,6 +97,10 @@ impl Leadership {
             .filter(|partition| self.holds(partition))
     }
 
+    pub(super) fn has_ended(&self) -> bool {
+        self.has_ended.get()
+    }
+
     pub(super) fn end(&self, limits: &Limits) {
         self.publish(limits, None);
         self.has_ended.set(true);

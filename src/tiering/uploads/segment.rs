@@ -53,7 +53,11 @@ pub(super) async fn upload(
         loop {
             reactor::sleep(CHECK_EVERY).await;
             let Some(partition) = leadership.opened(limits) else {
-                return;
+                // A log may close while its last batches are on their way.
+                if leadership.has_ended() {
+                    return;
+                }
+                continue;
             };
             let current = partition.config();
             if mode_of(&current) != mode_of(&config)
