@@ -5,7 +5,7 @@ use crate::{broker_folders, shard_circle};
 use serde_json::Value;
 
 /// Packages of the workspace, and the project's crates that each may use. Benches may use more: nobody ships them.
-const ARROWS: [(&str, &[&str]); 17] = [
+const ARROWS: [(&str, &[&str]); 18] = [
     ("types", &[]),
     ("wire", &["types"]),
     ("reactor", &[]),
