@@ -1,4 +1,4 @@
-"""Runs the commands of README.md and docs/OPERATIONS.md as a reader would paste them.
+"""Runs the commands of README.md, docs/OPERATIONS.md and docs/TIERED.md as a reader would paste them.
 
 A comment `<!-- test NAME -->` marks a block of commands. The test pastes the whole block into one shell in an empty directory. There
 are no pauses between the commands, so each must wait for what it needs.
@@ -18,7 +18,7 @@ from cluster import Metadata
 from suite import PATIENCE_SECONDS, wait_until
 from wire import Closed, Wire
 
-DOCUMENTS = [ROOT / "README.md", ROOT / "docs/OPERATIONS.md"]
+DOCUMENTS = [ROOT / "README.md", ROOT / "docs/OPERATIONS.md", ROOT / "docs/TIERED.md"]
 BLOCK = re.compile(r"(?:<!-- test (?P<name>\S+) -->\s*)?^```sh\n(?P<commands>.*?)^```", re.DOTALL | re.MULTILINE)
 
 
@@ -109,6 +109,15 @@ def first_hour(t):
     for commands, documents in blocks("broker"):
         with t.case(f"one broker and its clients, pasted from {' and '.join(documents)}"):
             paste(commands, judge_clients)
+
+    for commands, documents in blocks("tiered"):
+        with t.case(f"a tiered topic in a directory, pasted from {' and '.join(documents)}"):
+            paste(commands, judge_tiers)
+
+
+def judge_tiers(shell):
+    assert "REMOTE-BYTES" in shell.said() and "\n1\n2\n3\n" in shell.said()
+    wait_until(lambda: list(shell.folder.glob("bucket/*/topics/events-*/0/*/00000000000000000000.log")), "the first segment in the bucket")
 
 
 def judge_clients(shell):
