@@ -59,7 +59,7 @@ def run(t, browser):
             assert [cookie["path"] for cookie in page.context.cookies()] == [f"{PREFIX}/console"]
 
         with t.case("changes, live updates, tails and downloads pass the proxy"):
-            page.get_by_role("link", name="Topics", exact=True).click()
+            page.get_by_role("link", name="Topics", exact=True).first.click()
             change(page, "Create topic", {"Name": "orders"})
             assert_done(page, "ringlog topic create orders")
             page.goto("topics")

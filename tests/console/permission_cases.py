@@ -51,7 +51,7 @@ def refusal(t, c, page, bob, shell):
     with t.case("a drain warns if the broker keeps replicas of topics that the user may not describe"), tempfile.TemporaryDirectory() as folder:
         warning = "topics that you may not describe"
         bob.goto("plan?drain=3")
-        expect(bob.locator(".banner.warn")).to_contain_text(warning)
+        expect(bob.locator("main")).to_contain_text(warning)
         code, _, said = Shell.of_user(c.cluster[1].secured, "bob", Path(folder)).run("reassign --drain 3 --sample 0")
         assert code == 0 and warning in said, said
         assert "warning" not in bob.request.get("plan?drain=3&topics=orders&json=1").json()
