@@ -9,6 +9,9 @@ use reactor::Instant;
 
 /// A produce request needs a few turns of the reactor, and waits for one slice in each.
 const SLICE: Duration = Duration::from_micros(100);
+/// A yield would keep the core busy. The kernel's worker that completes a synced write runs on that core, and then waits for the end
+/// of the shard's time slice in the kernel: measured, up to 4 ms. The length is a guess, long enough for the thread to fall asleep.
+const PAUSE: Duration = Duration::from_micros(50);
 /// Paused work holds a part of its answer, which no budget counts. Further work runs without a pause. A guess.
 const PAUSED_MAX: usize = 4;
 
@@ -31,7 +34,7 @@ impl TimeSlice {
             return;
         }
         if let Some(_paused) = Paused::count() {
-            reactor::yield_turn().await;
+            reactor::sleep(PAUSE).await;
         }
         *self = TimeSlice::begin();
     }
