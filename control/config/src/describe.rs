@@ -166,7 +166,9 @@ impl ConfigView<'_> {
         overrides: &Overrides,
         detail: Detail<'_>,
     ) -> Vec<ConfigRow> {
-        let known = table::rows(owner).filter(|row| !row.internal || overrides.contains_key(row.name));
+        // Tools ask for one config of every topic, and resolving all of them takes 20 us for each topic.
+        let wanted = table::rows(owner).filter(|row| detail.wants(row.name));
+        let known = wanted.filter(|row| !row.internal || overrides.contains_key(row.name));
         let describe = |row: &'static Property| {
             let value = self
                 .layers
