@@ -15,7 +15,7 @@ use crate::visit::Visit;
 /// A search holds its turn for about a second, so a short line moves quickly.
 const WAIT_MAX: Duration = Duration::from_secs(15);
 /// All readers together fetch no more. The shards send these bytes between the requests of producers.
-const BYTES_PER_SECOND: f64 = 400e6;
+const BYTES_PER_SECOND: f64 = 300e6;
 /// The pace makes up for a pause of this length, because timers are late.
 const PACE_SLACK: Duration = Duration::from_millis(10);
 

@@ -10,7 +10,7 @@ use reactor::Task;
 
 use crate::visit::Visit;
 
-/// An ordinary answer has up to 1 MiB, and a first batch above the limits.
+/// An ordinary answer has up to `FETCH_BYTES`, and a first batch above the limits.
 pub const ANSWER_BYTES_MAX: usize = 4 << 20;
 /// A broker reads the next request of a throttled user late, and a download should outlast that.
 const TIMEOUT: Duration = Duration::from_secs(60);

@@ -9,8 +9,9 @@ use std::ops::Range;
 use client::Isolation;
 use engine::batch::Batches;
 
-/// Kafka's default for a consumer. A shard sends this much in a fraction of a millisecond.
-pub const FETCH_BYTES: usize = 1 << 20;
+/// Larger: a shard reads and sends for longer at a time. Measured: with 1 MiB a search raised a producer's p99 by a third. Smaller:
+/// more bytes are read twice.
+pub const FETCH_BYTES: usize = 384 << 10;
 /// Often the last batch of a partition, which is all that a page needs of most partitions.
 const FIRST_WIDTH: i64 = 16;
 /// The share of a fetch that a window should fill. Larger: more answers are dropped. Smaller: more bytes are read twice.
