@@ -125,6 +125,20 @@ enum Step {
     },
 }
 
+/// The partitions with the best steps for one broker, when the planner last looked at all of them.
+#[derive(Default)]
+struct Shortlist {
+    partitions: Vec<usize>,
+    /// Below this gain, other partitions may have much better steps.
+    gain_min: f64,
+}
+
+/// Up to so many partitions, each step looks at all. Measured: with 10,000 partitions, 3,000 such steps take 24 s.
+const SCANNED_MAX: usize = 1000;
+/// Larger: each step takes longer. Smaller: more looks at all partitions. Guesses.
+const SHORTLIST_PARTITIONS: usize = 100;
+const SHORTLIST_GAIN_SHARE: f64 = 0.9;
+
 impl<'a> Planner<'a> {
     fn new(layout: &'a Layout, goal: &Goal) -> Result<Planner<'a>, PlanError> {
         if let Some(unknown) = goal.drained.iter().find(|id| !layout.knows(**id)) {
@@ -247,26 +261,54 @@ impl<'a> Planner<'a> {
 
     fn balance(&mut self, tolerance: f64) {
         let replicas: usize = self.replicas.iter().map(Vec::len).sum();
+        let mut shortlists: BTreeMap<i32, Shortlist> = BTreeMap::new();
         // Each step improves the balance, so the loop ends. The bound is for ever smaller improvements.
         for _ in 0..2 * replicas {
             let measures = self.loads.measures();
             let uneven = self.loads.uneven(&measures, tolerance);
-            let best = uneven
-                .iter()
-                .find_map(|broker| self.best_step(*broker, &measures));
+            let best = uneven.iter().find_map(|broker| {
+                self.next_step(*broker, &measures, shortlists.entry(*broker).or_default())
+            });
             let Some(step) = best else { return };
             self.apply(step);
         }
     }
 
-    /// The step to or from `broker` with the highest gain. In a tie, the first.
-    fn best_step(&self, broker: i32, measures: &Measures) -> Option<Step> {
+    /// The best step to or from `broker`. In a large cluster, one that is nearly as good.
+    fn next_step(&self, broker: i32, measures: &Measures, shortlist: &mut Shortlist) -> Option<Step> {
+        let all = 0..self.replicas.len();
+        if all.len() <= SCANNED_MAX {
+            return self.best_step(all, broker, measures).map(|(_, step)| step);
+        }
+        let listed = self.best_step(shortlist.partitions.iter().copied(), broker, measures);
+        if let Some((_, step)) = listed.filter(|(gain, _)| *gain >= shortlist.gain_min) {
+            return Some(step);
+        }
+        let mut ranked: Vec<_> = all
+            .filter_map(|at| self.best_step(at..at + 1, broker, measures))
+            .collect();
+        ranked.sort_by(|one, other| other.0.total_cmp(&one.0));
+        ranked.truncate(SHORTLIST_PARTITIONS);
+        *shortlist = Shortlist {
+            partitions: ranked.iter().map(|(_, step)| step.partition()).collect(),
+            gain_min: ranked.last().map_or(0.0, |(gain, _)| gain * SHORTLIST_GAIN_SHARE),
+        };
+        ranked.first().map(|(_, step)| *step)
+    }
+
+    /// The step of these partitions to or from `broker` with the highest gain, and that gain. In a tie, the first.
+    fn best_step(
+        &self,
+        partitions: impl Iterator<Item = usize>,
+        broker: i32,
+        measures: &Measures,
+    ) -> Option<(f64, Step)> {
         let mut best: Option<(f64, Step)> = None;
-        for (at, replicas) in self.replicas.iter().enumerate() {
+        for at in partitions {
             if self.layout.partitions[at].freedom != Freedom::Any {
                 continue;
             }
-            for position in 0..replicas.len() {
+            for position in 0..self.replicas[at].len() {
                 self.steps(at, position, broker, |step| {
                     let gain = self.gain(step, measures);
                     if gain > best.map_or(GAIN_MIN, |(gain, _)| gain) && self.keeps_racks(step) {
@@ -275,7 +317,7 @@ impl<'a> Planner<'a> {
                 });
             }
         }
-        best.map(|(_, step)| step)
+        best
     }
 
     /// Calls `each` with every step of the replica at `position` that changes the load of `broker`.

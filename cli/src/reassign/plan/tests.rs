@@ -78,6 +78,20 @@ fn a_new_broker_gets_its_share_and_nothing_else_moves() {
     assert!(plan.moves.iter().all(|moved| moved.added().eq([4])));
 }
 
+/// Breaks in production: the plan for a large cluster ends early, or moves many small partitions instead of a few large ones.
+#[test]
+fn a_large_cluster_is_balanced_with_its_largest_partitions() {
+    let size = |index| if index % 5 == 0 { 100 * MB } else { MB };
+    let partitions = (0..1500).map(|index| partition(index, &[1], size(index)));
+    let layout = Layout {
+        brokers: brokers(&[None, None]),
+        partitions: partitions.collect(),
+    };
+    let plan = plan(&layout, &balance()).unwrap();
+    assert!(plan.moves.iter().all(|moved| moved.bytes == 100 * MB));
+    assert!((140..=156).contains(&plan.moves.len()), "{}", plan.moves.len());
+}
+
 #[test]
 fn one_large_move_is_better_than_many_small_ones() {
     let mut partitions = vec![partition(0, &[1], 900 * MB)];
