@@ -45,6 +45,9 @@ impl Failure {
             StatusCode::FORBIDDEN => "Not allowed",
             StatusCode::NOT_FOUND => "Not found",
             StatusCode::TOO_MANY_REQUESTS => "The console is busy",
+            StatusCode::SERVICE_UNAVAILABLE if self.code == "KAFKA_STORAGE_ERROR" => {
+                "A disk is full or has failed"
+            }
             StatusCode::SERVICE_UNAVAILABLE => "The cluster does not answer",
             _ => "That did not work",
         }
