@@ -113,7 +113,7 @@ def draining(t, c, shell):
     with t.case("a broker is drained as the preview showed, after the browser has left"):
         with c.tab("balance") as page:
             preview(page, "Drain a broker", {"Broker": "3"})
-            assert rows(page, "brokers", "Replicas")[2] == ("7 → 0",)
+            assert rows(page, "brokers", "Replicas")[2] == ("7 → 0",) and "warning" not in json_of(page)
             planned = {(row["topic"], row["partition"]): row["replicas"] for row in plan_file(page)["partitions"]}
             start(page, "500MB")
             assert_done(page, "Started to move 7 partitions.")

@@ -55,7 +55,6 @@ def refusal(t, c, page, bob, shell):
         code, _, said = Shell.of_user(c.cluster[1].secured, "bob", Path(folder)).run("reassign --drain 3 --sample 0")
         assert code == 0 and warning in said, said
         assert "warning" not in bob.request.get("plan?drain=3&topics=orders&json=1").json()
-        assert "warning" not in shell.json("reassign --drain 3 --sample 0")
 
     with t.case("a plan is only for the user who has made it"):
         page.goto("plan?drain=3&topics=salaries")
