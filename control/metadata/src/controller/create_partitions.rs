@@ -9,9 +9,10 @@ use super::error::ApiError;
 use super::placement::{self, Placement};
 use super::request::{CreatePartitions, NewPartitions};
 use super::response::{NamedResult, Response};
-use crate::image::{ClusterImage, PartitionImage};
+use super::tiering;
+use crate::image::{ClusterImage, ConfigResource, PartitionImage};
 use crate::record::Record;
-use types::{ErrorCode, PartitionId};
+use types::{ErrorCode, LeaderEpoch, PartitionId};
 
 impl Controller {
     pub(super) fn create_partitions(
@@ -87,7 +88,7 @@ fn add_partitions(
     }
     let additional = additional as usize;
     let replication_factor = topic.replication_factor();
-    let partitions: Vec<PartitionImage> = match &request.assignments {
+    let mut partitions: Vec<PartitionImage> = match &request.assignments {
         Some(assignments) if assignments.len() != additional => {
             return Err(ApiError::new(
                 ErrorCode::InvalidReplicaAssignment,
@@ -116,6 +117,13 @@ fn add_partitions(
                 .collect::<Result<_, _>>()?
         }
     };
+    // Leaders of a restored topic forget the producers of earlier epochs, because those were of the old cluster.
+    let configs = image.config(&ConfigResource::topic(&topic.name));
+    if let Some(restored) = configs.and_then(|configs| tiering::restored(configs)) {
+        for partition in &mut partitions {
+            partition.leader_epoch = LeaderEpoch(restored.leader_epoch);
+        }
+    }
     context.pay_for(additional)?;
     let numbered = numbers(existing).zip(&partitions);
     records.extend(numbered.map(|(number, partition)| partition.to_record(topic.id, number).into()));
