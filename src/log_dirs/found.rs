@@ -5,9 +5,11 @@ use std::io;
 use std::path::Path;
 use std::sync::Arc;
 
+use config::asks_for_tiering;
 use engine::directory::{DataDirectory, closed_log, stray_dir};
 use engine::log::{OpenState, is_disk_full};
-use metadata::image::{ClusterImage, TopicImage};
+use metadata::controller::serves_tiering;
+use metadata::image::{ClusterImage, ConfigResource, TopicImage};
 use metadata::store::embedded::LOG_DIR;
 use types::{BrokerId, DirectoryId, Offset, PartitionId, TopicIdPartition, TopicPartition};
 
@@ -120,7 +122,7 @@ impl Directories {
         Ok(())
     }
 
-    /// Partitions with other replicas that are in the checkpoints but in no directory.
+    /// Partitions with other replicas or a remote tier that are in the checkpoints but in no directory.
     ///
     /// Timeline of the loss otherwise: somebody removes a partition's directory. The broker stays alone in
     /// the ISR, because no follower could fetch from it. After a restart it leads with an empty log, and the
@@ -139,8 +141,12 @@ impl Directories {
                     continue;
                 }
                 let found = found.get(&*topic.name);
+                let configs = image.config(&ConfigResource::topic(&topic.name));
+                let is_tiered =
+                    configs.is_some_and(|configs| asks_for_tiering(configs)) && serves_tiering(image);
                 for (id, partition) in &topic.partitions {
-                    let is_shared = partition.replicas.len() > 1 && partition.replicas.contains(&own);
+                    let is_shared =
+                        (partition.replicas.len() > 1 || is_tiered) && partition.replicas.contains(&own);
                     if !is_shared || found.is_some_and(|found| found.contains_key(id)) {
                         continue;
                     }

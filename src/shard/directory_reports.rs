@@ -3,7 +3,7 @@
 //! A replica can be lost although its disk works: its directory was removed, or a file cannot be read. The
 //! controller then elects a broker that has the records. When the log opens again, the controller gets its
 //! directory. A replica without a directory starts again with an empty log if another broker leads: see
-//! [`super::empty_replica`].
+//! [`super::empty_replica`]. The only replica of a tiered partition is reported too: it then recovers from the bucket.
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
@@ -14,8 +14,8 @@ use metadata::controller::{AssignDirectories, Request};
 use types::{DirectoryId, PartitionId, TopicIdPartition};
 use uuid::Uuid;
 
-use super::Shard;
 use super::image_changes::assigned;
+use super::{Shard, topic_config};
 use crate::log_dirs::DirIndex;
 
 /// Pause before each attempt to tell the controller, also while the broker is not registered.
@@ -36,7 +36,7 @@ struct Report {
 }
 
 /// Reports a replica whose log did not open repeatedly. `has_records` is false if its directory is empty or
-/// missing.
+/// missing, or lacks uploaded records.
 pub(super) fn report_lost(shard: &Rc<Shard>, key: TopicIdPartition, has_records: bool) {
     let report = Report {
         directory: DirectoryId::LOST,
@@ -136,5 +136,12 @@ fn is_needed(shard: &Shard, key: &TopicIdPartition, report: Report) -> bool {
     let has_others = partition.replicas.len() > 1 && partition.replicas.contains(&own);
     // Another leader would lack records, and this log may open at the next attempt.
     let is_last_in_sync = partition.isr == [own];
-    has_others && !(report.has_records && is_last_in_sync) && assigned(shard, partition) != DirectoryId::LOST
+    let has_bucket = || {
+        let topic = image.topic(key.topic_id).filter(|_| partition.replicas == [own]);
+        topic.is_some_and(|topic| topic_config::resolve(shard, &image, &topic.name).remote.is_tiered)
+    };
+    let has_other_source = has_others || (!report.has_records && has_bucket());
+    has_other_source
+        && !(report.has_records && is_last_in_sync)
+        && assigned(shard, partition) != DirectoryId::LOST
 }

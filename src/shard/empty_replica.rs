@@ -6,7 +6,7 @@
 //! start empty either: an unclean election could choose the empty log.
 //!
 //! The only replica of a tiered partition may start empty, because it recovers from the bucket before it serves. That loses the
-//! records that were not uploaded, so the topic must allow unclean elections.
+//! records that were not uploaded, so the topic must allow unclean elections. The same holds if only its segments are gone.
 
 use metadata::image::{ConfigResource, PartitionImage, TopicImage};
 use types::BrokerId;

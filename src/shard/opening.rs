@@ -40,6 +40,16 @@ enum OpenFailure {
         .0.display()
     )]
     Missing(PathBuf),
+    #[error(
+        "{} is missing or has no segment: restore it. To give up the records that were not uploaded, and go on with those in the bucket, \
+         set unclean.leader.election.enable=true for the topic. If the log was open in this run, also restart the broker",
+        .0.display()
+    )]
+    MissingTail(PathBuf),
+    #[error(
+        "the log ends at offset {end}, but the records below {tiered_end} were uploaded: it will recover from the bucket"
+    )]
+    BelowTieredEnd { end: Offset, tiered_end: Offset },
 }
 
 impl Shard {
@@ -181,8 +191,9 @@ pub(super) async fn open_for_queue(shard: Rc<Shard>, key: TopicIdPartition, queu
             let image = shard.image();
             let topic = image.topic(key.topic_id).map_or("?", |topic| &*topic.name);
             tracing::error!(topic, partition = key.partition.0, %error, "cannot open the partition; the next request tries again");
-            let has_records = !matches!(error, OpenFailure::Missing(_));
-            if !has_records {
+            let is_gone = matches!(error, OpenFailure::Missing(_) | OpenFailure::MissingTail(_));
+            let has_records = !is_gone && !matches!(error, OpenFailure::BelowTieredEnd { .. });
+            if is_gone {
                 queue.closed.borrow_mut().mark_gone();
             }
             let is_repeated = shard.partitions.opening_failed(&key, &queue);
@@ -213,25 +224,36 @@ async fn open(
         return Err(OpenFailure::NoSpace);
     }
     let path = shard.partition_path(dir, &topic.name, key.partition);
+    let partition = topic.partitions.get(&key.partition);
+    let is_shared = partition.is_some_and(|partition| partition.replicas.len() > 1);
+    let is_tiered_alone = !is_shared
+        && topic_config::resolve(shard, &shard.image(), &topic.name)
+            .remote
+            .is_tiered;
     if had_directory {
         // Timeline of the loss otherwise: somebody removes the directory of a leader, or all its files. The
         // leader starts again with an empty log. The followers truncate their logs to match.
-        let partition = topic.partitions.get(&key.partition);
-        let is_shared = partition.is_some_and(|partition| partition.replicas.len() > 1);
         let had_records =
             state.recovery_point.max(high_watermark) > Some(state.log_start.unwrap_or(Offset::ZERO));
         let seen = path.clone();
         let is_gone = move || -> std::io::Result<bool> {
-            Ok(is_missing(&seen, is_shared && had_records)? || is_shared && closed_log::is_disowned(&seen)?)
+            Ok(is_missing(&seen, (is_shared || is_tiered_alone) && had_records)?
+                || is_shared && closed_log::is_disowned(&seen)?)
         };
         if reactor::background(is_gone).await? {
-            return Err(OpenFailure::Missing(path));
+            return Err(match is_tiered_alone {
+                true => OpenFailure::MissingTail(path),
+                false => OpenFailure::Missing(path),
+            });
         }
     }
     let config = topic_config::resolve(shard, &shard.image(), &topic.name);
     let log_config = Rc::new(topic_config::log_config(shard, &config, &shard.dynamic()));
     let journal = shard.directory(dir).journal().await;
     let log = open_log(&path, topic.id, log_config, state, journal.as_ref()).await?;
+    if is_tiered_alone && !partition.is_some_and(|partition| shard.is_recovering(partition)) {
+        check_tiered_end(&log).await?;
+    }
     // The cluster may have changed while the log was opening. Read the image again: from here on the
     // partition receives all changes.
     let topic = topic_of(shard, key)?;
@@ -260,6 +282,20 @@ async fn open(
     let partition = partition.with_clean_files(state.clean && knew_epoch);
     shard.replication.followers.attach(&partition);
     Ok(Rc::new(partition))
+}
+
+/// Closes an only replica's log that has lost segments. Timeline of the loss otherwise: it gives out the offsets of uploaded records
+/// again, and local retention deletes the new records because they are below the tiered end.
+async fn check_tiered_end(log: &Log) -> Result<(), OpenFailure> {
+    let end = log.end_offset();
+    let Some(part) = log.remote_part().filter(|part| part.end > end) else {
+        return Ok(());
+    };
+    log.close().await?;
+    Err(OpenFailure::BelowTieredEnd {
+        end,
+        tiered_end: part.end,
+    })
 }
 
 /// Whether the partition's directory is missing, or has no segment although it had records.

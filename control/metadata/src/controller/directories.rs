@@ -13,7 +13,7 @@ use super::error::ApiError;
 use super::producer_ids::check_broker_epoch;
 use super::request::AssignDirectories;
 use super::response::Response;
-use crate::image::{ApplyError, ClusterImage};
+use crate::image::{ApplyError, ClusterImage, LeaderRecovery};
 use crate::record::{BrokerRegistrationChangeRecord, LEADER_UNCHANGED, PartitionChangeRecord, Record};
 use types::{BrokerId, DirectoryId, ErrorCode, PartitionId};
 
@@ -76,7 +76,7 @@ impl Controller {
 
     /// Removes `broker` as leader, from the ISR and from the eligible replicas of partitions that it reports
     /// as lost: the state of their logs is unknown. A partition's only replica keeps its place, since no
-    /// other could take it.
+    /// other could take it. If it is tiered, it recovers from the bucket in a new leader epoch.
     fn lose(
         &self,
         broker: BrokerId,
@@ -92,8 +92,20 @@ impl Controller {
             let changes = lost.filter_map(|(topic_id, id, _)| {
                 let topic = image.topic(*topic_id)?;
                 let partition = topic.partitions.get(id)?;
-                if partition.replicas.len() == 1 || !partition.replicas.contains(&broker) {
+                if !partition.replicas.contains(&broker) {
                     return None;
+                }
+                if partition.replicas.len() == 1 {
+                    let is_news = partition.leader_recovery != LeaderRecovery::Recovering;
+                    return (is_news && configs.of(topic).is_tiered).then(|| {
+                        Record::from(PartitionChangeRecord {
+                            topic_id: *topic_id,
+                            partition_id: *id,
+                            leader: partition.leader.unwrap_or(LEADER_UNCHANGED),
+                            leader_recovery_state: LeaderRecovery::Recovering.to_wire(),
+                            ..PartitionChangeRecord::default()
+                        })
+                    });
                 }
                 let found = (topic, *id, partition);
                 let mut change = configs.change(found);

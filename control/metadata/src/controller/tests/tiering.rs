@@ -186,3 +186,45 @@ fn an_only_replica_recovers_after_the_loss_of_its_disk() {
         LeaderRecovery::Recovered
     );
 }
+
+/// Breaks in production: a log that has lost its segments gives out the offsets of uploaded records again.
+#[test]
+fn an_only_replica_recovers_after_the_loss_of_its_directory() {
+    let mut cluster = cluster(1);
+    for (topic, epoch, recovery) in [
+        (tiered("t"), 1, LeaderRecovery::Recovering),
+        (new_topic("plain", 1, 1), 0, LeaderRecovery::Recovered),
+    ] {
+        let name = topic.name.clone();
+        let id = cluster.create_one(topic).expect("created").id;
+        for _report_and_repetition in 0..2 {
+            let request = AssignDirectories {
+                broker_id: BrokerId(1),
+                broker_epoch: cluster.image.broker(BrokerId(1)).expect("registered").epoch,
+                online: Vec::new(),
+                assignments: vec![(id, PartitionId(0), DirectoryId::LOST)],
+            };
+            cluster.call(Request::AssignDirectories(request)).expect("told");
+            let partition = cluster.partition(&name, 0);
+            assert_eq!(
+                (
+                    partition.leader,
+                    partition.leader_epoch,
+                    partition.leader_recovery
+                ),
+                (Some(BrokerId(1)), LeaderEpoch(epoch), recovery)
+            );
+        }
+    }
+}
+
+/// Breaks in production: a new leader takes live producers for those of the old cluster, and accepts their duplicates.
+#[test]
+fn partitions_added_to_a_restored_topic_begin_at_its_epoch() {
+    let mut cluster = cluster(2);
+    cluster.create_one(restored("t", FOLDER)).expect("created");
+    assert_eq!(cluster.grow(vec![more("t", 2)])[0].result, Ok(()));
+    let partition = cluster.partition("t", 1);
+    assert_eq!(partition.leader_epoch, LeaderEpoch(70));
+    assert_eq!(partition.leader_recovery, LeaderRecovery::Recovered);
+}
