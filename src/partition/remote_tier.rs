@@ -37,6 +37,11 @@ impl RemoteTier {
         self.part.end.max(self.local_start)
     }
 
+    /// Whether the part has all records that the leader's disk lacks. Otherwise the leader has lost its file, and its followers know more.
+    pub fn is_complete(&self, log_start: Offset) -> bool {
+        self.part.end.max(log_start) >= self.local_start
+    }
+
     /// Whether a follower that knows `known` must record this. Without objects on both sides, there is nothing to record.
     pub fn is_news_to(&self, known: Option<RemotePart>) -> bool {
         let has_objects = |part: RemotePart| part.segment_count > 0 || part.cleanup_at.is_some();
@@ -115,6 +120,14 @@ mod tests {
         let bytes = tier(2, 40).encode();
         assert_eq!(RemoteTier::parse(&bytes), Some(tier(2, 40)));
         assert!((0..bytes.len()).all(|cut| RemoteTier::parse(&bytes[..cut]).is_none()));
+    }
+
+    /// Breaks in production: a leader that has lost its file erases those of its followers, or they miss that tiering began again.
+    #[test]
+    fn a_part_counts_only_if_it_reaches_the_leaders_disk() {
+        assert!(!tier(0, 0).is_complete(Offset(0)));
+        assert!(tier(0, 0).is_complete(Offset(3)));
+        assert!(tier(1, 3).is_complete(Offset(0)));
     }
 
     /// Breaks in production: each empty partition of a tiered topic opens its log and writes a file on every follower.

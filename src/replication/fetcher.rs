@@ -336,10 +336,11 @@ async fn handle_response(shard: &Rc<Shard>, fetcher: &Rc<Fetcher>, answer: Repli
     for fetched in answer.partitions {
         let key = TopicIdPartition::new(fetched.topic_id, PartitionId(fetched.index));
         let tier = fetched.remote_tier.as_deref().and_then(RemoteTier::parse);
-        let Some(partition) = open(shard, fetcher, &key, &fetched, tier).await else {
+        let complete_tier = tier.filter(|tier| tier.is_complete(Offset(fetched.log_start_offset)));
+        let Some(partition) = open(shard, fetcher, &key, &fetched, complete_tier).await else {
             continue;
         };
-        if let Some(tier) = tier {
+        if let Some(tier) = complete_tier {
             partition.follow_remote_tier(tier);
         }
         let result = to_fetched(&partition, &fetched, tier);

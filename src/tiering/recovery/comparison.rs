@@ -27,9 +27,10 @@ impl<F: Fn(Offset) -> Option<LeaderEpoch>> LocalLog<F> {
         else {
             return true;
         };
-        match self.start < manifest.end {
-            true => (self.epoch_of)(manifest.end.saturating_add(-1)) == Some(last_epoch),
-            false => self.latest_epoch.is_none_or(|latest| latest >= last_epoch),
+        // Epochs that were rebuilt from the batches begin with the first local segment.
+        match (self.epoch_of)(manifest.end.saturating_add(-1)).filter(|_| self.start < manifest.end) {
+            Some(epoch) => epoch == last_epoch,
+            None => self.latest_epoch.is_none_or(|latest| latest >= last_epoch),
         }
     }
 
@@ -88,6 +89,19 @@ mod tests {
         assert!(!log(60, 99, 3).continues(&manifest));
         assert!(!log(0, 150, 2).continues(&manifest));
         assert!(!log(120, 130, 2).continues(&manifest));
+    }
+
+    /// Breaks in production: a full disk has cost the file of the epochs, and an acknowledged tail is erased.
+    #[test]
+    fn a_log_without_the_epochs_of_uploaded_records_keeps_its_tail() {
+        let rebuilt = |epoch| LocalLog {
+            start: Offset(10),
+            end: Offset(130),
+            latest_epoch: Some(LeaderEpoch(epoch)),
+            epoch_of: move |offset| (offset >= Offset(100)).then_some(LeaderEpoch(epoch)),
+        };
+        assert!(rebuilt(3).continues(&manifest()));
+        assert!(!rebuilt(2).continues(&manifest()));
     }
 
     /// Breaks in production: deleted records return, or the retention of a lost history deletes uploaded records.

@@ -5,7 +5,7 @@ use std::rc::Rc;
 use bytes::BytesMut;
 use tiered::catalog::Catalog;
 use tiered::format::{Manifest, Writer};
-use tiered::rules::Claim;
+use tiered::rules::{Claim, Refusal};
 use types::{LeaderEpoch, Offset, TopicIdPartition};
 
 use super::comparison::LocalLog;
@@ -16,7 +16,7 @@ use crate::partition::Partition;
 use crate::remote::topic_folder;
 use crate::replication::{Change, apply_change, write_checkpoint};
 use crate::shard::topic_config;
-use crate::tiering::takeover::take_over;
+use crate::tiering::takeover::{TakeOverError, take_over};
 
 pub struct Recovery<'a> {
     recoverer: &'a Recoverer,
@@ -66,15 +66,20 @@ impl Recovery<'_> {
             leader_epoch: epoch,
         };
         let claim = Claim::of(writer, log);
-        let manifest = take_over(remote, &recovery.catalog, claim).await?.manifest;
-        // Records between the tiers were deleted, although a crash has undone the rise of the log start. The uploader repeats that rise.
-        let has_gap = manifest.end < log.local_start_offset();
+        let manifest = match take_over(remote, &recovery.catalog, claim).await {
+            Ok(stored) => stored.manifest,
+            // The remedy is DeleteRecords, which only a leader that serves can take. Its uploader goes on refusing.
+            Err(TakeOverError::Refused {
+                key,
+                refusal: refusal @ (Refusal::Missing { .. } | Refusal::Outdated { .. }),
+            }) if claim.confirmed_end <= Some(log.end_offset()) => {
+                tracing::warn!(key, %refusal, "a new leader serves its log without a comparison with the bucket");
+                return Ok(());
+            }
+            Err(error) => return Err(error.into()),
+        };
         let local = LocalLog {
-            start: if has_gap {
-                log.local_start_offset()
-            } else {
-                log.start_offset()
-            },
+            start: log.start_offset(),
             end: log.end_offset(),
             latest_epoch: log.latest_epoch(),
             epoch_of: |offset| log.epoch_of(offset),
@@ -96,6 +101,12 @@ impl Recovery<'_> {
         }
         recovery.end_transactions(&manifest).await?;
         recovery.commit(&manifest).await?;
+        // Local retention would take the next records for uploaded ones.
+        if log.remote_part().is_some_and(|part| part.end > log.end_offset()) {
+            recovery.check_role()?;
+            let part = manifest.remote_part(remote.config.delete_delay_ms);
+            recovery.partition.confirm_remote(part).await?;
+        }
         // Timeline otherwise: the log start of the manifest is only in memory, power fails, and deleted records are served.
         write_checkpoint(shard, &recovery.partition).await?;
         tracing::debug!(topic = %recovery.partition.topic, partition = key.partition.0, tiered_end = %manifest.end,

@@ -26,7 +26,7 @@ pub enum Refusal {
     #[error("a later leader has taken over ({found}); this one has {own}")]
     Fenced { own: Writer, found: Writer },
     #[error(
-        "the manifest is missing, but offsets {from} to {below} were uploaded: check ringlog.remote.url, and restore the manifest; \
+        "the manifest is missing, but should have the offsets {from} to {below}: check ringlog.remote.url, and restore the manifest; \
          if the records are gone for good, delete the records before {below}"
     )]
     Missing { from: Offset, below: Offset },
@@ -81,11 +81,13 @@ impl Claim {
     /// A missing or short manifest is no reason to begin again. Timeline otherwise: the URL names a wrong bucket, the leader begins a
     /// new list at its local log start, and the older records are out of range for ever.
     ///
-    /// Only a confirmed end shows that the manifest lacks records. Above it, the disk has lost records to the retention of the whole log or
-    /// to DeleteRecords, and a crash has undone the rise of the log start.
+    /// Only a confirmed end shows that an existing manifest lacks records. Above it, the disk has lost records to the retention of the whole
+    /// log or to DeleteRecords, and a crash has undone the rise of the log start. Without a manifest that looks the same as a lost
+    /// `ringlog-remote` and a wrong URL, so the operator must decide.
     pub(super) fn check(&self, found: Option<&Manifest>) -> Result<(), Refusal> {
         let uploaded_end = self.confirmed_end.unwrap_or(Offset::NONE);
         let needs_bucket = self.log_start < self.local_start && self.local_start <= uploaded_end;
+        let expected_end = uploaded_end.max(self.local_start);
         match found {
             Some(found) if found.writer > self.writer && !planted::is(Bug::LaterWriterIgnored) => {
                 Err(Refusal::Fenced {
@@ -97,9 +99,9 @@ impl Claim {
                 expected: self.local_start,
                 found: found.end,
             }),
-            None if self.log_start < uploaded_end => Err(Refusal::Missing {
+            None if self.log_start < expected_end => Err(Refusal::Missing {
                 from: self.log_start,
-                below: uploaded_end,
+                below: expected_end,
             }),
             Some(_) | None => Ok(()),
         }

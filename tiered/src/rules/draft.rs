@@ -6,7 +6,7 @@ use types::{Offset, Timestamp};
 
 use super::list::{Limits, List};
 use super::policy::after;
-use super::schedule::{Schedule, Summary, upload_at};
+use super::schedule::{Schedule, Summary, restart_offset, upload_at};
 use super::{Action, LogFacts, Mode, Outcome, Policy};
 use crate::bucket::Version;
 use crate::catalog::Stored;
@@ -136,7 +136,7 @@ impl Draft {
         let is_backup = policy.mode == Mode::Backup;
         let restarts = times.into_iter().flatten().any(|at| at <= now);
         if restarts {
-            self.list.restart(facts.log_start);
+            self.list.restart(restart_offset(facts, policy));
             self.is_replacement = !self.stored.manifest.is_empty();
         }
         self.is_replacement &= is_backup;

@@ -145,7 +145,8 @@ impl Schedule {
         summary: &Summary,
     ) -> Option<Timestamp> {
         if summary.part.segment_count == 0 {
-            return None;
+            let is_ahead = policy.mode != Mode::Tiered && summary.part.start > restart_offset(facts, policy);
+            return is_ahead.then_some(AT_ONCE);
         }
         match (policy.mode, summary.compacted_to) {
             (Mode::Tiered, None) => None,
@@ -230,6 +231,17 @@ impl Schedule {
 
 /// A time that has always come.
 pub(super) const AT_ONCE: Timestamp = Timestamp(0);
+
+/// Where a list begins again. Without tiering, a manifest must not keep a log start that the log may fall below.
+///
+/// Timeline of the loss otherwise: an unclean election picks a shorter log, which gives out offsets below that start again. Tiering is
+/// switched on, and the leader deletes the new records, because it follows the manifest's log start.
+pub(super) fn restart_offset(facts: &LogFacts<'_>, policy: &Policy) -> Offset {
+    match policy.mode {
+        Mode::Off => Offset::ZERO,
+        Mode::Tiered | Mode::Backup => facts.log_start,
+    }
+}
 
 /// When the next closed segment is uploaded. `None` while it has an open transaction, or records that a replica lacks.
 pub(super) fn upload_at(facts: &LogFacts<'_>, policy: &Policy, tiered_end: Offset) -> Option<Timestamp> {

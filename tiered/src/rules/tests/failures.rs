@@ -122,8 +122,9 @@ fn a_missing_short_or_later_manifest_is_not_taken_over() {
     };
     assert_eq!(take(10, None, None), Ok(10));
     assert_eq!(take(10, Some(10), None), Ok(10));
-    // Nothing was confirmed, so retention has deleted the first segments, and a crash has undone the rise of the log start.
-    assert_eq!(take(20, None, None), Ok(10));
+    // The file of the confirmed end is lost.
+    assert!(matches!(take(20, None, None), Err(Refusal::Missing { .. })));
+    // Retention has deleted segments that were not uploaded, and a crash has undone the rise of the log start.
     assert_eq!(take(20, Some(15), Some((writer(0, 4), 15))), Ok(15));
     assert!(matches!(take(10, Some(20), None), Err(Refusal::Missing { .. })));
     assert!(matches!(

@@ -1,4 +1,4 @@
-use super::world::{DELAY_MS, World};
+use super::world::{DELAY_MS, FakeLog, World};
 use crate::format::GARBAGE_MAX;
 use crate::rules::Mode;
 
@@ -91,4 +91,30 @@ fn switching_off_empties_the_list_and_a_new_one_can_begin() {
         (world.range(), world.manifest().segment_count()),
         ((2900, 3000), 10)
     );
+}
+
+/// Breaks in production: offsets that an unclean leader has given out again are deleted when tiering is switched on.
+#[test]
+fn the_log_start_of_an_earlier_history_deletes_nothing() {
+    // With the higher start, the list is empty before the switch.
+    for (mode, start) in [(Mode::Off, 90), (Mode::Off, 100), (Mode::Backup, 100)] {
+        let mut world = uploaded(10);
+        world.log.start = start;
+        world.run();
+        (world.policy.mode, world.policy.is_copy_disabled) = (mode, mode == Mode::Off);
+        world.log.confirmed = None;
+        world.run();
+        world.log = FakeLog::default();
+        world.append(50);
+        world.elect(2);
+        world.run();
+        world.add_segments(7);
+        (world.policy.mode, world.policy.is_copy_disabled) = (Mode::Tiered, false);
+        world.run();
+        assert_eq!(
+            (world.log.start, world.range()),
+            (0, (0, 120)),
+            "{mode:?} {start}"
+        );
+    }
 }
