@@ -13,7 +13,7 @@ sys.path.append(str(Path(__file__).resolve().parent))  # after the harness, whic
 from places import Store
 from suite import TARGET, Skip
 
-PARTS = ["contract", "bucket", "log", "writer", "reader", "restore", "monitoring"]
+PARTS = ["contract", "bucket", "log", "writer", "reader", "restore", "mishap", "monitoring"]
 
 
 def run(t):
