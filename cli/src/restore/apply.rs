@@ -55,7 +55,7 @@ pub async fn restore(
     if let Some(whole) = &plan.cluster {
         outcome.settings.quotas(cluster, &metadata.quotas).await?;
         // The ACLs may deny everything to the user who runs this command.
-        if whole.takes_acls {
+        if !whole.is_without_acls {
             outcome.settings.acls(cluster, &metadata.acls).await?;
         }
     }

@@ -7,7 +7,7 @@ use client::Cluster;
 use tiered::bucket::Bucket;
 
 use super::destination::Destination;
-use super::plan::Plan;
+use super::plan::{Plan, Scope};
 use super::source::Source;
 use super::{apply, report};
 use crate::bucket::BucketFlags;
@@ -19,6 +19,9 @@ use crate::{CliError, output};
 pub struct RestoreCluster {
     #[command(flatten)]
     restore: Restore,
+    /// Restore no ACLs. Required if the new cluster has no authorizer for them, or if no backup of the metadata can be read.
+    #[arg(long)]
+    without_acls: bool,
 }
 
 #[derive(Debug, Args)]
@@ -54,25 +57,27 @@ struct Restore {
 
 impl RestoreCluster {
     pub fn run(self) -> Result<(), CliError> {
-        self.restore.run(None)
+        self.restore.run(Scope::Cluster {
+            is_without_acls: self.without_acls,
+        })
     }
 }
 
 impl RestoreTopic {
     pub fn run(self) -> Result<(), CliError> {
-        self.restore.run(Some(&self.topic))
+        self.restore.run(Scope::Topic(&self.topic))
     }
 }
 
 impl Restore {
-    /// Without a topic, restores the cluster.
-    fn run(&self, topic: Option<&str>) -> Result<(), CliError> {
+    fn run(&self, scope: Scope<'_>) -> Result<(), CliError> {
         let bucket = self.bucket.open(&self.url)?;
         self.target
-            .run(async |cluster| self.restore(&cluster, &bucket, topic).await)
+            .run(async |cluster| self.restore(&cluster, &bucket, scope).await)
     }
 
-    async fn restore(&self, cluster: &Cluster, bucket: &Bucket, topic: Option<&str>) -> Result<(), CliError> {
+    async fn restore(&self, cluster: &Cluster, bucket: &Bucket, scope: Scope<'_>) -> Result<(), CliError> {
+        let topic = scope.topic();
         let destination = Destination::check(cluster, bucket, &self.url).await?;
         let source = Source::choose(
             bucket,
@@ -86,7 +91,7 @@ impl Restore {
             bucket,
             &destination,
             source,
-            topic,
+            scope,
             self.replication_factor,
         )
         .await?;

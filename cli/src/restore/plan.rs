@@ -1,6 +1,6 @@
 //! What a restore will do. Making the plan changes nothing, and finds the refusals of the new cluster.
 
-use client::{Cluster, NewTopic, Resource, retry};
+use client::{Cluster, ConfigSource, NewTopic, Resource, retry};
 use config::{RESTORED, Restored};
 use futures_util::{StreamExt, TryStreamExt, stream};
 use kafka_protocol::messages::DescribeAclsRequest;
@@ -9,10 +9,27 @@ use tiered::format::backup::{Configs, OffsetsBackup, SavedRecords};
 use types::{ErrorCode, LeaderEpoch, ResourceType};
 
 use super::destination::Destination;
+use super::settings::is_of_one_broker;
 use super::source::Source;
 use super::topic::{OldTopic, TOPICS_AT_ONCE};
 use crate::CliError;
 use crate::confirm::listed;
+
+/// What the operator has asked for.
+#[derive(Clone, Copy)]
+pub enum Scope<'a> {
+    Topic(&'a str),
+    Cluster { is_without_acls: bool },
+}
+
+impl<'a> Scope<'a> {
+    pub fn topic(self) -> Option<&'a str> {
+        match self {
+            Scope::Topic(name) => Some(name),
+            Scope::Cluster { .. } => None,
+        }
+    }
+}
 
 pub struct Plan {
     pub source: Source,
@@ -24,8 +41,7 @@ pub struct Plan {
 
 pub struct PlannedCluster {
     pub offsets: Vec<OffsetsBackup>,
-    /// Without an authorizer, the new cluster rejects ACLs.
-    pub takes_acls: bool,
+    pub is_without_acls: bool,
 }
 
 pub struct PlannedTopic {
@@ -33,6 +49,8 @@ pub struct PlannedTopic {
     pub action: Action,
     pub replication_factor: i16,
     pub configs: Configs,
+    /// Names of the configs in which a topic that is kept differs from the backup.
+    pub differing: Vec<String>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -41,7 +59,7 @@ pub enum Action {
     Restore,
     /// The bucket has no records of it.
     CreateEmpty,
-    /// An earlier run has created it.
+    /// An earlier run has created it. Without records in the bucket, it may also be another topic of that name.
     Keep(Option<Restored>),
 }
 
@@ -51,9 +69,16 @@ impl Plan {
         bucket: &Bucket,
         destination: &Destination,
         mut source: Source,
-        wanted: Option<&str>,
+        scope: Scope<'_>,
         replication_factor: Option<i16>,
     ) -> Result<Plan, CliError> {
+        if let Scope::Cluster {
+            is_without_acls: false,
+        } = scope
+        {
+            check_acls(cluster, &source).await?;
+        }
+        let wanted = scope.topic();
         let old = OldTopic::find(bucket, &source, wanted).await?;
         if let Some(name) = wanted
             && old.iter().all(|topic| topic.saved.records == SavedRecords::None)
@@ -68,19 +93,33 @@ impl Plan {
                 "--replication-factor exceeds the number of brokers, {broker_count}"
             )));
         }
-        let defaults = match old
+        let mut defaults = match old
             .iter()
             .find(|topic| !destination.topics.contains_key(&topic.saved.name))
         {
             Some(new) => cluster.validate_topic(probe(&new.saved.name)).await?,
             None => Configs::new(),
         };
+        // The restore of the brokers' configs changes these defaults before the topics are created.
+        for saved in source
+            .metadata
+            .configs
+            .iter()
+            .filter(|saved| !is_of_one_broker(saved))
+        {
+            defaults.retain(|name, _| !saved.values.contains_key(&format!("log.{name}")));
+        }
         let planned = stream::iter(old).map(async |old| {
             let name = old.saved.name.clone();
             let Some(action) = action(cluster, destination, &old).await? else {
                 return Ok::<_, CliError>(Err(name));
             };
+            let differing = match action {
+                Action::Keep(None) => differing(cluster, &old).await?,
+                _ => Vec::new(),
+            };
             Ok(Ok(PlannedTopic {
+                differing,
                 action,
                 replication_factor: replication_factor
                     .unwrap_or(old.saved.replication_factor.min(broker_count)),
@@ -99,11 +138,11 @@ impl Plan {
         let topics: Vec<PlannedTopic> = planned.into_iter().flatten().collect();
         let checks = stream::iter(&topics).map(|topic| topic.validate(cluster));
         checks.buffered(TOPICS_AT_ONCE).try_collect::<()>().await?;
-        let whole = match wanted {
-            Some(_) => None,
-            None => Some(PlannedCluster {
+        let whole = match scope {
+            Scope::Topic(_) => None,
+            Scope::Cluster { is_without_acls } => Some(PlannedCluster {
                 offsets: source.offsets(bucket).await?,
-                takes_acls: source.metadata.acls.is_empty() || takes_acls(cluster).await?,
+                is_without_acls,
             }),
         };
         Ok(Plan {
@@ -138,6 +177,19 @@ async fn action(
     })
 }
 
+/// The configs that have another value in the new cluster's topic, or are set only there.
+async fn differing(cluster: &Cluster, old: &OldTopic) -> Result<Vec<String>, CliError> {
+    let wanted = old.configs(&Configs::new());
+    let present = cluster.configs(&Resource::Topic(old.saved.name.clone())).await?;
+    let differing = present
+        .into_iter()
+        .filter(|config| match wanted.get(&config.name) {
+            Some(value) => config.value.as_ref() != Some(value),
+            None => config.source == ConfigSource::Topic,
+        });
+    Ok(differing.map(|config| config.name).collect())
+}
+
 /// A topic without configs, which any cluster can have.
 fn probe(name: &str) -> NewTopic<'_> {
     NewTopic {
@@ -147,7 +199,25 @@ fn probe(name: &str) -> NewTopic<'_> {
     }
 }
 
-async fn takes_acls(cluster: &Cluster) -> Result<bool, CliError> {
+/// Records that ACLs have protected must not become public by mistake.
+async fn check_acls(cluster: &Cluster, source: &Source) -> Result<(), CliError> {
+    let acl_count = source.metadata.acls.len();
+    if source.saved_ms.is_none() {
+        return Err(CliError::Restore(format!(
+            "cluster {} has no readable backup of its metadata, so no config and no ACL comes back: pass --without-acls to restore its records",
+            source.cluster_id
+        )));
+    }
+    if acl_count > 0 && !has_authorizer(cluster).await? {
+        return Err(CliError::Restore(format!(
+            "the backup has ACLs ({acl_count}), but the new cluster has no authorizer, so every client could read everything: set \
+             authorizer.class.name, or pass --without-acls"
+        )));
+    }
+    Ok(())
+}
+
+async fn has_authorizer(cluster: &Cluster) -> Result<bool, CliError> {
     const ANY: i8 = 1;
     let request = DescribeAclsRequest::default()
         .with_resource_type_filter(ResourceType::Cluster.code())

@@ -149,8 +149,15 @@ fn counts(plan: &Plan, whole: &PlannedCluster) -> [usize; 4] {
         configs.map(|configs| configs.values.len()).sum(),
         groups.len(),
         metadata.quotas.len(),
-        if whole.takes_acls { metadata.acls.len() } else { 0 },
+        restored_acl_count(plan),
     ]
+}
+
+fn restored_acl_count(plan: &Plan) -> usize {
+    match &plan.cluster {
+        Some(whole) if !whole.is_without_acls => plan.source.metadata.acls.len(),
+        _ => 0,
+    }
 }
 
 fn losses(plan: &Plan) -> Vec<String> {
@@ -169,10 +176,16 @@ fn losses(plan: &Plan) -> Vec<String> {
             "the configs of {topics}, and any last partitions without uploads: newer than the backup. Retention is unlimited until you set it"
         ));
     }
+    for topic in plan.topics.iter().filter(|topic| !topic.differing.is_empty()) {
+        let (names, name) = (listed("config", &topic.differing), &topic.old.saved.name);
+        losses.push(format!(
+            "{names} of topic {name}: the new cluster has a topic of that name already, which keeps its own values"
+        ));
+    }
     let damaged = plan.source.damaged.iter();
-    losses.extend(
-        damaged.map(|why| format!("the changes in a damaged backup; the one before it is used ({why})")),
-    );
+    losses.extend(damaged.map(|why| {
+        format!("the changes in a damaged backup; an earlier one is used if it can be read ({why})")
+    }));
     let Some(whole) = &plan.cluster else {
         losses.push(
             "the offsets of groups, and the topic's ACLs: only `ringlog cluster restore` restores them"
@@ -180,6 +193,9 @@ fn losses(plan: &Plan) -> Vec<String> {
         );
         return losses;
     };
+    if plan.source.saved_ms.is_none() {
+        losses.push("all configs, quotas and ACLs, and all topics without uploads: no backup of the metadata can be read".to_owned());
+    }
     losses.push("offsets, configs, quotas and ACLs that changed after their last backup: groups may read records again".to_owned());
     if !metadata.users.is_empty() {
         let users = listed("user", &metadata.users);
@@ -197,9 +213,9 @@ fn losses(plan: &Plan) -> Vec<String> {
             ));
         }
     }
-    if !whole.takes_acls {
+    if whole.is_without_acls && !metadata.acls.is_empty() {
         losses.push(format!(
-            "all {} ACLs: the new cluster has no authorizer, so every client may do everything",
+            "all {} ACLs: --without-acls leaves them out. Without an authorizer, every client may do everything",
             metadata.acls.len()
         ));
     }
@@ -212,6 +228,12 @@ fn notes(plan: &Plan) -> Vec<String> {
         None => "the topic's objects belong to the new cluster from now on; the old one can never upload to them again",
     }
     .to_owned()];
+    if restored_acl_count(plan) > 0 {
+        notes.push(
+            "the ACLs may lock you out: create the users first (`ringlog user create`), and name your own in the brokers' super.users"
+                .to_owned(),
+        );
+    }
     let is_taken = |topic: &PlannedTopic| {
         let own = topic.old.restored().map_or(0, |restored| restored.generation);
         topic.action == Action::Restore

@@ -115,7 +115,8 @@ impl OldTopic {
     pub fn configs(&self, defaults: &Configs) -> Configs {
         let saved = &self.saved;
         let mut configs = saved.inherited.clone();
-        configs.retain(|name, value| defaults.get(name) != Some(value));
+        // Guessed limits must also hold after a later restore of the brokers' configs.
+        configs.retain(|name, value| self.is_newer || defaults.get(name) != Some(value));
         configs.extend(saved.configs.clone());
         configs.retain(|name, _| name != RESTORED && !THROTTLES.contains(&name.as_str()));
         let policy = configs.get(CLEANUP_POLICY).or(defaults.get(CLEANUP_POLICY));
@@ -146,7 +147,12 @@ impl OldTopic {
 
 /// A topic that no backup has. Its retention is unknown, so it keeps all records.
 fn guess(folder: &TopicFolder) -> Option<SavedTopic> {
-    let unlimited = ["retention.bytes", "retention.ms"].map(|name| (name.to_owned(), "-1".to_owned()));
+    let unlimited = [
+        (CLEANUP_POLICY, "delete"),
+        ("retention.bytes", "-1"),
+        ("retention.ms", "-1"),
+    ];
+    let unlimited = unlimited.map(|(name, value)| (name.to_owned(), value.to_owned()));
     Some(SavedTopic {
         name: folder.topic()?.0.to_owned(),
         folder: folder.to_string(),
@@ -191,5 +197,15 @@ mod tests {
             ("segment.ms", "5"),
         ];
         assert_eq!(topic.configs(&defaults), configs(&expected));
+    }
+
+    /// Breaks in production: the old cluster's log.retention.bytes comes back, and deletes records that were promised to stay.
+    #[test]
+    fn a_topic_without_a_backup_inherits_no_limit() {
+        let saved = guess(&TopicFolder::new("c", "t", uuid::Uuid::from_u128(7))).unwrap();
+        let mut expected = saved.inherited.clone();
+        let found = OldTopic::new(saved, true, Vec::new()).configs(&expected);
+        expected.insert(REMOTE_STORAGE_ENABLE.to_owned(), "true".to_owned());
+        assert_eq!(found, expected);
     }
 }
