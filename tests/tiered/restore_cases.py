@@ -219,6 +219,7 @@ def secured(t, store):
     with t.case("backups have ACLs and offsets but no secret, follow only changes, and the last five stay"):
         tools.run("user", "create", "alice", input=PASSWORD.encode())
         tools.run("topic", "create", "guarded", "-p", 1, *TIERED)
+        tools.run("topic", "create", "plain", "-p", 1, "-c", "retention.ms=77000000")
         tools.write("guarded", 0, 50, "guarded")
         tools.run("acl", "add", "--allow-principal", "User:alice", "--consumer", "--topic", "guarded", "--group", "readers")
         tools.run("acl", "add", "--allow-principal", "User:alice", "--operation", "describe", "--cluster")
@@ -249,6 +250,32 @@ def secured(t, store):
         assert "another place" in login(elsewhere, "admin").refusal()
         assert place.json(f"{old_id}/owner.json")["generation"] == 0
 
+    with t.case("ACLs are left out only on request: without an authorizer, and if all backups are damaged"):
+        assert elsewhere.stop() == 0
+        elsewhere.settings |= place.settings
+        del elsewhere.settings["authorizer.class.name"]
+        tools = login(elsewhere.start(), "admin")
+        own_id = tools.cluster_id()
+        wait_until(lambda: place.get(f"{own_id}/owner.json"), "the first write to this bucket")
+        assert "no authorizer" in tools.refusal()
+        assert json.loads(tools.restore("--without-acls", "--dry-run", "--json")[1])["acls"] == 0
+        backups = {key: place.get(key) for key in place.keys("/cluster/metadata/")}
+        for key in backups:
+            place.put(key, b"{")
+        assert "no config and no ACL" in tools.refusal()
+        assert "all configs, quotas and ACLs" in tools.restore("--without-acls", "--dry-run")[1]
+        for key, body in backups.items():
+            place.put(key, body)
+        elsewhere.remove()
+
+    with t.case("an empty cluster with the id of the lost one leaves its backups alone"):
+        before = set(place.keys("/cluster/"))
+        twin = t.broker(SMALL | place.settings | {"ringlog.cluster.id": old_id})
+        Tools(twin.bootstrap, place).run("topic", "create", "stray", "-p", 1, *TIERED)
+        wait_until(lambda: "another cluster with the same id" in twin.output(), "the refusal to write backups")
+        twin.remove()
+        assert set(place.keys("/cluster/")) == before
+
     # The ACLs take all rights from the user who restores them.
     new = start(place.settings | {"allow.everyone.if.no.acl.found": "true"})
     tools = login(new, "admin")
@@ -266,7 +293,9 @@ def secured(t, store):
 
     with t.case("a cluster with logins is restored, with its ACLs last and without its passwords"):
         tools.run("user", "create", "alice", input=PASSWORD.encode())
+        tools.run("topic", "create", "plain", "-p", 1)
         said = tools.restore()[1]
+        assert "config retention.ms of topic plain" in said and "super.users" in said, said
         assert "passwords of users admin, alice" in said and "plugin.password" in said, said
         alice = login(new, "alice")
         same(alice.read("guarded"), written["guarded"], "guarded")

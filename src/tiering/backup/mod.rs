@@ -5,6 +5,7 @@
 
 mod cluster;
 mod offsets;
+mod predecessor;
 mod series;
 mod snapshot;
 mod task;

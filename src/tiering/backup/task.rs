@@ -9,6 +9,7 @@ use tiered::format::backup::BackupError;
 
 use super::cluster::ClusterSaver;
 use super::offsets::OffsetsSaver;
+use super::predecessor;
 use crate::remote::{Problem, RemoteStorage};
 use crate::shard::{Shard, ShardId};
 
@@ -20,6 +21,11 @@ pub enum SaveError {
     Encode(#[from] BackupError),
     #[error("{0}")]
     Owner(#[from] Problem),
+    #[error(
+        "{key} is the backup of another cluster with the same id: it names topic {topic}, which has records in the bucket and is unknown \
+         here. Give this cluster a new id and run `ringlog cluster restore`, or remove that folder of backups"
+    )]
+    Predecessor { key: String, topic: String },
 }
 
 /// Runs as long as the shard.
@@ -27,7 +33,7 @@ pub async fn run(shard: Rc<Shard>, remote: Arc<RemoteStorage>) {
     let every = Duration::from_millis(remote.config.backup_ms);
     let look_every = every.min(Duration::from_millis(remote.config.task_interval_ms));
     let (mut cluster, mut offsets) = (ClusterSaver::default(), OffsetsSaver::default());
-    let mut has_failed = false;
+    let (mut has_failed, mut owns_backups) = (false, false);
     while !shard.partitions.is_stopping() {
         reactor::sleep(look_every).await;
         if !may_write(&shard, &remote) {
@@ -35,11 +41,18 @@ pub async fn run(shard: Rc<Shard>, remote: Arc<RemoteStorage>) {
             cluster = ClusterSaver::default();
             continue;
         }
-        let of_cluster = match shard.id() {
-            ShardId(0) => cluster.save_if_due(&shard, &remote, every).await,
-            _ => Ok(()),
+        let save = async {
+            if !owns_backups {
+                predecessor::check(&shard, &remote.bucket).await?;
+                owns_backups = true;
+            }
+            let of_cluster = match shard.id() {
+                ShardId(0) => cluster.save_if_due(&shard, &remote, every).await,
+                _ => Ok(()),
+            };
+            of_cluster.and(offsets.save_due(&shard, &remote, every).await)
         };
-        let saved = of_cluster.and(offsets.save_due(&shard, &remote, every).await);
+        let saved = save.await;
         match &saved {
             Err(error) if !has_failed => {
                 tracing::warn!(%error, "cannot write a backup to the bucket: trying again")
