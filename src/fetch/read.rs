@@ -185,8 +185,9 @@ pub fn read_here(
         match tier.read(&bounds.reader, from..below, max_bytes, waiter.as_ref()) {
             Ok(RemoteRead::Local(offset)) => from = offset,
             Ok(RemoteRead::Loading) => {
-                // for a new leader, a deleted topic or a new log start
-                waiter.into_iter().for_each(|waiter| partition.watch(waiter));
+                if let Some(waiter) = waiter {
+                    partition.watch_during_download(waiter);
+                }
                 read.remote = Some(RemoteState::Loading);
                 return Ok(read);
             }

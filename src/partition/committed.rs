@@ -107,6 +107,11 @@ impl Partition {
         self.watchers.borrow_mut().watch(waiter);
     }
 
+    /// Registers a fetch that waits for the bucket. It learns only of a new leader, a deleted topic or a new log start.
+    pub fn watch_during_download(&self, waiter: Arc<FetchWaiter>) {
+        self.watchers.borrow_mut().watch_during_download(waiter);
+    }
+
     /// Makes every waiting fetch read again, after the log start moved, the partition was deleted, or the
     /// directory failed.
     pub fn wake_waiters(&self) {

@@ -64,6 +64,8 @@ impl std::task::Wake for FetchWaiter {
 #[derive(Default)]
 pub struct Watchers {
     waiters: Vec<Arc<FetchWaiter>>,
+    /// These wait for the bucket, so new records are no reason to wake them.
+    downloading: Vec<Arc<FetchWaiter>>,
     swept_at: usize,
 }
 
@@ -72,11 +74,26 @@ const SWEEP_FROM: usize = 64;
 
 impl Watchers {
     pub fn watch(&mut self, waiter: Arc<FetchWaiter>) {
-        if self.waiters.len() >= SWEEP_FROM.max(self.swept_at * 2) {
-            self.waiters.retain(|waiter| !waiter.is_over());
-            self.swept_at = self.waiters.len();
-        }
+        self.sweep_if_grown();
         self.waiters.push(waiter);
+    }
+
+    /// Only [`Watchers::fire_all`] wakes this fetch.
+    pub fn watch_during_download(&mut self, waiter: Arc<FetchWaiter>) {
+        self.sweep_if_grown();
+        self.downloading.push(waiter);
+    }
+
+    fn sweep_if_grown(&mut self) {
+        if self.len() >= SWEEP_FROM.max(self.swept_at * 2) {
+            self.sweep();
+            self.swept_at = self.len();
+        }
+    }
+
+    fn sweep(&mut self) {
+        self.waiters.retain(|waiter| !waiter.is_over());
+        self.downloading.retain(|waiter| !waiter.is_over());
     }
 
     /// `bytes` have become readable.
@@ -92,20 +109,19 @@ impl Watchers {
 
     /// The partition is closing or has failed: every fetch reads again, and finds the error.
     pub fn fire_all(&mut self) {
-        for waiter in self.waiters.drain(..) {
+        for waiter in self.waiters.drain(..).chain(self.downloading.drain(..)) {
             waiter.fire();
         }
     }
 
     /// Whether no fetch waits. Ignores ended ones.
     pub fn is_empty(&mut self) -> bool {
-        self.waiters.retain(|waiter| !waiter.is_over());
-        self.waiters.is_empty()
+        self.sweep();
+        self.len() == 0
     }
 
-    #[cfg(test)]
     fn len(&self) -> usize {
-        self.waiters.len()
+        self.waiters.len() + self.downloading.len()
     }
 }
 
@@ -130,12 +146,25 @@ mod tests {
         assert_eq!(one.len(), 0, "an ended waiter is forgotten");
     }
 
+    /// Breaks in production: while the bucket is away, a consumer of old records polls as often as the producers write.
+    #[test]
+    fn new_records_do_not_wake_a_fetch_that_waits_for_a_download() {
+        let (waiter, _receiver) = FetchWaiter::new(1);
+        let mut watchers = Watchers::default();
+        watchers.watch_during_download(waiter.clone());
+        watchers.readable(100);
+        assert!(!waiter.is_over() && !watchers.is_empty());
+        watchers.fire_all();
+        assert!(waiter.is_over());
+    }
+
     /// Breaks in production: a partition without new data keeps every fetch that ever waited for it.
     #[test]
     fn an_idle_partition_removes_ended_waiters() {
         let mut idle = Watchers::default();
         for _ in 0..10_000 {
             let (waiter, receiver) = FetchWaiter::new(1);
+            idle.watch_during_download(waiter.clone());
             idle.watch(waiter);
             drop(receiver); // the fetch was answered at its deadline, or its client disconnected
         }
