@@ -3,7 +3,6 @@
 use std::cell::{Cell, RefCell};
 use std::ops::Range;
 use std::sync::Arc;
-use std::time::Duration;
 
 use bytes::BytesMut;
 use engine::log::{AbortedTransaction, ReadError, ReadFrom, ReadSlice, ReaderId};
@@ -16,11 +15,6 @@ use crate::partition::whole_log::{self, CHUNK_BYTES, WholeLogError};
 use crate::partition::{FetchWaiter, Partition};
 use crate::shard::Shard;
 
-/// How long a dead letter waits for its record. A guess: the group waits too.
-const DOWNLOAD_PATIENCE: Duration = Duration::from_secs(30);
-/// A read that has not been woken is repeated after this time.
-const LOOK_EVERY: Duration = Duration::from_secs(1);
-
 #[derive(Debug, thiserror::Error)]
 pub enum SourceError {
     #[error(transparent)]
@@ -31,6 +25,21 @@ pub enum SourceError {
     Remote(#[from] RemoteReadError),
     #[error("the records are still being downloaded")]
     Loading,
+}
+
+impl SourceError {
+    /// Whether the records are in the bucket, and a later read can get them.
+    pub fn waits_for_bucket(&self) -> bool {
+        match self {
+            SourceError::Loading => true,
+            SourceError::Remote(error) => error.is_temporary(),
+            // Local retention has deleted the segment during the read.
+            SourceError::Local(error) | SourceError::WholeLog(WholeLogError::Read(error)) => {
+                matches!(error, ReadError::Remote { .. })
+            }
+            SourceError::WholeLog(_) => false,
+        }
+    }
 }
 
 /// The tier of one fetch's first offset. All reads of that fetch stay in it, so that records and aborted transactions belong together.
@@ -130,36 +139,44 @@ impl<'a> Source<'a> {
     }
 }
 
-/// Reads whole batches from `from` on, and waits for their download. Returns them, and the offset after the last one.
+/// Reads whole batches from `from` on. Returns them, and the offset after the last one. After [`SourceError::Loading`], the end of the
+/// download wakes `waiter`.
 pub async fn read_chunk(
     shard: &Shard,
     partition: &Partition,
     from: Offset,
+    reader: &ReaderId,
+    waiter: &Arc<FetchWaiter>,
 ) -> Result<(BytesMut, Offset), SourceError> {
-    let (log, presence) = (&partition.log, Arc::default());
-    let deadline = reactor::now() + DOWNLOAD_PATIENCE;
+    let log = &partition.log;
     let mut from = from;
     loop {
         from = from.max(log.start_offset());
         let Some(tier) = shard.remote_tier(partition, from) else {
             return Ok(whole_log::read_chunk(log, from, log.high_watermark()).await?);
         };
-        let (waiter, woken) = FetchWaiter::new(1);
-        match tier.read(
-            &ReaderId::of(&presence),
-            from..log.high_watermark(),
-            CHUNK_BYTES,
-            Some(&waiter),
-        )? {
+        match tier.read(reader, from..log.high_watermark(), CHUNK_BYTES, Some(waiter))? {
             RemoteRead::Records(records) => {
                 let bytes = SendChunk::gather(&records.slice.pieces).await;
                 return Ok((bytes.map_err(WholeLogError::Io)?, records.slice.next_offset));
             }
             RemoteRead::Local(offset) => from = offset,
-            RemoteRead::Loading if reactor::now() >= deadline => return Err(SourceError::Loading),
-            RemoteRead::Loading => {
-                let _woken_or_late = reactor::timeout(LOOK_EVERY, woken).await;
-            }
+            RemoteRead::Loading => return Err(SourceError::Loading),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Breaks in production: an outage of the bucket leaves dead letters without their records, or a lost object stops a group.
+    #[test]
+    fn only_an_outage_is_waited_for() {
+        let (key, reason) = (String::new(), String::new());
+        let lost = RemoteReadError::Lost { key: key.clone() };
+        assert!(!SourceError::Remote(lost).waits_for_bucket());
+        assert!(SourceError::Remote(RemoteReadError::Unavailable { key, reason }).waits_for_bucket());
+        assert!(SourceError::Loading.waits_for_bucket());
     }
 }

@@ -1,23 +1,28 @@
 //! Dead-letter queues of share groups (KIP-1191): records that a group gives up are written to a topic.
 //!
 //! [`queue`] finds the topic and appends to it, here or on another broker. [`batch`] builds what is written. A record
-//! is archived afterwards, whether the queue has taken it or not: it must not stop the group.
+//! is archived afterwards, whether the queue has taken it or not: it must not stop the group. Only a record that must be
+//! copied from the bucket waits for the end of an outage, as every reader of it does.
 
 mod batch;
 mod queue;
 
 use std::rc::Rc;
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::BytesMut;
 use coordinator::share::{DeadLetter, ShareKey};
 use engine::batch::BuildError;
+use engine::log::ReaderId;
 use metadata::controller::serves_dead_letters;
 use reactor::sync::Budget;
 use types::{ErrorCode, Offset, PartitionId, Timestamp, TopicIdPartition};
 
+use super::source::{SourceError, read_chunk};
 use crate::cluster::connection_pool::Purpose;
 use crate::coordinators::groups;
+use crate::partition::FetchWaiter;
 use crate::partition::whole_log::CHUNK_BYTES;
 use crate::shard::Shard;
 use batch::{Built, Copies, Origin};
@@ -43,6 +48,8 @@ impl Default for Memory {
 enum Failure {
     #[error(transparent)]
     Queue(#[from] QueueError),
+    #[error(transparent)]
+    Bucket(SourceError),
     #[error("the records do not fit a batch: {0}")]
     Build(#[from] BuildError),
     #[error("topic {topic} does not take the records: {code}")]
@@ -57,6 +64,7 @@ impl Failure {
     fn is_temporary(&self) -> bool {
         match self {
             Failure::Queue(error) => error.is_temporary(),
+            Failure::Bucket(_) => true,
             Failure::Build(_) => false,
             Failure::Refused { code, .. } => code.is_retriable(),
         }
@@ -82,13 +90,21 @@ pub(super) async fn write(
 ) -> Option<usize> {
     let mut retry_after = RETRY_AFTER;
     let mut attempt = 1;
+    let presence = Arc::default();
+    let reader = ReaderId::of(&presence);
     loop {
         let topic = led_topic(shard, key, leader_epoch)?;
-        match write_once(shard, key, &topic, letters).await {
+        let (waiter, downloaded) = FetchWaiter::new(1);
+        match write_once(shard, key, &topic, letters, &reader, &waiter).await {
             Ok(count) => {
                 shard.metrics.dead_letters.written(count);
                 return Some(count);
             }
+            // These are no attempts: after the last one, the queue would not even get the headers. The memory is free meanwhile.
+            Err(Failure::Bucket(SourceError::Loading)) => {
+                let _woken_or_late = reactor::timeout(RETRY_AFTER, downloaded).await;
+            }
+            Err(Failure::Bucket(_)) => reactor::sleep(RETRY_AFTER).await,
             Err(failure) if failure.is_temporary() && attempt < ATTEMPTS_MAX => {
                 tracing::debug!(group = %key.group, topic, %failure, "a dead-letter queue does not take records yet");
                 reactor::sleep(retry_after).await;
@@ -128,6 +144,8 @@ async fn write_once(
     key: &ShareKey,
     topic: &str,
     letters: &[DeadLetter],
+    reader: &ReaderId,
+    waiter: &Arc<FetchWaiter>,
 ) -> Result<usize, Failure> {
     let queue = Queue::find(shard, &key.group, key.partition).await?;
     let _memory = shard
@@ -137,7 +155,7 @@ async fn write_once(
         .reserve(queue.max_bytes + CHUNK_BYTES as usize)
         .await;
     let source = match letters.first() {
-        Some(first) if queue.wants_copies => Some(source(shard, key, first.offset).await),
+        Some(first) if queue.wants_copies => Some(source(shard, key, first.offset, reader, waiter).await?),
         _ => None,
     };
     let copies = source.as_ref().map(|(bytes, below)| Copies {
@@ -165,18 +183,27 @@ async fn write_once(
     Ok(count)
 }
 
-/// The batches from an offset on that retention has not deleted, and where they end. Nothing if they cannot be read: the
+/// The batches from an offset on that retention has not deleted, and where they end. Nothing if they are lost or damaged: the
 /// queue then gets only headers for the first record, and the next one is tried.
-async fn source(shard: &Rc<Shard>, key: &ShareKey, from: i64) -> (BytesMut, Offset) {
+async fn source(
+    shard: &Rc<Shard>,
+    key: &ShareKey,
+    from: i64,
+    reader: &ReaderId,
+    waiter: &Arc<FetchWaiter>,
+) -> Result<(BytesMut, Offset), Failure> {
     let nothing = (BytesMut::new(), Offset(from));
     let id = TopicIdPartition::new(key.topic_id, PartitionId(key.partition));
     let Ok(partition) = shard.led_partition_to_write(&id).await else {
-        return nothing;
+        return Ok(nothing);
     };
-    let read = super::source::read_chunk(shard, &partition, Offset(from)).await;
-    read.unwrap_or_else(|error| {
+    let read = read_chunk(shard, &partition, Offset(from), reader, waiter).await;
+    read.or_else(|error| {
+        if error.waits_for_bucket() && shard.node.remote.is_some() {
+            return Err(Failure::Bucket(error));
+        }
         tracing::debug!(group = %key.group, topic = %partition.topic, offset = from, %error, "a record is not copied to the dead-letter queue");
-        nothing
+        Ok(nothing)
     })
 }
 
