@@ -58,6 +58,10 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
         _ => shard.dynamic().remote_list_offsets_timeout_ms,
     };
     let deadline = reactor::now() + Duration::from_millis(timeout_ms);
+    // A search in the bucket would use up the time of all later steps.
+    let mut partitions = request.0.topics.iter().flat_map(|topic| &topic.partitions);
+    let may_wait =
+        shard.node.remote.is_some() && partitions.any(|asked| matches!(asked.timestamp, MAX_TIMESTAMP | 0..));
     let topics = request
         .0
         .topics
@@ -74,8 +78,12 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
         };
         (asked.partition_index, ask)
     };
-    let results =
-        by_partition::run_in_steps(&shard, &call.context, AnsweredBy::Leader, topics, ask, find).await?;
+    let results = match may_wait {
+        true => by_partition::run(&shard, &call.context, AnsweredBy::Leader, topics, ask, find).await?,
+        false => {
+            by_partition::run_in_steps(&shard, &call.context, AnsweredBy::Leader, topics, ask, find).await?
+        }
+    };
     let topics = results.into_iter().map(|(name, partitions)| {
         let partitions = partitions.into_iter().map(|(index, result)| {
             let answer = ListOffsetsPartitionResponse::default().with_partition_index(index);

@@ -139,11 +139,15 @@ def times(t, broker, client, proxy):
 
     with t.case("while the bucket hangs, a search by time ends at its timeout and blocks nobody"):
         fill("hanging")
+        fill("behind")
         with Client(broker.address) as waiting:
             with proxy.hang("GET", "/hanging-") as fault:
                 assert client.find("hanging", now, timeout_ms=100).error == REQUEST_TIMED_OUT
-                waiting.send(request(LIST_OFFSETS, 11, 1, list_offsets_body("hanging", now + 90, timeout_ms=600_000)))
-                wait_until(lambda: fault.hits, "a request to the bucket")
+                # The broker answers other questions in steps of 256 partitions.
+                gets = proxy.count("GET", "/behind-")
+                asked = list_offsets_body("behind", now + 90, timeout_ms=600_000, before=["hanging"] * 256)
+                waiting.send(request(LIST_OFFSETS, 11, 1, asked))
+                wait_until(lambda: fault.hits and proxy.count("GET", "/behind-") > gets, "requests to the bucket for both topics")
                 assert client.find("hanging", LATEST).offset == 15
                 assert client.find("hanging", now + 91)[:3] == (0, -1, -1), "no remote record is that late"
                 assert client.outcome("hanging", 12).records

@@ -86,10 +86,11 @@ class Client(Wire):
             offset = after_bulk(self.outcome(topic, offset, partition), offset, size)
 
 
-def list_offsets_body(topic, timestamp, partition=0, timeout_ms=0):
-    """Version 11, after the tagged fields of the header."""
+def list_offsets_body(topic, timestamp, partition=0, timeout_ms=0, before=()):
+    """Version 11, after the tagged fields of the header. The topics `before` get the same question first."""
     asked = uvarint(2) + int32(partition) + int32(-1) + int64(timestamp) + b"\0"
-    return b"\0" + int32(-1) + int8(0) + uvarint(2) + uvarint(len(topic) + 1) + topic.encode() + asked + b"\0" + int32(timeout_ms) + b"\0"
+    topics = [uvarint(len(name) + 1) + name.encode() + asked + b"\0" for name in [*before, topic]]
+    return b"\0" + int32(-1) + int8(0) + uvarint(len(topics) + 1) + b"".join(topics) + int32(timeout_ms) + b"\0"
 
 
 def after_bulk(fetched, offset, size=BULK_BYTES):
