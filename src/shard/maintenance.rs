@@ -106,7 +106,10 @@ async fn retain(shard: Rc<Shard>) {
 /// If the rest waited for the next interval, small segments would be created faster than deleted.
 pub(super) async fn retain_partition(partition: &Partition) {
     for _ in 0..RETENTION_CALLS_MAX {
-        match partition.log.apply_retention(Timestamp(reactor::wall_ms())) {
+        let now = Timestamp(reactor::wall_ms());
+        // Retention must also run on a disk that takes no more writes: it makes room.
+        let _best_effort = partition.log.prepare_retention(now).await;
+        match partition.log.apply_retention(now) {
             Ok(retained) if retained.is_pending => {
                 // the next call needs the directory synced; it also reports a fault
                 partition.log.next_sync().await;

@@ -82,12 +82,12 @@ impl Claim {
     /// new list at its local log start, and the older records are out of range for ever.
     ///
     /// Only a confirmed end shows that an existing manifest lacks records. Above it, the disk has lost records to the retention of the whole
-    /// log or to DeleteRecords, and a crash has undone the rise of the log start. Without a manifest that looks the same as a lost
-    /// `ringlog-remote` and a wrong URL, so the operator must decide.
+    /// log or to DeleteRecords, and a crash has undone the rise of the log start. Such a log has a confirmed end, if only 0. Without one
+    /// and without a manifest, `ringlog-remote` may be lost and the URL wrong, so the operator must decide.
     pub(super) fn check(&self, found: Option<&Manifest>) -> Result<(), Refusal> {
         let uploaded_end = self.confirmed_end.unwrap_or(Offset::NONE);
         let needs_bucket = self.log_start < self.local_start && self.local_start <= uploaded_end;
-        let expected_end = uploaded_end.max(self.local_start);
+        let expected_end = self.confirmed_end.unwrap_or(self.local_start);
         match found {
             Some(found) if found.writer > self.writer && !planted::is(Bug::LaterWriterIgnored) => {
                 Err(Refusal::Fenced {

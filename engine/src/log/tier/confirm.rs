@@ -12,7 +12,7 @@ use crate::log::handle::Log;
 use crate::log::read::ReadError;
 use crate::log::segment::write_whole;
 use crate::log::state::State;
-use types::Offset;
+use types::{Offset, Timestamp};
 
 /// What a log knows of its remote tier.
 #[derive(Copy, Clone, Debug, Default)]
@@ -78,6 +78,25 @@ impl Log {
             }
         }
         Ok(())
+    }
+
+    /// Call this before [`Log::apply_retention`]. If that is about to remove segments of a tiered log that has no remote part, this
+    /// records an empty one. Timeline otherwise: the segments go, a crash undoes the rise of the log start, and the log looks like
+    /// one that has lost `ringlog-remote`. Its leader then waits for a manifest that never existed.
+    pub async fn prepare_retention(&self, now: Timestamp) -> Result<(), DiskFault> {
+        let lacks_part = {
+            let mut state = self.inner.state.borrow_mut();
+            let is_local = state.tier.part.is_none() && state.log_start == state.local_start;
+            let is_readable = state.is_in_service() && !state.flush.is_truncating();
+            let tiering = state.config.tiering.filter(|_| is_local && is_readable);
+            // The retention itself reports a segment that cannot be read.
+            let expired = tiering.and_then(|tiering| state.expired_in_tiers(tiering, now).ok());
+            expired.is_some_and(|expired| !expired.base_offsets.is_empty())
+        };
+        match lacks_part {
+            true => self.confirm_remote(RemotePart::empty(Offset::ZERO)).await,
+            false => Ok(()),
+        }
     }
 
     fn is_latest_change(&self, change: u64) -> bool {

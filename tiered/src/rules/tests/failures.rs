@@ -124,6 +124,7 @@ fn a_missing_short_or_later_manifest_is_not_taken_over() {
     assert_eq!(take(10, Some(10), None), Ok(10));
     // The file of the confirmed end is lost.
     assert!(matches!(take(20, None, None), Err(Refusal::Missing { .. })));
+    assert_eq!(take(20, Some(0), None), Ok(10));
     // Retention has deleted segments that were not uploaded, and a crash has undone the rise of the log start.
     assert_eq!(take(20, Some(15), Some((writer(0, 4), 15))), Ok(15));
     assert!(matches!(take(10, Some(20), None), Err(Refusal::Missing { .. })));
