@@ -11,6 +11,7 @@ use super::faults::Fate;
 use super::objects::Objects;
 use super::store::{Held, Request, SimulatedBucket};
 use crate::bucket::{Answer, BucketError, Condition, Driver, Listed, Object, Parts, Version};
+use crate::format::PartitionFolder;
 
 /// A caller gives up after this time. Real drivers wait longer, but a seed lasts only seconds.
 const TIMEOUT: Duration = Duration::from_secs(3);
@@ -95,7 +96,10 @@ impl Driver for Connection {
         condition: Option<Condition>,
     ) -> Answer<'a, Version> {
         let (name, key) = (format!("put {key}"), key.to_owned());
-        let kind = condition.as_ref().map_or(Held::All, |_| Held::ConditionalPuts);
+        let kind = match condition.is_some() || key.ends_with(PartitionFolder::MANIFEST) {
+            true => Held::ConditionalPuts,
+            false => Held::All,
+        };
         let (client, bytes) = (self.client, Bytes::from(pieces.concat()));
         let put = move |objects: &mut Objects| objects.put(client, &key, &bytes, condition.as_ref());
         self.call(name, kind, put).boxed_local()
