@@ -173,6 +173,7 @@ fn cause_faults(seed: u64, stage: &mut Stage<'_>) -> Result<(), Violation> {
     if let Some(mut nemesis) = stage.nemesis.take() {
         nemesis.end(stage.cluster);
     }
+    stage.is_supervised = true;
     stage.cluster.bucket.set_faults(quick_bucket());
     Ok(())
 }

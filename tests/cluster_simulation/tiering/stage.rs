@@ -29,6 +29,8 @@ pub struct Stage<'a> {
     pub nemesis: Option<Nemesis>,
     /// Time between two checks of the disks.
     pub check_every: Duration,
+    /// Starts brokers that have stopped, for example after a late SIGTERM.
+    pub is_supervised: bool,
     audit: Audit,
     /// The wall clock minus the world's clock.
     wall_offset_ms: i64,
@@ -45,6 +47,7 @@ impl<'a> Stage<'a> {
             audit: Audit::new(history.clone()),
             history,
             nemesis: None,
+            is_supervised: false,
             check_every: Duration::from_millis(50),
             wall_offset_ms: 0,
         };
@@ -93,6 +96,9 @@ impl<'a> Stage<'a> {
         let end = self.cluster.world.now() + length;
         while self.cluster.world.now() < end && !holds(self.cluster) {
             let mut until = end.min(self.cluster.world.now() + self.check_every);
+            if self.is_supervised {
+                self.cluster.start_missing();
+            }
             if let Some(nemesis) = &mut self.nemesis {
                 nemesis.act(self.cluster);
                 until = until.min(nemesis.next());
@@ -152,7 +158,6 @@ impl<'a> Stage<'a> {
     fn catch_up(&mut self, is_done: impl Fn(&Stage<'_>) -> bool) -> Result<bool, Violation> {
         let end = self.cluster.world.now() + CATCH_UP_MAX;
         while !is_done(self) && self.cluster.world.now() < end {
-            self.cluster.start_missing();
             self.run_for(self.check_every)?;
         }
         Ok(is_done(self))
