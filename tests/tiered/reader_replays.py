@@ -16,6 +16,7 @@ QUOTA = "remote.log.manager.fetch.max.bytes.per.second"
 
 def run(t, broker, client, place):
     slow_bucket(t, broker, client, place.proxy)
+    large_requests(t, broker, client, place.proxy)
     many_partitions(t, client, place.proxy)
     many_consumers(t, broker, client, place.proxy)
     damage(t, broker, client, place)
@@ -38,6 +39,21 @@ def slow_bucket(t, broker, client, proxy):
             proxy.heal()
         assert out.split() == [str(offset) for offset in range(6 * PER_MIB + 1)], out
         assert repeated_bytes(downloads(proxy, "slow")) == 0, downloads(proxy, "slow")
+
+
+def large_requests(t, broker, client, proxy):
+    with t.case("a fast consumer's requests grow to whole parts: it gets every batch intact, and no byte is downloaded twice"):
+        client.fill("large", 80 * PER_MIB, 80 * PER_MIB)
+        proxy.delay = 0.2
+        try:
+            _, out, _ = command(["kcat", "-b", broker.bootstrap, "-C", "-t", "large", "-o", "beginning", "-e", "-q", "-f", "%o\n",
+                                 "-X", "check.crcs=true", "-X", "queued.max.messages.kbytes=200000"])
+        finally:
+            proxy.heal()
+        assert out.split() == [str(offset) for offset in range(80 * PER_MIB + 1)], out
+        ranges = downloads(proxy, "large")
+        assert repeated_bytes(ranges) == 0, ranges
+        t.note(f"{sum(first % (8 * MIB) == 0 and last + 1 - first == 8 * MIB for _, first, last in ranges)} of {len(ranges)} requests were parts")
 
 
 def many_partitions(t, client, proxy):

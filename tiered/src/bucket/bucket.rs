@@ -41,6 +41,10 @@ impl Bucket {
         &self.0.url
     }
 
+    pub(crate) fn keeps_parts(&self) -> bool {
+        self.driver().keeps_parts()
+    }
+
     pub fn requests(&self) -> &Requests {
         &self.0.requests
     }

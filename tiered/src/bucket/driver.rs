@@ -28,6 +28,11 @@ pub trait Driver: Send + Sync {
     /// Begins an object that is too large for one request.
     fn begin_parts<'a>(&'a self, key: &'a str) -> Answer<'a, Box<dyn Parts>>;
 
+    /// Whether the store keeps the parts of an object apart, so that a range within one part is the cheapest.
+    fn keeps_parts(&self) -> bool {
+        false
+    }
+
     /// All objects below a folder, in any order.
     fn list<'a>(&'a self, folder: &'a str) -> Answer<'a, Vec<Listed>>;
 

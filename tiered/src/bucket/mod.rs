@@ -23,4 +23,5 @@ pub use error::BucketError;
 pub use object::{Condition, Listed, Object, Version};
 pub use open::OpenError;
 pub use requests::{Outcome, Requests, Verb};
+pub(crate) use upload::PART_BYTES;
 pub use upload::Upload;

@@ -9,7 +9,7 @@ use super::{Bucket, BucketError, Parts, Verb};
 
 /// Above S3's least part of 5 MiB. An upload holds at most three parts: one that fills, and two that are being sent. All parts but the
 /// last have exactly this size, because some stores demand equal parts.
-pub(super) const PART_BYTES: usize = 8 << 20;
+pub(crate) const PART_BYTES: usize = 8 << 20;
 
 /// The object appears with [`Upload::finish`]. Dropping the upload discards it; do that after any error. An object of at most one part
 /// takes one request. The bytes are not copied.

@@ -64,6 +64,39 @@ impl Extent {
         extent
     }
 
+    /// Removes the chunks that end after a part of the object: the first part that leaves the extent half a part's size. Returns the
+    /// end of that part, if it is after the extent. Changes nothing if more than `seam_bytes_max` would lie between the two.
+    pub fn end_in_part(&mut self, part_bytes: u64, seam_bytes_max: u64) -> Option<u64> {
+        let part_end = (self.positions.start + part_bytes / 2 + 1).next_multiple_of(part_bytes);
+        let (mut count, mut end) = (self.chunks.len(), self.positions.end);
+        while count > 1 && end > part_end {
+            count -= 1;
+            end -= self.chunks[count].1 as u64;
+        }
+        if count == self.chunks.len() || part_end.checked_sub(end)? > seam_bytes_max {
+            return None;
+        }
+        (self.offsets.end, self.positions.end) = (self.chunks[count].0.start, end);
+        self.chunks.truncate(count);
+        let Range { start, end: below } = self.offsets;
+        self.aborted.retain(|aborted| aborted.touches(start, below));
+        (end < part_end).then_some(part_end)
+    }
+
+    /// Chunks of one size, whose offsets are their positions.
+    #[cfg(test)]
+    pub fn of_chunks(positions: Range<u64>, chunk_bytes: usize) -> Extent {
+        let offsets = |start: u64, end: u64| Offset(start as i64)..Offset(end as i64);
+        let chunk = |start| (offsets(start, start + chunk_bytes as u64), chunk_bytes);
+        Extent {
+            key: "key".to_owned(),
+            offsets: offsets(positions.start, positions.end),
+            chunks: positions.clone().step_by(chunk_bytes).map(chunk).collect(),
+            positions,
+            aborted: Vec::new(),
+        }
+    }
+
     pub fn bytes(&self) -> usize {
         (self.positions.end - self.positions.start) as usize
     }

@@ -27,6 +27,7 @@ use super::block::Block;
 use super::counters::add;
 use super::cursor::Cursor;
 use super::loan::Lender;
+use super::seam::Seam;
 use crate::format::CHUNK_BYTES;
 
 /// How long a claim protects a block. Slow consumers could otherwise keep all memory from the others. A guess.
@@ -54,6 +55,8 @@ pub(super) struct Slot {
     pub offsets: Range<Offset>,
     /// `None` while it is on its way.
     pub block: Option<Block>,
+    /// For the download of the next block, which takes it. Its bytes are part of `memory`.
+    pub seam: Option<Seam>,
     pub lender: Lender,
     pub memory: Reservation,
     arrived_at: Instant,
@@ -182,11 +185,13 @@ impl Blocks {
         partition: TopicIdPartition,
         offsets: Range<Offset>,
         memory: Reservation,
+        seam: Option<Seam>,
     ) {
         add(&self.counters.memory_bytes, memory.bytes());
         let slot = Slot {
             offsets,
             block: None,
+            seam,
             lender: Lender::default(),
             memory,
             arrived_at: now,

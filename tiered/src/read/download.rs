@@ -3,16 +3,21 @@
 use std::ops::Range;
 use std::time::Duration;
 
+use bytes::Bytes;
 use types::Offset;
 
 use super::block::{Block, Extent};
 use super::blocks::{Need, SharedCursor};
 use super::counters::add;
+use super::seam::Seams;
 use super::{RemoteLog, RemoteReadError};
+use crate::bucket::PART_BYTES;
 use crate::format::CHUNK_BYTES;
 
 /// Larger requests would save little money, and their first records would arrive later.
-const REQUEST_BYTES_MAX: usize = 8 << 20;
+const REQUEST_BYTES_MAX: usize = PART_BYTES;
+/// The most that a request takes beyond its block, to end with a part. Only a very large batch leaves more.
+const SEAM_BYTES_MAX: u64 = 2 * CHUNK_BYTES;
 /// A window has at least so many requests, so that some are on their way while the consumer reads one.
 const REQUESTS_PER_WINDOW: usize = 3;
 /// Blocks ahead of one consumer. With tiny segments, it would otherwise take all connections.
@@ -52,22 +57,29 @@ impl RemoteLog {
     }
 
     /// Downloads chunks and checks them. No memory is reserved here.
-    pub(super) async fn download(&self, extent: Extent) -> Result<Block, RemoteReadError> {
-        let turn = self.reader.download_turn().await;
-        add(
-            &self.reader.counters.request_count,
-            usize::from(extent.bytes() > 0),
-        );
-        let bytes = self
-            .catalog
-            .bucket
-            .get_range(&extent.key, extent.positions.clone())
-            .await;
-        drop(turn);
-        let bytes = bytes.map_err(|error| RemoteReadError::of_request(extent.key.clone(), &error))?;
-        add(&self.reader.counters.downloaded_bytes, bytes.len());
+    pub(super) async fn download(&self, extent: Extent, mut seams: Seams) -> Result<Block, RemoteReadError> {
+        let mut body = self.request(&extent.key, seams.range(&extent)).await?;
+        seams.pass_on(&extent, &mut body);
+        let head = match seams.head().await {
+            Ok(head) => head,
+            Err(positions) => self.request(&extent.key, positions).await?,
+        };
+        let check = move || match head.is_empty() {
+            true => Block::check(extent, body),
+            // A batch must be in one piece. This copy costs far less than a store that reads two parts.
+            false => Block::check(extent, [head, body].concat().into()),
+        };
         // Low priority: a replay must not delay the clients at the end of a log.
-        Ok(reactor::background_low_priority(move || Block::check(extent, bytes)).await)
+        Ok(reactor::background_low_priority(check).await)
+    }
+
+    async fn request(&self, key: &str, positions: Range<u64>) -> Result<Bytes, RemoteReadError> {
+        let (_turn, counters) = (self.reader.download_turn().await, &self.reader.counters);
+        add(&counters.request_count, usize::from(!positions.is_empty()));
+        let bytes = self.catalog.bucket.get_range(key, positions).await;
+        let bytes = bytes.map_err(|error| RemoteReadError::of_request(key.to_owned(), &error))?;
+        add(&counters.downloaded_bytes, bytes.len());
+        Ok(bytes)
     }
 
     /// Also claims the blocks in the consumer's window.
@@ -121,8 +133,15 @@ impl RemoteLog {
             (cursor.reader.clone(), cursor.position, cursor.end)
         };
         let wanted = offset..free_before.end.min(end);
-        let extent = Extent::new(&self.catalog.folder, &entry, &indexes, wanted, request.bytes);
+        let is_aligned = request.bytes == PART_BYTES && self.catalog.bucket.keeps_parts();
+        // The part that it ends with may be up to one and a half parts away.
+        let bytes = request.bytes + if is_aligned { PART_BYTES / 2 } else { 0 };
+        let mut extent = Extent::new(&self.catalog.folder, &entry, &indexes, wanted, bytes);
         drop(indexes);
+        let part_end = is_aligned.then(|| extent.end_in_part(PART_BYTES as u64, SEAM_BYTES_MAX));
+        let part_end = part_end.flatten();
+        let memory_bytes =
+            extent.memory_bytes() + part_end.map_or(0, |end| end - extent.positions.end) as usize;
         let own =
             |free: Range<Offset>| extent.offsets.start.max(free.start)..extent.offsets.end.min(free.end);
         let offsets = own(free_before);
@@ -135,13 +154,13 @@ impl RemoteLog {
         };
         let memory = if offsets.contains(&position) {
             reader
-                .memory(extent.memory_bytes(), Need::Waiting(Some(&consumer)), is_needed)
+                .memory(memory_bytes, Need::Waiting(Some(&consumer)), is_needed)
                 .await
         } else if self
             .next_request(cursor)
             .is_some_and(|next| next.offset == offset)
         {
-            let memory = reader.spare_memory(extent.memory_bytes());
+            let memory = reader.spare_memory(memory_bytes);
             if memory.is_none() {
                 cursor.borrow_mut().paused_until = reactor::now() + SHORTAGE_PAUSE;
             }
@@ -152,12 +171,16 @@ impl RemoteLog {
         let Some(memory) = memory else { return Ok(()) };
         let ahead_bytes =
             (request.window_bytes as u64).saturating_sub(entry.size_bytes - extent.positions.end);
-        reader
-            .blocks
-            .borrow_mut()
-            .handle_request(reactor::now(), self.partition, offsets.clone(), memory);
+        let seams = {
+            let mut blocks = reader.blocks.borrow_mut();
+            let previous = blocks.covering(self.partition, offsets.start.saturating_add(-1));
+            let before = previous.and_then(|slot| slot.seam.take());
+            let (seams, next) = Seams::new(&extent, before, part_end);
+            blocks.handle_request(reactor::now(), self.partition, offsets.clone(), memory, next);
+            seams
+        };
         reader.tidy_later();
-        reactor::spawn(self.clone().finish(offsets, extent)).detach();
+        reactor::spawn(self.clone().finish(offsets, extent, seams)).detach();
         reader
             .segments
             .load_ahead(&self.catalog, entry.end, end, ahead_bytes)
@@ -165,10 +188,10 @@ impl RemoteLog {
         Ok(())
     }
 
-    async fn finish(self, offsets: Range<Offset>, extent: Extent) {
+    async fn finish(self, offsets: Range<Offset>, extent: Extent, seams: Seams) {
         let reader = &self.reader;
         reader.pass_quota(extent.bytes()).await;
-        match self.download(extent).await {
+        match self.download(extent, seams).await {
             Ok(block) => {
                 if let Some(damage) = block.damage() {
                     reader.report(damage);

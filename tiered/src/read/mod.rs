@@ -8,6 +8,7 @@
 //! | `segments`, `cache` | find the segment of an offset, and keep manifests, pages and indexes |
 //! | `cursor` | follows one consumer, and decides how far to read ahead |
 //! | `download`, `quota` | request chunks within the memory and the fetch quota |
+//! | `seam` | aligns large requests with the parts of an object |
 //! | `block` | checks the batches of one download, and cuts answers from them |
 //! | `blocks`, `loan` | decide which downloads stay in memory, and count those that responses keep |
 //! | `search` | finds offsets by timestamp |
@@ -23,6 +24,7 @@ mod loan;
 mod quota;
 mod reader;
 mod remote_log;
+mod seam;
 mod search;
 mod segments;
 

@@ -8,6 +8,7 @@ use types::{Offset, Timestamp};
 
 use super::block::{Block, Extent};
 use super::blocks::Need;
+use super::seam::Seams;
 use super::{RemoteLog, RemoteReadError};
 use crate::format::{Entry, Indexes};
 
@@ -141,7 +142,7 @@ impl RemoteLog {
             extent.key.clone(),
             self.offsets.start.max(offset)..extent.offsets.end,
         );
-        let block = self.download(extent).await?;
+        let block = self.download(extent, Seams::default()).await?;
         reactor::background_low_priority(move || find_in_block(&key, &block, offsets, goal)).await
     }
 

@@ -55,6 +55,10 @@ impl Cloud {
 }
 
 impl Driver for Cloud {
+    fn keeps_parts(&self) -> bool {
+        true
+    }
+
     fn get<'a>(&'a self, key: &'a str) -> Answer<'a, Object> {
         let path = self.path(key);
         Box::pin(self.reads.call(|client| async move {
