@@ -6,10 +6,12 @@ import os
 import statistics
 import subprocess
 import sys
+import tempfile
 import time
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager, suppress
 from pathlib import Path
+from unittest import mock
 from urllib.parse import quote
 
 from broker import Broker, java
@@ -24,8 +26,6 @@ RECORDS = int(float(os.environ.get("RINGLOG_TEST_GB", "5")) * 1e9) // RECORD_BYT
 SEGMENT_BYTES, LOCAL_BYTES = 128 << 20, 100_000_000
 TIERED = f"-c remote.storage.enable=true -c segment.bytes={SEGMENT_BYTES} -c local.retention.bytes=1 -c file.delete.delay.ms=0"
 DELAY_SECONDS, OUTAGE_SECONDS, ROUNDS = 0.05, 600, 3
-# The store and the clients would have machines of their own.
-ELSEWHERE = ["chrt", "--idle", "0"]
 
 
 def listed(values, digits=0):
@@ -147,43 +147,55 @@ def running(line):
             process.kill()
 
 
-def run_last(*pids):
-    """Their threads get a core only when no other thread wants it. New threads inherit that."""
-    for task in (task for pid in pids for task in Path(f"/proc/{pid}/task").iterdir()):
+def move(core, pid):
+    """New threads and processes inherit the core."""
+    for task in Path(f"/proc/{pid}/task").iterdir():
         with suppress(ProcessLookupError):
-            os.sched_setscheduler(int(task.name), os.SCHED_IDLE, os.sched_param(0))
+            os.sched_setaffinity(int(task.name), {core})
 
 
 def hot(store):
-    """Each round uploads 500 MB, which were written before it."""
-    place = store.fresh()
-    with Broker(place.settings) as broker:
+    """The broker and the hot producer have one core. The store, with its data in memory, and the replaying consumer have another, as if
+    they had machines of their own. Each round uploads records that were written before it."""
+    ours, theirs = sorted(os.sched_getaffinity(0))[:2]
+    with mock.patch.object(tempfile, "tempdir", "/dev/shm"):
+        place = store.fresh()
+    with Broker(place.settings | {"ringlog.cores": str(ours)}) as broker:
         shell = Shell(broker.bootstrap)
         shell.text(f"topic create old -p 1 {TIERED}")
-        fill(shell, "old", 1_000_000)
+        fill(shell, "old", 600_000)
         await_uploads(shell, "old")
-        run_last(store.server.process.pid, os.getpid())
+        move(ours, broker.process.pid)
+        move(theirs, store.server.process.pid)
+        move(theirs, os.getpid())
         place.proxy.delay = DELAY_SECONDS
 
         def p99_ms():
-            line = shell.line("bench produce --topic hot --partitions 6 --rate 10000 --seconds 3 --json")
-            return json.loads(command(["chrt", "--other", "0", *line])[1])["p99_us"] / 1000
+            line = shell.line("bench produce --topic hot --partitions 6 --rate 10000 --warmup 0.2 --seconds 3 --json")
+            return json.loads(command(["taskset", "-c", ours, *line])[1])["p99_us"] / 1000
 
-        alone, beside, uploaded = [], [], []
+        alone, busy, beside, parts, downloads = [], [], [], [], []
         for number in range(2 * ROUNDS + 1):
             topic = f"new-{number}"
             shell.text(f"topic create {topic} -p 1 -c segment.bytes={SEGMENT_BYTES}")
-            fill(shell, topic, 500_000)
+            fill(shell, topic, 300_000)
             os.sync()
             alone.append(p99_ms())
+            # On a virtual machine, any work on the other core can delay the disk.
+            with running(["sh", "-c", "while :; do :; done"]):
+                busy.append(p99_ms())
             shell.text(f"config set --topic {topic} remote.storage.enable=true")
-            with running([*ELSEWHERE, *shell.line("bench consume --topic old --again --seconds 60")]):
+            before = place.proxy.count("PUT"), place.proxy.count("GET")
+            with running(shell.line("bench consume --topic old --again --seconds 60")):
                 beside.append(p99_ms())
-            uploaded.append(tiers(shell, topic)[0]["remote_bytes"] / 1e6)
+            parts.append(place.proxy.count("PUT") - before[0])
+            downloads.append(place.proxy.count("GET") - before[1])
             wait_until(lambda topic=topic: tiers(shell, topic)[0]["lag_bytes"] == 0, "the uploads")
-        ratios = [one / other for one, other in zip(beside, alone, strict=True)]
-        print(f"a hot stream's p99 in ms, alone: {listed(alone, 2)}; beside uploads and a replay: {listed(beside, 2)}")
-        print(f"ratio: {listed(ratios, 2)}; MB uploaded meanwhile: {listed(uploaded)}")
+        print(f"a hot stream's p99 in ms beside uploads and a replay: {listed(beside, 2)}")
+        for name, times in [("alone", alone), ("beside an empty loop on the other core", busy)]:
+            ratios = [one / other for one, other in zip(beside, times, strict=True)]
+            print(f"{name}: {listed(times, 2)}; ratio {listed(ratios, 2)}")
+        print(f"requests of up to 8 MiB meanwhile: {listed(parts)} writes, {listed(downloads)} reads")
 
 
 def idle(store):
@@ -237,6 +249,7 @@ def outage(store):
         print(f"{OUTAGE_SECONDS} s without the bucket: {lag / 1e6:.0f} MB waited; both consumers got {records:,} records; {produced}")
 
 
+# `hot` comes last, because it moves this process to one core.
 ROWS = {row.__name__: row for row in [replay, folder, idle, outage, hot]}
 
 if __name__ == "__main__":
