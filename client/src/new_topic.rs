@@ -52,7 +52,8 @@ impl Cluster {
             };
             refused(what, found.error_code, found.error_message.as_ref())?;
             let configs = found.configs.into_iter().flatten();
-            let configs = configs.filter_map(|config| Some((config.name.to_string(), config.value?.to_string())));
+            let configs =
+                configs.filter_map(|config| Some((config.name.to_string(), config.value?.to_string())));
             Ok(configs.collect())
         })
         .await

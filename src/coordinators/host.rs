@@ -112,7 +112,12 @@ impl<C: Hosted> Host<C> {
     /// The partition and its leader epoch. `None` unless the coordinator is loaded and serves.
     pub fn leadership(&self) -> Option<(PartitionId, LeaderEpoch)> {
         let serves = self.loaded.get() && !self.stopped.get();
-        serves.then(|| (self.partition.id.partition, LeaderEpoch(self.partition.leader_epoch())))
+        serves.then(|| {
+            (
+                self.partition.id.partition,
+                LeaderEpoch(self.partition.leader_epoch()),
+            )
+        })
     }
 
     pub(super) fn with_coordinator<T>(&self, load: impl FnOnce(&mut C) -> T) -> T {

@@ -65,9 +65,9 @@ pub async fn answer(
         Some(Question::Bucket) => context
             .require_on_cluster(AclOperation::Describe)
             .map(|()| activity::encode(&tiers::bucket(&shard.node, context))),
-        Some(Question::Tiers { topics }) => {
-            Ok(activity::encode(&tiers::partitions(shard, context, topics).await?))
-        }
+        Some(Question::Tiers { topics }) => Ok(activity::encode(
+            &tiers::partitions(shard, context, topics).await?,
+        )),
         Some(Question::Group { group }) => {
             match context.require(AclOperation::Describe, ResourceType::Group, &group) {
                 Err(code) => Err(code),

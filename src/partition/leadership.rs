@@ -84,7 +84,10 @@ impl Partition {
         let epoch = facts.state.leader_epoch;
         self.log.begin_epoch(epoch);
         if let Some(restored) = &self.config.borrow().remote.restored {
-            let (id, first_epoch) = (ProducerId(restored.producer_id), LeaderEpoch(restored.leader_epoch));
+            let (id, first_epoch) = (
+                ProducerId(restored.producer_id),
+                LeaderEpoch(restored.leader_epoch),
+            );
             self.log.forget_restored_producers(id, first_epoch);
         }
         let started_here = self.log.latest_epoch() == Some(epoch);

@@ -309,7 +309,8 @@ async fn run_under<G>(
     main.everywhere(audit::start).await;
     if let Some(remote) = node.remote.clone() {
         reactor::spawn(remote.watch(node.id)).detach();
-        main.everywhere(|shard| async move { tiering::start(&shard) }).await;
+        main.everywhere(|shard| async move { tiering::start(&shard) })
+            .await;
     }
 
     // Serve clients until the signal or a failure.

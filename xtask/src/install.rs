@@ -299,7 +299,8 @@ fn seaweedfs() -> Done {
         return conda_forge("seaweedfs", &[SEAWEEDFS_PACKAGE]);
     }
     // `go install` refuses a module that replaces some of its dependencies.
-    let build = r#"go mod download "$1" && go build -C "$(go env GOMODCACHE)/$1" -buildvcs=false -o "$2" ./weed"#;
+    let build =
+        r#"go mod download "$1" && go build -C "$(go env GOMODCACHE)/$1" -buildvcs=false -o "$2" ./weed"#;
     let mut go = shell::program("sh");
     shell::run(go.args(["-c", build, "sh", SEAWEEDFS_MODULE]).arg(program))
 }

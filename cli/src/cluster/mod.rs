@@ -76,9 +76,11 @@ impl Answer for ClusterAction {
             Self::LogDirs(action) => action.answer(cluster).await,
             Self::ElectLeaders(action) => action.answer(cluster).await,
             Self::Quorum(action) => action.answer(cluster).await,
-            Self::Features(_) | Self::Unregister(_) | Self::AddVoter(_) | Self::RemoveVoter(_) | Self::Restore(_) => {
-                Err(needs_terminal())
-            }
+            Self::Features(_)
+            | Self::Unregister(_)
+            | Self::AddVoter(_)
+            | Self::RemoveVoter(_)
+            | Self::Restore(_) => Err(needs_terminal()),
         }
     }
 }

@@ -125,7 +125,12 @@ impl Dump {
                 let RemoteFile { log_start, part } =
                     RemoteFile::parse(&read(&file.path)?).map_err(|error| damaged(&file.path, error))?;
                 let mut table = Table::new(["LOG START", "TIERED END", "SEGMENTS", "BYTES"]);
-                table.row([json!(log_start.0), json!(part.end.0), json!(part.segment_count), json!(part.size_bytes)]);
+                table.row([
+                    json!(log_start.0),
+                    json!(part.end.0),
+                    json!(part.segment_count),
+                    json!(part.size_bytes),
+                ]);
                 table
             }
             Kind::OffsetCheckpoint(_) => offsets(&file.path)?,

@@ -3,7 +3,9 @@
 use std::path::{Path, PathBuf};
 
 use engine::journal::format;
-use engine::log::file_name::{FileKind, FileName, LEADER_EPOCH_CHECKPOINT, PARTITION_METADATA, REMOTE_PART, Suffix};
+use engine::log::file_name::{
+    FileKind, FileName, LEADER_EPOCH_CHECKPOINT, PARTITION_METADATA, REMOTE_PART, Suffix,
+};
 use types::Offset;
 
 use super::content::Content;

@@ -414,7 +414,9 @@ impl ProducerStates {
         self.producers.retain(|known, entry| {
             *known >= id
                 || entry.current_transaction_start.is_some()
-                || entry.last_batch().is_some_and(|batch| batch.last_offset >= offset)
+                || entry
+                    .last_batch()
+                    .is_some_and(|batch| batch.last_offset >= offset)
         });
     }
 

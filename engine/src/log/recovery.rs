@@ -485,8 +485,8 @@ impl Recovery {
                         .map_err(|source| self.io("read synced segments", source))?;
                 }
                 None if entry.name == REMOTE_PART => {
-                    self.remote =
-                        RemoteFile::read(&self.dir).map_err(|source| self.io("read ringlog-remote", source))?;
+                    self.remote = RemoteFile::read(&self.dir)
+                        .map_err(|source| self.io("read ringlog-remote", source))?;
                 }
                 _ => {}
             }

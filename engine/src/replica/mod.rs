@@ -21,8 +21,8 @@ mod model;
 mod throttle;
 
 pub use follower::{
-    Diverging, FetchPosition, FetchedPartition, Follower, FollowerAction, FollowerLog, FollowerState, Refusal,
-    Tiered,
+    Diverging, FetchPosition, FetchedPartition, Follower, FollowerAction, FollowerLog, FollowerState,
+    Refusal, Tiered,
 };
 pub use leader::{
     ASK_AGAIN_AFTER, AlterIsr, AlterRefusal, FollowerFetch, FollowerLag, FollowerView, Leader, LeaderAction,

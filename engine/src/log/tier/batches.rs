@@ -82,7 +82,8 @@ impl UploadBatches {
         let mut bytes = vec![0; wanted as usize]; // a segment has less than 2 GiB
         // An upload must not evict the pages that consumers read.
         let count = self.file.read_once_at(&mut bytes, stretch.start)?;
-        self.file.read_exact_at(&mut bytes[count..], stretch.start + count as u64)?;
+        self.file
+            .read_exact_at(&mut bytes[count..], stretch.start + count as u64)?;
         let checked = check_segment(&bytes, self.check);
         // A later batch is cut off by `max_bytes`, or is damaged. The next call begins with it, and finds out.
         if let Some(damage) = checked.damage.filter(|_| checked.valid_bytes == 0) {
