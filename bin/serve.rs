@@ -42,6 +42,9 @@ pub struct Serve {
     /// The address for /metrics and the probes (ringlog.admin.listener) [default: 127.0.0.1:9644].
     #[arg(long, value_name = "HOST:PORT")]
     admin: Option<String>,
+    /// Serve a schema registry, on port 8081 of the host of --admin (ringlog.schema.registry).
+    #[arg(long)]
+    schema_registry: bool,
 }
 
 impl Serve {
@@ -86,6 +89,10 @@ impl Serve {
             ("--cores", self.cores),
             ("--store", self.store),
             ("--admin", self.admin),
+            (
+                "--schema-registry",
+                self.schema_registry.then(|| true.to_string()),
+            ),
         ];
         for (flag, value) in flags {
             if let Some(value) = value {

@@ -12,6 +12,7 @@ use super::delegation_tokens::DelegationTokenSettings;
 use super::inter_broker;
 use super::layers::Layers;
 use super::read::Reader;
+use super::registry::{REGISTRY_LISTEN, REGISTRY_LISTENER, RegistryConfig};
 use super::remote_store::{RemoteConfig, SYSTEM_ENABLE};
 use super::rules;
 use super::security::{ListenerSecurity, SecurityProtocol};
@@ -33,6 +34,8 @@ pub struct BrokerConfig {
     pub admin_listener: Option<super::Endpoint>,
     pub admin_security: AdminSecurity,
     pub console: ConsoleSettings,
+    /// `None`: the schema registry is off.
+    pub registry: Option<RegistryConfig>,
     /// Address of the control thread in a cluster; `None`: see [`BrokerConfig::control_endpoint`].
     pub control_listener: Option<super::Endpoint>,
     pub control_tls: Option<ControlTls>,
@@ -355,7 +358,21 @@ impl BrokerConfig {
         let admin = self.admin_listener.iter();
         let admin = admin.filter(|_| self.admin_port_is_remote() && self.admin_security.is_open());
         let admin = admin.map(|endpoint| format!("ringlog.admin.listener {endpoint}"));
-        let open: Vec<String> = self.listeners.open().chain(admin).collect();
+        let mut open: Vec<String> = self.listeners.open().chain(admin).collect();
+        if let Some(registry) = &self.registry
+            && let Some(endpoint) = registry.listen.as_ref().filter(|at| !at.is_loopback())
+        {
+            let mut listeners = self.listeners.security.values();
+            if !listeners.any(ListenerSecurity::needs_login) {
+                open.push(format!("{REGISTRY_LISTEN} {endpoint}"));
+            } else if registry.tls.is_none() {
+                warnings.push(Warning::Exposed {
+                    listener: REGISTRY_LISTENER.to_owned(),
+                    protocol: "HTTP",
+                    secrets: "passwords",
+                });
+            }
+        }
         if !open.is_empty() {
             warnings.push(Warning::Open { listeners: open });
         }
@@ -447,6 +464,8 @@ pub(super) fn read(settings: Settings) -> BrokerConfig {
         // checked by the rules for the start
         admin_security: AdminSecurity::read(&reader).unwrap_or_default(),
         console: ConsoleSettings::read(&reader),
+        // checked by the rules for the start
+        registry: RegistryConfig::read(&reader).unwrap_or_default(),
         control_listener: reader
             .text("ringlog.control.listener")
             .and_then(|text| super::Endpoint::parse(&text).ok()),

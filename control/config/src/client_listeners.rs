@@ -12,6 +12,7 @@ use super::layers::{Layers, Overrides};
 use super::listener::Listener;
 use super::oauthbearer::TokenSettings;
 use super::read::Reader;
+use super::registry::REGISTRY_LISTENER;
 use super::rules;
 use super::scope;
 use super::security::{self, DEFAULT_CONTROLLER, ListenerSecurity};
@@ -180,7 +181,11 @@ impl ConfigView<'_> {
                     .iter()
                     .any(|listener| scope::is_of_listener(name, &listener.name))
             })
-            .filter(|name| scope::is_of_listener(name, ADMIN_LISTENER) || self.is_of_controller(name));
+            .filter(|name| {
+                scope::is_of_listener(name, ADMIN_LISTENER)
+                    || scope::is_of_listener(name, REGISTRY_LISTENER)
+                    || self.is_of_controller(name)
+            });
         let names: Vec<String> = at_start_only.cloned().collect();
         if !names.is_empty() {
             return Err(ConfigError::NotDynamic { names });

@@ -409,7 +409,8 @@ mod tests {
             "remote.copy.lag.bytes",
             "remote.copy.lag.ms",
         ];
-        names.retain(|name| !newer.contains(name) && !name.starts_with("ringlog."));
+        let is_own = |name: &str| name.starts_with("ringlog.") || name.starts_with("confluent.");
+        names.retain(|name| !newer.contains(name) && !is_own(name));
         let plain = KAFKA
             .lines()
             .filter_map(|line| line.strip_prefix("topic-plain\t")?.split('\t').next());

@@ -258,6 +258,7 @@ pub(super) mod tests {
         settings.add_file(listener).unwrap();
         let bucket = b"ringlog.remote.url=s3://b\nringlog.remote.credentials=environment";
         settings.add_file(bucket).unwrap();
+        settings.add_file(b"ringlog.schema.registry=true").unwrap();
         let broker = broker::read(settings);
         let none = Overrides::new();
         let view = ConfigView::new(&broker, &none, &none);

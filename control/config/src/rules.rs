@@ -13,6 +13,7 @@ use super::host_counts;
 use super::inter_broker;
 use super::listener::{Listener, ListenerError};
 use super::read::Reader;
+use super::registry::RegistryConfig;
 use super::remote_rules;
 use super::remote_store::RemoteConfig;
 use super::security::{self, SecurityProtocol};
@@ -26,6 +27,7 @@ pub(super) fn at_start(broker: &Reader<'_>) -> Vec<ConfigError> {
     errors.extend(ControlTls::read(broker).err());
     errors.extend(authorization::read(broker).err());
     errors.extend(AdminSecurity::read(broker).err());
+    errors.extend(RegistryConfig::read(broker).err());
     errors.extend(directories(broker).err());
     errors.extend(cluster_id(broker).err());
     errors.extend(secret(broker).err());

@@ -18,6 +18,7 @@ use super::properties::{self, Entry, PropertiesError};
 use super::property::{Applies, Owner, Update};
 use super::providers::Providers;
 use super::read::Reader;
+use super::registry::{REGISTRY_LISTENER, REGISTRY_PROTOCOL};
 use super::remote_store;
 use super::rules;
 use super::sasl;
@@ -328,8 +329,12 @@ impl Settings {
     /// Whether there is a listener for clients whose properties have this name in their prefix.
     fn serves(&self, listener: &str) -> bool {
         let broker = Reader::broker(Layers::started_with(&self.values));
-        let admin_protocol = broker.text("ringlog.admin.security.protocol");
-        if listener == ADMIN_LISTENER && admin_protocol.as_deref() == Some(SecurityProtocol::Ssl.name()) {
+        let http_protocol = match listener {
+            ADMIN_LISTENER => broker.text("ringlog.admin.security.protocol"),
+            REGISTRY_LISTENER => broker.text(REGISTRY_PROTOCOL),
+            _ => None,
+        };
+        if http_protocol.as_deref() == Some(SecurityProtocol::Ssl.name()) {
             return true;
         }
         let served = rules::served_listeners(&broker);

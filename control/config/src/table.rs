@@ -103,6 +103,7 @@ mod tests {
                 "--data-dir",
                 "--listen",
                 "--node-id",
+                "--schema-registry",
                 "--store"
             ]
         );

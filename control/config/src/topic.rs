@@ -19,6 +19,10 @@ pub struct TopicConfig {
     pub is_protected: bool,
     /// Whether share groups may use the topic as their dead-letter queue.
     pub takes_dead_letters: bool,
+    /// Whether each key that is not null must name a schema of the registry.
+    pub validates_key_schema: bool,
+    /// Whether each value that is not null must name a schema of the registry.
+    pub validates_value_schema: bool,
     pub message_timestamp_type: TimestampType,
     pub message_timestamp_before_max_ms: u64,
     pub message_timestamp_after_max_ms: u64,
@@ -112,6 +116,8 @@ impl TopicConfig {
             min_insync_replicas: reader.count("min.insync.replicas"),
             is_protected: reader.boolean("ringlog.delete.protection"),
             takes_dead_letters: reader.boolean("errors.deadletterqueue.group.enable"),
+            validates_key_schema: reader.boolean("confluent.key.schema.validation"),
+            validates_value_schema: reader.boolean("confluent.value.schema.validation"),
             message_timestamp_type: match reader.text("message.timestamp.type").as_deref() {
                 Some("LogAppendTime") => TimestampType::LogAppendTime,
                 _ => TimestampType::CreateTime,

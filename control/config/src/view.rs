@@ -118,6 +118,8 @@ mod tests {
             min_insync_replicas: 1,
             is_protected: false,
             takes_dead_letters: false,
+            validates_key_schema: false,
+            validates_value_schema: false,
             message_timestamp_type: TimestampType::CreateTime,
             message_timestamp_before_max_ms: i64::MAX as u64,
             message_timestamp_after_max_ms: 3_600_000,

@@ -20,6 +20,7 @@ mod oauthbearer;
 mod offsets;
 mod quotas;
 pub(super) mod reason;
+mod registry;
 mod replication;
 mod retention;
 mod ringlog;
@@ -58,6 +59,7 @@ pub(super) const ALL: &[&Section] = &[
     &security::SECTION,
     &oauthbearer::SECTION,
     &tiered::SECTION,
+    &registry::SECTION,
     &metrics::SECTION,
     &topic::SECTION,
     &group::SECTION,

@@ -248,6 +248,12 @@ pub(super) const SECTION: Section = Section {
             .restored()
             .internal()
             .doc("Where a restored topic continues in the bucket. ringlog topic restore sets it, and it never changes."),
+        boolean("confluent.key.schema.validation")
+            .default("false")
+            .doc("Reject records whose key names no schema of the registry. Null keys pass. Needs ringlog.schema.registry."),
+        boolean("confluent.value.schema.validation")
+            .default("false")
+            .doc("Reject records whose value names no schema of the registry. Tombstones pass. Needs ringlog.schema.registry."),
         boolean("errors.deadletterqueue.group.enable")
             .default("false")
             .doc("Let share groups use this topic as their dead-letter queue. New in Kafka 4.4."),

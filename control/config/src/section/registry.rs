@@ -1,0 +1,30 @@
+//! The schema registry.
+
+use crate::property::{Owner, Section, boolean, list, string};
+
+pub(super) const SECTION: Section = Section {
+    title: "Schema registry",
+    intro: "The broker can serve the REST API of Confluent's Schema Registry, with the logins and ACLs of the cluster. Switch \
+            it on for all brokers, or for none.",
+    owner: Owner::Broker,
+    rows: &[
+        boolean("ringlog.schema.registry")
+            .default("false")
+            .high()
+            .flag("--schema-registry")
+            .doc("Whether the broker runs the schema registry, on the topic _schemas. false: _schemas is an ordinary topic."),
+        string("ringlog.schema.registry.listen").endpoint_or_none().doc(
+            "Address of the registry's REST API; unset: the host of ringlog.admin.listener, port 8081; none: not served.",
+        ),
+        string("ringlog.schema.registry.security.protocol")
+            .one_of(&["PLAINTEXT", "SSL"])
+            .doc(
+                "SSL: the registry is served over HTTPS only, with the ssl properties of the broker, or its own ones with the \
+                 prefix listener.name.registry. Unset: the registry has the TLS of the admin port.",
+            ),
+        list("ringlog.schema.registry.hosts").default("").doc(
+            "Host names under which clients reach a registry without logins, besides IP addresses, the names of this broker's \
+             listeners and names of private networks; *: all. A foreign web page can point its own name at this broker.",
+        ),
+    ],
+};
