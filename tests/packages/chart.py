@@ -22,7 +22,7 @@ SECURED = {"tls": {"secretName": "tls"}, "login": {"secretName": "first"}, "exte
 OTHER = {"replicas": 4, "voters": 1, "clusterSecretName": "own", "tls": {"secretName": "tls", "combinedKey": "both.pem"},
          "image": {"repository": "registry.example.org/ringlog", "tag": "1", "pullSecrets": ["registry"]}, "storage": {"className": "fast"},
          "external": {"domain": "example.org", "annotations": {"a": "b"}}, "podAnnotations": {"a": "b"}, "nodeSelector": {"a": "b"},
-         "tolerations": [{"key": "a", "operator": "Exists"}], "spreadOver": [],
+         "tolerations": [{"key": "a", "operator": "Exists"}], "spreadOver": [], "schemaRegistry": True,
          "seccompProfile": {"type": "Localhost", "localhostProfile": "ringlog.json"}}
 
 

@@ -164,7 +164,7 @@ fn configuration(contents: &Contents, diff_id: &str) -> Done<Value> {
             "Env": ["PATH=/usr/bin"],
             "WorkingDir": "/var/lib/kafka",
             "Volumes": {DATA: {}},
-            "ExposedPorts": {"9092/tcp": {}, "9644/tcp": {}},
+            "ExposedPorts": {"8081/tcp": {}, "9092/tcp": {}, "9644/tcp": {}},
             "StopSignal": "SIGTERM",
             "Healthcheck": {
                 "Test": ["CMD", "/usr/bin/ringlog", "probe", "ready"],

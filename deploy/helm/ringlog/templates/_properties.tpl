@@ -46,6 +46,14 @@
 ) }}
 {{- $_ := set $all "config.providers" (list "variables" (get $all "config.providers") | compact | join ",") }}
 {{- end }}
+{{- if .Values.schemaRegistry }}
+{{- $_ := merge $all (dict
+  "ringlog.schema.registry" true
+  "ringlog.schema.registry.listen" ":8081"
+  "ringlog.schema.registry.security.protocol" (ternary "PLAINTEXT" "SSL" (empty .Values.tls.secretName))
+  "ringlog.schema.registry.hosts" (printf "%s-registry.%s,%s-registry.%s.svc.%s" (include "ringlog.name" .) .Release.Namespace (include "ringlog.name" .) .Release.Namespace .Values.clusterDomain)
+) }}
+{{- end }}
 {{- range $name, $value := .Values.config }}
 {{- $_ := set $all $name $value }}
 {{- end }}

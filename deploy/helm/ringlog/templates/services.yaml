@@ -13,6 +13,19 @@ spec:
     - {name: kafka, port: 9092}
     - {name: control, port: 9093}
     - {name: admin, port: 9644}
+{{- if .Values.schemaRegistry }}
+---
+# Every broker answers. Unlike the service above, this one leads only to those that are ready.
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ $name }}-registry
+  labels: {{- include "ringlog.labels" . | nindent 4 }}
+spec:
+  selector: {{- include "ringlog.selector" . | nindent 4 }}
+  ports:
+    - {name: registry, port: 8081}
+{{- end }}
 {{- if .Values.external.domain }}
 {{- range until (int .Values.replicas) }}
 ---

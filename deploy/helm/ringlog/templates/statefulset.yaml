@@ -89,6 +89,9 @@ spec:
             - {name: kafka, containerPort: 9092}
             - {name: control, containerPort: 9093}
             - {name: admin, containerPort: 9644}
+            {{- if .Values.schemaRegistry }}
+            - {name: registry, containerPort: 8081}
+            {{- end }}
             {{- if .Values.external.domain }}
             - {name: external, containerPort: 9094}
             {{- end }}
