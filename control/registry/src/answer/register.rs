@@ -1,0 +1,307 @@
+//! The registration of a schema.
+
+use schemas::Format;
+
+use super::access::{Act, denied};
+use super::batch::Batch;
+use super::call::{Answer, Call, Reply};
+use super::entry::Entry;
+use super::lookup::{Candidate, Parsed};
+use crate::content::{Content, LATEST, Metadata};
+use crate::error::{Code, Refusal};
+use crate::limits::MAX_CONTEXTS;
+use crate::outcome::Action;
+use crate::parsed::references;
+use crate::record::{Key, value};
+use crate::route::Draft;
+use crate::settings::Mode;
+use crate::state::Version;
+use crate::subject::{self, DEFAULT_CONTEXT};
+
+/// A version that is about to be written.
+struct Addition {
+    number: i32,
+    id: i32,
+    content: Content,
+}
+
+impl Call<'_> {
+    pub fn register(&self, subject: &str, draft: &Draft) -> Answer {
+        // A serializer registers all that its schema refers to. If those versions exist, the permission for its own subject is enough.
+        let may_register = self.may(Act::Register, subject);
+        if !may_register && !self.is_subject_referenced_for(Act::Register, subject) {
+            return Err(denied(Act::Register, subject));
+        }
+        subject::check_subject(subject)?;
+        let candidate = self.candidate(subject, draft)?;
+        if let Some(version) = self.registered_version(&candidate, draft)?
+            && (may_register || self.is_referenced_for(Act::Register, vec![(subject, version.number)]))
+        {
+            return Ok(Reply::json(&Entry {
+                subject: None,
+                ..self.entry(subject, version)?
+            }));
+        }
+        self.authorize(Act::Register, subject)?;
+        self.check_writable(subject)?;
+        let addition = match (self.state.mode(subject), draft.id) {
+            (Mode::Import, Some(id)) => self.import(&candidate, id, draft.version)?,
+            (Mode::Import, None) => {
+                return Err(not_permitted(
+                    subject,
+                    "is in IMPORT mode, so the request needs an id",
+                ));
+            }
+            (_, Some(_)) => {
+                return Err(not_permitted(
+                    subject,
+                    "is not in IMPORT mode, so the request must not have an id",
+                ));
+            }
+            (_, None) => self.evolve(&candidate, draft.version)?,
+        };
+        self.add(subject, &addition, self.parsed(&candidate)?)
+    }
+
+    /// The live version that the request repeats.
+    fn registered_version(
+        &self,
+        candidate: &Candidate<'_>,
+        draft: &Draft,
+    ) -> Result<Option<Version>, Refusal> {
+        let number = match draft.version {
+            Some(LATEST) => Some(
+                self.state
+                    .version(candidate.subject, LATEST)
+                    .map_or(0, |latest| latest.number),
+            ),
+            number => number,
+        };
+        let is_eligible = |version: &Version| {
+            !version.is_deleted
+                && number.is_none_or(|number| number == version.number)
+                && draft.id.is_none_or(|id| id == version.schema.id)
+        };
+        if draft.id.is_some() {
+            self.find_with(candidate, &candidate.extras, &is_eligible)
+        } else if candidate.config.adds_extras() {
+            // New defaults or overrides make a new version of the same text.
+            self.find_with(candidate, &self.completed_extras(candidate), &is_eligible)
+        } else {
+            self.find(candidate, &is_eligible)
+        }
+    }
+
+    /// The next version of the subject, if it is valid and compatible.
+    fn evolve(&self, candidate: &Candidate<'_>, wanted_number: Option<i32>) -> Result<Addition, Refusal> {
+        let subject = candidate.subject;
+        let parsed = self.parsed_as_new(candidate)?;
+        let number = self.next_number(subject)?;
+        if wanted_number.is_some_and(|wanted| wanted != LATEST && wanted != number) {
+            return Err(Code::InvalidSchema
+                .because(format!("Invalid version: the subject's next version is {number}")));
+        }
+        let mut extras = self.completed_extras(candidate);
+        let latest = self
+            .state
+            .version(subject, LATEST)
+            .map(|version| self.state.content(version.schema).extras());
+        let numbered = if candidate.extras.metadata.is_some() {
+            None
+        } else {
+            latest
+        };
+        if wanted_number.is_some()
+            || numbered
+                .into_iter()
+                .chain([&extras])
+                .any(|it| it.property(Metadata::VERSION).is_some())
+        {
+            extras
+                .metadata
+                .get_or_insert_default()
+                .properties
+                .insert(Metadata::VERSION.into(), number.to_string());
+        }
+        let reasons =
+            self.incompatibilities(candidate, &extras, self.state.live_versions(subject).collect())?;
+        if !reasons.is_empty() {
+            return Err(Code::Incompatible.because(format!(
+                "The schema is incompatible with an earlier schema of subject '{subject}' under {}: {}",
+                candidate.config.level(),
+                reasons.join("; ")
+            )));
+        }
+        let deleted_twin = self.find_with(candidate, &extras, &|version| version.is_deleted)?;
+        // The id stands for the text that it has, in whichever way that was printed.
+        let deleted_twin =
+            deleted_twin.map(|version| (version.schema.id, self.state.content(version.schema)));
+        if let Some((id, known)) = deleted_twin.filter(|(_, known)| *known.extras() == extras) {
+            return Ok(Addition {
+                number,
+                id,
+                content: known.duplicate(),
+            });
+        }
+        let content = Content::new(candidate.format, &parsed.text, extras);
+        Ok(Addition {
+            number,
+            id: self.id_for(subject::context_of(subject), &content)?,
+            content,
+        })
+    }
+
+    /// The candidate, if the rules for new schemas allow it.
+    pub fn parsed_as_new<'c>(&self, candidate: &'c Candidate<'_>) -> Result<&'c Parsed, Refusal> {
+        for reference in &candidate.extras.references {
+            let target = subject::qualify(subject::context_of(candidate.subject), &reference.subject);
+            if self
+                .state
+                .version(&target, reference.version)
+                .is_some_and(|version| version.is_deleted)
+            {
+                return Err(references::invalid(reference, "is deleted"));
+            }
+        }
+        let parsed = self.parsed(candidate)?;
+        parsed
+            .fault
+            .as_ref()
+            .map_or(Ok(parsed), |fault| Err(Code::InvalidSchema.because(fault)))
+    }
+
+    /// A version as another registry has it. It keeps its text, because records may name it by the guid of that text.
+    fn import(&self, candidate: &Candidate<'_>, id: i32, number: Option<i32>) -> Result<Addition, Refusal> {
+        let subject = candidate.subject;
+        let parsed = self.parsed(candidate)?;
+        let number = number
+            .filter(|&number| number != LATEST)
+            .map_or_else(|| self.next_number(subject), Ok)?;
+        if let Some(taken) = self
+            .state
+            .version(subject, number)
+            .filter(|version| version.schema.id != id)
+        {
+            return Err(Code::IdDoesNotMatch.because(format!(
+                "Version {number} of subject '{subject}' has the id {}, not {id}",
+                taken.schema.id
+            )));
+        }
+        let is_descriptor =
+            candidate.format == Format::Protobuf && !candidate.text.trim().contains([' ', ';']);
+        let text = if candidate.normalize || is_descriptor {
+            &parsed.text
+        } else {
+            candidate.text
+        };
+        let content = Content::new(candidate.format, text, candidate.extras.clone());
+        let Some(schema) = self.state.schema(subject::context_of(subject), id) else {
+            return Ok(Addition { number, id, content });
+        };
+        let known = self.state.content(schema);
+        let prints_alike = || {
+            self.parser
+                .stored(schema)
+                .is_ok_and(|it| it.stored_text() == parsed.schema.stored_text())
+        };
+        if *known == content
+            || (known.format == content.format && known.extras() == content.extras() && prints_alike())
+        {
+            return Ok(Addition {
+                number,
+                id,
+                content: known.duplicate(),
+            });
+        }
+        Err(Code::OperationNotPermitted.because(format!("The id {id} belongs to another schema")))
+    }
+
+    fn add(&self, subject: &str, addition: &Addition, parsed: &Parsed) -> Answer {
+        let Addition {
+            number,
+            id,
+            ref content,
+        } = *addition;
+        let mut batch = Batch::new(self.state);
+        let name = subject::context_of(subject);
+        let context = self.state.context(name);
+        if context.is_none() && self.state.contexts().len() >= MAX_CONTEXTS {
+            return Err(Code::InvalidSubject
+                .because(format!("Invalid subject: the limit is {MAX_CONTEXTS} contexts")));
+        }
+        if name != DEFAULT_CONTEXT && !context.is_some_and(|context| context.has_record) {
+            batch.put(&Key::Context(name.into()), value::write_context(name));
+        }
+        batch.put(
+            &Key::Schema(subject.into(), number),
+            value::write_schema(subject, number, id, content, false),
+        );
+        // As in Confluent's server, the new version replaces soft-deleted ones with its id. It comes first, so the id never vanishes.
+        for old in self
+            .state
+            .versions(subject)
+            .iter()
+            .filter(|old| old.is_deleted && old.schema.id == id)
+        {
+            if old.number < number && self.state.referrers_of(subject, old.number).next().is_none() {
+                batch.delete(&Key::Schema(subject.into(), old.number));
+            }
+        }
+        let mut entry = Entry::of(content);
+        (entry.id, entry.version) = (Some(id), Some(number));
+        self.respell(&mut entry, &parsed.schema);
+        batch.finish(
+            Reply::json(&entry),
+            Action::RegisterSchema,
+            subject,
+            format!("version={number} id={id}"),
+        )
+    }
+
+    /// The id that the content has in the context, or else a new one.
+    fn id_for(&self, context: &str, content: &Content) -> Result<i32, Refusal> {
+        let mut same_guid = self.state.schemas_with_guid(content.guid);
+        match same_guid
+            .find(|&it| self.state.context_name(it) == context && self.state.content(it) == content)
+        {
+            Some(schema) => Ok(schema.id),
+            None => successor(
+                self.state
+                    .context(context)
+                    .map_or(0, |context| context.highest_id),
+                "id of the context",
+            ),
+        }
+    }
+
+    fn next_number(&self, subject: &str) -> Result<i32, Refusal> {
+        successor(
+            self.state.versions(subject).last().map_or(0, |last| last.number),
+            "version of the subject",
+        )
+    }
+
+    pub fn check_writable(&self, scope: &str) -> Result<(), Refusal> {
+        match self.state.mode(scope) {
+            Mode::ReadOnly | Mode::ReadOnlyOverride => Err(not_permitted(scope, "is in read-only mode")),
+            Mode::ReadWrite | Mode::Import => Ok(()),
+        }
+    }
+}
+
+pub(super) fn not_permitted(scope: &str, reason: &str) -> Refusal {
+    Code::OperationNotPermitted.because(match subject::split(scope) {
+        (context, "") => format!("Context '{context}' {reason}"),
+        _ => format!("Subject '{scope}' {reason}"),
+    })
+}
+
+/// Only an import can bring a number this far.
+fn successor(highest: i32, what: &str) -> Result<i32, Refusal> {
+    let exhausted = || {
+        Code::OperationNotPermitted.because(format!(
+            "The highest {what} is {highest}, and there is no higher one"
+        ))
+    };
+    highest.checked_add(1).ok_or_else(exhausted)
+}

@@ -1,0 +1,48 @@
+//! The rules of the schema registry: Confluent's REST API on the records of the topic `_schemas`. No IO, clock or thread.
+//!
+//! The contract with the host:
+//!
+//! 1. Pass every committed record of `_schemas-0` to [`State::replay`], in order. Nothing else changes a [`State`].
+//! 2. Turn a [`Request`] into a [`Route`]. Only the writer may answer a route that [`Route::is_write`].
+//! 3. [`State::answer`] decides. Append its records in one batch, at the log end at which they were decided. Send the response, and decide
+//!    the next write, only after they are committed and replayed.
+//! 4. If [`Outcome::may_be_stale`], catch up with the leader and ask once more.
+//!
+//! ```text
+//! State::default() -> State                                  (Send, not Sync)
+//! State::replay(&mut self, key: &[u8], value: Option<&[u8]>) -> Result<IdChanges, Unreadable>   (a null key: pass b"")
+//! State::counts(&self) -> Counts
+//! State::known_ids(&self) -> impl Iterator<Item = KnownId>
+//! State::answer(&self, &Route, &dyn Permissions, &Server) -> Outcome
+//! Route::parse(&Request) -> Result<Route, Response>          (Route is Clone + Send)
+//! Route::is_write(&self) -> bool
+//! Route::may_be_slow(&self) -> bool                          (it parses schemas or walks all subjects)
+//! ```
+
+mod answer;
+mod content;
+mod error;
+mod http;
+mod known_id;
+mod limits;
+mod outcome;
+mod parsed;
+mod permissions;
+pub mod planted;
+mod record;
+mod route;
+mod settings;
+mod state;
+mod subject;
+#[cfg(test)]
+mod tests;
+
+pub use error::Code;
+pub use http::{CONTENT_TYPE, Request, Response};
+pub use known_id::{IdChanges, KnownId};
+pub use limits::{MAX_ANSWER_BYTES, MAX_BATCH_BYTES, MAX_BODY_BYTES};
+pub use outcome::{Action, Change, Outcome, Server};
+pub use permissions::{AllowAll, Denial, Permissions, Resource};
+pub use record::{Record, TOPIC, Unreadable};
+pub use route::Route;
+pub use state::{Counts, State};

@@ -1,0 +1,38 @@
+//! Permissions on subjects. Kafka has no resource type for them: `T-key` and `T-value` follow topic T, and all else follows the cluster.
+
+use types::AclOperation;
+
+/// The access control entries that apply to one client.
+pub trait Permissions {
+    /// Lists ask for every subject, so a refusal here is no event: [`Outcome::denial`](crate::Outcome::denial) is.
+    fn allows(&self, operation: AclOperation, resource: Resource<'_>) -> bool;
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Resource<'a> {
+    Topic(&'a str),
+    Cluster,
+}
+
+/// The permissions of a cluster without an authorizer.
+pub struct AllowAll;
+
+impl Permissions for AllowAll {
+    fn allows(&self, _: AclOperation, _: Resource<'_>) -> bool {
+        true
+    }
+}
+
+impl<F: Fn(AclOperation, Resource<'_>) -> bool> Permissions for F {
+    fn allows(&self, operation: AclOperation, resource: Resource<'_>) -> bool {
+        self(operation, resource)
+    }
+}
+
+/// A permission that a request needed and its client lacked.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Denial {
+    pub operation: AclOperation,
+    /// `None` for the cluster.
+    pub topic: Option<String>,
+}

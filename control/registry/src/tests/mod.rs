@@ -1,0 +1,8 @@
+//! The rules as a client sees them. Every test ends with a check that its log, once compacted, gives the same registry.
+
+mod evolution;
+mod harness;
+mod log;
+mod permissions;
+mod references;
+mod scopes;
