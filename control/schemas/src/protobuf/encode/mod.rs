@@ -1,0 +1,6 @@
+//! A record from JSON, in Protobuf's mapping.
+
+mod message;
+mod number;
+
+pub(super) use message::encode;

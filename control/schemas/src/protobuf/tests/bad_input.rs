@@ -1,0 +1,228 @@
+//! Input that overflows the stack or the memory would end the broker.
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+
+use super::{LEGACY_DESCRIPTOR, SHOP, assert_fails, parse, proto3, try_parse};
+use crate::Strictness;
+use crate::protobuf::wire::Raw;
+
+#[track_caller]
+fn assert_rejected(text: &str, expected: &str) {
+    assert_fails(try_parse(text, &[], Strictness::New), expected);
+}
+
+fn field(number: u32, bytes: &[u8]) -> Vec<u8> {
+    let mut out = Vec::new();
+    Raw::Bytes(bytes).write_field(number, &mut out);
+    out
+}
+
+fn nest(depth: usize, wrap: impl Fn(&[u8]) -> Vec<u8>) -> Vec<u8> {
+    (0..depth).fold(Vec::new(), |inner, _| wrap(&inner))
+}
+
+#[test]
+fn mistakes_are_named() {
+    for (body, expected) in [
+        ("message A {\n  int32 a = ; }", "line 3, column 13"),
+        ("message A { B b = 1; }", "A.b: unknown type \"B\""),
+        (
+            "message A { int32 a = 1; bool b = 1; }",
+            "a and b have the number 1",
+        ),
+        ("message A { int32 a = 1; bool a = 2; }", "defined twice"),
+        ("message A {} enum A { X = 0; }", "A is defined twice"),
+        (
+            "message A { option map_entry = true; }",
+            "needs exactly the fields",
+        ),
+        ("/* open", "the comment has no end"),
+        ("import 'open", "the string has no end"),
+    ] {
+        assert_rejected(&proto3(body), expected);
+    }
+    assert_rejected(
+        "enum E { X = 0; } message A { optional E e = 1 [default = Y]; }",
+        "the default of e",
+    );
+    assert_rejected(" ", "empty");
+    assert_rejected("nonsense", "not a .proto text");
+    assert_rejected("// new\nedition = \"2023\";", "editions are not supported");
+    assert_rejected(
+        &STANDARD.encode(field(12, b"editions")),
+        "editions are not supported",
+    );
+    assert_rejected(
+        &STANDARD.encode(field(4, &field(1, b"A {} message B"))),
+        "invalid name",
+    );
+}
+
+#[test]
+fn large_schemas_are_rejected() {
+    assert_rejected(&"message A {}".repeat(900_000), "the limit is");
+    assert_rejected(&"A".repeat(10 << 20), "the limit is");
+    assert_rejected(&STANDARD.encode(field(4, b"").repeat(400_000)), "too large");
+    assert_rejected(&format!("package a{};", " . a".repeat(10_000)), "longer than 512");
+    let (ranges, options) = ("1, ".repeat(10_000), "(a) = 1, ".repeat(10_000));
+    assert_rejected(
+        &format!("message A {{ extensions {ranges} 2 [{options} (a) = 1]; }}"),
+        "too large",
+    );
+}
+
+#[test]
+fn long_tokens_need_no_stack() {
+    let (long, blank) = ("x\\n".repeat(20_000) + &"é".repeat(50_000), " ".repeat(100_000));
+    let options =
+        format!("option go_package = '{long}'; option (confluent.file_meta) = {{ doc: '{long}' }};");
+    let schema = parse(&format!(
+        "/*{long}*/{blank}import 'confluent/meta.proto'; {options}"
+    ));
+    assert_eq!(schema.stored_text().matches(&long).count(), 2);
+}
+
+#[test]
+fn deep_schemas_are_rejected() {
+    let nested = |depth| "message A {".repeat(depth) + &"}".repeat(depth);
+    parse(&parse(&nested(31)).serialized().unwrap());
+    assert_rejected(&nested(32), "nested");
+    assert_rejected(&nested(10_000), "nested deeper");
+    assert_rejected(
+        &STANDARD.encode(field(4, &nest(10_000, |inner| field(3, inner)))),
+        "nested deeper",
+    );
+}
+
+#[test]
+fn deep_options_are_rejected() {
+    let declaration = "import 'google/protobuf/descriptor.proto'; message R { optional R r = 1; }
+        extend google.protobuf.FileOptions { optional R r = 5000; }";
+    let aggregate = |depth| {
+        format!(
+            "{declaration} option (r) = {{{}{}}};",
+            "r <".repeat(depth),
+            ">".repeat(depth)
+        )
+    };
+    parse(&aggregate(60));
+    assert_rejected(&aggregate(10_000), "nested deeper");
+    assert_rejected(
+        &format!("{declaration} option (r){} = {{}};", ".r".repeat(200)),
+        "nested deeper",
+    );
+
+    let file = STANDARD.decode(parse(declaration).serialized().unwrap()).unwrap();
+    let with_options = |options: Vec<u8>| STANDARD.encode([file.clone(), field(8, &options)].concat());
+    assert_rejected(
+        &with_options(field(5000, &nest(10_000, |inner| field(1, inner)))),
+        "nested deeper",
+    );
+    let name = field(2, b"\x0a\x01r\x10\x01");
+    let uninterpreted = [name, field(8, "r {".repeat(10_000).as_bytes())].concat();
+    assert_rejected(&with_options(field(999, &uninterpreted)), "nested deeper");
+}
+
+#[test]
+fn imports_end() {
+    let circle = [("a", "import 'b';"), ("b", "import 'a';")];
+    let names: Vec<_> = (0..10_000)
+        .map(|index| (index.to_string(), format!("import '{}';", index + 1)))
+        .collect();
+    let chain: Vec<_> = names
+        .iter()
+        .map(|(name, text)| (name.as_str(), text.as_str()))
+        .collect();
+    for strictness in [Strictness::New, Strictness::Stored] {
+        assert_fails(
+            try_parse("import 'a';", &circle, strictness),
+            r#"a circle: "a" -> "b" -> "a""#,
+        );
+    }
+    assert_fails(try_parse("import '0';", &chain, Strictness::New), "nested deeper");
+}
+
+#[test]
+fn an_import_never_opens_a_file() {
+    let existing = concat!(env!("CARGO_MANIFEST_DIR"), "/src/protobuf/tests/shop.proto");
+    for path in [
+        existing,
+        "src/protobuf/tests/shop.proto",
+        &format!("file://{existing}"),
+    ] {
+        assert!(try_parse(&format!("import '{path}';"), &[], Strictness::New).is_err());
+        let user = format!("import '{path}'; message A {{ optional acme.shop.Line line = 1; }}");
+        assert!(try_parse(&user, &[], Strictness::Stored).is_err());
+    }
+    assert_rejected("import 'shop.proto';", "has no reference with this name");
+}
+
+#[test]
+fn bad_records_are_rejected() {
+    let schema = parse(&proto3(
+        "import 'google/protobuf/any.proto'; message A { A a = 1; google.protobuf.Any any = 2; }",
+    ));
+    let decode = |message: &[u8]| schema.decode(&[&[0], message].concat());
+    decode(&nest(99, |inner| field(1, inner))).unwrap();
+    assert_fails(decode(&nest(10_000, |inner| field(1, inner))), "nested deeper");
+    assert_fails(
+        decode(&nest(3_000, |inner| {
+            field(2, &[field(1, b"/A"), field(2, inner)].concat())
+        })),
+        "nested deeper",
+    );
+    assert_fails(decode(&[0x1b; 10_000]), "truncated");
+    assert_fails(decode(b"\x0a\xff\xff\xff\xff\x0f"), "ends inside a field");
+    assert_fails(
+        decode(b"\x0a\x02\x08\x01"),
+        "A.a: field a: the wire type does not fit",
+    );
+    for path in [
+        &b""[..],
+        b"\x01",
+        b"\x02\x02",
+        b"\x02\x01",
+        b"\xfe\xff\xff\xff\x0f\0\0",
+    ] {
+        assert_fails(schema.decode(path), "invalid message path");
+    }
+    let json = |depth| r#"{"a":"#.repeat(depth) + "{}" + &"}".repeat(depth);
+    schema.encode(&json(99), None).unwrap();
+    assert_fails(schema.encode(&json(200), None), "nested deeper");
+    assert_fails(schema.encode(&json(10_000), None), "invalid JSON");
+}
+
+#[test]
+fn a_small_record_cannot_fill_the_memory() {
+    let name = "n".repeat(500);
+    let schema = parse(&proto3(&format!(
+        "message A {{ repeated A a = 1; repeated E e = 2; }} enum E {{ {name} = 0; }}"
+    )));
+    assert_fails(
+        schema.decode(&[vec![0], field(2, &vec![0; 200_000])].concat()),
+        "too large",
+    );
+}
+
+#[test]
+fn damaged_input_never_panics() {
+    let descriptor = STANDARD.decode(LEGACY_DESCRIPTOR.trim()).unwrap();
+    let shop = parse(SHOP);
+    let record = include_str!("records.txt")
+        .lines()
+        .nth(1)
+        .unwrap()
+        .split(' ')
+        .nth(2)
+        .unwrap();
+    let record = STANDARD.decode(record).unwrap();
+    let damaged =
+        |bytes: &[u8], at: usize| [&bytes[..at], &[bytes[at] ^ (1 << (at % 8))], &bytes[at + 1..]].concat();
+    for at in (0..descriptor.len()).step_by(11) {
+        _ = try_parse(&STANDARD.encode(damaged(&descriptor, at)), &[], Strictness::New);
+    }
+    for at in 0..record.len() {
+        _ = (shop.decode(&damaged(&record, at)), shop.decode(&record[..at]));
+    }
+}
