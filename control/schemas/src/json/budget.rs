@@ -3,7 +3,7 @@
 /// Steps that remain. A step is about one lookup in a map, or 16 bytes of text.
 pub(super) struct Budget(usize);
 
-/// Takes about a second. A schema of 1 MB needs a tenth of it, to load or to compare with its next version.
+/// A schema of 1 MB needs about a fifth of this, to load or to compare with its next version.
 const STEPS: usize = 10_000_000;
 
 impl Budget {

@@ -8,7 +8,7 @@ use super::{compatibility, load, validation};
 use crate::value::Value;
 use crate::{DataError, Incompatibility, Policy, Referenced, SchemaError, Strictness};
 
-/// A schema with all its references. The largest public schemas, such as FHIR's, have about half of this.
+/// A schema with all its references. Confluent stores each of them in one record, by default of 1 MB.
 const MAX_TEXT_BYTES: usize = 8 << 20;
 
 pub(crate) struct JsonSchema {

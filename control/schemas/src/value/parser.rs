@@ -4,8 +4,8 @@ use std::fmt;
 
 use super::{Number, Value};
 
-/// Arrays and objects inside one another. A level of a schema takes two to four of them, and generated
-/// schemas reach about 20 levels.
+/// Arrays and objects inside one another. A level of a schema takes two to four of them, so a schema can
+/// have at least 60 levels.
 pub const MAX_DEPTH: usize = 256;
 
 /// Values in one text. This limits a tree to about 100 MB beyond its strings.

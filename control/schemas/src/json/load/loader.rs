@@ -10,7 +10,7 @@ use crate::json::graph::{Graph, Node, NodeId, Shape};
 use crate::value::Value;
 use crate::{SchemaError, Strictness};
 
-/// Limits the memory of a graph to about 100 MB. A schema of 1 MB has about 30,000 nodes.
+/// Limits the memory of a graph to about 100 MB. A dense schema of 1 MB has about 55,000 nodes.
 const STEPS_PER_NODE: usize = 25;
 
 /// A stored schema loads despite its faults: an invalid keyword is ignored, and an unknown target accepts any
