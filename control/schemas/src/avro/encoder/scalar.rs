@@ -1,0 +1,143 @@
+//! Encodes the types that contain no other type.
+
+use super::{Encoded, Encoder};
+use crate::avro::decimal::{self, Decimal};
+use crate::avro::defaults::not_finite;
+use crate::avro::logical::{self, Logical};
+use crate::avro::path::shown;
+use crate::avro::types::Kind;
+use crate::value::Value;
+
+impl Encoder<'_> {
+    pub(super) fn scalar(&mut self, kind: &Kind, logical: Option<Logical>, value: &Value) -> Encoded {
+        let types = self.types;
+        let invalid = || {
+            format!(
+                "expected {}, found {}",
+                expectation(kind.describe(types), logical),
+                describe(value)
+            )
+        };
+        match (kind, value) {
+            (Kind::Null, Value::Null) => {}
+            (Kind::Boolean, Value::Bool(flag)) => self.out.push((*flag).into()),
+            (Kind::Int | Kind::Long, _) => {
+                let number = match (value, logical) {
+                    (Value::Number(number), _) => number.as_i64(),
+                    (Value::String(text), Some(Logical::Temporal(unit))) => unit.parse(text),
+                    _ => None,
+                };
+                let fits = |number: &i64| matches!(kind, Kind::Long) || i32::try_from(*number).is_ok();
+                self.long(number.filter(fits).ok_or_else(invalid)?);
+            }
+            (Kind::Float, _) => {
+                let finite = value
+                    .as_number()
+                    .and_then(|number| number.as_str().parse::<f32>().ok());
+                let other = || value.as_str().and_then(not_finite).map(|double| double as f32);
+                let float = finite.filter(|float| float.is_finite()).or_else(other);
+                self.out.extend(float.ok_or_else(invalid)?.to_le_bytes());
+            }
+            (Kind::Double, _) => {
+                let finite = value
+                    .as_number()
+                    .map(|number| number.as_f64())
+                    .filter(|double| double.is_finite());
+                let double = finite.or_else(|| value.as_str().and_then(not_finite));
+                self.out.extend(double.ok_or_else(invalid)?.to_le_bytes());
+            }
+            (Kind::String, Value::String(text)) => self.sized(text.as_bytes()),
+            (Kind::Enum(_, symbols), Value::String(symbol)) => {
+                let unknown = || {
+                    format!(
+                        "{} is not a symbol of the {}",
+                        describe(value),
+                        kind.describe(types)
+                    )
+                };
+                self.long(*symbols.positions.get(symbol).ok_or_else(unknown)? as i64);
+            }
+            (Kind::Bytes | Kind::Fixed(..), _) => {
+                self.spend(value.as_array().map_or(0, <[Value]>::len))?;
+                let bytes = bytes(value, logical).ok_or_else(invalid)?;
+                match kind {
+                    Kind::Fixed(_, size) => self.fixed(*size, &bytes, value)?,
+                    _ => self.sized(&bytes),
+                }
+            }
+            _ => return Err(invalid()),
+        }
+        Ok(())
+    }
+
+    fn fixed(&mut self, size: usize, bytes: &[u8], value: &Value) -> Encoded {
+        match (value, bytes) {
+            _ if bytes.len() == size => {}
+            (Value::Number(_), [first, ..]) if bytes.len() < size => {
+                self.spend(size)?;
+                self.out.resize(
+                    self.out.len() + size - bytes.len(),
+                    decimal::sign_extension(*first),
+                );
+            }
+            _ => return Err(format!("expected {size} bytes, found {}", bytes.len())),
+        }
+        self.out.extend_from_slice(bytes);
+        Ok(())
+    }
+
+    pub(super) fn sized(&mut self, bytes: &[u8]) {
+        self.long(bytes.len() as i64);
+        self.out.extend_from_slice(bytes);
+    }
+
+    /// A zigzag varint.
+    pub(super) fn long(&mut self, number: i64) {
+        let mut zigzag = ((number << 1) ^ (number >> 63)) as u64;
+        while zigzag >= 0x80 {
+            self.out.push(zigzag as u8 | 0x80);
+            zigzag >>= 7;
+        }
+        self.out.push(zigzag as u8);
+    }
+}
+
+fn bytes(value: &Value, logical: Option<Logical>) -> Option<Vec<u8>> {
+    let latin1 = |text: &str| {
+        text.chars()
+            .map(|character| u8::try_from(character).ok())
+            .collect()
+    };
+    match (value, logical) {
+        (Value::Number(number), Some(Logical::Decimal(decimal))) => decimal.parse(number),
+        (Value::Array(bytes), Some(Logical::Decimal(_))) => bytes
+            .iter()
+            .map(|byte| byte.as_number()?.as_str().parse().ok())
+            .collect(),
+        // In Avro's JSON encoding, "12.5" means four bytes. A guess would silently write a wrong amount.
+        (Value::String(text), Some(Logical::Decimal(_))) if text.parse::<f64>().is_ok() => None,
+        (Value::String(text), Some(Logical::Uuid)) => logical::parse_uuid(text).or_else(|| latin1(text)),
+        (Value::String(text), _) => latin1(text),
+        _ => None,
+    }
+}
+
+fn expectation(underlying: String, logical: Option<Logical>) -> String {
+    match logical {
+        Some(Logical::Decimal(Decimal { precision, scale })) => {
+            format!("a decimal without quotes, with at most {precision} digits and {scale} after the point")
+        }
+        Some(Logical::Temporal(unit)) => format!("{underlying} or a text like \"{}\"", unit.example()),
+        None if underlying == "bytes" => "bytes as a string of characters up to U+00FF".to_owned(),
+        Some(Logical::Uuid | Logical::Other) | None => underlying,
+    }
+}
+
+/// A value for a message.
+pub(super) fn describe(value: &Value) -> String {
+    match value {
+        Value::String(text) => format!("\"{}\"", shown(text)),
+        Value::Number(number) => shown(number.as_str()),
+        _ => value.kind().to_owned(),
+    }
+}
