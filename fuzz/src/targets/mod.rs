@@ -12,7 +12,9 @@ pub mod principal_names;
 pub mod producer_snapshot;
 pub mod quarantine;
 pub mod record_batch;
+pub mod registry_requests;
 pub mod request_decode;
+pub mod schema_formats;
 pub mod segment_recovery;
 pub mod text_files;
 pub mod time_index;
@@ -46,7 +48,9 @@ pub const ALL: &[Target] = targets! {
     producer_snapshot: 50_000,
     quarantine: 50_000,
     record_batch: 1_000,
+    registry_requests: 300,
     request_decode: 2_000,
+    schema_formats: 200,
     segment_recovery: 20_000,
     text_files: 20_000,
     time_index: 50_000,
