@@ -48,10 +48,19 @@ const COMMON: [(&str, &str); 20] = [
         extend google.protobuf.EnumOptions { Meta enum_meta = 1088; }
         extend google.protobuf.EnumValueOptions { Meta enum_value_meta = 1088; }",
     ),
-    ("confluent/type/decimal.proto", "message Decimal { bytes value = 1; uint32 precision = 2; int32 scale = 3; }"),
+    (
+        "confluent/type/decimal.proto",
+        "message Decimal { bytes value = 1; uint32 precision = 2; int32 scale = 3; }",
+    ),
     // Confluent's Python package has also used this path.
-    ("confluent/types/decimal.proto", "import public 'confluent/type/decimal.proto';"),
-    ("confluent/type/variant.proto", "message Variant { bytes metadata = 1; bytes value = 2; }"),
+    (
+        "confluent/types/decimal.proto",
+        "import public 'confluent/type/decimal.proto';",
+    ),
+    (
+        "confluent/type/variant.proto",
+        "message Variant { bytes metadata = 1; bytes value = 2; }",
+    ),
     (
         "google/type/calendar_period.proto",
         "enum CalendarPeriod {
@@ -62,9 +71,14 @@ const COMMON: [(&str, &str); 20] = [
     (
         "google/type/color.proto",
         "import 'google/protobuf/wrappers.proto';
-        message Color { float red = 1; float green = 2; float blue = 3; google.protobuf.FloatValue alpha = 4; }",
+        message Color {
+            float red = 1; float green = 2; float blue = 3; google.protobuf.FloatValue alpha = 4;
+        }",
     ),
-    ("google/type/date.proto", "message Date { int32 year = 1; int32 month = 2; int32 day = 3; }"),
+    (
+        "google/type/date.proto",
+        "message Date { int32 year = 1; int32 month = 2; int32 day = 3; }",
+    ),
     (
         "google/type/datetime.proto",
         "import 'google/protobuf/duration.proto';
@@ -82,19 +96,35 @@ const COMMON: [(&str, &str); 20] = [
             SATURDAY = 6; SUNDAY = 7;
         }",
     ),
-    ("google/type/decimal.proto", "message Decimal { string value = 1; }"),
+    (
+        "google/type/decimal.proto",
+        "message Decimal { string value = 1; }",
+    ),
     (
         "google/type/expr.proto",
-        "message Expr { string expression = 1; string title = 2; string description = 3; string location = 4; }",
+        "message Expr {
+            string expression = 1; string title = 2; string description = 3; string location = 4;
+        }",
     ),
-    ("google/type/fraction.proto", "message Fraction { int64 numerator = 1; int64 denominator = 2; }"),
+    (
+        "google/type/fraction.proto",
+        "message Fraction { int64 numerator = 1; int64 denominator = 2; }",
+    ),
     (
         "google/type/interval.proto",
         "import 'google/protobuf/timestamp.proto';
-        message Interval { google.protobuf.Timestamp start_time = 1; google.protobuf.Timestamp end_time = 2; }",
+        message Interval {
+            google.protobuf.Timestamp start_time = 1; google.protobuf.Timestamp end_time = 2;
+        }",
     ),
-    ("google/type/latlng.proto", "message LatLng { double latitude = 1; double longitude = 2; }"),
-    ("google/type/money.proto", "message Money { string currency_code = 1; int64 units = 2; int32 nanos = 3; }"),
+    (
+        "google/type/latlng.proto",
+        "message LatLng { double latitude = 1; double longitude = 2; }",
+    ),
+    (
+        "google/type/money.proto",
+        "message Money { string currency_code = 1; int64 units = 2; int32 nanos = 3; }",
+    ),
     (
         "google/type/month.proto",
         "enum Month {

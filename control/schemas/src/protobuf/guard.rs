@@ -1,14 +1,15 @@
 //! Checks the depth and size of a text or descriptor before a library reads it.
 
 use super::limits::{Budget, MAX_BRACKET_DEPTH, MAX_MESSAGE_DEPTH, MAX_NAME_BYTES, TOKEN_COST};
+use super::spelling::Spelling;
 use super::wire::{Raw, Reader};
 
-/// Checks a `.proto` text or an option's value, and returns it with spaces in place of its comments.
+/// Checks a `.proto` text or an option's value, and returns it respelled and without comments.
 ///
 /// protox rejects `/*` inside a comment, which Confluent accepts. Every token stays on its line.
 pub(super) fn text(text: &str, budget: &mut Budget) -> Result<String, String> {
     budget.spend(text.len())?;
-    let mut clean = String::with_capacity(text.len());
+    let mut clean = Spelling::default();
     let mut shape = Shape::default();
     let mut start = 0;
     while let Some(first) = text[start..].chars().next() {
@@ -28,7 +29,7 @@ pub(super) fn text(text: &str, budget: &mut Budget) -> Result<String, String> {
             _ => 0,
         };
         if blank > 0 {
-            clean.extend(
+            clean.text.extend(
                 rest[..blank]
                     .bytes()
                     .map(|byte| if byte == b'\n' { '\n' } else { ' ' }),
@@ -43,25 +44,10 @@ pub(super) fn text(text: &str, budget: &mut Budget) -> Result<String, String> {
             _ => return Err(fail(&format!("unexpected character {first:?}"))),
         };
         budget.spend(TOKEN_COST + shape.add(first, length).map_err(|reason| fail(&reason))?)?;
-        push_token(&rest[..length], &mut clean);
+        clean.push(&rest[..length]);
         start += length;
     }
-    Ok(clean)
-}
-
-/// Unless they are optimised, the libraries' lexers recurse for each character outside ASCII until a string
-/// has an escape. So every 64th such character becomes one.
-fn push_token(token: &str, clean: &mut String) {
-    let mut run = 0;
-    for character in token.chars() {
-        run += usize::from(!character.is_ascii());
-        if run == 64 {
-            clean.extend(character.to_string().bytes().map(|byte| format!("\\{byte:03o}")));
-            run = 0;
-        } else {
-            clean.push(character);
-        }
-    }
+    Ok(clean.text)
 }
 
 /// Checks an encoded `FileDescriptorProto`.

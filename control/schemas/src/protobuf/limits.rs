@@ -21,6 +21,8 @@ pub(super) const MAX_EXTENSION_RANGES: usize = 256;
 
 /// The cost of a token or of a part of a descriptor: about the bytes that the parsers allocate for it.
 pub(super) const TOKEN_COST: usize = 64;
+/// The cost of declaring an extension. The pool searches extensions one by one, so a few thousand must do.
+pub(super) const EXTENSION_COST: usize = 8 << 10;
 
 /// The work and memory that one operation may still use, in about bytes.
 pub(super) struct Budget {
@@ -47,7 +49,7 @@ impl Budget {
     pub(super) fn for_record() -> Self {
         Self {
             left: 64 << 20,
-            exhausted: "the record is too large to show as JSON",
+            exhausted: "the record is too large to convert",
         }
     }
 

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::limits::{Budget, MAX_ENUM_VALUES, MAX_EXTENSION_RANGES};
+use super::limits::{Budget, EXTENSION_COST, MAX_ENUM_VALUES, MAX_EXTENSION_RANGES};
 use super::model::{Enum, Field, File, Label, Message, Range, Type, camel_case, join};
 use super::symbols::{SymbolKind, Symbols, full_name};
 use crate::Strictness;
@@ -131,6 +131,7 @@ impl Linker<'_> {
     fn field(&mut self, scope: &str, field: &mut Field) -> Result<(), String> {
         let name = full_name(scope, &field.name, self.budget)?;
         if let Some(extendee) = &mut field.extendee {
+            self.budget.spend(EXTENSION_COST)?;
             self.qualify(&name, scope, extendee)?;
         } else if field.json_name.is_none() {
             field.json_name = Some(camel_case(&field.name));

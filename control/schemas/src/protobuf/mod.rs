@@ -26,6 +26,7 @@ mod scalar;
 mod schema;
 mod settings;
 mod source;
+mod spelling;
 mod symbols;
 #[cfg(test)]
 mod tests;

@@ -46,7 +46,7 @@ pub(super) fn reads(reader: &FileDescriptor, writer: &FileDescriptor) -> Vec<Inc
 
 #[derive(Default)]
 struct Comparison {
-    /// Pairs of the reader's and the writer's message. A queue, because fields can chain messages without end.
+    /// The reader's and the writer's messages. A queue, because fields can form long chains of messages.
     pending: VecDeque<(MessageDescriptor, MessageDescriptor)>,
     seen: BTreeSet<(String, String)>,
     findings: Vec<Incompatibility>,

@@ -9,6 +9,7 @@ use prost::Message as _;
 use super::guard;
 use super::limits::{Budget, MAX_TEXT_BYTES, excerpt};
 use super::model::{Field, File, MAP_ENTRY, Message, Type};
+use super::spelling::restore_reserved_names;
 use super::wire::Reader;
 
 const NO_EDITIONS: &str = "Protobuf editions are not supported: use syntax \"proto2\" or \"proto3\"";
@@ -61,6 +62,7 @@ fn read_text(text: &str, budget: &mut Budget) -> Result<File, String> {
     })?;
     parsed.source_code_info = None;
     let mut file = File::decode(&parsed.encode_to_vec()[..]).map_err(|error| error.to_string())?;
+    restore_reserved_names(&mut file.messages, &mut file.enums);
     move_implied_messages_last(&mut file.messages, file.extensions.iter());
     Ok(file)
 }

@@ -180,5 +180,6 @@ fn scopes(scope: &str) -> impl Iterator<Item = &str> {
 }
 
 /// Words that do not mean a type's name at the start of a field or of an argument.
-const KEYWORDS: &str = "bool bytes double enum extend extensions fixed32 fixed64 float group int32 int64 map message
-    oneof option optional repeated required reserved sfixed32 sfixed64 sint32 sint64 stream string uint32 uint64";
+const KEYWORDS: &str = "bool bytes double enum extend extensions fixed32 fixed64 float group int32 int64 map
+    message oneof option optional repeated required reserved sfixed32 sfixed64 sint32 sint64 stream string
+    uint32 uint64";

@@ -7,7 +7,7 @@ use base64::engine::general_purpose::STANDARD_NO_PAD;
 use prost_reflect::{Cardinality, FileDescriptor, Kind, MessageDescriptor};
 
 use super::number;
-use crate::protobuf::limits::{MAX_RECORD_DEPTH, excerpt};
+use crate::protobuf::limits::{Budget, MAX_RECORD_DEPTH, excerpt};
 use crate::protobuf::model::join;
 use crate::protobuf::record::{Member, type_name};
 use crate::protobuf::well_known::{WellKnown, any_type, holds_null};
@@ -45,6 +45,7 @@ pub(in crate::protobuf) fn encode(
     let mut encoder = Encoder {
         path: message.name().to_owned(),
         depth: 0,
+        budget: Budget::for_record(),
     };
     out.extend(
         encoder
@@ -58,6 +59,7 @@ struct Encoder {
     /// The place in the document. After an error it is the place of the error.
     path: String,
     depth: usize,
+    budget: Budget,
 }
 
 type Encoded = Result<Vec<u8>, String>;
@@ -97,9 +99,11 @@ impl Encoder {
         message: &MessageDescriptor,
         members: &mut dyn Iterator<Item = (&str, &Value)>,
     ) -> Encoded {
+        self.budget.spend(message.fields().len())?;
         let mut encoded = BTreeMap::new();
         let mut chosen = BTreeMap::new();
         for (name, value) in members {
+            self.budget.spend(message.extensions().len())?;
             let field = message
                 .get_field_by_json_name(name)
                 .or_else(|| message.get_field_by_name(name));

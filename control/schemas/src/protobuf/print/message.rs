@@ -143,13 +143,7 @@ impl Printer<'_> {
             })?;
             printer.fields(&scope, &groups)?;
             printer.section(ranges.len(), &mut |printer, index| {
-                let numbers = match field_numbers(ranges[index]) {
-                    // protox reads options only after a range with two ends.
-                    (first, last) if first == last && !ranges[index].options().is_empty() => {
-                        format!("{first} to {last}")
-                    }
-                    numbers => range_text(numbers, MAX_FIELD_NUMBER),
-                };
+                let numbers = range_text(field_numbers(ranges[index]), MAX_FIELD_NUMBER);
                 printer.out.write(&format!("extensions {numbers}"));
                 printer.end_with_options("ExtensionRange", ranges[index].options())
             })?;

@@ -31,6 +31,6 @@ fn proto3(body: &str) -> String {
 
 #[track_caller]
 fn assert_fails<T: std::fmt::Debug>(result: Result<T, impl ToString>, expected: &str) {
-    let error = result.err().expect(expected).to_string();
+    let error = result.expect_err(expected).to_string();
     assert!(error.contains(expected) && error.len() < 2_000, "{error}");
 }

@@ -138,7 +138,18 @@ fn a_well_known_file_may_be_registered() {
     for file in DescriptorPool::global().files() {
         parse(&STANDARD.encode(file.encode_to_vec()));
     }
-    parse("message A { extensions 5 to 5 [verification = UNVERIFIED]; }");
+}
+
+#[test]
+fn what_only_protox_rejects_is_accepted() {
+    let text = parse("message A { reserved '_id', 'R' 'x'; extensions 3, 5 [verification = UNVERIFIED]; }");
+    for line in [
+        "reserved \"_id\";",
+        "reserved \"Rx\";",
+        "extensions 5 [verification = UNVERIFIED];",
+    ] {
+        assert!(text.stored_text().contains(line), "{line}");
+    }
 }
 
 #[test]
