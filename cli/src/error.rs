@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use client::Cause;
+use client::{AskError, Cause};
 
 #[derive(Debug, thiserror::Error)]
 pub enum CliError {
@@ -15,7 +15,7 @@ pub enum CliError {
     #[error("cannot connect: {0}")]
     Connection(std::io::Error),
     #[error("{0}")]
-    Ask(#[from] client::AskError),
+    Ask(#[from] AskError),
     #[error("{0}")]
     Security(#[from] client::SecurityError),
     #[error("cannot build a batch: {0}")]
@@ -45,6 +45,14 @@ pub enum CliError {
     /// The bucket cannot be reached or read.
     #[error("{0}")]
     Bucket(String),
+    #[error("{0}")]
+    Registry(crate::schema::RegistryError),
+    /// The registry has answered with a schema that cannot be used.
+    #[error("{0}")]
+    Schema(String),
+    /// The verdict of `schema check`.
+    #[error("the schema is not compatible")]
+    Incompatible,
     #[error("interrupted")]
     Interrupted,
     /// A failure with its circumstances. The text includes that of the cause.
@@ -77,6 +85,7 @@ impl CliError {
     /// The names are listed in docs/RECIPES.md.
     pub fn cause(&self) -> Cause {
         Cause::named(match self {
+            CliError::Ask(AskError::NoRegistry(_)) => "NO_SCHEMA_REGISTRY",
             CliError::Ask(error) => return error.cause(),
             CliError::Explained { cause, .. } => return cause.cause(),
             CliError::File { .. } | CliError::Input(_) | CliError::Bucket(_) => "CANNOT_READ",
@@ -87,6 +96,8 @@ impl CliError {
             CliError::Declined => "DECLINED",
             CliError::Copy(_) => "CANNOT_COPY",
             CliError::Restore(_) => "CANNOT_RESTORE",
+            CliError::Registry(error) => error.name(),
+            CliError::Schema(_) => "INVALID_SCHEMA",
             CliError::Interrupted => "INTERRUPTED",
             CliError::Some { .. } => "SOME_FAILED",
             CliError::Damaged { .. } => "DAMAGED",

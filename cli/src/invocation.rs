@@ -41,6 +41,7 @@ enum Command {
     Group(crate::Group),
     Quota(crate::Quota),
     Reassign(crate::Reassign),
+    Schema(crate::Schema),
     Topic(crate::Topic),
     Transaction(crate::Transaction),
     User(crate::User),
@@ -101,7 +102,7 @@ impl Invocation {
         self
     }
 
-    /// Gives `user create` its password, or `reassign --from` the content of its file.
+    /// Gives `user create` its password, or `reassign --from` and `schema register` the content of their files.
     pub fn input(mut self, content: impl Into<String>) -> Invocation {
         self.input = Input(Some(content.into()));
         self
@@ -140,6 +141,7 @@ impl Invocation {
             Ok(Command::Group(command)) => Box::pin(command.answer(cluster)),
             Ok(Command::Quota(command)) => Box::pin(command.answer(cluster)),
             Ok(Command::Reassign(command)) => Box::pin(command.given(&self.input).answer(cluster)),
+            Ok(Command::Schema(command)) => Box::pin(command.given(&self.input).answer(cluster)),
             Ok(Command::Topic(command)) => Box::pin(command.answer(cluster)),
             Ok(Command::Transaction(command)) => Box::pin(command.answer(cluster)),
             Ok(Command::User(command)) => Box::pin(command.given(&self.input).answer(cluster)),

@@ -3,6 +3,8 @@
 use engine::batch::Record;
 use memchr::memmem::Finder;
 
+use crate::schema::DecodedRecord;
+
 #[derive(Debug, Clone)]
 pub struct Matcher {
     key: Option<Finder<'static>>,
@@ -30,6 +32,19 @@ impl Matcher {
         if self.key.is_some() && self.key() != record.key {
             return false;
         }
+        self.has_text(record)
+    }
+
+    /// Like [`Matcher::takes`], and also looks at the JSON. A key that is a string matches with and without its quotes.
+    pub fn takes_decoded(&self, record: &Record<'_>, decoded: &DecodedRecord) -> bool {
+        let texts = decoded.texts();
+        let unquoted = texts[0].and_then(|key| key.strip_prefix(b"\"")?.strip_suffix(b"\""));
+        let has_key = self.key.is_none() || [record.key, texts[0], unquoted].contains(&self.key());
+        let has = |json| self.find_text(json).is_some();
+        has_key && (self.has_text(record) || texts.into_iter().flatten().any(has))
+    }
+
+    fn has_text(&self, record: &Record<'_>) -> bool {
         let has = |bytes: Option<&[u8]>| bytes.is_some_and(|bytes| self.find_text(bytes).is_some());
         self.text.is_none()
             || has(record.value)

@@ -3,13 +3,16 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-use client::{AskError, Cluster, FetchConfig, Isolation, OffsetSpec, Reader, Topic, list_offsets};
+use client::{
+    AskError, Cluster, FetchConfig, FetchedBatch, Isolation, OffsetSpec, Reader, Topic, list_offsets,
+};
 use engine::batch::Record;
 use futures_util::{StreamExt, TryStreamExt, stream};
 
 use crate::duration::parse_ago;
 use crate::matcher::Matcher;
 use crate::output::time;
+use crate::schema::{DecodedRecord, Decoder};
 
 /// Partitions that are searched for their last records at the same time. Each holds up to a megabyte.
 const SEARCHES_MAX: usize = 16;
@@ -26,11 +29,13 @@ pub enum Place {
 }
 
 /// The records that count.
-#[derive(Debug, Clone, Copy)]
+#[derive(Clone, Copy)]
 pub struct Filter<'a> {
     pub isolation: Isolation,
     /// `None`: all records.
     pub matcher: Option<&'a Matcher>,
+    /// The matcher also looks at the JSON that this decoder makes.
+    pub decoder: Option<&'a Decoder>,
 }
 
 pub fn parse_place(text: &str) -> Result<Place, String> {
@@ -153,15 +158,12 @@ impl Search<'_> {
         let mut reader = Reader::new(self.filter.isolation, FetchConfig::default());
         reader.add(self.topic, self.partition, offsets);
         while next.is_none() && !reader.is_done() {
-            let read = reader.read(self.cluster, |batch| {
-                batch.for_each_record(|record| {
-                    match self.filter.takes(record) {
-                        true if count == limit => next = Some(record.offset.0),
-                        true => count += 1,
-                        false => {}
-                    }
-                    next.is_none()
-                })
+            let read = self.filter.read(self.cluster, &mut reader, |_, record, _| {
+                match count == limit {
+                    true => next = Some(record.offset.0),
+                    false => count += 1,
+                }
+                next.is_none()
             });
             read.await?;
         }
@@ -170,8 +172,28 @@ impl Search<'_> {
 }
 
 impl Filter<'_> {
-    pub fn takes(&self, record: &Record<'_>) -> bool {
-        self.matcher.is_none_or(|matcher| matcher.takes(record))
+    /// Fetches once, and shows the records that count until `visit` returns false.
+    pub async fn read(
+        self,
+        cluster: &Cluster,
+        reader: &mut Reader,
+        mut visit: impl FnMut(&FetchedBatch<'_>, &Record<'_>, &DecodedRecord) -> bool,
+    ) -> Result<(), AskError> {
+        let Some(decoder) = self.decoder else {
+            let plain = DecodedRecord::default();
+            let read = reader.read(cluster, |batch| {
+                batch.for_each_record(|record| {
+                    self.matcher.is_some_and(|matcher| !matcher.takes(record)) || visit(batch, record, &plain)
+                })
+            });
+            return read.await;
+        };
+        let mut visit_match = |batch: &FetchedBatch<'_>, record: &Record<'_>, decoded: &DecodedRecord| {
+            self.matcher
+                .is_some_and(|matcher| !matcher.takes_decoded(record, decoded))
+                || visit(batch, record, decoded)
+        };
+        decoder.read(cluster, reader, &mut visit_match).await
     }
 }
 

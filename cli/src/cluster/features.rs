@@ -65,7 +65,11 @@ impl Features {
         let mut table;
         if self.apis {
             table = Table::new(["KEY", "API", "MIN", "MAX"]);
-            for api in &answer.api_keys {
+            for api in answer
+                .api_keys
+                .iter()
+                .filter(|api| !net::registry::is_registry(api.api_key))
+            {
                 let name = ApiKey::try_from(api.api_key).map(|key| format!("{key:?}")).ok();
                 table.row([
                     json!(api.api_key),

@@ -78,17 +78,17 @@ pub async fn consume(
     let leaving = async {
         // records that could not be printed are for the next member
         let committed = match printed {
-            Ok(()) => member.commit().await.map(|_| ()),
+            Ok(_) => member.commit().await.map(|_| ()),
             Err(_) => Ok(()),
         };
         let left = member.membership.leave(cluster).await;
         committed.and(left)
     };
     let left = shutdown::finish(leaving, countdown, reactor::shutdown_signal).await;
-    printed?;
+    let failures = printed?;
     outcome.unwrap_or(Ok(()))?;
     match left {
-        Some(left) => Ok(left?),
+        Some(left) => left.map_err(CliError::from).and_then(|()| failures.result()),
         None => Err(CliError::Uncommitted {
             group: group.to_owned(),
         }),

@@ -1,5 +1,6 @@
 //! `ringlog consume`: prints the records of topics, with or without a consumer group.
 
+mod decoding;
 mod grouped;
 mod printer;
 mod standalone;
@@ -15,6 +16,7 @@ use crate::format::{Format, Unescaped, parse_escaped};
 use crate::matcher::Matcher;
 use crate::place::{Filter, Place, parse_place};
 use crate::ranges::Ranges;
+use crate::schema::{Decoder, Parts, Registry};
 use crate::source_topic::IfMissing;
 use crate::target::Target;
 use crate::{CliError, source_topic};
@@ -65,6 +67,10 @@ pub struct Consume {
     key_separator: Option<Unescaped>,
     #[arg(long, short, value_name = "FORMAT", conflicts_with_all = ["json", "key_separator"], value_parser = Format::parse, help = HELP_OF_FORMAT)]
     format: Option<Format>,
+    /// Print keys and values that name a schema of the registry as JSON; --key and --contains then also look at that JSON. A record
+    /// that cannot be decoded is printed as it is, with a warning, and the exit code at the end is 1.
+    #[arg(long, short = 'd', value_enum, value_name = "PARTS", num_args = 0..=1, require_equals = true, default_missing_value = "all")]
+    decode: Option<Parts>,
     /// With --json, each record is one JSON object: topic, partition, offset, timestamp, key, value, headers.
     #[command(flatten)]
     target: Target,
@@ -92,8 +98,12 @@ impl Consume {
             false => Form::Text(self.format.clone().unwrap_or_else(|| Format::line(separator))),
         };
         let matcher = self.matcher();
-        let printer = Printer::new(form, self.filter(&matcher), self.count);
+        let decoder = self.decode.map(Decoder::new);
+        let printer = Printer::new(form, self.filter(&matcher, decoder.as_ref()), self.count);
         self.target.run(async |cluster| {
+            if decoder.is_some() {
+                Registry(&cluster).require().await?;
+            }
             let topics = self.topics(&cluster).await?;
             match &self.group {
                 None => standalone::consume(&cluster, &self, &topics, printer).await,
@@ -113,10 +123,11 @@ impl Consume {
         Matcher::new(self.key.as_ref().map(|key| &key.0[..]), self.contains.as_deref())
     }
 
-    fn filter<'a>(&self, matcher: &'a Matcher) -> Filter<'a> {
+    fn filter<'a>(&self, matcher: &'a Matcher, decoder: Option<&'a Decoder>) -> Filter<'a> {
         Filter {
             isolation: self.isolation(),
             matcher: Some(matcher),
+            decoder,
         }
     }
 
@@ -153,7 +164,9 @@ impl Consume {
         committed: impl Fn(i32) -> Option<i64>,
     ) -> Result<(), AskError> {
         let matcher = self.matcher();
-        let filter = self.filter(&matcher);
+        // Counting all records needs no schema.
+        let decoder = self.decode.filter(|_| !matcher.takes_all()).map(Decoder::new);
+        let filter = self.filter(&matcher, decoder.as_ref());
         let mut new = partitions.to_vec();
         new.retain(|partition| committed(*partition).is_none());
         let mut starts = self.from.offsets(cluster, topic, &new, filter).await?;

@@ -6,12 +6,14 @@ use client::{AskError, Cluster, Reader};
 use engine::batch::Record;
 use types::printable;
 
+use super::decoding::Failures;
 use crate::CliError;
 use crate::format::{Field, Format, Piece};
-use crate::json_line::json_line;
+use crate::json_line::decoded_json_line;
 use crate::output::progress::Throughput;
 use crate::output::time;
 use crate::place::Filter;
+use crate::schema::DecodedRecord;
 
 /// Prints and counts records.
 pub struct Printer<'a> {
@@ -24,6 +26,7 @@ pub struct Printer<'a> {
     /// The first error. Nothing is printed after it.
     written: io::Result<()>,
     throughput: Option<Throughput>,
+    failures: Failures,
 }
 
 pub enum Form {
@@ -42,6 +45,7 @@ impl<'a> Printer<'a> {
             out,
             written: Ok(()),
             throughput: None,
+            failures: Failures::default(),
         }
     }
 
@@ -52,8 +56,9 @@ impl<'a> Printer<'a> {
 
     /// Fetches once and prints the records, so that none waits until the buffer is full.
     pub async fn print_next(&mut self, cluster: &Cluster, reader: &mut Reader) -> Result<(), AskError> {
-        let read = reader.read(cluster, |batch| {
-            batch.for_each_record(|record| self.print(batch.topic, batch.partition, record))
+        let filter = self.filter;
+        let read = filter.read(cluster, reader, |batch, record, decoded| {
+            self.print(batch.topic, batch.partition, record, decoded)
         });
         read.await?;
         self.flush();
@@ -61,15 +66,18 @@ impl<'a> Printer<'a> {
     }
 
     /// Returns false, without printing the record, if the printer is done.
-    fn print(&mut self, topic: &str, partition: i32, record: &Record<'_>) -> bool {
+    fn print(&mut self, topic: &str, partition: i32, record: &Record<'_>, decoded: &DecodedRecord) -> bool {
         if self.is_done() {
             return false;
         }
-        if !self.filter.takes(record) {
-            return true;
-        }
+        let [key, value] = decoded.texts();
+        let shown = &Record {
+            key: key.or(record.key),
+            value: value.or(record.value),
+            ..*record
+        };
         self.written = match &self.form {
-            Form::Json => json_line(topic, partition, record).try_for_each(|piece| {
+            Form::Json => decoded_json_line(topic, partition, record, decoded).try_for_each(|piece| {
                 // the line feed at the end is a piece of its own
                 match self.is_terminal && piece != "\n" {
                     true => self.out.write_all(printable::json(&piece).as_bytes()),
@@ -80,15 +88,16 @@ impl<'a> Printer<'a> {
                 // the user's own text, which may well be a colour
                 Piece::Text(text) => self.out.write_all(text),
                 Piece::Field(field) if self.is_terminal => {
-                    write_field(&mut Escaping(&mut self.out), *field, topic, partition, record)
+                    write_field(&mut Escaping(&mut self.out), *field, topic, partition, shown)
                 }
-                Piece::Field(field) => write_field(&mut self.out, *field, topic, partition, record),
+                Piece::Field(field) => write_field(&mut self.out, *field, topic, partition, shown),
             }),
         };
         if self.written.is_err() {
             return false;
         }
         self.left -= 1;
+        self.failures.note(topic, partition, record, decoded);
         self.throughput
             .get_or_insert_with(|| Throughput::start(self.out.get_ref()))
             .add(record.key.map_or(0, <[u8]>::len) + record.value.map_or(0, <[u8]>::len));
@@ -101,12 +110,14 @@ impl<'a> Printer<'a> {
         }
     }
 
-    pub fn finish(mut self) -> Result<(), CliError> {
+    /// An error means that records are missing from the output. Those that could not be decoded were printed.
+    pub fn finish(mut self) -> Result<Failures, CliError> {
         self.flush();
         if let Some(throughput) = self.throughput {
             throughput.finish();
         }
-        self.written.map_err(CliError::Output)
+        self.written.map_err(CliError::Output)?;
+        Ok(self.failures)
     }
 }
 

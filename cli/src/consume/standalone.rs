@@ -46,6 +46,7 @@ pub async fn consume(
         Either::Left((outcome, _)) => outcome,
         Either::Right(_) => Ok(()),
     };
-    printer.finish()?;
-    Ok(outcome?)
+    let failures = printer.finish()?;
+    outcome?;
+    failures.result()
 }

@@ -74,6 +74,7 @@ pub struct CopyTopic {
 const COMMITTED: Filter<'static> = Filter {
     isolation: Isolation::ReadCommitted,
     matcher: None,
+    decoder: None,
 };
 
 impl CopyTopic {

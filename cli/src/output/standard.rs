@@ -85,7 +85,7 @@ pub fn end(error: &CliError) -> ExitCode {
         CliError::Output(error) if error.kind() == ErrorKind::BrokenPipe => ExitCode::SUCCESS,
         // The verdict has been printed.
         CliError::Unhealthy(Status::Unavailable) => ExitCode::from(4),
-        CliError::Unhealthy(_) => ExitCode::from(3),
+        CliError::Unhealthy(_) | CliError::Incompatible => ExitCode::from(3),
         error => fail(error, error.cause()),
     }
 }

@@ -49,17 +49,19 @@ impl Form {
                 Ok(Entry::text(key, value))
             }
             Form::Fields(template) => template.read(line),
-            Form::Json => {
-                let record = JsonRecord::parse(line)?;
-                Ok(Entry {
-                    partition: record.partition,
-                    timestamp_ms: record.timestamp_ms,
-                    key: record.key.map(Cow::Owned),
-                    value: record.value.map(Cow::Owned),
-                    headers: record.headers,
-                })
-            }
+            Form::Json => Form::read_json(line),
         }
+    }
+
+    pub fn read_json(line: &[u8]) -> Result<Entry<'static>, String> {
+        let record = JsonRecord::parse(line)?;
+        Ok(Entry {
+            partition: record.partition,
+            timestamp_ms: record.timestamp_ms,
+            key: record.key.map(Cow::Owned),
+            value: record.value.map(Cow::Owned),
+            headers: record.headers,
+        })
     }
 }
 

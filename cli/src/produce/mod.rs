@@ -1,7 +1,9 @@
 //! `ringlog produce`: writes lines of standard input as records.
 //!
-//! [`lines`] reads the lines, [`form`] parses them, [`pending`] collects the records, and [`sender`] sends them.
+//! [`lines`] reads the lines, [`form`] parses them, [`encoding`] applies schemas, [`pending`] collects the records, and [`sender`]
+//! sends them.
 
+mod encoding;
 mod form;
 mod lines;
 mod pending;
@@ -17,6 +19,7 @@ use client::{Acks, AskError, Cluster, Producer, Topic};
 use engine::batch::Codec;
 use futures_util::future::{Either, select};
 
+use self::encoding::{Encoding, EncodingFlags};
 use self::form::{Entry, Form};
 use self::lines::{Chunk, Lines, is_blank};
 use self::pending::{Collected, Pending};
@@ -81,6 +84,8 @@ pub struct Produce {
     not_idempotent: bool,
     #[command(flatten)]
     target: Target,
+    #[command(flatten)]
+    encoding: EncodingFlags,
 }
 
 const HELP_OF_JSON: &str = "Read records as `consume --json` prints them, if the first line that is not blank is one (only \
@@ -102,6 +107,9 @@ impl Produce {
     }
 
     async fn produce(&self, cluster: &Cluster) -> Result<u64, CliError> {
+        // first, so that a missing subject creates no topic
+        let encoding = self.encoding.load(cluster, &self.topic).await?;
+        let encoding = encoding.as_ref();
         let topic = self.topic(cluster).await?;
         if let Some(partition) = self.partition {
             topic.partition(partition)?;
@@ -120,11 +128,19 @@ impl Produce {
         let mut pending = Pending::new(partitions, self.compression, self.batch_bytes as usize)
             .starting_at(reactor::random_u64());
         let mut lines = Lines::default();
-        let form = self.form(&mut lines).await?;
+        let form = self.form(&mut lines, encoding).await?;
         let sender = Sender::new(cluster, &producer);
         let mut throughput = Throughput::start(&std::io::stdin());
         let sent = self
-            .send_lines(&topic, &form, lines, &mut pending, &sender, &mut throughput)
+            .send_lines(
+                &topic,
+                &form,
+                encoding,
+                lines,
+                &mut pending,
+                &sender,
+                &mut throughput,
+            )
             .await;
         if sent.is_ok() {
             // the sender keeps a failure
@@ -142,12 +158,16 @@ impl Produce {
         &self,
         topic: &Topic,
         form: &Form,
+        encoding: Option<&Encoding>,
         mut lines: Lines,
         pending: &mut Pending,
         sender: &Sender<'_>,
         throughput: &mut Throughput,
     ) -> Result<(), Stopped> {
-        let mut may_be_misread = self.target.json && *form == Form::Text(None);
+        let mut may_be_misread = self.target.json && *form == Form::Text(None) && encoding.is_none();
+        // With --tombstones, an empty line may be a record.
+        let skips_blanks =
+            *form == Form::Json || (encoding.is_some_and(Encoding::has_value) && !self.tombstones);
         let mut line_number = 0_u64;
         loop {
             let chunk = match next_chunk(&mut lines, sender, pending).await? {
@@ -161,7 +181,7 @@ impl Produce {
             };
             for line in chunk.lines() {
                 line_number += 1;
-                if *form == Form::Json && is_blank(line) {
+                if skips_blanks && is_blank(line) {
                     continue;
                 }
                 if may_be_misread && matches!(line.trim_ascii_start().first(), Some(b'{' | b'[')) {
@@ -171,7 +191,7 @@ impl Produce {
                          not a record like {{\"key\":\"k\",\"value\":\"v\"}}"
                     ));
                 }
-                let entry = match self.entry(topic, form, line) {
+                let entry = match self.entry(topic, form, encoding, line) {
                     Ok(entry) => entry,
                     Err(why) => {
                         let why = format!("line {line_number} of the input is not a record: {why}");
@@ -195,8 +215,17 @@ impl Produce {
     }
 
     /// The record of a line, with what the flags add.
-    fn entry<'a>(&self, topic: &Topic, form: &Form, line: &'a [u8]) -> Result<Entry<'a>, String> {
-        let mut entry = form.read(line)?;
+    fn entry<'a>(
+        &self,
+        topic: &Topic,
+        form: &Form,
+        encoding: Option<&Encoding>,
+        line: &'a [u8],
+    ) -> Result<Entry<'a>, String> {
+        let mut entry = match (form, encoding) {
+            (Form::Json, Some(encoding)) => encoding.read_record(line)?,
+            _ => form.read(line)?,
+        };
         if self.repartition || self.partition.is_some() {
             entry.partition = None;
         }
@@ -207,14 +236,21 @@ impl Produce {
             entry.key.take_if(|key| key.is_empty());
             entry.value.take_if(|value| value.is_empty());
         }
+        if let Some(encoding) = encoding.filter(|_| *form != Form::Json) {
+            encoding.encode(&mut entry)?;
+        }
         let headers = self.headers.iter().map(|pair| Header::from_pair(pair.as_bytes()));
         entry.headers.extend(headers);
         Ok(entry)
     }
 
-    async fn form(&self, lines: &mut Lines) -> Result<Form, CliError> {
+    async fn form(&self, lines: &mut Lines, encoding: Option<&Encoding>) -> Result<Form, CliError> {
         if let Some(template) = &self.format {
             return Ok(Form::Fields(template.clone()));
+        }
+        if !self.target.json && self.key_separator.is_none() && encoding.is_some_and(Encoding::has_key) {
+            let advice = "the lines have no keys to encode: add -K, --format or --json";
+            return Err(CliError::Usage(advice.to_owned()));
         }
         if !self.target.json || self.key_separator.is_some() {
             return Ok(Form::Text(
@@ -222,6 +258,11 @@ impl Produce {
             ));
         }
         let first_line = lines.peek().await?.unwrap_or_default();
+        match encoding {
+            Some(_) if Encoding::is_record(&first_line) => return Ok(Form::Json),
+            Some(_) => return Ok(Form::Text(None)),
+            None => {}
+        }
         Form::detect(&first_line).map_err(|why| {
             CliError::Usage(format!(
                 "the first record of the input is invalid: {why}; to write the lines as text, leave out --json"

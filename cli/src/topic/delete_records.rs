@@ -78,6 +78,7 @@ impl DeleteRecords {
         let all_records = Filter {
             isolation: Isolation::ReadUncommitted,
             matcher: None,
+            decoder: None,
         };
         place.offsets(cluster, &topic, &partitions, all_records).await
     }

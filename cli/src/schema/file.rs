@@ -1,0 +1,126 @@
+//! Reads the file of a schema as editors save it, and finds its format.
+
+use std::io::Read;
+use std::path::Path;
+
+use schemas::Format;
+use schemas::value::Value;
+
+use crate::CliError;
+
+/// Far above what the registry accepts. A wrong file, such as a device, must not fill the memory.
+const FILE_BYTES_MAX: u64 = 16 << 20;
+
+/// `-` is the standard input.
+pub fn read(path: &Path) -> Result<String, CliError> {
+    let mut bytes = Vec::new();
+    let mut read_all = |source: &mut dyn Read| source.take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes);
+    if path == Path::new("-") {
+        read_all(&mut std::io::stdin()).map_err(CliError::Input)?;
+    } else {
+        let read = std::fs::File::open(path).and_then(|mut file| read_all(&mut file));
+        read.map_err(|source| CliError::File {
+            path: path.to_owned(),
+            source,
+        })?;
+    }
+    let text = match bytes.len() as u64 > FILE_BYTES_MAX {
+        true => Err(format!(
+            "more than {FILE_BYTES_MAX} bytes are too many for a schema"
+        )),
+        false => decode(&bytes),
+    };
+    text.map_err(|why| CliError::Usage(format!("{}: {why}", path.display())))
+}
+
+/// Reads UTF-8 and UTF-16. A schema begins with an ASCII character, so a zero beside it shows UTF-16 without a byte order mark.
+fn decode(bytes: &[u8]) -> Result<String, String> {
+    let utf_16 = |unit: fn([u8; 2]) -> u16| {
+        let units = Vec::from_iter(bytes.chunks_exact(2).map(|pair| unit([pair[0], pair[1]])));
+        let text = String::from_utf16(&units)
+            .ok()
+            .filter(|_| units.len() * 2 == bytes.len());
+        text.ok_or_else(|| "the text is not valid UTF-16; save it as UTF-8".to_owned())
+    };
+    let text = match bytes {
+        [0xff, 0xfe, 0, 0, ..] | [0, 0, ..] => {
+            return Err("the file is neither UTF-8 nor UTF-16 text".to_owned());
+        }
+        [0xff, 0xfe, ..] | [_, 0, ..] => utf_16(u16::from_le_bytes)?,
+        [0xfe, 0xff, ..] | [0, ..] => utf_16(u16::from_be_bytes)?,
+        _ => String::from_utf8(bytes.to_vec()).map_err(|error| {
+            let before = &bytes[..error.utf8_error().valid_up_to()];
+            let line = 1 + memchr::memchr_iter(b'\n', before).count();
+            format!("line {line} is not UTF-8; save the file as UTF-8")
+        })?,
+    };
+    // Scripts for DOS end a file with Ctrl-Z.
+    let text = text.trim_start_matches('\u{feff}').trim_end_matches('\u{1a}');
+    Ok(text.replace("\r\n", "\n").replace('\r', "\n"))
+}
+
+/// By the file's ending, else by its content. `.json` says nothing, because many Avro schemas have that ending.
+pub fn format(path: &Path, text: &str) -> Result<Format, CliError> {
+    let name = path.to_string_lossy().to_ascii_lowercase();
+    let endings = [
+        (".avsc", Format::Avro),
+        (".avro", Format::Avro),
+        (".proto", Format::Protobuf),
+        (".schema.json", Format::Json),
+        (".jsonschema", Format::Json),
+    ];
+    if let Some((_, format)) = endings.into_iter().find(|(ending, _)| name.ends_with(ending)) {
+        return Ok(format);
+    }
+    if !name.ends_with(".json") && !text.trim_start().starts_with(['{', '[', '"']) {
+        return Ok(Format::Protobuf);
+    }
+    let schema =
+        Value::parse(text).map_err(|error| CliError::Usage(format!("the schema is not JSON: {error}")))?;
+    let has = |name: &str| schema.get(name).is_some();
+    let json_schema_words = ["$schema", "$id", "$ref", "properties", "oneOf", "anyOf", "allOf"];
+    match schema.get("type").and_then(Value::as_str) {
+        Some("record" | "enum" | "fixed" | "map" | "int" | "long" | "float" | "double" | "bytes") => {
+            Ok(Format::Avro)
+        }
+        Some("object" | "integer" | "number") => Ok(Format::Json),
+        _ if json_schema_words.into_iter().any(has) => Ok(Format::Json),
+        _ if schema.as_str().is_some() || schema.as_array().is_some() => Ok(Format::Avro),
+        _ => Err(CliError::Usage(
+            "the schema may be Avro or JSON Schema: name its format (--format avro or --format json)"
+                .to_owned(),
+        )),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Breaks in production: a schema that PowerShell has written is refused, or becomes a second version.
+    #[test]
+    fn files_from_windows_give_the_same_text() {
+        for text in ["{\"é😀\":\r\n1}", "\u{feff}{\"é😀\":\r\n1}"] {
+            let utf_16 = |bytes: fn(u16) -> [u8; 2]| Vec::from_iter(text.encode_utf16().flat_map(bytes));
+            for bytes in [
+                text.as_bytes().to_vec(),
+                utf_16(u16::to_le_bytes),
+                utf_16(u16::to_be_bytes),
+            ] {
+                assert_eq!(decode(&bytes).unwrap(), "{\"é😀\":\n1}");
+            }
+        }
+        assert!(decode(b"{\n\"\xe9\"").unwrap_err().contains("line 2"));
+        assert!(decode(b"\xff\xfe{").is_err());
+    }
+
+    #[test]
+    fn an_unclear_format_is_not_guessed() {
+        let found = |name: &str, text: &str| format(Path::new(name), text).ok();
+        assert_eq!(found("A.AVSC", "{}"), Some(Format::Avro));
+        assert_eq!(found("a.json", r#"{"type":"record"}"#), Some(Format::Avro));
+        assert_eq!(found("a.json", r#"{"type":"object"}"#), Some(Format::Json));
+        assert_eq!(found("-", "syntax = \"proto3\";"), Some(Format::Protobuf));
+        assert_eq!(found("a.json", r#"{"type":"string"}"#), None);
+    }
+}

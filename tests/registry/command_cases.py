@@ -1,0 +1,165 @@
+"""`ringlog schema`, `produce --encode` and `consume --decode`."""
+
+import base64
+import json
+import struct
+import tempfile
+from pathlib import Path
+
+from registries import one_broker, record
+from shell import Shell
+from suite import CACHE, command
+
+FORMATS = ["avro", "json", "protobuf"]
+ORDER = {"id": 7, "note": "größe", "price": {"cents": 250}}
+FIRST = record("Order", id="long")
+SECOND = {**FIRST, "fields": [*FIRST["fields"], {"name": "note", "type": "string", "default": "é"}]}
+
+
+class Commands(Shell):
+    def fed(self, words, *lines, more=()):
+        """Exit code, standard output and standard error of a command that reads these lines."""
+        text = "".join((line if isinstance(line, str) else json.dumps(line)) + "\n" for line in lines)
+        return command(self.line(words, *more), input=text.encode(), check=False)
+
+    def feed(self, words, *lines, more=()):
+        code, out, err = self.fed(words, *lines, more=more)
+        assert code == 0 and not err, (words, code, out, err)
+        return out
+
+    def records(self, words):
+        return [json.loads(line) for line in self.text(f"consume {words} --to-end --json").splitlines()]
+
+    def code(self, words):
+        return json.loads(self.refused(words, "--json"))["error"]["code"]
+
+
+def subjects(t, shell, folder):
+    def saved(name, content, encoding="utf-8"):
+        text = content if isinstance(content, str) else json.dumps(content, indent=2, ensure_ascii=False)
+        (folder / name).write_text(text, encoding, newline="\r\n")
+        return folder / name
+
+    with t.case("a schema is registered once, however an editor has saved it"):
+        assert shell.json("schema list") == []
+        assert shell.text("schema register orders-value", saved("1.avsc", FIRST)) == "registered version 1 of orders-value with id 1\n"
+        for index, encoding in enumerate(["utf-8", "utf-8-sig", "utf-16", "utf-16-be"]):
+            done = shell.json("schema register orders-value", saved("2.json", SECOND, encoding))
+            assert done == {"subject": "orders-value", "version": 2, "id": 2, "created": index == 0}, (encoding, done)
+        assert "is not UTF-8" in shell.refused("schema register orders-value", saved("2.avsc", SECOND, "cp1252"))
+        assert "--format" in shell.refused("schema register text", saved("text.json", {"type": "string"}))
+
+    with t.case("list, show and diff"):
+        assert shell.json("schema list") == [{"subject": "orders-value", "format": "AVRO", "version": 2, "id": 2}]
+        shown = shell.json("schema show orders-value 1")
+        assert (shown["versions"], shown["compatibility"], json.loads(shown["schema"])) == ([1, 2], "BACKWARD", FIRST), shown
+        assert shell.json("schema show --id", shown["guid"])["subjects"] == [{"subject": "orders-value", "version": 1}]
+        assert json.loads(shell.text("schema show --id 2 --schema-only")) == SECOND
+        added = [line for line in shell.text("schema diff orders-value").splitlines()[2:] if line[0] == "+"]
+        assert any('"note"' in line for line in added) and not any('"Order"' in line for line in added), added
+        assert [shell.code(f"schema show {what}") for what in ["absent", "orders-value 9", "--id 99"]] == [
+            "SUBJECT_NOT_FOUND", "VERSION_NOT_FOUND", "SCHEMA_NOT_FOUND"]
+
+    with t.case("a refusal names the field, and the level decides"):
+        third = saved("3.avsc", record("Order", id="long", country="string"))
+        code, out, _ = shell.run("schema check orders-value", third)
+        assert code == 3 and "not compatible" in out and "country" in out, out
+        assert "country" in shell.refused("schema register orders-value", third)
+        assert shell.text("schema compatibility orders-value --set forward") == "FORWARD\n"
+        assert shell.json("schema check orders-value", third)["compatible"] and shell.text("schema compatibility") == "BACKWARD\n"
+        assert shell.text("schema compatibility orders-value --unset") == "BACKWARD\n"
+
+    with t.case("references, and subjects with any name"):
+        name = "a/b c+%41&\u202e?"
+        shell.text("schema register", name, saved("money.proto", 'syntax = "proto3";\nmessage Money { int32 cents = 1; }\n', "utf-16"))
+        bill = 'syntax = "proto3"; import "money.proto"; message Bill { Money sum = 1; }'
+        shell.feed("schema register bills-value -", bill, more=["--reference", f"money.proto={name}"])
+        assert shell.json("schema show bills-value")["references"] == [{"name": "money.proto", "subject": name, "version": 1}]
+        for text in [shell.text("schema list"), shell.text("schema show bills-value"), shell.text("schema show", name)]:
+            assert r"a/b c+%41&\u{202e}?" in text and "\u202e" not in text, text
+        assert "\u202e" not in shell.refused("schema delete", name)
+
+    with t.case("a permanent deletion of the latest version deletes one version"):
+        shell.feed("schema register gone -", record("A"))
+        for doc in "bc":
+            shell.feed("schema register gone -", {**record("A"), "doc": doc})
+        assert shell.json("schema delete gone latest --permanent")["deleted"] == [3]
+        assert shell.text("schema delete gone") == "deleted versions 1, 2 of gone\n"
+        assert shell.json("schema list gone") == [] and [row["deleted"] for row in shell.json("schema list gone --deleted")] == [True]
+        assert shell.json("schema delete gone --permanent")["deleted"] == [1, 2]
+        assert shell.code("schema delete gone") == "SUBJECT_NOT_FOUND" and shell.text("schema delete gone --if-exists") == ""
+
+
+def serializers(t, shell, broker):
+    def client(action):
+        script = Path(__file__).with_name("command_client.py")
+        return command([CACHE / "registry-python/bin/python", script, action, broker.bootstrap, broker.registry.url])[1]
+
+    with t.case("consume reads the records of Confluent's serializers, by id and by guid"):
+        client("write")
+        for topic in FORMATS:
+            by_id, by_guid = shell.records(f"{topic} --decode")
+            shown = shell.json(f"schema show {topic}-value")
+            assert (by_id["value"], by_id["value_schema_id"]) == (ORDER, shown["id"]), by_id
+            assert (by_guid["value"], by_guid["value_schema_guid"]) == (ORDER, shown["guid"]), by_guid
+            assert not any("value_schema_id" in found for found in shell.records(topic))
+
+    with t.case("Confluent's deserializers read the records of produce"):
+        order = {**ORDER, "id": 8}
+        for topic in FORMATS:
+            flag = "--message Order" if topic == "protobuf" else "--encode"
+            shell.feed(f"produce {topic} {flag}", order)
+        assert json.loads(client("read")) == dict.fromkeys(FORMATS, order)
+
+    with t.case("produce names the line and the field that do not fit"):
+        for topic in FORMATS:
+            flag = "--message Order" if topic == "protobuf" else "--encode"
+            code, _, err = shell.fed(f"produce unfit --subject {topic}-value {flag}", ORDER, "", {**ORDER, "price": {"cents": "many"}})
+            assert code == 1 and "line 3" in err and "cents" in err, err
+        assert shell.code("produce absent --encode") == "SUBJECT_NOT_FOUND"
+        assert "absent" not in shell.text("topic list")
+
+    with t.case("decoded records are produced again, without the header of the old schema"):
+        shell.feed("produce again --json --subject avro-value", *shell.records("avro --decode"))
+        assert [(found["value"], found["headers"]) for found in shell.records("again --decode")] == [(ORDER, []), (ORDER, []), (order, [])]
+
+
+def records(t, shell, broker):
+    with t.case("keys, tombstones and all digits survive, and filters look at the JSON"):
+        broker.registry.register("orders-key", '"string"')
+        lines = ['"a"\t{"id":9007199254740993,"note":"x"}', '"b"\t{"id":4242,"note":"y"}', '"a"\t']
+        shell.feed(r"produce orders --encode --encode-key -K \t -Z", *lines)
+        assert shell.text(r"consume orders -e --decode -K \t").splitlines() == lines
+        assert [found["offset"] for found in shell.records("orders --decode --key a")] == [0, 2]
+        assert [found["offset"] for found in shell.records("orders --decode --contains 4242 --from -1")] == [1]
+        assert "key_schema_id" not in shell.records("orders --decode=value")[0]
+
+    with t.case("a record that cannot be decoded is reported, and a group reads on"):
+        values = [struct.pack(">bi", 0, 999_999), b"\0\0\0\0\1\x80", b"plain", b"\0\0\0\0\1\x02"]
+        long_key = base64.b64encode(struct.pack(">q", 5)).decode()
+        shell.feed("produce mixed --json", *({"key_base64": long_key, "value_base64": base64.b64encode(value).decode()} for value in values))
+        code, out, err = shell.run("consume mixed --decode --to-end --json --group readers")
+        found = [json.loads(line) for line in out.splitlines()]
+        assert ["value_error" in one for one in found] == [True, True, False, False] and found[3]["value"] == {"id": 1}, found
+        assert code == 1 and "mixed-0 at offset 1" in err and "2 of 4 records" in err, err
+        assert shell.records("mixed --decode --group readers") == []
+
+    with t.case("more schemas than the cache holds"):
+        ids = [broker.registry.register(f"wide-{index}", {**record("R", n="int"), "doc": f"{index}" * 900_000}) for index in range(6)]
+        values = [struct.pack(">bib", 0, schema_id, 2 * index) for index, schema_id in enumerate([*ids, ids[0]])]
+        shell.feed("produce wide --json", *({"value_base64": base64.b64encode(value).decode()} for value in values))
+        assert [found["value"]["n"] for found in shell.records("wide --decode")] == list(range(7))
+
+
+def run(t):
+    broker = one_broker(t, {"offsets.topic.num.partitions": "1", "group.initial.rebalance.delay.ms": "0"})
+    shell = Commands(broker.bootstrap)
+    with tempfile.TemporaryDirectory() as folder:
+        subjects(t, shell, Path(folder))
+    serializers(t, shell, broker)
+    records(t, shell, broker)
+
+    with t.case("without the registry, the commands say how to switch it on"):
+        shell = Commands(t.broker().bootstrap)
+        for words in ["schema list", "consume orders --decode", "produce orders --encode"]:
+            assert "--schema-registry" in shell.refused(words) and shell.code(words) == "NO_SCHEMA_REGISTRY"
