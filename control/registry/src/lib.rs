@@ -7,17 +7,6 @@
 //! 3. [`State::answer`] decides. Append its records in one batch, at the log end at which they were decided. Send the response, and decide
 //!    the next write, only after they are committed and replayed.
 //! 4. If [`Outcome::may_be_stale`], catch up with the leader and ask once more.
-//!
-//! ```text
-//! State::default() -> State                                  (Send, not Sync)
-//! State::replay(&mut self, key: &[u8], value: Option<&[u8]>) -> Result<IdChanges, Unreadable>   (a null key: pass b"")
-//! State::counts(&self) -> Counts
-//! State::known_ids(&self) -> impl Iterator<Item = KnownId>
-//! State::answer(&self, &Route, &dyn Permissions, &Server) -> Outcome
-//! Route::parse(&Request) -> Result<Route, Response>          (Route is Clone + Send)
-//! Route::is_write(&self) -> bool
-//! Route::may_be_slow(&self) -> bool                          (it parses schemas or walks all subjects)
-//! ```
 
 mod answer;
 mod content;

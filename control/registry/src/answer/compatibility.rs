@@ -4,7 +4,7 @@ use serde_json::json;
 
 use super::access::Act;
 use super::call::{Answer, Call, Reply, version_not_found};
-use super::lookup::Candidate;
+use super::candidate::Candidate;
 use crate::content::{Extras, LATEST};
 use crate::error::{Code, Refusal};
 use crate::limits::MAX_INCOMPATIBILITIES;

@@ -3,10 +3,12 @@
 mod access;
 mod batch;
 mod call;
+mod candidate;
 mod compatibility;
 mod delete;
 mod entry;
 mod ids;
+mod import;
 mod lists;
 mod lookup;
 mod register;

@@ -1,17 +1,14 @@
 //! The registration of a schema.
 
-use schemas::Format;
-
 use super::access::{Act, denied};
 use super::batch::Batch;
 use super::call::{Answer, Call, Reply};
+use super::candidate::{Candidate, Parsed};
 use super::entry::Entry;
-use super::lookup::{Candidate, Parsed};
 use crate::content::{Content, LATEST, Metadata};
 use crate::error::{Code, Refusal};
 use crate::limits::MAX_CONTEXTS;
 use crate::outcome::Action;
-use crate::parsed::references;
 use crate::record::{Key, value};
 use crate::route::Draft;
 use crate::settings::Mode;
@@ -19,10 +16,10 @@ use crate::state::Version;
 use crate::subject::{self, DEFAULT_CONTEXT};
 
 /// A version that is about to be written.
-struct Addition {
-    number: i32,
-    id: i32,
-    content: Content,
+pub(super) struct Addition {
+    pub number: i32,
+    pub id: i32,
+    pub content: Content,
 }
 
 impl Call<'_> {
@@ -151,71 +148,6 @@ impl Call<'_> {
         })
     }
 
-    /// The candidate, if the rules for new schemas allow it.
-    pub fn parsed_as_new<'c>(&self, candidate: &'c Candidate<'_>) -> Result<&'c Parsed, Refusal> {
-        for reference in &candidate.extras.references {
-            let target = subject::qualify(subject::context_of(candidate.subject), &reference.subject);
-            if self
-                .state
-                .version(&target, reference.version)
-                .is_some_and(|version| version.is_deleted)
-            {
-                return Err(references::invalid(reference, "is deleted"));
-            }
-        }
-        let parsed = self.parsed(candidate)?;
-        parsed
-            .fault
-            .as_ref()
-            .map_or(Ok(parsed), |fault| Err(Code::InvalidSchema.because(fault)))
-    }
-
-    /// A version as another registry has it. It keeps its text, because records may name it by the guid of that text.
-    fn import(&self, candidate: &Candidate<'_>, id: i32, number: Option<i32>) -> Result<Addition, Refusal> {
-        let subject = candidate.subject;
-        let parsed = self.parsed(candidate)?;
-        let number = number
-            .filter(|&number| number != LATEST)
-            .map_or_else(|| self.next_number(subject), Ok)?;
-        if let Some(taken) = self
-            .state
-            .version(subject, number)
-            .filter(|version| version.schema.id != id)
-        {
-            return Err(Code::IdDoesNotMatch.because(format!(
-                "Version {number} of subject '{subject}' has the id {}, not {id}",
-                taken.schema.id
-            )));
-        }
-        let is_descriptor =
-            candidate.format == Format::Protobuf && !candidate.text.trim().contains([' ', ';']);
-        let text = if candidate.normalize || is_descriptor {
-            &parsed.text
-        } else {
-            candidate.text
-        };
-        let content = Content::new(candidate.format, text, candidate.extras.clone());
-        let Some(schema) = self.state.schema(subject::context_of(subject), id) else {
-            return Ok(Addition { number, id, content });
-        };
-        let known = self.state.content(schema);
-        let prints_alike = || {
-            self.parser
-                .stored(schema)
-                .is_ok_and(|it| it.stored_text() == parsed.schema.stored_text())
-        };
-        if *known == content
-            || (known.format == content.format && known.extras() == content.extras() && prints_alike())
-        {
-            return Ok(Addition {
-                number,
-                id,
-                content: known.duplicate(),
-            });
-        }
-        Err(Code::OperationNotPermitted.because(format!("The id {id} belongs to another schema")))
-    }
-
     fn add(&self, subject: &str, addition: &Addition, parsed: &Parsed) -> Answer {
         let Addition {
             number,
@@ -274,7 +206,7 @@ impl Call<'_> {
         }
     }
 
-    fn next_number(&self, subject: &str) -> Result<i32, Refusal> {
+    pub fn next_number(&self, subject: &str) -> Result<i32, Refusal> {
         successor(
             self.state.versions(subject).last().map_or(0, |last| last.number),
             "version of the subject",

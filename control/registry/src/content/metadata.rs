@@ -23,7 +23,7 @@ impl Metadata {
     pub const VERSION: &str = "confluent:version";
 
     /// Members of `above` replace those with the same name.
-    pub fn merged(mut self: Box<Self>, above: Box<Metadata>) -> Box<Metadata> {
+    pub fn merged(mut self, above: Metadata) -> Metadata {
         self.tags.extend(above.tags);
         self.properties.extend(above.properties);
         self.sensitive.extend(above.sensitive);

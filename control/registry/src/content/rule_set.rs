@@ -78,7 +78,7 @@ impl RuleSet {
     }
 
     /// Rules of `above` come last, and replace those with the same name.
-    pub fn merged(mut self: Box<Self>, above: Box<RuleSet>) -> Box<RuleSet> {
+    pub fn merged(mut self, above: RuleSet) -> RuleSet {
         for (rules, added) in [
             (&mut self.migration_rules, above.migration_rules),
             (&mut self.domain_rules, above.domain_rules),

@@ -27,7 +27,8 @@ pub struct State {
     schemas: BTreeMap<SchemaId, Arc<Content>>,
     /// The subjects and versions of each schema.
     uses: BTreeSet<(SchemaId, Arc<str>, i32)>,
-    guids: BTreeSet<(Guid, SchemaId)>,
+    /// The schemas by the first bytes of their guids. The content has the rest.
+    guids: BTreeSet<(u32, SchemaId)>,
     /// The schemas that refer to each subject and version, which need not exist.
     referrers: BTreeSet<(Arc<str>, i32, SchemaId)>,
     /// The default context comes first. A context stays when it is deleted, for its highest id.
@@ -129,4 +130,8 @@ impl SchemaId {
             is_in_default_context: self.context == 0,
         }
     }
+}
+
+fn guid_prefix([a, b, c, d, ..]: Guid) -> u32 {
+    u32::from_be_bytes([a, b, c, d])
 }

@@ -3,7 +3,7 @@
 use std::ops::Bound;
 use std::sync::{Arc, LazyLock};
 
-use super::{Context, SchemaId, State, Version};
+use super::{Context, SchemaId, State, Version, guid_prefix};
 use crate::content::{Content, Guid, LATEST};
 use crate::record::Key;
 use crate::settings::{ALIAS, Config, DEFAULT_LEVEL, LEVEL, Mode};
@@ -78,8 +78,12 @@ impl State {
     }
 
     pub(crate) fn schemas_with_guid(&self, guid: Guid) -> impl Iterator<Item = SchemaId> {
-        let rest = self.guids.range((guid, SchemaId::FIRST)..);
-        rest.take_while(move |entry| entry.0 == guid).map(|entry| entry.1)
+        let prefix = guid_prefix(guid);
+        let rest = self.guids.range((prefix, SchemaId::FIRST)..);
+        let alike = rest
+            .take_while(move |entry| entry.0 == prefix)
+            .map(|entry| entry.1);
+        alike.filter(move |&schema| self.content(schema).guid == guid)
     }
 
     /// The subjects and versions that have the schema, in the order of the subjects.

@@ -5,7 +5,7 @@
 
 use std::sync::Arc;
 
-use super::{Context, SchemaId, State, Version};
+use super::{Context, SchemaId, State, Version, guid_prefix};
 use crate::content::Content;
 use crate::known_id::IdChanges;
 use crate::parsed::Parser;
@@ -148,7 +148,7 @@ impl State {
             .next()
             .map(|other| &self.schemas[&other]);
         let equal = first.filter(|other| ***other == content).cloned();
-        self.guids.insert((content.guid, schema));
+        self.guids.insert((guid_prefix(content.guid), schema));
         self.schemas
             .insert(schema, equal.unwrap_or_else(|| Arc::new(content)));
     }
@@ -169,7 +169,7 @@ impl State {
         let Some(content) = self.schemas.remove(&schema) else {
             return;
         };
-        self.guids.remove(&(content.guid, schema));
+        self.guids.remove(&(guid_prefix(content.guid), schema));
         for entry in self.referrer_entries(schema, &content) {
             self.referrers.remove(&entry);
         }
