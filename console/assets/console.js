@@ -95,13 +95,21 @@ function searchSoon(form) {
   }, 150);
 }
 
-// A refusal shows inside the form, which keeps what the user has typed.
+// A refusal shows inside the form, which keeps what the user has typed. So does a check that has passed.
 async function send(form, button) {
   const banner = form.querySelector("[role=alert]");
+  const passed = form.querySelector("[role=status]");
+  const action = button?.getAttribute("formaction") ?? form.getAttribute("action");
   const body = new URLSearchParams(new FormData(form, button));
+  if (passed) passed.hidden = true;
   if (button) button.disabled = true;
   try {
-    const response = await fetch(form.getAttribute("action"), { method: "POST", body, headers: { Accept: "application/json" } });
+    const response = await fetch(action, { method: "POST", body, headers: { Accept: "application/json" } });
+    if (response.ok && button?.hasAttribute("data-check")) {
+      banner.hidden = true;
+      passed.hidden = false;
+      return;
+    }
     if (response.ok) return location.assign(response.headers.get("Ringlog-Next") ?? location.href);
     banner.textContent = await response.json().then((answer) => answer.error.message, () => response.statusText);
   } catch {
@@ -133,6 +141,8 @@ document.addEventListener("submit", (event) => {
 document.addEventListener("input", (event) => {
   const form = event.target.closest("form[data-instant]");
   if (form) searchSoon(form);
+  // The check was of the earlier text.
+  event.target.closest("form:has([data-check])")?.querySelector("[role=status]").setAttribute("hidden", "");
 });
 
 document.addEventListener("click", (event) => {

@@ -13,6 +13,7 @@ const STYLE: &str = concat!(
     include_str!("../assets/parts.css"),
     include_str!("../assets/overview.css"),
     include_str!("../assets/records.css"),
+    include_str!("../assets/schemas.css"),
     include_str!("../assets/groups.css"),
     include_str!("../assets/balance.css"),
 );

@@ -58,6 +58,9 @@ impl From<CliError> for Failure {
     fn from(error: CliError) -> Failure {
         let code = error.cause().name;
         let status = match code {
+            "SUBJECT_NOT_FOUND" | "VERSION_NOT_FOUND" | "SCHEMA_NOT_FOUND" => StatusCode::NOT_FOUND,
+            "INCOMPATIBLE_SCHEMA" => StatusCode::CONFLICT,
+            "REGISTRY_UNAVAILABLE" => StatusCode::SERVICE_UNAVAILABLE,
             _ if code.ends_with("AUTHORIZATION_FAILED") => StatusCode::FORBIDDEN,
             "UNKNOWN_TOPIC_OR_PARTITION" | "GROUP_ID_NOT_FOUND" | "TRANSACTIONAL_ID_NOT_FOUND" => {
                 StatusCode::NOT_FOUND

@@ -32,6 +32,10 @@ impl Link {
         Link::to("group").with("name", name)
     }
 
+    pub fn subject(name: &str) -> Link {
+        Link::to("subject").with("name", name)
+    }
+
     pub fn path(&self) -> &'static str {
         self.path
     }

@@ -26,6 +26,8 @@ pub struct Visit {
     /// `None`: the cluster has no logins.
     pub user: Option<String>,
     pub rights: Rights,
+    /// Whether this broker runs the schema registry.
+    pub has_registry: bool,
     pub memory: Rc<Memory>,
     /// The path of the route.
     pub path: &'static str,

@@ -41,6 +41,8 @@ pub fn start(backend: BackendChoice, jobs: mailbox::Receiver<Job>) -> io::Result
     let config = reactor::Config {
         backend,
         name: "console".to_owned(),
+        // Pages parse schemas and decode records, which recurse. Only the pages of memory that they touch are taken.
+        stack_bytes: Some(64 << 20),
         ..reactor::Config::default()
     };
     reactor::thread(config, || run(jobs)).map(drop)

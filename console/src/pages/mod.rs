@@ -5,15 +5,17 @@ mod balance;
 mod groups;
 mod overview;
 mod records;
+mod schemas;
 mod topics;
 mod transactions;
 
 use crate::route::Section;
 
-pub const SECTIONS: [&Section; 7] = [
+pub const SECTIONS: [&Section; 8] = [
     &overview::SECTION,
     &topics::SECTION,
     &records::SECTION,
+    &schemas::SECTION,
     &groups::SECTION,
     &transactions::SECTION,
     &balance::SECTION,

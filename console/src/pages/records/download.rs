@@ -8,7 +8,7 @@ use engine::batch::{Record, RecordIter};
 
 use super::chunks::{Writer, written_by};
 use super::query::Query;
-use super::read::{Connections, Direction, Effort, Extent, Scan, Unpacker};
+use super::read::{Connections, Direction, Effort, Extent, Scan, Sieve, Unpacker};
 use super::single::Address;
 use super::turns::{self, Purpose};
 use crate::failure::Failure;
@@ -19,7 +19,7 @@ const CHUNK_BYTES: usize = 64 << 10;
 
 pub async fn lines(visit: &Visit) -> Outcome {
     let turn = turns::download(visit)?;
-    let query = Query::of(&visit.query)?;
+    let query = Query::of(visit)?;
     let mut extent = Extent::of(&visit.cluster, &query).await?;
     let ranges = match visit.query.get("ranges") {
         Some(text) => {
@@ -123,12 +123,17 @@ async fn for_each_record(
                 let damage = |error| piece.damage(offsets.start, error);
                 let records = unpacker.open(piece, origin.batch).await?.map_err(damage)?;
                 effort.add(records.len()).await;
-                if !query.matcher.may_take_any(&records) {
+                let Some(sieve) = Sieve::of(query, &origin.batch, &records).await else {
                     continue;
-                }
+                };
                 for record in RecordIter::new(&origin.batch, &records) {
                     let record = record.map_err(damage)?;
-                    if offsets.contains(&record.offset.0) && query.matcher.takes(&record) {
+                    let is_match = offsets.contains(&record.offset.0)
+                        && match sieve.takes(&record) {
+                            Some(is_match) => is_match,
+                            None => sieve.takes_decoded(&record, &mut effort).await,
+                        };
+                    if is_match {
                         write(origin.partition, &record).await;
                     }
                     effort.add(0).await;

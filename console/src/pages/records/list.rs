@@ -9,6 +9,8 @@ use serde_json::{Value, json};
 use super::listing::{Listing, order};
 use super::query::Query;
 use super::read::Direction;
+use super::row::Row;
+use super::schemas::Subjects;
 use super::{markup, produce, toolbar, topics};
 use crate::html::{self, Tone};
 use crate::link::Link;
@@ -23,7 +25,7 @@ pub async fn show(visit: &Visit) -> Outcome {
     if visit.query.get("topic").is_none() {
         return topics::show(visit).await;
     }
-    let query = Query::of(&visit.query)?;
+    let query = Query::of(visit)?;
     let listing = Listing::of(visit, &query).await?;
     let is_paged = visit.query.has("before") || visit.query.has("after");
     let is_live = visit.query.has("live") && query.from.is_none() && !is_paged;
@@ -44,10 +46,16 @@ pub async fn show(visit: &Visit) -> Outcome {
             .option("from", "latest"),
         false => command(&query, &listing, is_paged),
     };
+    let subjects = match &query.schemas {
+        Some(schemas) => schemas.subjects(&query.topic).await,
+        None => Subjects::default(),
+    };
+    let is_decoded = subjects.has_key || subjects.has_value || listing.found.rows.iter().any(Row::is_decoded);
+    let command = command.flag_if(is_decoded, "decode");
     let topic = &listing.extent.topic;
     let page = Page::new(&query.topic, command, as_json(&query, &listing), body)
         .summary(html! { (html::counted(topic.partitions.len(), "partition")) })
-        .actions(produce::dialog(visit, topic))
+        .actions(produce::dialog(visit, topic, subjects))
         .tabs(tabs(visit, &query.topic));
     Ok(page.into())
 }

@@ -7,7 +7,7 @@ use maud::{Markup, html};
 
 use super::decode::{self, Decoder, decode};
 use super::query::Query;
-use super::row::{Excerpt, Row};
+use super::row::{BySchema, Excerpt, Row};
 use crate::html::{self, Tone};
 use crate::link::Link;
 
@@ -33,7 +33,7 @@ pub fn rows(query: &Query, rows: &[Row]) -> Markup {
 
 fn row(query: &Query, row: &Row) -> Markup {
     let line = |excerpt: &Option<Excerpt>, decoder| match excerpt {
-        Some(excerpt) if excerpt.size_bytes > 0 => decode(excerpt, decoder).line(),
+        Some(excerpt) if excerpt.has_content() => decode(excerpt, decoder).line(),
         _ => absent(excerpt.as_ref()),
     };
     html! {
@@ -62,11 +62,13 @@ fn row(query: &Query, row: &Row) -> Markup {
 
 pub fn whole(query: &Query, row: &Row, setting: Setting) -> Markup {
     let link = |path| query.record_link(path, row.partition, row.offset);
-    let field = |title: &str, excerpt: &Option<Excerpt>, decoder| {
+    let field = |title: &str, excerpt: &Option<Excerpt>, decoder: Option<Decoder>| {
         let name = title.to_ascii_lowercase();
         let download = link("record-download").with("part", &name);
         let choice = format!("{name}-as");
-        let content = excerpt.as_ref().filter(|excerpt| excerpt.size_bytes > 0);
+        let content = excerpt.as_ref().filter(|excerpt| excerpt.has_content());
+        let can_decode = content.is_some_and(|excerpt| excerpt.decoded().is_some());
+        let is_by_schema = can_decode && decoder.is_none();
         let decoded = content.map(|excerpt| (excerpt, decode(excerpt, decoder)));
         html! {
             div class={ "record-part of-" (name) } {
@@ -76,8 +78,10 @@ pub fn whole(query: &Query, row: &Row, setting: Setting) -> Markup {
                         span.muted {
                             (bytes(excerpt.size_bytes)) " · " (decoded.decoder().label())
                             @if !decoded.remark.is_empty() { ", " (decoded.remark) }
+                            @if let Some(by_schema) = &excerpt.by_schema { " · " (schema(by_schema)) }
                         }
                         nav aria-label={ "Formats of the " (name) } {
+                            @if can_decode && !is_by_schema { a href=(link("record").without(&choice)) { "by its schema" } }
                             @for other in Decoder::ALL.into_iter().filter(|other| *other != decoded.decoder()) {
                                 a href=(link("record").with(&choice, other.name())) { "as " (other.label()) }
                             }
@@ -87,13 +91,15 @@ pub fn whole(query: &Query, row: &Row, setting: Setting) -> Markup {
                 }
                 @match &decoded {
                     None => div { (absent(excerpt.as_ref())) },
-                    Some((excerpt, decoded)) => {
+                    Some((_, decoded)) => {
+                        @let excerpt = decoded.source;
                         (decoded.block())
                         @if excerpt.is_cut() {
                             p.muted {
                                 "The first " (bytes(excerpt.bytes.len())) " of " (bytes(excerpt.size_bytes)) ". "
                                 @match setting {
                                     Setting::InList => a href=(link("record")) { "Show more" },
+                                    Setting::Alone if is_by_schema => { code { "ringlog consume --decode" } " prints all of it." },
                                     Setting::Alone => a href=(download) { "Download all of it" },
                                 }
                             }
@@ -123,6 +129,13 @@ pub fn whole(query: &Query, row: &Row, setting: Setting) -> Markup {
                 }
             }
         }
+    }
+}
+
+fn schema(by_schema: &BySchema) -> Markup {
+    html! {
+        a href=(Link::to("schema").with("id", &by_schema.id)) { "schema " (by_schema.id) }
+        @if let Err(why) = &by_schema.json { " cannot decode it: " (html::name(why)) }
     }
 }
 

@@ -1,7 +1,7 @@
 //! The section Records: it finds, shows, follows, downloads and produces the records of a topic.
 //!
-//! `query` reads what the user asks for, `read` gets the records within the bounds of `turns`, `decode` makes their bytes
-//! readable, and `markup` shows them. The other files are pages.
+//! `query` reads what the user asks for, `read` gets the records within the bounds of `turns`, `schemas` and `decode` make
+//! their bytes readable, and `markup` shows them. The other files are pages.
 
 mod chunks;
 mod cursor;
@@ -14,6 +14,7 @@ mod produce;
 mod query;
 mod read;
 mod row;
+mod schemas;
 mod single;
 mod tail;
 mod toolbar;

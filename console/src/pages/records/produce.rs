@@ -1,5 +1,6 @@
 //! Writes one record. The form becomes a line for `produce --json`, and that line is what gets written.
 
+use cli::schema::{Encoder, SchemaChoice};
 use cli::{Header, Invocation, JsonRecord, Quoted};
 use client::{AskError, Producer, Topic};
 use engine::batch::BatchBuilder;
@@ -8,6 +9,7 @@ use net::client::ClientOptions;
 use serde_json::{Value, json};
 use types::{Offset, Timestamp};
 
+use super::schemas::Subjects;
 use super::toolbar;
 use crate::failure::Failure;
 use crate::fields::Fields;
@@ -16,9 +18,16 @@ use crate::link::Link;
 use crate::reply::{Notice, Outcome, Reply};
 use crate::visit::Visit;
 
-pub fn dialog(visit: &Visit, topic: &Topic) -> Markup {
+pub fn dialog(visit: &Visit, topic: &Topic, subjects: Subjects) -> Markup {
     let area = |name: &str, rows: u8, example: &str| {
         html! { textarea name=(name) rows=(rows) placeholder=(example) spellcheck="false" {} }
+    };
+    let encode = |part: &str| {
+        let label = format!(
+            "The {part} is JSON: encode it by the latest schema of {}-{part}",
+            topic.name
+        );
+        form::checkbox(&format!("encode-{part}"), true, &label)
     };
     let fields = html! {
         div.pair {
@@ -26,6 +35,8 @@ pub fn dialog(visit: &Visit, topic: &Topic) -> Markup {
             (form::field("Partition", toolbar::partitions(topic, None, "by the key"), ""))
         }
         (form::field("Value", area("value", 8, ""), ""))
+        @if subjects.has_key { (encode("key")) }
+        @if subjects.has_value { (encode("value")) }
         (form::field("Headers", area("headers", 2, "name=value"), "One on each line. Without =, the value is null."))
         (form::checkbox("tombstone", false, "Tombstone: null deletes the key of a compacted topic"))
     };
@@ -34,9 +45,16 @@ pub fn dialog(visit: &Visit, topic: &Topic) -> Markup {
 }
 
 pub async fn write(visit: &Visit) -> Outcome {
-    let line = line(&visit.form)?.to_string();
-    let record = JsonRecord::parse(line.as_bytes()).map_err(Failure::usage)?;
+    let line = line(&visit.form)?;
+    let mut record = JsonRecord::parse(line.to_string().as_bytes()).map_err(Failure::usage)?;
     let topic = visit.cluster.topic(visit.query.required("topic")?).await?;
+    for (part, bytes) in [("key", &mut record.key), ("value", &mut record.value)] {
+        if let Some(json) = bytes.as_mut().filter(|_| is_encoded(&visit.form, part)) {
+            let latest = SchemaChoice::LatestOf(format!("{}-{part}", topic.name));
+            let encoded = Encoder::load(&visit.cluster, &latest, None).await?.encode(json);
+            *json = encoded.map_err(|why| Failure::usage(format!("the {part} {why}")))?;
+        }
+    }
     let chosen = visit.form.number("partition")?;
     let partition = match (chosen, &record.key) {
         (Some(partition), _) => topic.partition(partition)?.index,
@@ -46,7 +64,9 @@ pub async fn write(visit: &Visit) -> Outcome {
     let command = Invocation::new("produce")
         .operand(&topic.name)
         .options("partition", chosen)
-        .flag("json");
+        .flag("json")
+        .flag_if(is_encoded(&visit.form, "key"), "encode-key")
+        .flag_if(is_encoded(&visit.form, "value"), "encode");
     let shown = Link::to("record")
         .with("topic", &topic.name)
         .with("partition", partition);
@@ -55,10 +75,30 @@ pub async fn write(visit: &Visit) -> Outcome {
         to: shown.with("offset", offset),
         notice: Notice {
             text: format!("The record was written to partition {partition} at offset {offset}."),
-            command: format!("printf '%s\\n' {} | {command}", Quoted(&line)),
+            command: format!(
+                "printf '%s\\n' {} | {command}",
+                Quoted(&input(&visit.form, &line))
+            ),
         },
         json: json!({"records": 1, "partition": partition, "offset": offset}),
     })
+}
+
+fn is_encoded(form: &Fields, part: &str) -> bool {
+    form.has(&format!("encode-{part}"))
+}
+
+/// The line as the command reads it: a part that is encoded stands there as JSON, not as a string.
+fn input(form: &Fields, line: &Value) -> String {
+    let members = line.as_object().into_iter().flatten();
+    let members = members.map(
+        |(name, value)| match value.as_str().filter(|_| is_encoded(form, name)) {
+            // The encoder has accepted the text as JSON, so its line feeds lie between tokens.
+            Some(json) => format!("\"{name}\":{}", json.replace('\n', " ")),
+            None => format!("\"{name}\":{value}"),
+        },
+    );
+    format!("{{{}}}", Vec::from_iter(members).join(","))
 }
 
 fn line(form: &Fields) -> Result<Value, Failure> {

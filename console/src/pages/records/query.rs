@@ -1,12 +1,16 @@
 //! What a user asks for: the fields of the address, and the command that means the same.
 
+use std::rc::Rc;
+
 use cli::{Invocation, Matcher, Place};
 use client::Isolation;
 
 use super::decode::Decoder;
+use super::schemas::Schemas;
 use crate::failure::Failure;
 use crate::fields::Fields;
 use crate::link::Link;
+use crate::visit::Visit;
 
 pub const COUNT_DEFAULT: usize = 50;
 pub const COUNT_MAX: usize = 500;
@@ -35,13 +39,16 @@ pub struct Query {
     pub isolation: Isolation,
     /// Records on one page.
     pub count: usize,
-    /// `None`: a guess for each record.
+    /// `None`: by the schema of each record, or else a guess.
     pub key_as: Option<Decoder>,
     pub value_as: Option<Decoder>,
+    /// `None`: the registry is off.
+    pub schemas: Option<Rc<Schemas>>,
 }
 
 impl Query {
-    pub fn of(fields: &Fields) -> Result<Query, Failure> {
+    pub fn of(visit: &Visit) -> Result<Query, Failure> {
+        let fields = &visit.query;
         let place = |text: &str| {
             cli::parse_place(text.trim()).map_err(|_| {
                 Failure::usage(format!(
@@ -71,6 +78,7 @@ impl Query {
             count: count.clamp(1, COUNT_MAX),
             key_as: decoder("key-as")?,
             value_as: decoder("value-as")?,
+            schemas: Schemas::of(visit).map(Rc::new),
             fields: fields.clone(),
         })
     }

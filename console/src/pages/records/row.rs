@@ -1,6 +1,7 @@
 //! A record that was found, cut to what a page shows of it.
 
 use cli::Matcher;
+use cli::schema::{Decoded, DecodedRecord};
 use client::Fate;
 use engine::batch::{Attributes, Batch, BatchProducer, Record};
 use serde_json::{Value, json};
@@ -12,6 +13,8 @@ const LIST_BYTES: usize = 200 << 10;
 const JSON_BYTES: usize = 4 << 20;
 /// Bytes before and after the searched text in a row's line.
 const CONTEXT_BYTES: (usize, usize) = (48, 200);
+/// The reason why a record cannot be decoded may quote its schema.
+const REASON_CHARACTERS_MAX: usize = 300;
 
 pub struct Row {
     pub partition: i32,
@@ -35,6 +38,15 @@ pub struct Row {
 pub struct Excerpt {
     pub bytes: Vec<u8>,
     pub size_bytes: usize,
+    /// `None`: the bytes name no schema, or the registry is off.
+    pub by_schema: Option<Box<BySchema>>,
+}
+
+pub struct BySchema {
+    /// The id or the guid.
+    pub id: String,
+    /// The first bytes of the JSON, or the reason why there is none.
+    pub json: Result<Excerpt, String>,
 }
 
 /// The searched text in a value, with its surroundings.
@@ -91,7 +103,20 @@ pub struct Origin<'a> {
 }
 
 impl Row {
-    pub fn new(origin: Origin<'_>, record: &Record<'_>, matcher: &Matcher, detail: Detail) -> Row {
+    pub fn is_decoded(&self) -> bool {
+        self.key
+            .iter()
+            .chain(&self.value)
+            .any(|part| part.decoded().is_some())
+    }
+
+    pub fn new(
+        origin: Origin<'_>,
+        record: &Record<'_>,
+        decoded: &DecodedRecord,
+        matcher: &Matcher,
+        detail: Detail,
+    ) -> Row {
         let length = |bytes: Option<&[u8]>| bytes.map_or(0, <[u8]>::len);
         let of_headers = record
             .headers
@@ -106,14 +131,20 @@ impl Row {
             partition: origin.partition,
             offset: record.offset.0,
             timestamp_ms: record.timestamp.0,
-            key: record.key.map(|key| Excerpt::of(key, detail.value_bytes / 4)),
-            value: record.value.map(|value| Excerpt::of(value, detail.value_bytes)),
+            key: record
+                .key
+                .map(|key| Excerpt::with_schema(key, decoded.key.as_ref(), detail.value_bytes / 4)),
+            value: record
+                .value
+                .map(|value| Excerpt::with_schema(value, decoded.value.as_ref(), detail.value_bytes)),
             headers: headers
                 .map(|header| (of_header(header.key), header.value.map(of_header)))
                 .collect(),
             header_count: record.headers.len(),
             size_bytes,
-            hit: record.value.and_then(|value| Hit::find(value, matcher)),
+            hit: decoded.texts()[1]
+                .or(record.value)
+                .and_then(|value| Hit::find(value, matcher)),
             fate: origin.fate,
             batch: BatchFacts {
                 base_offset: origin.batch.base_offset(),
@@ -147,7 +178,32 @@ impl Excerpt {
         Excerpt {
             bytes: bytes[..bytes.len().min(bytes_max)].to_vec(),
             size_bytes: bytes.len(),
+            by_schema: None,
         }
+    }
+
+    fn with_schema(bytes: &[u8], decoded: Option<&Decoded>, bytes_max: usize) -> Excerpt {
+        let by_schema = decoded.map(|decoded| BySchema {
+            id: decoded.schema.to_string(),
+            json: match &decoded.json {
+                Ok(json) => Ok(Excerpt::of(json.as_bytes(), bytes_max)),
+                Err(why) => Err(why.chars().take(REASON_CHARACTERS_MAX).collect()),
+            },
+        });
+        Excerpt {
+            by_schema: by_schema.map(Box::new),
+            ..Excerpt::of(bytes, bytes_max)
+        }
+    }
+
+    /// The JSON that the schema has made of the bytes.
+    pub fn decoded(&self) -> Option<&Excerpt> {
+        self.by_schema.as_ref()?.json.as_ref().ok()
+    }
+
+    /// With its schema in a header, a message of defaults has no bytes, and still has content.
+    pub fn has_content(&self) -> bool {
+        self.size_bytes > 0 || self.decoded().is_some()
     }
 
     pub fn is_cut(&self) -> bool {

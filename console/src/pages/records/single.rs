@@ -22,7 +22,7 @@ pub struct Address {
 
 impl Address {
     pub async fn of(visit: &Visit) -> Result<Address, Failure> {
-        let query = Query::of(&visit.query)?;
+        let query = Query::of(visit)?;
         let place = query.partition.zip(visit.query.number("offset")?);
         let (partition, offset) =
             place.ok_or_else(|| Failure::usage("a record needs a partition and an offset"))?;

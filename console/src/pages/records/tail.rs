@@ -36,7 +36,7 @@ struct Tail {
 
 pub async fn follow(visit: &Visit) -> Outcome {
     let turn = turns::tail(visit)?;
-    let query = Query::of(&visit.query)?;
+    let query = Query::of(visit)?;
     let extent = Extent::of(&visit.cluster, &query).await?;
     // A paused tail comes back with the offsets of its topic, which may have been deleted and created again since.
     if visit
@@ -89,6 +89,9 @@ impl Tail {
 
     /// The positions move only if the round succeeds, so a change of leader loses nothing.
     async fn round(&mut self) -> Result<Value, Failure> {
+        if let Some(schemas) = &self.query.schemas {
+            schemas.renew();
+        }
         let extent = self.extent.again(&self.visit.cluster, &self.query).await?;
         if extent.topic.id != self.extent.topic.id {
             return Err(AskError::NoTopic {

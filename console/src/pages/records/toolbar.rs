@@ -24,7 +24,16 @@ pub fn form(query: &Query, topic: &Topic) -> Markup {
         form::select(
             name,
             chosen.map_or("", Decoder::name),
-            [("", "guess")].into_iter().chain(all),
+            [(
+                "",
+                if query.schemas.is_some() {
+                    "schema or guess"
+                } else {
+                    "guess"
+                },
+            )]
+            .into_iter()
+            .chain(all),
         )
     };
     let mut counts = vec![COUNT_DEFAULT, 200, COUNT_MAX, query.count];

@@ -58,6 +58,8 @@ pub struct Decoded<'a> {
     content: Content<'a>,
     /// A guess, the reason why the chosen decoder has failed, or another reading.
     pub remark: String,
+    /// The bytes that the content is made of: those of the record, or the JSON of their schema.
+    pub source: &'a Excerpt,
 }
 
 enum Content<'a> {
@@ -66,8 +68,11 @@ enum Content<'a> {
     Hex(&'a [u8]),
 }
 
-/// Without a choice, guesses. Bytes that the chosen decoder rejects show as hex.
+/// Without a choice, takes the JSON of the schema, or guesses. Bytes that the chosen decoder rejects show as hex.
 pub fn decode(excerpt: &Excerpt, choice: Option<Decoder>) -> Decoded<'_> {
+    if let Some(json) = excerpt.decoded().filter(|_| choice.is_none()) {
+        return decode(json, Some(Decoder::Json));
+    }
     let (content, mut remark) = match choice.map(|decoder| decoder.read(excerpt)) {
         None => (guess(excerpt), "guessed".to_owned()),
         Some(Ok(content)) => (content, String::new()),
@@ -79,7 +84,11 @@ pub fn decode(excerpt: &Excerpt, choice: Option<Decoder>) -> Decoded<'_> {
         let separator = if remark.is_empty() { "" } else { " · " };
         remark = format!("{remark}{separator}as a big-endian integer {number}");
     }
-    Decoded { content, remark }
+    Decoded {
+        content,
+        remark,
+        source: excerpt,
+    }
 }
 
 /// A lone number or word is valid JSON, too, and reads better as text.

@@ -1,7 +1,7 @@
 //! Reads records in bounded memory, without holding up the console's other requests.
 //!
 //! [`Extent`] has the offsets of the partitions. A [`Scan`] fetches ranges of them in either direction, and an [`Unpacker`]
-//! opens the batches. [`Search`] uses both to fill one page.
+//! opens the batches. A [`Sieve`] picks their records, and [`Search`] uses all three to fill one page.
 
 mod connections;
 mod extent;
@@ -10,11 +10,13 @@ mod lane;
 mod request;
 mod scan;
 mod search;
+mod sieve;
 mod unpack;
 
-pub use connections::Connections;
+pub use connections::{ANSWER_BYTES_MAX, Connections};
 pub use extent::Extent;
 pub use lane::Direction;
 pub use scan::{Piece, Scan};
 pub use search::{Found, Search};
+pub use sieve::Sieve;
 pub use unpack::{Effort, Unpacker};

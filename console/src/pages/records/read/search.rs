@@ -5,10 +5,11 @@ use std::ops::Range;
 use std::time::Duration;
 
 use cli::Ranges;
+use cli::schema::DecodedRecord;
 use engine::batch::{BatchError, RecordIter};
 
 use super::findings::Findings;
-use super::{Connections, Direction, Effort, Extent, Piece, Scan, Unpacker};
+use super::{Connections, Direction, Effort, Extent, Piece, Scan, Sieve, Unpacker, sieve};
 use crate::failure::Failure;
 use crate::pages::records::query::Query;
 use crate::pages::records::row::{Detail, Origin, Row};
@@ -161,17 +162,21 @@ impl Search<'_> {
         records: &[u8],
         work: &mut Work,
     ) -> Result<(), BatchError> {
-        let matcher = &self.query.matcher;
-        let may_match = matcher.may_take_any(records);
+        let sieve = Sieve::of(self.query, &origin.batch, records).await;
         work.effort.add(records.len()).await;
-        if !may_match {
+        let Some(sieve) = sieve else {
             return Ok(());
-        }
+        };
         // One more than a page holds: the one that finds no room marks where the next page begins.
         let (mut matches, mut parsing) = (VecDeque::new(), Effort::default());
         for record in RecordIter::new(&origin.batch, records) {
             let record = record?;
-            if offsets.contains(&record.offset.0) && matcher.takes(&record) {
+            let is_match = offsets.contains(&record.offset.0)
+                && match sieve.takes(&record) {
+                    Some(is_match) => is_match,
+                    None => sieve.takes_decoded(&record, &mut parsing).await,
+                };
+            if is_match {
                 match self.direction {
                     Direction::Forward if matches.len() > self.count => break,
                     Direction::Forward => matches.push_back(record),
@@ -183,10 +188,20 @@ impl Search<'_> {
             }
             parsing.add(record.value.map_or(0, <[u8]>::len)).await;
         }
+        let schemas = self.query.schemas.as_deref();
         for record in matches {
-            let row = || Row::new(origin, &record, matcher, self.detail);
+            if let Some(schemas) = schemas {
+                schemas.load(&record).await;
+            }
+            let mut cost = 0;
+            let row = || {
+                let decoded = schemas.map_or_else(DecodedRecord::default, |schemas| schemas.decode(&record));
+                cost = sieve::cost(&decoded);
+                Row::new(origin, &record, &decoded, &self.query.matcher, self.detail)
+            };
             work.findings
                 .offer(origin.partition, record.offset.0, record.timestamp.0, row);
+            parsing.add(cost).await;
         }
         Ok(())
     }

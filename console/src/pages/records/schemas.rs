@@ -1,0 +1,98 @@
+//! The schemas of one view's records. They are loaded as the user, and end with the view, so no user sees those of another.
+
+use std::cell::Cell;
+use std::time::Duration;
+
+use cli::schema::{DecodedRecord, Decoder, Parts, Registry};
+use client::Cluster;
+use engine::batch::Record;
+
+use super::read::ANSWER_BYTES_MAX;
+use crate::visit::Visit;
+
+/// A registry without a leader delays a page by about this much. Its records then show as bytes.
+const PATIENCE: Duration = Duration::from_secs(4);
+/// Random bytes name another unknown schema in each record. After this many, no more are looked up.
+const FAILURES_MAX: usize = 32;
+/// A larger key or value is not decoded: that would hold up the console's other requests.
+const DECODED_BYTES_MAX: usize = 4 << 20;
+
+pub struct Schemas {
+    /// Connects when it is first asked. A lookup may wait at the broker, and the session's other pages must not wait behind it.
+    cluster: Cluster,
+    decoder: Decoder,
+    waited: Cell<Duration>,
+    subjects: Cell<Option<Subjects>>,
+}
+
+/// Whether a topic has the subjects TOPIC-key and TOPIC-value.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct Subjects {
+    pub has_key: bool,
+    pub has_value: bool,
+}
+
+impl Schemas {
+    /// `None` if the registry is off.
+    pub fn of(visit: &Visit) -> Option<Schemas> {
+        visit.has_registry.then(|| Schemas {
+            cluster: visit.cluster.beside(PATIENCE, ANSWER_BYTES_MAX),
+            decoder: Decoder::new(Parts::All),
+            waited: Cell::default(),
+            subjects: Cell::default(),
+        })
+    }
+
+    /// Lets a view that stays open try again what has failed.
+    pub fn renew(&self) {
+        self.waited.take();
+        self.decoder.forget_old_failures();
+    }
+
+    /// Asks the registry once. Records are shown without it too, so a failure counts as no subject.
+    pub async fn subjects(&self, topic: &str) -> Subjects {
+        if let Some(subjects) = self.subjects.get() {
+            return subjects;
+        }
+        let names = Registry(&self.cluster)
+            .subjects(&format!("{topic}-"))
+            .await
+            .unwrap_or_default();
+        let subjects = Subjects {
+            has_key: names.contains(&format!("{topic}-key")),
+            has_value: names.contains(&format!("{topic}-value")),
+        };
+        self.subjects.set(Some(subjects));
+        subjects
+    }
+
+    pub async fn load(&self, record: &Record<'_>) {
+        if self.decoder.is_ready(record)
+            || self.waited.get() >= PATIENCE
+            || self.decoder.failure_count() >= FAILURES_MAX
+        {
+            return;
+        }
+        let (began, failures) = (reactor::now(), self.decoder.failure_count());
+        self.decoder.load(&self.cluster, record).await;
+        if self.decoder.failure_count() > failures {
+            self.waited
+                .set(self.waited.get() + reactor::now().saturating_since(began));
+        }
+    }
+
+    /// Whether the key or the value names a schema that the user may read.
+    pub async fn has_schema_of(&self, record: &Record<'_>) -> bool {
+        self.load(record).await;
+        self.decoder.knows_schema_of(record)
+    }
+
+    /// Call [`Schemas::load`] first.
+    pub fn decode(&self, record: &Record<'_>) -> DecodedRecord {
+        self.decoder.decode(&Record {
+            key: record.key.filter(|key| key.len() <= DECODED_BYTES_MAX),
+            value: record.value.filter(|value| value.len() <= DECODED_BYTES_MAX),
+            ..*record
+        })
+    }
+}

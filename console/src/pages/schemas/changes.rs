@@ -1,0 +1,97 @@
+//! Deletes versions and subjects, and sets compatibility levels.
+
+use cli::Invocation;
+use cli::schema::COMPATIBILITY_LEVELS;
+use maud::{Markup, html};
+use serde_json::Value;
+
+use crate::html::form::{self, Action};
+use crate::html::{self, items};
+use crate::link::Link;
+use crate::reply::{Outcome, Reply};
+use crate::visit::Visit;
+
+/// The choice that stands for all versions, and for the default level. An empty value could also be a field that was lost.
+const ALL: &str = "all";
+const DEFAULT: &str = "default";
+
+pub fn delete_dialog(visit: &Visit, subject: &str, version: &Value) -> Markup {
+    let version = version.to_string();
+    let choices = [
+        (version.as_str(), format!("only version {version}")),
+        (ALL, "all versions".to_owned()),
+    ];
+    let fields = html! {
+        (form::field("Versions", form::select("version", &version, choices), "Their ids stay, so their records can still be read."))
+        (form::checkbox("permanent", false, "Permanently: their records can no longer be decoded"))
+    };
+    let action = Action::new("Delete", Link::to("delete-schema").with("name", subject)).destructive();
+    action.dialog(visit, &format!("Delete from subject {subject}?"), fields)
+}
+
+pub async fn delete(visit: &Visit) -> Outcome {
+    let subject = visit.query.required("name")?;
+    let version = Some(visit.form.required("version")?).filter(|version| *version != ALL);
+    let command = Invocation::new("schema delete")
+        .operand(subject)
+        .operands(version)
+        .flag_if(visit.form.has("permanent"), "permanent");
+    let json = visit.run(&command).await?;
+    let notice = format!(
+        "Deleted {} of {subject}.",
+        html::counted(items(&json["deleted"]).len(), "version")
+    );
+    let remains = visit
+        .run(&Invocation::new("schema show").operand(subject))
+        .await
+        .is_ok();
+    let to = if remains {
+        Link::subject(subject)
+    } else {
+        Link::to("schemas")
+    };
+    Ok(Reply::done(to, notice, &command, json))
+}
+
+/// Without a subject, the dialog changes the default.
+pub fn compatibility_dialog(visit: &Visit, subject: Option<&str>, level: &str) -> Markup {
+    let choices = COMPATIBILITY_LEVELS.into_iter().chain(subject.map(|_| DEFAULT));
+    let hint = "BACKWARD: a new version reads the records of the latest one. FORWARD: the reverse. FULL: both. TRANSITIVE: of all versions.";
+    let fields = form::field(
+        "Level",
+        form::select("level", level, choices.map(|level| (level, level))),
+        hint,
+    );
+    let (to, title) = match subject {
+        Some(subject) => (
+            Link::to("set-compatibility").with("name", subject),
+            format!("Compatibility of {subject}"),
+        ),
+        None => (
+            Link::to("set-compatibility"),
+            "Default compatibility of all subjects".to_owned(),
+        ),
+    };
+    Action::new("Set compatibility", to).dialog(visit, &title, fields)
+}
+
+pub async fn set_compatibility(visit: &Visit) -> Outcome {
+    let (subject, level) = (visit.query.get("name"), visit.form.required("level")?);
+    let command = Invocation::new("schema compatibility").operands(subject);
+    let command = if level == DEFAULT {
+        command.flag("unset")
+    } else {
+        command.option("set", level)
+    };
+    let json = visit.run(&command).await?;
+    let notice = format!(
+        "The compatibility level is now {}.",
+        html::text(&json["compatibility"])
+    );
+    Ok(Reply::done(
+        subject.map_or(Link::to("schemas"), Link::subject),
+        notice,
+        &command,
+        json,
+    ))
+}
