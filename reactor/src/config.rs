@@ -44,6 +44,8 @@ pub struct Config {
     /// Bytes that reads from the disk (data outside the page cache) may hold at a time, in total over all sockets and
     /// files of the reactor. Fewer: readers of old data wait for each other. More: memory.
     pub cold_read_bytes: usize,
+    /// Stack of a thread that [`crate::thread`] starts. Only the pages that it touches take memory. `None`: the default of Rust.
+    pub stack_bytes: Option<usize>,
 }
 
 impl Default for Config {
@@ -55,6 +57,7 @@ impl Default for Config {
             name: "reactor".to_owned(),
             recv_buffer_count: 512,
             cold_read_bytes: 16 * 1024 * 1024, // 16 readers with one read-ahead each
+            stack_bytes: None,
         }
     }
 }

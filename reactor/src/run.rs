@@ -131,20 +131,22 @@ where
     }
     let (built, wait_built) = mpsc::sync_channel(1);
     let (end_sender, end) = oneshot::channel();
-    let thread = std::thread::Builder::new()
-        .name(config.name.clone())
-        .spawn(move || {
-            let _end_sender: oneshot::Sender<()> = end_sender;
-            let core = match build(config) {
-                Ok(core) => core,
-                Err(e) => {
-                    let _ = built.send(Err(e));
-                    return Ok(());
-                }
-            };
-            let _ = built.send(Ok(()));
-            run_on(core, async move { main().await })
-        })?;
+    let mut builder = std::thread::Builder::new().name(config.name.clone());
+    if let Some(stack_bytes) = config.stack_bytes {
+        builder = builder.stack_size(stack_bytes);
+    }
+    let thread = builder.spawn(move || {
+        let _end_sender: oneshot::Sender<()> = end_sender;
+        let core = match build(config) {
+            Ok(core) => core,
+            Err(e) => {
+                let _ = built.send(Err(e));
+                return Ok(());
+            }
+        };
+        let _ = built.send(Ok(()));
+        run_on(core, async move { main().await })
+    })?;
     let thread = Kind::Os(thread);
     match wait_built.recv() {
         Ok(result) => result.map(|()| ThreadHandle { thread, end }),
