@@ -162,6 +162,7 @@ impl Controller {
             .try_for_each(check_length)?;
         check_exists(judged_as, name, image)?;
         if judged_as == Resource::Topic {
+            self.check_schemas_writes(name, &writes, image)?;
             for Write { name, value } in &writes {
                 tiering::check_brokers(name, value.as_deref().unwrap_or_default(), image)?;
             }

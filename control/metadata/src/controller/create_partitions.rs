@@ -48,7 +48,9 @@ impl Controller {
             if twice.contains(&topic.name) {
                 continue;
             }
-            let result = add_partitions(context, &topic, image, &mut choice, &mut records);
+            let result = self
+                .check_schemas_partitions(&topic.name, usize::try_from(topic.count).unwrap_or(0))
+                .and_then(|()| add_partitions(context, &topic, image, &mut choice, &mut records));
             results.push(NamedResult {
                 name: topic.name,
                 result,

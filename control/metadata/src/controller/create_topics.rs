@@ -98,25 +98,7 @@ impl Controller {
     /// A topic created on first use: internal topics follow their properties, all others the defaults.
     fn shape_on_demand(&self, name: &str, broker_count: usize) -> NewTopic {
         match self.internal_topics.iter().find(|topic| topic.name == name) {
-            Some(internal) => {
-                let replication_factor = internal.replication_factor_among(broker_count);
-                let min_insync = internal.min_insync_replicas.map(|minimum| {
-                    // With all replicas, each restart of a broker would stop all transactions.
-                    let minimum = minimum.min(replication_factor - 1).max(1);
-                    ("min.insync.replicas".to_owned(), Some(minimum.to_string()))
-                });
-                let configs = internal.configs.iter();
-                NewTopic {
-                    name: name.to_owned(),
-                    partition_count: internal.partition_count,
-                    replication_factor,
-                    assignments: Vec::new(),
-                    configs: configs
-                        .map(|(name, value)| (name.clone(), Some(value.clone())))
-                        .chain(min_insync)
-                        .collect(),
-                }
-            }
+            Some(internal) => internal.among(broker_count),
             None => NewTopic {
                 name: name.to_owned(),
                 partition_count: -1,
@@ -171,6 +153,7 @@ impl Controller {
             ));
         }
         let configs = self.check_configs(topic, image)?;
+        self.check_schemas_configs(&topic.name, &configs, image)?;
         let restored = tiering::restored(&configs);
         if let Some(restored) = &restored {
             tiering::check_folder(restored, image, records)?;
@@ -185,6 +168,7 @@ impl Controller {
                 tiering::continue_restored(partition, restored);
             }
         }
+        self.check_schemas_partitions(&topic.name, partitions.len())?;
         context.pay_for(partitions.len())?;
         let id = context.new_id();
         records.push(Record::from(TopicRecord {

@@ -1,6 +1,7 @@
 //! Topics that brokers use internally. They are created on first use, with settings from the broker's
 //! properties.
 
+use super::request::NewTopic;
 use crate::image::{ClusterImage, ConfigMap};
 use config::BrokerConfig;
 
@@ -37,6 +38,9 @@ impl InternalTopic {
     /// Holds what clients did, if `ringlog.audit.topic.events` asks for it.
     pub const AUDIT: &'static str = "__ringlog_audit";
 
+    /// Holds the state of the schema registry, if that is on. Clients see an ordinary topic, because mirrors produce to it.
+    pub const SCHEMAS: &'static str = "_schemas";
+
     pub fn is_one(name: &str) -> bool {
         name == InternalTopic::AUDIT || InternalTopic::serves_clients(name)
     }
@@ -55,6 +59,45 @@ impl InternalTopic {
     pub(super) fn replication_factor_among(&self, broker_count: usize) -> i16 {
         let broker_count = i16::try_from(broker_count).unwrap_or(i16::MAX);
         self.replication_factor.min(broker_count).max(1)
+    }
+
+    /// The topic as it is created in a cluster of so many brokers.
+    pub fn among(&self, broker_count: usize) -> NewTopic {
+        let replication_factor = self.replication_factor_among(broker_count);
+        let min_insync = self.min_insync_replicas.map(|minimum| {
+            // With all replicas, each restart of a broker would stop all transactions.
+            let minimum = minimum.min(replication_factor - 1).max(1);
+            ("min.insync.replicas".to_owned(), Some(minimum.to_string()))
+        });
+        let configs = self.configs.iter();
+        NewTopic {
+            name: self.name.to_owned(),
+            partition_count: self.partition_count,
+            replication_factor,
+            assignments: Vec::new(),
+            configs: configs
+                .map(|(name, value)| (name.clone(), Some(value.clone())))
+                .chain(min_insync)
+                .collect(),
+        }
+    }
+
+    /// The topic of the schema registry. It has the replicas of the groups' topic. An unclean election would give ids again.
+    pub fn schemas(config: &BrokerConfig) -> InternalTopic {
+        let configs = [
+            ("cleanup.policy", "compact"),
+            ("compression.type", "producer"),
+            ("unclean.leader.election.enable", "false"),
+        ];
+        InternalTopic {
+            name: InternalTopic::SCHEMAS,
+            partition_count: 1,
+            replication_factor: i16::try_from(config.offsets.replication_factor).unwrap_or(i16::MAX),
+            min_insync_replicas: Some(2),
+            configs: configs
+                .map(|(name, value)| (name.to_owned(), value.to_owned()))
+                .into(),
+        }
     }
 
     pub fn short_of_replicas(config: &BrokerConfig, image: &ClusterImage) -> Vec<ShortTopic> {
@@ -136,6 +179,8 @@ impl InternalTopic {
                 .map(|(name, value)| (name.to_owned(), value.to_owned()))
                 .into(),
         };
-        vec![offsets, transactions, share_state, audit]
+        let mut all = vec![offsets, transactions, share_state, audit];
+        all.extend(config.registry.as_ref().map(|_| InternalTopic::schemas(config)));
+        all
     }
 }

@@ -30,6 +30,7 @@ mod producer_ids;
 mod reassignments;
 mod request;
 mod response;
+mod schemas_topic;
 mod scram_credentials;
 mod tick;
 mod tiering;
