@@ -402,7 +402,11 @@ impl Cluster {
     }
 
     /// A connection that failed is made anew by the next request. Another request may have done so already.
-    fn forget_lost<T>(&self, client: &Rc<Client>, answer: Result<T, ClientError>) -> Result<T, AskError> {
+    pub(crate) fn forget_lost<T>(
+        &self,
+        client: &Rc<Client>,
+        answer: Result<T, ClientError>,
+    ) -> Result<T, AskError> {
         let answer = answer.map_err(AskError::from);
         if answer.as_ref().is_err_and(AskError::is_lost_connection) {
             let mut connections = self.connections.borrow_mut();

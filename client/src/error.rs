@@ -9,7 +9,7 @@ use net::sasl::LoginError;
 use net::tls::HandshakeError;
 use types::ErrorCode;
 
-use super::Mismatch;
+use super::{Mismatch, NoRegistry};
 
 #[derive(Debug, thiserror::Error)]
 pub enum AskError {
@@ -56,6 +56,8 @@ pub enum AskError {
     ReplicationFactor(i16),
     #[error("the broker does not tell its activity: it is no ringlog, or an earlier version")]
     NoActivity,
+    #[error(transparent)]
+    NoRegistry(NoRegistry),
     #[error("{0}; an earlier try may have succeeded all the same")]
     OutcomeUnknown(Box<AskError>),
 }

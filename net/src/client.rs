@@ -10,7 +10,7 @@ use std::marker::PhantomData;
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use bytes::{Buf, Bytes};
+use bytes::{Buf, BufMut, Bytes, BytesMut};
 use kafka_protocol::messages::ProduceResponse;
 use kafka_protocol::protocol::{Decodable, HeaderVersion, Message, Request, StrBytes};
 use reactor::SendChunk;
@@ -21,6 +21,7 @@ use crate::message::encode_request;
 use crate::messages::{ApiVersionsRequest, ApiVersionsResponse};
 use crate::pipeline::{Answer, Pipeline, Turn};
 use crate::produce::ProduceRequest;
+use crate::registry::CLIENT_SOFTWARE;
 use crate::sasl::LoginError;
 use crate::transport::Transport;
 use crate::wire::{Encoding, Reader};
@@ -156,7 +157,7 @@ impl Client {
 
     async fn ask_versions(&self) -> Result<BTreeMap<i16, (i16, i16)>, ClientError> {
         let request = ApiVersionsRequest {
-            client_software_name: "ringlog".into(),
+            client_software_name: CLIENT_SOFTWARE.into(),
             client_software_version: env!("CARGO_PKG_VERSION").into(),
             ..ApiVersionsRequest::default()
         };
@@ -223,6 +224,26 @@ impl Client {
     pub async fn call_at<R: Request>(&self, version: i16, request: &R) -> Result<R::Response, ClientError> {
         let timeout = self.options.timeout;
         let asked = async { self.send_at(version, request).await?.answer().await };
+        reactor::timeout(timeout, asked)
+            .await
+            .unwrap_or(Err(ClientError::Timeout(timeout)))
+    }
+
+    /// Sends an encoded request of ringlog's own, whose headers have no tagged fields. Returns the body of the answer.
+    pub async fn call_raw(&self, api_key: i16, version: i16, body: Vec<u8>) -> Result<Bytes, ClientError> {
+        self.common_version(api_key, version, version)?;
+        let asked = async {
+            let turn = self.pipeline.turn().await?;
+            let mut head = BytesMut::new();
+            head.put_u32(0);
+            let header = self.header(&turn, api_key, version);
+            header.write(Encoding::Classic, &mut head);
+            let length = u32::try_from(head.len() - 4 + body.len()).unwrap_or(u32::MAX);
+            head[..4].copy_from_slice(&length.to_be_bytes());
+            let chunks = vec![SendChunk::Bytes(head.freeze()), SendChunk::Bytes(body.into())];
+            Ok(turn.ask(chunks).frame().await?)
+        };
+        let timeout = self.options.timeout;
         reactor::timeout(timeout, asked)
             .await
             .unwrap_or(Err(ClientError::Timeout(timeout)))

@@ -13,6 +13,7 @@ use kafka_protocol::protocol::StrBytes;
 
 use crate::actor::ACT_AS;
 use crate::member_proof::MEMBER_PROOF;
+use crate::registry::is_registry;
 use crate::shape;
 use crate::wire::{Encoding, Reader, WireError};
 
@@ -47,7 +48,7 @@ impl RequestHeader {
         let api_version = reader.i16()?;
         let is_flexible = match shape::api(api_key) {
             Some(api) => api.is_flexible(api_version),
-            None if api_key == MEMBER_PROOF || api_key == ACT_AS => false,
+            None if api_key == MEMBER_PROOF || api_key == ACT_AS || is_registry(api_key) => false,
             None => return Err(HeaderError::UnknownApi { api_key, api_version }),
         };
         let correlation_id = reader.i32()?;

@@ -13,6 +13,7 @@
 //! | [`transport`], [`listener`] | the bytes of a connection, and accepting connections |
 //! | [`tls`] | encrypted connections, and the certificates of both sides |
 //! | [`member_proof`], [`actor`] | brokers recognise each other, and act for a user of the console |
+//! | [`registry`] | ringlog's own requests for its schema registry |
 //! | [`http`] | reads pages of web servers |
 //! | [`connection`] | the server's side: requests in, responses out, in order |
 //! | [`pipeline`], [`client`] | the client's side: many requests at a time, as frames and as Kafka's messages |
@@ -37,6 +38,7 @@ pub mod member_proof;
 pub mod message;
 pub mod pipeline;
 pub mod produce;
+pub mod registry;
 pub mod sasl;
 pub mod share_fetch;
 mod substitution;
