@@ -9,6 +9,7 @@ use metadata::image::ClusterImage;
 use net::connection::{Reply, Request};
 use net::message;
 use net::messages::{ApiVersionsRequest, ApiVersionsResponse};
+use net::registry::{CLIENT_SOFTWARE, REGISTRY_READ, REGISTRY_REST, VERSION};
 use types::ErrorCode;
 
 use super::{Api, TABLE};
@@ -34,6 +35,13 @@ pub fn respond(shard: &Shard, request: &ApiVersionsRequest, version: i16) -> Api
     if code.is_ok() {
         let served_here = TABLE.iter().filter(|api| api.is_served_with(&shard.node.config));
         response.api_keys = served_here.map(|api| served(api)).collect();
+        if *request.client_software_name == *CLIENT_SOFTWARE {
+            let own = [REGISTRY_REST, REGISTRY_READ].map(|key| {
+                let api = ApiVersion::default().with_api_key(key);
+                api.with_min_version(VERSION).with_max_version(VERSION)
+            });
+            response.api_keys.extend(own);
+        }
         if version >= FEATURES_SINCE {
             add_features(&shard.image(), &mut response);
         }

@@ -88,7 +88,9 @@ async fn delete_before(
     if InternalTopic::is_one(&partition.topic) {
         return Err(ErrorCode::InvalidTopicException);
     }
-    if partition.config().cleanup_policy.compact && !partition.config().cleanup_policy.delete {
+    let policy = partition.config().cleanup_policy;
+    let holds_schemas = shard.node.registry.is_some() && *partition.topic == *InternalTopic::SCHEMAS;
+    if holds_schemas || (policy.compact && !policy.delete) {
         return Err(ErrorCode::PolicyViolation);
     }
     let high_watermark = partition.log.high_watermark();

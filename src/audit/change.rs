@@ -84,6 +84,14 @@ pub enum Change {
     AclDeleted {
         acl: String,
     },
+    RegistryChanged {
+        /// `RegisterSchema`, for example.
+        action: &'static str,
+        operation: AclOperation,
+        /// `None` for the global config or mode.
+        subject: Option<String>,
+        details: String,
+    },
 }
 
 /// A change of the cluster, for the audit topic.
@@ -183,6 +191,19 @@ impl Change {
             ),
             Change::AclCreated { acl } => (AclOperation::Create, ACL, acl.as_str(), none),
             Change::AclDeleted { acl } => (AclOperation::Delete, ACL, acl.as_str(), none),
+            Change::RegistryChanged {
+                action,
+                operation,
+                subject,
+                details,
+            } => {
+                let (resource_type, resource) = match subject {
+                    Some(subject) => ("SUBJECT", subject.as_str()),
+                    None => ("CLUSTER", types::CLUSTER_NAME),
+                };
+                let details = format!("{action} {details}").trim_end().to_owned();
+                (*operation, resource_type, resource, details)
+            }
         };
         ChangeRecord {
             operation,
@@ -254,6 +275,15 @@ impl Change {
             }
             Change::AclDeleted { acl } => {
                 tracing::info!(target: AUDIT, acl, %client, client_id, principal, "access control entry deleted");
+            }
+            Change::RegistryChanged {
+                action,
+                subject,
+                details,
+                ..
+            } => {
+                let subject = subject.as_deref();
+                tracing::info!(target: AUDIT, action, subject, details, %client, client_id, principal, "schema registry changed");
             }
         }
     }

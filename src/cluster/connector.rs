@@ -104,8 +104,7 @@ impl Connector {
         connected
     }
 
-    /// Like [`Connector::connect`], for the console: its attempts do not count for the broker's readiness.
-    #[cfg(feature = "console")]
+    /// Like [`Connector::connect`], for the console and the schema registry: the attempts do not count for the broker's readiness.
     pub(crate) async fn connect_aside(&self, endpoint: &Endpoint) -> io::Result<Transport> {
         self.open_and_prove(endpoint).await
     }

@@ -9,6 +9,7 @@ use types::{AclOperation, CLUSTER_NAME, Principal, ResourceType};
 use crate::access::RequestContext;
 use crate::cluster::connection_pool::BROKER_CLIENT_ID;
 use crate::cluster::transition::inter_broker_listener;
+use crate::request::Call;
 use crate::shard::Shard;
 
 /// Whether the client counts as another broker although it has not proved it. Only a cluster that requires no secret has such brokers.
@@ -17,6 +18,17 @@ pub(super) fn passes_for_broker(shard: &Shard, context: &RequestContext, client_
         && shard.node.config.store != StoreUrl::Embedded
         && !shard.node.secret.is_required()
         && context.allows(AclOperation::ClusterAction, ResourceType::Cluster, CLUSTER_NAME)
+}
+
+/// Whether the client is another broker, which may name the user for whom it asks. Without a secret, the cluster already trusts any
+/// client that may replicate, on the listener between brokers. Brokers never log in there.
+pub(super) fn is_broker(shard: &Shard, call: &Call) -> bool {
+    let (context, connection) = (&call.context, &call.context.connection);
+    context.principal.is_member()
+        || (passes_for_broker(shard, context, &call.request.header.client_id)
+            && is_between_brokers(shard, &connection.listener)
+            && connection.session.borrow().is_none()
+            && !connection.has_actor.get())
 }
 
 /// Answers a client that proves that it is a broker of this cluster.

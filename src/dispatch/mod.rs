@@ -2,6 +2,7 @@
 
 mod login;
 mod member;
+mod registry;
 mod service;
 
 pub use service::connect_clients;

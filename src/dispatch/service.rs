@@ -24,7 +24,7 @@ use super::login;
 use super::member::{answer_act_as, answer_proof, passes_for_broker};
 use crate::access::{RequestContext, WorkQuota};
 use crate::admission::Rejected;
-use crate::api::{Answer, Api, TABLE, api_versions, find, sasl_authenticate, sasl_handshake};
+use crate::api::{Answer, Api, TABLE, api_versions, sasl_authenticate, sasl_handshake};
 use crate::machine::memory_plan::ENTRY_BYTES;
 use crate::request::{Call, ChargedWork, Hangup, Outcome, UNCOUNTED_BYTES_MAX};
 use crate::shard::{Clients, Shard};
@@ -192,6 +192,11 @@ impl Dispatch {
             _entries: entries,
         })
     }
+}
+
+/// The row of one of Kafka's APIs, or of one of the schema registry.
+fn find(key: i16) -> Option<&'static Api> {
+    crate::api::find(key).or_else(|| super::registry::find(key))
 }
 
 /// Counts the memory that the handler will need. An entry of a few bytes takes a hundred times as much there.

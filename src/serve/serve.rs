@@ -7,7 +7,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
-use config::{ADMIN_LISTENER, BrokerConfig, ConsoleMode, Endpoint, IoBackend, StoreUrl, host_and_port};
+use config::{ADMIN_LISTENER, BrokerConfig, Endpoint, IoBackend, StoreUrl};
 use futures_util::future::{Either, LocalBoxFuture, select, select_all};
 use metadata::acl::Authorizer;
 use metadata::image::ClusterImage;
@@ -27,7 +27,7 @@ use super::listeners::OpenListeners;
 use super::publish::ShardPublisher;
 use super::service_manager::ServiceManager;
 use super::shards::Shards;
-use super::{offline_directories, registration};
+use super::{addresses, offline_directories, registration};
 use crate::access::first_user;
 use crate::admin::{self, Life, Running, Stage};
 use crate::admission;
@@ -53,7 +53,7 @@ use crate::machine::memory_plan::MemoryPlan;
 use crate::machine::withheld_cpu::WithheldCpu;
 use crate::metrics::History;
 use crate::remote::RemoteStorage;
-use crate::shard::{self, Mesh, Node, Router, Setup, topic_config};
+use crate::shard::{self, Mesh, Node, RegistryHandle, Router, Setup, topic_config};
 use crate::tiering;
 use crate::tls::{self, Certificates, ListenerTlsError};
 use crate::watchdog::Guard;
@@ -77,6 +77,8 @@ pub enum ServeError {
     Listener(#[from] OpenError),
     #[error("the admin port could not be opened: see the log above")]
     AdminPort,
+    #[error("{0}")]
+    RegistryPort(#[from] crate::registry::PortError),
     #[error("the listener between brokers: {0}")]
     BrokerTls(#[from] ClientTlsError),
     #[error("{0}")]
@@ -260,6 +262,8 @@ async fn run_under<G>(
     let memory = plan_memory(&config, cores.len(), directories.set().iter().count());
     let remote = bucket.zip(config.remote.clone());
     let remote = remote.map(|(bucket, config)| RemoteStorage::new(bucket, config, directories.cluster_id()));
+    let registry = config.registry.as_ref();
+    let registry = registry.map(|_| RegistryHandle::new(started.image.clone()));
     let node = Arc::new(Node {
         id: BrokerId(config.node_id),
         cluster_id: directories.cluster_id().to_owned(),
@@ -279,6 +283,7 @@ async fn run_under<G>(
         client_metrics: ClientMetrics::default(),
         history: History::default(),
         remote: remote.map(Arc::new),
+        registry: registry.as_ref().map(|(handle, _)| handle.clone()),
         memory,
         cache_limit: CacheLimit::new(memory.cache_bytes, cores.len()),
         config: config.clone(),
@@ -312,6 +317,9 @@ async fn run_under<G>(
         main.everywhere(|shard| async move { tiering::start(&shard) })
             .await;
     }
+    // The thread outlives the last request of the shards, which may need it.
+    let start = |(handle, jobs)| crate::registry::start(node.clone(), handle, jobs, main.clone(), backend);
+    let mut registry = registry.map(start).transpose().map_err(ServeError::Thread)?;
 
     // Serve clients until the signal or a failure.
     let running = Running {
@@ -323,6 +331,10 @@ async fn run_under<G>(
     let joining = controller.join(registration::of(&node, &directories), registered);
     let registrar = controller.registrar();
     let serving = async {
+        let registry_address = match &mut registry {
+            Some(registry) => registry.port().await?,
+            None => None,
+        };
         let bound = listeners.bound().into_values().collect();
         join(joining, is_registered, is_cluster, || {
             accept_clients(listeners, registrar, &node, &main)
@@ -333,7 +345,8 @@ async fn run_under<G>(
         let took = reactor::now().saturating_since(began);
         let _served = ready(&Serving {
             announcement: announcement(&node, &probe, cores.len(), took)
-                + &console_address(&config, admin_address),
+                + &addresses::of_registry(&config, registry_address)
+                + &addresses::of_console(&config, admin_address),
             listeners: bound,
         });
         std::future::pending::<Result<(), ServeError>>().await
@@ -604,28 +617,6 @@ fn announcement(node: &Node, probe: &reactor::Probe, shard_count: usize, took: D
         probe.backend,
         probe.reason,
         took.as_millis(),
-    )
-}
-
-/// The end of the ready line: the address for a browser on this machine, if there is a console.
-fn console_address(config: &BrokerConfig, admin: Option<SocketAddr>) -> String {
-    let has_console = cfg!(feature = "console") && config.console.mode != ConsoleMode::Off;
-    let (true, Some(bound), Some(endpoint)) = (has_console, admin, &config.admin_listener) else {
-        return String::new();
-    };
-    let host = if bound.ip().is_unspecified() {
-        "localhost"
-    } else {
-        &endpoint.host
-    };
-    let scheme = if config.admin_security.tls.is_some() {
-        "https"
-    } else {
-        "http"
-    };
-    format!(
-        ", console at {scheme}://{}/console/",
-        host_and_port(host, bound.port())
     )
 }
 

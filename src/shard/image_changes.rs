@@ -114,6 +114,9 @@ fn add(shard: &Shard, key: TopicIdPartition, closed: Option<ClosedPartition>) {
 pub async fn apply(shard: &Rc<Shard>, image: Arc<ClusterImage>, delta: &Delta) {
     let before = shard.cluster.set_image(image.clone(), delta);
     shard.permissions.follow(image.acls());
+    if let Some(registry) = shard.node.registry.as_ref().filter(|_| shard.id() == ShardId(0)) {
+        registry.follow(&image);
+    }
     if delta.security
         && let Some(clients) = shard.clients()
     {

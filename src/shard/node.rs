@@ -8,6 +8,7 @@ use metadata::service::{ControlMetrics, Session};
 use metadata::store::ClusterSecret;
 use types::BrokerId;
 
+use super::registry_handle::RegistryHandle;
 use crate::admission::{Admissions, RejectionLog};
 use crate::client_metrics::ClientMetrics;
 use crate::cluster::connector::Connector;
@@ -50,4 +51,6 @@ pub struct Node {
     pub history: History,
     /// `None` without `ringlog.remote.url`.
     pub remote: Option<Arc<RemoteStorage>>,
+    /// `None` while the schema registry is off.
+    pub registry: Option<RegistryHandle>,
 }
