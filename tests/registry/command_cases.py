@@ -144,6 +144,12 @@ def records(t, shell, broker):
         assert code == 1 and "mixed-0 at offset 1" in err and "2 of 4 records" in err, err
         assert shell.records("mixed --decode --group readers") == []
 
+    with t.case("a context has its own ids and references"):
+        shell.feed("schema register :.eu:money -", record("Money", euros="int"))
+        shell.feed("schema register :.eu:prices-value - --reference Money=money", record("Price", net="Money"))
+        shell.feed("produce prices --subject :.eu:prices-value", {"net": {"euros": 5}})
+        assert shell.text("consume prices -e --decode --schema-context eu") == '{"net":{"euros":5}}\n'
+
     with t.case("more schemas than the cache holds"):
         ids = [broker.registry.register(f"wide-{index}", {**record("R", n="int"), "doc": f"{index}" * 900_000}) for index in range(6)]
         values = [struct.pack(">bib", 0, schema_id, 2 * index) for index, schema_id in enumerate([*ids, ids[0]])]

@@ -71,6 +71,9 @@ pub struct Consume {
     /// that cannot be decoded is printed as it is, with a warning, and the exit code at the end is 1.
     #[arg(long, short = 'd', value_enum, value_name = "PARTS", num_args = 0..=1, require_equals = true, default_missing_value = "all")]
     decode: Option<Parts>,
+    /// The records have ids of this context of the registry. Each context counts its own ids.
+    #[arg(long, value_name = "NAME", requires = "decode")]
+    schema_context: Option<String>,
     /// With --json, each record is one JSON object: topic, partition, offset, timestamp, key, value, headers.
     #[command(flatten)]
     target: Target,
@@ -98,7 +101,7 @@ impl Consume {
             false => Form::Text(self.format.clone().unwrap_or_else(|| Format::line(separator))),
         };
         let matcher = self.matcher();
-        let decoder = self.decode.map(Decoder::new);
+        let decoder = self.decoder();
         let printer = Printer::new(form, self.filter(&matcher, decoder.as_ref()), self.count);
         self.target.run(async |cluster| {
             if decoder.is_some() {
@@ -117,6 +120,10 @@ impl Consume {
             IsolationArg::Uncommitted => Isolation::ReadUncommitted,
             IsolationArg::Committed => Isolation::ReadCommitted,
         }
+    }
+
+    fn decoder(&self) -> Option<Decoder> {
+        Some(Decoder::new(self.decode?).in_context(self.schema_context.as_deref()))
     }
 
     fn matcher(&self) -> Matcher {
@@ -165,7 +172,7 @@ impl Consume {
     ) -> Result<(), AskError> {
         let matcher = self.matcher();
         // Counting all records needs no schema.
-        let decoder = self.decode.filter(|_| !matcher.takes_all()).map(Decoder::new);
+        let decoder = self.decoder().filter(|_| !matcher.takes_all());
         let filter = self.filter(&matcher, decoder.as_ref());
         let mut new = partitions.to_vec();
         new.retain(|partition| committed(*partition).is_none());

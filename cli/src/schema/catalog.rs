@@ -62,7 +62,7 @@ impl Catalog {
     }
 
     /// Afterwards [`Catalog::get`] finds all `keys`, which are those of one record. A full catalog forgets all others.
-    pub async fn load(&self, registry: Registry<'_>, keys: &[SchemaKey]) {
+    pub async fn load(&self, registry: Registry<'_>, context: &str, keys: &[SchemaKey]) {
         for key in keys {
             if self.get(*key).is_some() {
                 continue;
@@ -70,7 +70,7 @@ impl Catalog {
             if self.is_full() {
                 self.0.borrow_mut().retain(|key, _| keys.contains(key));
             }
-            let parsed = async { parse(registry, &registry.schema(*key).await?, "").await };
+            let parsed = async { parse(registry, &registry.schema(*key, context).await?, context).await };
             let (schema, bytes) = match parsed.await {
                 Ok((schema, bytes)) => (Ok(Rc::new(schema)), bytes),
                 Err(error) => (Err(error.to_string()), 0),
@@ -88,7 +88,7 @@ impl Catalog {
     }
 }
 
-/// The schema, and the bytes of all its texts. `subject` is empty for a schema that was found by its id.
+/// The schema, and the bytes of all its texts. Only the context of `subject` counts.
 pub async fn parse(
     registry: Registry<'_>,
     entry: &Entry,

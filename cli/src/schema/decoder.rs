@@ -23,6 +23,8 @@ pub enum Parts {
 
 pub struct Decoder {
     parts: Parts,
+    /// `:.NAME:`, or empty for the default context.
+    context: String,
     catalog: Catalog,
     /// The last fetch has stopped at a record whose schemas were not loaded.
     has_stopped: Cell<bool>,
@@ -54,8 +56,21 @@ impl Decoder {
     pub fn new(parts: Parts) -> Decoder {
         Decoder {
             parts,
+            context: String::new(),
             catalog: Catalog::default(),
             has_stopped: Cell::new(false),
+        }
+    }
+
+    /// Looks ids up in this context of the registry. Its name may have the dot, or the colons too.
+    pub(crate) fn in_context(self, name: Option<&str>) -> Decoder {
+        let name = name.map(|name| name.trim_matches(':').trim_start_matches('.'));
+        let context = name
+            .filter(|name| !name.is_empty())
+            .map(|name| format!(":.{name}:"));
+        Decoder {
+            context: context.unwrap_or_default(),
+            ..self
         }
     }
 
@@ -95,7 +110,9 @@ impl Decoder {
     }
 
     pub async fn load(&self, cluster: &Cluster, record: &Record<'_>) {
-        self.catalog.load(Registry(cluster), &self.keys(record)).await;
+        self.catalog
+            .load(Registry(cluster), &self.context, &self.keys(record))
+            .await;
     }
 
     /// Schemas that could not be loaded lately.
@@ -157,7 +174,7 @@ impl Decoder {
             if at > 0 && self.catalog.is_full() {
                 break;
             }
-            self.catalog.load(Registry(cluster), keys).await;
+            self.catalog.load(Registry(cluster), &self.context, keys).await;
         }
         Ok(())
     }

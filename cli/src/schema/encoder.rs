@@ -29,7 +29,7 @@ impl Encoder {
     ) -> Result<Encoder, CliError> {
         let registry = Registry(cluster);
         let (id, subject, entry) = match choice {
-            SchemaChoice::Id(id) => (*id, "", registry.schema(SchemaKey::Id(*id)).await?),
+            SchemaChoice::Id(id) => (*id, "", registry.schema(SchemaKey::Id(*id), "").await?),
             SchemaChoice::LatestOf(subject) => {
                 let entry = registry
                     .version(subject, Version::Latest, Deleted::Hidden)

@@ -72,9 +72,11 @@ impl Registry<'_> {
         Ok(items(&self.get(&target).await?).iter().map(number).collect())
     }
 
-    pub(super) async fn schema(self, key: SchemaKey) -> Result<Entry, CliError> {
+    /// Each context counts its own ids. `context` is `:.NAME:`, or empty for the default one.
+    pub(super) async fn schema(self, key: SchemaKey, context: &str) -> Result<Entry, CliError> {
         let target = match key {
-            SchemaKey::Id(_) => format!("/schemas/ids/{key}"),
+            SchemaKey::Id(_) if context.is_empty() => format!("/schemas/ids/{key}"),
+            SchemaKey::Id(_) => format!("/schemas/ids/{key}?subject={}", escaped(context)),
             SchemaKey::Guid(_) => format!("/schemas/guids/{key}"),
         };
         Entry::of(&self.get(&target).await?)

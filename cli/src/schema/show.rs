@@ -75,7 +75,7 @@ impl Show {
 }
 
 async fn by_key(registry: Registry<'_>, key: SchemaKey) -> Result<Value, CliError> {
-    let mut shown = to_json(&registry.schema(key).await?);
+    let mut shown = to_json(&registry.schema(key, "").await?);
     let id = match key {
         SchemaKey::Id(id) => Some(id),
         SchemaKey::Guid(_) => {
