@@ -12,30 +12,19 @@ use ringlog_console::{Account, Browser, CLIENT_ID, Credential, Passwords};
 use types::{Principal, SaslMechanism};
 
 use super::broker::LocalBroker;
-use super::secrets::Secrets;
 use crate::admission::Rejected;
-use crate::listeners::{Entrance, Entrances, Logins};
+use crate::listeners::{Entrance, Entrances, Logins, Secrets};
 use crate::shard::Shard;
 
 /// Whether this browser may send a password.
 pub fn passwords(entrances: &Entrances, browser: &Browser) -> Passwords {
-    let takes_passwords = |entrance: &&Entrance| {
-        entrance
-            .logins
-            .iter()
-            .any(|logins| mechanisms(logins).next().is_some())
-    };
-    let taking: Vec<&Entrance> = entrances.open.iter().filter(takes_passwords).collect();
     let is_overheard = !browser.is_encrypted && !browser.is_at_localhost();
     let has_certificates = |entrance: &Entrance| {
         entrance.needs_certificate || (entrance.logins.is_none() && entrance.tls.is_some())
     };
-    if is_overheard && taking.iter().any(|entrance| entrance.tls.is_some()) {
+    if is_overheard && entrances.encrypt(Logins::take_passwords) {
         Passwords::NeedTls
-    } else if taking
-        .iter()
-        .any(|entrance| passes_handshake(entrance, &browser.certificates))
-    {
+    } else if !entrances.password_ways(&browser.certificates).is_empty() {
         Passwords::Accepted
     } else if entrances.open.iter().any(has_certificates) {
         Passwords::NeedCertificate
@@ -52,18 +41,10 @@ pub async fn of_password(
     password: &str,
 ) -> Option<Account> {
     let entrances = broker.node.listeners.entrances();
-    let mut ways: Vec<(&Arc<Logins>, SaslMechanism)> = Vec::new();
-    for logins in logins_for(&entrances, &browser.certificates) {
-        for mechanism in mechanisms(logins) {
-            // All listeners have the same users of SCRAM.
-            if mechanism == SaslMechanism::Plain || ways.iter().all(|(_, known)| *known != mechanism) {
-                ways.push((logins, mechanism));
-            }
-        }
-    }
+    let ways = entrances.password_ways(&browser.certificates);
     let mut denied = None;
     for &(logins, mechanism) in &ways {
-        let secrets = Secrets::read(&broker, logins, mechanism, user).await?;
+        let secrets = secrets_of(&broker, logins, mechanism, user).await?;
         match reactor::compute(|| check_password(mechanism, user, password, &secrets)).await {
             Err(why) => denied = Some(why.to_string()),
             Ok(()) => {
@@ -85,8 +66,6 @@ pub async fn of_password(
     None
 }
 
-/// The admin port may trust more authorities than the listeners do, such as that of Prometheus. So a listener decides, and names
-/// the user.
 pub fn of_certificate(broker: Arc<LocalBroker>, browser: &Browser) -> Option<Account> {
     let owner = owner(&broker, &browser.certificates)?;
     Some(Account {
@@ -99,33 +78,22 @@ pub fn of_certificate(broker: Arc<LocalBroker>, browser: &Browser) -> Option<Acc
     })
 }
 
-/// A listener with SASL takes no certificate as a login.
 fn owner(broker: &LocalBroker, certificates: &[CertificateDer<'_>]) -> Option<Principal> {
-    let entrances = broker.node.listeners.entrances();
-    let mut without_sasl = entrances.open.iter().filter(|entrance| entrance.logins.is_none());
-    without_sasl.find_map(|entrance| entrance.tls.as_ref()?.principal_of(certificates))
+    broker.node.listeners.entrances().owner_of(certificates)
 }
 
-fn mechanisms(logins: &Logins) -> impl Iterator<Item = SaslMechanism> {
-    let enabled = logins.sasl.mechanisms.iter().copied();
-    enabled.filter(|mechanism| matches!(mechanism, SaslMechanism::Plain | SaslMechanism::Scram(_)))
-}
-
-fn logins_for<'a>(entrances: &'a Entrances, certificates: &[CertificateDer<'_>]) -> Vec<&'a Arc<Logins>> {
-    let passed = entrances
-        .open
-        .iter()
-        .filter(|entrance| passes_handshake(entrance, certificates));
-    passed.filter_map(|entrance| entrance.logins.as_ref()).collect()
-}
-
-/// A listener may demand a certificate and a password.
-fn passes_handshake(entrance: &Entrance, certificates: &[CertificateDer<'_>]) -> bool {
-    !entrance.needs_certificate
-        || entrance
-            .tls
-            .iter()
-            .any(|tls| tls.principal_of(certificates).is_some())
+/// `None`: the broker stops.
+async fn secrets_of(
+    broker: &LocalBroker,
+    logins: &Arc<Logins>,
+    mechanism: SaslMechanism,
+    user: &str,
+) -> Option<Secrets> {
+    let (logins, user) = (logins.clone(), user.to_owned());
+    let reading = broker.shards.run(async move |shard: Rc<Shard>| {
+        Secrets::read(&shard.image(), &shard.node.secret, logins, mechanism, &user)
+    });
+    reading.await.ok()
 }
 
 fn report(broker: &LocalBroker, browser: &Browser, cause: String) {
@@ -156,14 +124,14 @@ impl Credential for Password {
         Box::pin(async {
             // A listener gets new logins whenever its users or mechanisms change.
             let (entrances, logins) = (self.broker.node.listeners.entrances(), &self.secrets.logins);
-            let mut offered = logins_for(&entrances, &self.certificates).into_iter();
+            let mut offered = entrances.logins_for(&self.certificates).into_iter();
             if !offered.any(|offered| Arc::ptr_eq(offered, logins)) {
                 return false;
             }
             if self.mechanism == SaslMechanism::Plain {
                 return true;
             }
-            let now = Secrets::read(&self.broker, logins, self.mechanism, &self.user).await;
+            let now = secrets_of(&self.broker, logins, self.mechanism, &self.user).await;
             now.is_some_and(|now| now.stored_key() == self.secrets.stored_key())
         })
     }

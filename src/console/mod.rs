@@ -5,7 +5,6 @@ mod accounts;
 mod broker;
 mod dial;
 mod relay;
-mod secrets;
 mod shards;
 mod thread;
 

@@ -3,12 +3,10 @@
 use std::time::Duration;
 
 use metadata::delegation_token::TokenKey;
-use net::sasl::{
-    Credentials, Identity, InvalidToken, KerberosService, ScramCredential, ScramKeys, TokenCredential,
-};
+use net::sasl::{Credentials, Identity, InvalidToken, KerberosService, ScramCredential, TokenCredential};
 use types::{Principal, ScramHash};
 
-use crate::listeners::Logins;
+use crate::listeners::{self, Logins};
 use crate::shard::Shard;
 
 /// The users of PLAIN are in the broker's configuration, those of SCRAM and the delegation tokens in the metadata.
@@ -24,16 +22,7 @@ impl Credentials for KnownUsers<'_> {
     }
 
     fn scram(&self, hash: ScramHash, user: &str) -> Option<ScramCredential> {
-        let image = self.shard.image();
-        let stored = image.scram_credential(user, hash)?;
-        Some(ScramCredential {
-            salt: stored.salt.clone(),
-            iterations: u32::try_from(stored.iterations).ok()?,
-            keys: ScramKeys {
-                stored_key: stored.stored_key.clone(),
-                server_key: stored.server_key.clone(),
-            },
-        })
+        listeners::scram_credential(&self.shard.image(), hash, user)
     }
 
     fn token(&self, hash: ScramHash, id: &str) -> Option<TokenCredential> {
@@ -63,18 +52,8 @@ impl Credentials for KnownUsers<'_> {
         })
     }
 
-    /// A key that all brokers know, and no client. Strangers see salts that are made from it, and could test guesses of an
-    /// operator's secret against them. So only the random secret of a store is used alone; otherwise the key of the first user
-    /// is a part. Without users there is nothing to disguise.
     fn disguise(&self) -> Vec<u8> {
-        let cluster = &self.shard.node.secret;
-        let secret = cluster.bytes().map_or(&[][..], |bytes| &bytes[..]);
-        if !secret.is_empty() && !cluster.is_configured() {
-            return secret.to_vec();
-        }
-        let image = self.shard.image();
-        let first = image.scram_credentials().next();
-        first.map_or_else(Vec::new, |first| [secret, &first.server_key[..]].concat())
+        listeners::disguise(&self.shard.image(), &self.shard.node.secret)
     }
 
     fn kerberos(&self) -> Option<&KerberosService> {

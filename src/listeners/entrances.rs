@@ -1,13 +1,13 @@
-//! The ways in which clients get in, taken together. The console admits the same users.
+//! The ways in which clients get in, taken together. The console and the schema registry admit the same users.
 
 use std::sync::Arc;
 
-use net::tls::TlsServer;
+use net::tls::{CertificateDer, TlsServer};
+use types::{Principal, SaslMechanism};
 
 use super::Logins;
 
 #[derive(Debug)]
-#[cfg_attr(not(feature = "console"), allow(dead_code))]
 pub struct Entrances {
     /// A listener needs a login, or offers one and permissions depend on it.
     pub need_login: bool,
@@ -16,7 +16,6 @@ pub struct Entrances {
 
 /// What one listener asks of its clients.
 #[derive(Debug)]
-#[cfg_attr(not(feature = "console"), allow(dead_code))]
 pub struct Entrance {
     pub logins: Option<Arc<Logins>>,
     pub tls: Option<TlsServer>,
@@ -30,5 +29,61 @@ impl Default for Entrances {
             need_login: true,
             open: Vec::new(),
         }
+    }
+}
+
+impl Entrances {
+    /// Whether these secrets of the cluster travel in TLS. An HTTP port must then not take them in the clear.
+    pub fn encrypt(&self, takes_them: fn(&Logins) -> bool) -> bool {
+        let mut encrypted = self.open.iter().filter(|entrance| entrance.tls.is_some());
+        encrypted.any(|entrance| entrance.logins.as_deref().is_some_and(takes_them))
+    }
+
+    /// The logins of the listeners whose handshake a client with these certificates would pass.
+    pub fn logins_for(&self, certificates: &[CertificateDer<'_>]) -> Vec<&Arc<Logins>> {
+        // A listener may demand a certificate and a password.
+        let passed = self
+            .open
+            .iter()
+            .filter(|entrance| !entrance.needs_certificate || entrance.owner_of(certificates).is_some());
+        passed.filter_map(|entrance| entrance.logins.as_ref()).collect()
+    }
+
+    /// The checks of which a password must pass one.
+    pub fn password_ways(&self, certificates: &[CertificateDer<'_>]) -> Vec<(&Arc<Logins>, SaslMechanism)> {
+        let mut ways: Vec<(&Arc<Logins>, SaslMechanism)> = Vec::new();
+        for logins in self.logins_for(certificates) {
+            for mechanism in logins.password_mechanisms() {
+                // All listeners have the same users of SCRAM.
+                if mechanism == SaslMechanism::Plain || ways.iter().all(|(_, known)| *known != mechanism) {
+                    ways.push((logins, mechanism));
+                }
+            }
+        }
+        ways
+    }
+
+    /// The user that these certificates log in. An HTTP port may trust more authorities than the listeners do, such as that of
+    /// Prometheus, so a listener decides. A listener with SASL takes no certificate as a login.
+    pub fn owner_of(&self, certificates: &[CertificateDer<'_>]) -> Option<Principal> {
+        let mut without_sasl = self.open.iter().filter(|entrance| entrance.logins.is_none());
+        without_sasl.find_map(|entrance| entrance.owner_of(certificates))
+    }
+}
+
+impl Entrance {
+    fn owner_of(&self, certificates: &[CertificateDer<'_>]) -> Option<Principal> {
+        self.tls.as_ref()?.principal_of(certificates)
+    }
+}
+
+impl Logins {
+    pub fn take_passwords(&self) -> bool {
+        self.password_mechanisms().next().is_some()
+    }
+
+    fn password_mechanisms(&self) -> impl Iterator<Item = SaslMechanism> {
+        let enabled = self.sasl.mechanisms.iter().copied();
+        enabled.filter(|mechanism| matches!(mechanism, SaslMechanism::Plain | SaslMechanism::Scram(_)))
     }
 }

@@ -3,7 +3,9 @@
 mod entrances;
 mod known;
 mod open;
+mod secrets;
 
 pub use entrances::{Entrance, Entrances};
 pub use known::{Advertised, ClosedListener, Listeners, Logins};
 pub use open::{OpenError, advertised, open, try_out};
+pub use secrets::{Secrets, disguise, scram_credential};

@@ -6,9 +6,9 @@ use std::time::Duration;
 
 use config::ConsoleMode;
 use http::{Method, StatusCode};
+use net::sasl::Checks;
 use reactor::sync::Budget;
 
-use super::checks::Checks;
 use super::form::{self, FORM_BYTES_MAX, ROOM_BYTES};
 use super::pass::Pass;
 use super::sessions::Sessions;
@@ -40,7 +40,7 @@ impl Gate {
         let gate = Rc::new(Gate {
             sessions: Sessions::new(broker.config().console.clone()),
             broker,
-            checks: Checks::new(),
+            checks: Checks::default(),
             form_room: Budget::new(ROOM_BYTES),
         });
         let tidied = gate.clone();
@@ -141,6 +141,7 @@ impl Gate {
             cluster: session.cluster(&self.broker).await?,
             user: session.user.clone(),
             rights,
+            has_registry: self.broker.config().registry.is_some(),
             memory: session.memory.clone(),
             path: route.path,
             query: request.query(),

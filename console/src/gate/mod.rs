@@ -5,13 +5,12 @@
 //! | `admission.rs` | the order of the checks |
 //! | `broker.rs`, `request.rs`, `form.rs` | what the broker provides: its users, its connections, and the requests |
 //! | `origin.rs` | requests that a foreign web page has caused |
-//! | `login.rs`, `checks.rs`, `refusal.rs` | passwords and cookies; the pages for those who are not admitted |
+//! | `login.rs`, `refusal.rs` | passwords and cookies; the pages for those who are not admitted |
 //! | `sessions.rs`, `session.rs`, `pass.rs` | what lasts between requests; one admitted request, which ends with its login |
 //! | `connections.rs` | the client that acts as the user |
 
 mod admission;
 mod broker;
-mod checks;
 mod connections;
 mod form;
 mod login;

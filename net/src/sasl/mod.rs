@@ -4,6 +4,7 @@
 //! the mechanism, which asks [`Credentials`] for the secrets of a user. [`log_in`] is the client's side, for tools and
 //! for connections between brokers.
 
+mod checks;
 mod client;
 mod exchange;
 mod gssapi;
@@ -16,6 +17,7 @@ mod secret;
 mod server;
 mod session;
 
+pub use checks::{Checks, Place};
 pub use client::{LoginError, log_in};
 pub use exchange::{
     Bearer, Credentials, Denied, Identity, InvalidToken, Progress, ScramCredential, TokenCredential,
@@ -26,7 +28,7 @@ pub use password::check_password;
 pub use scram::{
     ITERATIONS_MAX, ITERATIONS_MIN, ScramError, ScramKeys, disguised_salt, new_salt, salted_password,
 };
-pub use secret::is_equal as is_equal_secret;
+pub use secret::{Fingerprints, is_equal as is_equal_secret};
 pub use server::{Framing, Handshake, ServerLogin, Unexpected};
 pub use session::{IllegalState, Session};
 

@@ -5,8 +5,9 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::rc::{Rc, Weak};
 
-use net::listener::machine_of;
 use reactor::sync::{Budget, Reservation};
+
+use crate::listener::machine_of;
 
 const CHECKS_MAX: usize = 64;
 const CHECKS_PER_MACHINE_MAX: usize = 4;
@@ -23,14 +24,16 @@ pub struct Place {
     _shares: [Reservation; 2],
 }
 
-impl Checks {
-    pub fn new() -> Checks {
+impl Default for Checks {
+    fn default() -> Checks {
         Checks {
             all: Budget::new(CHECKS_MAX),
             by_machine: RefCell::default(),
         }
     }
+}
 
+impl Checks {
     pub async fn place(&self, address: IpAddr) -> Place {
         let machine = self.of(machine_of(address));
         let shares = [machine.reserve(1).await, self.all.reserve(1).await];
