@@ -10,6 +10,7 @@ mod lag;
 mod life;
 mod process;
 mod question;
+mod registry;
 mod remote;
 mod scrape;
 mod share_groups;
@@ -18,6 +19,7 @@ mod to_console;
 
 use std::net::SocketAddr;
 use std::rc::Rc;
+use std::time::Duration;
 
 use config::{ADMIN_LISTENER, BrokerConfig};
 use futures_util::future::LocalBoxFuture;
@@ -27,12 +29,21 @@ use reactor::BackendChoice;
 pub use life::{Life, Running, Stage};
 
 use crate::admission::{Rejected, RejectionLog};
-use crate::http::{self, Connection, Request, Response};
+use crate::http::{self, Connection, Limits, Request, Response};
 use crate::metrics::Format;
 use crate::shard::{Shard, ShardId};
 use guard::Verdict;
 use life::Readiness;
 use question::{Answer, Question};
+
+const CONNECTIONS: Limits = Limits {
+    short: 64,
+    // Browsers open connections that they never use.
+    crowded_patience: Duration::from_millis(250),
+    // A guess: forty browsers with six connections each.
+    kept: 256,
+    kept_per_address: 96,
+};
 
 /// Serves the port as long as the process runs. `backend` is for the console's thread.
 #[cfg_attr(not(feature = "console"), allow(unused_variables))]
@@ -45,7 +56,7 @@ pub async fn run(listener: Listener, config: BrokerConfig, backend: BackendChoic
         console: crate::console::Console::new(backend),
     });
     let service = move |request, connection: &Connection| port.clone().respond(request, connection);
-    http::serve(listener, Rc::new(service)).await;
+    http::serve(listener, CONNECTIONS, Rc::new(service)).await;
 }
 
 struct Port {

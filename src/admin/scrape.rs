@@ -9,7 +9,7 @@ use engine::journal::JournalMetrics;
 use metadata::image::PartitionImage;
 use types::{PartitionId, TopicIdPartition};
 
-use super::{Life, Running, cluster, followers, lag, process, remote, share_groups};
+use super::{Life, Running, cluster, followers, lag, process, registry, remote, share_groups};
 use crate::log_dirs::LogDirs;
 use crate::metrics::{Format, Snapshot, render};
 use crate::partition::Partition;
@@ -65,6 +65,7 @@ async fn broker(Running { node, main }: &Running, all: &mut Snapshot) -> Result<
     node.certificates.collect(all);
     node.listeners.collect(all);
     remote::collect(node, all);
+    registry::collect(node, all);
     all.gauge("shards", "Shards of this broker.", &[], main.shard_count() as f64);
     // metrics that are equal on all shards, from one of them
     let asked = main.send(

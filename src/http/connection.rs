@@ -17,8 +17,6 @@ use super::places::{Kept, Places};
 const PATIENCE: Duration = Duration::from_secs(5);
 /// A kept connection waits this long for the whole head of its next request.
 const IDLE_MAX: Duration = Duration::from_secs(30);
-/// While places are scarce, a client must send its first request in this time. Browsers open connections that they never use.
-const CROWDED_PATIENCE: Duration = Duration::from_millis(250);
 
 pub struct Connection {
     pub peer: SocketAddr,
@@ -126,7 +124,7 @@ impl Connection {
         loop {
             // No new deadline is nearer than the pause, so none is missed.
             let pause = match self.latest.get() {
-                Latest::None => CROWDED_PATIENCE,
+                Latest::None => self.places.limits.crowded_patience.min(PATIENCE),
                 Latest::Short | Latest::Kept => PATIENCE,
             };
             let next = reactor::now() + pause;

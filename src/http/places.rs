@@ -4,25 +4,28 @@ use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::rc::Rc;
+use std::time::Duration;
 
 use net::listener::machine_of;
 use reactor::Instant;
 use reactor::sync::{Budget, Reservation};
 
-/// Connections that wait for their first request, or get one short answer.
-const SHORT_MAX: usize = 64;
-/// A guess: forty browsers with six connections each.
-const KEPT_MAX: usize = 256;
-/// All users behind one proxy share these.
-const KEPT_PER_ADDRESS_MAX: usize = 96;
-/// Beyond these numbers a connection closes after its response, so that idle ones never fill the places.
-const IDLE_MAX: usize = KEPT_MAX / 2;
-const IDLE_PER_ADDRESS_MAX: usize = KEPT_PER_ADDRESS_MAX / 3;
+#[derive(Clone, Copy, Debug)]
+pub struct Limits {
+    /// Connections that wait for their first request, or get one short answer.
+    pub short: usize,
+    /// While short places are scarce, a client must send its first request in this time.
+    pub crowded_patience: Duration,
+    pub kept: usize,
+    /// All clients behind one proxy share these.
+    pub kept_per_address: usize,
+}
 
 pub(super) struct Places {
     short: Budget,
     /// When all short places were last taken.
     crowded_at: Cell<Option<Instant>>,
+    pub limits: Limits,
     kept: Budget,
     kept_by_address: RefCell<BTreeMap<IpAddr, usize>>,
 }
@@ -35,11 +38,12 @@ pub(super) struct Kept {
 }
 
 impl Places {
-    pub fn new() -> Rc<Places> {
+    pub fn new(limits: Limits) -> Rc<Places> {
         Rc::new(Places {
-            short: Budget::new(SHORT_MAX),
+            short: Budget::new(limits.short),
             crowded_at: Cell::new(None),
-            kept: Budget::new(KEPT_MAX),
+            limits,
+            kept: Budget::new(limits.kept),
             kept_by_address: RefCell::default(),
         })
     }
@@ -58,7 +62,7 @@ impl Places {
     /// `None`: all places are taken, or all of this address.
     pub fn kept(self: &Rc<Places>, address: IpAddr) -> Option<Kept> {
         let address = machine_of(address);
-        if self.kept_by(address) >= KEPT_PER_ADDRESS_MAX {
+        if self.kept_by(address) >= self.limits.kept_per_address {
             return None;
         }
         let place = self.kept.try_reserve(1)?;
@@ -79,10 +83,11 @@ impl Places {
 }
 
 impl Kept {
-    /// Whether the connection may wait for another request.
+    /// Whether the connection may wait for another request. Idle connections must never fill the places.
     pub fn may_idle(&self) -> bool {
-        KEPT_MAX - self.places.kept.available() <= IDLE_MAX
-            && self.places.kept_by(self.address) <= IDLE_PER_ADDRESS_MAX
+        let limits = self.places.limits;
+        limits.kept - self.places.kept.available() <= limits.kept / 2
+            && self.places.kept_by(self.address) <= limits.kept_per_address / 3
     }
 }
 

@@ -13,7 +13,7 @@ use hyper::service::service_fn;
 use net::listener::{Incoming, Listener};
 
 use super::body::Outgoing;
-use super::places::Places;
+use super::places::{Limits, Places};
 use super::stream::Stream;
 use super::{Connection, Response};
 
@@ -26,8 +26,8 @@ const BUFFER_BYTES_MAX: usize = 64 * 1024;
 type Service = dyn Fn(Request, &Connection) -> LocalBoxFuture<'static, Response>;
 
 /// Serves connections for ever. The future of a kept request is dropped when its client leaves.
-pub async fn serve(listener: Listener, service: Rc<Service>) {
-    let places = Places::new();
+pub async fn serve(listener: Listener, limits: Limits, service: Rc<Service>) {
+    let places = Places::new(limits);
     loop {
         let place = places.short().await;
         let incoming = match listener.accept().await {

@@ -7,6 +7,7 @@ mod history;
 mod rebalances;
 mod shard;
 mod snapshot;
+mod statuses;
 mod upkeep;
 
 /// Limit on the groups of a broker that have metrics of their own, because a client may create groups in a loop.
@@ -21,4 +22,5 @@ pub use history::{History, Sample, ShardSample, Traffic};
 pub use rebalances::Rebalances;
 pub use shard::ShardMetrics;
 pub use snapshot::{Snapshot, render};
+pub use statuses::Statuses;
 pub use upkeep::Upkeep;
