@@ -26,6 +26,7 @@ def run(t):
     foreign_records(t, broker)
     transactions(t, broker)
     compaction(t, broker)
+    damaged_batch(t)
     full_disk(t)
 
 
@@ -210,7 +211,8 @@ def transactions(t, broker):
 def compaction(t, broker):
     registry = broker.registry
     with t.case("a restart after compaction brings back no deleted schema, and gives no id again"):
-        Shell(broker.bootstrap).text(f"config set --topic {TOPIC} segment.ms=50 min.cleanable.dirty.ratio=0 delete.retention.ms=0")
+        eager = "segment.ms=50 flush.messages=1 min.cleanable.dirty.ratio=0 delete.retention.ms=0"
+        Shell(broker.bootstrap).text(f"config set --topic {TOPIC} {eager}")
         highest = registry.register("Highest", schema("Highest"))
         registry.delete("/subjects/Confluent")
         for subject in ["Highest", "Karapace", "Redpanda"]:
@@ -228,6 +230,20 @@ def compaction(t, broker):
         assert registry.get("/schemas?deleted=true") == before
         assert "Confluent" not in registry.get("/subjects") and registry.get("/schemas/ids/1")
         assert registry.register("Newest", schema("Newest")) == highest + 1
+
+
+def damaged_batch(t):
+    with t.case("a batch that the disk has damaged stops the writer, and the schemas before it are still read"):
+        broker = one_broker(t)
+        for name in ["Before", "Damaged", "After"]:
+            broker.registry.register(name, schema(name))
+        broker.stop()
+        segment = broker.data_dir / f"{TOPIC}-0" / f"{0:020}.log"
+        segment.write_bytes(segment.read_bytes().replace(b"Damaged", b"DAMAGED"))
+        registry = broker.start().registry
+        for answer in [registry.call("GET", "/schemas/ids/2"), registry.call("POST", "/subjects/New/versions", request(schema("New")))]:
+            assert answer.body["error_code"] == 50001 and "damaged" in answer.text, answer.text
+        assert "Before" in registry.get("/schemas/ids/1")["schema"]
 
 
 def full_disk(t):
