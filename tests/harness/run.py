@@ -25,12 +25,12 @@ HERE = Path(__file__).resolve().parent
 # no simulation may run beside them.
 SENSITIVE = ["cluster", "exactly_once", "clients/shares", "clients/tls", "storage/directories", "released", "security", "operator",
              "lifecycle"]
-STEADY = ["tiered", "console", "administration", "packages", "dataset", "adoption", "clients/kafkajs", "storage/cleaning", "clients/java",
-          "recovery", "clients/go", "records", "inspection", "clients/transactions", "clients/streams", "clients/groups", "clients/flink",
-          "clients/connect", "storage/many", "storage/full_disk", "clients/confluent", "clients/authentication", "clients/kerberos",
-          "clients/tokens", "clients/quotas", "monitoring", "clients/racks", "commands", "clients/permissions", "clients/listeners",
-          "clients/oauthbearer", "protocol/hostile", "clients/kcat", "clients/aiokafka", "storage/shortage", "storage/recent", "storage/reuse",
-          "protocol/walk", "clients/telemetry", "clients/unserved", "profiles", "gate"]
+STEADY = ["tiered", "console", "registry", "administration", "packages", "dataset", "adoption", "clients/kafkajs", "storage/cleaning",
+          "clients/java", "recovery", "clients/go", "records", "inspection", "clients/transactions", "clients/streams", "clients/groups",
+          "clients/flink", "clients/connect", "storage/many", "storage/full_disk", "clients/confluent", "clients/authentication",
+          "clients/kerberos", "clients/tokens", "clients/quotas", "monitoring", "clients/racks", "commands", "clients/permissions",
+          "clients/listeners", "clients/oauthbearer", "protocol/hostile", "clients/kcat", "clients/aiokafka", "storage/shortage",
+          "storage/recent", "storage/reuse", "protocol/walk", "clients/telemetry", "clients/unserved", "profiles", "gate"]
 GROUPS = {"sensitive": SENSITIVE, "steady": STEADY}
 # Suites mostly wait: for elections, sessions, timers and JVMs.
 BESIDE = 3

@@ -45,6 +45,7 @@ pub fn all() -> Done {
     browser()?;
     kafkajs()?;
     go()?;
+    registry_clients()?;
     java()?;
     java_applications()?;
     kerberos()?;
@@ -342,26 +343,35 @@ fn prometheus() -> Done {
 }
 
 fn kafkajs() -> Done {
-    let manifest = clients().join("kafkajs/package.json");
-    let home = shell::cache().join("kafkajs");
-    once(
-        "kafkajs",
-        std::slice::from_ref(&manifest),
-        &home.join("node_modules/kafkajs"),
-        || {
-            fs::create_dir_all(&home).map_err(|why| why.to_string())?;
-            fs::copy(&manifest, home.join("package.json")).map_err(|why| why.to_string())?;
-            let mut npm = shell::program("npm");
-            npm.current_dir(&home).args([
-                "install",
-                "--no-package-lock",
-                "--no-audit",
-                "--no-fund",
-                "--silent",
-            ]);
-            shell::run(&mut npm)
-        },
-    )
+    node_modules("kafkajs", &clients().join("kafkajs/package.json"))
+}
+
+/// Installs the dependencies of a package.json into `.cache/NAME`.
+fn node_modules(name: &str, manifest: &Path) -> Done {
+    let home = shell::cache().join(name);
+    once(name, &[manifest.to_owned()], &home.join("node_modules"), || {
+        fs::create_dir_all(&home).map_err(|why| why.to_string())?;
+        fs::copy(manifest, home.join("package.json")).map_err(|why| why.to_string())?;
+        let mut npm = shell::program("npm");
+        npm.current_dir(&home).args([
+            "install",
+            "--no-package-lock",
+            "--no-audit",
+            "--no-fund",
+            "--silent",
+        ]);
+        shell::run(&mut npm)
+    })
+}
+
+/// Installs the serializers for Python, JavaScript and Go that the tests of the schema registry use.
+fn registry_clients() -> Done {
+    let sources = shell::root().join("tests/registry/clients");
+    virtual_environment("registry-python", &[sources.join("python/requirements.txt")])?;
+    node_modules("registry-node", &sources.join("node/package.json"))?;
+    let mut build = shell::program("go");
+    build.current_dir(sources.join("go")).args(["build", "-o"]);
+    shell::run(build.arg(shell::cache().join("registry-go/program")))
 }
 
 /// Builds the Go programs on every run: go's own cache decides what to compile.
