@@ -5,7 +5,7 @@ use crate::{broker_folders, shard_circle};
 use serde_json::Value;
 
 /// Packages of the workspace, and the project's crates that each may use. Benches may use more: nobody ships them.
-const ARROWS: [(&str, &[&str]); 18] = [
+const ARROWS: [(&str, &[&str]); 20] = [
     ("types", &[]),
     ("wire", &["types"]),
     ("reactor", &[]),
@@ -15,6 +15,8 @@ const ARROWS: [(&str, &[&str]); 18] = [
     ("config", &["types"]),
     ("coordinator", &["metadata", "types", "wire"]),
     ("metadata", &["config", "engine", "reactor", "types", "wire"]),
+    ("schemas", &[]),
+    ("registry", &["schemas", "types"]),
     ("client", &["config", "engine", "net", "reactor", "types"]),
     (
         "cli",
@@ -26,6 +28,7 @@ const ARROWS: [(&str, &[&str]); 18] = [
             "metadata",
             "net",
             "reactor",
+            "schemas",
             "tiered",
             "types",
         ],
@@ -53,6 +56,8 @@ const ALL: &[&str] = &[
     "config",
     "coordinator",
     "metadata",
+    "schemas",
+    "registry",
     "cli",
     "ringlog-console",
     "load",

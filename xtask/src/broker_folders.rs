@@ -9,7 +9,7 @@ use crate::shell::{self, Done};
 
 /// Layers from the bottom up. A folder may use the layers below its own.
 const LAYERS: [&[&str]; 15] = [
-    &["audit"],
+    &["audit", "schema_ids"],
     &["machine", "logging", "watchdog", "metrics", "access"],
     &["tls", "http"],
     &[
@@ -23,7 +23,7 @@ const LAYERS: [&[&str]; 15] = [
     &["listeners", "partition", "remote"],
     &["fetch"],
     CIRCLE,
-    &["request", "tiering"],
+    &["registry", "request", "tiering"],
     &["handling"],
     &["api"],
     &["dispatch"],
