@@ -30,5 +30,5 @@ pub use limits::{BatchInfo, InnerCheck, Limits, MAX_DECOMPRESSED_BYTES, MAX_RECO
 pub use recompress::recompress;
 pub use record::{Headers, Record, RecordHeader, RecordIter, Records};
 pub use stamp::{assign, set_log_append_time, set_max_timestamp};
-pub use validate::validate;
+pub use validate::{Inspector, validate, validate_with};
 pub use view::{Batch, Batches};

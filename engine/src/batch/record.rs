@@ -74,7 +74,7 @@ pub(super) struct RawRecord<'a> {
 
 impl<'a> RawRecord<'a> {
     /// Reads the next record from `cursor`.
-    #[inline]
+    #[inline(always)] // with two callers in `validate`, the compiler would return each record through memory
     pub(super) fn read(cursor: &mut Cursor<'a>) -> Result<RawRecord<'a>, RecordFault> {
         let announced = cursor.varint()?;
         let available = cursor.0.len();

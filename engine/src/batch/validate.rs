@@ -8,7 +8,7 @@ use super::codec::{self, Codec};
 use super::error::{BatchError, RecordError, RecordFault};
 use super::header::{Attributes, BatchHeader, TimestampType};
 use super::limits::{BatchInfo, InnerCheck, Limits, Origin};
-use super::record::{RawRecord, timestamp_of};
+use super::record::{Headers, RawRecord, timestamp_of};
 use super::varint::Cursor;
 use super::view::Batch;
 use types::{Offset, Sequence, Timestamp};
@@ -22,6 +22,31 @@ const MAX_RECORD_ERRORS: usize = 100;
 /// An error that concerns the whole batch is returned at once. Well-formed records that break the topic's rules are
 /// collected into [`BatchError::Records`].
 pub fn validate(bytes: &[u8], limits: &Limits) -> Result<BatchInfo, BatchError> {
+    check_batch(bytes, limits, |_, _| {})
+}
+
+/// A caller's own rules for single records.
+pub trait Inspector {
+    /// `index`: the position in the batch, from 0.
+    fn inspect(&mut self, index: u32, key: Option<&[u8]>, value: Option<&[u8]>, headers: &Headers<'_>);
+}
+
+/// Like [`validate`], and shows each record to `inspector` in the same pass. So a batch is decompressed only once.
+pub fn validate_with(
+    bytes: &[u8],
+    limits: &Limits,
+    inspector: &mut dyn Inspector,
+) -> Result<BatchInfo, BatchError> {
+    check_batch(bytes, limits, |index, record| {
+        inspector.inspect(index, record.key, record.value, &record.headers);
+    })
+}
+
+fn check_batch(
+    bytes: &[u8],
+    limits: &Limits,
+    each: impl FnMut(u32, &RawRecord<'_>),
+) -> Result<BatchInfo, BatchError> {
     let (batch, rest) = Batch::split_first(bytes)?;
     if !rest.is_empty() {
         return Err(BatchError::MoreThanOne {
@@ -43,7 +68,7 @@ pub fn validate(bytes: &[u8], limits: &Limits) -> Result<BatchInfo, BatchError> 
             max_timestamp_delta: batch.header().last_offset_delta(),
             records_bytes: batch.records_bytes().len(),
         },
-        InnerCheck::Full => check_records(&batch, codec, limits)?,
+        InnerCheck::Full => check_records(&batch, codec, limits, each)?,
     };
     let attributes = batch.attributes();
     Ok(BatchInfo {
@@ -145,7 +170,12 @@ struct Walk {
     records_bytes: usize,
 }
 
-fn check_records(batch: &Batch<'_>, codec: Codec, limits: &Limits) -> Result<Walk, BatchError> {
+fn check_records(
+    batch: &Batch<'_>,
+    codec: Codec,
+    limits: &Limits,
+    each: impl FnMut(u32, &RawRecord<'_>),
+) -> Result<Walk, BatchError> {
     let records = batch.records_bytes();
     if batch.record_count() == 0 && records.is_empty() {
         // compaction removed all records and kept the header for the producer's sequence
@@ -164,11 +194,16 @@ fn check_records(batch: &Batch<'_>, codec: Codec, limits: &Limits) -> Result<Wal
         }));
     }
     codec::with_decompressed(codec, records, limits.max_decompressed_bytes, |records| {
-        walk(batch, records, limits)
+        walk(batch, records, limits, each)
     })?
 }
 
-fn walk(batch: &Batch<'_>, records: &[u8], limits: &Limits) -> Result<Walk, BatchError> {
+fn walk(
+    batch: &Batch<'_>,
+    records: &[u8],
+    limits: &Limits,
+    mut each: impl FnMut(u32, &RawRecord<'_>),
+) -> Result<Walk, BatchError> {
     let header = batch.header();
     let count = header.record_count();
     let last_offset_delta = header.last_offset_delta();
@@ -206,6 +241,7 @@ fn walk(batch: &Batch<'_>, records: &[u8], limits: &Limits) -> Result<Walk, Batc
         {
             refused.push(RecordError { index, what });
         }
+        each(index, &record);
     }
     if !cursor.0.is_empty() {
         return Err(BatchError::Remaining {
