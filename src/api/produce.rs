@@ -9,12 +9,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::BytesMut;
-use engine::batch::{Batch, BatchProducer};
+use engine::batch::{Batch, BatchInfo, BatchProducer};
 use engine::planted::{self, Bug};
 use metadata::client_quota::QuotaKey;
 use metadata::controller::InternalTopic;
 use metadata::image::TopicImage;
-use net::connection::Reply;
+use net::connection::{ConnectionId, Reply};
 use net::produce::{
     LeaderIdAndEpoch, ProducePartitionResponse, ProduceRequest, ProduceResponse, ProduceTopicResponse,
 };
@@ -28,7 +28,7 @@ use crate::handling::locate;
 use crate::partition::ProduceError;
 use crate::partition::{Origin, Partition};
 use crate::request::{Call, Outcome};
-use crate::shard::{Shard, on_owner, scatter};
+use crate::shard::{RegistryHandle, Shard, on_owner, scatter};
 use types::TopicIdPartition;
 
 /// Versions 0 to 2 are advertised because librdkafka before 2.11 checks for them (KAFKA-18659). They are
@@ -114,6 +114,7 @@ fn resolve(
     let acks = request.acks;
     let patience = Duration::from_millis(u64::try_from(request.timeout_ms).unwrap_or(0));
     let claim = claim(context, request.transactional_id.as_deref());
+    let client = (!context.principal.is_member()).then_some(context.connection.id);
     let image = shard.image();
     let mut items = Vec::with_capacity(request.topics.iter().map(|topic| topic.partitions.len()).sum());
     let topics = request.topics.into_iter().map(|topic| {
@@ -133,6 +134,7 @@ fn resolve(
                         acks,
                         patience,
                         claim,
+                        client,
                     },
                 ));
                 Ok(())
@@ -244,6 +246,8 @@ struct Work {
     patience: Duration,
     /// The transaction to which the records belong.
     claim: Option<Claim>,
+    /// `None` for a broker. Its dead letters and audit events need no schema id, as if it led the partition itself.
+    client: Option<ConnectionId>,
 }
 
 struct Done {
@@ -268,6 +272,13 @@ async fn append(shard: Rc<Shard>, key: TopicIdPartition, work: Work) -> Result<D
         .records
         .filter(|records| !records.is_empty())
         .ok_or(ProduceError::NoRecords)?;
+    let validated = match work.client {
+        Some(client) if partition.checks_schema_ids() => {
+            // boxed: other topics must not pay for the size of this future
+            Some(Box::pin(check_schema_ids(&shard, &partition, &records, client)).await?)
+        }
+        Some(_) | None => None,
+    };
     let turn = match transactional_producer(&records)? {
         None => None,
         Some(producer) => {
@@ -278,9 +289,9 @@ async fn append(shard: Rc<Shard>, key: TopicIdPartition, work: Work) -> Result<D
         }
     };
     let appended = partition
-        .append(records, Origin::Client)
+        .append_validated(records, validated.as_deref(), Origin::Client)
         .inspect_err(|_| shard.disk_failed(&partition))?;
-    drop(turn);
+    drop((turn, validated));
     let end = appended.commit_offset();
     if work.acks == ACKS_NONE {
         partition.commit_unawaited();
@@ -319,6 +330,22 @@ async fn append(shard: Rc<Shard>, key: TopicIdPartition, work: Work) -> Result<D
         log_append_time_ms: appended.log_append_time.0,
         log_start_offset: appended.log_start_offset,
     })
+}
+
+async fn check_schema_ids(
+    shard: &Rc<Shard>,
+    partition: &Partition,
+    records: &[u8],
+    client: ConnectionId,
+) -> Result<Box<BatchInfo>, ProduceError> {
+    let asking = shard.clone();
+    let catch_up = async move || match &asking.node.registry {
+        Some(registry) => registry.catch_up().await.is_ok(),
+        None => false,
+    };
+    let ids = shard.node.registry.as_ref().map(RegistryHandle::ids);
+    let checked = partition.check_schema_ids(records, client, ids, catch_up);
+    checked.await.map(Box::new)
 }
 
 fn is_replicated(partition: &Partition, end: Offset) -> bool {

@@ -31,13 +31,27 @@ impl Origin {
 impl Partition {
     /// The ordered part of a produce: validates one batch, assigns offsets, and appends it. Synchronous, so
     /// the order of calls is the order in the log. The caller awaits [`Partition::commit`] before it answers.
-    pub fn append(&self, mut records: BytesMut, origin: Origin) -> Result<Appended, ProduceError> {
+    pub fn append(&self, records: BytesMut, origin: Origin) -> Result<Appended, ProduceError> {
+        self.append_validated(records, None, origin)
+    }
+
+    /// Like [`Partition::append`]. `validated`: the result of [`Partition::check_schema_ids`] for these records, if the
+    /// caller has one.
+    pub fn append_validated(
+        &self,
+        mut records: BytesMut,
+        validated: Option<&BatchInfo>,
+        origin: Origin,
+    ) -> Result<Appended, ProduceError> {
         if !self.leads() {
             return Err(ProduceError::Unavailable(ErrorCode::NotLeaderOrFollower));
         }
         let config = self.config();
         let now = Timestamp(reactor::wall_ms());
-        let mut info = batch::validate(&records, &self.limits(&config, now, origin))?;
+        let mut info = match validated {
+            Some(info) => *info,
+            None => batch::validate(&records, &self.limits(&config, now, origin))?,
+        };
         if !info.is_control {
             self.recompress(&mut records, &mut info, &config)?;
         }

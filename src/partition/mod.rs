@@ -16,6 +16,8 @@ mod produce_error;
 mod purgatory;
 mod remote_tier;
 mod role;
+mod schema_check;
+mod schema_turns;
 mod transaction_turns;
 mod usage;
 pub mod whole_log;

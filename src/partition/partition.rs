@@ -20,6 +20,7 @@ use super::follower::Follower;
 use super::isr_changes::IsrChanges;
 use super::purgatory::Watchers;
 use super::role::Role;
+use super::schema_turns::SchemaTurns;
 use super::transaction_turns::TransactionTurns;
 use super::usage::{Extent, Usage};
 use crate::log_dirs::{ClosedPartition, DirIndex, LastState};
@@ -65,6 +66,7 @@ pub struct Partition {
     pub(super) role: RefCell<Role>,
     pub(super) acknowledgements: Acknowledgements,
     pub(super) transaction_turns: Rc<TransactionTurns>,
+    pub(super) schema_turns: SchemaTurns,
     /// Fetch sessions of the followers, to notify them of appends. One per follower's connection.
     pub(super) followers: RefCell<Vec<Rc<dyn Follower>>>,
     pub(super) isr_changes: Rc<IsrChanges>,
@@ -121,6 +123,7 @@ impl Partition {
             role: RefCell::new(Role::Follower),
             acknowledgements: Acknowledgements::default(),
             transaction_turns: Rc::default(),
+            schema_turns: SchemaTurns::default(),
             followers: RefCell::default(),
             isr_changes: Rc::default(),
             low_watermark_moved: Notify::new(),

@@ -7,6 +7,7 @@ use types::ErrorCode;
 
 use crate::partition::TooFewInSync;
 use crate::partition::Unacknowledged;
+use crate::schema_ids::Refused;
 
 /// Why records were not appended or not acknowledged.
 #[derive(Debug, thiserror::Error)]
@@ -40,6 +41,12 @@ pub enum ProduceError {
     NoTransactionalId,
     #[error("the coordinator does not accept records for this transaction: {0}")]
     Transaction(ErrorCode),
+    #[error("{0}")]
+    SchemaIds(Refused),
+    #[error("cannot check the schema ids: the schema registry is loading or has no leader; retry")]
+    RegistryUnavailable,
+    #[error("an earlier batch of this producer was rejected, and has to be sent first")]
+    AfterRejected,
 }
 
 impl From<Unacknowledged> for ProduceError {
@@ -82,21 +89,32 @@ impl ProduceError {
             ProduceError::NoRecords => ErrorCode::InvalidRecord,
             ProduceError::NoTransactionalId => ErrorCode::TransactionalIdAuthorizationFailed,
             ProduceError::Transaction(code) => *code,
+            ProduceError::SchemaIds(_) => ErrorCode::InvalidRecord,
+            // All producers retry this code, and know that nothing was stored. Kafka uses it for a coordinator that loads.
+            ProduceError::RegistryUnavailable => ErrorCode::NotEnoughReplicas,
+            ProduceError::AfterRejected => ErrorCode::OutOfOrderSequenceNumber,
         }
     }
 
     /// The response for partition `index`: error code, message, and the invalid records.
     pub fn to_response(&self, index: i32) -> ProducePartitionResponse {
-        let record_errors = match self {
-            ProduceError::Batch(error) => error.record_errors(),
-            _ => &[],
+        let at = |index: u32, message: String| BatchIndexError {
+            batch_index: i32::try_from(index).unwrap_or(i32::MAX),
+            message: Some(message),
         };
-        let record_errors = record_errors.iter().map(|error| BatchIndexError {
-            batch_index: i32::try_from(error.index).unwrap_or(i32::MAX),
-            message: Some(error.to_string()),
-        });
+        let record_errors = match self {
+            ProduceError::Batch(error) => {
+                let errors = error.record_errors().iter();
+                errors.map(|error| at(error.index, error.to_string())).collect()
+            }
+            ProduceError::SchemaIds(refused) => {
+                let errors = refused.records().iter();
+                errors.map(|error| at(error.index, error.to_string())).collect()
+            }
+            _ => Default::default(),
+        };
         ProducePartitionResponse {
-            record_errors: record_errors.collect(),
+            record_errors,
             error_message: Some(self.to_string()),
             ..ProducePartitionResponse::refused(index, self.code())
         }

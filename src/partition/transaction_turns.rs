@@ -88,7 +88,12 @@ impl Partition {
         }
     }
 
-    /// The coordinator did not confirm the transaction of this batch.
+    /// The producer will not send its rejected batch again, so later ones need not wait for it.
+    pub(super) fn forget_rejected(&self, producer: ProducerId) {
+        self.transaction_turns.rejected.borrow_mut().remove(&producer);
+    }
+
+    /// The coordinator did not confirm the transaction of this batch, or its schema ids could not be looked up.
     pub fn reject_turn(&self, batch: &BatchProducer) {
         if !batch.base_sequence.is_some() || self.log.has_producer(batch.id) {
             return;

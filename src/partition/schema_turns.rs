@@ -1,0 +1,76 @@
+//! The order of a connection's batches while one of them waits for the schema registry (invariant 5).
+//!
+//! Other connections do not wait: a producer of unknown ids delays only itself. An idempotent producer that has reconnected
+//! sends the waiting batch again, and the log stores only one of the two.
+
+use std::cell::{Cell, RefCell};
+use std::collections::BTreeMap;
+use std::task::{Poll, Waker};
+
+use net::connection::ConnectionId;
+
+type Place = (ConnectionId, u64);
+
+/// Bounded by the requests in flight.
+#[derive(Default)]
+pub struct SchemaTurns {
+    waiting: RefCell<BTreeMap<Place, Option<Waker>>>,
+    next_ticket: Cell<u64>,
+}
+
+impl SchemaTurns {
+    pub fn is_empty(&self) -> bool {
+        self.waiting.borrow().is_empty()
+    }
+
+    pub fn has(&self, client: ConnectionId) -> bool {
+        self.first_of(client).is_some()
+    }
+
+    pub fn join(&self, client: ConnectionId) -> SchemaTurn<'_> {
+        let place = (client, self.next_ticket.get());
+        self.next_ticket.set(place.1 + 1);
+        self.waiting.borrow_mut().insert(place, None);
+        SchemaTurn { turns: self, place }
+    }
+
+    fn first_of(&self, client: ConnectionId) -> Option<Place> {
+        let waiting = self.waiting.borrow();
+        let first = waiting.range((client, 0)..=(client, u64::MAX)).next();
+        first.map(|(place, _)| *place)
+    }
+}
+
+/// A place in a connection's queue. Dropping it wakes the next batch, which runs after the holder's next wait begins.
+pub struct SchemaTurn<'a> {
+    turns: &'a SchemaTurns,
+    place: Place,
+}
+
+impl SchemaTurn<'_> {
+    /// Waits until all earlier batches of the connection have left the queue.
+    pub async fn reached(&self) {
+        std::future::poll_fn(|cx| {
+            if self.turns.first_of(self.place.0) == Some(self.place) {
+                return Poll::Ready(());
+            }
+            let waker = Some(cx.waker().clone());
+            self.turns.waiting.borrow_mut().insert(self.place, waker);
+            Poll::Pending
+        })
+        .await;
+    }
+}
+
+impl Drop for SchemaTurn<'_> {
+    fn drop(&mut self) {
+        let turns = self.turns;
+        let left = turns.waiting.borrow_mut().remove(&self.place);
+        drop(left);
+        let next = turns.first_of(self.place.0);
+        let waker = next.and_then(|next| turns.waiting.borrow_mut().get_mut(&next)?.take());
+        if let Some(waker) = waker {
+            waker.wake();
+        }
+    }
+}
