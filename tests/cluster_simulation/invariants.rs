@@ -55,3 +55,13 @@ pub const NAMED_OBJECTS: &str = "no object that a manifest names is deleted";
 pub const IN_RANGE: &str = "no consumer gets OFFSET_OUT_OF_RANGE inside the log";
 /// After a new leader has swept, the bucket has only what the manifests name. A deleted topic has nothing.
 pub const NO_ORPHAN: &str = "no orphan remains after the sweep";
+/// All answers give the same schema for an id, also after that schema was deleted and its records were compacted.
+pub const ONE_SCHEMA: &str = "no id has two schemas";
+/// A registration that was answered keeps its subject and its id until a client deletes it permanently.
+pub const SCHEMA_KEPT: &str = "no acknowledged schema is lost";
+/// Once a registration is answered, no broker answers 404 for its id. A broker that cannot know answers with an error of its own.
+pub const ID_READABLE: &str = "an acknowledged id is readable on every broker";
+/// Once a registration is answered, no leader rejects a record with its id.
+pub const ID_ACCEPTED: &str = "an acknowledged id passes schema validation on every broker";
+/// A batch does not overtake an earlier one of its connection that waits for the schema registry.
+pub const REQUEST_ORDER: &str = "batches are appended in the order of their requests";

@@ -29,6 +29,7 @@ mod repeatable;
 mod replicas;
 mod restarts;
 mod scenario;
+mod schema_registry;
 mod share_history;
 mod share_member;
 mod share_session;
@@ -47,7 +48,7 @@ use reactor::sim::seeds;
 use crate::scenario::Entry;
 
 /// The last one takes the most time.
-static SCENARIOS: [Entry; 15] = [
+static SCENARIOS: [Entry; 16] = [
     Entry::of::<first_requests::FirstRequests>(),
     Entry::of::<late_fetch::LateFetch>(),
     Entry::of::<checkpoint::Checkpoint>(),
@@ -58,6 +59,7 @@ static SCENARIOS: [Entry; 15] = [
     Entry::of::<transactions::Transactions>(),
     Entry::of::<groups::Groups>(),
     Entry::of::<shares::Shares>(),
+    Entry::of::<schema_registry::Registry>(),
     Entry::of::<full_store::FullStore>(),
     Entry::of::<full_disk::FullDisk>(),
     Entry::of::<tiering::LongOutage>(),
@@ -95,7 +97,12 @@ fn scenario_named(name: &str) -> Option<&'static Entry> {
 }
 
 fn run_all() -> ExitCode {
-    let checks = [check_found_seeds, planted::check_claims, planted::run_schedules];
+    let checks = [
+        check_found_seeds,
+        planted::check_claims,
+        planted::run_schedules,
+        planted::hunt_in_registry,
+    ];
     let scenarios = SCENARIOS.iter().map(|scenario| scenario.run);
     joined(checks.into_iter().chain(scenarios).map(|run| run()))
 }

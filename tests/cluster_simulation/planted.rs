@@ -7,6 +7,7 @@ use coordinator::planted as coordinators;
 use engine::planted as broker;
 use metadata::quorum::planted as quorum;
 use reactor::sim::seeds;
+use registry::planted as schemas;
 use tiered::planted as remote;
 
 use crate::checkpoint::Checkpoint;
@@ -14,12 +15,14 @@ use crate::faults::Faults;
 use crate::groups::Groups;
 use crate::late_fetch::LateFetch;
 use crate::scenario::{Scenario, Simulated};
+use crate::schema_registry::Registry;
 use crate::shares::Shares;
 use crate::tiering::{LongOutage, Tiered};
 use crate::transactions::Transactions;
 
 /// The simulation must find each bug within this number of seeds.
 const SEEDS_MAX: u64 = 1_000;
+const REGISTRY_SEEDS_MAX: u64 = 20;
 
 /// Bugs of the quorum that this simulation must find, too. The quorum's own simulation finds all of them. The others need schedules that
 /// occur here once in thousands of seeds.
@@ -48,6 +51,7 @@ pub enum Planted {
     Broker(broker::Bug),
     Coordinator(coordinators::Bug),
     Quorum(quorum::Bug),
+    Registry(schemas::Bug),
     Tiered(remote::Bug),
 }
 
@@ -57,6 +61,7 @@ impl fmt::Debug for Planted {
             Planted::Broker(bug) => bug.fmt(f),
             Planted::Coordinator(bug) => bug.fmt(f),
             Planted::Quorum(bug) => write!(f, "Quorum{bug:?}"),
+            Planted::Registry(bug) => bug.fmt(f),
             Planted::Tiered(bug) => bug.fmt(f),
         }
     }
@@ -68,7 +73,9 @@ impl Planted {
         let coordinators = coordinators::Bug::ALL.iter().copied().map(Planted::Coordinator);
         let quorum = quorum::Bug::ALL.iter().copied().map(Planted::Quorum);
         let tiered = remote::Bug::ALL.iter().copied().map(Planted::Tiered);
-        brokers.chain(coordinators).chain(quorum).chain(tiered).collect()
+        let registry = schemas::Bug::ALL.iter().copied().map(Planted::Registry);
+        let bugs = brokers.chain(coordinators).chain(quorum);
+        bugs.chain(registry).chain(tiered).collect()
     }
 
     /// Activates the bug on this thread.
@@ -77,6 +84,7 @@ impl Planted {
             Planted::Broker(bug) => broker::plant(Some(bug)),
             Planted::Coordinator(bug) => coordinators::plant(Some(bug)),
             Planted::Quorum(bug) => quorum::plant(Some(bug)),
+            Planted::Registry(bug) => schemas::plant(Some(bug)),
             Planted::Tiered(bug) => remote::plant(Some(bug)),
         }
     }
@@ -104,6 +112,13 @@ impl Hunt {
     }
 }
 
+fn of_registry() -> Hunt {
+    let mut hunt = Hunt::of::<Registry>(&[], &[]);
+    let lists = [schemas::Bug::OF_REGISTRY, schemas::Bug::OF_COMPACTION].concat();
+    hunt.bugs.extend(lists.into_iter().map(Planted::Registry));
+    hunt
+}
+
 fn schedules() -> [Hunt; 2] {
     [
         Hunt::of::<LateFetch>(&[broker::Bug::OF_LATE_FETCH], &[]),
@@ -116,6 +131,7 @@ fn hunts() -> Vec<Hunt> {
     faults.bugs.extend(OF_QUORUM.iter().copied().map(Planted::Quorum));
     let searches = [
         faults,
+        of_registry(),
         Hunt::of::<Tiered>(&[broker::Bug::OF_TIERED], &[]).and(remote::Bug::OF_TIERED),
         Hunt::of::<LongOutage>(&[], &[]).and(remote::Bug::OF_OUTAGE),
         Hunt::of::<Transactions>(
@@ -144,6 +160,12 @@ pub fn hunt_all() -> ExitCode {
 /// A directed scenario needs no search: its first seed must find its bugs.
 pub fn run_schedules() -> ExitCode {
     crate::joined(schedules().iter().map(|hunt| (hunt.run)(&hunt.bugs, 1)))
+}
+
+/// The episodes of the scenario `registry` show each of its bugs in the first seed, or in one of the next.
+pub fn hunt_in_registry() -> ExitCode {
+    let hunt = of_registry();
+    (hunt.run)(&hunt.bugs, REGISTRY_SEEDS_MAX)
 }
 
 /// A bug that no test switches on proves nothing. This test sees the bugs of all crates.

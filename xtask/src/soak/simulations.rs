@@ -18,13 +18,14 @@ const FINDING: &str = "finding: ";
 const ENGINE_HUNT_SEEDS: &str = "3000";
 
 /// Each simulation with its seeds in one round, which take some seconds.
-const ROUND: [(&str, u64); 15] = [
+const ROUND: [(&str, u64); 16] = [
     ("engine", 500),
     ("quorum", 1000),
     ("faults", 200),
     ("transactions", 20),
     ("groups", 20),
     ("shares", 20),
+    ("registry", 20),
     ("isolation", 10),
     ("suspension", 10),
     ("takeover", 10),
