@@ -150,7 +150,7 @@ fn next_visit_ms(shard: &Shard, partition: &Partition) -> i64 {
     let now = reactor::wall_ms();
     let policy = partition.config().cleanup_policy;
     let compaction = match policy.compact {
-        true if partition.is_reconfigured.get() => now,
+        true if partition.is_compaction_due.get() => now,
         true => now.saturating_add(COMPACTED_VISIT_MS),
         false => i64::MAX,
     };

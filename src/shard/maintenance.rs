@@ -145,7 +145,7 @@ async fn clean(shard: Rc<Shard>) {
 }
 
 pub(super) async fn clean_partition(shard: &Shard, partition: &Partition) {
-    partition.is_reconfigured.set(false);
+    partition.is_compaction_due.set(false);
     match partition.log.compact(Timestamp(reactor::wall_ms())).await {
         Ok(Some(compacted)) => shard.metrics.upkeep.compacted(&compacted),
         Ok(None) => {}

@@ -166,11 +166,12 @@ fn if_led(partition: Rc<Partition>) -> Result<Rc<Partition>, ErrorCode> {
 /// Opens the log for the callers in its queue.
 pub(super) async fn open_for_queue(shard: Rc<Shard>, key: TopicIdPartition, queue: Rc<OpenQueue>) {
     let _turn = shard.partitions.opening.reserve(1).await;
-    let (dir, last_state) = {
+    let (dir, is_visit_due, last_state) = {
         let closed = queue.closed.borrow();
         let last_state = closed.last_state.as_ref();
         (
             closed.dir,
+            last_state.is_some_and(|last_state| last_state.visit_ms <= reactor::wall_ms()),
             last_state.map(|last_state| {
                 (
                     last_state.state,
@@ -182,6 +183,10 @@ pub(super) async fn open_for_queue(shard: Rc<Shard>, key: TopicIdPartition, queu
     };
     match open(&shard, &key, dir, last_state).await {
         Ok(partition) => {
+            // The caller may close the log again at once, as an upload does. The next visit would then be an hour away.
+            if is_visit_due && shard.node.config.log.cleaner_enabled {
+                partition.is_compaction_due.set(true);
+            }
             queue.open(partition.clone());
             shard.coordinators.load_opened(&shard, &partition);
             directory_reports::report_opened(&shard, key, dir);
