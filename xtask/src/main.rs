@@ -10,6 +10,7 @@ mod console;
 mod dataset;
 mod documents;
 mod fix;
+mod figures;
 mod fuzz;
 mod install;
 mod installation;
@@ -22,7 +23,6 @@ mod soak;
 mod stages;
 mod suites;
 mod test;
-mod tiered;
 mod unread_settings;
 mod verify;
 
@@ -41,6 +41,7 @@ usage: cargo xtask COMMAND
   cluster [ROW]... [--quick]                 measure three brokers and three-node Kafka (`cluster help`)
   console screenshots|figures                take the README's pictures of the console, or measure it (`console help`)
   tiered [ROW]...                            measure tiered storage: replay, folder, idle, outage, hot
+  registry [ROW]...                          measure the schema registry: reads, load, check
   powercut [--rounds N]                      cut the power of a real ext4 under load: no acknowledged record may be lost
   dataset                                    write Debian's package indexes into one file in .cache/dataset/
 ";
@@ -61,7 +62,8 @@ fn main() -> ExitCode {
         "compare" => compare::run(rest),
         "cluster" => cluster::run(rest),
         "console" => console::run(rest),
-        "tiered" => tiered::run(rest),
+        "tiered" => figures::tiered(rest),
+        "registry" => figures::registry(rest),
         "powercut" => powercut::run(rest),
         "dataset" => dataset::run().map(|_| ()),
         "help" | "--help" | "-h" => {

@@ -1,14 +1,22 @@
-//! `cargo xtask tiered`: the figures of docs/TIERED.md, from a release build.
+//! `cargo xtask tiered` and `cargo xtask registry`: the figures of docs/TIERED.md and docs/SCHEMAS.md, from a release build.
 
 use crate::shell::{self, Done};
 use crate::{build, install};
 
-pub fn run(rows: &[String]) -> Done {
+pub fn tiered(rows: &[String]) -> Done {
     install::tiered()?;
+    measure("tiered", rows)
+}
+
+pub fn registry(rows: &[String]) -> Done {
+    measure("registry", rows)
+}
+
+fn measure(suite: &str, rows: &[String]) -> Done {
     let mut python = shell::program("python3");
     // As a module: the folder of a script would come first, and its `suite.py` would hide the harness's.
     python.args(["-m", "figures"]).args(rows);
-    python.env("PYTHONPATH", "tests/harness:tests/tiered");
+    python.env("PYTHONPATH", format!("tests/harness:tests/{suite}"));
     if std::env::var_os("RINGLOG_TEST_BINARY").is_none() {
         python.env("RINGLOG_TEST_BINARY", build::release_broker()?);
     }
