@@ -1,4 +1,4 @@
-"""Runs the commands of README.md, docs/OPERATIONS.md and docs/TIERED.md as a reader would paste them.
+"""Runs the commands of README.md and of some pages in docs/ as a reader would paste them.
 
 A comment `<!-- test NAME -->` marks a block of commands. The test pastes the whole block into one shell in an empty directory. There
 are no pauses between the commands, so each must wait for what it needs.
@@ -18,7 +18,7 @@ from cluster import Metadata
 from suite import PATIENCE_SECONDS, wait_until
 from wire import Closed, Wire
 
-DOCUMENTS = [ROOT / "README.md", ROOT / "docs/OPERATIONS.md", ROOT / "docs/TIERED.md"]
+DOCUMENTS = [ROOT / "README.md", ROOT / "docs/OPERATIONS.md", ROOT / "docs/TIERED.md", ROOT / "docs/SCHEMAS.md"]
 BLOCK = re.compile(r"(?:<!-- test (?P<name>\S+) -->\s*)?^```sh\n(?P<commands>.*?)^```", re.DOTALL | re.MULTILINE)
 
 
@@ -113,6 +113,14 @@ def first_hour(t):
     for commands, documents in blocks("tiered"):
         with t.case(f"a tiered topic in a directory, pasted from {' and '.join(documents)}"):
             paste(commands, judge_tiers)
+
+    for commands, documents in blocks("schemas"):
+        with t.case(f"a record by its schema, pasted from {' and '.join(documents)}"):
+            paste(commands, judge_schemas)
+
+
+def judge_schemas(shell):
+    assert shell.said().endswith('\n{"id":7}\n["orders-value"]')
 
 
 def judge_tiers(shell):
