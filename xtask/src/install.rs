@@ -8,7 +8,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 /// Program and its Debian package.
-const PROGRAMS: [(&str, &str); 13] = [
+const PROGRAMS: [(&str, &str); 14] = [
     ("kcat", "kafkacat"),
     ("python3", "python3"),
     ("node", "nodejs"),
@@ -22,6 +22,7 @@ const PROGRAMS: [(&str, &str); 13] = [
     ("nft", "nftables"),
     ("ip", "iproute2"),
     ("tmux", "tmux"),
+    ("curl", "curl"),
 ];
 
 /// Debian's ZooKeeper has no program in PATH.
