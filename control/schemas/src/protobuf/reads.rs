@@ -13,6 +13,8 @@ use crate::Incompatibility;
 const MAX_FINDINGS: usize = 100;
 /// Fields to compare. Each pair of messages is compared once, but many imports can form many pairs.
 const MAX_STEPS: usize = 2_000_000;
+/// A pair also takes memory, from the moment that it is found.
+const STEPS_PER_PAIR: usize = 8;
 
 pub(super) fn reads(reader: &FileDescriptor, writer: &FileDescriptor) -> Vec<Incompatibility> {
     let mut comparison = Comparison::default();
@@ -23,11 +25,10 @@ pub(super) fn reads(reader: &FileDescriptor, writer: &FileDescriptor) -> Vec<Inc
         comparison.report("package", message);
     }
     comparison.pair_by_name(reader.messages().collect(), writer.messages().collect());
-    let mut steps = 0;
     while let Some((reader, writer)) = comparison.pending.pop_front() {
-        steps += 1 + reader.fields().len() + writer.fields().len();
-        steps += reader.child_messages().len() + writer.child_messages().len();
-        if steps > MAX_STEPS {
+        comparison.steps += reader.fields().len() + writer.fields().len();
+        comparison.steps += reader.child_messages().len() + writer.child_messages().len();
+        if comparison.steps > MAX_STEPS {
             comparison.report(
                 writer.full_name(),
                 "the schemas are too large to compare".to_owned(),
@@ -48,7 +49,9 @@ pub(super) fn reads(reader: &FileDescriptor, writer: &FileDescriptor) -> Vec<Inc
 struct Comparison {
     /// The reader's and the writer's messages. A queue, because fields can form long chains of messages.
     pending: VecDeque<(MessageDescriptor, MessageDescriptor)>,
-    seen: BTreeSet<(String, String)>,
+    /// A pool holds each full name once, so its address stands for the message without a copy.
+    seen: BTreeSet<[*const u8; 2]>,
+    steps: usize,
     findings: Vec<Incompatibility>,
 }
 
@@ -67,10 +70,9 @@ impl Comparison {
     }
 
     fn pair(&mut self, reader: &MessageDescriptor, writer: &MessageDescriptor) {
-        if self
-            .seen
-            .insert((reader.full_name().to_owned(), writer.full_name().to_owned()))
-        {
+        let key = [reader, writer].map(|message| message.full_name().as_ptr());
+        if self.seen.insert(key) {
+            self.steps += STEPS_PER_PAIR;
             self.pending.push_back((reader.clone(), writer.clone()));
         }
     }
@@ -238,4 +240,28 @@ fn field_type(field: &FieldDescriptor) -> String {
 
 fn local_name(message: &MessageDescriptor) -> &str {
     message.full_name()[message.package_name().len()..].trim_start_matches('.')
+}
+
+#[cfg(test)]
+mod tests {
+    use prost_reflect::DescriptorPool;
+
+    use super::{Comparison, STEPS_PER_PAIR};
+
+    #[test]
+    fn each_pair_is_queued_and_charged_once() {
+        let pool = DescriptorPool::global();
+        let message = |name| {
+            pool.get_message_by_name(&format!("google.protobuf.{name}"))
+                .unwrap()
+        };
+        let mut comparison = Comparison::default();
+        for (reader, writer) in [("Any", "Empty"), ("Empty", "Any"), ("Any", "Empty")] {
+            comparison.pair(&message(reader), &message(writer));
+        }
+        assert_eq!(
+            (comparison.pending.len(), comparison.steps),
+            (2, 2 * STEPS_PER_PAIR)
+        );
+    }
 }

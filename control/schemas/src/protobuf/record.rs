@@ -29,8 +29,8 @@ pub(super) enum Datum<'a> {
     Message(Vec<&'a [u8]>),
 }
 
-/// The memory of a [`Datum`], and a share of the time that it takes.
-const DATUM_COST: usize = 16;
+/// The memory of a [`Datum`], which also pays for the time that it takes.
+const DATUM_COST: usize = size_of::<Datum<'_>>();
 
 impl<'a> Record<'a> {
     pub(super) fn read(

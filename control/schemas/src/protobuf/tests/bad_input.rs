@@ -5,6 +5,7 @@ use base64::engine::general_purpose::STANDARD;
 
 use super::{LEGACY_DESCRIPTOR, SHOP, assert_fails, parse, proto3, try_parse};
 use crate::Strictness;
+use crate::protobuf::record::Datum;
 use crate::protobuf::wire::Raw;
 
 #[track_caller]
@@ -203,6 +204,14 @@ fn a_small_record_cannot_fill_the_memory() {
         schema.decode(&[vec![0], field(2, &vec![0; 200_000])].concat()),
         "too large",
     );
+}
+
+#[test]
+fn the_values_of_a_record_cost_their_memory() {
+    let schema = parse(&proto3("message A { repeated bool a = 1; }"));
+    // As JSON they would take 10 MB, but in memory more than the budget of 64 MiB.
+    let values = field(1, &vec![1; (64 << 20) / size_of::<Datum<'_>>() + 1]);
+    assert_fails(schema.decode(&[vec![0], values].concat()), "too large");
 }
 
 #[test]

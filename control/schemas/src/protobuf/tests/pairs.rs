@@ -209,3 +209,12 @@ fn a_long_chain_of_messages_needs_no_stack() {
     let schema = parse(&proto3(&format!("{chain} message M3000 {{}}")));
     assert!(reasons(&schema, &schema).is_empty());
 }
+
+#[test]
+fn a_message_with_20_000_fields_reads_itself() {
+    let fields: String = (20_000..40_000)
+        .map(|number| format!("int32 f{number} = {number};"))
+        .collect();
+    let schema = parse(&proto3(&format!("message M {{ {fields} }}")));
+    assert!(reasons(&schema, &schema).is_empty());
+}
