@@ -27,7 +27,7 @@ pub struct Referenced<'a> {
 /// The rules by which a text is parsed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Strictness {
-    /// A client wants to register the schema: all rules apply.
+    /// A client wants to register the schema: all rules apply, except [`Schema::check_defaults`].
     New,
     /// The schema is registered already, perhaps by a server with fewer rules.
     Stored,
@@ -71,6 +71,15 @@ impl Schema {
             Parsed::Avro(_) => Format::Avro,
             Parsed::Json(_) => Format::Json,
             Parsed::Protobuf(_) => Format::Protobuf,
+        }
+    }
+
+    /// Fails if the default of an Avro field does not fit its type. Many schemas in use have such a default,
+    /// for example `null` for a string, and Confluent refuses a new one only with `normalize`.
+    pub fn check_defaults(&self) -> Result<(), SchemaError> {
+        match &self.0 {
+            Parsed::Avro(schema) => schema.check_defaults(),
+            Parsed::Json(_) | Parsed::Protobuf(_) => Ok(()),
         }
     }
 

@@ -97,6 +97,11 @@ impl<'a> Call<'a> {
             )
         };
         let (schema, fault) = match parse(Strictness::New) {
+            Ok(schema) if candidate.normalize => {
+                let error = schema.check_defaults().err();
+                let fault = error.map(|error| format!("Invalid {format} schema: {error}"));
+                (schema, fault)
+            }
             Ok(schema) => (schema, None),
             Err(refusal) => match parse(Strictness::Stored) {
                 Ok(schema) => (schema, Some(refusal.message)),

@@ -139,10 +139,14 @@ fn a_text_that_another_server_has_printed_is_found_and_stays_as_it_is() {
     );
     assert_eq!(registry.register("twin", &json!({ "schema": ours })), 4);
     assert_eq!(
-        registry.register("new", &json!({ "schema": ours })),
+        registry.send(
+            "POST /subjects/new/versions?normalize=true",
+            &json!({ "schema": ours })
+        ),
         42201,
-        "new schemas need valid defaults"
+        "only `normalize` needs valid defaults"
     );
+    assert_eq!(registry.register("new", &json!({ "schema": ours })), 5);
 }
 
 #[test]

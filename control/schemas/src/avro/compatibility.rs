@@ -9,8 +9,9 @@ use super::types::{Enum, Field, Kind, Named, Record, TypeId, Types, Union};
 use crate::Incompatibility;
 
 /// Types inside each other. Through names, a chain can be much deeper than the text of its schema.
-const DEPTH_MAX: usize = 400;
-/// Pairs of types, fields, aliases and symbols. Two unions of 1,000 records need a million.
+/// A nullable record takes three levels. Unoptimised, all levels fit into 1 MiB, half of an ordinary stack.
+const DEPTH_MAX: usize = 1_000;
+/// Pairs of types, fields, aliases and symbols. Two unions of 1,000 renamed records need a million.
 const STEPS_MAX: usize = 4_000_000;
 /// A message costs about as much time as this many steps.
 const STEPS_PER_MESSAGE: usize = 100;
@@ -23,11 +24,12 @@ pub(super) fn check(
     writers: &Types,
     writer: TypeId,
 ) -> Vec<Incompatibility> {
-    let (verdicts, path, findings) = Default::default();
+    let (verdicts, fitted, path, findings) = Default::default();
     let mut comparison = Comparison {
         readers,
         writers,
         verdicts,
+        fitted,
         path,
         findings,
         depth: 0,
@@ -44,12 +46,23 @@ pub(super) fn check(
     comparison.findings
 }
 
+/// What is known about a pair of records.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Verdict {
+    InProgress,
+    /// In progress, and met again inside itself. There it counts as compatible, which ends the recursion.
+    Assumed,
+    Fits,
+    Fails,
+}
+
 /// A method that returns `false` has added a finding, unless a limit is reached.
 struct Comparison<'a> {
     readers: &'a Types,
     writers: &'a Types,
-    /// For pairs of records. A pair in progress counts as compatible, which ends the recursion.
-    verdicts: BTreeMap<(TypeId, TypeId), bool>,
+    verdicts: BTreeMap<(TypeId, TypeId), Verdict>,
+    /// The pairs with [`Verdict::Fits`], oldest first.
+    fitted: Vec<(TypeId, TypeId)>,
     path: Path<'a>,
     findings: Vec<Incompatibility>,
     depth: usize,
@@ -73,12 +86,11 @@ impl<'a> Comparison<'a> {
         match (reader, writer) {
             (_, Kind::Union(union)) => {
                 self.steps += union.branches.len();
-                union
-                    .branches
-                    .iter()
-                    .filter(|branch| !self.reads(reader_id, **branch))
-                    .count()
-                    == 0
+                let mut fits = true;
+                for branch in &union.branches {
+                    fits &= self.reads(reader_id, *branch);
+                }
+                fits
             }
             (Kind::Union(union), _) => self
                 .any_branch_reads(union, writer_id)
@@ -103,24 +115,41 @@ impl<'a> Comparison<'a> {
             }),
             (Kind::Enum(_, read), Kind::Enum(_, written)) => self.symbols(read, written),
             (Kind::Record(named, read), Kind::Record(_, written)) => {
-                let pair = (reader_id, writer_id);
-                if let Some(&verdict) = self.verdicts.get(&pair) {
-                    let name = &named.name.0;
-                    return verdict || self.report(&|| format!("the record {} is incompatible", shown(name)));
-                }
-                self.verdicts.insert(pair, true);
-                self.steps += read.fields.len();
-                let verdict = read
-                    .fields
-                    .iter()
-                    .filter(|field| !self.field(field, written))
-                    .count()
-                    == 0;
-                self.verdicts.insert(pair, verdict);
-                verdict
+                self.records((reader_id, writer_id), &named.name, read, written)
             }
             _ => true,
         }
+    }
+
+    fn records(&mut self, pair: (TypeId, TypeId), name: &Name, reader: &'a Record, writer: &Record) -> bool {
+        match self.verdicts.get_mut(&pair) {
+            Some(Verdict::Fits) => return true,
+            Some(Verdict::Fails) => {
+                return self.report(&|| format!("the record {} is incompatible", shown(&name.0)));
+            }
+            Some(open) => {
+                *open = Verdict::Assumed;
+                return true;
+            }
+            None => {}
+        }
+        self.verdicts.insert(pair, Verdict::InProgress);
+        self.steps += reader.fields.len();
+        let fitted_before = self.fitted.len();
+        let mut fits = true;
+        for field in &reader.fields {
+            fits &= self.field(field, writer);
+        }
+        if fits {
+            self.verdicts.insert(pair, Verdict::Fits);
+            self.fitted.push(pair);
+        } else if self.verdicts.insert(pair, Verdict::Fails) == Some(Verdict::Assumed) {
+            // The pairs inside it may have fitted only because of the wrong assumption.
+            for inner in self.fitted.drain(fitted_before..) {
+                self.verdicts.remove(&inner);
+            }
+        }
+        fits
     }
 
     /// Whether the types match, apart from what is inside them.
@@ -152,9 +181,13 @@ impl<'a> Comparison<'a> {
     fn any_branch_reads(&mut self, union: &Union, writer: TypeId) -> Option<bool> {
         let findings_before = self.findings.len();
         let mut verdict = None;
-        for branch in &union.branches {
-            if self.corresponds(&self.readers[*branch].kind, &self.writers[writer].kind) {
-                if self.reads(*branch, writer) {
+        // The branch of the same name nearly always fits, which saves a scan for each of the writer's branches.
+        let namesake = union.positions.get(&self.writers[writer].kind.label()).copied();
+        let others = (0..union.branches.len()).filter(|position| Some(*position) != namesake);
+        for position in namesake.into_iter().chain(others) {
+            let branch = union.branches[position];
+            if self.corresponds(&self.readers[branch].kind, &self.writers[writer].kind) {
+                if self.reads(branch, writer) {
                     self.findings.truncate(findings_before);
                     return Some(true);
                 }

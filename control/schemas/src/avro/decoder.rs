@@ -30,12 +30,14 @@ pub(super) fn decode(types: &Types, root: TypeId, payload: &[u8]) -> Result<Stri
         rest: payload,
         path: Path::default(),
         out: String::new(),
+        wrapped: Vec::new(),
+        opening_bytes: 0,
         limit,
     };
     match decoder.any(root) {
         Err(reason) => Err(DataError(decoder.path.locate(&reason))),
         Ok(levels) if levels > MAX_DEPTH => Err(DataError(too_deep())),
-        Ok(_) if decoder.rest.is_empty() => Ok(decoder.out),
+        Ok(_) if decoder.rest.is_empty() => Ok(decoder.finish()),
         Ok(_) => Err(DataError(format!(
             "the value ends after {} of {} bytes",
             payload.len() - decoder.rest.len(),
@@ -52,7 +54,12 @@ struct Decoder<'a> {
     rest: &'a [u8],
     /// After an error, it leads to the faulty value.
     path: Path<'a>,
+    /// The JSON without the `{"branch":` of wrapped values. Only its text shows whether a value needs that,
+    /// and inserting it then would move a nested value once for each level.
     out: String,
+    /// Where each wrapped value begins in `out`, and its branch.
+    wrapped: Vec<(usize, TypeId)>,
+    opening_bytes: usize,
     limit: usize,
 }
 
@@ -69,7 +76,7 @@ impl<'a> Decoder<'a> {
             Kind::Map(values) => self.blocks(*values, Shape::Object),
             scalar => self.scalar(scalar, decoded.logical),
         }?;
-        if self.out.len() > self.limit {
+        if self.out.len() + self.opening_bytes > self.limit {
             return Err(format!("the JSON is longer than {} bytes", self.limit));
         }
         Ok(levels)
@@ -139,12 +146,25 @@ impl<'a> Decoder<'a> {
         if !has_rival && !looks_wrapped {
             return Ok(levels);
         }
-        let mut opening = "{".to_owned();
-        write_string(&branch.kind.label(), &mut opening);
-        opening.push(':');
-        self.out.insert_str(start, &opening);
+        self.opening_bytes += opening(&branch.kind).len();
+        self.wrapped.push((start, id));
         self.out.push('}');
         Ok(levels + 1)
+    }
+
+    fn finish(mut self) -> String {
+        if self.wrapped.is_empty() {
+            return self.out;
+        }
+        self.wrapped.sort_unstable();
+        let mut json = String::with_capacity(self.out.len() + self.opening_bytes);
+        let mut copied = 0;
+        for (start, id) in self.wrapped {
+            json.push_str(&self.out[copied..start]);
+            json.push_str(&opening(&self.types[id].kind));
+            copied = start;
+        }
+        json + &self.out[copied..]
     }
 
     fn scalar(&mut self, kind: &Kind, logical: Option<Logical>) -> Decoded {
@@ -261,6 +281,12 @@ impl<'a> Decoder<'a> {
         let taken = self.rest.split_off(..length);
         taken.ok_or_else(|| format!("the record ends early: expected {length} more bytes, found {left}"))
     }
+}
+
+fn opening(branch: &Kind) -> String {
+    let mut opening = "{".to_owned();
+    write_string(&branch.label(), &mut opening);
+    opening + ":"
 }
 
 pub(super) fn too_deep() -> String {

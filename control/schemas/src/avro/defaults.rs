@@ -1,5 +1,4 @@
-//! Checks the defaults of a new schema. A reader would fail on an invalid default only when it meets a record
-//! without the field, long after the registry called the schemas compatible.
+//! Checks that the defaults of fields fit their types.
 
 use super::path::shown;
 use super::types::{Kind, TypeId, Types};

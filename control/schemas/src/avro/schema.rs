@@ -49,14 +49,15 @@ impl AvroSchema {
         }
         let first_own = parser.types.next_id();
         let root = parser.document(&own, strictness)?;
-        if strictness == Strictness::New {
-            defaults::check(&parser.types, first_own)?;
-        }
         Ok(Self {
             types: parser.types,
             root,
             first_own,
         })
+    }
+
+    pub fn check_defaults(&self) -> Result<(), SchemaError> {
+        defaults::check(&self.types, self.first_own)
     }
 
     pub fn stored_text(&self) -> String {

@@ -60,6 +60,20 @@ fn a_long_chain_of_names_ends_every_recursion() {
 }
 
 #[test]
+fn a_chain_of_nullable_records_reads_itself_up_to_the_limit() {
+    for (length, findings) in [(333, 0), (334, 1)] {
+        let deep = last_of_chain(length, "{'name':'a','type':['null','#']}");
+        assert_eq!(deep.reads(&deep, Policy::Strict).len(), findings);
+    }
+}
+
+#[test]
+fn a_union_of_thousands_of_records_reads_itself() {
+    let wide = schema(&chain(3_000, ""));
+    assert_eq!(wide.reads(&wide, Policy::Strict), []);
+}
+
+#[test]
 fn types_that_double_at_each_level_are_compared_once_and_not_expanded() {
     let wide = last_of_chain(
         60,
@@ -89,7 +103,10 @@ fn a_value_that_fits_two_branches_at_each_level_ends() {
             .0
             .contains("too many")
     );
-    assert!(rejection(&twins(&format!(",'default':{value}"))).contains("too complex"));
+    let error = schema(&twins(&format!(",'default':{value}")))
+        .check_defaults()
+        .unwrap_err();
+    assert!(error.0.contains("too complex"));
 }
 
 #[test]

@@ -128,6 +128,31 @@ fn findings_name_each_field_also_inside_a_union_and_a_reference() {
 }
 
 #[test]
+fn a_record_does_not_fit_if_the_record_that_it_leads_back_to_fails() {
+    let node = |value: &str| {
+        let link = "{'type':'record','name':'Link','fields':[{'name':'to','type':['null','Node']}]}";
+        format!(
+            "{{'type':'record','name':'a.Node','fields':[{{'name':'link','type':{link}}},\
+             {{'name':'value','type':'{value}'}}]}}"
+        )
+    };
+    let with = |first: &str| {
+        schema(&record(&format!(
+            "{{'name':'x','type':{first}}},{{'name':'y','type':'a.Link'}}"
+        )))
+    };
+    // `b.Node` reads the field x after `a.Node` has failed. The field y has no such way out.
+    let reader = with(&format!(
+        "[{},{{'type':'record','name':'b.Node','fields':[]}}]",
+        node("int")
+    ));
+    let findings = reader.reads(&with(&node("string")), Policy::Strict);
+    let paths: Vec<_> = findings.iter().map(|finding| &finding.path).collect();
+    assert_eq!(paths, ["/y/to"]);
+    assert_eq!(reader.reads(&with(&node("int")), Policy::Strict), []);
+}
+
+#[test]
 fn another_format_never_fits() {
     let other = crate::Schema::parse(crate::Format::Json, "{}", &[], Strictness::New).unwrap();
     assert_eq!(other.reads(&schema(LIST), Policy::Lenient).len(), 1);

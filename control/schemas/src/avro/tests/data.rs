@@ -164,3 +164,33 @@ fn bytes_that_do_not_fit_are_rejected_with_their_field() {
         assert!(error.contains(reason), "{text}: {error}");
     }
 }
+
+#[test]
+fn wrapped_values_inside_and_beside_each_other_keep_their_places() {
+    let schema = schema(&record(
+        "{'name':'a','type':['int','long']},{'name':'b','type':['null','R',{'type':'map','values':'int'}]},\
+         {'name':'c','type':['int','long']}",
+    ));
+    let text = json(
+        &("{'a':{'int':1},'b':{'R':".repeat(100)
+            + "{'a':{'long':2},'b':null,'c':{'int':3}}"
+            + &"},'c':{'long':4}}".repeat(100)),
+    );
+    assert_eq!(schema.decode(&schema.encode(&text, None).unwrap()), Ok(text));
+}
+
+#[test]
+fn the_names_of_branches_count_towards_the_length_of_the_json() {
+    let name = "n".repeat(500);
+    let schema = schema(&format!(
+        "{{'type':'array','items':['string',{{'type':'fixed','name':'{name}','size':0}}]}}"
+    ));
+    let eight_thousand = [&b"\x80\x7d"[..], &[2; 8_000], b"\0"].concat();
+    assert!(
+        schema
+            .decode(&eight_thousand)
+            .unwrap_err()
+            .0
+            .contains("longer than")
+    );
+}

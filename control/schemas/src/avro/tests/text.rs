@@ -72,7 +72,7 @@ fn a_name_that_another_type_hides_keeps_its_dot() {
 }
 
 #[test]
-fn stored_schemas_may_have_invalid_names_and_defaults() {
+fn an_invalid_default_fails_only_when_it_is_checked_or_needed() {
     for (text, reason) in [
         (
             record("{'name':'a','type':'string','default':null}"),
@@ -86,6 +86,25 @@ fn stored_schemas_may_have_invalid_names_and_defaults() {
             record("{'name':'a','type':['null','R'],'default':{'a':1}}"),
             "union [null, R]",
         ),
+    ] {
+        let schema = schema(&text);
+        let error = schema.check_defaults().unwrap_err().0;
+        assert!(error.contains(reason), "{error}");
+        let error = schema.encode("{}", None).unwrap_err().0;
+        assert!(
+            error.contains("the field is missing, and its default is unusable"),
+            "{error}"
+        );
+        let referring = parse("'int'", &[&text], Strictness::New).unwrap();
+        referring.check_defaults().unwrap();
+    }
+    let usual = schema(&record("{'name':'a','type':'string','default':null}"));
+    assert_eq!(usual.encode(&json("{'a':'x'}"), None).unwrap(), b"\x02x");
+}
+
+#[test]
+fn stored_schemas_may_have_invalid_names() {
+    for (text, reason) in [
         (record("{'name':'a-b','type':'int'}"), "field /a-b: invalid name"),
         (
             "{'type':'enum','name':'E','symbols':['1st']}".to_owned(),
@@ -103,7 +122,9 @@ fn stored_schemas_may_have_invalid_names_and_defaults() {
     }
     schema(&record(
         "{'name':'größe','type':['string','null'],'default':null}",
-    ));
+    ))
+    .check_defaults()
+    .unwrap();
     schema("{'type':'record','name':'Value','namespace':'db-1.public.2024_orders','fields':[]}");
 }
 
