@@ -1,9 +1,12 @@
-"""The topic `_schemas`: one that another registry has written, its guards, its compaction, and its disk."""
+"""The topic `_schemas`: one that another registry has written, its guards, its compaction, its disk, and its copy in a bucket."""
 
 import gzip
 import json
 import os
+import tempfile
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
+from pathlib import Path
 
 import wire
 from cluster import Reader
@@ -28,6 +31,7 @@ def run(t):
     compaction(t, broker)
     damaged_batch(t)
     full_disk(t)
+    restore(t)
 
 
 def text(value):
@@ -270,3 +274,34 @@ def full_disk(t):
         finally:
             broker.kill()
             disk.remove()
+
+
+def restore(t):
+    with t.case("the schemas of a lost cluster come back from its bucket, and their ids are not given again"), \
+            tempfile.TemporaryDirectory(prefix="ringlog-test-schemas-") as folder:
+        bucket = Path(folder)
+        settings = {"ringlog.remote.url": bucket.as_uri(), "remote.log.manager.task.interval.ms": "100", "ringlog.remote.backup.ms": "1000"}
+
+        def objects(pattern):
+            with suppress(FileNotFoundError):  # the broker has deleted an older backup
+                return [json.loads(path.read_bytes()) for path in bucket.glob(pattern) if not path.name.startswith(".")]
+            return []
+
+        def is_saved():
+            ends = [manifest["content"]["end"] for manifest in objects(f"*/topics/{TOPIC}-*/0/manifest.json")]
+            return ends == [end] and any(backup["topics"] for backup in objects("*/cluster/metadata/*.json"))
+
+        old = one_broker(t, settings)
+        expected = {name: old.registry.register(name, schema(name)) for name in ["First", "Second"]}
+        end = len(keys(old))
+        wait_until(is_saved, "the copy of the topic, and a backup of its configs")
+        old.kill()
+        new = one_broker(t, settings)
+        try:
+            wait_until(lambda: len(objects("*/owner.json")) == 2, "the new cluster's first write")
+            assert new.registry.get("/subjects") == []
+            Shell(new.bootstrap).text(f"cluster restore {bucket.as_uri()}")
+            assert ids(new.registry) == expected
+            assert new.registry.register("Third", schema("Third")) == 3
+        finally:
+            new.kill()

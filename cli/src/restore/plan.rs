@@ -4,6 +4,7 @@ use client::{Cluster, ConfigSource, NewTopic, Resource, retry};
 use config::{RESTORED, Restored};
 use futures_util::{StreamExt, TryStreamExt, stream};
 use kafka_protocol::messages::DescribeAclsRequest;
+use metadata::controller::InternalTopic;
 use tiered::bucket::Bucket;
 use tiered::format::backup::{Configs, OffsetsBackup, SavedRecords};
 use types::{ErrorCode, LeaderEpoch, ResourceType};
@@ -93,11 +94,11 @@ impl Plan {
                 "--replication-factor exceeds the number of brokers, {broker_count}"
             )));
         }
-        let mut defaults = match old
-            .iter()
-            .find(|topic| !destination.topics.contains_key(&topic.saved.name))
-        {
-            Some(new) => cluster.validate_topic(probe(&new.saved.name)).await?,
+        // A schema registry refuses its topic without configs.
+        let is_free =
+            |name: &&str| *name != InternalTopic::SCHEMAS && !destination.topics.contains_key(*name);
+        let mut defaults = match old.iter().map(|topic| topic.saved.name.as_str()).find(is_free) {
+            Some(name) => cluster.validate_topic(probe(name)).await?,
             None => Configs::new(),
         };
         // The restore of the brokers' configs changes these defaults before the topics are created.

@@ -153,10 +153,16 @@ fn guess(folder: &TopicFolder) -> Option<SavedTopic> {
         ("retention.ms", "-1"),
     ];
     let unlimited = unlimited.map(|(name, value)| (name.to_owned(), value.to_owned()));
+    let name = folder.topic()?.0.to_owned();
+    // Counts only while no segment is uploaded. A schema registry refuses its topic unless it is compacted.
+    let records = match name == InternalTopic::SCHEMAS {
+        true => SavedRecords::Compacted,
+        false => SavedRecords::Tiered,
+    };
     Some(SavedTopic {
-        name: folder.topic()?.0.to_owned(),
+        name,
         folder: folder.to_string(),
-        records: SavedRecords::Tiered,
+        records,
         partition_count: 1,
         replication_factor: 3,
         configs: Configs::new(),
