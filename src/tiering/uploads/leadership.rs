@@ -20,6 +20,9 @@ use crate::remote::topic_folder;
 
 /// The broker logs one failure in this time. The status of each partition has its own last error.
 const LOG_FAILURE_EVERY: Duration = Duration::from_secs(60);
+/// After a restore, the id of a schema that the bucket lacks is given again, although uploaded records may name it. Schemas change
+/// seldom, so early uploads cost little.
+const SCHEMAS_ROLL_MS: u64 = 10_000;
 
 /// Shared by the scan and the partition's job. The scan leaves it alone while the job runs.
 pub(super) struct Leadership {
@@ -239,7 +242,11 @@ impl Leadership {
 
 fn policy_of(limits: &Limits, partition: &Partition) -> Policy {
     let config = partition.config();
-    Policy::new(mode_of(&config), &config, &limits.remote.config)
+    let mut policy = Policy::new(mode_of(&config), &config, &limits.remote.config);
+    if limits.shard.node.registry.is_some() && *partition.topic == *registry::TOPIC {
+        policy.roll_ms = policy.roll_ms.min(SCHEMAS_ROLL_MS);
+    }
+    policy
 }
 
 /// The transaction that holds the last stable offset. `None` if the high watermark holds it.
