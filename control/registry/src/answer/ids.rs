@@ -29,8 +29,8 @@ impl Call<'_> {
         if shown.is_none() && !self.may_read_schema(schema) {
             return Err(self.schema_denied(schema));
         }
-        // A subject that lacks the id here may have it in another context, by a record that this copy still lacks.
-        let is_final = named.is_some() || name.is_empty();
+        // Any other schema with this id is only a substitute: a record that this copy still lacks may give the id to the subject itself.
+        let is_final = name.is_empty() || named.is_some_and(|(subject, _)| subject == hint);
         let listed = || readable_uses().filter(|(_, version)| self.options.deleted.shows(version));
         match part {
             IdPart::Entry { with_max_id } => {

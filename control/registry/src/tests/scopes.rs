@@ -3,6 +3,7 @@
 use serde_json::json;
 
 use super::harness::{Registry, record, referring, with};
+use crate::AllowAll;
 
 #[test]
 fn each_context_counts_its_own_ids() {
@@ -49,6 +50,21 @@ fn each_context_counts_its_own_ids() {
     registry.ask("DELETE /contexts/.a");
     assert_eq!(registry.ask("GET /contexts"), json!(["."]));
     registry.check();
+}
+
+/// Breaks in production: a broker that lags gives a consumer the schema of another context, and the consumer keeps it.
+#[test]
+fn an_id_of_a_namesake_is_answered_only_after_catching_up() {
+    let mut registry = Registry::default();
+    registry.register(":.a:s", &record("A", &[]));
+    let may_be_stale = |registry: &mut Registry, subject| {
+        let line = format!("GET /schemas/ids/1?subject={subject}");
+        registry.outcome(&AllowAll, &line, &json!(null)).may_be_stale
+    };
+    assert!(may_be_stale(&mut registry, "s"));
+    assert!(!may_be_stale(&mut registry, ":.a:s"));
+    registry.register("s", &record("B", &[]));
+    assert!(!may_be_stale(&mut registry, "s"));
 }
 
 #[test]
