@@ -116,7 +116,9 @@ impl Serve {
         }
         // The only line on standard output. Scripts wait for it.
         let out = Console::start("ready", Stream(std::io::stdout()), |_| {}).map_err(CommandError::Log)?;
-        ringlog::serve::serve(config, &|ready| out.lines().push(ready))?;
+        let version: &str = commit::version!();
+        let commit = version.split(['(', ')']).nth(1).unwrap_or_default();
+        ringlog::serve::serve(config, commit, &|ready| out.lines().push(ready))?;
         Ok(())
     }
 }

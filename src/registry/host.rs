@@ -41,12 +41,13 @@ pub struct Host {
     /// Held for one write at a time, from its decision to its replay, or while it is forwarded.
     pub write_turn: Budget,
     pub write_link: Link,
+    commit: &'static str,
     slow_turn: Budget,
     waiting: Budget,
 }
 
 impl Host {
-    pub fn new(node: Arc<Node>, handle: RegistryHandle, shards: Shards) -> Host {
+    pub fn new(node: Arc<Node>, commit: &'static str, handle: RegistryHandle, shards: Shards) -> Host {
         Host {
             node,
             handle,
@@ -57,6 +58,7 @@ impl Host {
             probes: Probes::default(),
             write_turn: Budget::new(1),
             write_link: Link::default(),
+            commit,
             slow_turn: Budget::new(1),
             waiting: Budget::new(WAITING_BYTES),
         }
@@ -83,7 +85,7 @@ impl Host {
         let server = Server {
             cluster_id: &self.node.cluster_id,
             version: env!("CARGO_PKG_VERSION"),
-            commit: "",
+            commit: self.commit,
         };
         let acls = Acls::of(self, caller);
         self.copy.borrow().state().answer(route, &acls, &server)

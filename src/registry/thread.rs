@@ -37,6 +37,7 @@ impl Running {
 /// Call it on the main thread, when the shards run.
 pub fn start(
     node: Arc<Node>,
+    commit: &'static str,
     handle: RegistryHandle,
     jobs: mailbox::Receiver<RegistryJob>,
     main: Rc<Router>,
@@ -53,7 +54,7 @@ pub fn start(
     let (stop, stopped) = reactor::oneshot();
     let (opened, port) = reactor::oneshot();
     reactor::thread(config, move || async move {
-        let host = Rc::new(Host::new(node, handle, shards));
+        let host = Rc::new(Host::new(node, commit, handle, shards));
         reactor::spawn(follow::run(host.clone())).detach();
         let opening = http::open(host.clone());
         reactor::spawn(async move { drop(opened.send(opening.await)) }).detach();

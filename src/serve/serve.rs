@@ -95,8 +95,8 @@ pub enum ServeError {
 
 /// Runs the broker until SIGTERM or SIGINT. Calls `announce` with one readable line when it accepts clients.
 /// `announce` must not block. It is no generic argument, because the caller's crate would then compile much of
-/// the broker again.
-pub fn serve(config: BrokerConfig, announce: &dyn Fn(&str)) -> Result<(), ServeError> {
+/// the broker again. For the same reason, the caller names the `commit` of the build, which is empty if it is unknown.
+pub fn serve(config: BrokerConfig, commit: &'static str, announce: &dyn Fn(&str)) -> Result<(), ServeError> {
     let backend = match config.io_backend {
         IoBackend::Auto => BackendChoice::Auto,
         IoBackend::IoUring => BackendChoice::Uring,
@@ -111,7 +111,7 @@ pub fn serve(config: BrokerConfig, announce: &dyn Fn(&str)) -> Result<(), ServeE
         patience.map(|patience| Guard::start(patience, serving.listeners.clone()))
     };
     let manager = ServiceManager::of_process(&config);
-    let life = run_under(manager, config, backend, None, None, served);
+    let life = run_under(manager, commit, config, backend, None, None, served);
     reactor::run(main, life).map_err(ServeError::Thread)?
 }
 
@@ -162,12 +162,13 @@ pub async fn run<G>(
     bucket: Option<Bucket>,
     ready: impl FnOnce(&Serving) -> G,
 ) -> Result<(), ServeError> {
-    run_under(None, config, backend, store, bucket, ready).await
+    run_under(None, "", config, backend, store, bucket, ready).await
 }
 
 /// Like [`run`], with reports to the service manager that has started the process.
 async fn run_under<G>(
     manager: Option<ServiceManager>,
+    commit: &'static str,
     config: BrokerConfig,
     backend: BackendChoice,
     store: Option<StoreConfig>,
@@ -318,7 +319,8 @@ async fn run_under<G>(
             .await;
     }
     // The thread outlives the last request of the shards, which may need it.
-    let start = |(handle, jobs)| crate::registry::start(node.clone(), handle, jobs, main.clone(), backend);
+    let start =
+        |(handle, jobs)| crate::registry::start(node.clone(), commit, handle, jobs, main.clone(), backend);
     let mut registry = registry.map(start).transpose().map_err(ServeError::Thread)?;
 
     // Serve clients until the signal or a failure.
