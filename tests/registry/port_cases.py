@@ -19,6 +19,7 @@ def run(t):
     schema_id = broker.registry.register("orders-value", record("Order", id="long"))
     web_pages(t, broker.registry)
     limits(t, broker, schema_id)
+    unread_answers(t)
     addresses(t, broker)
 
     with t.case("the metrics count requests, versions and unreadable records"):
@@ -97,6 +98,24 @@ def begun(registry, length):
     client = socket.create_connection((registry.host, registry.port), PATIENCE_SECONDS)
     client.sendall(f"POST {REGISTER} HTTP/1.1\r\nHost: localhost\r\nContent-Length: {length}\r\n\r\n{{".encode())
     return client
+
+
+def unread_answers(t):
+    with t.case("large answers that nobody reads take bounded memory, and small ones pass"):
+        registry = one_broker(t).registry
+        for number in range(12):
+            registry.register(f"large-{number}", record(f"Large{number}", id="long") | {"doc": "x" * 1_000_000})
+        with ExitStack() as stack:
+            def status_of_unread_list():
+                client = stack.enter_context(socket.socket())
+                client.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 4096)
+                client.connect((registry.host, registry.port))
+                client.sendall(b"GET /schemas HTTP/1.1\r\nHost: localhost\r\n\r\n")
+                return client.recv(12)
+
+            assert any(status_of_unread_list() == b"HTTP/1.1 503" for _ in range(30))
+            assert len(registry.get("/subjects")) == 12
+        wait_until(lambda: registry.call("GET", "/schemas").status == 200, "room for a large answer")
 
 
 def addresses(t, broker):

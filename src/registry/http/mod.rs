@@ -5,6 +5,7 @@ mod hosts;
 mod open;
 mod port;
 mod remembered;
+mod unsent;
 mod users;
 
 pub use open::{PortError, open};

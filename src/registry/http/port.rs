@@ -12,6 +12,7 @@ use types::Principal;
 
 use super::body;
 use super::hosts::Hosts;
+use super::unsent::Unsent;
 use super::users::{Users, Visitor};
 use crate::http::{self, Connection};
 use crate::registry::host::Host;
@@ -25,6 +26,7 @@ pub struct Port {
     host: Rc<Host>,
     users: Rc<Users>,
     body_room: Budget,
+    unsent: Unsent,
 }
 
 impl Port {
@@ -34,6 +36,7 @@ impl Port {
             names,
             host,
             body_room: Budget::new(body::ROOM_BYTES),
+            unsent: Unsent::default(),
         }
     }
 
@@ -52,8 +55,8 @@ impl Port {
         };
         async move {
             let response = match self.answer(request, visitor).await {
-                Ok(answer) => converted(answer),
-                Err(refusal) => refused(refusal),
+                Ok(answer) => converted(answer, &self.unsent),
+                Err(refusal) => refused(refusal, &self.unsent),
             };
             self.host.handle.http_statuses().count(response.status().as_u16());
             response
@@ -120,9 +123,13 @@ fn text(head: &Parts, name: impl AsHeaderName) -> Option<&str> {
     Some(head.headers.get(name)?.to_str().unwrap_or_default())
 }
 
-fn converted(answer: Response) -> http::Response {
+fn converted(answer: Response, unsent: &Unsent) -> http::Response {
+    let Some(body) = unsent.admit(answer.body) else {
+        let message = "Too many large answers wait for their clients: try again";
+        return converted(Response::error(Code::Unavailable, message), unsent);
+    };
     let status = StatusCode::from_u16(answer.status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
-    let mut response = http::response(status, answer.content_type, answer.body);
+    let mut response = http::response(status, answer.content_type, body);
     // Schemas are users' text. A browser must not take one for a page or a script.
     let never = HeaderValue::from_static("nosniff");
     response
@@ -132,8 +139,8 @@ fn converted(answer: Response) -> http::Response {
 }
 
 /// The connection closes: strangers keep no place, and the rest of a body is no request.
-fn refused(refusal: Response) -> http::Response {
-    let mut response = converted(refusal);
+fn refused(refusal: Response, unsent: &Unsent) -> http::Response {
+    let mut response = converted(refusal, unsent);
     if response.status() == StatusCode::UNAUTHORIZED {
         let challenge = HeaderValue::from_static("Basic realm=\"ringlog\", charset=\"UTF-8\"");
         response.headers_mut().insert(header::WWW_AUTHENTICATE, challenge);
