@@ -41,7 +41,9 @@ pub use moving::alter_directory;
 pub use node::Node;
 pub use partitions::Partitions;
 pub use quota::Quota;
-pub use registry_handle::{Caller, RegistryHandle, RegistryJob, RegistryStatus, RegistryUnavailable, Written};
+pub use registry_handle::{
+    Caller, RegistryHandle, RegistryJob, RegistryStatus, RegistryUnavailable, Written,
+};
 pub use router::{Router, ShardGone, ShardId};
 pub use run::{Setup, adopt, apply, checkpoints, close, directories_failed, drain, end, run};
 pub use scatter::{on_owner, scatter};
