@@ -20,7 +20,7 @@ from takeover_cases import TOPIC, produce, text
 
 CONNECTIONS, SCHEMAS, READ_SECONDS = 32, 200, 5
 VERSIONS, VERSIONS_PER_SUBJECT = 100_000, 10
-TURNS, TURN_BYTES, REQUESTS_IN_FLIGHT = 9, 300_000_000, 16
+TURNS, TURN_BYTES, REQUESTS_IN_FLIGHT = 25, 100_000_000, 16
 
 
 @contextmanager
@@ -122,7 +122,8 @@ def produce_turn(broker, topic, records):
 def check():
     """Topics with and without the check in turns. They wait for no disk, which would hide the cost."""
     for value_bytes in [100, 1024]:
-        with on_one_core(switch_on(Broker())) as broker:
+        # Each turn gets the pages of the one before. In a virtual machine, untouched memory costs more than all the rest.
+        with on_one_core(switch_on(Broker({"log.segment.delete.delay.ms": "0"}))) as broker:
             value = (b"\0" + wire.int32(broker.registry.register("checked-value", '"bytes"'))).ljust(value_bytes, b"x")
             records = wire.batch([wire.record(value, index) for index in range(64_000 // value_bytes)])
             shell, plain, checked = Shell(broker.bootstrap), [], []
