@@ -18,6 +18,7 @@ use metadata::store::shared::Position;
 use net::actor::ACT_AS;
 use net::header::RequestHeader;
 use net::member_proof::MEMBER_PROOF;
+use net::registry::{Forwarded, Position, REGISTRY_READ, REGISTRY_REST, ReadRequest, RestRequest};
 use net::shape::{self, Api, Field, Kind};
 use net::wire::Encoding;
 use tiered::format::{
@@ -476,6 +477,34 @@ fn requests(seeds: &mut Seeds) {
     actor.put_bytes(1, 18);
     actor.put_slice(b"alice");
     seeds.add("request_decode", "ActAs-0", &actor);
+    registry_requests(seeds);
+}
+
+fn registry_requests(seeds: &mut Seeds) {
+    let rest = RestRequest {
+        method: "POST",
+        target: "/subjects/orders-value/versions",
+        body: b"{}",
+        forwarded: Some(Forwarded {
+            principal: "User:alice",
+            address: ([127, 0, 0, 1], 40_000).into(),
+            client_id: "shop",
+        }),
+    };
+    let read = ReadRequest {
+        position: Position::start_of(uuid::Uuid::nil()),
+        is_loaded: true,
+        wants_records: true,
+        wait_ms: 500,
+    };
+    for (name, key, body) in [
+        ("RegistryRest-0", REGISTRY_REST, rest.encode()),
+        ("RegistryRead-0", REGISTRY_READ, read.encode()),
+    ] {
+        let mut request = request_header(key, 0, Encoding::Classic);
+        request.put_slice(&body);
+        seeds.add("request_decode", name, &request);
+    }
 }
 
 fn request_header(api_key: i16, api_version: i16, encoding: Encoding) -> BytesMut {

@@ -110,6 +110,7 @@ pub fn write_response_header(correlation_id: i32, encoding: Encoding, out: &mut 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::registry::{REGISTRY_READ, REGISTRY_REST};
 
     fn header(api_key: i16, api_version: i16) -> RequestHeader {
         RequestHeader {
@@ -146,7 +147,7 @@ mod tests {
     }
 
     #[test]
-    fn only_the_requests_of_members_pass_without_a_table() {
+    fn only_our_own_requests_pass_without_a_table() {
         // The fuzz target `request_decode` needs a case and a seed for each such key, or it finds one only by chance.
         let passes = |key: &i16| {
             let mut frame = BytesMut::new();
@@ -156,7 +157,7 @@ mod tests {
         let without_table = (i16::MIN..=i16::MAX).filter(|key| shape::api(*key).is_none());
         assert_eq!(
             without_table.filter(passes).collect::<Vec<_>>(),
-            [MEMBER_PROOF, ACT_AS]
+            [MEMBER_PROOF, ACT_AS, REGISTRY_REST, REGISTRY_READ]
         );
     }
 

@@ -1,5 +1,5 @@
 //! One request without its length field: the header, the shape check, and then the decoder of its API, for every API
-//! and version in the tables of `net::shape`; or a request between members, which has no table. None may panic,
+//! and version in the tables of `net::shape`; or a request of ringlog's own, which has no table. None may panic,
 //! or allocate by an unchecked length field (run with `-malloc_limit_mb=64`).
 
 use bytes::{Bytes, BytesMut};
@@ -11,6 +11,7 @@ use net::member_proof::{Judged, Keys, MEMBER_PROOF, ProofServer, earlier_secret_
 use net::message::decode_request;
 use net::messages::{WithRequest, with_request_type};
 use net::produce::ProduceRequest;
+use net::registry::{ReadRequest, RestRequest, is_registry};
 use net::shape;
 
 pub fn run(data: &[u8]) {
@@ -29,6 +30,9 @@ pub fn run(data: &[u8]) {
             "an actor is never a member"
         );
         return;
+    }
+    if is_registry(header.api_key) {
+        return decode_for_registry(&frame);
     }
     let checked = shape::check(header.api_key, version, &frame);
     let body: Bytes = frame.clone().freeze();
@@ -51,6 +55,20 @@ impl WithRequest for IsDecoded {
 
     fn with<R: Request>(&self) -> bool {
         decode_request::<R>(self.0, self.1.clone()).is_ok()
+    }
+}
+
+/// Both decoders get every body, so a seed for one key also serves the other.
+fn decode_for_registry(body: &[u8]) {
+    if let Some(request) = RestRequest::decode(body) {
+        let user = request.forwarded.and_then(|client| client.user());
+        assert!(
+            user.is_none_or(|user| user.is_user()),
+            "a forwarded client is never a member"
+        );
+    }
+    if let Some(request) = ReadRequest::decode(body) {
+        assert_eq!(ReadRequest::decode(&request.encode()), Some(request));
     }
 }
 
