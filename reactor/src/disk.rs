@@ -221,6 +221,16 @@ enum Held {
     Sim(SimLock),
 }
 
+impl Drop for Held {
+    fn drop(&mut self) {
+        // Closing is not enough. A child that another thread is starting has a copy of the descriptor until its `exec`, and the lock
+        // would last as long as that copy.
+        if let Held::Os(file) = self {
+            let _ends_with_the_last_copy = file.unlock();
+        }
+    }
+}
+
 /// Takes an exclusive lock. `path` is the lock file, created if missing, or a directory, whose lock file is `.lock`.
 ///
 /// # Errors
@@ -243,4 +253,23 @@ pub fn lock(path: &Path) -> io::Result<DirLock> {
     sys::file::lock(&file)?;
     let _held = Held::Os(file);
     Ok(DirLock { _held })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Breaks in production: a directory that was just released is "in use by another process".
+    #[test]
+    fn a_dropped_lock_is_free_although_a_child_has_its_descriptor() {
+        let temp = tempfile::tempdir().unwrap();
+        let first = lock(temp.path()).unwrap();
+        let Held::Os(file) = &first._held else {
+            panic!("no simulation runs");
+        };
+        let _inherited = file.try_clone().unwrap();
+        assert!(lock(temp.path()).is_err());
+        drop(first);
+        lock(temp.path()).unwrap();
+    }
 }
