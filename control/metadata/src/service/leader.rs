@@ -54,6 +54,10 @@ impl Runner {
         predecessor: Option<Predecessor>,
     ) -> Result<(), ServiceFault> {
         self.catch_up().await?;
+        // A member that was suspended after its election can find the records of its successor.
+        if self.seen.image.position().epoch > epoch {
+            return Ok(());
+        }
         let mut abort = Vec::new();
         if self.seen.assembler.is_open() {
             let record = AbortTransactionRecord {
