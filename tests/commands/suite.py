@@ -87,6 +87,8 @@ OTHERS = {"serve", "bench ceiling", "cluster quorum", "cluster unregister", "clu
 OTHERS |= {"transaction describe", "transaction abort", "token create", "token list", "token renew", "token expire"}
 # Commands that need a bucket: see tests/tiered.
 OTHERS |= {"topic restore", "cluster restore"}
+# Commands that need the schema registry: see tests/registry.
+OTHERS |= {f"schema {verb}" for verb in ["list", "show", "diff", "register", "check", "compatibility", "delete"]}
 # Only the broker or the build of a package starts them, so `--help` does not list them.
 HIDDEN = {"watchdog", "manual"}
 WITHOUT_BROKER = {"probe", "log dump", "log verify", "bench disk", "profile list", "profile use", "profile delete", "completion"}
