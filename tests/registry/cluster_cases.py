@@ -2,12 +2,14 @@
 
 import itertools
 import json
+import ssl
 import threading
 from concurrent.futures import ThreadPoolExecutor
 from http.client import HTTPException
 
 import sasl
 from broker import free_port
+from certificates import Certificates
 from cluster import STEADY, Reader
 from registries import record, request, three_brokers
 from shell import MODULES, Shell
@@ -35,6 +37,8 @@ def run(t):
     with with_logins({}) as cluster:
         principals(t, cluster, "without a secret")
         switched_off(t, cluster)
+    for store in ["etcd"] if t.pace == "quick" else ["etcd", "zookeeper"]:
+        over_tls(t, store)
 
 
 def schema(name):
@@ -257,3 +261,27 @@ def switched_off(t, cluster):
         wait_until(lambda: cluster[1].root.call("GET", "/schemas/ids/99").status == 404, "a read at the leader")
         answer = cluster[1].root.call("POST", "/subjects/new/versions", request(schema("New")))
         assert answer.body["error_code"] == 50003 and "Broker 2" in answer.text and "ringlog.schema.registry" in answer.text, answer.text
+
+
+def over_tls(t, store):
+    cluster = three_brokers(STEADY, store)
+    made = Certificates(cluster[1].home)
+    made.issue("broker", "/CN=broker", "IP:127.0.0.1")
+    made.issue("alice", "/CN=alice", "DNS:alice")
+    alice = ssl.create_default_context(cafile=made.folder / "ca.pem")
+    alice.load_cert_chain(made.folder / "alice-both.pem")
+    for node in cluster.nodes:
+        node.registry.tls = alice
+        node.settings |= {"listeners": f"PLAINTEXT://{node.bootstrap},BROKERS://127.0.0.1:{free_port()}",
+                          "listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,BROKERS:SSL", "inter.broker.listener.name": "BROKERS",
+                          "ringlog.schema.registry.security.protocol": "SSL", "listener.name.registry.ssl.client.auth": "required",
+                          "ssl.client.auth": "required", "ssl.keystore.type": "PEM", "ssl.truststore.type": "PEM",
+                          "ssl.keystore.location": made.folder / "broker-both.pem", "ssl.truststore.location": made.folder / "ca.pem"}
+    with cluster, t.case(f"{store}: brokers that speak TLS to each other forward writes and keep copies, also with a new leader"):
+        ids = {f"N{node.id}": node.registry.register(f"n{node.id}", schema(f"N{node.id}")) for node in cluster.nodes}
+        cluster.await_in_sync(TOPIC)
+        leader = cluster.leader_of(TOPIC)
+        cluster[leader].stop()
+        others = [cluster[number] for number in cluster.others(leader)]
+        ids |= {f"L{node.id}": node.registry.register(f"l{node.id}", schema(f"L{node.id}")) for node in others}
+        assert all(name_of(node.registry, schema_id) == name for node in others for name, schema_id in ids.items()), ids

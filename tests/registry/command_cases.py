@@ -3,12 +3,13 @@
 import base64
 import json
 import struct
+import subprocess
 import tempfile
 from pathlib import Path
 
 from registries import one_broker, record
 from shell import Shell
-from suite import CACHE, command
+from suite import CACHE, PATIENCE_SECONDS, command
 
 FORMATS = ["avro", "json", "protobuf"]
 ORDER = {"id": 7, "note": "größe", "price": {"cents": 250}}
@@ -78,6 +79,14 @@ def subjects(t, shell, folder):
         for text in [shell.text("schema list"), shell.text("schema show bills-value"), shell.text("schema show", name)]:
             assert r"a/b c+%41&\u{202e}?" in text and "\u202e" not in text, text
         assert "\u202e" not in shell.refused("schema delete", name)
+
+    with t.case("each command fails if the disk for its output is full"):
+        file = saved("full.avsc", FIRST)
+        changes = [f"register full {file}", f"check full {file}", "delete full"]
+        for words in ["list", "show orders-value", "diff orders-value", "compatibility", *changes]:
+            with open("/dev/full", "wb") as full:
+                done = subprocess.run(shell.line(f"schema {words}"), stdout=full, stderr=subprocess.PIPE, timeout=PATIENCE_SECONDS)
+            assert done.returncode == 1 and b"standard output" in done.stderr, done
 
     with t.case("a permanent deletion of the latest version deletes one version"):
         shell.feed("schema register gone -", record("A"))
