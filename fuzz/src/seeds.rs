@@ -18,7 +18,7 @@ use metadata::store::shared::Position;
 use net::actor::ACT_AS;
 use net::header::RequestHeader;
 use net::member_proof::MEMBER_PROOF;
-use net::registry::{Forwarded, Position, REGISTRY_READ, REGISTRY_REST, ReadRequest, RestRequest};
+use net::registry::{self, Forwarded, REGISTRY_READ, REGISTRY_REST, ReadRequest, RestRequest};
 use net::shape::{self, Api, Field, Kind};
 use net::wire::Encoding;
 use tiered::format::{
@@ -492,7 +492,7 @@ fn registry_requests(seeds: &mut Seeds) {
         }),
     };
     let read = ReadRequest {
-        position: Position::start_of(uuid::Uuid::nil()),
+        position: registry::Position::start_of(uuid::Uuid::nil()),
         is_loaded: true,
         wants_records: true,
         wait_ms: 500,
