@@ -20,6 +20,7 @@ from places import Store
 from s3 import signature
 from shell import Shell
 from suite import command, wait_until
+from writer_topic import has_cleanup
 
 RECORD_BYTES = 1024
 RECORDS = int(float(os.environ.get("RINGLOG_TEST_GB", "5")) * 1e9) // RECORD_BYTES
@@ -209,6 +210,9 @@ def idle(store):
             shell.text("bench produce --topic idle --records 10000 --batch-records 1")
             if is_tiered:
                 wait_until(lambda shell=shell: all(one["remote_bytes"] for one in tiers(shell, "idle")), "the uploads", seconds=1200)
+                # An upload that has waited so long that its log was closed is repeated, and a sweep follows. Only then is the partition idle.
+                files = list(broker.data_dir.glob("idle-*/ringlog-remote"))
+                wait_until(lambda files=files: not any(map(has_cleanup, files)), "the sweeps", seconds=1200)
             starts = [broker.restart().ready_seconds for _ in range(5)]
             time.sleep(5)
 
