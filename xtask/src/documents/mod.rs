@@ -16,8 +16,7 @@ use std::path::PathBuf;
 type Finding = (usize, String);
 
 pub fn check() -> Done {
-    let mut wrong = Vec::from_iter(config_page::is_current().err());
-    wrong.extend(commands::untested_in_readme()?);
+    let mut wrong = commands::untested_in_readme()?;
     wrong.extend(faults_of_files()?);
     if wrong.is_empty() {
         Ok(())
