@@ -13,6 +13,10 @@ pub const WORKSPACE: [&str; 3] = ["--workspace", "--features", "planted-bugs"];
 pub fn tests() -> Command {
     let mut test = shell::cargo();
     test.args(["test", "--quiet"]).args(WORKSPACE);
+    // a developer's own wrapper, such as a cache, has priority
+    if std::env::var_os("RUSTC_WRAPPER").is_none() {
+        test.env("RUSTC_WRAPPER", shell::root().join("xtask/gate-rustc.sh"));
+    }
     test
 }
 
