@@ -25,15 +25,16 @@ HERE = Path(__file__).resolve().parent
 # no simulation may run beside them.
 SENSITIVE = ["cluster", "exactly_once", "clients/shares", "clients/tls", "storage/directories", "released", "security", "operator",
              "lifecycle"]
-STEADY = ["tiered", "console", "registry", "administration", "packages", "dataset", "adoption", "clients/kafkajs", "storage/cleaning",
-          "clients/java", "recovery", "clients/go", "records", "inspection", "clients/transactions", "clients/streams", "clients/groups",
-          "clients/flink", "clients/connect", "storage/many", "storage/full_disk", "clients/confluent", "clients/authentication",
+# Suites that need the processor alternate with suites that wait.
+STEADY = ["tiered", "console", "administration", "storage/cleaning", "clients/kafkajs", "storage/full_disk", "registry", "recovery",
+          "packages", "storage/many", "adoption", "clients/go", "dataset", "clients/java", "records", "inspection", "clients/transactions",
+          "clients/streams", "clients/groups", "clients/flink", "clients/connect", "clients/confluent", "clients/authentication",
           "clients/kerberos", "clients/tokens", "clients/quotas", "monitoring", "clients/racks", "commands", "clients/permissions",
           "clients/listeners", "clients/oauthbearer", "protocol/hostile", "clients/kcat", "clients/aiokafka", "storage/shortage",
           "storage/recent", "storage/reuse", "protocol/walk", "clients/telemetry", "clients/unserved", "profiles", "gate"]
 GROUPS = {"sensitive": SENSITIVE, "steady": STEADY}
 # Suites mostly wait: for elections, sessions, timers and JVMs.
-BESIDE = 3
+BESIDE, BESIDE_STEADY = 3, 4
 # A suite that takes longer hangs. Several of its cases may each have used up their patience before.
 SUITE_SECONDS = {"quick": 1500, "thorough": 3 * 3600, "long": 9 * 3600}
 
@@ -105,7 +106,7 @@ def main():
     options.add_argument("--long", action="store_true", help="the same, several times")
     options.add_argument("--only", action="append", default=[], help="only the suites whose names contain this text")
     options.add_argument("--group", choices=GROUPS, help="only the suites with sessions of one second, or only the others")
-    options.add_argument("--beside", type=int, default=BESIDE, help="how many suites run side by side")
+    options.add_argument("--beside", type=int, help="how many suites run side by side")
     options.add_argument("--seconds", type=int, help="repeat the suites in a random order for so long")
     options.add_argument("--list", action="store_true")
     chosen = options.parse_args()
@@ -124,7 +125,8 @@ def main():
         return 2
 
     began = time.monotonic()
-    results = soak(wanted, pace, chosen.beside, chosen.seconds) if chosen.seconds else run_all(wanted, pace, chosen.beside)
+    beside = chosen.beside or (BESIDE_STEADY if chosen.group == "steady" else BESIDE)
+    results = soak(wanted, pace, beside, chosen.seconds) if chosen.seconds else run_all(wanted, pace, beside)
     return report(results, f"suites against {broker.TARGET} ({pace}), {time.monotonic() - began:.0f} s")
 
 
