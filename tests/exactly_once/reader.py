@@ -101,11 +101,18 @@ def ends(partitions):
         time.sleep(PROGRESS_SECONDS)
 
 
+def last_offsets(copier):
+    """Asks with a new client. One that has seen the kills may never find the coordinator again, and then has only its last answer."""
+    client = Consumer({**CONNECTING, "group.id": f"{copier}-copier", "isolation.level": "read_committed"})
+    found = client.committed([TopicPartition("originals", partition) for partition in range(PARTITIONS)], PATIENCE_SECONDS / 4)
+    client.close()
+    return [at.error or at.offset for at in found]
+
+
 def main():
     findings = Findings()
-    offsets = [Offsets(copier, findings) for copier in COPIERS]
-    for one in offsets:
-        one.start()
+    for copier in COPIERS:
+        Offsets(copier, findings).start()
     copies = {(topic, partition): Copies(topic, partition) for copier in COPIERS for topic in [f"{copier}-copies", f"{copier}-twins"]
               for partition in range(PARTITIONS)}
     consumer = Consumer({**CONNECTING, "group.id": "reader", "isolation.level": "read_committed",
@@ -136,10 +143,9 @@ def main():
     for one in copies.values():
         if one.next_value != RECORDS:
             findings.add("partitions without the last copies", f"{one.name}: {one.next_value} of {RECORDS}")
-    for one in offsets:
-        one.ask()
-        if one.committed != [RECORDS] * PARTITIONS:
-            findings.add("groups whose last offsets are not the ends", f"{one.copier}: {one.committed}")
+    for copier in COPIERS:
+        if (committed := last_offsets(copier)) != [RECORDS] * PARTITIONS:
+            findings.add("groups whose last offsets are not the ends", f"{copier}: {committed}")
     findings.finish()
 
 
