@@ -60,7 +60,7 @@ def start_refused(node, says):
 
 def control_port(node):
     """The port on which the broker listens for other brokers only."""
-    sockets = {link.readlink().name for link in Path(f"/proc/{node.process.pid}/fd").iterdir() if link.is_symlink()}
+    sockets = set(node.open_files().values())
     rows = [line.split() for line in Path("/proc/net/tcp").read_text().splitlines()[1:]]
     ports = {int(row[1].split(":")[1], 16) for row in rows if row[3] == "0A" and f"socket:[{row[9]}]" in sockets}
     [port] = ports - {node.port, node.admin_port}

@@ -16,6 +16,7 @@ import tempfile
 import threading
 import time
 import urllib.request
+from contextlib import suppress
 from pathlib import Path
 
 import evidence
@@ -254,6 +255,14 @@ class Broker:
 
     def descriptors(self):
         return len(os.listdir(f"/proc/{self.process.pid}/fd"))
+
+    def open_files(self):
+        """What each descriptor is, by its link in /proc. One that closes meanwhile is left out."""
+        found = {}
+        for link in Path(f"/proc/{self.process.pid}/fd").iterdir():
+            with suppress(FileNotFoundError):
+                found[link] = os.readlink(link)
+        return found
 
     def http(self, path, timeout=60):
         with urllib.request.urlopen(f"http://{self.host}:{self.admin_port}{path}", timeout=timeout) as answer:

@@ -1,10 +1,7 @@
 """A leader's uploads and deletions: switches, retention, crashes, outages, the quota, and idle partitions."""
 
-import os
 import time
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import suppress
-from pathlib import Path
 
 import writer_failover
 from shell import Shell
@@ -245,8 +242,4 @@ def idle(t, broker, place):
 
 
 def open_files(broker, topic):
-    paths = []
-    for link in Path(f"/proc/{broker.process.pid}/fd").iterdir():
-        with suppress(FileNotFoundError):
-            paths.append(os.readlink(link))
-    return [path for path in paths if f"/{topic}-" in path]
+    return [path for path in broker.open_files().values() if f"/{topic}-" in path]

@@ -77,7 +77,7 @@ def run(t):
             with mock.patch.dict(os.environ, KRB5RCACHEDIR=str(broker.home / "missing")):
                 del os.environ["KRB5RCACHENAME"]
                 start(broker)
-            [cache] = [link for link in Path(f"/proc/{broker.process.pid}/fd").iterdir() if "kerberos-replay-cache" in os.path.realpath(link)]
+            [cache] = [link for link, name in broker.open_files().items() if "kerberos-replay-cache" in name]
             assert cache.stat().st_size == 0
             status, _, said = kcat(port, clients, "bob/admin", "bobs")
             assert status == 0, said
