@@ -7,7 +7,9 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use bytes::Bytes;
 use reactor::oneshot;
 
-use super::{BucketError, Condition, Driver, Listed, Object, Outcome, Requests, Upload, Verb, Version};
+use super::{
+    BucketError, Condition, Driver, Listed, Object, Outcome, Requests, Target, Upload, Verb, Version,
+};
 
 /// S3's limit for one request.
 const DELETE_KEYS_MAX: usize = 1000;
@@ -55,11 +57,23 @@ impl Bucket {
 
     /// Returns exactly the bytes of the range, or an error.
     pub async fn get_range(&self, key: &str, range: Range<u64>) -> Result<Bytes, BucketError> {
+        Ok(self.get_range_into(key, range, Target::default()).await?.into())
+    }
+
+    /// As [`Bucket::get_range`], in the caller's buffer.
+    pub(crate) async fn get_range_into(
+        &self,
+        key: &str,
+        range: Range<u64>,
+        target: Target,
+    ) -> Result<Vec<u8>, BucketError> {
         if range.is_empty() {
-            return Ok(Bytes::new());
+            return Ok(target.open(0));
         }
-        let answer = self.driver().get_range(checked(key)?, range.clone()).await;
-        self.counted(Verb::Get, answer.and_then(|bytes| with_length_of(&range, bytes)))
+        let gap_bytes = target.gap_bytes;
+        let answer = self.driver().get_range(checked(key)?, range.clone(), target);
+        let whole = |bytes: Vec<u8>| check_length(&range, bytes.len() - gap_bytes).map(|()| bytes);
+        self.counted(Verb::Get, answer.await.and_then(whole))
     }
 
     pub async fn put(&self, key: &str, bytes: Bytes) -> Result<(), BucketError> {
@@ -169,15 +183,15 @@ fn folder(prefix: &str) -> Result<&str, BucketError> {
 }
 
 /// A server may ignore `Range` and send the whole object.
-fn with_length_of(range: &Range<u64>, bytes: Bytes) -> Result<Bytes, BucketError> {
-    let (expected, found) = (range.end - range.start, bytes.len() as u64);
+fn check_length(range: &Range<u64>, found_bytes: usize) -> Result<(), BucketError> {
+    let (expected, found) = (range.end - range.start, found_bytes as u64);
     match found.cmp(&expected) {
-        std::cmp::Ordering::Equal => Ok(bytes),
+        std::cmp::Ordering::Equal => Ok(()),
         std::cmp::Ordering::Less => Err(BucketError::TooShort {
             expected_bytes: range.end,
         }),
         std::cmp::Ordering::Greater => Err(BucketError::Invalid(format!(
-            "the store sent {found} bytes for a range of {expected}"
+            "the store sent more than the {expected} bytes of a range"
         ))),
     }
 }
@@ -200,7 +214,7 @@ mod tests {
     /// Breaks in production: a consumer gets the start of a segment in place of its middle.
     #[test]
     fn a_range_has_its_exact_length() {
-        let answer = |length| with_length_of(&(10..14), Bytes::from(vec![0; length]));
+        let answer = |length| check_length(&(10..14), length);
         assert!(answer(4).is_ok());
         assert_eq!(answer(3), Err(BucketError::TooShort { expected_bytes: 14 }));
         assert!(matches!(answer(5), Err(BucketError::Invalid(_))));

@@ -15,7 +15,7 @@ pub trait Driver: Send + Sync {
     fn get<'a>(&'a self, key: &'a str) -> Answer<'a, Object>;
 
     /// The range is not empty. The answer is shorter if the object ends inside the range.
-    fn get_range<'a>(&'a self, key: &'a str, range: Range<u64>) -> Answer<'a, Bytes>;
+    fn get_range<'a>(&'a self, key: &'a str, range: Range<u64>, target: Target) -> Answer<'a, Vec<u8>>;
 
     /// Writes the pieces as one object, atomically and durably.
     fn put<'a>(
@@ -41,6 +41,25 @@ pub trait Driver: Send + Sync {
 
     /// Deletes at most 1,000 objects. A missing object is no error.
     fn delete(&self, keys: Vec<String>) -> Answer<'_, ()>;
+}
+
+/// Where a range goes. The answer is this buffer: `gap_bytes` zeros, and then the range.
+#[derive(Default)]
+pub struct Target {
+    /// Only its capacity counts.
+    pub buffer: Vec<u8>,
+    /// Room for bytes that the caller gets from elsewhere.
+    pub gap_bytes: usize,
+}
+
+impl Target {
+    /// The gap, with capacity for `range_bytes` after it. New pages are slow to touch, so call it on the thread that fills the buffer.
+    pub fn open(mut self, range_bytes: u64) -> Vec<u8> {
+        self.buffer.clear();
+        self.buffer.reserve_exact(self.gap_bytes + range_bytes as usize);
+        self.buffer.resize(self.gap_bytes, 0);
+        self.buffer
+    }
 }
 
 /// An object that is written in parts. It becomes visible with `complete`. Dropping it before that discards the parts.

@@ -18,7 +18,7 @@ mod upload;
 
 pub use bucket::Bucket;
 pub use conditions::ProbeError;
-pub use driver::{Answer, Driver, Parts};
+pub use driver::{Answer, Driver, Parts, Target};
 pub use error::BucketError;
 pub use object::{Condition, Listed, Object, Version};
 pub use open::OpenError;

@@ -17,6 +17,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use bytes::Bytes;
 use engine::log::ReaderId;
 use reactor::Instant;
 use reactor::sync::{Budget, Reservation};
@@ -24,6 +25,7 @@ use types::{Offset, TopicIdPartition};
 
 use super::ReadCounters;
 use super::block::Block;
+use super::buffer::{self, Room};
 use super::counters::add;
 use super::cursor::Cursor;
 use super::loan::Lender;
@@ -147,11 +149,16 @@ impl Blocks {
     }
 
     /// Evicts what the need allows. A batch that is larger than the whole memory gets all of it.
-    pub fn make_room(&mut self, now: Instant, bytes: usize, need: Need<'_>) -> Option<Reservation> {
-        let bytes = bytes.max(BLOCK_BYTES_MIN).min(self.memory.total());
+    pub fn make_room(&mut self, now: Instant, bytes: usize, need: Need<'_>) -> Option<Room> {
+        let rounded_bytes = buffer::rounded(bytes);
+        let room = |memory, evicted| Room {
+            memory,
+            buffer: buffer::buffer(rounded_bytes, evicted),
+        };
+        let bytes = rounded_bytes.max(BLOCK_BYTES_MIN).min(self.memory.total());
         let is_ahead = matches!(need, Need::ReadAhead);
         if !is_ahead && let Some(memory) = self.memory.try_reserve(bytes) {
-            return Some(memory);
+            return Some(room(memory, Vec::new()));
         }
         let mut evictable = Vec::new();
         let mut free_bytes = self.memory.available();
@@ -170,13 +177,14 @@ impl Blocks {
             return None;
         }
         evictable.sort_unstable();
+        let mut evicted = Vec::new();
         for (_, _, key) in evictable {
             if self.memory.available() >= bytes {
                 break;
             }
-            self.remove(key.0, key.1);
+            evicted.extend(self.remove(key.0, key.1));
         }
-        self.memory.try_reserve(bytes)
+        Some(room(self.memory.try_reserve(bytes)?, evicted))
     }
 
     pub fn handle_request(
@@ -218,16 +226,17 @@ impl Blocks {
         }
     }
 
-    pub fn remove(&mut self, partition: TopicIdPartition, start: Offset) {
-        let Some(slot) = self.slots.remove(&(partition, start)) else {
-            return;
-        };
+    /// Returns the bytes of a block that had arrived.
+    pub fn remove(&mut self, partition: TopicIdPartition, start: Offset) -> Option<Bytes> {
+        let slot = self.slots.remove(&(partition, start))?;
         self.counters
             .memory_bytes
             .fetch_sub(slot.memory.bytes() as u64, Ordering::Relaxed);
-        if let Some(block) = slot.block.filter(|_| slot.used_at.is_none()) {
-            add(&self.counters.unused_bytes, block.bytes.len());
+        let bytes = slot.block?.bytes;
+        if slot.used_at.is_none() {
+            add(&self.counters.unused_bytes, bytes.len());
         }
+        Some(bytes)
     }
 
     /// Forgets idle cursors, and unclaimed blocks that are unused. Damaged blocks leave soon: the damage may have happened on the way.

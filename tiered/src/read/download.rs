@@ -3,15 +3,15 @@
 use std::ops::Range;
 use std::time::Duration;
 
-use bytes::Bytes;
 use types::Offset;
 
 use super::block::{Block, Extent};
 use super::blocks::{Need, SharedCursor};
+use super::buffer::Room;
 use super::counters::add;
 use super::seam::Seams;
 use super::{RemoteLog, RemoteReadError};
-use crate::bucket::PART_BYTES;
+use crate::bucket::{PART_BYTES, Target};
 use crate::format::CHUNK_BYTES;
 
 /// Larger requests would save little money, and their first records would arrive later.
@@ -57,28 +57,49 @@ impl RemoteLog {
     }
 
     /// Downloads chunks and checks them. No memory is reserved here.
-    pub(super) async fn download(&self, extent: Extent, mut seams: Seams) -> Result<Block, RemoteReadError> {
-        let mut body = self.request(&extent.key, seams.range(&extent)).await?;
-        seams.pass_on(&extent, &mut body);
+    pub(super) async fn download(
+        &self,
+        extent: Extent,
+        mut seams: Seams,
+        buffer: Vec<u8>,
+    ) -> Result<Block, RemoteReadError> {
+        let range = seams.range(&extent);
+        let gap_bytes = (range.start - extent.positions.start) as usize;
+        let mut bytes = self
+            .request(&extent.key, range, Target { buffer, gap_bytes })
+            .await?;
+        if let Some(next) = seams.next() {
+            let end = extent.bytes();
+            // A copy, because a slice would keep the whole buffer in memory until the next download begins.
+            let seam;
+            (seam, bytes) = reactor::background_low_priority(move || (bytes[end..].to_vec(), bytes)).await;
+            bytes.truncate(end);
+            let _next_may_not_come = next.send(seam);
+        }
         let head = match seams.head().await {
             Ok(head) => head,
-            Err(positions) => self.request(&extent.key, positions).await?,
+            Err(positions) => self.request(&extent.key, positions, Target::default()).await?,
         };
-        let check = move || match head.is_empty() {
-            true => Block::check(extent, body),
-            // A batch must be in one piece. This copy costs far less than a store that reads two parts.
-            false => Block::check(extent, [head, body].concat().into()),
+        let check = move || {
+            bytes[..gap_bytes].copy_from_slice(&head);
+            Block::check(extent, bytes.into())
         };
         // Low priority: a replay must not delay the clients at the end of a log.
         Ok(reactor::background_low_priority(check).await)
     }
 
-    async fn request(&self, key: &str, positions: Range<u64>) -> Result<Bytes, RemoteReadError> {
+    async fn request(
+        &self,
+        key: &str,
+        positions: Range<u64>,
+        target: Target,
+    ) -> Result<Vec<u8>, RemoteReadError> {
         let (_turn, counters) = (self.reader.download_turn().await, &self.reader.counters);
         add(&counters.request_count, usize::from(!positions.is_empty()));
-        let bytes = self.catalog.bucket.get_range(key, positions).await;
+        let gap_bytes = target.gap_bytes;
+        let bytes = self.catalog.bucket.get_range_into(key, positions, target).await;
         let bytes = bytes.map_err(|error| RemoteReadError::of_request(key.to_owned(), &error))?;
-        add(&counters.downloaded_bytes, bytes.len());
+        add(&counters.downloaded_bytes, bytes.len() - gap_bytes);
         Ok(bytes)
     }
 
@@ -168,7 +189,9 @@ impl RemoteLog {
         } else {
             None
         };
-        let Some(memory) = memory else { return Ok(()) };
+        let Some(Room { memory, buffer }) = memory else {
+            return Ok(());
+        };
         let ahead_bytes =
             (request.window_bytes as u64).saturating_sub(entry.size_bytes - extent.positions.end);
         let seams = {
@@ -180,7 +203,7 @@ impl RemoteLog {
             seams
         };
         reader.tidy_later();
-        reactor::spawn(self.clone().finish(offsets, extent, seams)).detach();
+        reactor::spawn(self.clone().finish(offsets, extent, seams, buffer)).detach();
         reader
             .segments
             .load_ahead(&self.catalog, entry.end, end, ahead_bytes)
@@ -188,10 +211,10 @@ impl RemoteLog {
         Ok(())
     }
 
-    async fn finish(self, offsets: Range<Offset>, extent: Extent, seams: Seams) {
+    async fn finish(self, offsets: Range<Offset>, extent: Extent, seams: Seams, buffer: Vec<u8>) {
         let reader = &self.reader;
         reader.pass_quota(extent.bytes()).await;
-        match self.download(extent, seams).await {
+        match self.download(extent, seams, buffer).await {
             Ok(block) => {
                 if let Some(damage) = block.damage() {
                     reader.report(damage);

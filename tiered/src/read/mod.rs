@@ -11,10 +11,12 @@
 //! | `seam` | aligns large requests with the parts of an object |
 //! | `block` | checks the batches of one download, and cuts answers from them |
 //! | `blocks`, `loan` | decide which downloads stay in memory, and count those that responses keep |
+//! | `buffer` | passes the buffer of an evicted block on to the next download |
 //! | `search` | finds offsets by timestamp |
 
 mod block;
 mod blocks;
+mod buffer;
 mod cache;
 mod counters;
 mod cursor;

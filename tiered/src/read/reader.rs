@@ -12,6 +12,7 @@ use reactor::sync::{Budget, Notify, Reservation};
 use types::TopicIdPartition;
 
 use super::blocks::{Blocks, Need};
+use super::buffer::Room;
 use super::counters::add;
 use super::loan::Loans;
 use super::segments::Segments;
@@ -80,7 +81,7 @@ impl Reader {
     }
 
     /// Memory for read-ahead, if nobody waits for any.
-    pub(super) fn spare_memory(&self, bytes: usize) -> Option<Reservation> {
+    pub(super) fn spare_memory(&self, bytes: usize) -> Option<Room> {
         let _turn = self.memory_turn.try_reserve(1)?;
         self.blocks
             .borrow_mut()
@@ -93,7 +94,7 @@ impl Reader {
         bytes: usize,
         need: Need<'_>,
         is_needed: impl Fn() -> bool,
-    ) -> Option<Reservation> {
+    ) -> Option<Room> {
         let mut is_queued = self.memory_turn.available() == 0;
         let _turn = self.memory_turn.reserve(1).await;
         loop {

@@ -13,7 +13,6 @@
 
 use std::ops::Range;
 
-use bytes::Bytes;
 use reactor::oneshot;
 
 use super::block::Extent;
@@ -22,7 +21,7 @@ use super::block::Extent;
 pub(super) struct Seam {
     key: String,
     positions: Range<u64>,
-    bytes: oneshot::Receiver<Bytes>,
+    bytes: oneshot::Receiver<Vec<u8>>,
 }
 
 /// How the request for an extent differs from the extent.
@@ -30,7 +29,7 @@ pub(super) struct Seam {
 pub(super) struct Seams {
     head: Option<Seam>,
     /// The end of the part, and the way to the next download.
-    tail: Option<(u64, oneshot::Sender<Bytes>)>,
+    tail: Option<(u64, oneshot::Sender<Vec<u8>>)>,
 }
 
 impl Seams {
@@ -61,20 +60,16 @@ impl Seams {
         start.unwrap_or(extent.positions.start)..end.unwrap_or(extent.positions.end)
     }
 
-    /// Removes the bytes after the extent from the answer to [`Seams::range`], and passes them on.
-    pub fn pass_on(&mut self, extent: &Extent, answer: &mut Bytes) {
-        if let Some((end, next)) = self.tail.take() {
-            let seam = answer.split_off(answer.len() - (end - extent.positions.end) as usize);
-            // A slice would keep the whole answer in memory until the next download begins.
-            let _next_may_not_come = next.send(Bytes::copy_from_slice(&seam));
-        }
+    /// Where the bytes after the extent must go, if [`Seams::range`] has any.
+    pub fn next(&mut self) -> Option<oneshot::Sender<Vec<u8>>> {
+        self.tail.take().map(|(_, next)| next)
     }
 
     /// The extent's bytes before [`Seams::range`]. If the previous download has failed, their positions.
-    pub async fn head(self) -> Result<Bytes, Range<u64>> {
+    pub async fn head(self) -> Result<Vec<u8>, Range<u64>> {
         match self.head {
             Some(seam) => seam.bytes.await.map_err(|_| seam.positions),
-            None => Ok(Bytes::new()),
+            None => Ok(Vec::new()),
         }
     }
 }
@@ -88,7 +83,7 @@ mod tests {
     /// Breaks in production: a block lacks the bytes at the end of a part, or a store is asked for them twice.
     #[test]
     fn requests_follow_the_parts_and_blocks_get_all_their_bytes() {
-        let object = Bytes::from_iter(0..=255);
+        let object = Vec::<u8>::from_iter(0..=255);
         let mut before = None;
         let mut requests = Vec::new();
         let mut start = 0;
@@ -97,8 +92,11 @@ mod tests {
             let part_end = extent.end_in_part(64, 20);
             let (mut seams, next) = Seams::new(&extent, before, part_end);
             let range = seams.range(&extent);
-            let mut answer = object.slice(range.start as usize..range.end as usize);
-            seams.pass_on(&extent, &mut answer);
+            let mut answer = object[range.start as usize..range.end as usize].to_vec();
+            if let Some(next) = seams.next() {
+                let seam = answer.split_off((extent.positions.end - range.start) as usize);
+                next.send(seam).unwrap();
+            }
             let head = seams.head().now_or_never().unwrap().unwrap();
             assert_eq!(
                 [head, answer].concat(),

@@ -142,7 +142,7 @@ impl RemoteLog {
             extent.key.clone(),
             self.offsets.start.max(offset)..extent.offsets.end,
         );
-        let block = self.download(extent, Seams::default()).await?;
+        let block = self.download(extent, Seams::default(), Vec::new()).await?;
         reactor::background_low_priority(move || find_in_block(&key, &block, offsets, goal)).await
     }
 

@@ -13,7 +13,9 @@ use super::failure::{self, of_read, of_write};
 use super::lane::{Lane, result_of};
 use super::parts::CloudParts;
 use crate::bucket::driver::{check_listing, check_whole_object};
-use crate::bucket::{Answer, BucketError, Condition, Driver, Listed, Object, OpenError, Parts, Version};
+use crate::bucket::{
+    Answer, BucketError, Condition, Driver, Listed, Object, OpenError, Parts, Target, Version,
+};
 
 /// Each request has a connection. 128 ranges of 4 MiB fill 25 Gbit/s at a delay of 150 ms.
 const READS_MAX: usize = 128;
@@ -76,19 +78,30 @@ impl Driver for Cloud {
         }))
     }
 
-    fn get_range<'a>(&'a self, key: &'a str, range: Range<u64>) -> Answer<'a, Bytes> {
-        let path = self.path(key);
-        Box::pin(self.reads.call(|client| async move {
+    fn get_range<'a>(&'a self, key: &'a str, range: Range<u64>, target: Target) -> Answer<'a, Vec<u8>> {
+        let (path, range_bytes) = (self.path(key), range.end - range.start);
+        Box::pin(self.reads.call(move |client| async move {
             let options = GetOptions {
                 range: Some(range.into()),
                 ..GetOptions::default()
             };
-            match client.get_opts(&path?, options).await {
-                // The only copy: it joins the pieces from the socket in one buffer of the right size.
-                Ok(answer) => answer.bytes().await.map_err(of_read),
-                Err(error) if failure::is_past_the_end(&error) => Ok(Bytes::new()),
-                Err(error) => Err(of_read(error)),
+            let answer = match client.get_opts(&path?, options).await {
+                Ok(answer) => answer,
+                Err(error) if failure::is_past_the_end(&error) => return Ok(target.open(0)),
+                Err(error) => return Err(of_read(error)),
+            };
+            // The range may come from a damaged manifest, and be far longer than the object.
+            let expected_bytes = range_bytes.min(answer.meta.size);
+            check_whole_object(expected_bytes)?;
+            let mut bytes = target.open(expected_bytes);
+            let (end, mut pieces) = (bytes.len() + expected_bytes as usize, answer.into_stream());
+            // The caller refuses an answer that is too long, so its rest is not read.
+            while bytes.len() <= end
+                && let Some(piece) = pieces.next().await
+            {
+                bytes.extend_from_slice(&piece.map_err(of_read)?);
             }
+            Ok(bytes)
         }))
     }
 

@@ -11,7 +11,7 @@ use bytes::Bytes;
 use super::files::{Files, version_of};
 use super::staged::Staged;
 use super::threads::Threads;
-use crate::bucket::{Answer, BucketError, Condition, Driver, Listed, Object, Parts, Version};
+use crate::bucket::{Answer, BucketError, Condition, Driver, Listed, Object, Parts, Target, Version};
 
 /// One of so many writes looks for abandoned uploads, beginning with the first.
 const WRITES_PER_CLEANUP: u64 = 256;
@@ -69,8 +69,8 @@ impl Driver for Folder {
         self.read(key, Files::get)
     }
 
-    fn get_range<'a>(&'a self, key: &'a str, range: Range<u64>) -> Answer<'a, Bytes> {
-        self.read(key, |files, key| files.get_range(key, range))
+    fn get_range<'a>(&'a self, key: &'a str, range: Range<u64>, target: Target) -> Answer<'a, Vec<u8>> {
+        self.read(key, |files, key| files.get_range(key, range, target))
     }
 
     fn put<'a>(

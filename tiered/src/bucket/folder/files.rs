@@ -11,7 +11,7 @@ use twox_hash::XxHash3_64;
 use super::key_lock::KeyLock;
 use super::staged::Staged;
 use crate::bucket::driver::{check_listing, check_whole_object};
-use crate::bucket::{BucketError, Condition, Listed, Object, Version};
+use crate::bucket::{BucketError, Condition, Listed, Object, Target, Version};
 
 pub(super) struct Files {
     pub(super) root: PathBuf,
@@ -21,15 +21,21 @@ impl Files {
     pub(super) fn get(&self, key: &str) -> Result<Object, BucketError> {
         let (file, size_bytes) = self.open(key)?;
         check_whole_object(size_bytes)?;
-        let bytes = read(file, 0..size_bytes).map_err(|error| self.failure(error))?;
+        let bytes = read(file, 0..size_bytes, Target::default());
+        let bytes = Bytes::from(bytes.map_err(|error| self.failure(error))?);
         let version = version_of(std::slice::from_ref(&bytes));
         Ok(Object { bytes, version })
     }
 
-    pub(super) fn get_range(&self, key: &str, range: Range<u64>) -> Result<Bytes, BucketError> {
+    pub(super) fn get_range(
+        &self,
+        key: &str,
+        range: Range<u64>,
+        target: Target,
+    ) -> Result<Vec<u8>, BucketError> {
         let (file, size_bytes) = self.open(key)?;
         let inside = range.start.min(size_bytes)..range.end.min(size_bytes);
-        read(file, inside).map_err(|error| self.failure(error))
+        read(file, inside, target).map_err(|error| self.failure(error))
     }
 
     pub(super) fn stage(&self, random: u64) -> Result<Staged, BucketError> {
@@ -200,10 +206,10 @@ fn is_missing(error: &io::Error) -> bool {
 }
 
 /// The kernel copies into the buffer that the caller gets, and nothing clears that buffer first.
-fn read(mut file: File, range: Range<u64>) -> io::Result<Bytes> {
+fn read(mut file: File, range: Range<u64>, target: Target) -> io::Result<Vec<u8>> {
     let length = range.end - range.start;
-    let mut bytes = Vec::with_capacity(usize::try_from(length).map_err(io::Error::other)?);
+    let mut bytes = target.open(length);
     file.seek(SeekFrom::Start(range.start))?;
     file.take(length).read_to_end(&mut bytes)?;
-    Ok(bytes.into())
+    Ok(bytes)
 }

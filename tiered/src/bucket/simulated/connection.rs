@@ -10,7 +10,7 @@ use futures_util::FutureExt;
 use super::faults::Fate;
 use super::objects::Objects;
 use super::store::{Held, Request, SimulatedBucket};
-use crate::bucket::{Answer, BucketError, Condition, Driver, Listed, Object, Parts, Version};
+use crate::bucket::{Answer, BucketError, Condition, Driver, Listed, Object, Parts, Target, Version};
 use crate::format::PartitionFolder;
 
 /// A caller gives up after this time. Real drivers wait longer, but a seed lasts only seconds.
@@ -79,14 +79,20 @@ impl Driver for Connection {
         self.call(name, Held::All, get).boxed_local()
     }
 
-    fn get_range<'a>(&'a self, key: &'a str, range: Range<u64>) -> Answer<'a, Bytes> {
+    fn get_range<'a>(&'a self, key: &'a str, range: Range<u64>, target: Target) -> Answer<'a, Vec<u8>> {
         let (name, key) = (format!("get {key} {range:?}"), key.to_owned());
         let get = move |objects: &mut Objects| {
             let bytes = objects.get(&key)?.bytes;
             let within = |position: u64| position.min(bytes.len() as u64) as usize;
             Ok(bytes.slice(within(range.start)..within(range.end)))
         };
-        self.call(name, Held::All, get).boxed_local()
+        let copy = |bytes: Bytes| {
+            let mut answer = target.open(bytes.len() as u64);
+            answer.extend_from_slice(&bytes);
+            answer
+        };
+        let answer = self.call(name, Held::All, get);
+        answer.map(|answer| answer.map(copy)).boxed_local()
     }
 
     fn put<'a>(
