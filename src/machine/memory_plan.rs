@@ -21,8 +21,12 @@ pub(super) const CACHE_BYTES_MIN: u64 = 16 * MIB;
 /// The default cache, in percent of the memory beyond [`MEMORY_PER_SHARD`]. Records that are written directly are not in the
 /// page cache, so nothing else needs that memory.
 const CACHE_PERCENT: u64 = 60;
-/// Downloads from a bucket get a third of a shard's cache, within this range. At its end, one consumer can have 90 MiB on their way.
-const REMOTE_READ_BYTES: Range<u64> = 16 * MIB..256 * MIB;
+/// Downloads from a bucket get a third of a shard's cache, within this range. At its end, one consumer can have 256 MiB on their way.
+const REMOTE_READ_BYTES: Range<u64> = 16 * MIB..768 * MIB;
+/// The most that one upload to a bucket holds: three parts, and the piece that is being read.
+pub const UPLOAD_BYTES: u64 = 26 * MIB;
+/// Uploads get a sixth of a shard's cache, which is enough for one to four large ones. Each sends about 100 MB/s.
+const REMOTE_UPLOAD_BYTES: Range<u64> = UPLOAD_BYTES..4 * UPLOAD_BYTES;
 /// The most that the other uses get, in percent of a shard's memory, if that is more than [`MEMORY_PER_SHARD`].
 const OTHERS_PERCENT: u64 = 60;
 /// The other uses get so many equal parts. [`MemoryPlan::new`] hands them out.
@@ -60,6 +64,8 @@ pub struct MemoryPlan {
     pub login_bytes: usize,
     /// Records from the bucket, and their manifests and indexes. 0 without a bucket.
     pub remote_read_bytes: usize,
+    /// Records on their way to the bucket. 0 without a bucket.
+    pub remote_upload_bytes: usize,
     cleaner_bytes: u64,
     /// Of all shards together.
     pub cache_bytes: u64,
@@ -71,7 +77,10 @@ impl MemoryPlan {
     pub fn new(config: &BrokerConfig, memory_bytes: u64, shard_count: usize, dir_count: usize) -> MemoryPlan {
         let (shard_count, dir_count) = (shard_count.max(1) as u64, dir_count.max(1) as u64);
         let of_shard = memory_bytes.saturating_sub(PROCESS_BYTES) / shard_count;
-        let remote_min = config.remote.as_ref().map_or(0, |_| REMOTE_READ_BYTES.start);
+        let remote_min = config
+            .remote
+            .as_ref()
+            .map_or(0, |_| REMOTE_READ_BYTES.start + REMOTE_UPLOAD_BYTES.start);
         let others = (of_shard / 100 * OTHERS_PERCENT)
             .max(MEMORY_PER_SHARD)
             .min(of_shard.saturating_sub(with_pinned(CACHE_BYTES_MIN + remote_min)));
@@ -90,6 +99,7 @@ impl MemoryPlan {
             fetch_session_bytes: size(part.min(AMPLE_BYTES)),
             login_bytes: size(part.min(16 * MIB)),
             remote_read_bytes: 0,
+            remote_upload_bytes: 0,
             cleaner_bytes: (3 * part).min(128 * MIB),
             cache_bytes: 0,
             connection_count: u32::try_from(2 * part / CONNECTION_BYTES * shard_count).unwrap_or(u32::MAX),
@@ -100,10 +110,12 @@ impl MemoryPlan {
         let configured = config.journal.cache_bytes;
         let mut cache_bytes = configured.unwrap_or(default);
         if config.remote.is_some() {
-            let remote =
-                (cache_bytes / shard_count / 3).clamp(REMOTE_READ_BYTES.start, REMOTE_READ_BYTES.end);
-            plan.remote_read_bytes = size(remote);
-            cache_bytes = cache_bytes.saturating_sub(remote * shard_count);
+            let share = |divisor: u64, range: Range<u64>| {
+                (cache_bytes / shard_count / divisor).clamp(range.start, range.end)
+            };
+            let (read, upload) = (share(3, REMOTE_READ_BYTES), share(6, REMOTE_UPLOAD_BYTES));
+            (plan.remote_read_bytes, plan.remote_upload_bytes) = (size(read), size(upload));
+            cache_bytes = cache_bytes.saturating_sub((read + upload) * shard_count);
         }
         plan.cache_bytes = cache_bytes.max(CACHE_BYTES_MIN * shard_count);
         // Unsent records stay in memory after the cache has dropped them. Whoever chooses a small cache expects few of them.
@@ -119,7 +131,7 @@ impl MemoryPlan {
         let clients = self.held_back_bytes + self.work_bytes + self.fetch_session_bytes + self.login_bytes;
         let connections = u64::from(self.connection_count) / shard_count * CONNECTION_BYTES;
         let tails = (self.unwritten_bytes + self.kept_tail_bytes) * dir_count;
-        let remote = self.remote_read_bytes as u64;
+        let remote = (self.remote_read_bytes + self.remote_upload_bytes) as u64;
         FIXED_BYTES + requests + clients as u64 + connections + tails + self.cleaner_bytes + remote
     }
 

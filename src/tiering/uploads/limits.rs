@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use reactor::sync::{Budget, Reservation};
 
+use crate::machine::memory_plan::UPLOAD_BYTES;
 use crate::remote::RemoteStorage;
 use crate::shard::Shard;
 
@@ -14,10 +15,6 @@ use crate::shard::Shard;
 const REQUESTS_AT_ONCE: usize = 16;
 /// Small uploads at the same time. Each holds a descriptor.
 const UPLOADS_AT_ONCE: usize = 16;
-/// The most that one upload holds: three parts of the bucket, and the piece that is being read.
-const UPLOAD_BYTES: usize = 26 << 20;
-/// Large uploads at the same time, where the memory allows it. Each sends about 100 MB/s.
-const LARGE_UPLOADS_MAX: usize = 4;
 /// One read of the disk. A write of the journal may wait behind it: half a millisecond at 1 GB/s.
 const PIECE_BYTES: u64 = 512 << 10;
 const PIECE_BYTES_MIN: u64 = 16 << 10;
@@ -37,8 +34,7 @@ pub(super) struct Limits {
 
 impl Limits {
     pub(super) fn new(shard: Rc<Shard>, remote: Arc<RemoteStorage>) -> Limits {
-        let memory_bytes =
-            (shard.node.memory.work_bytes / 2).clamp(UPLOAD_BYTES, LARGE_UPLOADS_MAX * UPLOAD_BYTES);
+        let memory_bytes = shard.node.memory.remote_upload_bytes;
         Limits {
             shard,
             remote,
@@ -59,11 +55,9 @@ impl Limits {
     }
 
     pub(super) async fn upload_turn(&self, size_bytes: u64) -> Reservation {
-        let size_bytes = usize::try_from(size_bytes).unwrap_or(usize::MAX);
+        let size_bytes = size_bytes.min(UPLOAD_BYTES) as usize;
         let least_bytes = self.memory.total() / UPLOADS_AT_ONCE;
-        self.memory
-            .reserve(size_bytes.clamp(least_bytes, UPLOAD_BYTES))
-            .await
+        self.memory.reserve(size_bytes.max(least_bytes)).await
     }
 
     pub(super) async fn disk_turn(&self) -> Reservation {

@@ -19,8 +19,8 @@ const MIB: usize = 1 << 20;
 const WAITED_WINDOW_BYTES: usize = 4 * MIB;
 /// The window of a consumer that never waits. Its requests have 6 MiB.
 const STEADY_WINDOW_BYTES: usize = 16 * MIB;
-/// Enough for 500 MB/s if a request takes a quarter of a second.
-const WINDOW_BYTES_MAX: usize = 128 * MIB;
+/// Enough for 1 GB/s if a request takes a quarter of a second.
+const WINDOW_BYTES_MAX: usize = 256 * MIB;
 /// A cursor that was not used for this time is forgotten with its claims. Its blocks stay if the memory allows.
 const IDLE_MAX: Duration = Duration::from_secs(10);
 /// Only the members of a share group wait together. Fetches beyond this number wait until their deadline.
@@ -211,8 +211,8 @@ mod tests {
         let steady = (2..20).map(|step| read(&mut cursor, step * 10, 0)).max();
         assert_eq!(steady, Some(16));
         assert_eq!(
-            [200, 210, 220, 230].map(|from| read(&mut cursor, from, 1)),
-            [32, 64, 128, 128]
+            [200, 210, 220, 230, 240].map(|from| read(&mut cursor, from, 1)),
+            [32, 64, 128, 256, 256]
         );
         assert_eq!(read(&mut cursor, 5000, 1), 0);
     }
