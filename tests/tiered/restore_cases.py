@@ -127,9 +127,18 @@ def lost_cluster(t, store, old, place):
         assert "all records of topic plain" in tools.restore("--dry-run")[1]
         assert before == {key: place.get(key) for key in before} and tools.json("topic", "list") == []
 
-    with t.case("a restore that was interrupted continues, and every uploaded record is at its offset"):
+    with t.case("a damaged manifest stops a restore, which can then leave out that topic"):
+        [key] = place.keys(rf"^{old_id}/.*/ledger-.*manifest\.json$")
+        place.put(key, before[key][:-10])
+        assert "--without-topic ledger" in tools.refusal()
         with proxy.fail(403, "PUT", "/profiles-.*manifest", code="AccessDenied"):
-            assert "the same command continues it" in tools.refusal()
+            assert "the same command continues it" in tools.refusal("--without-topic", "ledger")
+        assert "topic ledger, with the offsets" in tools.restore("--without-topic", "ledger", "--timeout-ms", 120_000)[1]
+        topics = tools.run("topic", "list")[1]
+        assert "profiles" in topics and "ledger" not in topics, topics
+        place.put(key, before[key])
+
+    with t.case("a restore that was interrupted continues, and every uploaded record is at its offset"):
         result = json.loads(tools.restore("--json", "--timeout-ms", 120_000)[1])["result"]
         assert result["kept"] and result["restored"] and result["serving"], result
         check_records(tools, written, ends)

@@ -22,6 +22,9 @@ pub struct RestoreCluster {
     /// Restore no ACLs. Required if the new cluster has no authorizer for them, or if no backup of the metadata can be read.
     #[arg(long)]
     without_acls: bool,
+    /// Leave out this topic, for example because its objects are damaged. Can be repeated. A later run can still restore it.
+    #[arg(long, value_name = "TOPIC")]
+    without_topic: Vec<String>,
 }
 
 #[derive(Debug, Args)]
@@ -59,6 +62,7 @@ impl RestoreCluster {
     pub fn run(self) -> Result<(), CliError> {
         self.restore.run(Scope::Cluster {
             is_without_acls: self.without_acls,
+            left_out: &self.without_topic,
         })
     }
 }

@@ -2,7 +2,7 @@
 
 use futures_util::{StreamExt, TryStreamExt, stream};
 use tiered::bucket::Bucket;
-use tiered::catalog::Catalog;
+use tiered::catalog::{Catalog, CatalogError};
 use tiered::format::{EpochStart, Manifest, TopicFolder, Writer};
 use types::{LeaderEpoch, Offset, PartitionId};
 
@@ -43,7 +43,7 @@ impl Uploaded {
     }
 
     /// The partitions of a topic that have a manifest, in order.
-    pub async fn all(bucket: &Bucket, folder: &TopicFolder) -> Result<Vec<Uploaded>, CliError> {
+    pub async fn all(bucket: &Bucket, topic: &str, folder: &TopicFolder) -> Result<Vec<Uploaded>, CliError> {
         let names = folders(bucket, folder.as_str()).await?;
         let mut indexes: Vec<i32> = names.iter().filter_map(|name| name.parse().ok()).collect();
         indexes.retain(|index| (0..i32::MAX).contains(index));
@@ -51,7 +51,7 @@ impl Uploaded {
         let loads = stream::iter(indexes).map(async |index| {
             let catalog = Catalog::new(bucket.clone(), folder.partition(PartitionId(index)));
             let stored = catalog.manifest().await;
-            let stored = stored.map_err(|error| CliError::Restore(error.to_string()))?;
+            let stored = stored.map_err(|error| unreadable(topic, &error))?;
             Ok::<_, CliError>(stored.map(|stored| Uploaded::of(index, stored.manifest)))
         });
         let loaded: Vec<Option<Uploaded>> = loads.buffered(MANIFESTS_AT_ONCE).try_collect().await?;
@@ -70,4 +70,13 @@ impl Uploaded {
             epoch.max(self.writer.leader_epoch)
         })
     }
+}
+
+fn unreadable(topic: &str, error: &CatalogError) -> CliError {
+    CliError::Restore(match error {
+        CatalogError::Damaged { .. } => format!(
+            "{error}: put the object back, or restore the other topics with `ringlog cluster restore --without-topic {topic}`"
+        ),
+        CatalogError::Bucket { .. } => error.to_string(),
+    })
 }

@@ -20,7 +20,10 @@ use crate::confirm::listed;
 #[derive(Clone, Copy)]
 pub enum Scope<'a> {
     Topic(&'a str),
-    Cluster { is_without_acls: bool },
+    Cluster {
+        is_without_acls: bool,
+        left_out: &'a [String],
+    },
 }
 
 impl<'a> Scope<'a> {
@@ -28,6 +31,13 @@ impl<'a> Scope<'a> {
         match self {
             Scope::Topic(name) => Some(name),
             Scope::Cluster { .. } => None,
+        }
+    }
+
+    fn includes(self, topic: &str) -> bool {
+        match self {
+            Scope::Topic(name) => name == topic,
+            Scope::Cluster { left_out, .. } => left_out.iter().all(|name| name != topic),
         }
     }
 }
@@ -43,6 +53,7 @@ pub struct Plan {
 pub struct PlannedCluster {
     pub offsets: Vec<OffsetsBackup>,
     pub is_without_acls: bool,
+    pub left_out: Vec<String>,
 }
 
 pub struct PlannedTopic {
@@ -75,13 +86,13 @@ impl Plan {
     ) -> Result<Plan, CliError> {
         if let Scope::Cluster {
             is_without_acls: false,
+            ..
         } = scope
         {
             check_acls(cluster, &source).await?;
         }
-        let wanted = scope.topic();
-        let old = OldTopic::find(bucket, &source, wanted).await?;
-        if let Some(name) = wanted
+        let old = OldTopic::find(bucket, &source, |name| scope.includes(name)).await?;
+        if let Some(name) = scope.topic()
             && old.iter().all(|topic| topic.saved.records == SavedRecords::None)
         {
             return Err(CliError::Restore(format!(
@@ -141,9 +152,13 @@ impl Plan {
         checks.buffered(TOPICS_AT_ONCE).try_collect::<()>().await?;
         let whole = match scope {
             Scope::Topic(_) => None,
-            Scope::Cluster { is_without_acls } => Some(PlannedCluster {
+            Scope::Cluster {
+                is_without_acls,
+                left_out,
+            } => Some(PlannedCluster {
                 offsets: source.offsets(bucket).await?,
                 is_without_acls,
+                left_out: left_out.to_vec(),
             }),
         };
         Ok(Plan {

@@ -193,6 +193,12 @@ fn losses(plan: &Plan) -> Vec<String> {
         );
         return losses;
     };
+    if !whole.left_out.is_empty() {
+        let topics = listed("topic", &whole.left_out);
+        losses.push(format!(
+            "{topics}, with the offsets of groups there: left out by --without-topic"
+        ));
+    }
     if plan.source.saved_ms.is_none() {
         losses.push("all configs, quotas and ACLs, and all topics without uploads: no backup of the metadata can be read".to_owned());
     }

@@ -32,11 +32,11 @@ pub struct OldTopic {
 }
 
 impl OldTopic {
-    /// All topics, or the one that is `wanted`, by name.
+    /// The topics that are wanted, by name.
     pub async fn find(
         bucket: &Bucket,
         source: &Source,
-        wanted: Option<&str>,
+        is_wanted: impl Fn(&str) -> bool,
     ) -> Result<Vec<OldTopic>, CliError> {
         let metadata = &source.metadata;
         let own: BTreeSet<&str> = source.folders.iter().map(TopicFolder::as_str).collect();
@@ -51,12 +51,10 @@ impl OldTopic {
             .filter(|folder| !known.contains(folder.as_str()));
         let saved = metadata.topics.iter().map(|topic| (topic.clone(), false));
         let all = saved.chain(newer.filter_map(|folder| Some((guess(folder)?, true))));
-        let all = all.filter(|(topic, _)| {
-            !InternalTopic::is_one(&topic.name) && wanted.is_none_or(|name| name == topic.name)
-        });
+        let all = all.filter(|(topic, _)| !InternalTopic::is_one(&topic.name) && is_wanted(&topic.name));
         let loads = stream::iter(all).map(async |(saved, is_newer)| {
             let uploaded = match own.contains(saved.folder.as_str()) || saved.configs.contains_key(RESTORED) {
-                true => Uploaded::all(bucket, &TopicFolder::at(&saved.folder)).await?,
+                true => Uploaded::all(bucket, &saved.name, &TopicFolder::at(&saved.folder)).await?,
                 false => Vec::new(),
             };
             Ok::<_, CliError>(OldTopic::new(saved, is_newer, uploaded))
