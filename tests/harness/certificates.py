@@ -1,5 +1,6 @@
 """Makes keys and certificates with openssl, and Java's stores with the JDK's keytool."""
 
+from broker import free_port
 from suite import command
 
 PASSWORD = "test-secret"
@@ -27,6 +28,19 @@ class Certificates:
                  "-extfile", f"{name}.ext", "-out", f"{name}.pem")
         both = (self.folder / f"{name}.key").read_text() + (self.folder / f"{name}.pem").read_text()
         (self.folder / f"{name}-both.pem").write_text(both)
+
+    def between_brokers(self, node):
+        """The properties with which a broker speaks TLS to the others, and plain text to clients. Issue "broker" first."""
+        return {
+            "listeners": f"PLAINTEXT://{node.bootstrap},BROKERS://127.0.0.1:{free_port()}",
+            "listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,BROKERS:SSL",
+            "inter.broker.listener.name": "BROKERS",
+            "ssl.client.auth": "required",
+            "ssl.keystore.type": "PEM",
+            "ssl.keystore.location": self.folder / "broker-both.pem",
+            "ssl.truststore.type": "PEM",
+            "ssl.truststore.location": self.folder / "ca.pem",
+        }
 
     def java_stores(self, name):
         """Writes NAME.p12 and NAME.jks with the key, and trust.jks with the authority."""

@@ -272,11 +272,8 @@ def over_tls(t, store):
     alice.load_cert_chain(made.folder / "alice-both.pem")
     for node in cluster.nodes:
         node.registry.tls = alice
-        node.settings |= {"listeners": f"PLAINTEXT://{node.bootstrap},BROKERS://127.0.0.1:{free_port()}",
-                          "listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,BROKERS:SSL", "inter.broker.listener.name": "BROKERS",
-                          "ringlog.schema.registry.security.protocol": "SSL", "listener.name.registry.ssl.client.auth": "required",
-                          "ssl.client.auth": "required", "ssl.keystore.type": "PEM", "ssl.truststore.type": "PEM",
-                          "ssl.keystore.location": made.folder / "broker-both.pem", "ssl.truststore.location": made.folder / "ca.pem"}
+        node.settings |= made.between_brokers(node)
+        node.settings |= {"ringlog.schema.registry.security.protocol": "SSL", "listener.name.registry.ssl.client.auth": "required"}
     with cluster, t.case(f"{store}: brokers that speak TLS to each other forward writes and keep copies, also with a new leader"):
         ids = {f"N{node.id}": node.registry.register(f"n{node.id}", schema(f"N{node.id}")) for node in cluster.nodes}
         cluster.await_in_sync(TOPIC)

@@ -155,19 +155,8 @@ def between_brokers(t):
         made = Certificates(cluster[1].home)
         made.issue("broker", "/CN=broker", "IP:127.0.0.1")
         for node in cluster.nodes:
-            node.settings |= {
-                **STEADY,
-                "ringlog.cluster.secret": "known to three brokers",
-                "listeners": f"PLAINTEXT://{node.bootstrap},BROKERS://127.0.0.1:{free_port()}",
-                "listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,BROKERS:SSL",
-                "ringlog.control.tls": "required",
-                "inter.broker.listener.name": "BROKERS",
-                "ssl.client.auth": "required",
-                "ssl.keystore.type": "PEM",
-                "ssl.keystore.location": made.folder / "broker-both.pem",
-                "ssl.truststore.type": "PEM",
-                "ssl.truststore.location": made.folder / "ca.pem",
-            }
+            node.settings |= STEADY | made.between_brokers(node)
+            node.settings |= {"ringlog.cluster.secret": "known to three brokers", "ringlog.control.tls": "required"}
         try:
             cluster.start()
             cluster.create_topic("replicated", 1)
