@@ -19,7 +19,7 @@ const MIB: usize = 1 << 20;
 const WAITED_WINDOW_BYTES: usize = 4 * MIB;
 /// The window of a consumer that never waits. Its requests have 6 MiB.
 const STEADY_WINDOW_BYTES: usize = 16 * MIB;
-/// Enough for 1 GB/s if a request takes a quarter of a second.
+/// Enough for about 900 MB/s if a request takes a quarter of a second.
 const WINDOW_BYTES_MAX: usize = 256 * MIB;
 /// A cursor that was not used for this time is forgotten with its claims. Its blocks stay if the memory allows.
 const IDLE_MAX: Duration = Duration::from_secs(10);

@@ -28,13 +28,16 @@ impl Loans {
 pub(super) struct Lender(Weak<Loan>);
 
 impl Lender {
-    /// The same bytes, counted until their last slice is dropped. `None` if the limit does not allow that.
-    pub fn lend(&mut self, loans: &Loans, block: &Bytes) -> Option<Bytes> {
+    /// The same bytes, counted until their last slice is dropped. `None` if the limit does not allow that. The block's buffer has
+    /// `memory_bytes`, which may be more than its length.
+    pub fn lend(&mut self, loans: &Loans, block: &Bytes, memory_bytes: usize) -> Option<Bytes> {
+        let bytes = memory_bytes.max(block.len());
         let loan = self.0.upgrade().or_else(|| {
-            (loans.bytes.load(Ordering::Relaxed) + block.len() <= loans.bytes_max).then(|| {
-                loans.bytes.fetch_add(block.len(), Ordering::Relaxed);
+            (loans.bytes.load(Ordering::Relaxed) + bytes <= loans.bytes_max).then(|| {
+                loans.bytes.fetch_add(bytes, Ordering::Relaxed);
                 Arc::new(Loan {
                     block: block.clone(),
+                    bytes,
                     total: loans.bytes.clone(),
                 })
             })
@@ -46,12 +49,13 @@ impl Lender {
 
 struct Loan {
     block: Bytes,
+    bytes: usize,
     total: Arc<AtomicUsize>,
 }
 
 impl Drop for Loan {
     fn drop(&mut self) {
-        self.total.fetch_sub(self.block.len(), Ordering::Relaxed);
+        self.total.fetch_sub(self.bytes, Ordering::Relaxed);
     }
 }
 
@@ -70,11 +74,11 @@ mod tests {
     /// Breaks in production: consumers that hang fill the memory, or every response is copied for ever after.
     #[test]
     fn a_block_counts_until_its_last_slice_is_dropped() {
-        let (loans, block) = (Loans::new(150), Bytes::from(vec![0; 100]));
+        let (loans, block) = (Loans::new(150), Bytes::from(vec![0; 50]));
         let (mut one, mut other) = (Lender::default(), Lender::default());
-        let slices = [0..1, 1..2].map(|range| one.lend(&loans, &block).unwrap().slice(range));
-        assert!(other.lend(&loans, &block).is_none());
+        let slices = [0..1, 1..2].map(|range| one.lend(&loans, &block, 100).unwrap().slice(range));
+        assert!(other.lend(&loans, &block, 100).is_none());
         drop(slices);
-        assert!(other.lend(&loans, &block).is_some());
+        assert!(other.lend(&loans, &block, 100).is_some());
     }
 }

@@ -8,7 +8,7 @@ use bytes::Bytes;
 use engine::log::{AbortedTransaction, ReaderId};
 use types::{Offset, TopicIdPartition};
 
-use super::blocks::Blocks;
+use super::blocks::{Blocks, Slot};
 use super::cursor::Cursor;
 use super::{Reader, RemoteReadError};
 use crate::catalog::Catalog;
@@ -96,15 +96,15 @@ impl RemoteLog {
         let mut from = cursor.position;
         while from < self.offsets.end.min(wanted.offsets.end) {
             let is_first = slice.pieces.is_empty();
-            let slot = blocks.covering(self.partition, from);
-            let Some((block, slot_end, used_at, lender)) = slot.and_then(|slot| {
-                Some((
-                    slot.block.as_ref()?,
-                    slot.offsets.end,
-                    &mut slot.used_at,
-                    &mut slot.lender,
-                ))
-            }) else {
+            let Some(Slot {
+                block: Some(block),
+                offsets,
+                used_at,
+                lender,
+                memory,
+                ..
+            }) = blocks.covering(self.partition, from)
+            else {
                 return Ok((!is_first).then_some(slice));
             };
             let room = (wanted.max_bytes as usize).saturating_sub(slice.bytes);
@@ -116,7 +116,7 @@ impl RemoteLog {
                 Ok(Some(cut)) if !cut.positions.is_empty() => cut,
                 Ok(None) => {
                     // Compaction has removed the last offsets of the block.
-                    from = slot_end;
+                    from = offsets.end;
                     if is_first {
                         (cursor.position, slice.next_offset) = (from, from);
                     }
@@ -126,7 +126,7 @@ impl RemoteLog {
                 Ok(Some(_)) | Err(_) => break,
             };
             *used_at = Some(reactor::now());
-            let lent = lender.lend(&self.reader.loans, &block.bytes);
+            let lent = lender.lend(&self.reader.loans, &block.bytes, memory.bytes());
             slice.needs_copy |= lent.is_none();
             slice.bytes += cut.positions.len();
             slice
