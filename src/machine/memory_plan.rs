@@ -21,11 +21,11 @@ pub(super) const CACHE_BYTES_MIN: u64 = 16 * MIB;
 /// The default cache, in percent of the memory beyond [`MEMORY_PER_SHARD`]. Records that are written directly are not in the
 /// page cache, so nothing else needs that memory.
 const CACHE_PERCENT: u64 = 60;
-/// Downloads from a bucket get a third of a shard's cache, within this range. At its end, one consumer can have 256 MiB on their way.
+/// Downloads from a bucket get a third of a shard's cache, within this range. At its end, one consumer can have its longest window.
 const REMOTE_READ_BYTES: Range<u64> = 16 * MIB..768 * MIB;
 /// The most that one upload to a bucket holds: three parts, and the piece that is being read.
 pub const UPLOAD_BYTES: u64 = 26 * MIB;
-/// Uploads get a sixth of a shard's cache, which is enough for one to four large ones. Each sends about 100 MB/s.
+/// Uploads get a sixth of a shard's default cache, which is enough for one to four large ones. Each sends about 100 MB/s.
 const REMOTE_UPLOAD_BYTES: Range<u64> = UPLOAD_BYTES..4 * UPLOAD_BYTES;
 /// The most that the other uses get, in percent of a shard's memory, if that is more than [`MEMORY_PER_SHARD`].
 const OTHERS_PERCENT: u64 = 60;
@@ -110,10 +110,12 @@ impl MemoryPlan {
         let configured = config.journal.cache_bytes;
         let mut cache_bytes = configured.unwrap_or(default);
         if config.remote.is_some() {
-            let share = |divisor: u64, range: Range<u64>| {
-                (cache_bytes / shard_count / divisor).clamp(range.start, range.end)
-            };
-            let (read, upload) = (share(3, REMOTE_READ_BYTES), share(6, REMOTE_UPLOAD_BYTES));
+            let share = |bytes: u64, range: Range<u64>| (bytes / shard_count).clamp(range.start, range.end);
+            // Whoever chooses a small cache does not want uploads that fall behind.
+            let (read, upload) = (
+                share(cache_bytes / 3, REMOTE_READ_BYTES),
+                share(default / 6, REMOTE_UPLOAD_BYTES),
+            );
             (plan.remote_read_bytes, plan.remote_upload_bytes) = (size(read), size(upload));
             cache_bytes = cache_bytes.saturating_sub((read + upload) * shard_count);
         }
