@@ -131,6 +131,7 @@ def lost_cluster(t, store, old, place):
         [key] = place.keys(rf"^{old_id}/.*/ledger-.*manifest\.json$")
         place.put(key, before[key][:-10])
         assert "--without-topic ledger" in tools.refusal()
+        assert 'no topic "legder"' in tools.refusal("--without-topic", "legder")
         with proxy.fail(403, "PUT", "/profiles-.*manifest", code="AccessDenied"):
             assert "the same command continues it" in tools.refusal("--without-topic", "ledger")
         assert "topic ledger, with the offsets" in tools.restore("--without-topic", "ledger", "--timeout-ms", 120_000)[1]
@@ -168,7 +169,8 @@ def lost_cluster(t, store, old, place):
             assert records[max(records)][1].startswith("new49."), topic
         assert tools.read("orders")[ends["orders", 0]][1].startswith("new0.")
         tools.client("commit", "billing", "orders", 30)
-        assert json.loads(tools.restore("--json")[1])["result"]["restored"] == 0
+        again = json.loads(tools.restore("--json")[1])
+        assert again["result"]["restored"] == 0 and any("repeats a restore" in note for note in again["notes"]), again
         assert json.loads(tools.client("committed", "billing", "orders", 1))[0][0] == 30
         tools.await_upload("orders", 0, ends["orders", 0] + 30)
         tools.await_upload("profiles", 0, ends["profiles", 0] + 30)

@@ -22,7 +22,7 @@ pub struct RestoreCluster {
     /// Restore no ACLs. Required if the new cluster has no authorizer for them, or if no backup of the metadata can be read.
     #[arg(long)]
     without_acls: bool,
-    /// Leave out this topic, for example because its objects are damaged. Can be repeated. A later run can still restore it.
+    /// Leave out this topic, for example because its objects are damaged. Can be repeated. `ringlog topic restore` can add it later.
     #[arg(long, value_name = "TOPIC")]
     without_topic: Vec<String>,
 }

@@ -75,7 +75,7 @@ impl Uploaded {
 fn unreadable(topic: &str, error: &CatalogError) -> CliError {
     CliError::Restore(match error {
         CatalogError::Damaged { .. } => format!(
-            "{error}: put the object back, or restore the other topics with `ringlog cluster restore --without-topic {topic}`"
+            "{error}: topic {topic} needs this object. A restore of the whole cluster continues with --without-topic {topic}"
         ),
         CatalogError::Bucket { .. } => error.to_string(),
     })

@@ -91,6 +91,14 @@ impl Plan {
         {
             check_acls(cluster, &source).await?;
         }
+        if let Scope::Cluster { left_out, .. } = scope
+            && let Some(name) = left_out.iter().find(|name| !source.has(name))
+        {
+            return Err(CliError::Restore(format!(
+                "--without-topic: cluster {} had no topic {name:?}",
+                source.cluster_id
+            )));
+        }
         let old = OldTopic::find(bucket, &source, |name| scope.includes(name)).await?;
         if let Some(name) = scope.topic()
             && old.iter().all(|topic| topic.saved.records == SavedRecords::None)

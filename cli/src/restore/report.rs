@@ -240,6 +240,13 @@ fn notes(plan: &Plan) -> Vec<String> {
                 .to_owned(),
         );
     }
+    let is_restored = |topic: &PlannedTopic| matches!(topic.action, Action::Keep(Some(_)));
+    if plan.cluster.is_some() && plan.topics.iter().any(is_restored) {
+        notes.push(
+            "this repeats a restore: configs of brokers and groups, quotas and ACLs that you have changed since get their old values again"
+                .to_owned(),
+        );
+    }
     let is_taken = |topic: &PlannedTopic| {
         let own = topic.old.restored().map_or(0, |restored| restored.generation);
         topic.action == Action::Restore

@@ -105,7 +105,7 @@ impl Source {
         Ok(offsets)
     }
 
-    fn has(&self, topic: &str) -> bool {
+    pub fn has(&self, topic: &str) -> bool {
         let mut names = self.folders.iter().filter_map(TopicFolder::topic);
         self.metadata.topics.iter().any(|saved| saved.name == topic) || names.any(|(name, _)| name == topic)
     }
