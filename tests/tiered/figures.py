@@ -33,8 +33,8 @@ def listed(values, digits=0):
     return f"{statistics.median(values):.{digits}f} of {[round(value, digits or None) for value in values]}"
 
 
-def fill(shell, topic, records):
-    shell.text(f"bench produce --topic {topic} --records {records} --record-bytes {RECORD_BYTES} --batch-records 64")
+def fill(shell, topic, records, codec="none"):
+    shell.text(f"bench produce --topic {topic} --records {records} --record-bytes {RECORD_BYTES} --batch-records 64 --compression {codec}")
 
 
 def tiers(shell, topic):
@@ -48,11 +48,11 @@ def await_uploads(shell, topic):
     wait_until(is_done, "the uploads", seconds=1200)
 
 
-def replay_mb_per_second(shell, topic, records):
+def replay_mb_per_second(shell, topic, records, record_bytes=RECORD_BYTES):
     """With the limits of a fetch that Kafka's consumer has."""
     began = time.monotonic()
     shell.text(f"bench consume --topic {topic} --records {records}")
-    return records * RECORD_BYTES / 1e6 / (time.monotonic() - began)
+    return records * record_bytes / 1e6 / (time.monotonic() - began)
 
 
 def download_mb_per_second(place, connections, range_bytes):
@@ -73,25 +73,35 @@ def download_mb_per_second(place, connections, range_bytes):
     return sum(sizes.values()) / 1e6 / (time.monotonic() - began)
 
 
-def replay(store):
-    """Also the new replica, which needs the same records."""
+def replay(store, codec="none"):
+    """SeaweedFS compresses plain text, and unpacking it is its limit. Also measures the new replica, which needs the same records."""
     place = store.fresh()
     with Cluster("quorum", settings=STEADY | place.settings) as cluster:
         shell = Shell(cluster.bootstrap)
         shell.text(f"topic create old -p 1 -r 1 {TIERED}")
-        fill(shell, "old", RECORDS)
-        await_uploads(shell, "old")
+        while (stored := tiers(shell, "old")[0])["remote_bytes"] < RECORDS * RECORD_BYTES:
+            fill(shell, "old", max(RECORDS // 10, 500_000), codec)
+            await_uploads(shell, "old")
+        os.sync()
         place.proxy.delay = DELAY_SECONDS
-        records = tiers(shell, "old")[0]["tiered_end"]
+        records, size = stored["tiered_end"], stored["remote_bytes"]
+        trials = {(count, mib): round(download_mb_per_second(place, count, mib << 20)) for count, mib in [(16, 8), (16, 16), (48, 8)]}
+        connections, range_mib = max(trials, key=trials.get)
         ours, plain, requests = [], [], []
-        for connections, range_bytes in [(16, 4 << 20), (16, 16 << 20), (48, 8 << 20)]:
+        for _ in range(ROUNDS):
             before = place.proxy.count("GET")
-            ours.append(replay_mb_per_second(shell, "old", records))
-            requests.append((place.proxy.count("GET") - before) / (records * RECORD_BYTES / 1e9))
-            plain.append(download_mb_per_second(place, connections, range_bytes))
-        print(f"replay from S3, MB/s: {listed(ours)}; requests a GB: {listed(requests)}")
-        print(f"plain downloads, MB/s: {[round(rate) for rate in plain]}; ratio to the best: {statistics.median(ours) / max(plain):.2f}")
+            ours.append(replay_mb_per_second(shell, "old", records, size / records))
+            requests.append((place.proxy.count("GET") - before) / (size / 1e9))
+            plain.append(download_mb_per_second(place, connections, range_mib << 20))
+        print(f"replay of {size / 1e9:.1f} GB from S3, compression {codec}, MB/s: {listed(ours)}; requests a GB: {listed(requests)}")
+        print(f"plain downloads by connections and MiB of a range, MB/s: {trials}; the best of them in turns with the replay: {listed(plain)}")
+        print(f"ratio: {listed([one / other for one, other in zip(ours, plain, strict=True)], 2)}")
         new_replica(cluster, shell)
+
+
+def compressed(store):
+    """SeaweedFS keeps these records as they are, and serves them several times as fast."""
+    replay(store, "zstd")
 
 
 def new_replica(cluster, shell):
@@ -155,10 +165,17 @@ def move(core, pid):
             os.sched_setaffinity(int(task.name), {core})
 
 
+def cores_by_disk_interrupts():
+    """The first core completes most of the disk's requests. Its kernel thread can wait for a whole tick behind any other work there, so a
+    store on that core would delay each of the broker's writes, which a store on another machine does not."""
+    counts = next(line.split()[1:] for line in Path("/proc/softirqs").read_text().splitlines() if line.split()[0] == "BLOCK:")
+    return sorted(os.sched_getaffinity(0), key=lambda core: -int(counts[core]))
+
+
 def hot(store):
     """The broker and the hot producer have one core. The store, with its data in memory, and the replaying consumer have another, as if
     they had machines of their own. Each round uploads records that were written before it."""
-    ours, theirs = sorted(os.sched_getaffinity(0))[:2]
+    ours, theirs = cores_by_disk_interrupts()[:2]
     with mock.patch.object(tempfile, "tempdir", "/dev/shm"):
         place = store.fresh()
     with Broker(place.settings | {"ringlog.cores": str(ours)}) as broker:
@@ -181,8 +198,10 @@ def hot(store):
             shell.text(f"topic create {topic} -p 1 -c segment.bytes={SEGMENT_BYTES}")
             fill(shell, topic, 300_000)
             os.sync()
+            # The first seconds after these writes are slow, and would make the ratio look better.
+            p99_ms()
             alone.append(p99_ms())
-            # On a virtual machine, any work on the other core can delay the disk.
+            # Shows how well the other core stands for another machine.
             with running(["sh", "-c", "while :; do :; done"]):
                 busy.append(p99_ms())
             shell.text(f"config set --topic {topic} remote.storage.enable=true")
@@ -254,7 +273,7 @@ def outage(store):
 
 
 # `hot` comes last, because it moves this process to one core.
-ROWS = {row.__name__: row for row in [replay, folder, idle, outage, hot]}
+ROWS = {row.__name__: row for row in [replay, compressed, folder, idle, outage, hot]}
 
 if __name__ == "__main__":
     if unknown := set(sys.argv[1:]) - set(ROWS):
