@@ -18,7 +18,7 @@ usage: cargo xtask test [OPTION]...
   --thorough    run all cases of the suites: needs root, and takes much longer
   --long        the same, with three rounds of the cluster drills
   --quick       the default
-  --beside N    run N suites side by side (default 3 or 4)";
+  --beside N    run N suites side by side (default 3; a whole gate runs 4 of those that tolerate load)";
 
 pub fn run(arguments: &[String]) -> Done {
     let mut words = arguments.iter();
