@@ -33,7 +33,10 @@ def run(t, store):
 
     def is_settled():
         now = tiers()
-        return now["lag_bytes"] == 0 and now["local_bytes"] <= 1 << 20 and 0 < now["remote_bytes"] == uploaded()
+        # The segment of the last record stays. It may have grown beyond segment.bytes, and then an empty one follows it.
+        kept = [file for file in broker.data_dir.glob(f"{TOPIC}-0/*.log") if int(file.stem) < 4000]
+        is_measured = now["local_bytes"] > 0 and len(kept) == 1 and now["local_bytes"] <= kept[0].stat().st_size
+        return now["lag_bytes"] == 0 and is_measured and 0 < now["remote_bytes"] == uploaded()
 
     with t.case("topic describe, the metrics and the console show the bytes that the bucket and the disk have"):
         shell.produce(TOPIC, 0, 4000, size=1000)
