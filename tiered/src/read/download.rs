@@ -63,18 +63,12 @@ impl RemoteLog {
         mut seams: Seams,
         buffer: Vec<u8>,
     ) -> Result<Block, RemoteReadError> {
-        let range = seams.range(&extent);
-        let gap_bytes = (range.start - extent.positions.start) as usize;
+        let (range, gap_bytes) = (seams.range(&extent), seams.gap_bytes());
         let mut bytes = self
             .request(&extent.key, range, Target { buffer, gap_bytes })
             .await?;
-        if let Some(next) = seams.next() {
-            let end = extent.bytes();
-            // A copy, because a slice would keep the whole buffer in memory until the next download begins.
-            let seam;
-            (seam, bytes) = reactor::background_low_priority(move || (bytes[end..].to_vec(), bytes)).await;
-            bytes.truncate(end);
-            let _next_may_not_come = next.send(seam);
+        if let Some(cut) = seams.cut(&extent) {
+            bytes = reactor::background_low_priority(move || cut(bytes)).await;
         }
         let head = match seams.head().await {
             Ok(head) => head,
@@ -96,10 +90,10 @@ impl RemoteLog {
     ) -> Result<Vec<u8>, RemoteReadError> {
         let (_turn, counters) = (self.reader.download_turn().await, &self.reader.counters);
         add(&counters.request_count, usize::from(!positions.is_empty()));
-        let gap_bytes = target.gap_bytes;
+        let range_bytes = (positions.end - positions.start) as usize;
         let bytes = self.catalog.bucket.get_range_into(key, positions, target).await;
         let bytes = bytes.map_err(|error| RemoteReadError::of_request(key.to_owned(), &error))?;
-        add(&counters.downloaded_bytes, bytes.len() - gap_bytes);
+        add(&counters.downloaded_bytes, range_bytes);
         Ok(bytes)
     }
 

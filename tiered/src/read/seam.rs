@@ -60,9 +60,20 @@ impl Seams {
         start.unwrap_or(extent.positions.start)..end.unwrap_or(extent.positions.end)
     }
 
-    /// Where the bytes after the extent must go, if [`Seams::range`] has any.
-    pub fn next(&mut self) -> Option<oneshot::Sender<Vec<u8>>> {
-        self.tail.take().map(|(_, next)| next)
+    /// The size of [`Seams::head`]. The answer leaves room for it.
+    pub fn gap_bytes(&self) -> usize {
+        let positions = self.head.as_ref().map(|seam| &seam.positions);
+        positions.map_or(0, |positions| (positions.end - positions.start) as usize)
+    }
+
+    /// If [`Seams::range`] ends after the extent: a job that passes those bytes of an answer on, and returns the others.
+    pub fn cut(&mut self, extent: &Extent) -> Option<impl FnOnce(Vec<u8>) -> Vec<u8> + Send + use<>> {
+        let ((_, next), end) = (self.tail.take()?, extent.bytes());
+        Some(move |mut answer: Vec<u8>| {
+            // A copy, because a slice would keep the whole buffer in memory until the next download begins.
+            let _next_may_not_come = next.send(answer.split_off(end));
+            answer
+        })
     }
 
     /// The extent's bytes before [`Seams::range`]. If the previous download has failed, their positions.
@@ -92,16 +103,14 @@ mod tests {
             let part_end = extent.end_in_part(64, 20);
             let (mut seams, next) = Seams::new(&extent, before, part_end);
             let range = seams.range(&extent);
-            let mut answer = object[range.start as usize..range.end as usize].to_vec();
-            if let Some(next) = seams.next() {
-                let seam = answer.split_off((extent.positions.end - range.start) as usize);
-                next.send(seam).unwrap();
+            let gap_bytes = seams.gap_bytes();
+            let mut answer = vec![0; gap_bytes];
+            answer.extend(&object[range.start as usize..range.end as usize]);
+            if let Some(cut) = seams.cut(&extent) {
+                answer = cut(answer);
             }
-            let head = seams.head().now_or_never().unwrap().unwrap();
-            assert_eq!(
-                [head, answer].concat(),
-                object[start as usize..extent.positions.end as usize]
-            );
+            answer[..gap_bytes].copy_from_slice(&seams.head().now_or_never().unwrap().unwrap());
+            assert_eq!(answer, object[start as usize..extent.positions.end as usize]);
             requests.push(range);
             (start, before) = (extent.positions.end, next);
         }
