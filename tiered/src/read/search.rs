@@ -134,7 +134,7 @@ impl RemoteLog {
     /// Searches the chunk of `offset`. The fetch quota does not apply, as in Kafka.
     async fn scan(&self, entry: &Entry, indexes: &Indexes, offset: Offset, goal: Goal) -> Found {
         let extent = Extent::new(&self.catalog.folder, entry, indexes, offset..entry.end, 0);
-        let _memory = self
+        let mut room = self
             .reader
             .memory(extent.memory_bytes(), Need::Waiting(None), || true)
             .await;
@@ -142,7 +142,10 @@ impl RemoteLog {
             extent.key.clone(),
             self.offsets.start.max(offset)..extent.offsets.end,
         );
-        let block = self.download(extent, Seams::default(), Vec::new()).await?;
+        let buffer = room.as_mut().map(|room| std::mem::take(&mut room.buffer));
+        let block = self
+            .download(extent, Seams::default(), buffer.unwrap_or_default())
+            .await?;
         reactor::background_low_priority(move || find_in_block(&key, &block, offsets, goal)).await
     }
 
