@@ -1,6 +1,6 @@
 //! Passes the buffer of an evicted block on to the next download.
 //!
-//! The allocator returns large buffers to the kernel. Getting their pages back costs a replay more than its copies do, and each return
+//! The allocator returns large buffers to the kernel. Getting their pages back costs a replay about as much as its copies do, and each return
 //! interrupts all shards. So the large downloads of a replay have buffers of one size, and one that is evicted makes room for the next.
 
 use std::ops::RangeInclusive;
