@@ -85,19 +85,19 @@ impl Plan {
         replication_factor: Option<i16>,
     ) -> Result<Plan, CliError> {
         if let Scope::Cluster {
-            is_without_acls: false,
-            ..
+            is_without_acls,
+            left_out,
         } = scope
         {
-            check_acls(cluster, &source).await?;
-        }
-        if let Scope::Cluster { left_out, .. } = scope
-            && let Some(name) = left_out.iter().find(|name| !source.has(name))
-        {
-            return Err(CliError::Restore(format!(
-                "--without-topic: cluster {} had no topic {name:?}",
-                source.cluster_id
-            )));
+            if !is_without_acls {
+                check_acls(cluster, &source).await?;
+            }
+            if let Some(name) = left_out.iter().find(|name| !source.has(name)) {
+                return Err(CliError::Restore(format!(
+                    "--without-topic: cluster {} had no topic {name:?}",
+                    source.cluster_id
+                )));
+            }
         }
         let old = OldTopic::find(bucket, &source, |name| scope.includes(name)).await?;
         if let Some(name) = scope.topic()
