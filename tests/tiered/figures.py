@@ -45,6 +45,8 @@ def await_uploads(shell, topic):
     def is_done():
         return all(one["lag_bytes"] == 0 and one["remote_bytes"] and one["local_bytes"] <= SEGMENT_BYTES for one in tiers(shell, topic))
 
+    # A busy segment may outgrow segment.bytes. It leaves the disk only when a record follows it.
+    fill(shell, topic, 1)
     wait_until(is_done, "the uploads", seconds=1200)
 
 
@@ -60,16 +62,18 @@ def download_mb_per_second(place, connections, range_bytes):
     sizes = {key: size for key, size in place.list().items() if key.endswith(".log")}
     ranges = iter([(key, at, min(at + range_bytes, size)) for key, size in sizes.items() for at in range(0, size, range_bytes)])
 
-    def download(_):
-        connection, buffer = http.client.HTTPConnection(*place.proxy.address), bytearray(range_bytes)
+    def download(buffer):
+        connection = http.client.HTTPConnection(*place.proxy.address)
         for key, first, end in ranges:
             path = quote(f"/{place.s3.bucket}/{place.prefix}/{key}")
             connection.request("GET", path, headers=signature(place.proxy.address, "GET", path, "") | {"range": f"bytes={first}-{end - 1}"})
             assert connection.getresponse().readinto(buffer) == end - first
 
+    # Getting these pages from the kernel is slow, and would make the ratio look better.
+    buffers = [bytearray(b"x") * range_bytes for _ in range(connections)]
     began = time.monotonic()
     with ThreadPoolExecutor(connections) as pool:
-        list(pool.map(download, range(connections)))
+        list(pool.map(download, buffers))
     return sum(sizes.values()) / 1e6 / (time.monotonic() - began)
 
 
@@ -100,7 +104,7 @@ def replay(store, codec="none"):
 
 
 def compressed(store):
-    """SeaweedFS keeps these records as they are, and serves them several times as fast."""
+    """SeaweedFS keeps these records as they are, and serves them more than twice as fast."""
     replay(store, "zstd")
 
 
@@ -188,9 +192,9 @@ def hot(store):
         move(theirs, os.getpid())
         place.proxy.delay = DELAY_SECONDS
 
-        def p99_ms():
+        def latencies():
             line = shell.line("bench produce --topic hot --partitions 6 --rate 10000 --warmup 0.2 --seconds 3 --json")
-            return json.loads(command(["taskset", "-c", ours, *line])[1])["p99_us"] / 1000
+            return json.loads(command(["taskset", "-c", ours, *line])[1])
 
         alone, busy, beside, parts, downloads = [], [], [], [], []
         for number in range(2 * ROUNDS + 1):
@@ -199,22 +203,25 @@ def hot(store):
             fill(shell, topic, 300_000)
             os.sync()
             # The first seconds after these writes are slow, and would make the ratio look better.
-            p99_ms()
-            alone.append(p99_ms())
+            latencies()
+            alone.append(latencies())
             # Shows how well the other core stands for another machine.
             with running(["sh", "-c", "while :; do :; done"]):
-                busy.append(p99_ms())
+                busy.append(latencies())
             shell.text(f"config set --topic {topic} remote.storage.enable=true")
             before = place.proxy.count("PUT"), place.proxy.count("GET")
             with running(shell.line("bench consume --topic old --again --seconds 60")):
-                beside.append(p99_ms())
+                beside.append(latencies())
             parts.append(place.proxy.count("PUT") - before[0])
             downloads.append(place.proxy.count("GET") - before[1])
             wait_until(lambda topic=topic: tiers(shell, topic)[0]["lag_bytes"] == 0, "the uploads")
-        print(f"a hot stream's p99 in ms beside uploads and a replay: {listed(beside, 2)}")
-        for name, times in [("alone", alone), ("beside an empty loop on the other core", busy)]:
-            ratios = [one / other for one, other in zip(beside, times, strict=True)]
-            print(f"{name}: {listed(times, 2)}; ratio {listed(ratios, 2)}")
+        # The host's stalls can decide a p99 even when the stream is alone. The p90 shows what they hide.
+        for percentile in ["p99", "p90"]:
+            loaded, *others = ([run[f"{percentile}_us"] / 1000 for run in runs] for runs in [beside, alone, busy])
+            print(f"a hot stream's {percentile} in ms beside uploads and a replay: {listed(loaded, 2)}")
+            for name, times in zip(["alone", "beside an empty loop on the other core"], others, strict=True):
+                ratios = [one / other for one, other in zip(loaded, times, strict=True)]
+                print(f"{name}: {listed(times, 2)}; ratio {listed(ratios, 2)}")
         print(f"requests of up to 8 MiB meanwhile: {listed(parts)} writes, {listed(downloads)} reads")
 
 
