@@ -149,8 +149,10 @@ impl Boot {
         for (cell, log) in self.world.logs.iter().zip(&self.logs) {
             let mut model = cell.borrow_mut();
             let row = told.iter().find(|row| row.partition == model.partition);
-            if let Some(row) = row.filter(|_| log.is_some()) {
-                model.start_durable = model.start_durable.max(row.log_start.unwrap_or_default());
+            // A cut may have moved the log start back since the row was taken, or may be about to.
+            if let (Some(row), Some(log), false) = (row, log, model.is_frozen) {
+                let start = row.log_start.unwrap_or_default().min(log.start_offset());
+                model.start_durable = model.start_durable.max(start);
             }
         }
         Ok(())

@@ -603,6 +603,8 @@ async fn truncate(boot: &Boot, number: usize, log: &Log) -> Option<String> {
         model.acked = model.acked.min(bound);
         model.acked_cached = model.acked_cached.min(bound);
         model.flushed = model.flushed.min(bound);
+        // A log start inside the first batch that is cut moves back to `bound`, also if the cut then fails.
+        model.start_durable = model.start_durable.min(bound);
         to
     };
     let truncated = log.truncate(to).await;
@@ -618,9 +620,7 @@ async fn truncate(boot: &Boot, number: usize, log: &Log) -> Option<String> {
             format!("{}: cut at {to}, ends at {end}", model.partition)
         });
         model.entries.retain(|entry| entry.next() <= end);
-        // a log start that divides what is cut goes back
         model.start = log.start_offset();
-        model.start_durable = model.start_durable.min(model.start);
         model.recovered_end = model.recovered_end.min(end);
         model.ghosts.clear();
         model.learn_producers(&crate::model::producer_rows(log.producers()));
