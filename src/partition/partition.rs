@@ -55,8 +55,8 @@ pub struct Partition {
     pub(super) dir: DirIndex,
     pub(super) leader_epoch: Cell<i32>,
     pub(super) config: RefCell<Arc<TopicConfig>>,
-    /// Since the last compaction began, the configuration has changed, or the log was opened while its visit was due.
-    pub is_compaction_due: Cell<bool>,
+    /// Wall-clock time at which the cleaner owes the log a look, even if the log closes before. `None` once it has looked.
+    pub cleaner_due_ms: Cell<Option<i64>>,
     pub(super) watchers: RefCell<Watchers>,
     /// End offset and size of appends above the high watermark, oldest first. Bounded by the requests in
     /// flight.
@@ -115,7 +115,7 @@ impl Partition {
             dir: DirIndex::FIRST,
             leader_epoch: Cell::new(-1),
             config: RefCell::new(config),
-            is_compaction_due: Cell::new(false),
+            cleaner_due_ms: Cell::new(None),
             watchers: RefCell::default(),
             unreadable: RefCell::default(),
             max_decompressed_bytes,
@@ -203,7 +203,7 @@ impl Partition {
     pub fn set_config(&self, config: Arc<TopicConfig>, log_config: Rc<engine::log::LogConfig>) {
         let min_insync = config.min_insync_replicas as usize;
         if self.config.replace(config.clone()) != config {
-            self.is_compaction_due.set(true);
+            self.cleaner_due_ms.set(Some(0));
         }
         let start = self.log.start_offset();
         self.log.set_config(log_config);

@@ -149,9 +149,9 @@ fn next_visit_ms(shard: &Shard, partition: &Partition) -> i64 {
     }
     let now = reactor::wall_ms();
     let policy = partition.config().cleanup_policy;
-    let compaction = match policy.compact {
-        true if partition.is_compaction_due.get() => now,
-        true => now.saturating_add(COMPACTED_VISIT_MS),
+    let regular_ms = now.saturating_add(COMPACTED_VISIT_MS);
+    let compaction = match policy.compact && shard.node.config.log.cleaner_enabled {
+        true => regular_ms.min(partition.cleaner_due_ms.get().unwrap_or(i64::MAX)),
         false => i64::MAX,
     };
     let check_ms = i64::try_from(shard.node.config.log.retention_check_interval_ms).unwrap_or(i64::MAX);
@@ -163,10 +163,9 @@ fn next_visit_ms(shard: &Shard, partition: &Partition) -> i64 {
         Some(rules) if log.segment_count() > 1 => now.saturating_add(rules.interval_ms),
         _ => i64::MAX,
     };
-    expiry
-        .min(compaction)
-        .min(scrub)
-        .max(now.saturating_add(check_ms))
+    // Compaction has no such pause: it would begin anew with each upload that opens the log.
+    let others = expiry.min(scrub).max(now.saturating_add(check_ms));
+    others.min(compaction)
 }
 
 impl super::Partitions {
@@ -185,15 +184,21 @@ impl super::Partitions {
         idle
     }
 
-    /// Makes closed logs of these topics due for maintenance, because their configuration has changed.
+    /// Makes the logs of these topics that are closed or opening due for maintenance, because their configuration has changed.
     pub fn visit_soon(&self, is_concerned: impl Fn(uuid::Uuid) -> bool) {
-        self.for_each_closed(|key, closed| {
-            if let Some(last_state) = &mut closed.last_state
-                && is_concerned(key.topic_id)
-            {
+        let make_due = |closed: &mut ClosedPartition| {
+            if let Some(last_state) = &mut closed.last_state {
                 last_state.visit_ms = 0;
             }
-        });
+        };
+        for (key, slot) in self.slots.borrow_mut().iter_mut() {
+            match slot {
+                Slot::Open(_) | Slot::Lost => {}
+                _ if !is_concerned(key.topic_id) => {}
+                Slot::Closed(closed) | Slot::Offline { closed, .. } => make_due(closed),
+                Slot::Queued(queue) => make_due(&mut queue.closed.borrow_mut()),
+            }
+        }
     }
 
     /// The start, the end and the cleaned offset of a closed log, if it was open in this run.

@@ -145,7 +145,7 @@ async fn clean(shard: Rc<Shard>) {
 }
 
 pub(super) async fn clean_partition(shard: &Shard, partition: &Partition) {
-    partition.is_compaction_due.set(false);
+    partition.cleaner_due_ms.set(None);
     match partition.log.compact(Timestamp(reactor::wall_ms())).await {
         Ok(Some(compacted)) => shard.metrics.upkeep.compacted(&compacted),
         Ok(None) => {}

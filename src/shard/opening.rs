@@ -166,12 +166,11 @@ fn if_led(partition: Rc<Partition>) -> Result<Rc<Partition>, ErrorCode> {
 /// Opens the log for the callers in its queue.
 pub(super) async fn open_for_queue(shard: Rc<Shard>, key: TopicIdPartition, queue: Rc<OpenQueue>) {
     let _turn = shard.partitions.opening.reserve(1).await;
-    let (dir, is_visit_due, last_state) = {
+    let (dir, last_state) = {
         let closed = queue.closed.borrow();
         let last_state = closed.last_state.as_ref();
         (
             closed.dir,
-            last_state.is_some_and(|last_state| last_state.visit_ms <= reactor::wall_ms()),
             last_state.map(|last_state| {
                 (
                     last_state.state,
@@ -183,9 +182,10 @@ pub(super) async fn open_for_queue(shard: Rc<Shard>, key: TopicIdPartition, queu
     };
     match open(&shard, &key, dir, last_state).await {
         Ok(partition) => {
-            // The caller may close the log again at once, as an upload does. The next visit would then be an hour away.
-            if is_visit_due && shard.node.config.log.cleaner_enabled {
-                partition.is_compaction_due.set(true);
+            // The log may close again before the cleaner sees it, as after an upload. That must not postpone its visit.
+            // The time is read only now, because the configuration may have changed while the log was opening.
+            if let Some(last_state) = &queue.closed.borrow().last_state {
+                partition.cleaner_due_ms.set(Some(last_state.visit_ms));
             }
             queue.open(partition.clone());
             shard.coordinators.load_opened(&shard, &partition);

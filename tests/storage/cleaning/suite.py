@@ -278,9 +278,21 @@ def idle(t):
         broker.stop()
 
     with t.case("a log that closes between a change of its configuration and the next compaction is compacted"):
-        broker = t.broker({**IDLE, "ringlog.log.idle.ms": "3000", "log.cleaner.backoff.ms": str(3600 * 1000)})
+        seldom = dict.fromkeys(["log.cleaner.backoff.ms", "log.retention.check.interval.ms"], str(3600 * 1000))
+        broker = t.broker({**IDLE, "ringlog.log.idle.ms": "3000", **seldom})
         create(broker, "changed", {**COMPACT, **NEVER_DIRTY})
         is_compacted_unseen("changed", produce(broker, "changed", updates(700)))
+
+    with t.case("a log that is opened and closed before its visit is still compacted"):
+        create(broker, "opened", COMPACT)
+        written = produce(broker, "opened", updates(700))
+        before = size_bytes(broker, "opened")
+        # The first visit after a start follows after the interval of the retention checks.
+        broker.settings |= {"ringlog.log.idle.ms": "1", "log.retention.check.interval.ms": "5000"}
+        broker.restart()
+        assert read(broker, "opened", "-1") == written[-1:]
+        wait_until(lambda: size_bytes(broker, "opened") < before * 2 / 3, "a compaction")
+        await_compaction(broker, "opened", written)
         broker.stop()
 
 
