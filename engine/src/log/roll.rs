@@ -1,6 +1,7 @@
 //! Rolls the log: closes the active segment and opens the next one.
 
 use std::io;
+use std::path::Path;
 
 use reactor::{File, OpenMode};
 
@@ -90,7 +91,7 @@ impl State {
             return Ok(());
         }
         match self.roll_at(self.end_offset, State::now()) {
-            Err(error) if is_disk_failure(&error) => Err(error),
+            Err(error) if is_disk_failure(&error) || self.fault.is_some() => Err(error),
             _ => Ok(()),
         }
     }
@@ -141,14 +142,16 @@ impl State {
         }
         self.settle()?;
         // Creates the new file first: if there is no room for it, nothing has changed.
-        let id = self.new_segment_id();
-        let segment = create_segment(&self.dir, id, base_offset)?;
-        if let Err(error) = self.close_active() {
-            // Appends may continue in the old segment, past the base offset of the new one. If the new file stayed, a
-            // start would take it for damage and truncate the log there.
-            let _ = reactor::disk::remove_file(&segment.path(&self.dir, FileKind::Log));
+        let segment = Segment::new(self.new_segment_id(), base_offset, 0);
+        let path = segment.path(&self.dir, FileKind::Log);
+        let file = File::open(&path, OpenMode::Create)?;
+        file.advise_random();
+        // If the file existed before, nothing in it belongs to the log.
+        if let Err(error) = file.set_len(0).and_then(|()| self.close_active()) {
+            self.remove_unused_segment(&path);
             return Err(error);
         }
+        let segment = segment.with_file(file);
         self.judge_reuse(now);
         let tail = self.active.tail.next_segment();
         let active = ActiveSegment {
@@ -180,6 +183,16 @@ impl State {
             self.flush.directory_changed();
         }
         Ok(())
+    }
+
+    /// Removes the file of a roll that has failed. Timeline of the loss otherwise: appends continue in the old segment, past
+    /// the base offset of that file. A start takes the file for a segment, and truncates the log there.
+    fn remove_unused_segment(&mut self, path: &Path) {
+        match reactor::disk::remove_file(path) {
+            // A power cut must not bring the file back.
+            Ok(()) => self.flush.directory_changed(),
+            Err(error) => drop(self.fail("remove the segment of a failed roll", error)),
+        }
     }
 
     /// Writes the derived files of the active segment, and hands all files to the next sync. A derived file may fail: a
@@ -253,16 +266,6 @@ impl State {
 /// The size that a segment of `bytes` may reach while it waits for its turn to roll.
 pub(super) fn with_excess(bytes: u64) -> u64 {
     bytes + bytes / 8
-}
-
-/// A new, empty segment with its file open.
-pub(crate) fn create_segment(dir: &std::path::Path, id: u64, base_offset: Offset) -> io::Result<Segment> {
-    let segment = Segment::new(id, base_offset, 0);
-    let file = File::open(&segment.path(dir, FileKind::Log), OpenMode::Create)?;
-    file.advise_random();
-    // An existing file is left over from a roll that failed. It has no records.
-    file.set_len(0)?;
-    Ok(segment.with_file(file))
 }
 
 /// A random part of `segment.jitter.ms`, which is limited to `segment.ms`: otherwise, segments would be closed at once.
