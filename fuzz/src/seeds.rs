@@ -151,7 +151,7 @@ fn bucket_objects(seeds: &mut Seeds) {
             last_stable_offset: Offset(2),
         }],
         leader_epochs: vec![epoch],
-        producer_snapshot: producer_snapshot::encode(&ProducerStates::new(released.end)).into(),
+        producer_snapshot: producer_snapshot::encode(&ProducerStates::new(released.end), i64::MAX).into(),
     };
     seeds.add("bucket_objects", "indexes", &indexes.encode());
 }
@@ -282,7 +282,7 @@ fn segment_and_files(seeds: &mut Seeds) -> io::Result<()> {
         (
             "producer_snapshot",
             "one-producer",
-            producer_snapshot::encode(&producers),
+            producer_snapshot::encode(&producers, i64::MAX),
         ),
         (
             "text_files",

@@ -116,7 +116,10 @@ impl Known<'_> {
                 self.replay_segment(segment, from, &mut states, &mut Vec::new())?;
             }
         }
-        Ok(producer_snapshot::encode(&states))
+        Ok(producer_snapshot::encode(
+            &states,
+            self.rules.producer_id_expiration_ms,
+        ))
     }
 
     /// Replays every batch between the end of `states` and the end of the log.

@@ -9,13 +9,14 @@
 //!      8  epoch                  i16
 //!     10  last sequence          i32
 //!     14  last offset            i64   -1: no batch known, only a marker
-//!     22  offset delta           i32   of the last batch
+//!     22  offset delta           i32   of the batch
 //!     26  timestamp              i64
 //!     34  coordinator epoch      i32
 //!     38  transaction start      i64   -1: none open
 //! ```
-//! As in Kafka, the file has only the last batch of each producer. If a producer retries an older batch after a
-//! restart, the log rejects it as out of order instead of recognising a duplicate.
+//! Kafka writes one entry for each producer, with its last batch. That is too little to recognise a retry of the four
+//! batches before it. So a producer has one entry for each batch that the log remembers, the oldest first. Kafka and
+//! earlier releases let an entry replace the one before it, and end with the same state as from a file of their own.
 
 use bytes::{Buf, BufMut};
 use thiserror::Error;
@@ -45,25 +46,24 @@ pub enum SnapshotError {
 }
 
 /// Content of the snapshot file. Entries are sorted by producer id, so that equal states make equal files.
-pub fn encode(states: &ProducerStates) -> Vec<u8> {
-    let mut entries: Vec<_> = states.iter().collect();
-    entries.sort_unstable_by_key(|(id, _)| *id);
-    let mut bytes = Vec::with_capacity(HEADER_BYTES + entries.len() * ENTRY_BYTES);
+/// `expiration_ms` is `producer.id.expiration.ms`.
+pub fn encode(states: &ProducerStates, expiration_ms: i64) -> Vec<u8> {
+    let mut producers: Vec<_> = states.iter().collect();
+    producers.sort_unstable_by_key(|(id, _)| *id);
+    let counts = producers.iter().map(|(_, entry)| entry.batches().len().max(1));
+    let count: usize = counts.sum();
+    let mut bytes = Vec::with_capacity(HEADER_BYTES + count * ENTRY_BYTES);
     bytes.put_i16(VERSION);
     bytes.put_u32(0);
-    bytes.put_i32(entries.len() as i32); // at most PRODUCERS_MAX
-    for (id, entry) in entries {
-        bytes.put_i64(id.0);
-        bytes.put_i16(entry.epoch.0);
-        bytes.put_i32(entry.last_sequence().0);
-        bytes.put_i64(entry.last_batch().map_or(-1, |batch| batch.last_offset.0));
-        bytes.put_i32(entry.last_batch().map_or(0, |batch| batch.offset_delta));
-        bytes.put_i64(entry.last_timestamp.0);
-        bytes.put_i32(entry.coordinator_epoch);
-        let open = entry
-            .current_transaction_start
-            .filter(|_| !planted::is(Bug::OpenTransactionsNotInSnapshot));
-        bytes.put_i64(open.map_or(-1, |offset| offset.0));
+    bytes.put_i32(count as i32); // at most PRODUCERS_MAX * BATCHES_KEPT
+    for (id, entry) in producers {
+        let timestamp = entry.timestamp_to_store(expiration_ms);
+        let earlier = entry.batches().split_last().map(|(_, earlier)| earlier);
+        for batch in earlier.unwrap_or_default() {
+            // Kafka skips expired entries. With a later timestamp than the last batch, it could take this one for the last.
+            put_entry(&mut bytes, id, entry, Some(batch), batch.timestamp.min(timestamp));
+        }
+        put_entry(&mut bytes, id, entry, entry.last_batch(), timestamp);
     }
     let crc = crc32c(bytes.get(CRC_START..).unwrap_or_default());
     if let Some(field) = bytes.get_mut(2..CRC_START) {
@@ -72,6 +72,27 @@ pub fn encode(states: &ProducerStates) -> Vec<u8> {
     bytes
 }
 
+fn put_entry(
+    bytes: &mut Vec<u8>,
+    id: ProducerId,
+    entry: &ProducerEntry,
+    batch: Option<&WrittenBatch>,
+    timestamp: Timestamp,
+) {
+    bytes.put_i64(id.0);
+    bytes.put_i16(entry.epoch.0);
+    bytes.put_i32(batch.map_or(Sequence::NONE, |batch| batch.last_sequence).0);
+    bytes.put_i64(batch.map_or(-1, |batch| batch.last_offset.0));
+    bytes.put_i32(batch.map_or(0, |batch| batch.offset_delta));
+    bytes.put_i64(timestamp.0);
+    bytes.put_i32(entry.coordinator_epoch);
+    let open = entry
+        .current_transaction_start
+        .filter(|_| !planted::is(Bug::OpenTransactionsNotInSnapshot));
+    bytes.put_i64(open.map_or(-1, |offset| offset.0));
+}
+
+/// The entries in the order of the file, each with at most one batch. [`ProducerStates::from_entries`] joins them.
 pub fn parse(bytes: &[u8]) -> Result<Vec<(ProducerId, ProducerEntry)>, SnapshotError> {
     let mut fields = bytes;
     if fields.len() < HEADER_BYTES {
@@ -156,19 +177,19 @@ mod tests {
     #[test]
     fn snapshots_round_trip() {
         // A sequence lost here turns the first batch after a restart into an error for its producer.
-        let bytes = encode(&states());
+        let bytes = encode(&states(), i64::MAX);
         assert_eq!(bytes.len(), 10 + 2 * 46);
         let entries = parse(&bytes).unwrap();
         assert_eq!(entries.iter().map(|(id, _)| id.0).collect::<Vec<_>>(), [4, 9]);
         let read = ProducerStates::from_entries(Offset(100), entries, Timestamp(78), 1000);
-        assert_eq!(encode(&read), bytes);
+        assert_eq!(encode(&read, i64::MAX), bytes);
         assert_eq!(read.first_unstable_offset(Offset(90)), Some(Offset(90)));
         assert_eq!(read.get(ProducerId(4)).unwrap().last_sequence(), Sequence(12));
     }
 
     #[test]
     fn every_flipped_or_missing_byte_is_noticed() {
-        let bytes = encode(&states());
+        let bytes = encode(&states(), i64::MAX);
         for at in 0..bytes.len() {
             let mut damaged = bytes.clone();
             damaged[at] ^= 0x10;

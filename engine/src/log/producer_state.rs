@@ -127,6 +127,30 @@ impl ProducerEntry {
         self.last_timestamp.max(self.last_seen)
     }
 
+    /// The timestamp for a snapshot, which has no field for `last_seen`. A producer that copies old records gets the time
+    /// of its last write. Otherwise it would expire when the log opens again, and its retries would be stored twice.
+    pub(super) fn timestamp_to_store(&self, expiration_ms: i64) -> Timestamp {
+        let age_ms = self.last_seen.0.saturating_sub(self.last_timestamp.0);
+        match self.current_transaction_start.is_none()
+            && age_ms > expiration_ms / 2
+            && self.last_seen.is_some()
+        {
+            true => self.last_seen,
+            false => self.last_timestamp,
+        }
+    }
+
+    /// Puts the batches of `earlier`, the previous entry of this producer in a snapshot, before its own.
+    fn continue_from(&mut self, earlier: &ProducerEntry) {
+        let Some((own, before)) = self.last_batch().copied().zip(earlier.last_batch()) else {
+            return;
+        };
+        if earlier.epoch == self.epoch && own.first_sequence() == before.last_sequence.advance(1) {
+            (self.batches, self.batch_count) = (earlier.batches, earlier.batch_count);
+            self.push(own);
+        }
+    }
+
     fn is_expired(&self, now: Timestamp, expiration_ms: i64) -> bool {
         self.current_transaction_start.is_none()
             && now.0.saturating_sub(self.last_active().0) >= expiration_ms
@@ -199,7 +223,7 @@ impl ProducerStates {
         }
     }
 
-    /// The state from a snapshot, which covers all records below `end_offset`.
+    /// The state from a snapshot, which covers all records below `end_offset`. A producer has an entry for each batch.
     pub fn from_entries(
         end_offset: Offset,
         entries: impl IntoIterator<Item = (ProducerId, ProducerEntry)>,
@@ -207,15 +231,19 @@ impl ProducerStates {
         expiration_ms: i64,
     ) -> Self {
         let mut states = ProducerStates::new(end_offset);
-        for (id, entry) in entries {
-            if entry.is_expired(now, expiration_ms) {
-                continue;
+        for (id, mut entry) in entries {
+            if let Some(earlier) = states.producers.get(&id) {
+                entry.continue_from(earlier);
+                if let Some(start) = earlier.current_transaction_start {
+                    states.open_transactions.remove(&start);
+                }
             }
             if let Some(start) = entry.current_transaction_start {
                 states.open_transactions.insert(start, id);
             }
             states.producers.insert(id, entry);
         }
+        states.expire(now, expiration_ms);
         states
     }
 

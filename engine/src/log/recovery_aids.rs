@@ -52,7 +52,7 @@ impl State {
         Some(RecoveryAids {
             offset,
             snapshot: self.snapshot_path(offset),
-            snapshot_bytes: producer_snapshot::encode(&self.producers),
+            snapshot_bytes: producer_snapshot::encode(&self.producers, self.config.producer_id_expiration_ms),
             index_parts,
             index_entries: (index.offsets.len(), index.times.len()),
             segment_bytes: self.active.segment.size_bytes,

@@ -6,9 +6,10 @@ use std::path::Path;
 use reactor::{File, OpenMode};
 
 use super::config::LogConfig;
-use super::fault::is_disk_failure;
+use super::fault::{DiskFault, is_disk_failure};
 use super::file_name::{FileKind, FileName, Suffix};
 use super::flush_state::ClosedSync;
+use super::handle::Log;
 use super::offset_index::relative;
 use super::producer_snapshot;
 use super::segment::{Segment, write_whole};
@@ -20,6 +21,24 @@ use types::{Offset, Timestamp};
 /// During a direct write, a segment of this size is due to close, although `segment.bytes` may be higher. The room up to
 /// 2 GiB is for batches that arrive before the write has ended.
 const ROLL_BEFORE_BYTES: u64 = (2 << 30) - (256 << 20);
+
+impl Log {
+    /// Closes the active segment of a compacted log if its first batch is older than `max.compaction.lag.ms`, so that compaction
+    /// reaches it. For an idle log: [`Log::maintain`] counts the age from the opening, and the log closes long before.
+    pub async fn roll_if_overdue(&self, now: Timestamp) -> Result<(), DiskFault> {
+        let is_overdue = {
+            let state = self.inner.state.borrow();
+            state.config.cleanup_policy.compact
+                && state.waited_ms(now, now) > state.config.max_compaction_lag_ms
+        };
+        if is_overdue {
+            self.roll(now).await?;
+            self.request_flush();
+            self.next_sync().await;
+        }
+        Ok(())
+    }
+}
 
 impl State {
     /// Makes room for a batch. Rolls if the active segment is full, too old, out of index entries, or if its base
@@ -158,6 +177,7 @@ impl State {
             segment,
             index: SegmentIndex::new(base_offset),
             created: now,
+            is_from_disk: false,
             allocated_bytes: 0,
             jitter_ms: jitter_ms(&self.config),
             tail,
@@ -235,9 +255,9 @@ impl State {
             .expire(State::now(), self.config.producer_id_expiration_ms);
         let path = FileName::new(offset, FileKind::ProducerSnapshot, Suffix::Live).in_dir(&self.dir);
         let bytes = if planted::is(Bug::ProducersLostOnRoll) {
-            producer_snapshot::encode(&Default::default())
+            producer_snapshot::encode(&Default::default(), i64::MAX)
         } else {
-            producer_snapshot::encode(&self.producers)
+            producer_snapshot::encode(&self.producers, self.config.producer_id_expiration_ms)
         };
         match write_whole(&path, &bytes) {
             Ok(_) => {

@@ -127,7 +127,11 @@ pub fn is_as_ever(partition: &str, dir: &Path, kinds: &[&str]) {
     for entry in std::fs::read_dir(dir).expect("the directory") {
         let entry = entry.expect("an entry");
         let name = entry.file_name().to_string_lossy().into_owned();
-        let bytes = std::fs::read(entry.path()).expect("readable");
+        let mut bytes = std::fs::read(entry.path()).expect("readable");
+        if name.ends_with(".snapshot") && as_kafka_keeps(&bytes) != bytes {
+            store::compare(&format!("snapshots-2/{partition}/{name}"), &bytes);
+            bytes = as_kafka_keeps(&bytes);
+        }
         store::compare(&format!("{partition}/{name}"), &bytes);
         names.push(name);
     }
@@ -136,6 +140,16 @@ pub fn is_as_ever(partition: &str, dir: &Path, kinds: &[&str]) {
     }
     let golden = std::fs::read_dir(store::path(partition)).expect("the golden");
     assert_eq!(golden.count(), names.len(), "{names:?}");
+}
+
+/// A producer snapshot with only the last entry of each producer, which replaces the others when Kafka reads them.
+fn as_kafka_keeps(snapshot: &[u8]) -> Vec<u8> {
+    let by_id = snapshot[10..].chunks(46).map(|entry| (&entry[..8], entry));
+    let entries: std::collections::BTreeMap<_, _> = by_id.collect();
+    let mut counted = (entries.len() as i32).to_be_bytes().to_vec();
+    counted.extend(entries.into_values().flatten());
+    let crc = engine::batch::crc::crc32c(&counted).to_be_bytes();
+    [&snapshot[..2], &crc[..], &counted[..]].concat()
 }
 
 pub fn run<F: Future>(future: F) -> F::Output {

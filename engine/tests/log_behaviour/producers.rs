@@ -1,4 +1,4 @@
-use engine::log::{AppendError, OpenState, ProducerError};
+use engine::log::{AppendError, Log, OpenState, ProducerError};
 use types::{Offset, Timestamp};
 
 use crate::support::*;
@@ -9,6 +9,46 @@ fn producer(sequence: i32) -> Producer {
         epoch: 0,
         sequence,
     }
+}
+
+/// The producer is the first one of its log, and has written batches of three records up to `sequence`.
+fn assert_knows_five(log: &Log, sequence: i32) {
+    for first in (1..=5).map(|back| sequence - 3 * back) {
+        let again = append(log, from_producer(producer(first), 3));
+        assert_eq!((again.duplicate, again.base_offset), (true, Offset(first.into())));
+    }
+    assert!(try_append(log, from_producer(producer(sequence - 18), 3)).is_err());
+}
+
+/// Breaks in production: batches in flight are stored twice after a failover, or after an idle log was closed.
+#[test]
+fn a_follower_knows_five_batches_after_a_truncation_and_after_it_was_closed() {
+    run(async {
+        let (fixture, original) = (Fixture::new(), Fixture::new());
+        // The records have timestamps of long ago, as those of a copy.
+        let config = || engine::log::LogConfig {
+            producer_id_expiration_ms: 3_600_000,
+            ..small_config()
+        };
+        let (leader, log) = (original.open(small_config()).await, fixture.open(config()).await);
+        let now = Timestamp(reactor::wall_ms());
+        for sequence in (0..24).step_by(3) {
+            produce(&leader, from_producer(producer(sequence), 3)).await;
+            let read = leader.read(Offset(sequence.into()), 1, leader.end_offset(), true);
+            let batch = bytes_of(&read.unwrap().pieces);
+            log.append_as_follower(batch[..].into(), now).unwrap();
+            log.roll(now).await.unwrap();
+        }
+        assert_knows_five(&log, 24);
+        log.truncate(Offset(21)).await.unwrap();
+        assert_knows_five(&log, 21);
+        log.close().await.unwrap();
+        let clean = OpenState {
+            clean: true,
+            ..Default::default()
+        };
+        assert_knows_five(&fixture.open_with(config(), clean).await.0, 21);
+    });
 }
 
 #[test]
@@ -99,8 +139,7 @@ fn sequences_survive_clean_stops_and_crashes() {
             };
             let (log, _) = fixture.open_with(small_config(), start).await;
             assert_eq!(log.end_offset(), end);
-            let again = append(&log, from_producer(producer(sequence - 3), 3));
-            assert!(again.duplicate && again.last_offset < end);
+            assert_knows_five(&log, sequence);
             assert!(try_append(&log, from_producer(producer(sequence + 1), 1)).is_err());
             let next = append(&log, from_producer(producer(sequence), 3));
             assert!(!next.duplicate);

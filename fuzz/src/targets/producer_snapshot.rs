@@ -16,11 +16,11 @@ fn check(bytes: &[u8]) {
         return;
     };
     let states = ProducerStates::from_entries(Offset(i64::MAX), entries, Timestamp(0), i64::MAX);
-    let again = producer_snapshot::encode(&states);
+    let again = producer_snapshot::encode(&states, i64::MAX);
     let entries = producer_snapshot::parse(&again).expect("what was written can be read");
     let states = ProducerStates::from_entries(Offset(i64::MAX), entries, Timestamp(0), i64::MAX);
     assert_eq!(
-        producer_snapshot::encode(&states),
+        producer_snapshot::encode(&states, i64::MAX),
         again,
         "a state has one form only"
     );
