@@ -12,7 +12,7 @@ use super::partitions::Slot;
 use super::topic_config;
 use crate::log_dirs::{ClosedPartition, LastState};
 use crate::partition::Partition;
-use types::{ErrorCode, Offset, TopicIdPartition};
+use types::{ErrorCode, Offset, Timestamp, TopicIdPartition};
 
 /// How often to look for logs that are idle, or due for maintenance.
 const CHECK_EVERY: Duration = Duration::from_secs(1);
@@ -57,6 +57,15 @@ pub async fn visit_closed(shard: Rc<Shard>) {
             }
             let busy = partition.mark_busy();
             if partition.config().cleanup_policy.compact && shard.node.config.log.cleaner_enabled {
+                // Without space for the roll, the closed segments are compacted all the same.
+                if partition
+                    .log
+                    .roll_if_overdue(Timestamp(reactor::wall_ms()))
+                    .await
+                    .is_err()
+                {
+                    shard.disk_failed(&partition);
+                }
                 clean_partition(&shard, &partition).await;
             }
             if let Some(rules) = scrub_rules(&shard) {

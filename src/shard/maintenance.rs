@@ -7,7 +7,7 @@ use std::time::Duration;
 use engine::log::{CompactError, ReadError, ScrubRules};
 use types::Timestamp;
 
-use super::{Shard, failed_logs, files, idle};
+use super::{Shard, failed_logs, files, idle, old_journals};
 use crate::log_dirs::DirIndex;
 use crate::partition::Partition;
 
@@ -16,7 +16,7 @@ use crate::partition::Partition;
 const UPKEEP_EVERY: Duration = Duration::from_secs(1);
 
 /// How often to look for segments that are due for scrubbing. If none is, this costs a look at the segment
-/// list.
+/// list. A shorter `ringlog.scrub.interval.ms` applies instead, down to [`UPKEEP_EVERY`].
 const SCRUB_EVERY: Duration = Duration::from_secs(60);
 
 /// Consecutive retention calls for one partition, so that others get their turn. A guess: each call deletes
@@ -32,6 +32,9 @@ pub fn start(shard: &Rc<Shard>) {
     reactor::spawn(retain(shard.clone())).detach();
     reactor::spawn(idle::close_idle(shard.clone())).detach();
     reactor::spawn(idle::visit_closed(shard.clone())).detach();
+    for directory in shard.directories() {
+        reactor::spawn(old_journals::erase(shard.clone(), directory.index())).detach();
+    }
     if shard.node.config.log.cleaner_enabled {
         reactor::spawn(clean(shard.clone())).detach();
     }
@@ -158,8 +161,9 @@ pub(super) async fn clean_partition(shard: &Shard, partition: &Partition) {
 /// Otherwise a broker that restarts often would never reach the last ones.
 async fn scrub(shard: Rc<Shard>, rules: ScrubRules) {
     let mut skip = reactor::random_u64();
+    let every = Duration::from_millis(rules.interval_ms.unsigned_abs()).clamp(UPKEEP_EVERY, SCRUB_EVERY);
     loop {
-        reactor::sleep(SCRUB_EVERY).await;
+        reactor::sleep(every).await;
         let mut keys = shard.partitions.opened_keys();
         let first = usize::try_from(skip % keys.len().max(1) as u64).unwrap_or(0);
         skip = 0;

@@ -45,7 +45,8 @@ pub struct JournalConfig {
     pub reuse: ReuseSpace,
     /// Bytes written to the journal before a checkpoint syncs the segments. Smaller: less to replay, more syncs.
     pub checkpoint_bytes: u64,
-    /// Time after which a checkpoint syncs the segments even if little was written.
+    /// Time after which a checkpoint syncs the segments even if little was written. The frames of deleted records are erased
+    /// after twice this time, unless the ring has overwritten them by then.
     pub checkpoint_every: Duration,
     /// Maximum bytes that the tail caches of all logs of the shard hold and the segment files lack.
     pub unwritten_bytes_max: u64,

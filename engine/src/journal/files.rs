@@ -13,41 +13,61 @@ use uuid::Uuid;
 
 use super::error::JournalError;
 use super::format::{BLOCK_BYTES, FileHeader, FrameHeader, file_name, file_number};
+use super::ring_file::RingFile;
 use crate::planted::{self, Bug};
 
 /// Directory of all journals, in each log directory.
 pub const JOURNAL_DIR: &str = "ringlog-journal";
 /// Extension of a journal's files.
 pub const FILE_EXTENSION: &str = "journal";
+const SHARD_PREFIX: &str = "shard-";
 /// Size of the writes that fill a new file with zeros.
 const ZERO_BYTES: usize = 1 << 20;
 
 /// Directory of a shard's journal.
 pub fn shard_dir(log_dir: &Path, shard: u32) -> PathBuf {
-    log_dir.join(JOURNAL_DIR).join(format!("shard-{shard}"))
+    log_dir.join(JOURNAL_DIR).join(format!("{SHARD_PREFIX}{shard}"))
 }
 
-/// A full file. Segments may still lack some of its entries.
-struct Full {
-    file: DirectFile,
-    last_sequence: u64,
+/// Removes the journals that an earlier run with more shards has left, with the records in them. Call it after the replay.
+/// Blocking.
+pub fn remove_surplus(log_dir: &Path, shard_count: u32) -> Result<(), JournalError> {
+    let list = |dir: &Path| match disk::read_dir(dir) {
+        Err(error) if error.kind() == std::io::ErrorKind::NotFound => Ok(Vec::new()),
+        listed => listed.map_err(|source| JournalError::io(dir, "list directory", source)),
+    };
+    for entry in list(&log_dir.join(JOURNAL_DIR))? {
+        let shard = entry
+            .name
+            .strip_prefix(SHARD_PREFIX)
+            .and_then(|shard| shard.parse().ok());
+        let Some(shard) = shard.filter(|shard| *shard >= shard_count) else {
+            continue;
+        };
+        let dir = shard_dir(log_dir, shard);
+        for file in list(&dir)? {
+            let path = dir.join(&file.name);
+            if file_number(&file.name).is_some() && first_sequence(&path)?.is_some() {
+                return Err(JournalError::NotReplayed { path });
+            }
+        }
+        disk::remove_dir_all(&dir).map_err(|source| JournalError::io(&dir, "remove", source))?;
+    }
+    Ok(())
 }
 
 pub(super) struct Files {
     pub(super) layout: Layout,
-    current: DirectFile,
-    /// Position of the next frame in `current`.
-    position: u64,
-    /// Greatest sequence in `current`.
-    last_sequence: u64,
-    full: VecDeque<Full>,
+    current: RingFile,
+    /// Segments may still lack some entries of these files.
+    full: VecDeque<RingFile>,
     /// Reused in the order in which they were freed. So the frames that remain of an earlier round are always its
     /// newest.
-    free: VecDeque<DirectFile>,
+    free: VecDeque<RingFile>,
     next_number: u32,
     files_max: usize,
     is_making: bool,
-    /// The last frame did not fit, and no file was free.
+    /// The writer had to leave its file, and no other was free.
     is_in_need: bool,
     /// The last attempt to create a file failed.
     cannot_grow: bool,
@@ -81,7 +101,7 @@ impl Files {
             next_number = next_number.max(number.saturating_add(1));
             let path = dir.join(&entry.name);
             if let Some(file) = layout.take_over(&path, number)? {
-                free.push_back(file);
+                free.push_back(RingFile::taken_over(file, layout.file_bytes));
             } else {
                 disk::remove_file(&path).map_err(|source| JournalError::io(&path, "remove", source))?;
             }
@@ -91,7 +111,7 @@ impl Files {
             None => {
                 let file = layout.make_file(next_number)?;
                 next_number += 1;
-                file
+                RingFile::new(file)
             }
         };
         for level in dir.ancestors().take(3) {
@@ -100,8 +120,6 @@ impl Files {
         Ok(Files {
             layout,
             current,
-            position: BLOCK_BYTES as u64,
-            last_sequence: 0,
             full: VecDeque::new(),
             free,
             next_number,
@@ -113,64 +131,88 @@ impl Files {
         })
     }
 
-    /// File and position for a frame of `bytes`; `None` while no file is free.
+    /// File and position for a frame of `bytes`; `None` while no file is free, or the place is being erased.
     pub(super) fn place(&mut self, bytes: u64, sequence: u64) -> Option<(DirectFile, u64)> {
-        if self.position + bytes > self.layout.file_bytes {
-            let next = match self.free.pop_front() {
-                None if planted::is(Bug::JournalReusedBeforeCheckpoint) => {
-                    self.full.pop_front().map(|full| full.file)
-                }
-                free => free,
-            };
-            self.is_in_need = next.is_none();
-            let next = next?;
-            let full = std::mem::replace(&mut self.current, next);
-            self.full.push_back(Full {
-                file: full,
-                last_sequence: self.last_sequence,
-            });
-            self.position = BLOCK_BYTES as u64;
+        if self.current.position() + bytes > self.layout.file_bytes && !self.switch() {
+            return None;
         }
-        let position = self.position;
-        self.position += bytes;
-        self.last_sequence = sequence;
-        Some((self.current.clone(), position))
+        let position = self.current.add_frame(bytes, sequence)?;
+        Some((self.current.file.clone(), position))
     }
 
-    /// Begins the only file again if the ring waits for a second one that the disk has no room for. No write may be in
-    /// flight: it could land on a newer frame.
+    /// Continues in a free file. Returns `false` if there is none.
+    pub(super) fn switch(&mut self) -> bool {
+        let next = match self.free.pop_front() {
+            None if planted::is(Bug::JournalReusedBeforeCheckpoint) => self.full.pop_front(),
+            free => free,
+        };
+        self.is_in_need = next.is_none();
+        let Some(mut next) = next else { return false };
+        next.end_round();
+        self.full.push_back(std::mem::replace(&mut self.current, next));
+        true
+    }
+
+    /// Begins the current file again. Its frames must be released, and no write may be in flight: it could land on a newer frame.
+    pub(super) fn rewind(&mut self) {
+        self.current.end_round();
+        self.is_in_need = false;
+    }
+
+    /// Rewinds the only file if the ring waits for a second one that the disk has no room for.
     pub(super) fn rewind_if_stuck(&mut self) {
         if self.may_rewind() {
-            self.position = BLOCK_BYTES as u64;
-            self.is_in_need = false;
+            self.rewind();
         }
     }
 
     fn may_rewind(&self) -> bool {
         let is_alone = self.full.is_empty() && self.free.is_empty();
-        self.is_in_need && self.cannot_grow && is_alone && self.last_sequence < self.released
+        self.is_in_need && self.cannot_grow && is_alone && self.current.is_below(self.released)
     }
 
     /// Frees the files whose frames are all below `replay_from`. Returns whether there is new room for frames.
     pub(super) fn release(&mut self, replay_from: u64) -> bool {
         self.released = replay_from;
-        let mut is_freed = false;
-        while let Some(full) = self.full.front()
-            && full.last_sequence < replay_from
-        {
-            if let Some(full) = self.full.pop_front() {
-                self.free.push_back(full.file);
-                is_freed = true;
-            }
+        let count = self
+            .full
+            .iter()
+            .take_while(|full| full.is_below(replay_from))
+            .count();
+        for mut file in self.full.drain(..count) {
+            file.end_round();
+            self.free.push_back(file);
         }
-        is_freed || self.may_rewind()
+        count > 0 || self.may_rewind()
+    }
+
+    /// The file that takes the next frame.
+    pub(super) fn current(&self) -> &RingFile {
+        &self.current
+    }
+
+    /// All files but the current one.
+    pub(super) fn others(&mut self) -> impl Iterator<Item = &mut RingFile> {
+        self.full.iter_mut().chain(&mut self.free)
+    }
+
+    pub(super) fn all(&mut self) -> impl Iterator<Item = &mut RingFile> {
+        self.full
+            .iter_mut()
+            .chain(&mut self.free)
+            .chain([&mut self.current])
+    }
+
+    /// The file to which zeros are being written. There is at most one.
+    pub(super) fn erasing(&mut self) -> Option<&mut RingFile> {
+        self.all().find(|file| file.is_erasing())
     }
 
     /// Number of the file to create if the ring needs one soon and may grow. The caller creates the file and passes it
     /// to [`Files::made`].
     pub(super) fn wants_file(&mut self) -> Option<u32> {
         // A large frame may not fit although the file is less than half full.
-        let is_near_end = self.is_in_need || self.position > self.layout.file_bytes / 2;
+        let is_near_end = self.is_in_need || self.current.position() > self.layout.file_bytes / 2;
         let count = 1 + self.full.len() + self.free.len();
         if !is_near_end || !self.free.is_empty() || self.is_making || count >= self.files_max {
             return None;
@@ -188,7 +230,7 @@ impl Files {
     pub(super) fn made(&mut self, file: Option<DirectFile>) {
         self.is_making = false;
         self.cannot_grow = file.is_none();
-        self.free.extend(file);
+        self.free.extend(file.map(RingFile::new));
     }
 
     /// Size of the largest frame that fits into a file.

@@ -1,10 +1,8 @@
 //! The handle to a shard's journal in one log directory.
 
-use std::future::{Future, poll_fn};
 use std::path::{Path, PathBuf};
 use std::rc::{Rc, Weak};
 use std::sync::atomic::Ordering;
-use std::task::Poll;
 use std::time::Duration;
 
 use reactor::disk::FileSystem;
@@ -13,8 +11,9 @@ use super::config::JournalConfig;
 use super::error::{JournalError, JournalFault};
 use super::files::{self, Files, Layout};
 use super::format::{EntryHeader, EntryKind};
+use super::ring_file::OF_EARLIER_RUN;
 use super::shared::{JournalMetrics, Shared};
-use super::{checkpoint, settle, writer};
+use super::{checkpoint, erase, settle, writer};
 use crate::log::RecordCache;
 use crate::log::handle::Inner as LogInner;
 use crate::log::segment_syncs::SegmentSyncs;
@@ -69,7 +68,11 @@ impl Journal {
         reactor::spawn(writer::run(shared.clone())).detach();
         reactor::spawn(checkpoint::run(shared.clone())).detach();
         reactor::spawn(settle::run(shared.clone())).detach();
-        Ok(Journal { shared })
+        reactor::spawn(erase::run(shared.clone())).detach();
+        let journal = Journal { shared };
+        // The last run may have ended before it had erased deleted records.
+        journal.erase(OF_EARLIER_RUN);
+        Ok(journal)
     }
 
     /// Adds an entry to the next write. Returns the sequence of this write, for [`Journal::durable`].
@@ -116,11 +119,18 @@ impl Journal {
 
     /// Resolves when this write and all earlier ones are on stable storage.
     pub(crate) fn durable(&self, sequence: u64) -> impl Future<Output = Result<(), JournalFault>> + use<> {
-        let shared = self.shared.clone();
-        poll_fn(move |cx| match shared.poll_durable(sequence, cx.waker()) {
-            Some(result) => Poll::Ready(result),
-            None => Poll::Pending,
-        })
+        self.shared.durable(sequence)
+    }
+
+    /// Removes all frames up to this sequence from the disk, within some seconds. Records in them were deleted.
+    pub(crate) fn erase(&self, sequence: u64) {
+        let mut state = self.shared.state.borrow_mut();
+        let request = state.erasure.get_or_insert_with(|| {
+            self.shared.erase.notify_one();
+            let since = reactor::now();
+            erase::Request { sequence, since }
+        });
+        request.sequence = request.sequence.max(sequence);
     }
 
     /// Whether a sync of each busy log costs less than writing their batches twice. With many logs, one write of the
@@ -230,6 +240,7 @@ impl Journal {
     pub(crate) async fn reset(&self, header: EntryHeader) -> Result<(), JournalFault> {
         debug_assert_eq!(header.kind, EntryKind::Reset);
         let sequence = self.push(&header, &[]);
+        self.erase(sequence);
         self.durable(sequence).await
     }
 
@@ -286,6 +297,7 @@ impl Journal {
         self.shared.checkpoint.notify_one();
         self.shared.unwritten.notify_one();
         self.shared.pressure.notify_one();
+        self.shared.erase.notify_one();
         if let Some(fault) = self.shared.fault() {
             return Err(JournalError::io(&layout.dir, fault.operation, fault.to_io()));
         }

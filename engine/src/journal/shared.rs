@@ -8,11 +8,12 @@
 
 use std::cell::RefCell;
 use std::collections::VecDeque;
+use std::future::poll_fn;
 use std::io;
-use std::rc::Weak;
+use std::rc::{Rc, Weak};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use std::task::Waker;
+use std::task::{Poll, Waker};
 use std::time::Duration;
 
 use reactor::disk::FileSystem;
@@ -21,6 +22,7 @@ use reactor::{AlignedBuf, DirectFile, Instant, now};
 use uuid::Uuid;
 
 use super::config::JournalConfig;
+use super::erase;
 use super::error::JournalFault;
 use super::files::Files;
 use super::format::{EntryHeader, EntryKind, FRAME_HEADER_BYTES, entry_bytes, frame_bytes};
@@ -46,6 +48,8 @@ pub(crate) struct Shared {
     pub(super) unwritten: Notify,
     /// The tail caches hold half of the unwritten bytes that they may hold.
     pub(super) pressure: Notify,
+    /// An erasure is requested.
+    pub(super) erase: Notify,
     pub(super) segment_syncs: SegmentSyncs,
 }
 
@@ -64,6 +68,12 @@ pub(super) struct State {
     next_sequence: u64,
     durable: u64,
     pub(super) replay_from: u64,
+    /// The `replay_from` of the last durable frame. A start skips all frames below it.
+    pub(super) durable_replay_from: u64,
+    /// Sequence of the last frame with entries whose write has begun.
+    pub(super) last_filled: u64,
+    /// The erasure that follows the running one.
+    pub(super) erasure: Option<erase::Request>,
     fault: Option<JournalFault>,
     /// Logs with entries that their synced segments may lack.
     pub(super) dirty: Vec<Weak<LogInner>>,
@@ -101,10 +111,25 @@ impl State {
     pub(super) fn fault(&self) -> Option<&JournalFault> {
         self.fault.as_ref()
     }
+
+    /// Whether the write of a frame is in flight.
+    pub(super) fn is_writing(&self) -> bool {
+        !self.in_flight.is_empty()
+    }
+
+    /// Continues at the first block of the current file. Synced segments must have all entries that were written, and no write
+    /// may be in flight. Frames without entries need no checkpoint.
+    pub(super) fn rewind(&mut self) {
+        assert!(self.last_filled < self.replay_from && !self.is_writing());
+        self.replay_from = self.next_sequence;
+        self.files.release(self.replay_from);
+        self.files.rewind();
+    }
 }
 
 struct InFlight {
     is_done: bool,
+    replay_from: u64,
     bytes: u64,
     wakers: Vec<Waker>,
 }
@@ -158,6 +183,9 @@ impl Shared {
                 next_sequence: 1,
                 durable: 0,
                 replay_from: 1,
+                durable_replay_from: 1,
+                last_filled: 0,
+                erasure: None,
                 fault: None,
                 dirty: Vec::new(),
                 unsettled: VecDeque::new(),
@@ -177,6 +205,7 @@ impl Shared {
             checkpointed: Notify::new(),
             unwritten: Notify::new(),
             pressure: Notify::new(),
+            erase: Notify::new(),
             segment_syncs: SegmentSyncs::new(),
         }
     }
@@ -211,6 +240,19 @@ impl Shared {
             self.work.notify_one();
         }
         state.next_sequence + state.groups.len() as u64 - 1
+    }
+
+    /// Makes sure that another frame is written, even without entries. Returns its sequence.
+    pub(super) fn push_nothing(&self) -> u64 {
+        let mut state = self.state.borrow_mut();
+        if state.groups.is_empty() {
+            let group = Group::new(self.config.group_bytes_max, 0);
+            state.first_append = now();
+            state.backlog_bytes += group.len() as u64;
+            state.groups.push_back(group);
+            self.work.notify_one();
+        }
+        state.next_sequence
     }
 
     /// Whether a batch of this size goes through the journal. Large batches go directly to their segment. The limit is
@@ -264,10 +306,14 @@ impl Shared {
         state.last_write = now;
         state.writes_in_company = state.writes_in_company.saturating_sub(1);
         state.next_sequence += 1;
+        if !group.is_empty() {
+            state.last_filled = sequence;
+        }
         let group_bytes = group.len() as u64;
-        let (buf, wakers) = group.seal(self.journal_id, sequence, state.replay_from);
+        let (buf, wakers) = group.seal(self.journal_id, sequence, state.replay_from, state.durable);
         state.in_flight.push_back(InFlight {
             is_done: false,
+            replay_from: state.replay_from,
             bytes: group_bytes,
             wakers,
         });
@@ -309,6 +355,7 @@ impl Shared {
                 state.durable += 1;
                 if let Some(write) = state.in_flight.pop_front() {
                     state.backlog_bytes = state.backlog_bytes.saturating_sub(write.bytes);
+                    state.durable_replay_from = write.replay_from;
                     ready.push(write.wakers);
                 }
             }
@@ -348,6 +395,7 @@ impl Shared {
         self.checkpoint.notify_one();
         self.unwritten.notify_one();
         self.pressure.notify_one();
+        self.erase.notify_one();
         self.checkpointed.notify_waiters();
         for waker in wakers.into_iter().flatten() {
             waker.wake();
@@ -358,8 +406,20 @@ impl Shared {
         self.state.borrow().fault.clone()
     }
 
+    /// Resolves when this write and all earlier ones are on stable storage.
+    pub(super) fn durable(
+        self: &Rc<Self>,
+        sequence: u64,
+    ) -> impl Future<Output = Result<(), JournalFault>> + use<> {
+        let shared = self.clone();
+        poll_fn(move |cx| match shared.poll_durable(sequence, cx.waker()) {
+            Some(result) => Poll::Ready(result),
+            None => Poll::Pending,
+        })
+    }
+
     /// Whether a sequence is durable. If not, returns `None` and wakes `waker` later.
-    pub(super) fn poll_durable(&self, sequence: u64, waker: &Waker) -> Option<Result<(), JournalFault>> {
+    fn poll_durable(&self, sequence: u64, waker: &Waker) -> Option<Result<(), JournalFault>> {
         let mut state = self.state.borrow_mut();
         let state = &mut *state;
         if state.durable >= sequence {
@@ -393,10 +453,10 @@ impl Shared {
         self.state.borrow().durable >= sequence
     }
 
-    /// Whether all appends are durable.
+    /// Whether all appends are durable, and no zeros are being written.
     pub(super) fn is_idle(&self) -> bool {
-        let state = self.state.borrow();
-        state.groups.is_empty() && state.in_flight.is_empty()
+        let mut state = self.state.borrow_mut();
+        state.groups.is_empty() && state.in_flight.is_empty() && state.files.erasing().is_none()
     }
 
     /// The lowest sequence that a later entry can get. It may join the group that is being filled.

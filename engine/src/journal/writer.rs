@@ -55,7 +55,7 @@ async fn one(shared: Rc<Shared>, write: Write) {
 }
 
 /// Creates a file on a helper thread, before the ring is full.
-fn make_file_if_wanted(shared: &Rc<Shared>) {
+pub(super) fn make_file_if_wanted(shared: &Rc<Shared>) {
     let wanted = {
         let mut state = shared.state.borrow_mut();
         let number = state.files.wants_file();

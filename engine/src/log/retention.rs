@@ -4,7 +4,8 @@
 //! - `retention.bytes` removes a segment only if the rest of the log still has that size.
 //! - `retention.ms` counts from the latest timestamp in a segment. If no record has a timestamp, it counts from the
 //!   last change of the segment's file. A record with a future timestamp keeps its segment until then.
-//! - Segments below the log start are removed under every policy.
+//! - Segments below the log start are removed under every policy. Unlike in Kafka, so is the active one: an idle log would
+//!   keep its deleted records for ever.
 //!
 //! A tiered log also has local limits, see [`super::tier`].
 //!
@@ -133,7 +134,15 @@ impl State {
             self.flush.epochs_changed();
         }
         self.producers.advance_to(log_start);
+        self.erase_from_journal();
         self.assert_invariants();
+    }
+
+    /// Makes the journal overwrite its copies of this log's records, once synced segments have those that remain.
+    pub(crate) fn erase_from_journal(&self) {
+        if let Some((port, sequence)) = self.journal.as_ref().zip(self.flush.batch_sequence()) {
+            port.journal.erase(sequence);
+        }
     }
 
     fn expired(&mut self, now: Timestamp) -> Result<Expired, ScanError> {
@@ -157,7 +166,7 @@ impl State {
             if end > self.high_watermark || (is_active && size_bytes == 0) {
                 break;
             }
-            let is_before_start = !is_active && end <= self.log_start;
+            let is_before_start = end <= self.log_start;
             let is_surplus = by_policy && surplus_bytes > 0 && size_bytes <= surplus_bytes;
             // The log start of a follower moves with its leader's retention, before its own comes to the segment.
             let is_old = by_policy

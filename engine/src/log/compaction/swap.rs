@@ -45,8 +45,9 @@ impl State {
             }
             return Ok(None);
         }
-        // Memory still has the records that compaction has removed.
+        // Memory and the journal may still have the records that compaction has removed.
         self.leave_cache();
+        self.erase_from_journal();
         let mut discarded = Vec::new();
         for source in &group.sources {
             if let Some(segment) = self.closed.remove(&source.base_offset) {

@@ -45,7 +45,7 @@ impl State {
                 is_surplus(tiering.local_retention_bytes) || is_older(youngest, tiering.local_retention_ms);
             if segment.is_active {
                 // Only a closed segment is uploaded.
-                expired.is_active = exceeds_whole || exceeds_local;
+                expired.is_active = exceeds_whole || exceeds_local || segment.end <= log_start;
                 break;
             }
             let removal = if exceeds_whole {
