@@ -77,8 +77,8 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
     call.reply(&DeleteRecordsResponse::default().with_topics(topics.collect()))
 }
 
-/// Waits until every live replica has deleted the records (KIP-107). Otherwise a follower that still has them
-/// could become the leader and serve them.
+/// Waits until the new log start is on the disk of every live replica (KIP-107). Otherwise a replica could serve the
+/// records again, after a crash or as the next leader.
 async fn delete_before(
     shard: Rc<Shard>,
     key: TopicIdPartition,
@@ -110,11 +110,21 @@ async fn delete_before(
             DeleteRecordsError::Offline(_) => ErrorCode::KafkaStorageError,
         })?;
     partition.log_start_moved();
+    // The followers sync at the same time.
+    if let Err(fault) = partition.log.sync_start().await {
+        tracing::warn!(topic = %partition.topic, partition = key.partition.0, %fault, "cannot sync the log start offset");
+        shard.disk_failed(&partition);
+        return Err(ErrorCode::KafkaStorageError);
+    }
     if partition.low_watermark() < log_start {
         reactor::timeout(patience, partition.deleted_everywhere(log_start))
             .await
             .map_err(|_| ErrorCode::RequestTimedOut)?
             .map_err(|_| ErrorCode::NotLeaderOrFollower)?;
     }
-    Ok(partition.low_watermark().0)
+    // Another request may have moved the log start further, and still wait for the disk.
+    Ok(partition
+        .low_watermark()
+        .min(partition.log.durable_start_offset())
+        .0)
 }

@@ -27,6 +27,7 @@ use types::{BrokerEpoch, BrokerId, ErrorCode, LeaderEpoch, Offset, PartitionId};
 use super::bootstrap::Bootstrap;
 use super::fetchers::Fetcher;
 use super::link::{Link, LinkError};
+use super::log_start::sync_and_report;
 use super::repair::repair;
 use super::room;
 use super::session::is_on_shard;
@@ -368,6 +369,7 @@ async fn handle_response(shard: &Rc<Shard>, fetcher: &Rc<Fetcher>, answer: Repli
                 },
             ) if !has_room(shard, fetcher, &partition, &fetched.records) => {
                 partition.follow_watermarks(epoch, high_watermark, log_start);
+                sync_and_report(shard, fetcher, &partition);
                 fetcher.with(&key, |follower| {
                     follower.handle_log(&partition.log);
                     follower.handle_failed(reactor::now());
@@ -396,6 +398,7 @@ async fn handle_response(shard: &Rc<Shard>, fetcher: &Rc<Fetcher>, answer: Repli
                 if result.refusal == Some(Refusal::OffsetMovedToTieredStorage) {
                     // The logs do not diverge. DeleteRecords must not wait for the bucket.
                     partition.follow_watermarks(epoch, result.high_watermark, log_start);
+                    sync_and_report(shard, fetcher, &partition);
                 }
                 if let Some(tier) = tier {
                     let topic = partition.topic.clone();
@@ -693,6 +696,7 @@ fn committed(
             // the replica may be the leader by now
             partition.advance();
             fetcher.with(key, |follower| follower.handle_log(&partition.log));
+            sync_and_report(shard, fetcher, partition);
         }
         Err(fault) => {
             tracing::error!(topic = %partition.topic, partition = key.partition.0, %fault, "cannot commit replicated records");

@@ -352,7 +352,13 @@ impl Fetcher {
     ) -> Option<T> {
         let mut entries = self.entries.borrow_mut();
         let entry = entries.get_mut(key)?;
-        let asked = (entry.follower.leader_epoch(), entry.follower.position());
+        // The log start may have reached the disk since the fetch was sent. That does not outdate the response.
+        let (_, sent) = entry.sent?;
+        let position = FetchPosition {
+            log_start: sent.log_start,
+            ..entry.follower.position()
+        };
+        let asked = (entry.follower.leader_epoch(), position);
         let is_fetching = entry.follower.state() == FollowerState::Fetching;
         (is_fetching && entry.sent == Some(asked)).then(|| update(&mut entry.follower))
     }

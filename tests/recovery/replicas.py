@@ -63,6 +63,35 @@ def log_start_inside_a_batch(t, cluster):
         assert found == kept and len(list(batches(found[2]))) == 2, (found, kept)
 
 
+def crash_of_all(t, cluster):
+    def send(node):
+        """Sends the same five batches of an idempotent producer. Returns their error codes and offsets."""
+        with Wire(node.address) as wire:
+            numbered = [batch([record(b"x")], producer_id=7, producer_epoch=0, base_sequence=at) for at in range(5)]
+            return [wire.produce("retried", 0, records) for records in numbered]
+
+    with t.case("all brokers are killed after DeleteRecords: no replica has the records again"):
+        for topic in ["deleted", "retried"]:
+            create(cluster, topic)
+        first = send(cluster[1])
+        # A clean stop leaves the producer in a snapshot.
+        assert cluster[3].stop() == 0
+        cluster[3].start()
+        cluster.await_in_sync("deleted", "retried")
+        produce(cluster, "deleted", 20)
+        ringlog(cluster, "topic", "delete-records", "deleted", "--before", 15)
+        cluster.kill_all()
+        for node in cluster.nodes:
+            assert [path.name[-2:] for path in node.home.glob("*/deleted-0/ringlog-log-start-*")] == ["15"], node.name
+        cluster.start_all()
+        cluster.await_in_sync("deleted", "retried")
+        assert read_as_leader(cluster, cluster[2], "deleted", [14, 15])[0][0] == OFFSET_OUT_OF_RANGE
+
+    with t.case("a follower that was restarted and becomes the leader recognises retries of five batches"):
+        read_as_leader(cluster, cluster[3], "retried", [0])
+        assert send(cluster[3]) == first == [(0, offset) for offset in range(5)]
+
+
 def move(node, topic, directory):
     """Returns the error code of AlterReplicaLogDirs v1."""
     with Wire(node.address) as wire:
@@ -128,5 +157,6 @@ def run(t):
     cluster[2].data_dir = ",".join(map(str, directories(cluster[2])))
     with cluster:
         log_start_inside_a_batch(t, cluster)
+        crash_of_all(t, cluster)
         followers(t, cluster)
         first_group(t, cluster)

@@ -33,6 +33,7 @@ impl Log {
     /// Syncs the log and writes its indexes, producer snapshot and leader epochs, so that the next start need not read
     /// the log. Later calls on the log fail. Waits for a truncation that has begun.
     pub async fn close(&self) -> Result<(), DiskFault> {
+        self.sync_start_before_close().await?;
         // A truncation may begin while this syncs. The files written before it then describe removed records.
         while !self.sync_whole().await? {}
         let mut state = self.inner.state.borrow_mut();
@@ -175,6 +176,8 @@ impl State {
 
     /// The log is synced or deleted, so the journal no longer has to keep its records.
     pub(super) fn leave_journal(&mut self) {
+        // Nobody tells the journal if the records of a closed log are deleted.
+        self.erase_from_journal();
         let unwritten = self.active.tail.unwritten_bytes();
         if let Some(port) = self.journal.take() {
             port.journal.account_unwritten(0, unwritten);

@@ -9,6 +9,7 @@
 //! 00000000000000000042.snapshot    producer state before offset 42
 //! leader-epoch-checkpoint          epoch -> first offset
 //! partition.metadata               topic id
+//! ringlog-log-start-<offset>       empty; all records below the offset are deleted
 //! ringlog-remote                   totals of the records in the bucket
 //! ringlog-reused-segment           how much of the active segment is its own, while it has old bytes
 //! ringlog-synced-segments          the closed segments that are on stable storage

@@ -301,7 +301,7 @@ impl Log {
     }
 
     /// Makes `offset` the start of the log (DeleteRecords). The next [`Log::apply_retention`] removes the files. The
-    /// new start survives a crash once `log-start-offset-checkpoint` is written.
+    /// new start survives a crash after [`Log::sync_start`].
     pub fn delete_records_before(&self, offset: Offset) -> Result<Offset, DeleteRecordsError> {
         let log_start = self.follow_log_start(offset)?;
         // Whoever deletes records wants them off the disk, and all earlier ones.

@@ -15,6 +15,7 @@
 //! | response of the leader | our action | why no committed record is lost |
 //! |---|---|---|
 //! | records, but our log has more records after the fetch offset, not yet on our disk | sync them, fetch again from the new end | the leader may lack these records, and only a fetch from our log end shows it; appending behind them would make the logs diverge |
+//! | records, but our log ends before the fetch offset | fetch again from the log end | the closed log has lost records; appending would leave a hole |
 //! | a diverging epoch (KIP-595) | truncate to the lower of both ends of that epoch, fetch again | both logs are equal within an epoch, up to the lower end; the leader has all committed records |
 //! | out of range, the leader's log starts after our log end | start an empty log at the leader's log start | the leader has deleted the records before |
 //! | a batch that begins before our empty log, because DeleteRecords ended inside it | start the log at that batch, append it, adopt the leader's log start | our log had no record |
@@ -32,6 +33,10 @@ use types::{LeaderEpoch, Offset};
 /// The log, as far as a follower needs it.
 pub trait FollowerLog {
     fn start_offset(&self) -> Offset;
+    /// The log start that survives a crash.
+    fn durable_start_offset(&self) -> Offset {
+        self.start_offset()
+    }
     /// Only the bucket has the records from the log start up to here.
     fn local_start_offset(&self) -> Offset {
         self.start_offset()
@@ -47,6 +52,10 @@ pub trait FollowerLog {
 impl FollowerLog for crate::log::Log {
     fn start_offset(&self) -> Offset {
         self.start_offset()
+    }
+
+    fn durable_start_offset(&self) -> Offset {
+        self.durable_start_offset()
     }
 
     fn local_start_offset(&self) -> Offset {
@@ -76,6 +85,7 @@ pub struct FetchPosition {
     /// The end of the records on our disk. The fetch acknowledges all records below.
     pub offset: Offset,
     pub last_epoch: LeaderEpoch,
+    /// The log start on our disk. The leader answers DeleteRecords when all followers have reported it.
     pub log_start: Offset,
 }
 
@@ -88,7 +98,7 @@ impl FetchPosition {
                 log.durable_offset()
             },
             last_epoch: log.latest_epoch().unwrap_or(LeaderEpoch::NONE),
-            log_start: log.start_offset(),
+            log_start: log.durable_start_offset(),
         }
     }
 }
@@ -222,6 +232,7 @@ impl Follower {
         let action = match fetched.refusal {
             None => match fetched.diverging.filter(|_| !planted::is(Bug::DivergenceIgnored)) {
                 None if log.end_offset() > self.position.offset => Some(FollowerAction::Commit),
+                None if log.end_offset() < self.position.offset => None,
                 None if !self.avoids_bucket && may_skip_to_tiered_end(fetched, log) => {
                     Some(FollowerAction::StartAtTieredEnd)
                 }
@@ -273,6 +284,11 @@ impl Follower {
         self.position = position;
         self.state = FollowerState::Fetching;
         self.action = None;
+    }
+
+    /// A new log start is on the disk. This may happen in any state, also while a fetch is in flight.
+    pub fn handle_durable_start(&mut self, log: &impl FollowerLog) {
+        self.position.log_start = log.durable_start_offset();
     }
 
     /// The action failed, or the fetch could not be sent.

@@ -552,7 +552,10 @@ async fn upkeep(boot: &Boot, number: usize, log: &Log) {
             let deleted = log.delete_records_before(offset);
             world.logs[number].borrow_mut().start = log.start_offset();
             world.count(|figures| figures.deletes += 1);
-            deleted.err().map(|error| error.to_string())
+            match deleted {
+                Ok(start) if start.0 % 2 == 0 => sync_start(boot, number, log).await,
+                deleted => deleted.err().map(|error| error.to_string()),
+            }
         }
         6 | 7 => {
             let compacted = log.compact(now()).await;
@@ -576,6 +579,21 @@ async fn upkeep(boot: &Boot, number: usize, log: &Log) {
     if let Some(text) = failed.filter(|_| !world.logs[number].borrow().rotted) {
         boot.check_fault(&text);
     }
+}
+
+/// Answers DeleteRecords: no later start may find a lower log start.
+async fn sync_start(boot: &Boot, number: usize, log: &Log) -> Option<String> {
+    let start = log.start_offset();
+    // A log in the page cache is synced first, and only this task makes room for that.
+    if let Err(fault) = reactor::timeout(Duration::from_secs(1), log.sync_start())
+        .await
+        .ok()?
+    {
+        return Some(fault.to_string());
+    }
+    let mut model = boot.world.logs[number].borrow_mut();
+    model.start_durable = model.start_durable.max(start);
+    None
 }
 
 /// Cuts the log as a follower does whose leader has less.
