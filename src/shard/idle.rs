@@ -92,7 +92,7 @@ async fn close(shard: &Rc<Shard>, key: &TopicIdPartition, may: impl Fn(&Partitio
     let Some(partition) = shard.partitions.opened(key) else {
         return;
     };
-    retain_partition(&partition).await;
+    retain_partition(shard, &partition).await;
     drop(partition);
     let may = |partition: &Partition| partition.is_at_rest() && may(partition);
     let Some((queue, partition)) = shard.partitions.block_if_unused(key, may) else {

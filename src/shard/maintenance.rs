@@ -96,7 +96,7 @@ async fn retain(shard: Rc<Shard>) {
                 continue;
             };
             let before = partition.log.start_offset();
-            retain_partition(&partition).await;
+            retain_partition(&shard, &partition).await;
             if partition.log.start_offset() != before {
                 partition.wake_waiters();
             }
@@ -107,7 +107,7 @@ async fn retain(shard: Rc<Shard>) {
 
 /// Repeats until no segment is left to delete. One call deletes few segments, or only rolls the active one.
 /// If the rest waited for the next interval, small segments would be created faster than deleted.
-pub(super) async fn retain_partition(partition: &Partition) {
+pub(super) async fn retain_partition(shard: &Shard, partition: &Partition) {
     for _ in 0..RETENTION_CALLS_MAX {
         let now = Timestamp(reactor::wall_ms());
         // Retention must also run on a disk that takes no more writes: it makes room.
@@ -121,7 +121,10 @@ pub(super) async fn retain_partition(partition: &Partition) {
             Ok(_) => return,
             // the log was closed, moved or deleted meanwhile
             Err(ReadError::Offline(fault)) if fault.is_gone() => return,
-            Err(error) => return report(partition, &error, "retention"),
+            Err(error) => {
+                shard.disk_failed(partition);
+                return report(partition, &error, "retention");
+            }
         }
     }
 }

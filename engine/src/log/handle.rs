@@ -332,9 +332,10 @@ impl Log {
             let mut state = self.inner.state.borrow_mut();
             state.check_online()?;
             let log_start = state.log_start;
-            let (retained, removed) = state
-                .retain(now)
-                .map_err(|error| state.read_error(log_start, error))?;
+            let retained = state.retain(now);
+            // A disk error in the roll takes the log offline.
+            state.check_online()?;
+            let (retained, removed) = retained.map_err(|error| state.read_error(log_start, error))?;
             let mut paths = Vec::new();
             for (segment, may_be_reused) in &removed {
                 match trash::discard(&state.dir, segment) {

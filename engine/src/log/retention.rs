@@ -16,7 +16,7 @@
 //! assigned twice: all segments expire, a new one is created, and the old ones are removed. Power fails, and only the
 //! removals are on the disk. The log starts again at offset 0.
 
-use super::fault::is_shortage;
+use super::fault::{copy_of, is_shortage};
 use super::segment::Segment;
 use super::state::State;
 use super::window::ScanError;
@@ -76,7 +76,10 @@ impl State {
                 Err(error) if is_shortage(&error) && !expired.base_offsets.is_empty() => {
                     expired.is_active = false
                 }
-                Err(error) => return Err(error.into()),
+                Err(error) => {
+                    self.refuse("roll", copy_of(&error));
+                    return Err(error.into());
+                }
                 Ok(_) => {}
             }
         }

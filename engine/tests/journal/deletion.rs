@@ -9,7 +9,7 @@ use engine::journal::{Journal, JournalConfig, Owner, Replayed, remove_surplus, r
 use engine::log::{CleanupPolicy, Log, LogConfig, OpenState, partition_metadata};
 use engine::replica::FetchPosition;
 use reactor::disk;
-use reactor::sim::{Halt, HaltAfter, Outcome, SimConfig, SimDisk, run};
+use reactor::sim::{Faults, Halt, HaltAfter, Outcome, SimConfig, SimDisk, run};
 use types::{Offset, Timestamp, TopicIdPartition};
 
 use super::support::{NOW, batch, bytes, config, offsets, produce, topic_id};
@@ -365,5 +365,24 @@ fn the_active_segment_of_an_idle_log_is_compacted_after_the_maximum_lag() {
             log.compact(now).await.unwrap();
             assert_eq!(offsets(&bytes(&log)), expected);
         }
+    });
+}
+
+/// Breaks in production: a disk fails in the roll of an expired segment, and its directory goes on taking records.
+#[test]
+fn a_disk_error_in_a_roll_by_retention_takes_the_directory_offline() {
+    let disk = SimDisk::new();
+    simulated(&disk, async {
+        let journal = journal(0).await;
+        let log = log("kept", Some(&journal)).await;
+        produce(&log, batch(3, 10, None)).await;
+        log.sync().await.unwrap();
+        log.delete_records_before(Offset(3)).unwrap();
+        disk.set_faults(Faults {
+            directory_error_ppm: 1_000_000,
+            ..Faults::default()
+        });
+        log.apply_retention(NOW).unwrap_err();
+        assert!(log.fault().is_some_and(|fault| fault.is_of_directory()) && journal.fault().is_some());
     });
 }
