@@ -17,12 +17,16 @@ use crate::plan::{Plan, StoreKind};
 
 pub const PORT: u16 = 9092;
 const CONTROL_PORT: u16 = 9093;
+/// Most shards of a broker that restarts with another number of them.
+const SHARDS_MAX: u64 = 3;
 
 pub struct Cluster {
     pub world: World,
     pub plan: Plan,
     pub model: Model,
     pub brokers: Vec<Broker>,
+    /// A broker that [`Cluster::start_missing`] leaves down.
+    pub absent: Option<usize>,
     /// The store, which runs on a machine of its own.
     pub store: MemoryCluster,
     store_host: HostId,
@@ -67,6 +71,7 @@ impl Cluster {
             world,
             plan,
             brokers,
+            absent: None,
             clients: Vec::new(),
         }
     }
@@ -90,7 +95,9 @@ impl Cluster {
 
     pub fn start_missing(&mut self) {
         for index in 0..self.brokers.len() {
-            self.start(index);
+            if self.absent != Some(index) {
+                self.start(index);
+            }
         }
     }
 
@@ -99,7 +106,7 @@ impl Cluster {
         if self.is_running(index) {
             return;
         }
-        let config = self.config(index);
+        let config = self.config(index, self.next_shard_count(index));
         let store = match self.plan.store {
             StoreKind::Embedded | StoreKind::Quorum => None,
             StoreKind::Memory => Some(StoreConfig::Memory {
@@ -165,9 +172,19 @@ impl Cluster {
         self.world.start(host, name, life)
     }
 
-    fn config(&self, index: usize) -> BrokerConfig {
+    fn next_shard_count(&self, index: usize) -> usize {
+        if !self.plan.are_shards_changing || self.brokers[index].process.is_none() {
+            return self.plan.shards;
+        }
+        let count = 1 + self.world.random_u64() % SHARDS_MAX;
+        self.world
+            .note(&format!("broker {} gets {count} shards", index + 1));
+        count as usize
+    }
+
+    fn config(&self, index: usize, shard_count: usize) -> BrokerConfig {
         let mut settings = Settings::default();
-        let cores: Vec<String> = (0..self.plan.shards).map(|core| core.to_string()).collect();
+        let cores: Vec<String> = (0..shard_count).map(|core| core.to_string()).collect();
         let replication = self.plan.brokers.min(3);
         let pairs = [
             format!("node.id={}", index + 1),

@@ -15,7 +15,10 @@ impl Scenario for Faults {
     const NAME: &'static str = "faults";
 
     fn plan(seed: u64) -> Plan {
-        Plan::of_seed(seed)
+        Plan {
+            are_shards_changing: seed % 4 == 3,
+            ..Plan::of_seed(seed)
+        }
     }
 
     fn live(seed: u64, cluster: &mut Cluster) -> Result<(), Violation> {

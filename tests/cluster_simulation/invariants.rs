@@ -13,6 +13,8 @@ pub const ONE_LEADER: &str = "one leader per epoch";
 pub const HIGH_WATERMARK: &str = "the high watermark never decreases";
 /// All replicas have the same bytes up to the high watermark.
 pub const REPLICAS_AGREE: &str = "replicas agree up to the high watermark";
+/// While one intact replica is in sync, the others get its bytes and rejoin the ISR without an operator.
+pub const REPAIRED: &str = "a damaged replica is repaired";
 /// The leader epoch checkpoint matches the epochs of the records.
 pub const EPOCHS_OF_RECORDS: &str = "the epoch checkpoint matches the records";
 /// Controller epochs never decrease along the metadata log.

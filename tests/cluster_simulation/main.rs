@@ -8,6 +8,7 @@
 mod access;
 mod checkpoint;
 mod cluster;
+mod damage;
 mod faults;
 mod first_requests;
 mod flapping;
@@ -48,7 +49,7 @@ use reactor::sim::seeds;
 use crate::scenario::Entry;
 
 /// The last one takes the most time.
-static SCENARIOS: [Entry; 16] = [
+static SCENARIOS: [Entry; 17] = [
     Entry::of::<first_requests::FirstRequests>(),
     Entry::of::<late_fetch::LateFetch>(),
     Entry::of::<checkpoint::Checkpoint>(),
@@ -64,6 +65,7 @@ static SCENARIOS: [Entry; 16] = [
     Entry::of::<full_disk::FullDisk>(),
     Entry::of::<tiering::LongOutage>(),
     Entry::of::<tiering::Tiered>(),
+    Entry::of::<damage::Damage>(),
     Entry::of::<faults::Faults>(),
 ];
 

@@ -4,6 +4,7 @@ use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
+use engine::batch::Batch;
 use reactor::Instant;
 use reactor::sim::seeds::Violation;
 
@@ -116,6 +117,10 @@ pub struct State {
     idempotent: BTreeSet<u32>,
     /// Key: partition, leader epoch.
     served: BTreeMap<(usize, i32), Served>,
+    /// A disk is damaged. Leaders send records without a check of their CRC, so readers may get invalid batches, and ask again.
+    pub has_damage: bool,
+    /// Batches with a flipped bit in their base offset, which no CRC covers. Readers treat them as invalid.
+    pub misplaced_batches: Vec<Vec<u8>>,
     violation: Option<Violation>,
     pub figures: Figures,
 }
@@ -132,6 +137,8 @@ impl Model {
             high_watermarks: BTreeMap::new(),
             idempotent: BTreeSet::new(),
             served: BTreeMap::new(),
+            has_damage: false,
+            misplaced_batches: Vec::new(),
             violation: None,
             figures: Figures::default(),
         })))
@@ -159,6 +166,12 @@ impl State {
 
     pub fn partition_count(&self) -> usize {
         self.partitions.len()
+    }
+
+    /// Whether a reader must drop this batch, and all later ones of the response, because of damage that the test has caused.
+    pub fn is_damaged(&self, batch: &Batch<'_>) -> bool {
+        let is_misplaced = || self.misplaced_batches.iter().any(|bytes| bytes == batch.bytes());
+        self.has_damage && (batch.verify_crc().is_err() || is_misplaced())
     }
 
     pub fn add_idempotent(&mut self, producer: u32) {

@@ -11,6 +11,7 @@ use registry::planted as schemas;
 use tiered::planted as remote;
 
 use crate::checkpoint::Checkpoint;
+use crate::damage::Damage;
 use crate::faults::Faults;
 use crate::groups::Groups;
 use crate::late_fetch::LateFetch;
@@ -42,6 +43,7 @@ const OF_OTHER_TESTS: (&[&[broker::Bug]], &[&[quorum::Bug]]) = (
         broker::Bug::OF_DISK_SCHEDULES,
         broker::Bug::OF_REPLICA_SCHEDULES,
         broker::Bug::OF_CONTROLLER_SCHEDULES,
+        broker::Bug::OF_ELECTION_SCHEDULES,
     ],
     &[quorum::Bug::OF_QUORUM],
 );
@@ -132,6 +134,7 @@ fn hunts() -> Vec<Hunt> {
     let searches = [
         faults,
         of_registry(),
+        Hunt::of::<Damage>(&[broker::Bug::OF_DAMAGE], &[]),
         Hunt::of::<Tiered>(&[broker::Bug::OF_TIERED], &[]).and(remote::Bug::OF_TIERED),
         Hunt::of::<LongOutage>(&[], &[]).and(remote::Bug::OF_OUTAGE),
         Hunt::of::<Transactions>(

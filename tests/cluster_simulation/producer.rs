@@ -212,13 +212,24 @@ impl Producer {
 
 /// Creates the topic; retries until it exists.
 pub async fn create_topic(access: &Access, replication_factor: i16) {
+    create_topic_with(access, replication_factor, &[]).await;
+}
+
+/// Creates the topic with these configs; retries until it exists.
+pub async fn create_topic_with(access: &Access, replication_factor: i16, configs: &[(&'static str, i64)]) {
     use kafka_protocol::messages::CreateTopicsRequest;
-    use kafka_protocol::messages::create_topics_request::CreatableTopic;
+    use kafka_protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
+    let configs = configs.iter().map(|(name, value)| {
+        CreatableTopicConfig::default()
+            .with_name(StrBytes::from_static_str(name))
+            .with_value(Some(StrBytes::from_string(value.to_string())))
+    });
     let partitions = access.model.with(|state| state.partition_count());
     let topic = CreatableTopic::default()
         .with_name(TopicName(StrBytes::from_static_str(TOPIC)))
         .with_num_partitions(partitions as i32)
-        .with_replication_factor(replication_factor);
+        .with_replication_factor(replication_factor)
+        .with_configs(configs.collect());
     let request = CreateTopicsRequest::default()
         .with_topics(vec![topic])
         .with_timeout_ms(1_500);

@@ -143,7 +143,7 @@ impl Reader {
         }
     }
 
-    /// Sends one fetch. Returns the high watermark if the leader answered.
+    /// Sends one fetch. Returns the high watermark if the leader answered, unless damage keeps the reader from advancing.
     async fn read(&mut self, partition: usize) -> Option<i64> {
         let (leader, epoch) = self.leaders.of(partition)?;
         let from = self.next[partition];
@@ -172,13 +172,18 @@ impl Reader {
         self.access
             .model
             .with(|state| state.high_watermark(self.number, partition, epoch, high_watermark));
-        Some(high_watermark)
+        let is_stuck = self.next[partition] == from && from < high_watermark;
+        let has_damage = self.access.model.with(|state| state.has_damage);
+        (!(is_stuck && has_damage)).then_some(high_watermark)
     }
 
     fn take(&mut self, partition: usize, from: i64, high_watermark: i64, bytes: &[u8]) {
         let mut next = from;
         for batch in Batches::new(bytes) {
             let Ok(batch) = batch else { break }; // the last batch may be incomplete
+            if self.access.model.with(|state| state.is_damaged(&batch)) {
+                break;
+            }
             let Ok(records) = batch.records(UNPACKED_BYTES_MAX) else {
                 let text = format!(
                     "partition {partition}: a batch at {} cannot be read",

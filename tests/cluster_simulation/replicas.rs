@@ -54,11 +54,39 @@ pub fn check(cluster: &mut Cluster) -> Result<(), Violation> {
     Ok(())
 }
 
+/// Every broker must have all records below `end` now, with the same bytes.
+pub fn check_equal(cluster: &Cluster, partition: usize, end: i64) -> Result<(), Violation> {
+    let logs = logs(cluster, partition);
+    compare(partition, end, &logs)?;
+    let ends: Vec<(usize, i64)> = logs
+        .iter()
+        .map(|(broker, log)| (*broker, gapless_end(log)))
+        .collect();
+    if ends.len() == cluster.brokers.len() && ends.iter().all(|(_, own)| *own >= end) {
+        return Ok(());
+    }
+    Err(Violation {
+        invariant: REPLICAS_AGREE,
+        text: format!(
+            "partition {partition} is committed up to {end}; brokers have all records up to {ends:?}"
+        ),
+    })
+}
+
+/// The first offset that the log lacks.
+fn gapless_end(log: &Log) -> i64 {
+    let mut end = 0;
+    while let Some((next, _)) = log.get(&end).filter(|(next, _)| *next > end) {
+        end = *next;
+    }
+    end
+}
+
 fn end_of(log: &Log) -> i64 {
     log.last_key_value().map_or(0, |(_, (end, _))| *end)
 }
 
-fn dir(partition: usize) -> String {
+pub fn dir(partition: usize) -> String {
     format!("/data/{TOPIC}-{partition}")
 }
 

@@ -18,10 +18,11 @@ const FINDING: &str = "finding: ";
 const ENGINE_HUNT_SEEDS: &str = "3000";
 
 /// Each simulation with its seeds in one round, which take some seconds.
-const ROUND: [(&str, u64); 16] = [
+const ROUND: [(&str, u64); 17] = [
     ("engine", 500),
     ("quorum", 1000),
     ("faults", 200),
+    ("damage", 40),
     ("transactions", 20),
     ("groups", 20),
     ("shares", 20),
