@@ -44,10 +44,10 @@ class Drill:
         self.t, self.cluster, self.loads, self.topic, self.configs = t, cluster, loads, topic, configs
         self.faulted_us = None
 
-    def begin(self):
-        self.cluster.create_topic(self.topic, PARTITIONS, min_insync_replicas="2")
+    def begin(self, intervals_us=INTERVALS_US, **topic_configs):
+        self.cluster.create_topic(self.topic, PARTITIONS, min_insync_replicas="2", **topic_configs)
         for load in self.loads:
-            load.start(self.cluster.bootstrap, self.topic, PARTITIONS, INTERVALS_US[load.kind], **self.configs[load.kind])
+            load.start(self.cluster.bootstrap, self.topic, PARTITIONS, intervals_us[load.kind], **self.configs[load.kind])
         for load in self.loads:
             load.await_acks(2000)
         self.faulted_us = now_us()

@@ -23,8 +23,8 @@ HERE = Path(__file__).resolve().parent
 #
 # These suites have clusters with the default sessions of one second. A broker that waits so long for a core is fenced, so no compiler and
 # no simulation may run beside them.
-SENSITIVE = ["cluster", "exactly_once", "clients/shares", "clients/tls", "storage/directories", "released", "security", "operator",
-             "lifecycle"]
+SENSITIVE = ["cluster", "exactly_once", "storage/damage", "clients/shares", "clients/tls", "storage/directories", "released", "security",
+             "operator", "lifecycle"]
 # Suites that need the processor alternate with suites that wait.
 STEADY = ["tiered", "console", "administration", "storage/cleaning", "clients/kafkajs", "storage/full_disk", "registry", "recovery",
           "packages", "storage/many", "adoption", "clients/go", "dataset", "clients/java", "records", "inspection", "clients/transactions",

@@ -214,6 +214,12 @@ class Wire:
         size = struct.unpack(">i", rest[at:at + 4])[0]
         return error, high_watermark, rest[at + 4:at + 4 + max(size, 0)]
 
+    def latest_offset(self, topic, partition):
+        """Sends ListOffsets v1. Returns (error code, high watermark)."""
+        rest = self.call(LIST_OFFSETS, 1, int32(-1) + int32(1) + string(topic) + int32(1) + int32(partition) + int64(-1))
+        error, _, offset = struct.unpack(">hqq", rest[-18:])
+        return error, offset
+
     def create_topic(self, topic, partitions=1, replicas=1, **configs):
         rest = self.call(CREATE_TOPICS, 2, create_topic_body(topic, partitions, replicas, **configs))
         at = 4 + 4 + 2 + len(topic.encode())

@@ -19,6 +19,7 @@ The minutes begin after the builds. A hunt or a suite that has begun runs to its
   --only PART   run only this part, and give it all the time; may be repeated
                   hunts        the simulations must find each planted bug
                   upgrade      rolling upgrades from the last release, and back; the first run builds that release
+                  damage       100 rounds of damage to a replica of three real brokers
                   suites       the suites in a random order, against the release build
                   fuzz         libFuzzer with the address sanitizer, and new cases of the property tests
                   simulations  new seeds of the storage engine, the quorum and whole clusters
@@ -28,16 +29,19 @@ The minutes begin after the builds. A hunt or a suite that has begun runs to its
 enum Part {
     Hunts,
     Upgrade,
+    Damage,
     Suites,
     Fuzz,
     Simulations,
 }
 
 /// The parts in their order, with names and shares of the time. Those that cannot stop in the middle come first, so that the others can
-/// make up for them. The hunts have no share: they take as long as the bugs hide. The upgrades run once.
-const PARTS: [(Part, &str, u32); 5] = [
+/// make up for them. The hunts have no share: they take as long as the bugs hide. The upgrades and the
+/// rounds of damage run once.
+const PARTS: [(Part, &str, u32); 6] = [
     (Part::Hunts, "hunts", 0),
     (Part::Upgrade, "upgrade", 0),
+    (Part::Damage, "damage", 0),
     (Part::Suites, "suites", 2),
     (Part::Fuzz, "fuzz", 1),
     (Part::Simulations, "simulations", 1),
@@ -70,6 +74,7 @@ pub fn run(arguments: &[String]) -> Done {
             stages.run(name, || match part {
                 Part::Hunts => simulations::hunt(),
                 Part::Upgrade => upgrade(&build::release_broker()?),
+                Part::Damage => damage(&build::release_broker()?, *seed),
                 Part::Suites => run_suites(&build::release_broker()?, time, *seed),
                 Part::Fuzz => shell::all_of([properties(*seed), fuzz::search_for(time, *seed)]),
                 Part::Simulations => simulations::search(time, *seed),
@@ -122,7 +127,10 @@ impl Options {
             match part {
                 Part::Hunts | Part::Simulations => simulations::prepare()?,
                 Part::Fuzz => fuzz::prepare().and_then(|()| shell::run(build::tests().arg("--no-run")))?,
-                Part::Upgrade => install::all().and_then(|()| build::release_broker().map(drop))?,
+                Part::Upgrade | Part::Damage => {
+                    install::all()?;
+                    build::release_broker()?;
+                }
                 Part::Suites => {
                     install::all()?;
                     build::release_broker()?;
@@ -149,6 +157,12 @@ fn without_stores() -> Done {
 
 fn upgrade(broker: &Path) -> Done {
     shell::run(suites::command(broker).args(["--thorough", "--only", "released"]))
+}
+
+fn damage(broker: &Path, seed: u64) -> Done {
+    let mut suite = suites::command(broker);
+    suite.args(["--long", "--only", "storage/damage"]);
+    shell::run(suite.env("RINGLOG_TEST_SEED", seed.to_string()))
 }
 
 fn run_suites(broker: &Path, time: Duration, seed: u64) -> Done {
@@ -191,7 +205,7 @@ mod tests {
     fn options_select_parts_or_are_refused() {
         let options = parse("30 --only simulations --seed 7 --only fuzz").expect("valid");
         assert_eq!((options.time.as_secs(), options.seed), (1800, 7));
-        assert_eq!(options.parts, PARTS[3..]);
+        assert_eq!(options.parts, PARTS[4..]);
         assert_eq!(parse("1").expect("valid").parts, PARTS);
         for wrong in [
             "",

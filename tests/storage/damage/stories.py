@@ -1,0 +1,136 @@
+"""Single faults on idle topics. If one of these cases fails, one bad disk erases or hides records that two good disks have."""
+
+import os
+import time
+from contextlib import contextmanager
+from functools import partial
+
+import replicas
+import wire
+from storage import metric
+from suite import PATIENCE_SECONDS, wait_until
+
+# A broker assigns the fields of a batch before this position.
+CRC_AT = 17
+# Eight batches of 1,000 bytes are shorter than this, and the ninth is torn.
+SHORT_BYTES = 9_000
+# Such batches bypass the journal, so the segment has their only copy.
+LARGE_BYTES = 530_000
+IDLE = {"ringlog.log.idle.ms": "1000"}
+
+
+class Topic:
+    """A topic with the same batches in each partition, all of them acknowledged."""
+
+    def __init__(self, cluster, name, partitions, batches, value_bytes):
+        self.cluster, self.name, self.partitions = cluster, name, range(partitions)
+        self.sent = [wire.batch([wire.record(bytes([number]) * value_bytes)]) for number in range(batches)]
+        cluster.create_topic(name, partitions)
+        self.assigned = {partition: found.replicas for (_, partition), found in cluster.metadata(name).partitions.items()}
+        for offset, batch in enumerate(self.sent):
+            for partition in self.partitions:
+                assert self.write(partition, batch) == offset
+
+    def segment(self, partition, place):
+        """The only segment of the replica at this place of the assignment. Place 0 is the preferred leader."""
+        [segment] = replicas.folder(self.cluster[self.assigned[partition][place]], self.name, partition).glob("*.log")
+        return segment
+
+    def write(self, partition, batch):
+        [offset] = replicas.at_leader(self.cluster, self.name, partition, lambda leader: leader.produce(self.name, partition, batch))
+        return offset
+
+    def read(self, partition):
+        """Reads up to the high watermark, which may be low under a new leader. Returns the number of sent batches that it has found."""
+        offset = 0
+        while offset < len(self.sent):
+            high_watermark, batches = replicas.at_leader(self.cluster, self.name, partition, partial(self.fetch, partition, offset))
+            if offset >= high_watermark:
+                break
+            for base, _, _ in batches:
+                assert base == offset, f"{self.name}-{partition}: a consumer skips from offset {offset} to {base}"
+                offset += 1
+        return offset
+
+    def fetch(self, partition, offset, leader):
+        """A leader does not check the CRC of what it sends. A consumer does, and asks again until the damage is repaired."""
+        error, high_watermark, records = leader.fetch(self.name, partition, offset, max_wait_ms=0)
+        batches = list(wire.batches(records))[:len(self.sent) - offset]
+        if any(batch[CRC_AT:] != self.sent[base][CRC_AT:] for base, _, batch in batches if base < len(self.sent)):
+            error = wire.CORRUPT_MESSAGE
+        return error, high_watermark, batches
+
+    def check_served(self):
+        """Each partition has all batches, and takes another record. Returns the offsets behind these records."""
+        ends = []
+        for partition in self.partitions:
+            self.read(partition)  # a damaged replica must not serve before a write opens the logs, either
+            offset = self.write(partition, wire.batch([wire.record(b"later")]))
+            assert offset >= len(self.sent), f"{self.name}-{partition} has only {offset} of {len(self.sent)} acknowledged records"
+            assert self.read(partition) == len(self.sent)
+            ends.append(offset + 1)
+        return ends
+
+    def check_repaired(self):
+        replicas.await_repair(self.cluster, self.name, self.check_served())
+
+
+@contextmanager
+def story(t, cluster, name):
+    """A case that leaves all brokers running, also if it fails."""
+    with t.case(name):
+        yield
+    cluster.start_all()
+
+
+def stop_together(cluster):
+    for node in cluster.nodes:
+        node.process.terminate()
+    codes = [node.process.wait(PATIENCE_SECONDS) for node in cluster.nodes]
+    assert codes == [0] * len(codes), f"exit codes {codes}"
+
+
+def run(t, cluster):
+    with story(t, cluster, "after kill -9 of all three, two brokers serve every partition"):
+        topic = Topic(cluster, "absent", 3, 5, 100)
+        cluster.kill_all()
+        began = time.monotonic()
+        for node in [node.spawn() for node in cluster.nodes[:2]]:
+            node.await_ready()
+        topic.check_served()
+        t.note(f"two brokers serve every partition {time.monotonic() - began:.1f} s after their start")
+        cluster.start_all()
+        topic.check_repaired()
+
+    with story(t, cluster, "after kill -9 of all three, a flipped bit in the newest batch of any replica loses nothing"):
+        topic = Topic(cluster, "flipped", 9, 3, LARGE_BYTES)
+        cluster.kill_all()
+        for partition in topic.partitions:
+            replicas.flip(topic.segment(partition, partition // 3), 2 * LARGE_BYTES + LARGE_BYTES // 2)
+        cluster.start_all()
+        topic.check_repaired()
+
+    with story(t, cluster, "after a clean stop of all three, a shortened segment of any replica loses nothing"):
+        topic = Topic(cluster, "shortened", 9, 20, 1000)
+        stop_together(cluster)
+        for partition in topic.partitions:
+            os.truncate(topic.segment(partition, partition // 3), SHORT_BYTES)
+        cluster.start_all()
+        topic.check_repaired()
+
+    stop_together(cluster)
+    for node in cluster.nodes:
+        node.settings |= IDLE
+    cluster.start_all()
+    with story(t, cluster, "a follower whose idle log was shortened fetches what it lacks, and serves all records as the next leader"):
+        topic = Topic(cluster, "idle", 1, 20, 1000)
+        leader, follower = (cluster[number] for number in topic.assigned[0][:2])
+        wait_until(lambda: not any("/idle-0/" in path for path in follower.open_files().values()), "the follower to close its log")
+        repairs = metric(follower, "replica_repairs_total")
+        os.truncate(topic.segment(0, 1), SHORT_BYTES)
+        topic.check_repaired()
+        wait_until(lambda: metric(follower, "replica_repairs_total") > repairs, "the metrics to count the repair")
+        wait_until(lambda: metric(follower, "damaged_replicas") == 0, "the metrics to show no damaged replica")
+        leader.stop()
+        wait_until(lambda: cluster.leader_of(topic.name) == follower.id, "the repaired replica to lead")
+        topic.check_served()
