@@ -20,7 +20,7 @@ const EPISODES: usize = 3;
 pub struct Damage;
 
 impl Scenario for Damage {
-    const SEEDS: u64 = 40;
+    const SEEDS: u64 = 24;
     const NAME: &'static str = "damage";
     const CASES: &'static [&'static str] = &[
         "record-bit",

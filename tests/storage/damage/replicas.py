@@ -7,7 +7,7 @@ from itertools import pairwise
 
 import history
 import wire
-from suite import wait_until
+from suite import PATIENCE_SECONDS, wait_until
 from wire import Closed, Wire
 
 BATCH_HEADER_BYTES = 61
@@ -43,6 +43,13 @@ def copy(replica, to):
     for path in sorted(replica.iterdir()):
         with suppress(FileNotFoundError):
             shutil.copy(path, to)
+
+
+def stop_together(cluster):
+    for node in cluster.nodes:
+        node.process.terminate()
+    codes = [node.process.wait(PATIENCE_SECONDS) for node in cluster.nodes]
+    assert codes == [0] * len(codes), f"exit codes {codes}"
 
 
 def at_leader(cluster, topic, partition, request):

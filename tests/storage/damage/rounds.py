@@ -31,7 +31,7 @@ INTERVALS_US = {"java": 50_000, "librdkafka": 100_000}
 # Some brokers are back before another one takes over, others after it.
 LONGEST_OUTAGE_SECONDS = 1.5
 
-STATES = ["running", "stopped", "killed", "killed with all others"]
+STATES = ["running", "stopped", "killed with all others", "killed"]
 KINDS = {"bit": "a flipped bit", "short": "a shortened segment", "segment": "a removed segment", "folder": "a removed folder",
          "old": "an older copy of the folder", "none": "no damage"}
 # Nobody replaces a folder that a broker has open.
@@ -69,7 +69,7 @@ class Rounds:
 
     def round(self, number):
         state = STATES[number % len(STATES)]
-        role = self.chance.choice(["leader", "leader", "follower"])
+        role = ["leader", "follower"][(number + number // len(STATES)) % 2]
         wanted = os.environ.get("RINGLOG_TEST_DAMAGE", "bit,short,segment,folder,old").split(",")
         kind = self.chance.choice([kind for kind in wanted if state != "running" or kind in OF_RUNNING_BROKERS] or ["none"])
         topic = self.chance.choice(list(self.topics))
@@ -177,8 +177,7 @@ def run(t, cluster):
         wait_until(lambda: not any(metric(node, "damaged_replicas") for node in cluster.nodes), "the end of all repairs")
     with t.case("the replicas' files are equal and valid"):
         cluster.await_in_sync(*topics)
-        codes = cluster.stop_all()
-        assert codes == [0] * len(codes), f"exit codes {codes}"
+        replicas.stop_together(cluster)
         for topic in topics:
             findings = history.compare_replicas(topic, [node.data_dir for node in cluster.nodes])
             assert not findings, f"{topic}: {findings}"

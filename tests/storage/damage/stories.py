@@ -8,7 +8,7 @@ from functools import partial
 import replicas
 import wire
 from storage import metric
-from suite import PATIENCE_SECONDS, wait_until
+from suite import wait_until
 
 # A broker assigns the fields of a batch before this position.
 CRC_AT = 17
@@ -83,13 +83,6 @@ def story(t, cluster, name):
     cluster.start_all()
 
 
-def stop_together(cluster):
-    for node in cluster.nodes:
-        node.process.terminate()
-    codes = [node.process.wait(PATIENCE_SECONDS) for node in cluster.nodes]
-    assert codes == [0] * len(codes), f"exit codes {codes}"
-
-
 def run(t, cluster):
     with story(t, cluster, "after kill -9 of all three, two brokers serve every partition"):
         topic = Topic(cluster, "absent", 3, 5, 100)
@@ -112,13 +105,13 @@ def run(t, cluster):
 
     with story(t, cluster, "after a clean stop of all three, a shortened segment of any replica loses nothing"):
         topic = Topic(cluster, "shortened", 9, 20, 1000)
-        stop_together(cluster)
+        replicas.stop_together(cluster)
         for partition in topic.partitions:
             os.truncate(topic.segment(partition, partition // 3), SHORT_BYTES)
         cluster.start_all()
         topic.check_repaired()
 
-    stop_together(cluster)
+    replicas.stop_together(cluster)
     for node in cluster.nodes:
         node.settings |= IDLE
     cluster.start_all()
