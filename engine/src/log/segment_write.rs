@@ -29,6 +29,7 @@ use reactor::{AlignedBuf, BLOCK_BYTES, DirectFile, File};
 use twox_hash::XxHash3_64;
 
 use super::record_cache::RecordCache;
+use super::reuse;
 use super::tail_cache::Unwritten;
 use crate::planted::{self, Bug};
 use crate::thresholds::{self, Guarded};
@@ -52,6 +53,8 @@ pub(crate) struct SegmentWrite {
     /// Of the batches, if a receipt needs it.
     hasher: Option<Box<XxHash3_64>>,
     keeps_length: bool,
+    /// Zeros that must follow the last batch.
+    end_mark_bytes: usize,
     syncs_pieces: bool,
     is_done: bool,
 }
@@ -91,14 +94,16 @@ impl SegmentWrite {
             cached: Vec::new(),
             hasher: None,
             keeps_length: false,
+            end_mark_bytes: 0,
             syncs_pieces: false,
             is_done: false,
         }
     }
 
-    /// For a reused segment, whose file is longer than its batches.
+    /// For a reused segment, whose file is longer than its batches. Zeros separate these from the old bytes.
     pub(crate) fn keep_length(&mut self) {
         self.keeps_length = true;
+        self.end_mark_bytes = reuse::end_mark_bytes();
     }
 
     /// Makes the write durable by itself. Only for blocks that were written before, see [`SegmentWrite::run`].
@@ -121,7 +126,7 @@ impl SegmentWrite {
 
     /// Maximum length of the file from the start of the write on.
     pub(crate) fn file_bytes(&self) -> u64 {
-        self.end.next_multiple_of(BLOCK_BYTES as u64)
+        (self.end + self.end_mark_bytes as u64).next_multiple_of(BLOCK_BYTES as u64)
     }
 
     /// The copies of the batches that the write has made in the cache's memory.
@@ -162,16 +167,18 @@ impl SegmentWrite {
             if self.batches.front().is_some_and(|first| first.len() > new.len()) {
                 cache = None; // readers get this batch and the next ones from the buffers that received them
             }
-            let cached = cache.and_then(|cache| cache.buffer(new.end));
+            let end = position + new.len() as u64;
+            let zeros = if end == self.end { self.end_mark_bytes } else { 0 };
+            let cached = cache.and_then(|cache| cache.buffer(new.end + zeros));
             let is_cached = cached.is_some();
-            let mut buf = cached.unwrap_or_else(|| AlignedBuf::with_capacity(new.end));
+            let mut buf = cached.unwrap_or_else(|| AlignedBuf::with_capacity(new.end + zeros));
             buf.extend_from_slice(&last_block);
             self.fill(&mut buf, new.end);
             if let Some(hasher) = &mut self.hasher {
                 hasher.write(&buf[new.clone()]);
             }
             last_block = Bytes::copy_from_slice(&buf[new.end - new.end % BLOCK_BYTES..]);
-            let end = position + new.len() as u64;
+            buf.extend_with_zeros(zeros);
             // The next piece writes the block that both share. Zeros from this one could reach the disk after it.
             if end == self.end || planted::is(Bug::SharedBlockWrittenTwice) {
                 buf.pad_to_block();

@@ -8,6 +8,7 @@ use reactor::BLOCK_BYTES;
 
 use super::fault::is_shortage;
 use super::handle::Inner;
+use super::reuse;
 use super::segment_write::SegmentWrite;
 use super::state::{JournalPort, State};
 use crate::planted::{self, Bug};
@@ -31,8 +32,8 @@ const DIRECT_BEHIND_BYTES_SIMULATED: u64 = 4 << 10;
 const READERS_REMEMBERED_MS: u64 = 10_000;
 const READERS_REMEMBERED_MS_SIMULATED: u64 = 1;
 
-/// Fills a block behind its last batch.
-static ZEROS: [u8; BLOCK_BYTES] = [0; BLOCK_BYTES];
+/// Fills a block behind its last batch. In a reused segment, it may have to fill the next one, too.
+static ZEROS: [u8; 2 * BLOCK_BYTES] = [0; 2 * BLOCK_BYTES];
 
 impl State {
     /// Whether the tail has enough bytes for a write through the page cache. A log that is written directly requests a
@@ -133,7 +134,7 @@ impl State {
             let last_block = tail.last_block();
             let position = tail.written() - last_block.len() as u64;
             let on_disk_to = match self.active.reused {
-                Some(_) => tail.written() + bytes,
+                Some(_) => tail.written() + bytes + reuse::end_mark_bytes() as u64,
                 None if last_block.is_empty() => 0,
                 None => tail.written(),
             };

@@ -9,6 +9,8 @@
 //! 28  bytes        u64   the segment has its own batches below this position, on stable storage
 //! ```
 //! A file without a valid copy was never completed, and its segment is an ordinary one.
+//!
+//! The size of the spare follows, as a u64 at position 72. It is written once, and the files of bf762b75 lack it.
 
 use std::io;
 use std::path::Path;
@@ -16,7 +18,9 @@ use std::path::Path;
 use reactor::{File, OpenMode, disk};
 
 use super::receipt::{self, Receipt};
+use super::stale;
 use crate::batch::crc::crc32c;
+use crate::log::OpenState;
 use crate::log::file_name::{FileKind, FileName, REUSED_SEGMENT, Suffix};
 use crate::planted::{self, Bug};
 use types::Offset;
@@ -32,14 +36,6 @@ pub struct Length {
 }
 
 impl Length {
-    /// The length in a partition's directory. `None`: no segment there is reused.
-    pub fn read(dir: &Path) -> io::Result<Option<Length>> {
-        match disk::read(&dir.join(REUSED_SEGMENT)) {
-            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
-            bytes => Ok(Length::parse(&bytes?)),
-        }
-    }
-
     pub fn parse(bytes: &[u8]) -> Option<Length> {
         bytes.chunks_exact(COPY_BYTES).take(2).find_map(|copy| {
             let field = |at: usize| copy.get(at..)?.first_chunk().copied();
@@ -70,6 +66,11 @@ impl Length {
     pub(crate) fn write(&self, file: &File) -> io::Result<()> {
         file.write_all_at(&self.encode(), 0)
     }
+
+    /// The first write to the file. Does not sync it.
+    pub(super) fn write_first(&self, file: &File, spare_bytes: u64) -> io::Result<()> {
+        file.write_all_at(&[&self.encode()[..], &spare_bytes.to_le_bytes()].concat(), 0)
+    }
 }
 
 /// Makes an ordinary segment of a reused one whose own bytes end at `bytes`. Can be interrupted and repeated. Blocking.
@@ -85,37 +86,56 @@ pub(super) fn cut_and_forget(dir: &Path, segment: &File, bytes: u64) -> io::Resu
 }
 
 /// If a power cut brought the file back, a start would cut the batches off that have followed since.
-fn forget(dir: &Path) -> io::Result<()> {
+pub(crate) fn forget(dir: &Path) -> io::Result<()> {
     match disk::remove_file(&dir.join(REUSED_SEGMENT)) {
         Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
         _ => disk::sync_dir(dir),
     }
 }
 
+/// The reused segment of a partition, with the end of its own bytes. `None`: no segment is reused. `receipts` are the journal's
+/// for this log. Changes nothing.
+pub(crate) fn own_bytes(dir: &Path, start: &OpenState, receipts: &[Receipt]) -> io::Result<Option<Length>> {
+    let bytes = match disk::read(&dir.join(REUSED_SEGMENT)) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
+        bytes => bytes?,
+    };
+    let Some(length) = Length::parse(&bytes) else {
+        return Ok(None);
+    };
+    if stale::is_left_behind(dir, length, start)? {
+        return Ok(None);
+    }
+    let segment = match open_segment(dir, length, OpenMode::Read) {
+        // A truncation has removed the segment.
+        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
+        segment => segment?,
+    };
+    let mut own = Length {
+        bytes: receipt::follow(&segment, length, receipts)?,
+        ..length
+    };
+    let spare_bytes = bytes.get(2 * COPY_BYTES..).and_then(<[u8]>::first_chunk);
+    if stale::was_appended_to(&segment, own, spare_bytes.copied().map(u64::from_le_bytes), start)? {
+        own.bytes = segment.len()?;
+    }
+    Ok(Some(own))
+}
+
 /// The first step of recovery: ends the reuse that a crash has interrupted. `receipts` are the journal's for this log.
-pub(crate) fn recover(dir: &Path, is_clean: bool, receipts: &[Receipt]) -> io::Result<()> {
+pub(crate) fn recover(dir: &Path, start: &OpenState, receipts: &[Receipt]) -> io::Result<()> {
     if !disk::is_there(&dir.join(REUSED_SEGMENT))? {
         return Ok(());
     }
-    let Some(length) = Length::read(dir)? else {
-        return forget(dir);
-    };
-    // Kafka, or an earlier release, has used the log since the crash. It does not know the file, and may have appended.
-    let entries = disk::read_dir(dir)?;
-    let mut names = entries.iter().filter_map(|entry| FileName::parse(&entry.name));
-    let is_later = |name: FileName| {
-        (name.kind, name.suffix) == (FileKind::Log, Suffix::Live) && name.base_offset > length.base_offset
-    };
-    if is_clean || names.any(is_later) {
-        return forget(dir);
+    match own_bytes(dir, start, receipts)? {
+        Some(own) => cut_and_forget(dir, &open_segment(dir, own, OpenMode::ReadWrite)?, own.bytes),
+        None => forget(dir),
     }
-    let path = FileName::new(length.base_offset, FileKind::Log, Suffix::Live).in_dir(dir);
-    match File::open(&path, OpenMode::ReadWrite) {
-        Ok(segment) => cut_and_forget(dir, &segment, receipt::follow(&segment, length, receipts)?),
-        // A truncation has removed the segment.
-        Err(error) if error.kind() == io::ErrorKind::NotFound => forget(dir),
-        Err(error) => Err(error),
-    }
+}
+
+fn open_segment(dir: &Path, length: Length, mode: OpenMode) -> io::Result<File> {
+    let name = FileName::new(length.base_offset, FileKind::Log, Suffix::Live);
+    File::open(&name.in_dir(dir), mode)
 }
 
 #[cfg(test)]
@@ -141,9 +161,13 @@ mod tests {
             if has_later {
                 std::fs::write(segment(0x0200), []).unwrap();
             }
-            recover(dir.path(), is_clean, &[]).unwrap();
+            let start = OpenState {
+                clean: is_clean,
+                ..OpenState::default()
+            };
+            recover(dir.path(), &start, &[]).unwrap();
             assert_eq!(std::fs::metadata(segment(0x0102)).unwrap().len(), expected);
-            assert_eq!(Length::read(dir.path()).unwrap(), None);
+            assert!(!dir.path().join(REUSED_SEGMENT).exists());
         }
     }
 

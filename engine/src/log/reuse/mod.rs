@@ -12,6 +12,9 @@
 //!              `spares`  `switch`, `write`        `switch`
 //! ```
 //!
+//! A copy of a running broker has each file from another moment, so its length and receipts may cover bytes that its segment
+//! lacks. For that case every write ends with zeros, at which each reader of batches stops.
+//!
 //! Invariants: only the active segment is reused, and it does not roll meanwhile. The file of the length is on the disk
 //! before the segment has an old byte, and is removed only when the disk has the segment without any. The recovery point is
 //! never above the length.
@@ -20,15 +23,23 @@ pub mod length;
 pub(crate) mod receipt;
 mod space;
 pub(super) mod spares;
+mod stale;
 mod switch;
 mod write;
 
 use reactor::disk::DurableBy;
 use reactor::{File, Instant};
 
+use crate::planted::{self, Bug};
 use length::Length;
 use space::Claim;
 pub use space::ReuseSpace;
+
+/// Zeros that each write leaves behind its last batch, at least. They fill the offset and the length of a batch header. The
+/// padding of the last block has them already, except for one write in 340.
+pub(super) fn end_mark_bytes() -> usize {
+    if planted::is(Bug::EndNotMarked) { 0 } else { 12 }
+}
 
 /// What the log knows of its active segment while that has the bytes of a former one.
 #[derive(Debug)]

@@ -10,6 +10,8 @@
 //! ```
 //! The entry may reach the disk before the bytes. The hash then shows that they are not there. A CRC would not do: a producer
 //! can choose old bytes that have the CRC of the new ones.
+//!
+//! A receipt of zeros belongs to no segment. It only says that the log was durable up to the offset of its entry.
 
 use std::hash::Hasher;
 use std::io;
@@ -20,8 +22,10 @@ use zerocopy::byteorder::little_endian::U64;
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, Unaligned};
 
 use super::length::Length;
+use crate::journal::format::{EntryHeader, EntryKind};
 use crate::log::window::{BULK_BYTES, Window};
 use crate::planted::{self, Bug};
+use types::{Offset, TopicIdPartition};
 
 #[derive(Clone, Copy, Debug, FromBytes, IntoBytes, KnownLayout, Immutable, Unaligned)]
 #[repr(C)]
@@ -34,6 +38,23 @@ pub(crate) struct Receipt {
 }
 
 impl Receipt {
+    /// The entry which says that all records of a log below `offset` were on stable storage.
+    pub(crate) fn of_sync(partition: TopicIdPartition, offset: Offset) -> (EntryHeader, &'static [u8]) {
+        let header = EntryHeader {
+            kind: EntryKind::Receipt,
+            partition,
+            offset,
+            body_bytes: size_of::<Receipt>() as u32,
+            gap: 0,
+        };
+        (header, &[0; size_of::<Receipt>()])
+    }
+
+    /// Whether the bytes were on stable storage before the journal's write, not through it.
+    pub(crate) fn was_durable(&self) -> bool {
+        self.durable >= self.to
+    }
+
     pub(crate) fn parse(body: &[u8]) -> Option<Receipt> {
         Receipt::read_from_bytes(body).ok()
     }

@@ -215,15 +215,15 @@ impl Places {
             return Ok(None);
         };
         let length_file = File::open(&self.dir.join(REUSED_SEGMENT), OpenMode::Create)?;
-        let result = announce(&self.dir, &length_file, length)
+        let result = announce(&self.dir, &length_file, length, spare.bytes)
             .and_then(|()| disk::rename(&self.spare, &self.segment))
             .map(|()| (spare.bytes, spare.durable_by));
         Ok(Some(Begun { length_file, result }))
     }
 }
 
-fn announce(dir: &Path, length_file: &File, length: Length) -> io::Result<()> {
-    length.write(length_file)?;
+fn announce(dir: &Path, length_file: &File, length: Length, spare_bytes: u64) -> io::Result<()> {
+    length.write_first(length_file, spare_bytes)?;
     if !planted::is(Bug::ReuseBeginsBeforeSync) {
         length_file.sync_data_blocking()?;
     }
