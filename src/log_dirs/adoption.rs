@@ -51,6 +51,7 @@ impl Directories {
                 clean = directory.directory.was_clean(),
                 "adopting the partitions of Apache Kafka"
             );
+            directory.directory.forget_reuse()?;
             directory.write_topic_ids(ids_by_topic(named.into_iter()))?;
         }
         Ok(())

@@ -79,6 +79,39 @@ impl Directories {
             .all(|(_, directory)| lock(&directory).directory.was_clean())
     }
 
+    /// The broker epochs in which the directories were left clean, as far as their marks name one.
+    pub fn clean_epochs(&self) -> Vec<BrokerEpoch> {
+        let epochs = self
+            .online()
+            .filter_map(|(_, directory)| lock(&directory).directory.last_broker_epoch());
+        epochs.map(BrokerEpoch).collect()
+    }
+
+    /// Cuts the reused segments of the logs that were not closed in this run. Call it when the shards have ended. Fails if one
+    /// is left: the exit code 0 promises that Kafka or an earlier release can take the directories.
+    pub fn end_reuse(&self, unclean: &[Unclean]) -> Result<(), DirectoryError> {
+        let mut first_error = Ok(());
+        for (index, dir) in self.set().iter() {
+            let Some(files) = dir.files() else { continue };
+            let directory = &lock(&files).directory;
+            let is_clean = !unclean.iter().any(|unclean| unclean.dir == index) && !dir.replay().is_pending();
+            let why = match dir.failure() {
+                // After a failure of the disk, nothing is written to it.
+                Some(why) => {
+                    let has_reused = directory.reusing_partitions().is_ok_and(|left| !left.is_empty());
+                    has_reused.then(|| why.to_owned())
+                }
+                None if is_clean => None,
+                None => directory.end_reuse().err().map(|error| error.to_string()),
+            };
+            if let Some(why) = why {
+                let dir = dir.path().to_owned();
+                first_error = first_error.and(Err(DirectoryError::ReusedSegmentLeft { dir, why }));
+            }
+        }
+        first_error
+    }
+
     /// Marks the directories as clean for the next start. Must be the last write to them.
     pub fn mark_clean(&self, epoch: BrokerEpoch, unclean: &[Unclean]) -> Result<(), DirectoryError> {
         for (index, directory) in self.online() {
@@ -153,6 +186,11 @@ impl Directory {
         checkpoint: &PartitionCheckpoint,
         topic_id: Uuid,
     ) -> Result<(), DirectoryError> {
+        let topic = &checkpoint.partition.topic;
+        if !self.has_checkpoints_of(topic, topic_id) {
+            // The new id must not validate the entries of a deleted topic with the same name.
+            self.directory.forget_topic(topic)?;
+        }
         self.directory.add_checkpoint(checkpoint)?;
         let mut topic_ids = self.topic_ids.clone();
         topic_ids.insert(checkpoint.partition.topic.clone(), topic_id);

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use config::asks_for_tiering;
 use engine::directory::{DataDirectory, closed_log, stray_dir};
-use engine::log::{OpenState, is_disk_full};
+use engine::log::{OpenState, TailFindings, is_disk_full};
 use metadata::controller::serves_tiering;
 use metadata::image::{ClusterImage, ConfigResource, TopicImage};
 use metadata::store::embedded::LOG_DIR;
@@ -23,7 +23,8 @@ use super::set::{Assigned, DirIndex, LogDirs};
 pub(super) struct Found {
     pub(super) dir: DirIndex,
     pub(super) state: OpenState,
-    high_watermark: Option<Offset>,
+    pub(super) high_watermark: Option<Offset>,
+    pub(super) replay: TailFindings,
 }
 
 /// The last state of all partitions that were found. Every shard gets a copy.
@@ -57,6 +58,7 @@ impl Directories {
             }
         }
         self.rename_extra_copies(&found)?;
+        self.follow_moved_folders(image, own, &mut found);
         Ok(FoundPartitions {
             set: self.set().clone(),
             missing: Arc::new(self.missing(image, own, &found)),
@@ -209,7 +211,12 @@ fn is_stray(
     Ok(id.is_some_and(|id| id != topic.id))
 }
 
-fn read(index: DirIndex, directory: &Directory, partition: &TopicPartition, topic: &TopicImage) -> Found {
+pub(super) fn read(
+    index: DirIndex,
+    directory: &Directory,
+    partition: &TopicPartition,
+    topic: &TopicImage,
+) -> Found {
     let is_known = directory.has_checkpoints_of(&partition.topic, topic.id);
     let known = &directory.directory;
     Found {
@@ -220,10 +227,11 @@ fn read(index: DirIndex, directory: &Directory, partition: &TopicPartition, topi
             OpenState::default()
         },
         high_watermark: known.high_watermark(partition).filter(|_| is_known),
+        replay: TailFindings::default(),
     }
 }
 
-fn assigned(topic: &TopicImage, partition: PartitionId, own: BrokerId) -> DirectoryId {
+pub(super) fn assigned(topic: &TopicImage, partition: PartitionId, own: BrokerId) -> DirectoryId {
     let directory = topic.partitions.get(&partition).and_then(|partition| {
         let position = partition.replicas.iter().position(|replica| *replica == own)?;
         partition.directories.get(position).copied()
@@ -273,6 +281,7 @@ fn last_state(found: &Found) -> LastState {
     LastState {
         state: found.state,
         high_watermark: found.high_watermark,
+        replay: found.replay,
         had_directory: true,
         ..LastState::default()
     }

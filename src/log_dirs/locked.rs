@@ -165,6 +165,24 @@ impl Locked {
         })
     }
 
+    /// For a stop before the replay of the journals. Fails if a crash has left a reused segment: the exit code 0 promises that
+    /// Kafka or an earlier release can take the directories.
+    pub fn check_no_reuse(&self) -> Result<(), DirectoryError> {
+        for (path, attempt) in &self.dirs {
+            if let Attempt::Open(directory, _) = attempt
+                && !directory.directory.was_clean()
+                && !directory.directory.reusing_partitions()?.is_empty()
+            {
+                return Err(DirectoryError::ReusedSegmentLeft {
+                    dir: path.clone(),
+                    why: "the broker was stopped before its recovery; start it, and stop it when it is ready"
+                        .to_owned(),
+                });
+            }
+        }
+        Ok(())
+    }
+
     /// Opens the directory with the metadata log, and begins or continues its first start.
     fn take_first(&mut self, path: &Path) -> Result<Attempt, DirectoryError> {
         let directory = DataDirectory::open(path)?;
@@ -391,6 +409,7 @@ fn is_of_one_directory(error: &DirectoryError) -> bool {
         | DirectoryError::SameId { .. }
         | DirectoryError::Incomplete { .. }
         | DirectoryError::MetadataDirectoryLost { .. }
+        | DirectoryError::ReusedSegmentLeft { .. }
         | DirectoryError::Controller(_) => false,
         DirectoryError::List { .. } | DirectoryError::Stray { .. } | DirectoryError::TopicIds { .. } => true,
     }

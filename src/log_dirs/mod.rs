@@ -16,6 +16,8 @@ mod first_start;
 mod found;
 mod free_space;
 mod locked;
+mod moved_folders;
+mod owners;
 mod pending_replay;
 mod replay;
 mod set;

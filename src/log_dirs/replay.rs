@@ -1,19 +1,19 @@
 //! Replays the journals at the start: copies records that the segments lack, before any log is opened.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::BTreeSet;
 use std::fmt;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use config::BrokerConfig;
-use engine::journal::{JournalError, Owner, Replayed, replay};
+use engine::journal::{JournalError, Owners, Replayed, replay};
 use engine::log::{is_disk_failure, is_disk_full};
-use metadata::image::{ClusterImage, ConfigResource, ResourceKind};
-use types::{Offset, PartitionId, TopicIdPartition};
+use metadata::image::ClusterImage;
 
-use super::found::{Found, FoundPartitions};
-use super::set::{DirIndex, LogDirs};
+use super::found::FoundPartitions;
+use super::owners::DirectoryOwners;
+use super::set::{DirIndex, LogDir, LogDirs};
 
 /// How often to check whether a disk has more space than after the last attempt to replay.
 const SPACE_CHECK_EVERY: Duration = Duration::from_millis(500);
@@ -26,6 +26,12 @@ pub struct ReplayProgress {
     directories: AtomicUsize,
     begun: AtomicUsize,
     partitions: AtomicUsize,
+}
+
+impl ReplayProgress {
+    pub(super) fn count_partition(&self) {
+        self.partitions.fetch_add(1, Ordering::Relaxed);
+    }
 }
 
 impl fmt::Display for ReplayProgress {
@@ -49,58 +55,67 @@ pub async fn replay_journals(
     config: &Arc<BrokerConfig>,
     progress: &Arc<ReplayProgress>,
 ) {
-    let online: Vec<DirIndex> = last.set.online().map(|(index, _)| index).collect();
-    progress.directories.store(online.len(), Ordering::Relaxed);
-    let names = image.clone();
-    for dir in online {
-        progress.begun.fetch_add(1, Ordering::Relaxed);
-        let progress = progress.clone();
-        let (found, missing) = (last.found.clone(), last.missing.clone());
-        let (image, config) = (image.clone(), config.clone());
-        let path = last.set.get(dir).path().to_owned();
-        let set = last.set.clone();
-        let replayed: Result<Replayed, JournalError> = reactor::background(move || {
-            let owner = |partition: TopicIdPartition| {
-                let topic = image.topic(partition.topic_id)?;
-                let found = found
-                    .get(&*topic.name)
-                    .and_then(|found| found.get(&partition.partition));
-                let is_away = found.is_none();
-                let found = found.or_else(|| missing.get(&partition))?;
-                // A partition that was moved away took all its records with it.
-                (found.dir == dir).then(|| Owner {
-                    is_away,
-                    topic: topic.name.to_string(),
-                    state: found.state,
-                    is_compacted: is_compacted(&config, &image, &topic.name),
-                })
-            };
-            let replayed = replay(&path, |partition| {
-                progress.partitions.fetch_add(1, Ordering::Relaxed);
-                owner(partition)
-            });
-            if let Err(JournalError::NoRoom(part)) = &replayed {
-                let waiting = part.waiting.iter().filter_map(|key| Some((*key, owner(*key)?)));
-                set.get(dir).replay().begin(waiting.collect());
-            }
-            replayed
-        })
-        .await;
-        match replayed {
-            Ok(replayed) => note(last, named(&names, &replayed.ends), &replayed),
-            Err(JournalError::NoRoom(part)) => {
-                tracing::warn!(dir = %last.set.get(dir).path().display(), partitions = part.waiting.len(),
-                    "disk full: partitions are offline until the journal's records fit; delete a topic or other files");
-                note(last, named(&names, &part.ends), &part);
-                reactor::spawn(resume_when_room(last.set.clone(), dir)).detach();
-            }
-            Err(error) => last.set.get(dir).fail(&error),
+    let mut due: BTreeSet<DirIndex> = last.set.online().map(|(index, _)| index).collect();
+    progress.directories.store(due.len(), Ordering::Relaxed);
+    let mut begun = BTreeSet::new();
+    let mut handed_over = BTreeSet::new();
+    while let Some(dir) = due.pop_first() {
+        if !last.set.get(dir).is_online() {
+            continue;
         }
+        begun.insert(dir);
+        progress.begun.store(begun.len(), Ordering::Relaxed);
+        let owners = DirectoryOwners {
+            dir,
+            last: last.clone(),
+            image: image.clone(),
+            config: config.clone(),
+            progress: progress.clone(),
+            receivers: Default::default(),
+        };
+        let (replayed, receivers) = reactor::background(move || replay_directory(owners)).await;
+        match replayed {
+            Ok(replayed) => note(last, dir, image, &replayed),
+            Err(JournalError::NoRoom(part)) => note(last, dir, image, &part),
+            Err(error) => {
+                // The logs of moved folders must not open without their records.
+                for failed in receivers.iter().chain([&dir]) {
+                    last.set.get(*failed).fail(&error);
+                }
+            }
+        }
+        // A journal that stays valid on a full disk hands the same entries over each time.
+        if handed_over.insert(dir) {
+            due.extend(receivers);
+        }
+    }
+    for (index, dir) in last.set.online().filter(|(_, dir)| dir.replay().is_pending()) {
+        tracing::warn!(dir = %dir.path().display(), partitions = dir.replay().waiting_count(),
+            "disk full: partitions are offline until the journal's records fit; delete a topic or other files");
+        reactor::spawn(resume_when_room(last.set.clone(), index, image.clone())).detach();
     }
 }
 
+/// Also returns the other directories that have got entries, or should have. Blocking.
+fn replay_directory(owners: DirectoryOwners) -> (Result<Replayed, JournalError>, BTreeSet<DirIndex>) {
+    let dir = owners.last.set.get(owners.dir);
+    let replayed = replay(dir.path(), &owners);
+    match &replayed {
+        Err(JournalError::NoRoom(part)) => {
+            let waiting = part
+                .waiting
+                .iter()
+                .filter_map(|key| Some((*key, (&owners).owner(*key)?)));
+            dir.replay().begin(waiting.collect());
+        }
+        Ok(_) => dir.replay().end(),
+        Err(_) => {}
+    }
+    (replayed, owners.receivers.into_inner())
+}
+
 /// Continues the replay whenever the disk has gained space, until it is complete.
-async fn resume_when_room(set: Arc<LogDirs>, index: DirIndex) {
+async fn resume_when_room(set: Arc<LogDirs>, index: DirIndex, image: Arc<ClusterImage>) {
     let dir = set.get(index);
     let (mut free_before, mut tried_at) = (0, reactor::now());
     while dir.is_online() {
@@ -113,13 +128,13 @@ async fn resume_when_room(set: Arc<LogDirs>, index: DirIndex) {
         let shared = set.clone();
         let resumed = reactor::background(move || {
             let dir = shared.get(index);
-            (dir.replay().resume(dir.path()), reactor::disk::space(dir.path()))
+            (dir.replay().resume(dir), reactor::disk::space(dir.path()))
         });
         let (resumed, space) = resumed.await;
         // The last measurement may be from before the disk filled up again. Compared with that, no later one shows a gain.
         free_before = space.map_or(free_before, |space| space.free);
         match resumed {
-            Ok(replayed) => return report(&replayed),
+            Ok(replayed) => return report(dir, &image, &replayed),
             Err(JournalError::NoRoom(_)) => {}
             Err(error) if may_retry(&error) => {
                 tracing::warn!(dir = %dir.path().display(), %error, "cannot replay the journal yet");
@@ -143,58 +158,44 @@ fn may_retry(error: &JournalError) -> bool {
     !has_dropped_pages && !is_disk_failure(source)
 }
 
-type Ends = Vec<(Arc<str>, PartitionId, Offset)>;
-
-fn named(image: &ClusterImage, ends: &HashMap<TopicIdPartition, Offset>) -> Ends {
-    let named = ends
-        .iter()
-        .filter_map(|(key, end)| Some((image.topic(key.topic_id)?.name.clone(), key.partition, *end)));
-    named.collect()
-}
-
-fn report(replayed: &Replayed) {
+fn report(dir: &LogDir, image: &ClusterImage, replayed: &Replayed) {
     if replayed.entries > 0 {
         tracing::info!(
             frames = replayed.frames,
             entries = replayed.entries,
             batches_appended = replayed.batches_appended,
             bytes_appended = replayed.bytes_appended,
+            batches_skipped = replayed.batches_without_place,
             "journal replayed"
         );
     }
-    if replayed.batches_without_place > 0 || replayed.frames_behind_damage > 0 {
-        tracing::error!(
-            batches_without_place = replayed.batches_without_place,
-            frames_behind_damage = replayed.frames_behind_damage,
-            "the journal has gaps: the disk lost acknowledged writes"
-        );
+    if replayed.frames_lost > 0 {
+        dir.replay().note_lost_frames();
+        tracing::warn!(dir = %dir.path().display(), frames = replayed.frames_lost,
+            "frames of the journal are unreadable: partitions may lack their last records");
+    }
+    for (key, loss) in &replayed.lost {
+        let topic = image.topic(key.topic_id).map_or("?", |topic| &*topic.name);
+        tracing::error!(topic, partition = key.partition.0, end = %loss.end, durable_end = %loss.durable_end,
+            "the disk lost acknowledged writes");
     }
 }
 
-/// The replayed records are synced. So the logs need no check from their checkpoints on.
-fn note(last: &mut FoundPartitions, ends: Ends, replayed: &Replayed) {
-    report(replayed);
-    let found: &mut HashMap<String, BTreeMap<PartitionId, Found>> = Arc::make_mut(&mut last.found);
-    for (topic, index, end) in ends {
-        let found = found
-            .get_mut(&*topic)
-            .and_then(|of_topic| of_topic.get_mut(&index));
-        if let Some(found) = found {
-            found.state.recovery_point = Some(end);
+/// The replayed records are synced. So the logs need no check from their checkpoints on. A log that has lost records gets a
+/// recovery point above its end.
+fn note(last: &mut FoundPartitions, dir: DirIndex, image: &ClusterImage, replayed: &Replayed) {
+    report(last.set.get(dir), image, replayed);
+    let found = Arc::make_mut(&mut last.found);
+    for key in replayed.ends.keys() {
+        let of_topic = image
+            .topic(key.topic_id)
+            .and_then(|topic| found.get_mut(&*topic.name));
+        if let Some(found) = of_topic.and_then(|of_topic| of_topic.get_mut(&key.partition)) {
+            found.state.clean = false;
+            found.replay = replayed.findings.get(key).copied().unwrap_or_default();
+            found.state.recovery_point = replayed.recovery_point(*key);
         }
     }
-}
-
-fn is_compacted(config: &BrokerConfig, image: &ClusterImage, topic: &str) -> bool {
-    let none = config::Overrides::new();
-    let own = ConfigResource::new(ResourceKind::Broker, &config.node_id.to_string());
-    let all = image.config(&ConfigResource::all_brokers());
-    let own = image.config(&own);
-    let view = config::ConfigView::new(config, all.map_or(&none, |all| all), own.map_or(&none, |own| own));
-    let of_topic = image.config(&ConfigResource::topic(topic));
-    view.topic(of_topic.map_or(&none, |own| own))
-        .cleanup_policy
-        .compact
 }
 
 #[cfg(test)]

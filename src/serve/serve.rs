@@ -249,7 +249,7 @@ async fn run_under<G>(
         // The partitions are unchanged: the next start finds them as they were.
         Either::Left(_) => {
             life.stop();
-            return Ok(());
+            return Ok(locked.check_no_reuse()?);
         }
         Either::Right((started, _)) => started?,
     };
@@ -633,14 +633,15 @@ async fn stop(
     main.everywhere(audit::finish).await;
     let closed = main.everywhere(shard::close).await;
     let mut written = log_dirs::write_checkpoints(directories, async || checkpoints(main).await).await;
-    // If a shard does not answer, its logs are as after a crash.
-    if let Ok(unclean) = closed.into_iter().collect::<Result<Vec<_>, _>>()
-        && written.is_ok()
-    {
-        written = directories.mark_clean(epoch, &unclean.concat());
-    }
     main.everywhere(shard::end).await;
     shards.join()?;
+    // If a shard does not answer, its logs are as after a crash.
+    if let Ok(unclean) = closed.into_iter().collect::<Result<Vec<_>, _>>() {
+        let unclean = unclean.concat();
+        // First, because the journals keep Kafka from starting until they are removed.
+        directories.end_reuse(&unclean)?;
+        written = written.and_then(|()| directories.mark_clean(epoch, &unclean));
+    }
     match written {
         // Nothing is lost, and a supervisor must not take the stop for a failure.
         Err(error) if error.is_disk_full() => {

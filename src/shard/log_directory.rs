@@ -3,12 +3,17 @@
 use std::cell::{Cell, RefCell};
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::time::Duration;
 
 use engine::journal::{Journal, JournalConfig, JournalError, JournalMetrics};
 use engine::log::{Log, is_disk_failure};
 use reactor::sync::Notify;
+use types::{Offset, TopicIdPartition};
 
 use crate::log_dirs::{DirIndex, LogDirs};
+
+/// How long a move waits for the journal that it leaves. Requests to the partition wait meanwhile. A guess.
+const RELEASE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// See the module's documentation.
 pub struct LogDirectory {
@@ -105,6 +110,16 @@ impl LogDirectory {
         } else if let Some(why) = dir.failure() {
             journal.fail(why);
         }
+    }
+
+    /// Invalidates the journal's entries of a closed log that moves to another directory.
+    pub async fn release(&self, key: TopicIdPartition, end: Offset) {
+        let Some(journal) = self.journal.borrow().clone() else {
+            return;
+        };
+        // A move is the way out of a full or failing disk, so it goes on in any case. A replay skips the entries, unless the
+        // log was truncated to exactly their offset and has no later epoch.
+        let _released_or_not = reactor::timeout(RELEASE_TIMEOUT, journal.release(key, end)).await;
     }
 
     /// Makes the journal sync segments soon.

@@ -306,6 +306,8 @@ async fn swap(
     // The last user may have been a truncation.
     moving.check()?;
     partition.log.close().await?;
+    let end = partition.log.end_offset();
+    shard.directory(partition.dir()).release(*key, end).await;
     *queue.closed.borrow_mut() = partition.to_closed();
     if let Some(last_state) = &mut queue.closed.borrow_mut().last_state {
         last_state.state.clean = true;

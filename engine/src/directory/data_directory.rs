@@ -232,6 +232,15 @@ impl DataDirectory {
     /// Removes a partition from the checkpoints. Otherwise a new partition with the same name would inherit the old
     /// one's recovery point and log start.
     pub fn forget(&mut self, partition: &TopicPartition) -> Result<(), DirectoryError> {
+        self.forget_all(|other| other == partition)
+    }
+
+    /// Removes all partitions of a topic from the checkpoints.
+    pub fn forget_topic(&mut self, topic: &str) -> Result<(), DirectoryError> {
+        self.forget_all(|partition| partition.topic == topic)
+    }
+
+    fn forget_all(&mut self, is_gone: impl Fn(&TopicPartition) -> bool) -> Result<(), DirectoryError> {
         let dir = self.path.clone();
         for (checkpoint, name) in [
             (&mut self.recovery_points, RECOVERY_POINT),
@@ -239,8 +248,11 @@ impl DataDirectory {
             (&mut self.high_watermarks, HIGH_WATERMARK),
             (&mut self.cleaned, CLEANER),
         ] {
-            if checkpoint.0.remove(partition).is_some() {
-                write(&dir.join(name), &checkpoint.encode())?;
+            if checkpoint.0.keys().any(&is_gone) {
+                let mut next = checkpoint.clone();
+                next.0.retain(|partition, _| !is_gone(partition));
+                write(&dir.join(name), &next.encode())?;
+                *checkpoint = next;
             }
         }
         Ok(())
@@ -369,7 +381,7 @@ pub fn read_meta_properties(dir: &Path) -> Result<Option<MetaProperties>, Direct
     }
 }
 
-fn io_error(operation: &'static str, path: &Path, error: io::Error) -> DirectoryError {
+pub(super) fn io_error(operation: &'static str, path: &Path, error: io::Error) -> DirectoryError {
     DirectoryError::Io {
         operation,
         path: path.to_owned(),

@@ -20,6 +20,7 @@ mod dir_name;
 mod meta_properties;
 mod mirror;
 mod offset_checkpoint;
+mod reused_segments;
 mod stray;
 mod topic_ids;
 

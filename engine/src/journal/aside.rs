@@ -27,7 +27,7 @@ use super::files::{self, JOURNAL_DIR};
 use super::format::{BLOCK_BYTES, EntryHeader, FileHeader, file_name};
 use super::group::Group;
 use super::owner::Owner;
-use super::replay::{Destination, replay_into_segments};
+use super::replay::{Destination, replay_into_segments, unless_waiting};
 use super::target::Target;
 use crate::log::file_name::{FileKind, FileName, Suffix};
 use crate::log::reuse::receipt::Receipt;
@@ -85,11 +85,14 @@ pub(crate) struct AsideWriter {
 
 impl AsideWriter {
     pub(crate) fn create(log_dir: &Path, key: TopicIdPartition) -> io::Result<AsideWriter> {
-        let dir = dir_of(log_dir, key);
         // Without this directory the disk is not mounted. Do not fill the mount point instead.
         if !disk::is_there(&log_dir.join(JOURNAL_DIR))? {
             return Err(io::ErrorKind::NotFound.into());
         }
+        AsideWriter::create_in(dir_of(log_dir, key))
+    }
+
+    pub(super) fn create_in(dir: PathBuf) -> io::Result<AsideWriter> {
         disk::create_dir_all(&dir)?;
         let file = File::open(&dir.join(HALF_FILE), OpenMode::Create)?;
         file.set_len(0)?;
@@ -116,7 +119,7 @@ impl AsideWriter {
         if group.is_empty() {
             return Ok(());
         }
-        let (frame, _nobody) = group.seal(self.journal_id, self.sequence, 1);
+        let (frame, _nobody) = group.seal(self.journal_id, self.sequence, 1, 0);
         self.file.write_all_at(&frame, self.position)?;
         self.position += frame.len() as u64;
         self.sequence += 1;
@@ -141,7 +144,8 @@ impl AsideWriter {
 }
 
 /// Moves records that were set aside into the segments of their log, and syncs them. Call it before the log is opened.
-/// Returns the new end of the log; `None` if no records were set aside. Blocking.
+/// Returns the new recovery point, which is above the end of a log that has lost records.
+/// `None` if no records were set aside. Blocking.
 ///
 /// A log without segments was started anew: its directory was removed, or the partition has been elsewhere. It must not
 /// begin with old records, so they are dropped.
@@ -154,7 +158,7 @@ pub(crate) fn bring_back(
         return Ok(None);
     }
     let aside = dir_of(log_dir, key);
-    let mut end = None;
+    let mut recovery_point = None;
     if has_segments(&log_dir.join(format!("{}-{}", owner.topic, key.partition)))? {
         let open = |found, receipts: &[Receipt]| {
             if found != key {
@@ -164,26 +168,22 @@ pub(crate) fn bring_back(
             Ok(Destination::Segments(Box::new(target)))
         };
         let (replayed, _) = replay_into_segments(log_dir, std::slice::from_ref(&aside), open)?;
-        let (topic, partition) = (&owner.topic, key.partition.0);
-        let (batches, lost) = (replayed.batches_appended, replayed.batches_without_place);
+        let replayed = unless_waiting(replayed)?;
+        let (topic, partition, batches) = (&owner.topic, key.partition.0, replayed.batches_appended);
         tracing::info!(
             topic,
             partition,
             batches,
             "records that were put aside are in their log again"
         );
-        if lost > 0 {
-            tracing::error!(
-                topic,
-                partition,
-                batches = lost,
-                "acknowledged records are lost: what came before them is gone"
-            );
+        if let Some(loss) = replayed.lost.get(&key) {
+            tracing::error!(topic, partition, end = %loss.end, durable_end = %loss.durable_end,
+                "the disk lost acknowledged writes");
         }
-        end = replayed.ends.get(&key).copied();
+        recovery_point = replayed.recovery_point(key);
     }
     forget(&aside)?;
-    Ok(end)
+    Ok(recovery_point)
 }
 
 /// Removes the records that were set aside, and syncs the removal. If a power cut restored them, the next opening would

@@ -18,7 +18,9 @@
 //!            32  replay from  u64   synced segments have all frames below this sequence
 //!            40  payload      u32   bytes of the entries
 //!            44  entries      u32   number of entries
-//!            48  entries, then zeros up to a multiple of 4096
+//!            48  entries, then the trailer if it fits, then zeros up to a multiple of 4096
+//! trailer     0  durable      u64   all frames up to this sequence were on stable storage when this one was written
+//!             8  crc          u32   CRC-32C of journal id, sequence and durable
 //! entry       0  kind         u8    1 batch, 2 reset, 3 receipt
 //!             1  zeros        [3]
 //!             4  partition    i32
@@ -48,6 +50,7 @@ pub const VERSION: u32 = 1;
 pub const BLOCK_BYTES: usize = 4096;
 pub const FRAME_HEADER_BYTES: usize = 48;
 pub const ENTRY_HEADER_BYTES: usize = 40;
+pub const TRAILER_BYTES: usize = 12;
 
 const FILE_SUFFIX: &str = ".journal";
 const FILE_MAGIC: [u8; 8] = *b"RNGLOGJ1";
@@ -282,6 +285,24 @@ impl FrameHeader {
         Ok(header)
     }
 
+    /// The trailer of this frame. It lies in the padding, where earlier releases write zeros and read nothing.
+    pub fn trailer(&self, durable: u64) -> [u8; TRAILER_BYTES] {
+        let mut covered = [0; 32];
+        covered[..16].copy_from_slice(self.journal_id.as_bytes());
+        covered[16..24].copy_from_slice(&self.sequence.to_le_bytes());
+        covered[24..].copy_from_slice(&durable.to_le_bytes());
+        let mut trailer = [0; TRAILER_BYTES];
+        trailer[..8].copy_from_slice(&durable.to_le_bytes());
+        trailer[8..].copy_from_slice(&crc32c(&covered).to_le_bytes());
+        trailer
+    }
+
+    /// The durable sequence in the bytes behind the payload. `None` if they are no trailer of this frame.
+    pub fn parse_trailer(&self, bytes: &[u8; TRAILER_BYTES]) -> Option<u64> {
+        let durable = u64::from_le_bytes(*bytes.first_chunk()?);
+        (durable < self.sequence && self.trailer(durable) == *bytes).then_some(durable)
+    }
+
     /// Bytes of header and payload.
     pub fn written_bytes(&self) -> usize {
         FRAME_HEADER_BYTES + self.payload_bytes as usize
@@ -391,6 +412,13 @@ pub struct EntryHeader {
     pub body_bytes: u32,
     /// Offsets between the end of the log before this batch and its base offset.
     pub gap: u32,
+}
+
+impl EntryHeader {
+    /// The end of the log before the batch was appended.
+    pub fn end_before(&self) -> Offset {
+        Offset(self.offset.0.saturating_sub(i64::from(self.gap)))
+    }
 }
 
 #[derive(FromBytes, IntoBytes, KnownLayout, Immutable, Unaligned)]

@@ -6,8 +6,8 @@ use reactor::AlignedBuf;
 use uuid::Uuid;
 
 use super::format::{
-    BLOCK_BYTES, ENTRY_HEADER_BYTES, EntryHeader, FRAME_HEADER_BYTES, FrameHeader, entry_bytes,
-    write_entry_header,
+    BLOCK_BYTES, ENTRY_HEADER_BYTES, EntryHeader, FRAME_HEADER_BYTES, FrameHeader, TRAILER_BYTES,
+    entry_bytes, write_entry_header,
 };
 
 /// A frame that is being filled. The only copy of the bytes is made here: O_DIRECT needs them at multiples of 4096, and
@@ -54,8 +54,14 @@ impl Group {
         self.entry_count += 1;
     }
 
-    /// Completes the frame. The returned buffer is ready to be written.
-    pub(super) fn seal(self, journal_id: Uuid, sequence: u64, replay_from: u64) -> (AlignedBuf, Vec<Waker>) {
+    /// Completes the frame. The returned buffer is ready to be written. All frames up to `durable` are on stable storage.
+    pub(super) fn seal(
+        self,
+        journal_id: Uuid,
+        sequence: u64,
+        replay_from: u64,
+        durable: u64,
+    ) -> (AlignedBuf, Vec<Waker>) {
         let Group {
             mut buf,
             entry_count,
@@ -72,6 +78,9 @@ impl Group {
         header.write(&mut head);
         buf[..FRAME_HEADER_BYTES].copy_from_slice(&head);
         FrameHeader::seal(&mut buf);
+        if buf.len() + TRAILER_BYTES <= buf.len().next_multiple_of(BLOCK_BYTES) {
+            buf.extend_from_slice(&header.trailer(durable));
+        }
         buf.pad_to_block();
         (buf, wakers)
     }

@@ -9,9 +9,10 @@ use reactor::{File, OpenMode, disk};
 use super::error::JournalError;
 use super::format::{Entry, EntryKind};
 use super::owner::Owner;
-use super::replay::Replayed;
+use super::replay::{Loss, Replayed};
 use crate::batch::BatchHeader;
 use crate::directory::stray_dir;
+use crate::log::TailFindings;
 use crate::log::epoch_cache::EpochCache;
 use crate::log::file_name::{FileKind, FileName, LEADER_EPOCH_CHECKPOINT, PARTITION_METADATA, Suffix};
 use crate::log::flush::write_epochs;
@@ -31,6 +32,11 @@ pub(super) struct Target {
     dir: PathBuf,
     partition: Arc<str>,
     end_offset: Offset,
+    /// Everything below was synced, according to the checkpoint and the partition's files.
+    synced: Option<Offset>,
+    /// The log was truncated after the entries were made, so they prove nothing about it.
+    has_diverged: bool,
+    pub(super) findings: TailFindings,
     /// Base offset of the last segment, and its size including `buffer`. `None` if there is no segment yet.
     segment: Option<(Offset, u64)>,
     buffer: Vec<u8>,
@@ -88,6 +94,9 @@ impl Target {
             dir,
             partition,
             end_offset: found.end_offset,
+            synced: found.synced,
+            has_diverged: false,
+            findings: found.findings,
             segment: found.last,
             buffer: Vec::new(),
             written: Vec::new(),
@@ -120,6 +129,8 @@ impl Target {
             // If an earlier batch bypassed the journal and was not synced, this one was never acknowledged. If this
             // batch has an older epoch than the log's end, it was truncated.
             replayed.batches_without_place += 1;
+            self.findings.is_torn = true;
+            self.has_diverged |= end_before <= self.end_offset;
             tracing::debug!(partition = %self.partition, end = %self.end_offset, base = %base_offset, next = %next_offset,
                 "a batch of the journal has no place behind the end of the log");
             return Ok(());
@@ -149,6 +160,15 @@ impl Target {
             self.flush()?;
         }
         Ok(())
+    }
+
+    /// The records that the log still lacks after all entries. The journal proves that it was durable up to `durable_end`.
+    pub(super) fn loss(&self, durable_end: Offset) -> Option<Loss> {
+        let durable_end = self.synced.max((!self.has_diverged).then_some(durable_end))?;
+        (durable_end > self.end_offset).then_some(Loss {
+            end: self.end_offset,
+            durable_end,
+        })
     }
 
     /// Writes all batches, without a sync. Returns the end of the log and the segments that were written. The log opens

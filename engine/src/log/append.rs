@@ -365,7 +365,7 @@ impl State {
             return Ok(None);
         };
         let journal = port.journal.clone();
-        let sequence = header.map(|header| journal.push(&header, &batch));
+        let sequence = header.map(|header| self.push_to_journal(&journal, &header, &batch));
         let size_bytes = batch.len() as u64;
         let gap = u32::try_from(gap).unwrap_or(u32::MAX); // the journal takes only gaps that fit
         let position = self.active.segment.size_bytes;

@@ -20,6 +20,8 @@ pub(crate) struct FlushState {
     committed: Offset,
     /// Everything below is in segment files that are on stable storage.
     recovery_point: Offset,
+    /// The highest recovery point for which the journal has got a receipt.
+    journaled_recovery_point: Offset,
     /// End of the last append that bypassed the journal.
     unjournaled_end: Offset,
     /// The journal has receipts for the appends below this offset, the last one in its write of this sequence.
@@ -28,6 +30,8 @@ pub(crate) struct FlushState {
     is_gap_awaited: bool,
     /// Sequence of the journal's write that holds the last entry.
     sequence: u64,
+    /// Sequence of the journal's write that holds the last batch. Other entries have no records.
+    batch_sequence: Option<u64>,
     /// Sequence of the write that holds the oldest append which no completed sync of the segments covers.
     oldest_sequence: Option<u64>,
     /// The same for appends since the running sync began.
@@ -95,9 +99,20 @@ impl FlushState {
         self.recovery_point
     }
 
+    /// The recovery point, if it has risen since the last call.
+    pub(crate) fn take_new_recovery_point(&mut self) -> Option<Offset> {
+        let before = std::mem::replace(&mut self.journaled_recovery_point, self.recovery_point);
+        (self.recovery_point > before).then_some(self.recovery_point)
+    }
+
     /// Sequence of the journal's write that holds the oldest append which the segments may lack.
     pub(crate) fn oldest_sequence(&self) -> Option<u64> {
         self.oldest_sequence
+    }
+
+    /// Sequence of the last write of the journal that has records of this log.
+    pub(crate) fn batch_sequence(&self) -> Option<u64> {
+        self.batch_sequence
     }
 
     /// Some bytes below the end are neither in a journal, nor synced, nor covered by a receipt.
@@ -114,6 +129,11 @@ impl FlushState {
     /// Records an append in the journal's write of this sequence. Returns whether the journal must add this log to its
     /// list.
     pub(crate) fn note_journaled(&mut self, sequence: u64) -> bool {
+        self.batch_sequence = Some(sequence);
+        self.note_entry(sequence)
+    }
+
+    fn note_entry(&mut self, sequence: u64) -> bool {
         self.sequence = sequence;
         self.oldest_sequence.get_or_insert(sequence);
         if self.is_running {
@@ -125,7 +145,7 @@ impl FlushState {
     /// The same for a receipt that covers all appends below `end_offset`.
     pub(crate) fn note_receipt(&mut self, sequence: u64, end_offset: Offset) -> bool {
         self.receipted = (end_offset, sequence);
-        self.note_journaled(sequence)
+        self.note_entry(sequence)
     }
 
     pub(crate) fn note_clean(&mut self) {

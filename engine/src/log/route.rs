@@ -4,6 +4,7 @@
 //! costs more requests to the disk, so it must cover enough bytes. A reused segment needs no sync ([`super::reuse`]).
 
 use super::config::Durability;
+use super::reuse::receipt::Receipt;
 use super::state::State;
 use crate::journal::Journal;
 use crate::journal::format::{EntryHeader, EntryKind};
@@ -29,6 +30,18 @@ impl State {
             body_bytes: u32::try_from(batch.len()).ok()?,
             gap: u32::try_from(gap).ok()?,
         })
+    }
+
+    /// Adds the batch to the journal's next write, and returns the sequence of that write.
+    ///
+    /// The first batch after a sync follows a receipt for that sync. Without it, a replay that finds a hole before the batch
+    /// could not distinguish lost records from a large batch that was never synced.
+    pub(super) fn push_to_journal(&mut self, journal: &Journal, header: &EntryHeader, batch: &[u8]) -> u64 {
+        if let Some(recovery_point) = self.flush.take_new_recovery_point() {
+            let (header, body) = Receipt::of_sync(header.partition, recovery_point);
+            journal.push(&header, body);
+        }
+        journal.push(header, batch)
     }
 
     fn journals_only_small_batches(&self, journal: &Journal) -> bool {

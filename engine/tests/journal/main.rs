@@ -1,8 +1,11 @@
 //! Logs with a journal: acknowledged records come back, whatever the segment files have.
 
 mod alone;
+mod deletion;
 mod full_disk;
+mod handled;
 mod interrupted;
+mod losses;
 #[cfg(feature = "planted-bugs")]
 mod planted;
 mod recent_records;

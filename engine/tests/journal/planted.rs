@@ -2,7 +2,7 @@
 
 use engine::planted::{Bug, assert_found};
 
-use super::{interrupted, replay, reuse};
+use super::{deletion, handled, interrupted, losses, replay, reuse};
 
 #[test]
 fn each_planted_bug_fails_its_schedule() {
@@ -32,16 +32,38 @@ fn each_planted_bug_fails_its_schedule() {
                 interrupted::compaction_keeps_a_marker_as_long_as_its_batches,
                 "a committed transaction has no end",
             ),
-            Bug::FormerLifeKept
-            | Bug::ReceiptNotVerified
-            | Bug::ReuseBeginsBeforeSync
-            | Bug::ReuseEndsBeforeSync => (
+            Bug::FormerLifeKept | Bug::ReuseBeginsBeforeSync | Bug::ReuseEndsBeforeSync => (
                 reuse::a_start_finds_all_that_was_acknowledged_and_nothing_of_the_deleted_segment,
                 "bytes of a deleted segment are served",
             ),
             Bug::ReceiptBeforeSync | Bug::LengthNotNoted => (
                 reuse::a_start_finds_all_that_was_acknowledged_and_nothing_of_the_deleted_segment,
                 "acknowledged records are lost",
+            ),
+            Bug::ReceiptNotVerified => (
+                reuse::a_receipt_does_not_count_for_a_torn_write,
+                "bytes of a deleted segment are served",
+            ),
+            Bug::EndNotMarked => (
+                handled::a_copy_whose_segment_is_older_than_its_other_files_has_no_old_batch,
+                "bytes of a deleted segment are served",
+            ),
+            Bug::StaleLengthBelieved => (
+                handled::a_stale_length_truncates_nothing_that_kafka_has_appended,
+                "acknowledged records are lost",
+            ),
+            Bug::MovedEntriesDropped => (
+                handled::a_moved_folder_gets_the_records_of_its_old_journal,
+                "acknowledged records are lost",
+            ),
+            Bug::LossForgotten => (losses::the_recovery_point_keeps_a_loss, "a loss is forgotten"),
+            Bug::ErasedBeforeReplayFrom => (
+                deletion::an_erasure_cut_off_anywhere_brings_nothing_back,
+                "truncated records are replayed",
+            ),
+            Bug::LogStartNotSynced => (
+                deletion::a_synced_log_start_survives_a_power_cut,
+                "deleted records come back",
             ),
             _ => panic!("{bug:?} has no schedule"),
         };

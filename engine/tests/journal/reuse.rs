@@ -8,23 +8,24 @@ use std::time::Duration;
 use bytes::BytesMut;
 use engine::batch::{BatchBuilder, Batches, Limits, Origin, assign, validate};
 use engine::journal::{Journal, JournalConfig, Owner, replay};
+use engine::log::reuse::length::Length;
 use engine::log::{AppendContext, Durability, Log, LogConfig, OpenState, ReuseSpace, partition_metadata};
 use reactor::disk::{self, DurableBy};
 use reactor::sim::{Halt, HaltAfter, Outcome, SimConfig, SimDisk, run};
 use reactor::{BLOCK_BYTES, File, OpenMode};
 use types::{LeaderEpoch, Offset};
 
-use super::support::{NOW, bytes, config, lazy_journal, produce, topic_id};
+use super::support::{NOW, append, bytes, config, lazy_journal, produce, topic_id};
 
-const DATA: &str = "/data";
-const DIR: &str = "/data/t-0";
+pub const DATA: &str = "/data";
+pub const DIR: &str = "/data/t-0";
 const SPARE: &str = "00000000000000000000.log.deleted";
-const REUSED: &str = "00000000000000000002.log";
-const LENGTH: &str = "ringlog-reused-segment";
+pub const REUSED: &str = "00000000000000000002.log";
+pub const LENGTH: &str = "ringlog-reused-segment";
 /// Blocks of each of the first two batches, which fill a segment each.
-const BLOCKS: usize = 6;
+pub const BLOCKS: usize = 6;
 
-fn path(name: &str) -> PathBuf {
+pub fn path(name: &str) -> PathBuf {
     Path::new(DIR).join(name)
 }
 
@@ -37,7 +38,7 @@ fn log_config() -> LogConfig {
 }
 
 /// A batch of one record and exactly `bytes`. Its value is `fill` over and over, after `change`.
-fn batch_of(bytes: usize, fill: u8, change: impl Fn(&mut [u8])) -> BytesMut {
+pub fn batch_of(bytes: usize, fill: u8, change: impl Fn(&mut [u8])) -> BytesMut {
     let with_value = |value_bytes| {
         let mut value = vec![fill; value_bytes];
         change(&mut value);
@@ -49,7 +50,7 @@ fn batch_of(bytes: usize, fill: u8, change: impl Fn(&mut [u8])) -> BytesMut {
     batches.find(|batch| batch.len() == bytes).unwrap()
 }
 
-fn block(fill: u8) -> BytesMut {
+pub fn block(fill: u8) -> BytesMut {
     batch_of(BLOCK_BYTES, fill, |_| {})
 }
 
@@ -68,9 +69,9 @@ fn forgery() -> BytesMut {
     })
 }
 
-struct Busy {
-    journal: Journal,
-    log: Log,
+pub struct Busy {
+    pub journal: Journal,
+    pub log: Log,
     space: ReuseSpace,
 }
 
@@ -111,7 +112,7 @@ impl Busy {
     }
 
     /// The same, when the active segment is the reused one, with two batches.
-    async fn reusing() -> Busy {
+    pub async fn reusing() -> Busy {
         let busy = Busy::new(forgery()).await;
         busy.retain().await;
         for _ in 0..2 {
@@ -139,15 +140,15 @@ impl Busy {
 }
 
 /// Lets the tasks of the log finish what they have begun.
-async fn settle() {
+pub async fn settle() {
     reactor::sleep(Duration::from_secs(2)).await;
 }
 
-fn size(name: &str) -> Option<usize> {
+pub fn size(name: &str) -> Option<usize> {
     disk::stat(&path(name)).ok().map(|stat| stat.len as usize)
 }
 
-fn in_place(durable_by: DurableBy) -> SimDisk {
+pub fn in_place(durable_by: DurableBy) -> SimDisk {
     let disk = SimDisk::new();
     disk.write_in_place(durable_by);
     disk
@@ -171,16 +172,21 @@ async fn produce_unless_halted(log: &Log, batch: BytesMut) -> Option<()> {
 }
 
 /// The batches from offset 2 on, as a start finds them.
-fn after_a_start(disk: &SimDisk) -> Vec<Vec<u8>> {
-    let outcome = run(disk, SimConfig::new(2), async {
+pub fn after_a_start(disk: &SimDisk) -> Vec<Vec<u8>> {
+    after_a_start_in(disk, DATA, OpenState::default())
+}
+
+pub fn after_a_start_in(disk: &SimDisk, data: &'static str, state: OpenState) -> Vec<Vec<u8>> {
+    let outcome = run(disk, SimConfig::new(2), async move {
         let owner = Owner {
             topic: "t".to_owned(),
-            state: OpenState::default(),
+            state,
             is_compacted: false,
             is_away: false,
         };
-        replay(Path::new(DATA), |_| Some(owner.clone())).unwrap();
-        let opened = Log::open(Path::new(DIR), Rc::new(log_config()), OpenState::default(), None);
+        replay(Path::new(data), |_| Some(owner.clone())).unwrap();
+        let dir = Path::new(data).join("t-0");
+        let opened = Log::open(&dir, Rc::new(log_config()), state, None);
         let log = opened.await.unwrap().0;
         log.set_high_watermark(log.end_offset());
         bytes(&log)
@@ -215,7 +221,11 @@ pub fn a_start_finds_all_that_was_acknowledged_and_nothing_of_the_deleted_segmen
                     let busy = Busy::new(first).await;
                     busy.retain().await;
                     prepared_after.set(disk.operations());
-                    for count in 1..=4 {
+                    for count in [1, 3, 4] {
+                        if count == 3 {
+                            // A power cut can tear a write of two batches between them, where no zeros are.
+                            append(&busy.log, block(b'n'));
+                        }
                         produce_unless_halted(&busy.log, block(b'n')).await?;
                         acknowledged.set(count);
                         if count == 3 {
@@ -231,8 +241,16 @@ pub fn a_start_finds_all_that_was_acknowledged_and_nothing_of_the_deleted_segmen
                 outcome == Outcome::Done(Some(())) || outcome == Outcome::PowerCut,
                 "{outcome:?}"
             );
-            let found = after_a_start(&disk);
             let place = format!("seed {seed}, {halt_after:?}");
+            let has_old_bytes_without_length = run(&disk, SimConfig::new(3), async {
+                let length = Length::parse(&disk::read(&path(LENGTH)).unwrap_or_default());
+                size(REUSED) == Some(BLOCKS * BLOCK_BYTES) && length.is_none()
+            });
+            assert!(
+                matches!(has_old_bytes_without_length, Ok(Outcome::Done(false))),
+                "only zeros prevent that bytes of a deleted segment are served: {place}"
+            );
+            let found = after_a_start(&disk);
             let own = found.iter().take_while(|batch| batch[100] == b'n').count();
             assert!(
                 own >= acknowledged.get(),
@@ -250,6 +268,26 @@ pub fn a_start_finds_all_that_was_acknowledged_and_nothing_of_the_deleted_segmen
             });
         }
     }
+}
+
+/// Breaks in production: a power cut keeps a receipt and tears its write between two batches, and a start serves old bytes.
+#[test]
+pub fn a_receipt_does_not_count_for_a_torn_write() {
+    let disk = in_place(DurableBy::AnyFlush);
+    let machine = disk.clone();
+    let outcome = run(&disk, SimConfig::new(1), async move {
+        let busy = Busy::reusing().await;
+        append(&busy.log, block(b'n'));
+        produce(&busy.log, block(b'n')).await;
+        let torn = 3 * BLOCK_BYTES;
+        let segment = File::open(&path(REUSED), OpenMode::ReadWrite).unwrap();
+        segment.write_all_at(&forgery()[torn..], torn as u64).unwrap();
+        machine.halt(Halt::Kill);
+        std::future::pending::<()>().await;
+    });
+    assert!(matches!(outcome, Ok(Outcome::Killed)), "{outcome:?}");
+    let found = after_a_start(&disk);
+    assert_eq!(found.len(), 2, "bytes of a deleted segment are served");
 }
 
 #[test]

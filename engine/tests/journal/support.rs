@@ -126,7 +126,7 @@ impl Directory {
 
     /// Replays the journals for these topics.
     pub fn replay(&self, topics: &[&str]) -> Replayed {
-        replay(self.path(), |partition| {
+        replay(self.path(), |partition: TopicIdPartition| {
             let topic = topics
                 .iter()
                 .find(|topic| topic_id(topic) == partition.topic_id)?;

@@ -3,6 +3,7 @@
 import subprocess
 import threading
 import time
+from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 
 from broker import TARGET, StartFailed
@@ -159,6 +160,22 @@ def run(t):
         assert places(broker, "spread") == before
         for partition in range(COUNT):
             assert consume(broker, "spread", partition)[:200] == content(partition)
+
+    with t.case("folders that swap their directories after kill -9 get the records that only the old journals have"):
+        for partition in range(COUNT):
+            produce(broker, "swapped", partition, content(partition))
+        before = places(broker, "swapped")
+        pair = [0, next(partition for partition, dir in before.items() if dir != before[0])]
+        # The segments get these records a fifth of a second later.
+        with ThreadPoolExecutor() as pool:
+            list(pool.map(lambda partition: produce(broker, "swapped", partition, ["last"]), pair))
+        broker.kill()
+        for partition, other in [pair, reversed(pair)]:
+            (before[partition] / f"swapped-{partition}").rename(before[other] / f"swapped-{partition}")
+        broker.start()
+        for partition in pair:
+            assert consume(broker, "swapped", partition) == [*content(partition), "last"]
+        assert "lost acknowledged" not in broker.output()
 
     with t.case("kill -9 during a move: the partition is complete in one of the two directories"):
         lines = [f"{i} " + "y" * 1000 for i in range(20_000)]

@@ -1,6 +1,8 @@
 """A busy partition writes its segments over deleted ones. Clients and Kafka's tools see only its own records."""
 
 import itertools
+import json
+import shutil
 
 from broker import TARGET, java
 from storage import SmallDisk, kcat, metric, tool
@@ -44,6 +46,12 @@ class Stream:
     def by_kcat(self, first):
         return kcat(self.broker, "-C", "-t", "busy", "-p", "0", "-o", str(first), "-e", "-q", "-X", "check.crcs=true")[1].splitlines()
 
+    def by_dump(self, first):
+        """Reads the files, without a broker."""
+        arguments = ["log", "dump", "--records", "--json", "--from", str(first), self.broker.data_dir / "busy-0"]
+        lines = map(json.loads, command([self.broker.ringlog_command()[0], *arguments])[1].splitlines())
+        return [record["value"] for line in lines for record in line.get("content", [])]
+
     def by_java(self, first):
         return tool(self.broker, "org.apache.kafka.tools.consumer.ConsoleConsumer", "--topic", "busy", "--partition", "0",
                     "--offset", first, "--max-messages", self.end - first).splitlines()
@@ -69,10 +77,12 @@ def cases(t, broker, disk):
     directory = broker.data_dir / "busy-0"
     stream = Stream(broker)
 
-    with t.case("consumers get exactly the records of a reused segment, also after kill -9"):
+    with t.case("consumers get exactly the records of a reused segment, also after kill -9, and so does log dump"):
         stream.produce_until_reused(directory)
         stream.check(stream.by_kcat)
+        stream.produce(3)
         broker.kill()
+        stream.check(stream.by_dump)
         broker.start()
         stream.check(stream.by_kcat)
         stream.check(stream.by_java)
@@ -95,3 +105,12 @@ def cases(t, broker, disk):
         assert all(words[0] == "baseOffset:" and words[-1] == "true" for words in batches), lines
         assert all(int(last[3]) + 1 == int(words[1]) for last, words in itertools.pairwise(batches)), lines
         assert int(batches[-1][3]) + 1 == stream.end
+
+    with t.case("a stop after a crash ends the reuse of a log that no journal names and nobody has opened"):
+        broker.start()
+        stream.produce_until_reused(directory)
+        broker.kill()
+        shutil.rmtree(broker.data_dir / "ringlog-journal")
+        broker.start()
+        broker.stop()
+        assert not (directory / "ringlog-reused-segment").exists()

@@ -1,0 +1,64 @@
+//! The reused segments of logs that are not open. Kafka and earlier releases would take their old bytes for records.
+
+use std::io;
+use std::path::PathBuf;
+
+use reactor::disk;
+
+use super::data_directory::{DataDirectory, DirectoryError, io_error};
+use crate::journal::{JOURNAL_DIR, Journaled};
+use crate::log::OpenState;
+use crate::log::file_name::REUSED_SEGMENT;
+use crate::log::reuse::length;
+use types::{TopicIdPartition, TopicPartition};
+
+impl DataDirectory {
+    /// The partitions that have the length of a reused segment.
+    pub fn reusing_partitions(&self) -> Result<Vec<TopicPartition>, DirectoryError> {
+        let mut partitions = self.partitions()?;
+        partitions.retain(|partition| disk::exists(&self.partition_dir(partition).join(REUSED_SEGMENT)));
+        Ok(partitions)
+    }
+
+    /// Cuts all reused segments to their own bytes, as a start would. Nothing may write to the directory meanwhile.
+    pub fn end_reuse(&self) -> Result<(), DirectoryError> {
+        let partitions = self.reusing_partitions()?;
+        if partitions.is_empty() {
+            return Ok(());
+        }
+        // A log that could not be closed or opened still has its receipts there.
+        let mut journaled = Journaled::default();
+        journaled
+            .add(self.path())
+            .map_err(|error| io_error("read", &self.path().join(JOURNAL_DIR), error.into_told_io()))?;
+        let ended = partitions.iter().map(|partition| {
+            let topic_id = self.topic_id(partition)?;
+            let key = topic_id.map(|topic_id| TopicIdPartition::new(topic_id, partition.partition));
+            let start = OpenState {
+                clean: false,
+                ..self.open_state(partition)
+            };
+            let dir = self.partition_dir(partition);
+            length::recover(&dir, &start, journaled.receipts(key))
+                .map_err(failed("cut the reused segment of", dir))
+        });
+        // One failure must not leave the other segments as they are.
+        ended.fold(Ok(()), Result::and)
+    }
+
+    /// Removes the lengths of reused segments after Kafka has used the directory. Kafka has recovered the logs without them.
+    /// Does nothing if there is a journal, because Kafka does not start then.
+    pub fn forget_reuse(&self) -> Result<(), DirectoryError> {
+        if disk::exists(&self.path().join(JOURNAL_DIR)) {
+            return Ok(());
+        }
+        self.reusing_partitions()?.iter().try_for_each(|partition| {
+            let dir = self.partition_dir(partition);
+            length::forget(&dir).map_err(failed("remove the stale length in", dir))
+        })
+    }
+}
+
+fn failed(operation: &'static str, dir: PathBuf) -> impl FnOnce(io::Error) -> DirectoryError {
+    move |error| io_error(operation, &dir, error)
+}

@@ -1,0 +1,64 @@
+//! Partitions whose folders an operator has moved to another log directory while the broker was down.
+//!
+//! Their checkpoints are still in the old directory. Without them, a start would not notice that such a log has lost records.
+//! The entries in the old directory's journals follow with the replay: see [`super::replay`].
+
+use std::collections::{BTreeMap, HashMap};
+
+use metadata::image::{ClusterImage, TopicImage};
+use types::{BrokerId, PartitionId, TopicPartition};
+
+use super::directories::{Directories, lock};
+use super::found::{Found, assigned, read};
+use super::set::{Assigned, DirIndex};
+
+impl Directories {
+    /// Gives each partition that its directory's checkpoints do not name those of another directory.
+    pub(super) fn follow_moved_folders(
+        &self,
+        image: &ClusterImage,
+        own: BrokerId,
+        found: &mut HashMap<String, BTreeMap<PartitionId, Found>>,
+    ) {
+        for topic in image.topics() {
+            for (id, found) in found.get_mut(&*topic.name).into_iter().flatten() {
+                if found.state.recovery_point.is_some() {
+                    continue;
+                }
+                let partition = TopicPartition::new(&*topic.name, *id);
+                let old = self.checkpoint_elsewhere(found.dir, &partition, topic);
+                if let Some(mut old) = old {
+                    old.state.clean &= self.was_clean(found.dir);
+                    *found = Found {
+                        dir: found.dir,
+                        ..old
+                    };
+                } else if self.set().assigned(assigned(topic, *id, own)) == Assigned::Unknown
+                    && !self.was_clean(found.dir)
+                {
+                    tracing::warn!(%partition,
+                        "the folder comes from a log directory that is missing or offline: it may lack the records in that directory's journal");
+                }
+            }
+        }
+    }
+
+    fn checkpoint_elsewhere(
+        &self,
+        here: DirIndex,
+        partition: &TopicPartition,
+        topic: &TopicImage,
+    ) -> Option<Found> {
+        self.online()
+            .filter(|(index, _)| *index != here)
+            .find_map(|(index, directory)| {
+                let found = read(index, &lock(&directory), partition, topic);
+                found.state.recovery_point.is_some().then_some(found)
+            })
+    }
+
+    fn was_clean(&self, dir: DirIndex) -> bool {
+        let files = self.set().get(dir).files();
+        files.is_some_and(|files| lock(&files).directory.was_clean())
+    }
+}
