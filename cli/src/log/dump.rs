@@ -11,13 +11,15 @@ use engine::log::{partition_metadata, producer_snapshot};
 use serde_json::{Value, json};
 
 use super::files::{self, Kind, LogFile};
+use super::journals::Journals;
 use super::{derived, dump_journal, dump_segment};
 use crate::CliError;
 use crate::output::{self, Table, time};
 
 #[derive(Debug, Args)]
 pub struct Dump {
-    /// A file, a partition's directory or a data directory.
+    /// A file, a partition's directory or a data directory. A segment is followed by the records that only the
+    /// journal of its data directory has.
     #[arg(value_name = "DIR-or-FILE", required = true)]
     paths: Vec<PathBuf>,
     #[command(flatten)]
@@ -44,13 +46,14 @@ impl Dump {
     pub fn run(self) -> Result<(), CliError> {
         let mut failed = 0;
         let mut total = 0;
+        let mut journals = Journals::new(&self.paths);
         for path in &self.paths {
             for file in files::find(path)? {
                 total += 1;
                 if !self.json {
                     output::try_lines(&file.path.display().to_string())?;
                 }
-                match self.show(&file) {
+                match self.show(&file, &mut journals) {
                     Ok(()) => {}
                     Err(error @ CliError::Output(_)) => return Err(error),
                     Err(error) => {
@@ -70,10 +73,10 @@ impl Dump {
         }
     }
 
-    fn show(&self, file: &LogFile) -> Result<(), CliError> {
+    fn show(&self, file: &LogFile, journals: &mut Journals) -> Result<(), CliError> {
         let table = match file.kind {
             Kind::Segment { .. } | Kind::MetadataSnapshot => {
-                return dump_segment::show(file, &self.detail, self.json);
+                return dump_segment::show(file, journals, &self.detail, self.json);
             }
             Kind::Journal => return dump_journal::show(file, &self.detail, self.json),
             Kind::OffsetIndex { base_offset } => {

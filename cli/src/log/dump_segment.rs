@@ -2,10 +2,12 @@
 
 use engine::batch::{Batch, Codec, Record, TimestampType};
 use serde_json::{Value, json};
+use types::Offset;
 
 use super::content::{self, Content};
 use super::dump::Detail;
-use super::files::LogFile;
+use super::files::{Kind, LogFile};
+use super::journals::Journals;
 use super::walk::Walk;
 use crate::CliError;
 use crate::output::{self, time};
@@ -13,39 +15,100 @@ use crate::output::{self, time};
 /// Maximum decompressed size of a batch.
 pub const DECOMPRESSED_BYTES_MAX: usize = 1 << 30;
 
-/// Prints all batches up to the first unreadable one.
-pub fn show(file: &LogFile, detail: &Detail, json: bool) -> Result<(), CliError> {
-    let source = |source| CliError::File {
-        path: file.path.clone(),
-        source,
+/// Prints all batches up to the first unreadable one, and then those that the next start would append from the journal.
+pub fn show(file: &LogFile, journals: &mut Journals, detail: &Detail, json: bool) -> Result<(), CliError> {
+    let base_offset = match file.kind {
+        Kind::Segment { base_offset } => Some(base_offset),
+        _ => None,
     };
-    let mut walk = Walk::open(&file.path).map_err(source)?;
+    let own_bytes = base_offset.map_or(Ok(None), |base_offset| {
+        journals.own_bytes(&file.path, base_offset)
+    });
+    let walk = own_bytes.and_then(|own_bytes| Walk::open(&file.path, own_bytes));
+    let mut end = base_offset.unwrap_or(Offset::ZERO);
+    let shown = show_file(file, walk.map_err(unreadable(file))?, &mut end, detail, json);
+    if let Some(base_offset) = base_offset {
+        show_journaled(file, journals, base_offset..end, detail, json)?;
+    }
+    shown?;
+    match json {
+        true => Ok(()),
+        false => output::try_lines(""),
+    }
+}
+
+/// Advances `end` over the batches before the first one with a wrong CRC.
+fn show_file(
+    file: &LogFile,
+    mut walk: Walk,
+    end: &mut Offset,
+    detail: &Detail,
+    json: bool,
+) -> Result<(), CliError> {
+    let mut is_intact = true;
     loop {
-        match walk.next_batch() {
-            Ok(Some((_, batch))) if batch.last_offset().0 < detail.from => {}
-            Ok(Some((position, batch))) => {
-                let shown = if json {
-                    to_json(file, position, &batch, detail).map(|line| line.to_string())
-                } else {
-                    to_text(file, position, &batch, detail)
-                };
-                match shown {
-                    Ok(text) if json => output::try_json(&text)?,
-                    Ok(text) => output::try_lines(&text)?,
-                    Err(error) => return Err(damaged(file, position, error)),
-                }
-            }
-            Ok(None) => {
-                if !json {
-                    output::try_lines("")?;
-                }
-                return Ok(());
-            }
+        let (position, batch) = match walk.next_batch() {
+            Ok(Some(found)) => found,
+            Ok(None) => return Ok(()),
             Err(error) => {
                 let position = walk.position();
                 return Err(damaged(file, position, error));
             }
+        };
+        is_intact = is_intact && batch.verify_crc().is_ok();
+        if is_intact {
+            *end = batch.next_offset();
         }
+        if batch.last_offset().0 < detail.from {
+            continue;
+        }
+        let failed = |error| damaged(file, position, error);
+        match json {
+            true => output::try_json(
+                &to_json(file, position, &batch, detail)
+                    .map_err(failed)?
+                    .to_string(),
+            )?,
+            false => output::try_lines(&to_text(file, position, &batch, detail).map_err(failed)?)?,
+        }
+    }
+}
+
+/// `valid` has the offsets of the segment's valid batches. The positions that this prints are in the journal's file.
+fn show_journaled(
+    file: &LogFile,
+    journals: &mut Journals,
+    valid: std::ops::Range<Offset>,
+    detail: &Detail,
+    json: bool,
+) -> Result<(), CliError> {
+    let places = journals.batches_behind(&file.path, valid.start, valid.end);
+    let mut last_journal = None;
+    for place in places.map_err(unreadable(file))? {
+        let (journal, bytes) = journals.journaled().read(&place).map_err(unreadable(file))?;
+        let failed = |error| super::dump::damaged(journal, error);
+        let (batch, _) = Batch::split_first(&bytes).map_err(failed)?;
+        if batch.last_offset().0 < detail.from {
+            continue;
+        }
+        if json {
+            let mut line = to_json(file, place.position, &batch, detail).map_err(failed)?;
+            line["journal"] = json!(journal.display().to_string());
+            output::try_json(&line.to_string())?;
+            continue;
+        }
+        if last_journal.replace(journal) != Some(journal) {
+            output::try_lines(&format!("  only in {}:", journal.display()))?;
+        }
+        output::try_lines(&to_text(file, place.position, &batch, detail).map_err(failed)?)?;
+    }
+    Ok(())
+}
+
+fn unreadable(file: &LogFile) -> impl Fn(std::io::Error) -> CliError {
+    |source| CliError::File {
+        path: file.path.clone(),
+        source,
     }
 }
 

@@ -15,10 +15,11 @@ use crate::CliError;
 /// files are not ours.
 const DEPTH_MAX: usize = 3;
 const META_PROPERTIES: &str = "meta.properties";
-const CLEAN_SHUTDOWN: &str = ".kafka_cleanshutdown";
+pub const CLEAN_SHUTDOWN: &str = ".kafka_cleanshutdown";
+pub const RECOVERY_POINTS: &str = "recovery-point-offset-checkpoint";
 const TOPIC_IDS: &str = "ringlog-checkpoint-topic-ids";
 const OFFSET_CHECKPOINTS: [(&str, OffsetKind); 4] = [
-    ("recovery-point-offset-checkpoint", OffsetKind::RecoveryPoint),
+    (RECOVERY_POINTS, OffsetKind::RecoveryPoint),
     ("log-start-offset-checkpoint", OffsetKind::LogStart),
     ("replication-offset-checkpoint", OffsetKind::HighWatermark),
     ("cleaner-offset-checkpoint", OffsetKind::Cleaned),

@@ -10,6 +10,7 @@ mod dump_journal;
 mod dump_segment;
 mod files;
 mod finding;
+mod journals;
 mod verify;
 mod verify_bucket;
 mod verify_directory;

@@ -16,6 +16,7 @@ use super::derived;
 use super::dump::read;
 use super::files::{self, Kind, LogFile};
 use super::finding::Findings;
+use super::journals::Journals;
 use super::verify_bucket;
 use super::verify_directory::Directories;
 use super::verify_journal::Journal;
@@ -115,6 +116,7 @@ struct Verifier {
     reached: BTreeMap<PathBuf, Reached>,
     epochs: BTreeMap<PathBuf, Option<EpochCache>>,
     journals: BTreeMap<PathBuf, Journal>,
+    receipts: Journals,
     directories: Directories,
 }
 
@@ -130,9 +132,14 @@ impl Verifier {
         match file.kind {
             Kind::Segment { base_offset } => {
                 let epochs = self.epochs.entry(dir.clone());
+                let own_bytes = self.receipts.own_bytes(path, base_offset);
                 let segment = Segment {
                     path,
                     base_offset,
+                    own_bytes: own_bytes.map_err(|source| CliError::File {
+                        path: path.clone(),
+                        source,
+                    })?,
                     content: file.content,
                     epochs: epochs.or_insert_with(|| leader_epochs(&dir)).as_ref(),
                 };
@@ -146,6 +153,7 @@ impl Verifier {
                 let segment = Segment {
                     path,
                     base_offset,
+                    own_bytes: None,
                     content: file.content,
                     epochs: None,
                 };

@@ -37,6 +37,8 @@ impl Default for Reached {
 pub struct Segment<'a> {
     pub path: &'a Path,
     pub base_offset: Offset,
+    /// The end of the batches, if the segment is reused.
+    pub own_bytes: Option<u64>,
     pub content: Content,
     pub epochs: Option<&'a EpochCache>,
 }
@@ -93,7 +95,7 @@ impl Segment<'_> {
             path: path.to_owned(),
             source,
         };
-        let mut walk = Walk::open(path).map_err(source)?;
+        let mut walk = Walk::open(path, self.own_bytes).map_err(source)?;
         loop {
             let end = walk.position();
             match walk.next_batch() {

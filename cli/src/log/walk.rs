@@ -4,8 +4,6 @@ use std::io;
 use std::path::Path;
 
 use engine::batch::{Batch, BatchError, BatchHeader, HEADER_BYTES};
-use engine::log::file_name::FileName;
-use engine::log::reuse::length::Length;
 use reactor::{File, OpenMode};
 
 /// Bytes per read. A larger batch is read whole.
@@ -31,13 +29,10 @@ pub struct Walk {
 }
 
 impl Walk {
-    pub fn open(path: &Path) -> io::Result<Walk> {
+    /// `own_bytes` is the end of the batches in a reused segment.
+    pub fn open(path: &Path, own_bytes: Option<u64>) -> io::Result<Walk> {
         let file = File::open(path, OpenMode::Read)?;
-        // Behind its own bytes, a reused segment has batches that retention has deleted.
-        let name = path.file_name().and_then(|name| FileName::parse(name.to_str()?));
-        let is_reused = |length: &Length| name.is_some_and(|name| name.base_offset == length.base_offset);
-        let length = Length::read(path.parent().unwrap_or(Path::new("")))?.filter(is_reused);
-        let file_bytes = file.len()?.min(length.map_or(u64::MAX, |length| length.bytes));
+        let file_bytes = file.len()?.min(own_bytes.unwrap_or(u64::MAX));
         Ok(Walk {
             file,
             file_bytes,
@@ -120,7 +115,9 @@ impl Walk {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::log::journals::Journals;
     use engine::batch::BatchBuilder;
+    use engine::log::reuse::length::Length;
     use types::{Offset, Timestamp};
 
     fn batch(base: i64, value_bytes: usize) -> Vec<u8> {
@@ -133,7 +130,7 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("00000000000000000000.log");
         std::fs::write(&path, bytes).unwrap();
-        let mut walk = Walk::open(&path).unwrap();
+        let mut walk = Walk::open(&path, None).unwrap();
         let mut found = Vec::new();
         loop {
             match walk.next_batch() {
@@ -165,14 +162,15 @@ mod tests {
         // Otherwise a dump shows deleted records, and a check reports them as damage.
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("00000000000000000007.log");
-        std::fs::write(&path, [batch(7, 10), batch(8, 10)].concat()).unwrap();
+        std::fs::write(&path, [batch(7, 10), batch(3, 10)].concat()).unwrap();
         let length = Length {
             base_offset: Offset(7),
             life: 1,
             bytes: batch(7, 10).len() as u64,
         };
         std::fs::write(dir.path().join("ringlog-reused-segment"), length.encode()).unwrap();
-        let mut walk = Walk::open(&path).unwrap();
+        let own_bytes = Journals::new(&[]).own_bytes(&path, Offset(7)).unwrap();
+        let mut walk = Walk::open(&path, own_bytes).unwrap();
         assert!(walk.next_batch().unwrap().is_some());
         assert!(walk.next_batch().unwrap().is_none());
     }
