@@ -4,13 +4,17 @@ import hashlib
 import json
 import re
 import tarfile
+import urllib.error
+import urllib.request
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from broker import RINGLOG, Broker, handed_out
-from suite import command
+from broker import PATIENCE_SECONDS, RINGLOG, Broker, handed_out
+from suite import command, wait_until
 
 PLAIN = ["plain", "z-gzip", "z-snappy", "z-lz4", "z-zstd"]
+# Subjects of Avro, Protobuf and JSON Schema.
+SUBJECTS = ["old-value", "p-value", "j-value"]
 # kcat's format: topic, partition, offset, timestamp, key, value
 EVERYTHING = r"%t %p %o %T %k %s\n"
 # The voters' addresses are part of the data, so these ports are fixed.
@@ -65,6 +69,27 @@ def found_secured(broker: Broker, port: int) -> list[str]:
     visible = re.findall(r'topic "[a-z]*" ', command([*kcat, "-L"])[1])
     quotas = command([RINGLOG, "quota", "list", "--json", "--bootstrap", broker.bootstrap])[1]
     return [f"{len(records)} committed {_hash(records)}  -", f"visible: {''.join(visible)}", f"quota: {quotas.count('12345678')}"]
+
+
+def found_tiered(broker: Broker, registry_port: int) -> list[str]:
+    """The records of a tiered topic, which are in the bucket and in a reused segment, and a schema of each type."""
+    records = command(["kcat", "-C", "-b", broker.bootstrap, "-t", "old", "-o", "beginning", "-e", "-q", "-f", r"%o %T %s\n"])[1]
+    records = records.encode().splitlines(keepends=True)
+    lines = [f"{len(records)} records {_hash(records)}  -"]
+    for subject in SUBJECTS:
+        version = wait_until(lambda subject=subject: _first_version(registry_port, subject), "the registry to load its schemas")
+        lines.append(f"{version['subject']} {version['version']} {version['id']} {''.join(version['schema'].split())}")
+    return lines
+
+
+def _first_version(port: int, subject: str) -> dict | None:
+    """Returns None while the registry answers that it is not available."""
+    try:
+        with urllib.request.urlopen(f"http://127.0.0.1:{port}/subjects/{subject}/versions/1", timeout=PATIENCE_SECONDS) as answer:
+            return json.load(answer)
+    except urllib.error.HTTPError as error:
+        assert error.code >= 500, f"{subject}: {error.code} {error.read().decode()}"
+        return None
 
 
 def expected(release: Path, name: str) -> list[str]:

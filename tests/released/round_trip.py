@@ -1,4 +1,4 @@
-"""Follows "Upgrades" of OPERATIONS.md under transactional load: three brokers of the last release get this version one by one, and then the
+"""Follows "Upgrades" of OPERATIONS.md under transactional load: three brokers of a release get this version one by one, and then the
 release again. The clients must see no error, and each committed record once."""
 
 import json
@@ -12,7 +12,7 @@ from broker import RINGLOG
 from certificates import Certificates
 from cluster import STEADY
 from suite import command, wait_until
-from upgrade import RELEASE, Node
+from upgrade import EARLIER_RELEASE, Node
 
 LEDGER = Path(__file__).resolve().parent / "Ledger.java"
 PASSWORD = "of the first user"
@@ -21,9 +21,9 @@ TRANSACTIONS = 5
 CLUSTERS = [("quorum", False), ("quorum", True), ("etcd", True), ("zookeeper", False)]
 
 
-def run(t, old):
+def run(t, release, old):
     for kind, is_secured in CLUSTERS:
-        name = f"{RELEASE}: upgrade and way back under transactional load, on {kind} {'with' if is_secured else 'without'} security"
+        name = f"{release}: upgrade and way back under transactional load, on {kind} {'with' if is_secured else 'without'} security"
         with t.case(name), ExitStack() as cleanup:
             nodes = [Node(number, old) for number in [1, 2, 3]]
             t.keep(*nodes)
@@ -34,12 +34,12 @@ def run(t, old):
                 url = store.start().url
             for node in nodes:
                 cleanup.callback(node.kill)
-            Trip(nodes, url, is_secured).make(t, old)
+            Trip(release, nodes, url, is_secured).make(t, old)
 
 
 class Trip:
-    def __init__(self, nodes, store_url, is_secured):
-        self.nodes, self.home = nodes, nodes[0].home
+    def __init__(self, release, nodes, store_url, is_secured):
+        self.release, self.nodes, self.home = release, nodes, nodes[0].home
         self.bootstrap = ",".join(node.bootstrap for node in nodes)
         self.has_secret = is_secured and store_url.startswith("quorum:")
         brokers, clients = security(self.home) if is_secured else ({}, {})
@@ -72,7 +72,7 @@ class Trip:
             assert self.ask("cluster", "features") == features, "the upgrade has changed a feature"
             self.ledger.resume()
             self.ledger.await_line("open 1")
-            if self.has_secret:
+            if self.has_secret and self.release == EARLIER_RELEASE:
                 for node in self.nodes:
                     append(node.home / "server.properties", {"ringlog.cluster.secret.required": "false"})
                 self.roll(RINGLOG)
@@ -92,7 +92,7 @@ class Trip:
             self.await_transactions()
             node.program = program
             node.start()
-            if program == RINGLOG:
+            if program == RINGLOG or self.release != EARLIER_RELEASE:
                 probe = [RINGLOG, "probe", "in-sync", "--admin", f"127.0.0.1:{node.admin_port}"]
                 wait_until(lambda probe=probe: command(probe, check=False)[0] == 0, f"broker {node.number} to be in sync")
             else:

@@ -13,6 +13,8 @@ from broker import RINGLOG, TARGET, Broker, StartFailed, free_port
 from suite import Skip, command
 
 RELEASES = sorted(path for path in Path(__file__).resolve().parent.iterdir() if (path / "interface.txt").exists())
+# Releases that started with settings that are rejected now.
+TOLERANT_RELEASES = ["f5ad895", "9327fa14"]
 FORMERLY_IGNORED = {"principal.builder.class": "com.example.Names"}
 REFUSAL = "principal.builder.class: not supported"
 
@@ -27,15 +29,19 @@ def run(t):
         home = Path(t.broker(start=False).home)
         data.unpack(release, home)
         single(t, release, home)
-        formerly_ignored(t, release, home)
+        if release.name in TOLERANT_RELEASES:
+            formerly_ignored(t, release, home)
+        else:
+            still_rejected(t, release, home)
         quorum(t, release, home)
         if (release / "expected-secured").exists():
             secured(t, release, home)
+        if (release / "expected-tiered").exists():
+            tiered(t, release, home)
     new_directory(t)
-    if upgrade.is_wanted(t):
-        old = upgrade.released_program()
-        upgrade.run(t, old)
-        round_trip.run(t, old)
+    for name, old in upgrade.released_programs(t):
+        upgrade.run(t, name, old)
+        round_trip.run(t, name, old)
 
 
 def interfaces(t):
@@ -80,20 +86,31 @@ def formerly_ignored(t, release, home):
             assert len(errors) == starts, broker.tail()
 
 
+def still_rejected(t, release, home):
+    with t.case(f"{release.name}: a setting that it rejected still stops the start"):
+        broker = t.broker({**data.SETTINGS, **FORMERLY_IGNORED}, start=False)
+        broker.data_dir = home / "stopped"
+        expect_refusal(broker)
+
+
 def new_directory(t):
     with t.case("such a setting stops the start of a directory of this version, also a later one"):
         broker = t.broker(start=False)
         plain = broker.settings
         for _ in range(2):
             broker.settings = plain | FORMERLY_IGNORED
-            try:
-                broker.start()
-            except StartFailed as refusal:
-                assert REFUSAL in str(refusal), refusal
-            else:
-                raise AssertionError("it has started")
+            expect_refusal(broker)
             broker.settings = plain
             assert broker.start().stop() == 0
+
+
+def expect_refusal(broker):
+    try:
+        broker.start()
+    except StartFailed as refusal:
+        assert REFUSAL in str(refusal), refusal
+    else:
+        raise AssertionError("it has started")
 
 
 def secured(t, release, home):
@@ -106,6 +123,18 @@ def secured(t, release, home):
         broker.start()
         found = data.found_secured(broker, port)
         assert found == data.expected(release, "secured"), found
+        assert broker.stop() == 0
+
+
+def tiered(t, release, home):
+    with t.case(f"{release.name}: the bucket, the reused segment and the schemas of a killed broker remain"):
+        port = free_port()
+        broker = t.broker({"ringlog.remote.url": f"file://{home / 'tiered/bucket'}", "ringlog.schema.registry": "true",
+                           "ringlog.schema.registry.listen": f"127.0.0.1:{port}"}, start=False)
+        broker.data_dir = home / "tiered/data"
+        broker.start()
+        found = data.found_tiered(broker, port)
+        assert found == data.expected(release, "tiered"), found
         assert broker.stop() == 0
 
 

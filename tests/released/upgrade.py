@@ -1,4 +1,4 @@
-"""Upgrades three brokers of the last release one by one, with unchanged files, while records are produced with acks=all."""
+"""Upgrades three brokers of a release one by one, with unchanged files, while records are produced with acks=all."""
 
 import json
 import os
@@ -12,37 +12,46 @@ from certificates import Certificates
 from cluster import STEADY
 from suite import command, wait_until
 
-RELEASE = "9327fa14"
+LAST_RELEASE = "bf762b75"
+# It lacks the protections between brokers and the probe /in-sync, and ignored settings that are rejected now.
+EARLIER_RELEASE = "9327fa14"
 VARIABLE = "RINGLOG_TEST_RELEASE"
 TOPIC = "upgraded"
 PARTITIONS = 3
 BUILD_SECONDS = 3600
 
-# What the files ask for, beside the addresses. The release ignored Kafka's properties for the quorum and for TLS between brokers.
+# What the files ask for, beside the addresses. The earlier release ignored Kafka's properties for the quorum and for TLS between brokers.
 KAFKAS_TLS = {"security.inter.broker.protocol": "SSL", "listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,SSL:SSL,CONTROLLER:SSL"}
 SECRET = {"ringlog.cluster.secret": "known only to these three brokers"}
 AUTHORIZER = {"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users": "User:ANONYMOUS"}
 FOREIGN = {"principal.builder.class": "com.example.Names"}
-CLUSTERS = [
-    ("quorum", "Kafka's TLS and a secret", KAFKAS_TLS | SECRET | AUTHORIZER | FOREIGN),
+COMMON_CLUSTERS = [
     ("quorum", "Kafka's TLS and no secret", KAFKAS_TLS),
     ("quorum", "ringlog's TLS and a secret", KAFKAS_TLS | SECRET | {"inter.broker.listener.name": "SSL", "ringlog.control.tls": "required"}),
-    ("quorum", "a protocol that no listener has", KAFKAS_TLS | SECRET | {"security.inter.broker.protocol": "SASL_SSL"}),
     ("etcd", "Kafka's TLS", KAFKAS_TLS | AUTHORIZER),
 ]
+CLUSTERS = {
+    LAST_RELEASE: [("quorum", "Kafka's TLS and a secret", KAFKAS_TLS | SECRET | AUTHORIZER), *COMMON_CLUSTERS],
+    EARLIER_RELEASE: [
+        ("quorum", "Kafka's TLS and a secret", KAFKAS_TLS | SECRET | AUTHORIZER | FOREIGN),
+        ("quorum", "a protocol that no listener has", KAFKAS_TLS | SECRET | {"security.inter.broker.protocol": "SASL_SSL"}),
+        *COMMON_CLUSTERS,
+    ],
+}
 
 
-def is_wanted(t):
-    return t.pace != "quick" or VARIABLE in os.environ
+def released_programs(t):
+    """Yields the name and the program of each release that this run upgrades from."""
+    if VARIABLE in os.environ:
+        yield LAST_RELEASE, Path(os.environ[VARIABLE])
+    elif t.pace != "quick":
+        for release in CLUSTERS:
+            yield release, build(release)
 
 
-def released_program():
-    return Path(os.environ[VARIABLE]) if VARIABLE in os.environ else build()
-
-
-def run(t, old):
-    for kind, name, settings in CLUSTERS:
-        with t.case(f"{RELEASE}: rolling upgrade on {kind}, with {name}"):
+def run(t, release, old):
+    for kind, name, settings in CLUSTERS[release]:
+        with t.case(f"{release}: rolling upgrade on {kind}, with {name}"):
             nodes = [Node(number, old) for number in [1, 2, 3]]
             t.keep(*nodes)
             store = stores.make(kind, 1, "127.0.0.1") if kind == "etcd" else None
@@ -56,13 +65,13 @@ def run(t, old):
                     store.remove()
 
 
-def build():
+def build(release):
     """Builds the release from the history of this checkout, once."""
-    folder = CACHE / "releases" / RELEASE
+    folder = CACHE / "releases" / release
     program = folder / "target/release/ringlog"
     if not program.exists():
         folder.mkdir(parents=True, exist_ok=True)
-        command(["git", "-C", ROOT, "archive", "--output", folder / "source.tar", RELEASE])
+        command(["git", "-C", ROOT, "archive", "--output", folder / "source.tar", release])
         command(["tar", "-C", folder, "-xf", folder / "source.tar"])
         command(["env", f"--chdir={folder}", "cargo", "build", "--release", "--locked", "--bin", "ringlog", "--target-dir", "target"],
                 timeout=BUILD_SECONDS)

@@ -18,7 +18,7 @@ The minutes begin after the builds. A hunt or a suite that has begun runs to its
 
   --only PART   run only this part, and give it all the time; may be repeated
                   hunts        the simulations must find each planted bug
-                  upgrade      rolling upgrades from the last release, and back; the first run builds that release
+                  upgrade      rolling upgrades from the last two releases, and back; the first run builds them
                   damage       100 rounds of damage to a replica of three real brokers
                   suites       the suites in a random order, against the release build
                   fuzz         libFuzzer with the address sanitizer, and new cases of the property tests
