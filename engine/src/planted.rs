@@ -104,6 +104,10 @@ types::planted_bugs! {
         ReuseEndsBeforeSync,
         /// A sync of a reused segment lets the journal forget its receipts, and does not note the length.
         LengthNotNoted,
+        /// Frames of the journal are erased before a frame on the disk tells a start to skip them.
+        ErasedBeforeReplayFrom,
+        /// A new log start counts as durable before its directory is synced.
+        LogStartNotSynced,
     }
 
     /// The scenario `faults` of clusters finds these.

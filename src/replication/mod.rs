@@ -17,6 +17,7 @@ mod fetchers;
 mod followed_partitions;
 mod isr_changes;
 mod link;
+mod log_start;
 mod recoveries;
 mod repair;
 mod room;

@@ -16,6 +16,7 @@ mod maintenance;
 mod mesh;
 mod moving;
 mod node;
+mod old_journals;
 mod open_queue;
 mod opening;
 mod partitions;

@@ -8,6 +8,7 @@ use std::sync::Arc;
 use uuid::Uuid;
 
 use super::config::LogConfig;
+use super::durable_start::DurableStart;
 use super::flush_state::FlushState;
 use super::handle::Log;
 use super::read::ReadMemos;
@@ -127,6 +128,7 @@ impl Identity {
             closed,
             active,
             log_start: loaded.log_start,
+            durable_start: DurableStart::new(loaded.log_start, loaded.named_start),
             local_start: loaded.local_start,
             tier: Tier {
                 part: loaded.remote_part,

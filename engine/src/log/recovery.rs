@@ -71,6 +71,7 @@ use uuid::Uuid;
 use super::check::{CheckStart, check_source_from};
 use super::config::LogConfig;
 use super::damage::{Damage, DamageAt};
+use super::durable_start;
 use super::epoch_cache::EpochCache;
 use super::fault::{copy_of, is_disk_full};
 use super::file_name::{FileKind, FileName, PARTITION_METADATA, REMOTE_PART, SYNCED_SEGMENTS, Suffix};
@@ -201,6 +202,8 @@ pub(crate) struct Loaded {
     pub(crate) active_index: SegmentIndex,
     pub(crate) end_offset: Offset,
     pub(crate) log_start: Offset,
+    /// The offset of `ringlog-log-start-*`.
+    pub(crate) named_start: Option<Offset>,
     pub(crate) local_start: Offset,
     pub(crate) remote_part: Option<RemotePart>,
     pub(crate) epochs: EpochCache,
@@ -276,6 +279,8 @@ struct Recovery {
     /// Everything below was synced, according to [`synced_segments`].
     synced: Option<Offset>,
     remote: Option<RemoteFile>,
+    /// All records below were deleted, according to [`durable_start`].
+    named_start: Option<Offset>,
     epochs: EpochCache,
     /// Content of the checkpoint file.
     epochs_on_disk: EpochCache,
@@ -302,6 +307,7 @@ impl Recovery {
             segments: Vec::new(),
             synced: None,
             remote: None,
+            named_start: None,
             epochs: EpochCache::default(),
             epochs_on_disk: EpochCache::default(),
             has_epoch_file: true,
@@ -330,6 +336,7 @@ impl Recovery {
         };
         self.forget_synced_beyond(end_offset)?;
 
+        self.lower_stale_start(end_offset)?;
         let (log_start, local_start) = self.starts();
         if log_start > end_offset || self.segments.is_empty() {
             self.begin_at(log_start)?;
@@ -361,6 +368,7 @@ impl Recovery {
             active_index,
             end_offset,
             log_start,
+            named_start: self.named_start,
             local_start,
             remote_part: self.remote.map(|file| file.part),
             epochs: std::mem::take(&mut self.epochs),
@@ -373,10 +381,21 @@ impl Recovery {
         })
     }
 
+    /// Kafka and earlier releases ignore `ringlog-log-start-*`, also when they truncate the log below it. After their clean
+    /// stop the checkpoint has the log start.
+    fn lower_stale_start(&mut self, end_offset: Offset) -> Result<(), OpenError> {
+        if !self.start.clean || self.segments.is_empty() || self.named_start <= Some(end_offset) {
+            return Ok(());
+        }
+        self.named_start = Some(Offset::ZERO);
+        durable_start::lower_to(&self.dir, Offset::ZERO).map_err(|source| self.io("lower log start", source))
+    }
+
     /// The log start and the local log start.
     fn starts(&self) -> (Offset, Offset) {
         let first = self.segments.first().map(|segment| segment.base_offset);
         let known = self.start.log_start.max(self.remote.map(|file| file.log_start));
+        let known = known.max(self.named_start);
         let local_start = known.max(first).unwrap_or(Offset::ZERO).max(Offset::ZERO);
         match self.rules.is_tiered && !planted::is(Bug::LogStartFromFirstSegment) {
             true => (known.unwrap_or(Offset::ZERO).max(Offset::ZERO), local_start),
@@ -488,6 +507,7 @@ impl Recovery {
                     self.remote = RemoteFile::read(&self.dir)
                         .map_err(|source| self.io("read ringlog-remote", source))?;
                 }
+                None => self.named_start = self.named_start.max(durable_start::parse(&entry.name)),
                 _ => {}
             }
         }

@@ -11,6 +11,7 @@ use reactor::Instant;
 use uuid::Uuid;
 
 use super::config::LogConfig;
+use super::durable_start::DurableStart;
 use super::epoch_cache::EpochCache;
 use super::fault::{DiskFault, FaultScope, is_disk_failure};
 use super::flush_state::FlushState;
@@ -92,6 +93,7 @@ pub(crate) struct State {
     pub(crate) active: ActiveSegment,
     /// Start of the whole log, the remote tier included.
     pub(crate) log_start: Offset,
+    pub(crate) durable_start: DurableStart,
     pub(crate) local_start: Offset,
     pub(crate) tier: Tier,
     pub(crate) end_offset: Offset,

@@ -17,6 +17,7 @@ use std::task::Poll;
 use reactor::{File, OpenMode, disk};
 use thiserror::Error;
 
+use super::durable_start;
 use super::fault::DiskFault;
 use super::file_name::{FileKind, FileName, LEADER_EPOCH_CHECKPOINT, Suffix};
 use super::handle::Log;
@@ -179,6 +180,7 @@ impl Log {
                     }
                 }
             };
+            durable_start::lower_to(&dir, start.log_start.unwrap_or(Offset::ZERO)).map_err(failed)?;
             recovery::load(&dir, &partition, start, rules)
         })
         .await;
@@ -246,6 +248,7 @@ impl State {
         };
         let mut after = identity.state_of(loaded, State::now());
         after.high_watermark = self.high_watermark.clamp(after.local_start, after.end_offset);
+        after.durable_start.offset = self.durable_start.offset.min(after.log_start);
         after.tier.change_count = self.tier.change_count + 1;
         after.flush.note_cut_from(&self.flush);
         after.flush.begin_truncation();
