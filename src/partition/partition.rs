@@ -55,8 +55,8 @@ pub struct Partition {
     pub(super) dir: DirIndex,
     pub(super) leader_epoch: Cell<i32>,
     pub(super) config: RefCell<Arc<TopicConfig>>,
-    /// Wall-clock time at which the cleaner owes the log a look, even if the log closes before. `None` once it has looked.
-    pub cleaner_due_ms: Cell<Option<i64>>,
+    /// Wall-clock time at which the cleaner owes the log a look, even if the log closes before. `i64::MAX` once it has looked.
+    pub cleaner_due_ms: Cell<i64>,
     pub(super) watchers: RefCell<Watchers>,
     /// End offset and size of appends above the high watermark, oldest first. Bounded by the requests in
     /// flight.
@@ -115,7 +115,7 @@ impl Partition {
             dir: DirIndex::FIRST,
             leader_epoch: Cell::new(-1),
             config: RefCell::new(config),
-            cleaner_due_ms: Cell::new(None),
+            cleaner_due_ms: Cell::new(i64::MAX),
             watchers: RefCell::default(),
             unreadable: RefCell::default(),
             max_decompressed_bytes,
@@ -203,7 +203,7 @@ impl Partition {
     pub fn set_config(&self, config: Arc<TopicConfig>, log_config: Rc<engine::log::LogConfig>) {
         let min_insync = config.min_insync_replicas as usize;
         if self.config.replace(config.clone()) != config {
-            self.cleaner_due_ms.set(Some(0));
+            self.cleaner_due_ms.set(0);
         }
         let start = self.log.start_offset();
         self.log.set_config(log_config);

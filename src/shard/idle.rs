@@ -160,7 +160,7 @@ fn next_visit_ms(shard: &Shard, partition: &Partition) -> i64 {
     let policy = partition.config().cleanup_policy;
     let regular_ms = now.saturating_add(COMPACTED_VISIT_MS);
     let compaction = match policy.compact && shard.node.config.log.cleaner_enabled {
-        true => regular_ms.min(partition.cleaner_due_ms.get().unwrap_or(i64::MAX)),
+        true => regular_ms.min(partition.cleaner_due_ms.get()),
         false => i64::MAX,
     };
     let check_ms = i64::try_from(shard.node.config.log.retention_check_interval_ms).unwrap_or(i64::MAX);
@@ -172,7 +172,8 @@ fn next_visit_ms(shard: &Shard, partition: &Partition) -> i64 {
         Some(rules) if log.segment_count() > 1 => now.saturating_add(rules.interval_ms),
         _ => i64::MAX,
     };
-    // Compaction has no such pause: it would begin anew with each upload that opens the log.
+    // Retention and scrubbing wait at least `log.retention.check.interval.ms`. Compaction does not: that pause would begin
+    // anew with each upload that opens the log.
     let others = expiry.min(scrub).max(now.saturating_add(check_ms));
     others.min(compaction)
 }
@@ -195,19 +196,13 @@ impl super::Partitions {
 
     /// Makes the logs of these topics that are closed or opening due for maintenance, because their configuration has changed.
     pub fn visit_soon(&self, is_concerned: impl Fn(uuid::Uuid) -> bool) {
-        let make_due = |closed: &mut ClosedPartition| {
-            if let Some(last_state) = &mut closed.last_state {
+        self.for_each_closed(|key, closed| {
+            if let Some(last_state) = &mut closed.last_state
+                && is_concerned(key.topic_id)
+            {
                 last_state.visit_ms = 0;
             }
-        };
-        for (key, slot) in self.slots.borrow_mut().iter_mut() {
-            match slot {
-                Slot::Open(_) | Slot::Lost => {}
-                _ if !is_concerned(key.topic_id) => {}
-                Slot::Closed(closed) | Slot::Offline { closed, .. } => make_due(closed),
-                Slot::Queued(queue) => make_due(&mut queue.closed.borrow_mut()),
-            }
-        }
+        });
     }
 
     /// The start, the end and the cleaned offset of a closed log, if it was open in this run.

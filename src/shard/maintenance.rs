@@ -151,7 +151,7 @@ async fn clean(shard: Rc<Shard>) {
 }
 
 pub(super) async fn clean_partition(shard: &Shard, partition: &Partition) {
-    partition.cleaner_due_ms.set(None);
+    partition.cleaner_due_ms.set(i64::MAX);
     match partition.log.compact(Timestamp(reactor::wall_ms())).await {
         Ok(Some(compacted)) => shard.metrics.upkeep.compacted(&compacted),
         Ok(None) => {}

@@ -185,7 +185,7 @@ pub(super) async fn open_for_queue(shard: Rc<Shard>, key: TopicIdPartition, queu
             // The log may close again before the cleaner sees it, as after an upload. That must not postpone its visit.
             // The time is read only now, because the configuration may have changed while the log was opening.
             if let Some(last_state) = &queue.closed.borrow().last_state {
-                partition.cleaner_due_ms.set(Some(last_state.visit_ms));
+                partition.cleaner_due_ms.set(last_state.visit_ms);
             }
             queue.open(partition.clone());
             shard.coordinators.load_opened(&shard, &partition);

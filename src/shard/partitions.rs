@@ -316,12 +316,14 @@ impl Partitions {
         unclean
     }
 
-    /// Calls `each` for every closed partition, to read or change its stored state.
+    /// Calls `each` with the stored state of every partition whose slot is not open. A log with a queue may be opening, closing
+    /// or moving, or may have just opened.
     pub(super) fn for_each_closed(&self, mut each: impl FnMut(&TopicIdPartition, &mut ClosedPartition)) {
         for (key, slot) in self.slots.borrow_mut().iter_mut() {
             match slot {
                 Slot::Closed(closed) | Slot::Offline { closed, .. } => each(key, closed),
-                Slot::Queued(_) | Slot::Open(_) | Slot::Lost => {}
+                Slot::Queued(queue) => each(key, &mut queue.closed.borrow_mut()),
+                Slot::Open(_) | Slot::Lost => {}
             }
         }
     }

@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use engine::directory::closed_log;
 
+use super::partitions::Slot;
 use super::{Shard, TimeSlice};
 use crate::log_dirs::DirIndex;
 use types::{PartitionId, TopicIdPartition};
@@ -76,6 +77,8 @@ impl Shard {
                 unknown.push((*key, self.partition_path(closed.dir, &topic.name, key.partition)));
             }
         });
+        // The files of a log with a queue are changing, so `set_size` would not store their size.
+        unknown.retain(|(key, _)| !self.partitions.is_queued(key));
         for unknown in unknown.chunks(MEASURED_AT_ONCE) {
             let paths: Vec<PathBuf> = unknown.iter().map(|(_, path)| path.clone()).collect();
             let sizes = reactor::background(move || {
@@ -90,8 +93,11 @@ impl Shard {
 }
 
 impl super::Partitions {
+    fn is_queued(&self, key: &TopicIdPartition) -> bool {
+        matches!(self.slots.borrow().get(key), Some(Slot::Queued(_)))
+    }
+
     fn set_size(&self, key: &TopicIdPartition, size: Option<u64>) {
-        use super::partitions::Slot;
         // The size is outdated if the log was opened meanwhile.
         if let Some(Slot::Closed(closed) | Slot::Offline { closed, .. }) =
             self.slots.borrow_mut().get_mut(key)
