@@ -42,6 +42,14 @@ const CHECKSUMS: &[(&str, u32)] = &[
     ("partition-2/orders-0/00000000000000000012.snapshot", 0x64c8_48bc),
     ("partition-2/orders-0/leader-epoch-checkpoint", 0x7051_871e),
     ("partition-2/orders-0/partition.metadata", 0x849c_5d9d),
+    (
+        "snapshots-2/partition-1/orders-0/00000000000000000020.snapshot",
+        0x1c22_ad40,
+    ),
+    (
+        "snapshots-2/partition-1/orders-0/00000000000000000021.snapshot",
+        0x3d2d_bafe,
+    ),
 ];
 
 pub fn path(name: &str) -> PathBuf {

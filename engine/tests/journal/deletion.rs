@@ -19,8 +19,9 @@ const SECRET: &[u8] = b"personal data";
 /// The manual promises 30 s. The simulated disk is fast.
 const ERASED_WITHIN: Duration = Duration::from_secs(12);
 
+/// Has another seed than the run before a power cut. Otherwise journals would get the same ids again.
 fn simulated<T>(disk: &SimDisk, main: impl Future<Output = T>) -> T {
-    match run(disk, SimConfig::new(1), main) {
+    match run(disk, SimConfig::new(2), main) {
         Ok(Outcome::Done(result)) => result,
         _ => panic!("the machine has halted"),
     }

@@ -228,7 +228,7 @@ async fn open_directory(world: &Rc<World>) -> Result<(DataDirectory, Option<Jour
         })
         .collect();
     let replayed = background(move || {
-        replay(Path::new(DATA), |entry_of| {
+        replay(Path::new(DATA), |entry_of: TopicIdPartition| {
             owners.get(&entry_of.partition).cloned()
         })
     })
@@ -285,6 +285,14 @@ async fn open_log(
         let model = cell.borrow();
         (model.partition.clone(), model.config.clone(), model.rotted)
     };
+    let loss = replayed
+        .lost
+        .get(&TopicIdPartition::new(TOPIC_ID, partition.partition));
+    // A truncation that was interrupted before its checkpoint looks like a loss.
+    let is_explained = loss.is_none() || rotted || cell.borrow().is_frozen;
+    world.require(is_explained, invariants::NO_FALSE_ALARM, || {
+        format!("{partition}: {loss:?}")
+    });
     let state = start_of(directory, replayed, &partition);
     let dir = directory.partition_dir(&partition);
     if let Err(error) = name_topic(&dir) {
@@ -292,6 +300,11 @@ async fn open_log(
         return None;
     }
     let opened: Result<(Log, RecoveryReport), OpenError> = Log::open(&dir, config, state, journal).await;
+    // The erasure of the last life's frames may have met a disk error meanwhile.
+    if let Some(fault) = journal.and_then(Journal::fault) {
+        refused(world, &fault);
+        return None;
+    }
     match opened {
         Ok((log, report)) => {
             // what is checked here is the log and not the disk

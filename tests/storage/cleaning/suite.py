@@ -380,7 +380,7 @@ def retention(t, broker):
         assert base_offset(segments(broker, "trimmed")[0]) <= 300
         assert delete_records(broker, "trimmed", 777) == 777
         assert bounds(broker, "trimmed") == (777, 850)
-        # as in Kafka, the new log start survives a crash once the checkpoint contains it
+        # Kafka, also after a rollback, finds the new log start only in the checkpoint
         checkpoint, ids = (broker.data_dir / name for name in ["log-start-offset-checkpoint", "ringlog-checkpoint-topic-ids"])
         wait_until(lambda: checkpoint.exists() and "trimmed 0 777" in checkpoint.read_text().splitlines(), "the checkpoint")
         # the checkpoint is valid only with the file that is written last: it contains the topic ids
