@@ -23,6 +23,7 @@ pub const SEQUENCES: &str = "producer state refuses duplicates and takes the nex
 pub const TYPED_ERRORS: &str = "errors are those of a disk that fails";
 pub const FAILED_SYNC: &str = "after a failed sync nothing is acknowledged";
 pub const COMPACTION: &str = "compaction keeps the last record of every key";
+pub const NO_FALSE_ALARM: &str = "a replay reports no loss on a sound disk";
 pub const LIVENESS: &str = "a healthy log takes appends";
 
 /// Why a log could not be read to its end.
