@@ -104,6 +104,14 @@ types::planted_bugs! {
         ReuseEndsBeforeSync,
         /// A sync of a reused segment lets the journal forget its receipts, and does not note the length.
         LengthNotNoted,
+        /// A write to a reused segment that fills its last block leaves the old bytes right behind its batches.
+        EndNotMarked,
+        /// A start truncates a segment at the length of a reuse, although another broker has appended since.
+        StaleLengthBelieved,
+        /// A replay invalidates the journal that proves a loss, and stores no recovery point.
+        LossForgotten,
+        /// A replay skips the entries of a partition that is in another log directory.
+        MovedEntriesDropped,
         /// Frames of the journal are erased before a frame on the disk tells a start to skip them.
         ErasedBeforeReplayFrom,
         /// A new log start counts as durable before its directory is synced.
@@ -158,6 +166,32 @@ types::planted_bugs! {
         PartitionEpochNotChecked,
         /// Whoever was in sync in an earlier life may join the ISR.
         IsrEpochsNotChecked,
+    }
+
+    /// Each has a schedule in `control/metadata/src/controller/tests/log_comparison.rs`.
+    OF_ELECTION_SCHEDULES {
+        /// A log whose end recovery has truncated leads, although no second in-sync log confirms that end.
+        TornLogTrusted,
+        /// A later epoch makes a log the best one, although its replica was not in sync.
+        OutOfSyncLogElected,
+        /// The report of a loss leaves the leader epoch, so the fetches from before the loss still count.
+        DamageKeepsLeaderEpoch,
+        /// After a crash of all brokers, each leaves the ISR when it registers, as if the others had gone on.
+        OutageEndsInTurn,
+    }
+
+    /// The scenario `damage` of clusters finds these.
+    OF_DAMAGE {
+        /// A log that opens shorter than it was stays in sync.
+        ShortLogTrusted,
+        /// After a crash of all replicas, the first log that is reported leads.
+        FirstLogElected,
+        /// A gap between two segments is taken for the result of compaction.
+        GapsNotChecked,
+        /// A replica keeps its quarantined ranges, and does not fetch them again.
+        BadRangeNotRepaired,
+        /// The leader epoch of a batch is not compared with the log's epochs.
+        BatchEpochNotChecked,
     }
 
     /// The scenario `late-fetch` of clusters is a schedule for these.

@@ -37,6 +37,11 @@ pub struct CheckedSegment {
     /// The damage that ends the valid part. `None` if the whole segment is valid.
     pub damage: Option<DamageAt>,
     pub(crate) index: SegmentIndex,
+    /// The first offset that is missing between two valid batches.
+    pub(crate) first_gap: Option<Offset>,
+    /// Position of the last valid batch, if it may be the cause of the damage. No checksum covers the base offset and the leader
+    /// epoch. If a flipped bit raises one of them, it is the next batch that seems to fall.
+    pub(crate) suspect_position: Option<u64>,
 }
 
 impl CheckedSegment {
@@ -94,6 +99,11 @@ struct Check {
     batch_count: u64,
     epochs: Vec<EpochEntry>,
     index: SegmentIndex,
+    first_gap: Option<Offset>,
+    /// Position of the last batch, if a gap precedes it.
+    behind_gap: Option<u64>,
+    /// Position of the last batch, if it begins an epoch.
+    epoch_start: Option<u64>,
 }
 
 impl Check {
@@ -105,6 +115,9 @@ impl Check {
             batch_count: 0,
             epochs: Vec::new(),
             index: SegmentIndex::new(start.base_offset),
+            first_gap: None,
+            behind_gap: None,
+            epoch_start: None,
         }
     }
 
@@ -142,7 +155,11 @@ impl Check {
             header,
         };
         self.index.push_batch(self.start.index_interval_bytes, &batch);
-        if header.leader_epoch().is_some() && header.leader_epoch() > self.leader_epoch {
+        self.behind_gap = (header.base_offset() > self.next_offset).then_some(position);
+        self.first_gap = self.first_gap.or(self.behind_gap.map(|_| self.next_offset));
+        let begins_epoch = header.leader_epoch().is_some() && header.leader_epoch() > self.leader_epoch;
+        self.epoch_start = begins_epoch.then_some(position);
+        if begins_epoch {
             self.leader_epoch = header.leader_epoch();
             self.epochs.push(EpochEntry {
                 epoch: self.leader_epoch,
@@ -194,8 +211,24 @@ impl Check {
         Ok(size_bytes)
     }
 
+    /// The epoch before the latest one that the check has seen.
+    fn epoch_before_last(&self) -> LeaderEpoch {
+        let earlier = self.epochs.iter().rev().nth(1);
+        earlier
+            .map_or(self.start.leader_epoch, |entry| entry.epoch)
+            .max(LeaderEpoch(0))
+    }
+
     fn finish(self, valid_bytes: u64, damage: Option<DamageAt>) -> CheckedSegment {
         CheckedSegment {
+            first_gap: self.first_gap,
+            suspect_position: match damage.as_ref().map(|found| &found.damage) {
+                Some(Damage::OffsetFalls { .. }) => self.behind_gap,
+                Some(Damage::EpochFalls { found, .. }) if *found >= self.epoch_before_last() => {
+                    self.epoch_start
+                }
+                _ => None,
+            },
             valid_bytes,
             batch_count: self.batch_count,
             next_offset: self.next_offset,

@@ -134,6 +134,17 @@ impl Drop for Syncing<'_> {
 }
 
 impl State {
+    /// Stores the log start before retention removes the segments below it. So a start can tell these from segments that have
+    /// vanished. Without the name, it fetches them again.
+    pub(super) fn name_retained_start(&mut self) {
+        if self.integrity.is_replicated
+            && self.config.tiering.is_none()
+            && let Err(error) = self.name_start(self.floor_segment(self.log_start).min(self.log_start))
+        {
+            tracing::warn!(partition = %self.partition, %error, "cannot store the log start");
+        }
+    }
+
     fn name_start(&mut self, start: Offset) -> io::Result<()> {
         let new = path(&self.dir, start);
         let renamed = match self.durable_start.named {

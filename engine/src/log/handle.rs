@@ -336,6 +336,9 @@ impl Log {
             // A disk error in the roll takes the log offline.
             state.check_online()?;
             let (retained, removed) = retained.map_err(|error| state.read_error(log_start, error))?;
+            if !removed.is_empty() {
+                state.name_retained_start();
+            }
             let mut paths = Vec::new();
             for (segment, may_be_reused) in &removed {
                 match trash::discard(&state.dir, segment) {

@@ -103,6 +103,7 @@ impl Identity {
             segment: segment(&loaded.active),
             index: loaded.active_index,
             created: now,
+            checked: Timestamp::NONE,
             allocated_bytes: loaded.active.size_bytes,
             jitter_ms: jitter_ms(&self.config),
             tail: TailCache::new(loaded.active.size_bytes),
@@ -158,6 +159,7 @@ impl Identity {
             compaction_stop: None,
             transactions: loaded.transactions,
             quarantines: loaded.quarantines,
+            integrity: loaded.integrity,
             next_segment_id,
             spares: Default::default(),
         };

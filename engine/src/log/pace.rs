@@ -47,7 +47,7 @@ impl Pace {
         reactor::sleep(self.used_until.saturating_since(now)).await;
     }
 
-    fn is_limited(&self) -> bool {
+    pub(crate) fn is_limited(&self) -> bool {
         self.bytes_per_second.is_finite() && self.bytes_per_second > 0.0
     }
 }

@@ -242,6 +242,9 @@ impl State {
 
     pub(crate) fn read_error(&mut self, offset: Offset, error: ScanError) -> ReadError {
         let partition = self.partition.clone();
+        if error.is_of_file() {
+            self.suspect(offset);
+        }
         match error {
             ScanError::Damaged(damage) => ReadError::Damaged {
                 partition,
@@ -326,7 +329,7 @@ impl State {
             .map_or(0, |segment| segment.size_bytes)
     }
 
-    fn segment_id(&self, base_offset: Offset) -> Option<u64> {
+    pub(super) fn segment_id(&self, base_offset: Offset) -> Option<u64> {
         if base_offset == self.active.segment.base_offset {
             return Some(self.active.segment.id);
         }
@@ -349,6 +352,7 @@ impl State {
             if base_offset == self.active.segment.base_offset {
                 return Ok(None);
             }
+            self.check_gap(base_offset, from)?;
             base_offset = self.end_of_closed(base_offset);
         }
     }

@@ -13,6 +13,8 @@
 //!   truncate the log there, and remove later segments, last one first. A sync that covered this batch or later bytes
 //!   would have stored the whole batch, and the replay has restored the journal's records. So neither the batch nor
 //!   later ones were acknowledged.
+//! - The offset or the epoch of a batch falls, and the batch before it has raised that field: truncate both. No checksum
+//!   covers these fields, so either may be the damaged one.
 //! - The same before the recovery point: also truncate, but log an error and keep the removed bytes beside the log as
 //!   `*.damaged`. The disk lost acknowledged data. Offsets must not have holes, so the log could not serve the later
 //!   records anyway.
@@ -61,6 +63,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
+use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -75,7 +78,9 @@ use super::durable_start;
 use super::epoch_cache::EpochCache;
 use super::fault::{copy_of, is_disk_full};
 use super::file_name::{FileKind, FileName, PARTITION_METADATA, REMOTE_PART, SYNCED_SEGMENTS, Suffix};
+use super::integrity::Integrity;
 use super::leftovers::{self, Leftovers};
+use super::notes::Notes;
 use super::partition_metadata::{self, PartitionMetadataError};
 use super::producer_recovery;
 use super::producer_state::ProducerStates;
@@ -94,6 +99,9 @@ use types::{LeaderEpoch, Offset, PartitionId, Timestamp, TopicIdPartition};
 
 mod cut;
 mod epochs;
+mod missing;
+
+pub(crate) use cut::keep_damaged_bytes;
 
 /// The state of a log, as the files of the data directory describe it.
 #[derive(Copy, Clone, Debug, Default, PartialEq, Eq)]
@@ -117,6 +125,29 @@ pub struct RecoveryReport {
     pub epochs_rebuilt: bool,
     pub leftovers: Leftovers,
     pub orphans_removed: usize,
+    /// The offsets of the first segments that have vanished, although neither retention nor a truncation has removed them.
+    pub missing: Option<Range<Offset>>,
+    /// The first offset that is missing between the batches behind the recovery point.
+    pub first_gap: Option<Offset>,
+    /// Everything below was synced, according to the checkpoint, the partition's files and the records that were set aside.
+    pub synced: Option<Offset>,
+}
+
+impl RecoveryReport {
+    fn tail_findings(&self) -> TailFindings {
+        TailFindings {
+            is_torn: self.truncation.is_some(),
+            first_gap: self.first_gap,
+        }
+    }
+}
+
+/// What may be damage behind the recovery point. Only a comparison with another replica tells.
+#[derive(Copy, Clone, Debug, Default, PartialEq, Eq)]
+pub struct TailFindings {
+    /// Invalid bytes were truncated, or the journal had records that did not continue the log.
+    pub is_torn: bool,
+    pub first_gap: Option<Offset>,
 }
 
 /// A truncation of the log during recovery.
@@ -212,6 +243,7 @@ pub(crate) struct Loaded {
     pub(crate) snapshots: BTreeSet<Offset>,
     pub(crate) transactions: TransactionIndexes,
     pub(crate) quarantines: BTreeMap<Offset, Quarantine>,
+    pub(crate) integrity: Integrity,
     pub(crate) report: RecoveryReport,
 }
 
@@ -229,6 +261,9 @@ pub(crate) fn load(
 #[derive(Clone, Debug)]
 pub(crate) struct FoundEnd {
     pub(crate) end_offset: Offset,
+    /// Everything below was synced, according to the checkpoint and the partition's files.
+    pub(crate) synced: Option<Offset>,
+    pub(crate) findings: TailFindings,
     /// Base offset and valid bytes of the last segment, if there is one.
     pub(crate) last: Option<(Offset, u64)>,
     /// The leader epochs of these batches, and whether their checkpoint file is stale.
@@ -250,12 +285,15 @@ pub(crate) fn find_end(
     recovery.report.leftovers = leftovers::finish(dir).map_err(|error| recovery.scan_error(error))?;
     recovery.list_segments()?;
     recovery.read_epochs()?;
+    let synced = start.recovery_point.max(recovery.synced);
     let (_, end_offset) = recovery.check_segments()?;
     recovery.forget_synced_beyond(end_offset)?;
     recovery.epochs.truncate_from_end(end_offset);
     let last = recovery.segments.last();
     Ok(FoundEnd {
         end_offset,
+        synced,
+        findings: recovery.report.tail_findings(),
         last: last.map(|segment| (segment.base_offset, segment.size_bytes)),
         are_epochs_stale: !recovery.may_do_without_epochs()
             && (recovery.epochs != recovery.epochs_on_disk || recovery.report.epochs_rebuilt),
@@ -287,6 +325,9 @@ struct Recovery {
     has_epoch_file: bool,
     transactions: TransactionIndexes,
     quarantines: BTreeMap<Offset, Quarantine>,
+    /// Base offsets of the offset indexes.
+    indexed: BTreeSet<Offset>,
+    notes: Notes,
     report: RecoveryReport,
     purpose: Purpose,
 }
@@ -313,6 +354,8 @@ impl Recovery {
             has_epoch_file: true,
             transactions: TransactionIndexes::default(),
             quarantines: BTreeMap::new(),
+            indexed: BTreeSet::new(),
+            notes: Notes::default(),
             report: RecoveryReport::default(),
             purpose,
         }
@@ -325,10 +368,17 @@ impl Recovery {
         self.end_reuse(&[])?;
         self.report.leftovers = leftovers::finish(&self.dir).map_err(|error| self.scan_error(error))?;
         self.list_segments()?;
+        self.report.missing = self.missing_offsets();
+        self.report.synced = self.start.recovery_point.max(self.synced);
         self.read_epochs()?;
         let mut tail = None;
         if self.start.clean {
-            tail = self.clean_tail()?;
+            // A clean stop leaves the recovery point at the end. If the log ends elsewhere, its newest snapshot is of no use.
+            let recovery_point = self.start.recovery_point;
+            let is_as_left =
+                |(_, end): &(SegmentIndex, Offset)| recovery_point.is_none_or(|point| point == *end);
+            tail = self.clean_tail()?.filter(is_as_left);
+            self.start.clean = tail.is_some() || self.segments.is_empty();
         }
         let (mut active_index, mut end_offset) = match tail {
             Some(tail) => tail,
@@ -376,6 +426,10 @@ impl Recovery {
             producers,
             snapshots,
             transactions: std::mem::take(&mut self.transactions),
+            integrity: Integrity::new(
+                self.notes.clone(),
+                !self.start.clean && !self.quarantines.is_empty(),
+            ),
             quarantines: std::mem::take(&mut self.quarantines),
             report: std::mem::take(&mut self.report),
         })
@@ -475,7 +529,7 @@ impl Recovery {
     }
 
     fn end_reuse(&self, receipts: &[Receipt]) -> Result<(), OpenError> {
-        reuse::length::recover(&self.dir, self.start.clean, receipts)
+        reuse::length::recover(&self.dir, &self.start, receipts)
             .map_err(|source| self.io("cut reused segment", source))
     }
 
@@ -486,6 +540,9 @@ impl Recovery {
             match FileName::parse(&entry.name) {
                 Some(name) if name.kind == FileKind::TransactionIndex && name.suffix == Suffix::Live => {
                     self.transactions.base_offsets.insert(name.base_offset);
+                }
+                Some(name) if name.kind == FileKind::OffsetIndex && name.suffix == Suffix::Live => {
+                    self.indexed.insert(name.base_offset);
                 }
                 Some(name) if name.kind == FileKind::Quarantine && name.suffix == Suffix::Live => {
                     quarantined.push(name.base_offset);
@@ -499,6 +556,7 @@ impl Recovery {
                         size_bytes,
                     });
                 }
+                None if self.notes.read_name(&entry.name) => {}
                 None if entry.name == SYNCED_SEGMENTS => {
                     self.synced = synced_segments::read(&self.dir)
                         .map_err(|source| self.io("read synced segments", source))?;
@@ -635,19 +693,23 @@ impl Recovery {
             }
             let (index_before, position) = known.unwrap_or_else(|| (SegmentIndex::new(base_offset), 0));
             file.drop_clean_pages(position);
-            let checked = check_source_from(
-                &file,
-                position,
-                segment.size_bytes,
-                CheckStart {
-                    base_offset,
-                    next_offset: end_offset,
-                    leader_epoch,
-                    index_interval_bytes: self.rules.index_interval_bytes,
-                },
-                index_before,
-            )
-            .map_err(|source| self.io("check segment", source))?;
+            let start = CheckStart {
+                base_offset,
+                next_offset: end_offset,
+                leader_epoch,
+                index_interval_bytes: self.rules.index_interval_bytes,
+            };
+            let check = |end| {
+                check_source_from(&file, position, end, start, index_before.clone())
+                    .map_err(|source| self.io("check segment", source))
+            };
+            let mut checked = check(segment.size_bytes)?;
+            if let Some(suspect) = checked.suspect_position {
+                let damage = checked.damage;
+                checked = check(suspect)?;
+                checked.damage = damage;
+            }
+            self.report.first_gap = self.report.first_gap.or(checked.first_gap);
             let has_all_batches = self.was_closed_at(at, checked.next_offset);
             if let Some(damage) = checked.damage.as_ref().filter(|_| !has_all_batches)
                 && let Some(next) = self.quarantine_if_synced(at, damage)?

@@ -177,7 +177,7 @@ impl State {
             segment,
             index: SegmentIndex::new(base_offset),
             created: now,
-            is_from_disk: false,
+            checked: now,
             allocated_bytes: 0,
             jitter_ms: jitter_ms(&self.config),
             tail,

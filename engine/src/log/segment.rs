@@ -137,6 +137,13 @@ impl Segment {
         self.unwritten_index = None;
     }
 
+    /// A repair has changed the batches in the file, and may have removed the indexes.
+    pub(crate) fn rewritten(&mut self, size_bytes: u64) {
+        self.release();
+        self.size_bytes = size_bytes;
+        self.largest = None;
+    }
+
     /// The first batch that ends at or after `from`, found through the offset index. For closed segments.
     pub(crate) fn find(
         &mut self,

@@ -15,6 +15,7 @@ use super::durable_start::DurableStart;
 use super::epoch_cache::EpochCache;
 use super::fault::{DiskFault, FaultScope, is_disk_failure};
 use super::flush_state::FlushState;
+use super::integrity::Integrity;
 use super::producer_state::ProducerStates;
 use super::read::ReadMemos;
 use super::readers::Readers;
@@ -37,6 +38,8 @@ pub(crate) struct ActiveSegment {
     pub(crate) index: SegmentIndex,
     /// Time of its creation, or of the start that found it. The age of a segment without timestamps counts from it.
     pub(crate) created: Timestamp,
+    /// See [`super::Log::active_checked`].
+    pub(crate) checked: Timestamp,
     /// Bytes of the file that already have disk blocks.
     pub(crate) allocated_bytes: u64,
     /// Subtracted from `segment.ms` for this segment.
@@ -134,6 +137,7 @@ pub(crate) struct State {
     pub(crate) transactions: TransactionIndexes,
     /// The bad ranges of closed segments.
     pub(crate) quarantines: BTreeMap<Offset, Quarantine>,
+    pub(crate) integrity: Integrity,
     pub(crate) next_segment_id: u64,
     pub(crate) spares: Spares,
 }

@@ -115,6 +115,20 @@ impl Log {
         self.cut(Cut::All { start }).await
     }
 
+    /// Makes the journal forget the records of a log that was just opened, and has lost some of them. Otherwise a start after a crash
+    /// would replay them in place of the next records at their offsets. The caller must append nothing meanwhile.
+    pub async fn reset_journal(&self) -> Result<(), DiskFault> {
+        let (header, port) = {
+            let state = self.inner.state.borrow();
+            (state.reset_entry(), state.journal.clone())
+        };
+        let Some((header, port)) = header.zip(port) else {
+            return Ok(());
+        };
+        let reset = port.journal.reset(header).await;
+        reset.map_err(|fault| self.inner.state.borrow_mut().journal_failed(&fault))
+    }
+
     pub(super) async fn cut(&self, cut: Cut) -> Result<Offset, TruncateError> {
         let (dir, partition, rules, start, segments, remote_part) = {
             let mut state = self.inner.state.borrow_mut();
@@ -249,6 +263,8 @@ impl State {
         let mut after = identity.state_of(loaded, State::now());
         after.high_watermark = self.high_watermark.clamp(after.local_start, after.end_offset);
         after.durable_start.offset = self.durable_start.offset.min(after.log_start);
+        after.integrity.is_replicated = self.integrity.is_replicated;
+        after.integrity.is_scrub_paused = self.integrity.is_scrub_paused;
         after.tier.change_count = self.tier.change_count + 1;
         after.flush.note_cut_from(&self.flush);
         after.flush.begin_truncation();
@@ -341,6 +357,9 @@ fn place_of(
     size: u64,
     to: Offset,
 ) -> Result<(u64, Offset), ScanError> {
+    if to <= base {
+        return Ok((0, base)); // also if the first header is damaged
+    }
     let mut position = floor_position(dir, base, file, size, to);
     let mut end = base;
     let mut window = Window::new(file, size, SCAN_BYTES);

@@ -189,6 +189,15 @@ pub enum ScanError {
 }
 
 impl ScanError {
+    /// Whether the file is not as it was written: its bytes are invalid, it is too short, or it is gone.
+    pub fn is_of_file(&self) -> bool {
+        use io::ErrorKind::{InvalidData, NotFound, UnexpectedEof};
+        match self {
+            ScanError::Damaged(_) => true,
+            ScanError::Io(error) => matches!(error.kind(), InvalidData | NotFound | UnexpectedEof),
+        }
+    }
+
     /// For callers that report every failure as an I/O error.
     pub(crate) fn into_io(self) -> io::Error {
         match self {

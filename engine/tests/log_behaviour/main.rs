@@ -5,6 +5,7 @@ mod commit;
 mod compaction;
 mod producers;
 mod recovery;
+mod repair;
 mod retention;
 mod scrub;
 mod support;

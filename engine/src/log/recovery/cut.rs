@@ -1,13 +1,14 @@
 //! Removes torn ends of segments, and segments that do not continue the log.
 
 use std::io;
+use std::ops::Range;
 use std::path::{Path, PathBuf};
 
 use reactor::{File, OpenMode, disk};
 
 use super::{Found, OpenError, Purpose, Recovery, Truncation};
 use crate::log::damage::{Damage, DamageAt};
-use crate::log::file_name::FileKind;
+use crate::log::file_name::{FileKind, FileName, Suffix};
 use crate::log::window::{BULK_BYTES, SCAN_BYTES, ScanError, Window};
 use crate::log::{scrub, synced_segments};
 use types::Offset;
@@ -48,6 +49,11 @@ impl Recovery {
             if let Some(segment) = self.segments.get_mut(before) {
                 segment.size_bytes = end;
             }
+        } else {
+            // A failed sync may have dropped the truncation of the roll, while the cache still shows the right length. The next
+            // sync stores that length only if it is set again.
+            file.set_len(size_bytes)
+                .map_err(|source| self.io("truncate", source))?;
         }
         if self.purpose == Purpose::Replay {
             return Ok(()); // the replay syncs everything at once at its end
@@ -216,21 +222,13 @@ impl Recovery {
     /// Copies the bytes that will be truncated. The cost does not matter: this happens only if the disk lost synced
     /// data.
     fn keep_damaged(&self, segment: &Found, offset: Offset, position: u64) -> Result<(), OpenError> {
-        let copy = || -> io::Result<()> {
-            let from = File::open(&self.path(segment.base_offset, FileKind::Log), OpenMode::Read)?;
-            let to = File::open(&damaged_path(&self.path(offset, FileKind::Log)), OpenMode::Create)?;
-            let mut window = Window::new(&from, segment.size_bytes, BULK_BYTES);
-            let mut at = position;
-            loop {
-                let bytes = window.bytes(at, BULK_BYTES)?;
-                if bytes.is_empty() {
-                    return to.sync_data_blocking();
-                }
-                to.write_all_at(bytes, at - position)?;
-                at += bytes.len() as u64;
-            }
-        };
-        copy().map_err(|source| self.io("keep damaged tail", source))
+        keep_damaged_bytes(
+            &self.dir,
+            segment.base_offset,
+            position..segment.size_bytes,
+            offset,
+        )
+        .map_err(|source| self.io("keep damaged tail", source))
     }
 
     /// Empties the log, and begins it at `log_start`.
@@ -253,6 +251,28 @@ impl Recovery {
             size_bytes: 0,
         });
         Ok(())
+    }
+}
+
+/// Copies these bytes of a segment, as far as its file has them, into `<offset>.log.damaged`. Blocking.
+pub(crate) fn keep_damaged_bytes(
+    dir: &Path,
+    base_offset: Offset,
+    bytes: Range<u64>,
+    offset: Offset,
+) -> io::Result<()> {
+    let path = |offset| FileName::new(offset, FileKind::Log, Suffix::Live).in_dir(dir);
+    let from = File::open(&path(base_offset), OpenMode::Read)?;
+    let to = File::open(&damaged_path(&path(offset)), OpenMode::Create)?;
+    let mut window = Window::new(&from, bytes.end.min(from.len()?), BULK_BYTES);
+    let mut at = bytes.start;
+    loop {
+        let piece = window.bytes(at, BULK_BYTES)?;
+        if piece.is_empty() {
+            return to.sync_data_blocking();
+        }
+        to.write_all_at(piece, at - bytes.start)?;
+        at += piece.len() as u64;
     }
 }
 

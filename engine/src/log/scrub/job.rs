@@ -10,6 +10,7 @@
 //! Otherwise, the rest of the segment is bad.
 
 use std::io;
+use std::ops::Range;
 use std::path::PathBuf;
 
 use reactor::{File, disk};
@@ -18,9 +19,10 @@ use super::quarantine::{BadRange, Quarantine};
 use crate::batch::crc::crc32c_append;
 use crate::batch::{BatchHeader, CRC_START, HEADER_BYTES};
 use crate::log::damage::{Damage, DamageAt};
+use crate::log::epoch_cache::EpochCache;
 use crate::log::offset_index::{OffsetIndex, relative};
 use crate::log::window::{BULK_BYTES, ByteSource, SCAN_BYTES, ScanError, Window, walkable_size};
-use types::Offset;
+use types::{LeaderEpoch, Offset};
 
 /// A file that is read once, and leaves the page cache as it was.
 pub(crate) struct OnceRead(pub(crate) File);
@@ -45,6 +47,11 @@ pub(super) struct Job {
     pub(super) batches: u64,
     pub(super) quarantine: Quarantine,
     pub(super) first_damage: Option<DamageAt>,
+    /// Offsets are missing between two valid batches, as after a compaction.
+    pub(super) has_inner_gap: bool,
+    /// The epochs that the batches must have. Empty: they are not checked.
+    pub(super) epochs: EpochCache,
+    pub(super) false_epoch: Option<Offset>,
 }
 
 /// The result of one slice.
@@ -55,6 +62,37 @@ pub(crate) struct Step {
 }
 
 impl Job {
+    /// For the first `size_bytes` of a segment, which have these offsets.
+    pub(super) fn new(log: PathBuf, index: PathBuf, offsets: Range<Offset>, size_bytes: u64) -> Job {
+        Job {
+            log,
+            index,
+            base_offset: offsets.start,
+            end: offsets.end,
+            size_bytes,
+            position: 0,
+            next_offset: offsets.start,
+            batches: 0,
+            quarantine: Quarantine::default(),
+            first_damage: None,
+            has_inner_gap: false,
+            epochs: EpochCache::default(),
+            false_epoch: None,
+        }
+    }
+
+    /// Counts the offsets behind the last batch as lost, once the job is done.
+    pub(super) fn quarantine_gap(&mut self) {
+        if self.next_offset < self.end {
+            self.quarantine.push(BadRange {
+                position: self.size_bytes,
+                end: self.size_bytes,
+                first_offset: self.next_offset,
+                next_offset: self.end,
+            });
+        }
+    }
+
     /// Verifies about `slice_bytes` more.
     pub(super) fn step(&mut self, slice_bytes: u64) -> io::Result<Step> {
         let file = File::open_once(&self.log)?;
@@ -78,6 +116,21 @@ impl Job {
 
     fn pass(&mut self, good: Good) {
         self.batches += 1;
+        let (base_offset, epoch) = (good.header.base_offset(), good.header.leader_epoch());
+        let follows_damage = self
+            .quarantine
+            .ranges()
+            .last()
+            .is_some_and(|last| last.end == self.position);
+        self.has_inner_gap |= base_offset > self.next_offset && !follows_damage;
+        if epoch != LeaderEpoch::NONE
+            && self
+                .epochs
+                .epoch_of(base_offset)
+                .is_some_and(|known| known != epoch)
+        {
+            self.false_epoch.get_or_insert(base_offset);
+        }
         self.quarantine
             .good_from(self.position, good.header.base_offset());
         self.position = good.end;

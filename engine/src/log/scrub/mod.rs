@@ -1,7 +1,8 @@
 //! Scrubbing: verifies segments that are rarely read, to find disk errors while other replicas still have the records.
 //!
-//! Every closed and synced segment is verified once per period, batch by batch. The work runs on the idle thread, at a
-//! limited byte rate. After an unclean start, the state of the old segments is unknown, so they are verified first.
+//! Every closed and synced segment is verified once per period, batch by batch. So is the active one of a replicated log,
+//! which is closed if it has damage. The work runs on the idle thread, at a limited byte rate. After an unclean start, the
+//! state of the old segments is unknown, so they are verified first. A segment in which a read fails is verified at once.
 //!
 //! | found | decision |
 //! |---|---|
@@ -12,15 +13,17 @@
 //!
 //! If the second read succeeds, the fault was in memory and not on the disk.
 //!
-//! Some fields lie outside a batch's CRC. Length and base offset are checked against the neighbours. The leader epoch
-//! is not checked.
+//! Some fields lie outside a batch's CRC. Length and base offset are checked against the neighbours. For the leader
+//! epoch, and for offsets that are missing at the end of a segment, see [`super::integrity`].
 //!
 //! Quarantined ranges are never served. A read of their offsets returns [`super::ReadError::Damaged`], which names the
 //! offset where the log continues. All other records stay readable (see `read`). A file beside the segment stores the
 //! ranges (see `quarantine`), and is removed with it. Compaction stops before such a segment, because it does not
-//! know the keys in the bad range. Retention removes the segment like any other.
+//! know the keys in the bad range. Retention removes the segment like any other. A replica fetches the range again
+//! from its leader (see `patch`).
 
 mod job;
+mod patch;
 mod quarantine;
 mod read;
 
@@ -30,6 +33,7 @@ use std::path::Path;
 
 use reactor::disk;
 
+pub use patch::{Patch, PatchProgress};
 pub use quarantine::{BadRange, Quarantine, QuarantineError, RANGES_MAX};
 
 use self::job::Job;
@@ -40,6 +44,7 @@ use super::file_name::{FileKind, FileName, Suffix};
 use super::handle::Log;
 use super::pace::Pace;
 use super::state::State;
+use crate::planted::{self, Bug};
 use types::{Offset, Timestamp};
 
 /// How often segments are verified, and how fast.
@@ -75,32 +80,108 @@ impl Log {
                 state.check_online()?;
                 state.next_to_scrub(from, now, rules.interval_ms)
             };
-            let Some((segment_id, job)) = due else {
+            let Some(base_offset) = due.filter(|_| !self.is_paused(&pace)) else {
                 return Ok(scrubbed);
             };
-            from = job.end;
-            let Some(job) = verify(self, job, &mut pace).await? else {
-                continue; // retention or compaction has removed the segment
-            };
-            scrubbed.segments += 1;
-            scrubbed.batches += job.batches;
-            scrubbed.bytes += job.size_bytes;
-            let (found, lifted) = self.judge(segment_id, job, now).await?;
-            scrubbed.ranges_found += found;
-            scrubbed.ranges_lifted += lifted;
+            from = base_offset.next();
+            self.scrub_one(base_offset, now, &mut pace, &mut scrubbed).await?;
         }
     }
 
     /// Verifies one segment now, even if it is not due.
-    pub(crate) async fn scrub_segment(&self, base_offset: Offset, now: Timestamp) -> Result<(), DiskFault> {
-        let job = self.inner.state.borrow().scrub_job(base_offset);
-        let Some((segment_id, job)) = job else {
-            return Ok(());
+    pub(crate) async fn scrub_segment(
+        &self,
+        base_offset: Offset,
+        now: Timestamp,
+    ) -> Result<Scrubbed, DiskFault> {
+        let (mut scrubbed, mut pace) = (Scrubbed::default(), Pace::new(f64::INFINITY));
+        self.scrub_one(base_offset, now, &mut pace, &mut scrubbed).await?;
+        Ok(scrubbed)
+    }
+
+    /// Verifies the segment in which a read has failed, or that [`Log::suspect`] has named.
+    pub async fn verify_suspect(&self, now: Timestamp) -> Result<Scrubbed, DiskFault> {
+        let suspect = self.inner.state.borrow().integrity.suspect;
+        let Some(offset) = suspect else {
+            return Ok(Scrubbed::default());
         };
-        if let Some(job) = verify(self, job, &mut Pace::new(f64::INFINITY)).await? {
-            self.judge(segment_id, job, now).await?;
+        let scrubbed = self.verify_at(offset, now).await;
+        self.inner.state.borrow_mut().integrity.suspect = None;
+        scrubbed
+    }
+
+    /// Verifies the segment that has `offset` now, unless that offset is quarantined already.
+    pub async fn verify_at(&self, offset: Offset, now: Timestamp) -> Result<Scrubbed, DiskFault> {
+        let is_known = |range: &BadRange| (range.first_offset..range.next_offset).contains(&offset);
+        if self.bad_ranges().iter().any(is_known) {
+            return Ok(Scrubbed::default());
+        }
+        self.scrub_segment(self.segment_start(offset), now).await
+    }
+
+    async fn scrub_one(
+        &self,
+        base_offset: Offset,
+        now: Timestamp,
+        pace: &mut Pace,
+        scrubbed: &mut Scrubbed,
+    ) -> Result<(), DiskFault> {
+        // Only a closed segment has a quarantine. So an active one with damage is closed, and verified once more.
+        for _ in 0..2 {
+            let job = self.inner.state.borrow().scrub_job(base_offset);
+            let Some((segment_id, job)) = job else { break };
+            let was_active = self.inner.state.borrow().active.segment.id == segment_id;
+            let Some(job) = verify(self, job, pace).await? else {
+                if !self.is_paused(pace) {
+                    self.inner
+                        .state
+                        .borrow_mut()
+                        .not_verified(base_offset, segment_id, now);
+                }
+                break;
+            };
+            scrubbed.segments += 1;
+            scrubbed.batches += job.batches;
+            scrubbed.bytes += job.size_bytes;
+            if !was_active {
+                let (found, lifted) = self.judge(segment_id, job, now).await?;
+                scrubbed.ranges_found += found;
+                scrubbed.ranges_lifted += lifted;
+                break;
+            }
+            if !self.close_if_damaged(segment_id, &job, now).await? {
+                break;
+            }
         }
         Ok(())
+    }
+
+    /// A verification at full speed is part of a repair, and goes on.
+    fn is_paused(&self, pace: &Pace) -> bool {
+        pace.is_limited() && self.inner.state.borrow().integrity.is_scrub_paused
+    }
+
+    /// Applies the verification of a segment that was active. Returns whether it has damage, and is closed and synced now.
+    async fn close_if_damaged(&self, segment_id: u64, job: &Job, now: Timestamp) -> Result<bool, DiskFault> {
+        let is_active = {
+            let mut state = self.inner.state.borrow_mut();
+            if state.segment_id(job.base_offset) != Some(segment_id) {
+                return Ok(false);
+            }
+            state.integrity.active_verified = Some((segment_id, now));
+            state.active.checked = now;
+            if let Some(offset) = job.false_epoch {
+                state.note_false_epoch(offset);
+            }
+            if job.quarantine.is_empty() || !state.integrity.is_replicated {
+                return Ok(false);
+            }
+            state.active.segment.id == segment_id
+        };
+        if is_active {
+            self.roll(now).await?;
+        }
+        self.sync().await.map(|()| true)
     }
 
     /// The known bad ranges of the log.
@@ -111,9 +192,9 @@ impl Log {
     }
 
     /// Applies the result of a verification, and stores it.
-    async fn judge(&self, segment_id: u64, job: Job, now: Timestamp) -> Result<(u64, u64), DiskFault> {
-        let (base_offset, found) = (job.base_offset, job.quarantine);
-        let (path, counts) = {
+    async fn judge(&self, segment_id: u64, mut job: Job, now: Timestamp) -> Result<(u64, u64), DiskFault> {
+        let base_offset = job.base_offset;
+        let (path, counts, found) = {
             let mut state = self.inner.state.borrow_mut();
             state.check_online()?;
             let Some(segment) = state
@@ -124,6 +205,16 @@ impl Log {
                 return Ok((0, 0));
             };
             segment.verified = now;
+            if let Some(offset) = job.false_epoch {
+                state.note_false_epoch(offset);
+            }
+            if state.expects_no_gaps() {
+                match job.has_inner_gap {
+                    true => state.accept_gaps(),
+                    false => job.quarantine_gap(),
+                }
+            }
+            let found = job.quarantine;
             let known = state.quarantines.remove(&base_offset).unwrap_or_default();
             if known == found {
                 if !found.is_empty() {
@@ -139,7 +230,7 @@ impl Log {
                 state.quarantines.insert(base_offset, found.clone());
             }
             let name = FileName::new(base_offset, FileKind::Quarantine, Suffix::Live);
-            (name.in_dir(&state.dir), counts)
+            (name.in_dir(&state.dir), counts, found.without_gap())
         };
         let written = {
             let path = path.clone();
@@ -163,7 +254,7 @@ impl Log {
     }
 }
 
-/// Runs a job to its end. `None` if its segment was removed or cannot be opened.
+/// Runs a job to its end. `None` if its segment was removed or cannot be opened, or if the scrubber is paused.
 async fn verify(log: &Log, job: Job, pace: &mut Pace) -> Result<Option<Job>, DiskFault> {
     let mut job = job;
     loop {
@@ -177,6 +268,7 @@ async fn verify(log: &Log, job: Job, pace: &mut Pace) -> Result<Option<Job>, Dis
         log.inner.state.borrow().check_online()?;
         match step {
             Ok(step) if step.is_done => return Ok(Some(job)),
+            Ok(_) if log.is_paused(pace) => return Ok(None),
             Ok(step) => pace.spend(step.bytes).await,
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
             Err(error) => {
@@ -215,18 +307,12 @@ pub(crate) fn quarantine_now(
     size_bytes: u64,
 ) -> io::Result<Quarantine> {
     let path = |kind| FileName::new(base_offset, kind, Suffix::Live).in_dir(dir);
-    let mut job = Job {
-        log: path(FileKind::Log),
-        index: path(FileKind::OffsetIndex),
-        base_offset,
-        end,
+    let mut job = Job::new(
+        path(FileKind::Log),
+        path(FileKind::OffsetIndex),
+        base_offset..end,
         size_bytes,
-        position: 0,
-        next_offset: base_offset,
-        batches: 0,
-        quarantine: Quarantine::default(),
-        first_damage: None,
-    };
+    );
     job.step(u64::MAX)?;
     if let Err(error) = save(&path(FileKind::Quarantine), &job.quarantine) {
         // The scrubber finds the ranges again.
@@ -257,34 +343,69 @@ pub(crate) fn load(dir: &Path, segments: impl Iterator<Item = Offset>) -> BTreeM
 }
 
 impl State {
-    fn next_to_scrub(&self, from: Offset, now: Timestamp, interval_ms: i64) -> Option<(u64, Job)> {
+    /// The base offset of the first segment from `from` on that is due.
+    fn next_to_scrub(&self, from: Offset, now: Timestamp, interval_ms: i64) -> Option<Offset> {
+        let is_due =
+            |verified: Timestamp| !verified.is_some() || now.0.saturating_sub(verified.0) >= interval_ms;
         let synced = self.flush.recovery_point();
-        let mut due = self.closed.range(from..).filter(|(base_offset, segment)| {
-            let is_due =
-                !segment.verified.is_some() || now.0.saturating_sub(segment.verified.0) >= interval_ms;
+        let closed = self.closed.range(from..).find(|(base_offset, segment)| {
             // A compacted segment is verified once it has its final name.
             let is_in_place = segment.suffix == Suffix::Live;
-            is_due && is_in_place && self.end_of_closed(**base_offset) <= synced
+            is_due(segment.verified) && is_in_place && self.end_of_closed(**base_offset) <= synced
         });
-        due.next()
-            .and_then(|(base_offset, _)| self.scrub_job(*base_offset))
+        // A busy log closes its active segment before that is due, so the scrubber reads those bytes only once.
+        let active = self.active.segment.base_offset;
+        let is_active_due = self.integrity.is_replicated && is_due(self.active.checked);
+        let active = (is_active_due && active >= from).then_some(active);
+        closed.map(|(base_offset, _)| *base_offset).or(active)
     }
 
+    /// The id of the segment, and the job that verifies the batches in its file.
     fn scrub_job(&self, base_offset: Offset) -> Option<(u64, Job)> {
-        let segment = self.closed.get(&base_offset)?;
-        let job = Job {
-            log: segment.path(&self.dir, FileKind::Log),
-            index: segment.path(&self.dir, FileKind::OffsetIndex),
-            base_offset,
-            end: self.end_of_closed(base_offset),
-            size_bytes: segment.size_bytes,
-            position: 0,
-            next_offset: base_offset,
-            batches: 0,
-            quarantine: Quarantine::default(),
-            first_damage: None,
+        let (segment, end) = match self.closed.get(&base_offset) {
+            Some(segment) => (segment, self.end_of_closed(base_offset)),
+            None if base_offset == self.active.segment.base_offset => {
+                let unwritten = self.active.tail.first_unwritten_offset();
+                (&self.active.segment, unwritten.unwrap_or(self.end_offset))
+            }
+            None => return None,
         };
+        let path = |kind| segment.path(&self.dir, kind);
+        let size_bytes = self.readable_bytes(base_offset);
+        let mut job = Job::new(
+            path(FileKind::Log),
+            path(FileKind::OffsetIndex),
+            base_offset..end,
+            size_bytes,
+        );
+        if self.integrity.is_replicated && !planted::is(Bug::BatchEpochNotChecked) {
+            job.epochs = self.epochs.clone();
+        }
         Some((segment.id, job))
+    }
+
+    /// The file of a segment could not be opened. Retention or compaction may have removed it meanwhile.
+    fn not_verified(&mut self, base_offset: Offset, segment_id: u64, now: Timestamp) {
+        // Readers that wait for the verification must go on.
+        match self.closed.get_mut(&base_offset) {
+            Some(segment) if segment.id == segment_id => segment.verified = now,
+            _ if self.active.segment.id == segment_id => {
+                self.integrity.active_verified = Some((segment_id, now))
+            }
+            _ => {}
+        }
+        self.fail_if_vanished(segment_id);
+    }
+
+    /// The first bad range with records that are not deleted, and the base offset of its segment.
+    pub(super) fn first_bad_range(&self) -> Option<(Offset, BadRange)> {
+        self.quarantines.iter().find_map(|(base_offset, quarantine)| {
+            let mut ranges = quarantine.ranges().iter();
+            Some((
+                *base_offset,
+                *ranges.find(|range| range.next_offset > self.local_start)?,
+            ))
+        })
     }
 
     fn tell(&self, segment: Offset, known: &Quarantine, found: &Quarantine, damage: Option<DamageAt>) {

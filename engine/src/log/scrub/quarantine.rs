@@ -36,6 +36,13 @@ pub struct BadRange {
     pub next_offset: Offset,
 }
 
+impl BadRange {
+    /// The range has offsets but no bytes: the segment ends too early. Such a range is only in memory.
+    pub fn is_gap(&self) -> bool {
+        self.position == self.end
+    }
+}
+
 /// All bad ranges of a segment.
 ///
 /// Invariant: the ranges are in order of position and of offset, with valid bytes between any two.
@@ -78,6 +85,14 @@ impl Quarantine {
 
     pub fn is_empty(&self) -> bool {
         self.ranges.is_empty()
+    }
+
+    /// The ranges that have bytes.
+    pub(crate) fn without_gap(&self) -> Quarantine {
+        let ranges = self.ranges.iter().filter(|range| !range.is_gap());
+        Quarantine {
+            ranges: ranges.copied().collect(),
+        }
     }
 
     /// Adds a range after the others. Extends the last one if the two touch, or if there are too many.

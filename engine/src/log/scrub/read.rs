@@ -36,7 +36,10 @@ impl State {
                 return None;
             }
             match self.locate_in(base_offset, from, read_from) {
-                Ok(None) => (base_offset, from) = (next, from.max(next)),
+                Ok(None) => match self.check_gap(base_offset, from) {
+                    Ok(()) => (base_offset, from) = (next, from.max(next)),
+                    Err(gap) => return Some(Err(self.read_error(from, gap.into()))),
+                },
                 Ok(Some(_)) => return None,
                 Err(error) => return Some(Err(self.read_error(from, error))),
             }

@@ -1,0 +1,224 @@
+//! What a log knows about its own damage, for the replica that repairs it from the leader.
+//!
+//! A log that another replica can repair has two further checks. Each can misjudge a log from Kafka or from an earlier release, and
+//! only another replica can tell:
+//! - Offsets that are missing at the end of a segment are lost, unless the log was compacted at some time.
+//! - The leader epoch of a batch is the one that `leader-epoch-checkpoint` names. No checksum covers either.
+
+use std::io;
+use std::ops::Range;
+
+use reactor::disk;
+
+use super::damage::{Damage, DamageAt};
+use super::file_name::FileKind;
+use super::handle::Log;
+use super::notes::Notes;
+use super::state::State;
+use crate::planted::{self, Bug};
+use types::{LeaderEpoch, Offset, Timestamp};
+
+/// A segment that was verified within this time is not verified again for a failed read. So a reader that fails again and again keeps the
+/// disk busy only for a part of the time.
+const VERIFIED_FOR_MS: i64 = 10_000;
+
+#[derive(Debug)]
+pub(crate) struct Integrity {
+    pub(super) is_replicated: bool,
+    pub(super) notes: Notes,
+    /// A repair needs the log, so the scrubber gives way.
+    pub(super) is_scrub_paused: bool,
+    /// Recovery has read the producers and the aborted transactions around a bad range. They may lack what that range had.
+    pub(super) has_skipped_damage: bool,
+    /// An offset at which a read has failed. Its segment is verified next.
+    pub(super) suspect: Option<Offset>,
+    /// The first batch whose leader epoch differs from the log's epochs.
+    pub(super) false_epoch: Option<Offset>,
+    /// The id of the active segment, and when it was verified.
+    pub(super) active_verified: Option<(u64, Timestamp)>,
+}
+
+impl Integrity {
+    pub(super) fn new(notes: Notes, has_skipped_damage: bool) -> Integrity {
+        Integrity {
+            is_replicated: false,
+            notes,
+            is_scrub_paused: false,
+            has_skipped_damage,
+            suspect: None,
+            false_epoch: None,
+            active_verified: None,
+        }
+    }
+}
+
+/// Damage inside a log.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Flaw {
+    /// The bytes of these offsets are invalid, and quarantined.
+    BadRange(Range<Offset>),
+    /// A segment ends before these offsets, and the next one begins behind them.
+    Gap(Range<Offset>),
+    /// The batch at this offset and the log's epochs contradict each other. The records are readable.
+    FalseEpoch(Offset),
+}
+
+impl Flaw {
+    pub fn offsets(&self) -> Range<Offset> {
+        match self {
+            Flaw::BadRange(offsets) | Flaw::Gap(offsets) => offsets.clone(),
+            Flaw::FalseEpoch(offset) => *offset..offset.next(),
+        }
+    }
+}
+
+impl Log {
+    /// Whether another replica can repair this log: see the module's documentation.
+    pub fn set_replicated(&self, is_replicated: bool) {
+        self.inner.state.borrow_mut().integrity.is_replicated = is_replicated;
+    }
+
+    pub fn is_replicated(&self) -> bool {
+        self.inner.state.borrow().integrity.is_replicated
+    }
+
+    /// The first known damage in records that are not deleted.
+    pub fn first_flaw(&self) -> Option<Flaw> {
+        let state = self.inner.state.borrow();
+        let bad_range = state.first_bad_range().map(|(_, range)| match range.is_gap() {
+            true => Flaw::Gap(range.first_offset..range.next_offset),
+            false => Flaw::BadRange(range.first_offset..range.next_offset),
+        });
+        let false_epoch = state
+            .integrity
+            .false_epoch
+            .filter(|offset| *offset >= state.local_start);
+        bad_range.or(false_epoch.map(Flaw::FalseEpoch))
+    }
+
+    /// Asks for a verification of the segment that has `offset`, unless it was verified a moment ago. See [`Log::verify_suspect`].
+    pub fn suspect(&self, offset: Offset) {
+        self.inner.state.borrow_mut().suspect(offset);
+    }
+
+    pub fn has_suspect(&self) -> bool {
+        self.inner.state.borrow().integrity.suspect.is_some()
+    }
+
+    /// A leader's batch has an earlier epoch than the last record of this log, although the leader sees no divergence.
+    pub fn doubt_latest_epoch(&self) {
+        let mut state = self.inner.state.borrow_mut();
+        let start = state.epochs.latest().map(|latest| latest.start_offset);
+        if let Some(start) = start.filter(|start| *start < state.end_offset) {
+            let start = start.max(state.local_start);
+            state.note_false_epoch(start);
+        }
+    }
+
+    /// While paused, [`Log::scrub`] ends at its next step. At its limited rate it could keep a repair waiting for hours.
+    pub fn set_scrub_paused(&self, is_paused: bool) {
+        self.inner.state.borrow_mut().integrity.is_scrub_paused = is_paused;
+    }
+
+    /// When the active segment was created or last verified. `NONE`: not since the log was opened.
+    pub fn active_checked(&self) -> Timestamp {
+        self.inner.state.borrow().active.checked
+    }
+
+    /// Restores [`Log::active_checked`] from before the log was closed. So opening an idle log does not make it due for the scrubber.
+    pub fn set_active_checked(&self, checked: Timestamp) {
+        self.inner.state.borrow_mut().active.checked = checked;
+    }
+
+    /// Whether a gap in the offsets would be damage.
+    pub fn expects_no_gaps(&self) -> bool {
+        self.inner.state.borrow().expects_no_gaps()
+    }
+
+    /// The other replicas have the same gaps, so compaction has left them before the topic's policy changed.
+    pub fn accept_gaps(&self) {
+        self.inner.state.borrow_mut().accept_gaps();
+    }
+
+    /// The leader epoch of the last record before `offset`.
+    pub fn epoch_before(&self, offset: Offset) -> Option<LeaderEpoch> {
+        self.inner.state.borrow().epochs.epoch_before(offset)
+    }
+
+    /// The base offset of the segment that has `offset`. A truncation there reads none of its bytes.
+    pub fn segment_start(&self, offset: Offset) -> Offset {
+        self.inner.state.borrow().floor_segment(offset)
+    }
+}
+
+impl State {
+    pub(super) fn expects_no_gaps(&self) -> bool {
+        let was_compacted = self.cleaned_to.is_some_and(|cleaned| cleaned > self.local_start);
+        self.integrity.is_replicated
+            && !(self.config.cleanup_policy.compact || was_compacted || self.integrity.notes.has_gaps)
+            && !planted::is(Bug::GapsNotChecked)
+    }
+
+    /// Fails if a read would skip the offsets from `from` to the end of this closed segment, which has no batch for them.
+    pub(super) fn check_gap(&self, base_offset: Offset, from: Offset) -> Result<(), DamageAt> {
+        let found = self.end_of_closed(base_offset);
+        if from >= found || !self.expects_no_gaps() {
+            return Ok(());
+        }
+        Err(DamageAt {
+            position: self.readable_bytes(base_offset),
+            damage: Damage::Gap {
+                expected: from,
+                found,
+            },
+        })
+    }
+
+    pub(super) fn accept_gaps(&mut self) {
+        self.note_gaps();
+        self.quarantines.retain(|_, quarantine| {
+            *quarantine = quarantine.without_gap();
+            !quarantine.is_empty()
+        });
+    }
+
+    pub(super) fn suspect(&mut self, offset: Offset) {
+        let verified = self.verified(self.floor_segment(offset));
+        let is_due =
+            !verified.is_some() || State::now().0.abs_diff(verified.0) >= VERIFIED_FOR_MS.unsigned_abs();
+        if is_due {
+            self.integrity.suspect.get_or_insert(offset);
+        }
+    }
+
+    /// When the segment was last verified. `NONE`: not since the log was opened.
+    pub(super) fn verified(&self, base_offset: Offset) -> Timestamp {
+        match (self.closed.get(&base_offset), self.integrity.active_verified) {
+            (Some(segment), _) => segment.verified,
+            (None, Some((id, verified))) if id == self.active.segment.id => verified,
+            (None, _) => Timestamp::NONE,
+        }
+    }
+
+    pub(super) fn note_false_epoch(&mut self, offset: Offset) {
+        let known = self
+            .integrity
+            .false_epoch
+            .filter(|known| *known >= self.local_start);
+        if known.is_none_or(|known| offset < known) {
+            tracing::error!(partition = %self.partition, %offset, "the leader epoch of a batch contradicts the log's epochs");
+            self.integrity.false_epoch = Some(offset);
+        }
+    }
+
+    /// Takes a replicated log offline if the file of one of its segments has vanished. Opening it again finds what is lost.
+    pub(super) fn fail_if_vanished(&mut self, segment_id: u64) {
+        let path = (self.closed.values().chain([&self.active.segment]))
+            .find(|segment| segment.id == segment_id)
+            .map(|segment| segment.path(&self.dir, FileKind::Log));
+        let is_changing = self.flush.is_truncating() || !self.is_in_service();
+        if self.integrity.is_replicated && !is_changing && path.is_some_and(|path| !disk::exists(&path)) {
+            self.fail("verify segment", io::ErrorKind::NotFound.into());
+        }
+    }
+}

@@ -1,0 +1,277 @@
+//! A replicated log finds its damage, and takes the leader's batches in place of it.
+
+use std::fs;
+
+use bytes::Bytes;
+use engine::batch::Batches;
+use engine::log::{Flaw, Log, LogConfig, OpenState, PatchProgress, ReadError, RecoveryReport, ScrubRules};
+use types::{Offset, Timestamp};
+
+use crate::support::*;
+
+const RULES: ScrubRules = ScrubRules {
+    interval_ms: 1000,
+    bytes_per_second: 0.0,
+};
+const END: Offset = Offset(40);
+const CLEAN: OpenState = OpenState {
+    clean: true,
+    recovery_point: Some(END),
+    log_start: Some(Offset::ZERO),
+    cleaned: None,
+};
+
+/// The closed log of a leader, with one record in each batch, and the names of its segments.
+async fn written() -> (Fixture, Vec<String>) {
+    let fixture = Fixture::new();
+    let log = fixture.open(small_config()).await;
+    for _ in 0..END.0 {
+        produce(&log, batch(1, NOW.0, 100)).await;
+    }
+    log.close().await.unwrap();
+    let mut names = fixture.names();
+    names.retain(|name| name.ends_with(".log"));
+    names.sort();
+    assert!(names.len() >= 4, "{names:?}");
+    (fixture, names)
+}
+
+/// A replica of the log, in which `change` has altered one segment.
+async fn damaged(
+    leader: &Fixture,
+    name: &str,
+    start: OpenState,
+    change: fn(&mut Vec<u8>),
+) -> (Fixture, Log, RecoveryReport) {
+    let fixture = leader.copy();
+    let mut bytes = fs::read(fixture.path(name)).unwrap();
+    change(&mut bytes);
+    fs::write(fixture.path(name), bytes).unwrap();
+    let (log, report) = fixture.open_with(small_config(), start).await;
+    log.set_replicated(true);
+    (fixture, log, report)
+}
+
+fn batch_bytes(segment: &[u8]) -> usize {
+    Batches::new(segment).next().unwrap().unwrap().size_bytes()
+}
+
+fn base_of(name: &str) -> Offset {
+    Offset(name.trim_end_matches(".log").parse().unwrap())
+}
+
+/// Gives the patch one batch of the leader at a time.
+async fn patch(log: &Log, leader: &Log) -> PatchProgress {
+    let mut patch = log.begin_patch().expect("a patch");
+    loop {
+        let slice = leader.read(patch.next_offset(), 1, END, true).unwrap();
+        match log
+            .write_patch(&mut patch, Bytes::from(bytes_of(&slice.pieces)))
+            .await
+            .unwrap()
+        {
+            PatchProgress::Incomplete => {}
+            done => return done,
+        }
+    }
+}
+
+/// Breaks in production: a repair leaves other bytes than the leader has, or costs the records behind the damage.
+#[test]
+fn a_patch_restores_the_bytes_of_the_leader() {
+    let changes: [fn(&mut Vec<u8>); 5] = [
+        |bytes| bytes[100] ^= 1,
+        |bytes| bytes[10] ^= 1,
+        |bytes| bytes.truncate(batch_bytes(bytes) + 30),
+        |bytes| bytes.truncate(2 * batch_bytes(bytes)),
+        |bytes| bytes.clear(),
+    ];
+    run(async {
+        let (original, names) = written().await;
+        let (leader, _) = original.open_with(small_config(), CLEAN).await;
+        for (number, change) in changes.into_iter().enumerate() {
+            let (fixture, log, _) = damaged(&original, &names[1], CLEAN, change).await;
+            assert_eq!(
+                log.scrub(NOW, RULES).await.unwrap().ranges_found,
+                1,
+                "change {number}"
+            );
+            let has_bytes = matches!(log.first_flaw(), Some(Flaw::BadRange(_)));
+            log.keep_bad_ranges().await;
+            assert_eq!(
+                patch(&log, &leader).await,
+                PatchProgress::Complete,
+                "change {number}"
+            );
+            assert_eq!(
+                (log.first_flaw(), rows(&log)),
+                (None, rows(&leader)),
+                "change {number}"
+            );
+            assert_eq!(
+                fs::read(fixture.path(&names[1])).unwrap(),
+                fs::read(original.path(&names[1])).unwrap()
+            );
+            let has = |suffix| fixture.names().iter().any(|name| name.ends_with(suffix));
+            assert_eq!(
+                (has(".damaged"), has(".quarantine")),
+                (has_bytes, false),
+                "change {number}"
+            );
+        }
+    });
+}
+
+/// Breaks in production: the leader's batches of another history overwrite intact ones behind the range.
+#[test]
+fn batches_of_another_size_are_no_patch() {
+    run(async {
+        let (original, names) = written().await;
+        let other = Fixture::new();
+        let leader = other.open(small_config()).await;
+        for _ in 0..END.0 {
+            produce(&leader, batch(1, NOW.0, 120)).await;
+        }
+        let (fixture, log, _) = damaged(&original, &names[1], CLEAN, |bytes| bytes[100] ^= 1).await;
+        let before = fs::read(fixture.path(&names[1])).unwrap();
+        log.scrub(NOW, RULES).await.unwrap();
+        assert_eq!(patch(&log, &leader).await, PatchProgress::Mismatch);
+        assert_eq!(fs::read(fixture.path(&names[1])).unwrap(), before);
+    });
+}
+
+/// Breaks in production: consumers skip the records of a shortened segment without an error, or a topic that was compacted in the
+/// past becomes unreadable.
+#[test]
+fn a_gap_stops_readers_until_it_is_accepted() {
+    run(async {
+        let (original, names) = written().await;
+        let (fixture, log, _) = damaged(&original, &names[1], CLEAN, |bytes| {
+            bytes.truncate(batch_bytes(bytes))
+        })
+        .await;
+        let gap = base_of(&names[1]).next()..base_of(&names[2]);
+        assert!(matches!(
+            log.read(gap.start, 1, END, true),
+            Err(ReadError::Damaged { .. })
+        ));
+        log.verify_suspect(NOW).await.unwrap();
+        assert_eq!(log.first_flaw(), Some(Flaw::Gap(gap.clone())));
+
+        log.accept_gaps();
+        log.close().await.unwrap();
+        let (log, _) = fixture.open_with(small_config(), CLEAN).await;
+        log.set_replicated(true);
+        assert_eq!(log.scrub(NOW, RULES).await.unwrap().ranges_found, 0);
+        assert_eq!(
+            log.read(gap.start, 1, END, true).unwrap().next_offset,
+            gap.end.next()
+        );
+    });
+}
+
+/// Breaks in production: a quiet partition has only an active segment, and nobody notices its damage for a week.
+#[test]
+fn an_active_segment_with_damage_is_closed_and_quarantined() {
+    run(async {
+        let (original, names) = written().await;
+        let active = names.last().unwrap();
+        let (_fixture, log, _) = damaged(&original, active, CLEAN, |bytes| bytes[100] ^= 1).await;
+        log.set_replicated(false);
+        assert_eq!(log.scrub(NOW, RULES).await.unwrap().ranges_found, 0);
+        log.set_replicated(true);
+        log.scrub(Timestamp(NOW.0 + 1), RULES).await.unwrap();
+        assert_eq!(
+            log.first_flaw(),
+            Some(Flaw::BadRange(base_of(active)..base_of(active).next()))
+        );
+        assert_eq!(log.segment_count(), names.len() + 1);
+    });
+}
+
+/// Breaks in production: a replica with a wrong epoch tells its followers to truncate committed records.
+#[test]
+fn a_flipped_leader_epoch_is_found_and_stays_readable() {
+    run(async {
+        let (original, names) = written().await;
+        let (_fixture, log, _) = damaged(&original, &names[1], CLEAN, |bytes| bytes[14] ^= 1).await;
+        log.scrub(NOW, RULES).await.unwrap();
+        assert_eq!(log.first_flaw(), Some(Flaw::FalseEpoch(base_of(&names[1]))));
+        assert_eq!(rows(&log).len() as i64, END.0);
+    });
+}
+
+/// Breaks in production: a flipped bit raises an offset, so the damaged log looks the longest and is elected.
+#[test]
+fn recovery_keeps_no_batch_whose_offset_the_next_one_contradicts() {
+    run(async {
+        let (original, names) = written().await;
+        let crashed = OpenState::default();
+        let (_fixture, log, _) = damaged(&original, &names[2], crashed, |bytes| bytes[6] ^= 1).await;
+        assert_eq!(log.end_offset(), base_of(&names[2]));
+    });
+}
+
+/// Breaks in production: a leader without its first segment raises the log start of all replicas.
+#[test]
+fn recovery_names_the_offsets_of_a_vanished_segment() {
+    run(async {
+        let (original, names) = written().await;
+        for (at, clean) in [(0, true), (0, false), (1, true), (1, false)] {
+            let fixture = original.copy();
+            fs::remove_file(fixture.path(&names[at])).unwrap();
+            let (_, report) = fixture
+                .open_with(small_config(), OpenState { clean, ..CLEAN })
+                .await;
+            assert_eq!(
+                report.missing,
+                Some(base_of(&names[at])..base_of(&names[at + 1])),
+                "{at} {clean}"
+            );
+        }
+        assert_eq!(original.open_with(small_config(), CLEAN).await.1.missing, None);
+    });
+}
+
+/// Breaks in production: each crash after a retention makes the replica leave the ISR, and fetch its whole log again.
+#[test]
+fn segments_that_retention_has_removed_are_not_missing_after_a_crash() {
+    run(async {
+        let (fixture, names) = written().await;
+        let config = LogConfig {
+            retention_bytes: 2500,
+            ..small_config()
+        };
+        let (log, _) = fixture.open_with(config, CLEAN).await;
+        log.set_replicated(true);
+        log.set_high_watermark(END);
+        assert!(retain(&log, NOW.0).await > 0 && log.start_offset() >= base_of(&names[1]));
+        let crashed = OpenState {
+            clean: false,
+            ..CLEAN
+        };
+        assert_eq!(
+            fixture.copy().open_with(small_config(), crashed).await.1.missing,
+            None
+        );
+    });
+}
+
+/// Breaks in production: an operator restarts a broker that waits for a leader, and its damaged log then counts as intact.
+#[test]
+fn notes_about_damage_survive_a_restart() {
+    run(async {
+        let (fixture, _) = written().await;
+        for (is_torn, refetch) in [
+            (true, Some(Offset(3)..Offset(9))),
+            (true, Some(Offset(0)..END)),
+            (false, None),
+        ] {
+            let (log, _) = fixture.open_with(small_config(), CLEAN).await;
+            log.set_torn(is_torn);
+            log.set_pending_refetch(refetch.clone()).await;
+            let (log, _) = fixture.copy().open_with(small_config(), CLEAN).await;
+            assert_eq!((log.is_torn(), log.pending_refetch()), (is_torn, refetch));
+        }
+    });
+}
