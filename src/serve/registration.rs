@@ -50,5 +50,6 @@ pub fn of(node: &Node, directories: &Directories) -> Registration {
         } else {
             PreviousShutdown::Unclean
         },
+        clean_epochs: directories.clean_epochs(),
     }
 }

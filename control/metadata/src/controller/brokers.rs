@@ -52,6 +52,14 @@ impl Controller {
                     "Another broker is registered with that broker id.",
                 ));
             }
+            if request.previous_shutdown == PreviousShutdown::Unclean
+                && context.liveness.awaits_outage(now, id)
+            {
+                return Err(ApiError::new(
+                    ErrorCode::StaleBrokerEpoch,
+                    "The controller has yet to learn whether the other brokers have crashed, too.",
+                ));
+            }
         }
         let amended = existing.filter(|broker| broker.incarnation_id == request.incarnation_id);
         let broker_epoch = amended.map_or(BrokerEpoch(context.next_offset.0), |broker| broker.epoch);

@@ -144,6 +144,8 @@ impl Controller {
                 | Request::UnregisterBroker(_)
                 | Request::AssignDirectories(_)
                 | Request::AlterPartition(_)
+                | Request::ReportDamage(_)
+                | Request::ReportLogs(_)
         );
         let decision = match request {
             Request::CreateTopics(request) => self.create_topics(context, request, image),
@@ -160,7 +162,9 @@ impl Controller {
             Request::AssignDirectories(request) => self.assign_directories(request, image),
             Request::BrokerHeartbeat(request) => self.broker_heartbeat(context, &request, image),
             Request::AlterPartition(request) => self.alter_partition(request, image),
-            Request::ElectLeaders(request) => Ok(self.elect_leaders(request, image)),
+            Request::ElectLeaders(request) => Ok(self.elect_leaders(context, request, image)),
+            Request::ReportDamage(request) => self.report_damage(context, &request, image),
+            Request::ReportLogs(request) => self.report_logs(context, &request, image),
             Request::AlterPartitionReassignments(request) => {
                 Ok(self.alter_partition_reassignments(request, image))
             }

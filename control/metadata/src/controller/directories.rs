@@ -10,6 +10,7 @@ use uuid::Uuid;
 use super::decider::{Controller, Decision};
 use super::elections::{Candidates, build};
 use super::error::ApiError;
+use super::partition_change::Loss;
 use super::producer_ids::check_broker_epoch;
 use super::request::AssignDirectories;
 use super::response::Response;
@@ -110,7 +111,7 @@ impl Controller {
                 let found = (topic, *id, partition);
                 let mut change = configs.change(found);
                 change.isr.retain(|member| *member != broker);
-                change.unclean = Some(broker);
+                change.unclean = Some((broker, Loss::Directory));
                 build(change, image, found, candidates).map(Record::from)
             });
             changes.collect()

@@ -1,8 +1,9 @@
 //! ElectLeaders: an operator elects preferred leaders, or any live replicas (KIP-460).
 
-use super::decider::{Controller, Decision};
+use super::decider::{Context, Controller, Decision};
 use super::elections::{self, Candidates, ElectionConfigs, Found};
 use super::error::ApiError;
+use super::log_comparison::LogReports;
 use super::partition_change::Election;
 use super::request::{ElectLeaders, ElectionType};
 use super::response::{ElectedPartition, Response};
@@ -11,8 +12,13 @@ use crate::record::Record;
 use types::{ErrorCode, PartitionId};
 
 impl Controller {
-    pub(super) fn elect_leaders(&self, request: ElectLeaders, image: &ClusterImage) -> Decision {
-        let election_type = request.election_type;
+    pub(super) fn elect_leaders(
+        &self,
+        context: &mut Context<'_>,
+        request: ElectLeaders,
+        image: &ClusterImage,
+    ) -> Decision {
+        let (election_type, reports) = (request.election_type, &*context.liveness.log_reports());
         self.with_election_configs(image, |mut configs| {
             let mut records = Vec::new();
             let mut results = Vec::new();
@@ -21,7 +27,8 @@ impl Controller {
                     for topic in image.topics() {
                         for (id, partition) in &topic.partitions {
                             let found = (topic, *id, partition);
-                            let result = elect(election_type, found, image, &mut configs, &mut records);
+                            let result =
+                                elect(election_type, found, image, reports, &mut configs, &mut records);
                             // A request for all partitions gets answers only for those that needed an
                             // election.
                             if !matches!(&result, Err(error) if error.code == ErrorCode::ElectionNotNeeded) {
@@ -38,7 +45,7 @@ impl Controller {
                     for (topic, partitions) in topics {
                         for partition in partitions {
                             let result = find(&topic, partition, image).and_then(|found| {
-                                elect(election_type, found, image, &mut configs, &mut records)
+                                elect(election_type, found, image, reports, &mut configs, &mut records)
                             });
                             results.push(ElectedPartition {
                                 topic: topic.clone(),
@@ -72,6 +79,7 @@ fn elect(
     election_type: ElectionType,
     found: Found<'_>,
     image: &ClusterImage,
+    reports: &LogReports,
     configs: &mut ElectionConfigs<'_>,
     records: &mut Vec<Record>,
 ) -> Result<(), ApiError> {
@@ -88,6 +96,9 @@ fn elect(
         ElectionType::Preferred => Election::Preferred,
         ElectionType::Unclean => Election::Unclean,
     };
+    if election_type == ElectionType::Unclean {
+        change.compared = reports.best_so_far(found, image);
+    }
     match elections::build(change, image, found, Candidates::default()) {
         Some(record) => {
             records.push(Record::from(record));

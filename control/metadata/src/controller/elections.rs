@@ -7,7 +7,8 @@ use uuid::Uuid;
 
 use super::decider::Controller;
 use super::directories::DirectoryChoice;
-use super::partition_change::{Election, PartitionChange};
+use super::features::all_report_logs;
+use super::partition_change::{Election, Loss, PartitionChange};
 use super::request::PreviousShutdown;
 use crate::image::{BrokerImage, ClusterImage, ConfigResource, LeaderRecovery, PartitionImage, TopicImage};
 use crate::record::{PartitionChangeRecord, Record};
@@ -55,7 +56,7 @@ impl<'a> Candidates<'a> {
 
 /// Whether the broker can use the directory of its replica. Always true for a partition's only replica: no
 /// other broker could lead, and the broker itself reports what is wrong.
-fn has_directory(broker: &BrokerImage, partition: &PartitionImage) -> bool {
+pub(super) fn has_directory(broker: &BrokerImage, partition: &PartitionImage) -> bool {
     if partition.replicas.len() == 1 {
         return true;
     }
@@ -82,6 +83,7 @@ pub(super) struct ElectionConfigs<'a> {
     /// For topics without overrides.
     default: Option<ElectionConfig>,
     last: Option<(Uuid, ElectionConfig)>,
+    compares_logs: bool,
 }
 
 impl<'a> ElectionConfigs<'a> {
@@ -106,6 +108,7 @@ impl<'a> ElectionConfigs<'a> {
         let mut change = PartitionChange::new(topic.id, id, partition, config.min_insync_replicas);
         change.election = Election::of_topic(config.unclean_election);
         change.is_tiered = config.is_tiered;
+        change.compares_logs = self.compares_logs && partition.replicas.len() > 1;
         change
     }
 }
@@ -123,6 +126,7 @@ impl Controller {
                 view,
                 default: None,
                 last: None,
+                compares_logs: all_report_logs(image),
             })
         })
     }
@@ -165,8 +169,8 @@ impl Controller {
 
     /// A new process of `broker` has registered: removes its previous process as leader and from every ISR.
     ///
-    /// After an unclean shutdown it is no longer eligible either, unless it was the last leader and no other
-    /// replica is eligible (KIP-966). A partition without other replicas stays with the broker. After an
+    /// After an unclean shutdown it is no longer eligible either, and leads only after a comparison of logs
+    /// (KIP-966). A partition without other replicas stays with the broker. After an
     /// unclean shutdown it has no leader until the broker is unfenced. It then gets a new leader epoch, by
     /// which consumers notice the loss. After a clean shutdown nothing was lost, so a restart writes no
     /// record per partition.
@@ -190,7 +194,8 @@ impl Controller {
                 let is_only_replica = partition.replicas.len() == 1;
                 let is_touched = partition.isr.contains(&broker)
                     || partition.leader == Some(broker)
-                    || was_unclean && partition.eligible_leader_replicas.contains(&broker);
+                    || was_unclean && partition.eligible_leader_replicas.contains(&broker)
+                    || was_unclean && partition.last_known_elr.contains(&broker);
                 let is_lost = is_only_replica
                     && is_elsewhere(partition, broker, log_dirs)
                     && configs.of(found.0).is_tiered;
@@ -203,7 +208,11 @@ impl Controller {
                 }
                 change.isr.retain(|member| *member != broker);
                 if was_unclean && !is_only_replica {
-                    change.unclean = Some(broker);
+                    let loss = match log_dirs.is_empty() || is_elsewhere(partition, broker, log_dirs) {
+                        true => Loss::Directory,
+                        false => Loss::Process,
+                    };
+                    change.unclean = Some((broker, loss));
                 }
                 records.extend(build(change, image, found, candidates).map(Record::from));
             }
@@ -241,8 +250,9 @@ impl Controller {
     /// Removes the eligible replicas of partitions whose ISR now has `min.insync.replicas` members.
     pub(super) fn review_eligible_replicas(&self, image: &ClusterImage) -> Vec<Record> {
         self.with_election_configs(image, |mut configs| {
-            let has_eligible =
-                partitions(image).filter(|(_, _, partition)| !partition.eligible_leader_replicas.is_empty());
+            let has_eligible = partitions(image).filter(|(_, _, partition)| {
+                !partition.eligible_leader_replicas.is_empty() || !partition.last_known_elr.is_empty()
+            });
             let changes = has_eligible.filter_map(|found| {
                 let change = configs.change(found);
                 build(change, image, found, Candidates::default()).map(Record::from)

@@ -43,6 +43,8 @@ const WITH_STREAMS_GROUPS: i16 = 5;
 const WITH_DEAD_LETTERS: i16 = 6;
 /// The first level of [`RINGLOG_FEATURE`] with the audit topic.
 const WITH_AUDIT: i16 = 7;
+/// The first level of [`RINGLOG_FEATURE`] whose brokers report damage, and the ends of their logs for elections.
+const WITH_LOG_REPORTS: i16 = 8;
 /// Feature levels that this version supports: feature, minimum, maximum. Besides `metadata.version`, these
 /// are levels that an adopted Kafka 4 cluster may have. Support for a level does not mean that the feature's
 /// APIs are served.
@@ -58,7 +60,7 @@ pub const FEATURE_RANGES: [(&str, i16, i16); 9] = [
     (SHARE_VERSION_FEATURE, 0, 2),
     (STREAMS_VERSION_FEATURE, 0, 1),
     (TRANSACTION_VERSION_FEATURE, 0, 2),
-    (RINGLOG_FEATURE, 0, WITH_AUDIT),
+    (RINGLOG_FEATURE, 0, WITH_LOG_REPORTS),
     // A broker registers it only if it has a bucket.
     (REMOTE_VERSION_FEATURE, 0, REMOTE_VERSION),
 ];
@@ -86,6 +88,12 @@ pub fn all_serve_transactions(image: &ClusterImage) -> bool {
 /// brokers would let clients write to it.
 pub fn all_know_audit(image: &ClusterImage) -> bool {
     all_have(image, WITH_AUDIT)
+}
+
+/// Whether all registered brokers report their logs, and know such reports as the controller. An election would wait for ever for
+/// the report of an older broker.
+pub fn all_report_logs(image: &ClusterImage) -> bool {
+    all_have(image, WITH_LOG_REPORTS)
 }
 
 /// Whether the cluster has enabled consumer groups (KIP-848).

@@ -14,13 +14,17 @@
 //! | many brokers silent at the same time | the network or the store has failed | one session later |
 //! | no event for half a session | the controller was suspended; heartbeats are unread | half a session later |
 //! | a third fence within a minute | it flaps | and stays fenced for 1 s, then 2, 4 .. 60 s |
+//! | the controller's process is new, and has heard no broker | all may have crashed | together with all others, see [`Liveness::suspect_outage`] |
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
+use engine::planted::{self, Bug};
 use reactor::Instant;
 use types::{BrokerId, Offset};
 
+use super::features::all_report_logs;
+use super::log_comparison::LogReports;
 use crate::image::ClusterImage;
 use config::ClusterTiming;
 
@@ -130,6 +134,9 @@ pub struct Liveness {
     brokers: BTreeMap<BrokerId, Broker>,
     /// Time of the last event. A long gap before the next one means that this process was suspended.
     last_event: Option<Instant>,
+    /// The brokers that may have crashed together. Empty once one of them is heard.
+    outage: BTreeSet<BrokerId>,
+    log_reports: LogReports,
 }
 
 impl Liveness {
@@ -147,6 +154,8 @@ impl Liveness {
             token_check: Timer::every(Some(timing.token_check_interval_ms)),
             brokers: BTreeMap::new(),
             last_event: None,
+            outage: BTreeSet::new(),
+            log_reports: LogReports::default(),
         }
     }
 
@@ -160,6 +169,8 @@ impl Liveness {
         predecessor: Option<(BrokerId, Instant)>,
     ) {
         self.brokers.clear();
+        self.outage.clear();
+        self.log_reports = LogReports::default();
         self.last_event = Some(now);
         self.unclean_elections.restart(now);
         self.leader_balance.restart(now);
@@ -178,9 +189,44 @@ impl Liveness {
         }
     }
 
+    /// This process has become the controller before it has registered, so all brokers may have crashed. They leave the ISR
+    /// together, unless one of them is heard. Returns them.
+    ///
+    /// Timeline of the outage otherwise: brokers 1 and 2 register again, and leave the ISR in turn. Broker 3 stays away, and is
+    /// the whole ISR. It could have acknowledged records alone, so no other broker may lead.
+    pub fn suspect_outage(&mut self, image: &ClusterImage) -> Vec<BrokerId> {
+        if all_report_logs(image) && !planted::is(Bug::OutageEndsInTurn) {
+            let unfenced = image.brokers().values().filter(|broker| !broker.fenced);
+            self.outage = unfenced.map(|broker| broker.id).collect();
+        }
+        self.outage.iter().copied().collect()
+    }
+
+    /// A crashed broker wants to register. Returns whether it must wait until the others are heard or fenced.
+    pub(super) fn awaits_outage(&mut self, now: Instant, broker: BrokerId) -> bool {
+        let must_wait = self.outage.contains(&broker) && self.outage.len() > 1;
+        if must_wait {
+            self.gone(now, broker);
+        }
+        must_wait
+    }
+
+    /// When the last session of the brokers of an outage ends.
+    fn outage_end(&self) -> Option<Instant> {
+        let sessions = self.outage.iter().filter_map(|id| self.brokers.get(id)?.session);
+        sessions.map(|session| self.end(&session)).max()
+    }
+
+    pub(super) fn log_reports(&mut self) -> &mut LogReports {
+        &mut self.log_reports
+    }
+
     /// A heartbeat of the broker's current registration has arrived.
     pub fn heartbeat(&mut self, now: Instant, broker: BrokerId, metadata_offset: Offset) {
         self.detect_suspension(now);
+        if self.outage.contains(&broker) {
+            self.outage.clear();
+        }
         let state = self.brokers.entry(broker).or_default();
         state.metadata_offset = metadata_offset;
         state.is_fencing = false;
@@ -201,8 +247,11 @@ impl Liveness {
     /// When [`super::Controller::tick`] is next due, unless another event comes first. `None`: there is no
     /// deadline.
     pub fn next_deadline(&self) -> Option<Instant> {
-        let sessions = self.brokers.values().filter_map(|state| state.session);
-        let ends = sessions.map(|session| self.end(&session));
+        let others = self.brokers.iter().filter(|(id, _)| !self.outage.contains(id));
+        let sessions = others.filter_map(|(_, state)| state.session);
+        let ends = sessions
+            .map(|session| self.end(&session))
+            .chain(self.outage_end());
         // A regular tick, also when all brokers are well: if it comes late, this process was suspended.
         let has_sessions = self.brokers.values().any(|state| state.session.is_some());
         let pulse = self
@@ -280,6 +329,11 @@ impl Liveness {
                 silent.push(*id);
             }
         }
+        self.outage
+            .retain(|id| image.broker(*id).is_some_and(|broker| !broker.fenced));
+        if !self.outage.iter().all(|id| silent.contains(id)) {
+            silent.retain(|id| !self.outage.contains(id));
+        }
         silent
     }
 
@@ -320,6 +374,7 @@ impl Liveness {
     /// A new process of the broker has registered.
     pub(super) fn registered(&mut self, broker: BrokerId) {
         self.fenced_on_request(broker);
+        self.outage.remove(&broker);
         let state = self.brokers.entry(broker).or_default();
         state.metadata_offset = Offset(-1);
     }

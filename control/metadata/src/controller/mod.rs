@@ -10,6 +10,7 @@ mod client_quotas;
 mod configs;
 mod create_partitions;
 mod create_topics;
+mod damaged_replicas;
 mod decider;
 mod delegation_tokens;
 mod delete_topics;
@@ -22,6 +23,7 @@ mod features;
 mod heartbeats;
 mod internal_topics;
 mod liveness;
+mod log_comparison;
 mod mutation_quota;
 mod number;
 mod partition_change;
@@ -41,8 +43,9 @@ pub use deleted_folders::DeletedFolder;
 pub use error::ApiError;
 pub use features::{
     FEATURE_RANGES, METADATA_VERSION_FEATURE, METADATA_VERSION_MAX, METADATA_VERSION_MIN, RINGLOG_FEATURE,
-    SERVED_FEATURES, UnsupportedLevel, all_know_audit, all_serve_transactions, serves_consumer_groups,
-    serves_dead_letters, serves_share_groups, serves_streams_groups, unsupported_level,
+    SERVED_FEATURES, UnsupportedLevel, all_know_audit, all_report_logs, all_serve_transactions,
+    serves_consumer_groups, serves_dead_letters, serves_share_groups, serves_streams_groups,
+    unsupported_level,
 };
 pub use internal_topics::{InternalTopic, ShortTopic};
 pub use liveness::Liveness;
@@ -52,10 +55,11 @@ pub use request::{
     AllocateProducerIds, AlterClientQuotas, AlterConfigs, AlterConfigsResource, AlterPartition,
     AlterPartitionItem, AlterPartitionReassignments, AlterUserScramCredentials, AssignDirectories,
     AutoCreateTopics, BrokerHeartbeat, CreateAcls, CreateDelegationToken, CreatePartitions, CreateTopics,
-    DeleteAcls, DeleteTopics, ElectLeaders, ElectionType, ExpireDelegationToken, FeatureUpdate,
-    IncrementalAlterConfigs, IncrementalAlterConfigsResource, IncrementalOperation, NewPartitions, NewTopic,
-    PreviousShutdown, QuotaAlteration, RegisterBroker, RenewDelegationToken, Request, ScramCredentialChange,
-    TopicReassignments, TopicSelector, UnfenceBroker, UnregisterBroker, UpdateFeatures,
+    DamagedReplica, DeleteAcls, DeleteTopics, ElectLeaders, ElectionType, ExpireDelegationToken,
+    FeatureUpdate, IncrementalAlterConfigs, IncrementalAlterConfigsResource, IncrementalOperation, LogTail,
+    NewPartitions, NewTopic, PreviousShutdown, QuotaAlteration, RegisterBroker, RenewDelegationToken,
+    ReplicaDamage, ReportDamage, ReportLogs, ReportedLog, Request, ScramCredentialChange, TopicReassignments,
+    TopicSelector, UnfenceBroker, UnregisterBroker, UpdateFeatures,
 };
 pub use response::{
     AlteredPartition, AlteredResource, BrokerStatus, CreatedTopic, DelegationTokenState, DeletedTopic,

@@ -6,10 +6,14 @@
 //!    that leaves the ISR then has every acknowledged record, and is an *eligible leader replica*. With a
 //!    large enough ISR there are none.
 //! 3. The new leader is the first available one of: the current leader, the ISR in replica order, the
-//!    eligible replicas, the last known leader, and, only if asked for, any live replica. The last two may
-//!    lose records: the ISR is then the new leader alone, which has to recover before others join it.
+//!    eligible replicas, the replica with the best log (`log_comparison`), and, only if asked for, any live
+//!    replica. An election that may lose records makes the ISR the new leader alone, which has to recover
+//!    before others join it.
 //! 4. An election starts a new leader epoch. So does the removal of a replica, so that its fetches are
 //!    rejected.
+//! 5. A replica that crashes while it is in sync or eligible moves to `last_known_elr`, for as long as it would
+//!    have stayed eligible. While a broker of an earlier release is registered, that list has only the last
+//!    leader, which is elected in place of the best log.
 //!
 //! A partition's only replica never leaves the ISR. No other replica has the records, so marking it as
 //! eligible would add no information.
@@ -43,6 +47,17 @@ impl Election {
     }
 }
 
+/// Why a replica is not eligible, although it was in sync.
+#[derive(Copy, Clone, Debug, PartialEq, Eq)]
+pub(super) enum Loss {
+    /// Its process has crashed. Its log is complete, unless the disk is damaged.
+    Process,
+    /// Its log is out of reach, and may return.
+    Directory,
+    /// Its log lacks records.
+    Records,
+}
+
 /// A change under construction. Fields that are not set keep their value.
 pub(super) struct PartitionChange<'a> {
     topic_id: Uuid,
@@ -57,15 +72,22 @@ pub(super) struct PartitionChange<'a> {
     pub(super) adding: Vec<BrokerId>,
     pub(super) recovery: LeaderRecovery,
     /// A broker whose log may have lost records, so it is not eligible.
-    pub(super) unclean: Option<BrokerId>,
+    pub(super) unclean: Option<(BrokerId, Loss)>,
+    /// All brokers report their logs for elections.
+    pub(super) compares_logs: bool,
+    /// The result of that comparison. It counts if no in-sync or eligible replica can lead.
+    pub(super) compared: Option<Elected>,
+    /// A leader that stays gets a new epoch, too.
+    pub(super) needs_new_epoch: bool,
     /// The bucket is another copy, so even an only replica has something to recover.
     pub(super) is_tiered: bool,
 }
 
 /// The result of an election.
-struct Elected {
-    leader: Option<BrokerId>,
-    may_lose_records: bool,
+#[derive(Copy, Clone)]
+pub(super) struct Elected {
+    pub(super) leader: Option<BrokerId>,
+    pub(super) may_lose_records: bool,
 }
 
 impl<'a> PartitionChange<'a> {
@@ -87,6 +109,9 @@ impl<'a> PartitionChange<'a> {
             adding: before.adding_replicas.clone(),
             recovery: before.leader_recovery,
             unclean: None,
+            compares_logs: false,
+            compared: None,
+            needs_new_epoch: false,
             is_tiered: false,
         }
     }
@@ -121,7 +146,12 @@ impl<'a> PartitionChange<'a> {
                 eligible.clear();
             }
         }
-        let last_known = self.last_known_leader(elected.leader);
+        let last_known = match self.compares_logs {
+            // After a loss, no other log may count as complete.
+            true if elected.leader.is_some() && elected.may_lose_records => Vec::new(),
+            true => self.crashed_replicas(&eligible),
+            false => self.last_known_leader(elected.leader),
+        };
 
         let unless_same =
             |after: Vec<BrokerId>, before: &[BrokerId]| (after.as_slice() != before).then_some(after);
@@ -129,8 +159,8 @@ impl<'a> PartitionChange<'a> {
             .replicas
             .iter()
             .any(|replica| !self.replicas.contains(replica));
-        let names_leader =
-            elected.leader != before.leader || (is_replica_taken_away && elected.leader.is_some());
+        let needs_new_epoch = is_replica_taken_away || self.needs_new_epoch;
+        let names_leader = elected.leader != before.leader || (needs_new_epoch && elected.leader.is_some());
         let directories = self.directories(image, choice);
         let record = PartitionChangeRecord {
             topic_id: self.topic_id,
@@ -199,10 +229,37 @@ impl<'a> PartitionChange<'a> {
         }
         let is_taken_away =
             |replica: &BrokerId| before.replicas.contains(replica) && !self.replicas.contains(replica);
-        eligible.retain(|replica| {
-            !self.isr.contains(replica) && self.unclean != Some(*replica) && !is_taken_away(replica)
-        });
+        let is_unclean = |replica: &BrokerId| self.unclean.is_some_and(|(unclean, _)| unclean == *replica);
         eligible
+            .retain(|replica| !self.isr.contains(replica) && !is_unclean(replica) && !is_taken_away(replica));
+        eligible
+    }
+
+    /// The replicas that would be eligible if they had not crashed.
+    fn crashed_replicas(&self, eligible: &[BrokerId]) -> Vec<BrokerId> {
+        if self.isr.len() >= self.required() {
+            return Vec::new();
+        }
+        let before = self.before;
+        let mut crashed = before.last_known_elr.clone();
+        crashed.retain(|replica| {
+            self.replicas.contains(replica) && !self.isr.contains(replica) && !eligible.contains(replica)
+        });
+        let Some((broker, loss)) = self.unclean else {
+            return crashed;
+        };
+        let was_complete = before.isr.contains(&broker)
+            || before.eligible_leader_replicas.contains(&broker)
+            || crashed.contains(&broker);
+        crashed.retain(|replica| *replica != broker);
+        let stays = match loss {
+            Loss::Process => true,
+            // The partition waits for the only complete log.
+            Loss::Directory => self.isr.is_empty() && eligible.is_empty() && crashed.is_empty(),
+            Loss::Records => false,
+        };
+        crashed.extend((was_complete && stays).then_some(broker));
+        crashed
     }
 
     fn elect(&self, eligible: &[BrokerId], may_lead: &impl Fn(BrokerId) -> bool) -> Elected {
@@ -225,9 +282,16 @@ impl<'a> PartitionChange<'a> {
         if let Some(leader) = in_order.into_iter().find(is_fit) {
             return safely(leader);
         }
+        if let Some(compared) = self.compared {
+            return compared;
+        }
         let leader = self.last_leader(eligible).filter(|last| may_lead(*last));
         let leader = leader.or_else(|| match self.election {
-            Election::Unclean => self.replicas.iter().copied().find(|replica| may_lead(*replica)),
+            Election::Unclean => {
+                let crashed = self.before.last_known_elr.iter().filter(|_| self.compares_logs);
+                let mut in_order = crashed.chain(&self.replicas).copied();
+                in_order.find(|replica| self.replicas.contains(replica) && may_lead(*replica))
+            }
             Election::Preferred | Election::Online => None,
         });
         Elected {
@@ -236,14 +300,12 @@ impl<'a> PartitionChange<'a> {
         }
     }
 
-    /// The last known leader, if the ISR and the eligible replicas are empty.
+    /// The last known leader, if the ISR and the eligible replicas are empty and logs are not compared. The list is longer if
+    /// the rollback of a broker has interrupted a comparison. Its last member was in sync for the longest time.
     fn last_leader(&self, eligible: &[BrokerId]) -> Option<BrokerId> {
-        match self.before.last_known_elr.as_slice() {
-            [last] if self.isr.is_empty() && eligible.is_empty() && self.replicas.contains(last) => {
-                Some(*last)
-            }
-            _ => None,
-        }
+        let last = self.before.last_known_elr.last().copied();
+        let is_due = !self.compares_logs && self.isr.is_empty() && eligible.is_empty();
+        last.filter(|last| is_due && self.replicas.contains(last))
     }
 
     /// Remembers the last leader from when the ISR becomes empty until a new leader is elected.

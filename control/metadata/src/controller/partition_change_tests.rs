@@ -133,7 +133,7 @@ fn unclean_shutdown_ends_eligibility_but_the_last_leader_may_lead() {
     let before = partition(&[1, 2], &[2], Some(2));
     let lost = change(&before, 1, &[1], |change| {
         change.isr.clear();
-        change.unclean = Some(BrokerId(2));
+        change.unclean = Some((BrokerId(2), Loss::Process));
     });
     let lost = lost.expect("changes");
     assert_eq!(shape(&lost), (None, vec![], vec![], vec![2]));

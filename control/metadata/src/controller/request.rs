@@ -41,6 +41,8 @@ pub enum Request {
     CreateDelegationToken(CreateDelegationToken),
     RenewDelegationToken(RenewDelegationToken),
     ExpireDelegationToken(ExpireDelegationToken),
+    ReportDamage(ReportDamage),
+    ReportLogs(ReportLogs),
 }
 
 #[derive(Clone, Debug, PartialEq, Default, Serialize, Deserialize)]
@@ -214,6 +216,68 @@ pub struct AlterPartitionItem {
     /// strength of records that its previous process had (KIP-903). Epoch -1: not checked.
     pub new_isr: Vec<(BrokerId, BrokerEpoch)>,
     pub leader_recovery: LeaderRecovery,
+}
+
+/// Replicas of a broker have lost records that they had fsynced.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct ReportDamage {
+    pub broker_id: BrokerId,
+    pub broker_epoch: BrokerEpoch,
+    pub replicas: Vec<DamagedReplica>,
+}
+
+#[derive(Copy, Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DamagedReplica {
+    pub topic_id: Uuid,
+    pub partition: PartitionId,
+    /// The epoch that the broker knows.
+    #[serde(with = "number::leader_epoch")]
+    pub leader_epoch: LeaderEpoch,
+    pub damage: ReplicaDamage,
+}
+
+#[derive(Copy, Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum ReplicaDamage {
+    /// The log ends too early. As the leader it would make the other replicas truncate theirs.
+    LostEnd,
+    /// Records inside the log are unreadable. As the leader it would still serve all others.
+    BadRange,
+}
+
+/// A broker describes its logs of partitions that have no leader.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct ReportLogs {
+    pub broker_id: BrokerId,
+    pub broker_epoch: BrokerEpoch,
+    pub logs: Vec<ReportedLog>,
+}
+
+#[derive(Copy, Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ReportedLog {
+    pub topic_id: Uuid,
+    pub partition: PartitionId,
+    /// The epoch in which the partition has no leader. No log changes during it.
+    #[serde(with = "number::leader_epoch")]
+    pub leader_epoch: LeaderEpoch,
+    /// The epoch of the last record.
+    #[serde(with = "number::leader_epoch")]
+    pub last_epoch: LeaderEpoch,
+    #[serde(with = "number::offset")]
+    pub end_offset: Offset,
+    pub tail: LogTail,
+}
+
+/// What a replica knows about the end of its log after a crash.
+#[derive(Copy, Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum LogTail {
+    /// Recovery found no sign of a loss.
+    Intact,
+    /// Recovery removed invalid bytes. They were an unfinished write, or acknowledged records that the disk has damaged.
+    Torn,
+    /// The topic acknowledges records before their fsync, so they can vanish without a sign.
+    Unsynced,
+    /// The log has lost records, and is not repaired yet.
+    Damaged,
 }
 
 #[derive(Copy, Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

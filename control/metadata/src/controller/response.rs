@@ -42,6 +42,9 @@ pub enum Response {
     CreateDelegationToken(DelegationTokenState),
     RenewDelegationToken(DelegationTokenState),
     ExpireDelegationToken(DelegationTokenState),
+    /// Whether each replica is now neither leader, nor in sync, nor eligible.
+    ReportDamage(Vec<bool>),
+    ReportLogs,
 }
 
 impl Response {

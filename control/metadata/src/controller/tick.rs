@@ -26,6 +26,7 @@ impl Controller {
             return records;
         }
         if context.liveness.unclean_elections().is_due(now) {
+            context.liveness.log_reports().remove_outdated(image);
             let (elections, is_all) = self.elect_unclean_leaders(image);
             records.extend(elections);
             let timer = context.liveness.unclean_elections();

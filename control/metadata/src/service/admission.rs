@@ -108,7 +108,7 @@ pub(super) fn check_tiered(image: &ClusterImage, is_of_earlier_release: bool) ->
 }
 
 /// Checks that this version understands the log in `dir`, before the broker joins the quorum, which changes
-/// the files. Damage and missing files are no errors here: the quorum repairs them.
+/// the files. Damage and missing files are no errors here: opening them as a voter reports those.
 pub(super) async fn check_copy(
     dir: &Path,
     member: &Member,

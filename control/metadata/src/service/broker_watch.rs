@@ -85,6 +85,15 @@ impl BrokerWatch {
         self.confirmed.set(now);
     }
 
+    /// The brokers that may have crashed together with this one: see [`Liveness::suspect_outage`].
+    pub(super) fn suspect_outage(&self, image: &ClusterImage) -> Vec<BrokerId> {
+        let me = &self.state.me;
+        match image.broker(me.id) {
+            Some(own) if own.incarnation_id == me.incarnation_id => Vec::new(),
+            Some(_) | None => self.liveness.borrow_mut().suspect_outage(image),
+        }
+    }
+
     /// Answers a heartbeat at once. `None` if the answer needs records, or if no majority has heard this
     /// controller for a session: then the heartbeat goes through the queue like other requests.
     pub(super) fn heartbeat(&self, heartbeat: &BrokerHeartbeat) -> Option<BrokerStatus> {

@@ -338,6 +338,8 @@ fn can_be_repeated(request: &Request) -> bool {
             | Request::BrokerHeartbeat(_)
             | Request::AssignDirectories(_)
             | Request::AlterPartition(_)
+            | Request::ReportDamage(_)
+            | Request::ReportLogs(_)
             | Request::AllocateProducerIds(_)
             | Request::AutoCreateTopics(_)
     )

@@ -9,6 +9,7 @@ use types::{ControllerEpoch, ErrorCode, Offset};
 use super::follower::cannot_follow;
 use super::log_writes::Obstacle;
 use super::port::{Call, CallError, Decided, Outcome, ServiceFault};
+use super::probe;
 use super::runner::{Ended, Predecessor, Runner};
 use crate::controller::{ApiError, Response};
 use crate::image::{ClusterImage, Delta, MetadataPosition};
@@ -123,6 +124,12 @@ impl Runner {
             );
         }
         self.state.set_leading(Some(epoch));
+        if let Some(peers) = &self.peers {
+            // A refused connection ends the wait for a broker long before its session does.
+            for broker in self.watch.suspect_outage(&self.seen.image) {
+                probe::begin(&self.state, &self.watch, peers, broker);
+            }
+        }
         Ok(())
     }
 

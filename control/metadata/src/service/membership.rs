@@ -27,6 +27,19 @@ pub struct Registration {
     pub rack: Option<String>,
     pub log_dirs: Vec<DirectoryId>,
     pub previous_shutdown: PreviousShutdown,
+    /// The broker epochs that the marks of a clean shutdown name.
+    pub clean_epochs: Vec<BrokerEpoch>,
+}
+
+impl Registration {
+    /// A clean shutdown counts only if it ended the registered process. Otherwise the directory is an older copy, or the
+    /// registered process has crashed and its successor has stopped before it could register.
+    fn shutdown_of(&self, registered: Option<BrokerEpoch>) -> PreviousShutdown {
+        match registered {
+            Some(epoch) if self.clean_epochs.iter().any(|clean| *clean != epoch) => PreviousShutdown::Unclean,
+            Some(_) | None => self.previous_shutdown,
+        }
+    }
 }
 
 /// Deducted from a session: the clocks of two machines do not run at quite the same rate.
@@ -166,6 +179,7 @@ impl Membership {
                 ..BrokerEndpoint::default()
             });
         }
+        let known_epoch = image.broker(self.state.me.id).map(|broker| broker.epoch);
         let request = RegisterBroker {
             broker_id: self.state.me.id,
             cluster_id: image.cluster_id().to_owned(),
@@ -174,8 +188,8 @@ impl Membership {
             features: registration.features.clone(),
             rack: registration.rack.clone(),
             log_dirs: registration.log_dirs.clone(),
-            previous_shutdown: registration.previous_shutdown,
-            known_epoch: image.broker(self.state.me.id).map(|broker| broker.epoch),
+            previous_shutdown: registration.shutdown_of(known_epoch),
+            known_epoch,
         };
         match self.router.call(Request::RegisterBroker(request)).await?.response {
             Response::RegisterBroker(registered) => Ok(registered.broker_epoch),
@@ -358,6 +372,7 @@ impl Membership {
         self.session.set_fenced(true);
         // The process is the same, so its logs have lost nothing.
         registration.previous_shutdown = PreviousShutdown::Clean;
+        registration.clean_epochs.clear();
         let registered = self.register(&registration).await;
         let epoch = registered.inspect_err(|error| tracing::warn!(%error, "not registered"))?;
         tracing::info!(epoch = epoch.0, "registered again");

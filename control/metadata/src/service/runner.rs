@@ -18,6 +18,7 @@ use reactor::Instant;
 
 use super::broker_watch::BrokerWatch;
 use super::call_router::CallRouter;
+use super::peers::Peers;
 use super::port::ServiceFault;
 use super::queue::Queue;
 use super::replay::Replayed;
@@ -40,6 +41,8 @@ pub(super) struct Runner {
     pub(super) router: Rc<CallRouter>,
     pub(super) queue: Rc<Queue>,
     pub(super) watch: Rc<BrokerWatch>,
+    /// `None` in a cluster of one broker.
+    pub(super) peers: Option<Rc<dyn Peers>>,
     pub(super) seen: Replayed,
     pub(super) publish: Box<dyn Publish>,
     pub(super) snapshots: Snapshots,

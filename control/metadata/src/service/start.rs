@@ -194,7 +194,7 @@ pub(super) async fn prepare(
         session_timeout,
         heartbeat_every,
     ));
-    if let Some((network, peers)) = network.zip(peers) {
+    if let Some((network, peers)) = network.zip(peers.clone()) {
         let calls = RemoteCalls::new(state.clone(), router.clone(), watch.clone(), peers);
         // Serve before the log is known: the voters of a quorum need each other's answers to learn it.
         (network.serve)(Rc::new(calls));
@@ -222,6 +222,7 @@ pub(super) async fn prepare(
         router,
         queue,
         watch,
+        peers,
         seen,
         publish,
         snapshots: Snapshots::new(config.broker.metadata_snapshot_bytes),

@@ -24,6 +24,7 @@ mod directories;
 mod elections;
 mod features;
 mod heartbeats;
+mod log_comparison;
 mod placement;
 mod reassignments;
 mod tiering;
