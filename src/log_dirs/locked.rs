@@ -74,7 +74,7 @@ impl Locked {
                 Attempt::Missing
             } else {
                 let is_kept_here = matches!(store, store_mark::EMBEDDED | store_mark::QUORUM);
-                let metadata = if is_first && is_kept_here {
+                let metadata = if is_first && is_kept_here && !store_mark::is_emptied_voter(&path, store) {
                     Metadata::Here
                 } else {
                     Metadata::Elsewhere

@@ -97,6 +97,13 @@ pub fn was_member(dir: &Path) -> bool {
     reactor::disk::exists(&dir.join(FILE)) && matches!(first_start::read(dir), Ok(None))
 }
 
+/// Whether an operator has emptied the metadata folder of a quorum's member, so that it copies the log from the others. A copy of
+/// the directory that has left the log out has no such folder.
+pub(super) fn is_emptied_voter(dir: &Path, store: &str) -> bool {
+    let is_empty = reactor::disk::read_dir(&dir.join(LOG_DIR)).is_ok_and(|entries| entries.is_empty());
+    store == QUORUM && is_empty && reactor::disk::exists(&dir.join(FILE))
+}
+
 /// Whether a metadata log has more than the snapshot at offset 0 that `kafka-storage format` writes, or is unreadable.
 fn has_records(log: &Path) -> bool {
     let entries = match reactor::disk::read_dir(log) {

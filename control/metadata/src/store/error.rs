@@ -116,6 +116,16 @@ pub enum OpenError {
         "the metadata log begins at {log_start}, its snapshot ends at {snapshot_end}: records between are missing"
     )]
     Gap { log_start: Offset, snapshot_end: Offset },
+    #[error(
+        "{damage}. If other voters run, they have the same metadata: move all files out of the folder {}, start this broker, and \
+         run `ringlog cluster remove-voter {id}` and then `ringlog cluster add-voter`. Its partitions stay",
+        .dir.display()
+    )]
+    DamagedVoter {
+        damage: Box<OpenError>,
+        id: BrokerId,
+        dir: PathBuf,
+    },
     #[error("the store's key {key}: {what}")]
     Value { key: String, what: ValueError },
     #[error("{}: {what}", .path.display())]
@@ -161,6 +171,30 @@ pub enum OpenError {
     Store(StoreError),
     #[error("the store's snapshot {name} is incomplete: {what}")]
     SnapshotChunks { name: String, what: String },
+}
+
+impl OpenError {
+    /// Adds the remedy if this is damage in the files of a quorum's member, which are in `dir`.
+    pub(super) fn of_voter(self, id: BrokerId, dir: &Path) -> OpenError {
+        let is_damage = match &self {
+            OpenError::Io { source, .. } => source.kind() == io::ErrorKind::InvalidData,
+            OpenError::Damaged { .. }
+            | OpenError::DamagedWithin { .. }
+            | OpenError::Offset { .. }
+            | OpenError::Epoch { .. }
+            | OpenError::Snapshot { .. }
+            | OpenError::Gap { .. } => true,
+            _ => false,
+        };
+        match is_damage {
+            true => OpenError::DamagedVoter {
+                damage: Box::new(self),
+                id,
+                dir: dir.to_owned(),
+            },
+            false => self,
+        }
+    }
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Error)]

@@ -64,8 +64,10 @@ impl QuorumMetaLog {
     /// Opens this member's replica, which joins the quorum at once. Also returns the cluster's id: the
     /// member's own, or one that all members derive from the initial voters.
     pub fn open(config: &QuorumConfig, member: &Member) -> Result<(QuorumMetaLog, String), OpenError> {
-        let (files, log) = Files::open(config.dir.join(LOG_DIR))?;
-        let state = election_state::load(&files.dir)?;
+        let dir = config.dir.join(LOG_DIR);
+        let with_remedy = |error: OpenError| error.of_voter(member.id, &dir);
+        let (files, log) = Files::open(dir.clone()).map_err(with_remedy)?;
+        let state = election_state::load(&files.dir).map_err(with_remedy)?;
         let directory = member.log_dirs.first().copied().unwrap_or(DirectoryId::MIGRATING);
         let core_config = CoreConfig {
             node: ReplicaKey::new(member.id, directory),
