@@ -28,6 +28,9 @@ pub enum Question {
     Bucket,
     /// Gets the [`tiers::Partition`](crate::tiers::Partition)s that the broker leads. Topics without DESCRIBE are left out.
     Tiers { topics: Vec<String> },
+    /// Gets the [`MissingOffsets`](crate::damage::MissingOffsets) of the broker's replicas. Needs DESCRIBE on the cluster. Topics
+    /// without DESCRIBE are left out.
+    Damage,
 }
 
 impl Question {

@@ -25,6 +25,7 @@ mod agreement_tests;
 pub mod client;
 pub mod connection;
 pub mod control_state;
+pub mod damage;
 pub mod fetch;
 pub mod frame;
 pub mod frame_receiver;

@@ -373,6 +373,7 @@ fn replication(shard: &Shard, opened: &[Rc<Partition>], out: &mut Snapshot) {
         &[],
         under_min_isr.count() as f64,
     );
+    shard.replication.damaged.collect(out);
     followers::collect(reactor::now(), opened.iter().map(|partition| &**partition), out);
 }
 

@@ -244,8 +244,8 @@ pub fn read_here(
             tracing::error!(topic = %partition.topic, partition = partition.id.partition.0, %error, "cannot read records");
             read.code = match error {
                 // Consumers stop with an error that names the offset, and can seek past it. They would retry
-                // a storage error forever.
-                ReadError::Damaged { .. } => ErrorCode::CorruptMessage,
+                // a storage error forever, so they get that only while another replica may take over.
+                ReadError::Damaged { .. } if !partition.expects_repair() => ErrorCode::CorruptMessage,
                 _ => ErrorCode::KafkaStorageError,
             };
         }

@@ -10,7 +10,7 @@ use bytes::Bytes;
 use net::activity::{self, INTERVAL_MS, Question, Report, Store, Throttled};
 use types::{AclOperation, ErrorCode, ResourceType};
 
-use super::{group_explanation, tiers};
+use super::{damage, group_explanation, tiers};
 use crate::access::RequestContext;
 use crate::metrics::{Histogram, Sample, ShardSample};
 use crate::quotas::{Account, Delays};
@@ -65,6 +65,10 @@ pub async fn answer(
         Some(Question::Bucket) => context
             .require_on_cluster(AclOperation::Describe)
             .map(|()| activity::encode(&tiers::bucket(&shard.node, context))),
+        Some(Question::Damage) => match context.require_on_cluster(AclOperation::Describe) {
+            Err(code) => Err(code),
+            Ok(()) => Ok(activity::encode(&damage::missing_offsets(shard, context).await?)),
+        },
         Some(Question::Tiers { topics }) => Ok(activity::encode(
             &tiers::partitions(shard, context, topics).await?,
         )),

@@ -12,6 +12,7 @@ pub mod changed_listeners;
 pub mod committed_offsets;
 pub mod config_permission;
 pub mod control_error;
+mod damage;
 pub mod group_explanation;
 pub mod known_users;
 pub mod locate;

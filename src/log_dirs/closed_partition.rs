@@ -1,8 +1,8 @@
 //! The state that the broker keeps for a partition while its log is closed.
 
 use engine::directory::PartitionCheckpoint;
-use engine::log::{OpenState, RemotePart};
-use types::{DirectoryId, LeaderEpoch, Offset, PartitionId, TopicIdPartition, TopicPartition};
+use engine::log::{OpenState, RemotePart, TailFindings};
+use types::{DirectoryId, LeaderEpoch, Offset, PartitionId, Timestamp, TopicIdPartition, TopicPartition};
 
 use super::set::DirIndex;
 
@@ -34,6 +34,10 @@ pub struct LastState {
     pub is_missing: bool,
     /// The last attempt to open the log failed.
     pub has_failed: bool,
+    /// What the replay of the journal has found at the end of the log, until the log opens.
+    pub replay: TailFindings,
+    /// See [`engine::log::Log::active_checked`].
+    pub active_checked: Timestamp,
 }
 
 /// A directory that may exist, with unknown content.
@@ -49,6 +53,8 @@ impl Default for LastState {
             had_directory: false,
             is_missing: false,
             has_failed: false,
+            replay: TailFindings::default(),
+            active_checked: Timestamp::NONE,
         }
     }
 }
@@ -61,11 +67,11 @@ impl ClosedPartition {
         }
     }
 
-    /// The directory is missing. If the log was open in this run, the journal still has records of it, so the
-    /// replica may start empty only after a restart.
-    pub fn mark_gone(&mut self) {
+    /// The directory is missing. If the log was open in this run, a partition without other replicas starts empty only after a
+    /// restart: somebody may have moved the only copy away for a moment.
+    pub fn mark_gone(&mut self, has_other_replicas: bool) {
         let last_state = self.last_state.get_or_insert_default();
-        last_state.is_missing = last_state.end.is_none();
+        last_state.is_missing = has_other_replicas || last_state.end.is_none();
     }
 
     pub fn checkpoint(&self, topic: &str, partition: PartitionId) -> Option<PartitionCheckpoint> {

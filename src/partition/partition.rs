@@ -57,6 +57,10 @@ pub struct Partition {
     pub(super) config: RefCell<Arc<TopicConfig>>,
     /// Wall-clock time at which the cleaner owes the log a look, even if the log closes before. `i64::MAX` once it has looked.
     pub cleaner_due_ms: Cell<i64>,
+    /// A task verifies the segment in which a read has failed.
+    pub is_verifying: Cell<bool>,
+    /// The log has damage for which no other replica has supplied the records in time.
+    pub is_beyond_repair: Cell<bool>,
     pub(super) watchers: RefCell<Watchers>,
     /// End offset and size of appends above the high watermark, oldest first. Bounded by the requests in
     /// flight.
@@ -116,6 +120,8 @@ impl Partition {
             leader_epoch: Cell::new(-1),
             config: RefCell::new(config),
             cleaner_due_ms: Cell::new(i64::MAX),
+            is_verifying: Cell::new(false),
+            is_beyond_repair: Cell::new(false),
             watchers: RefCell::default(),
             unreadable: RefCell::default(),
             max_decompressed_bytes,
@@ -158,6 +164,8 @@ impl Partition {
             had_directory: true,
             is_missing: false,
             has_failed: false,
+            replay: Default::default(),
+            active_checked: log.active_checked(),
         };
         ClosedPartition {
             dir: self.dir(),
@@ -190,6 +198,12 @@ impl Partition {
     pub fn with_clean_files(self, clean: bool) -> Partition {
         let clean_extent = clean.then(|| Extent::of(&self.log));
         Partition { clean_extent, ..self }
+    }
+
+    /// Whether another replica may soon serve the records that a read has just found damaged.
+    pub fn expects_repair(&self) -> bool {
+        let is_known = self.log.first_flaw().is_some() && !self.is_beyond_repair.get();
+        self.log.is_replicated() && (self.log.has_suspect() || is_known)
     }
 
     pub fn dir(&self) -> DirIndex {

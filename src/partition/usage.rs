@@ -135,6 +135,7 @@ impl Partition {
             && !has_pending_work
             && self.acknowledgements.is_empty()
             && self.log.fault().is_none()
+            && !self.log.has_suspect()
             && !self.committing_unawaited.get()
             && self.watchers.borrow_mut().is_empty()
     }

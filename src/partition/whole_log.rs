@@ -57,14 +57,15 @@ pub async fn each_batch(
         for batch in Batches::new(&bytes) {
             // A read returns whole batches. Skipping a damaged rest would bring outdated records back into
             // effect.
-            let batch = batch.map_err(|why| WholeLogError::Batch { at: next, why })?;
+            let damaged = |at, why| {
+                partition.log.suspect(at);
+                WholeLogError::Batch { at, why }
+            };
+            let batch = batch.map_err(|why| damaged(next, why))?;
             if batch.next_offset() <= next {
                 continue;
             }
-            visit(&batch).map_err(|why| WholeLogError::Batch {
-                at: batch.base_offset(),
-                why,
-            })?;
+            visit(&batch).map_err(|why| damaged(batch.base_offset(), why))?;
             next = batch.next_offset();
         }
         if next == before {

@@ -13,49 +13,22 @@ use std::time::Duration;
 
 use bytes::BytesMut;
 use engine::batch::{Batch, BatchHeader};
-use engine::log::{DiskFault, FollowerAppendError};
+use engine::log::{AppendError, DiskFault, FollowerAppendError};
 use engine::replica::{Diverging, FetchedPartition, FollowerAction, Refusal, Tiered};
 use futures_util::future::{Either, select};
-use net::fetch::{
-    REPLICA_FETCH_VERSION, ReplicaFetch, ReplicaFetchPartition, ReplicaFetchResponse, ReplicaFetchedPartition,
-};
-use net::header::RequestHeader;
-use net::shape::ShapeError;
-use reactor::Instant;
-use types::{BrokerEpoch, BrokerId, ErrorCode, LeaderEpoch, Offset, PartitionId};
+use net::fetch::{ReplicaFetchResponse, ReplicaFetchedPartition};
+use types::{ErrorCode, LeaderEpoch, Offset, PartitionId};
 
 use super::bootstrap::Bootstrap;
 use super::fetchers::Fetcher;
-use super::link::{Link, LinkError};
+use super::leader_session::{FetchError, LeaderLink, Purpose, registration_of, to_i32};
 use super::log_start::sync_and_report;
 use super::repair::repair;
 use super::room;
 use super::session::is_on_shard;
-use crate::cluster::connection_pool::BROKER_CLIENT_ID;
 use crate::partition::{Partition, RemoteTier};
 use crate::shard::Shard;
 use types::TopicIdPartition;
-
-/// Why the session with a leader ended.
-#[derive(Debug, thiserror::Error)]
-enum FetchError {
-    #[error("{0}")]
-    Link(#[from] LinkError),
-    #[error("{0}")]
-    Malformed(#[from] ShapeError),
-    #[error("response to request {found}, expected one to {expected}")]
-    OutOfOrder { expected: i32, found: i32 },
-    #[error("refused: {}", .0.name())]
-    Refused(ErrorCode),
-    #[error("no response within {0:?}")]
-    TimedOut(Duration),
-    #[error("the leader's address is unknown")]
-    NoAddress,
-    #[error("this broker is not registered yet")]
-    NotRegistered,
-    #[error("the leader has restarted")]
-    LeaderRestarted,
-}
 
 /// Pause before the next connection attempt. It doubles up to the maximum, and ends early when partitions are
 /// added or removed.
@@ -68,15 +41,6 @@ const WAIT_WHILE_WORKING_MS: i32 = 20;
 
 /// How often a commit that has not ended checks whether its disk is full.
 const FULL_CHECK_EVERY: Duration = Duration::from_millis(200);
-
-/// How long the leader may take to answer the first fetch of a session.
-const OPEN_TIMEOUT: Duration = Duration::from_secs(5);
-
-/// Allowed size of a response beyond its records: headers, and one batch larger than the limit.
-const ANSWER_BYTES_EXTRA: usize = 128 << 20;
-
-/// API key of Fetch.
-const FETCH: i16 = 1;
 
 /// Runs as long as the shard.
 pub(super) async fn run(shard: Rc<Shard>, fetcher: Rc<Fetcher>) {
@@ -111,22 +75,22 @@ async fn follow_leader(shard: &Rc<Shard>, fetcher: &Rc<Fetcher>) -> Result<(), F
     // The leader's listener assigns connections to its shards in turn. One of the next connections reaches
     // the shard that owns the partitions followed here.
     for _ in 1..2 * own_shard.1 {
-        if is_on_shard(session.fetch.session_id, own_shard) {
+        if is_on_shard(session.leader.fetch.session_id, own_shard) {
             break;
         }
         session = LeaderSession::begin(shard, fetcher).await?;
     }
     loop {
-        let is_over = fetcher.is_empty() && session.in_flight.is_none();
+        let is_over = fetcher.is_empty() && session.leader.in_flight.is_none();
         if is_over || fetcher.is_stopped() {
             return Ok(());
         }
         // The leader ties fetches to one broker epoch. A new registration needs a new session.
-        if shard.node.session.broker_epoch().map(|epoch| epoch.0) != Some(session.fetch.broker_epoch) {
+        if shard.node.session.broker_epoch().map(|epoch| epoch.0) != Some(session.leader.fetch.broker_epoch) {
             return Err(FetchError::NotRegistered);
         }
         // The leader's previous process answers no more, and may not have closed the connection.
-        if registration_of(shard, fetcher.leader) != Some(session.leader) {
+        if registration_of(shard, fetcher.leader) != Some(session.leader.registration) {
             return Err(FetchError::LeaderRestarted);
         }
         session.send_if_due().await?;
@@ -142,87 +106,28 @@ enum Event {
     Changed,
 }
 
+/// The session of a fetcher with its leader.
 struct LeaderSession<'a> {
     shard: &'a Rc<Shard>,
     fetcher: &'a Rc<Fetcher>,
-    link: Link,
-    /// The leader's broker epoch when the link was opened.
-    leader: BrokerEpoch,
-    header: RequestHeader,
-    fetch: ReplicaFetch,
-    /// Correlation id of the fetch in flight.
-    in_flight: Option<i32>,
-    sent: Instant,
-    timeout: Duration,
+    leader: LeaderLink,
 }
 
-impl LeaderSession<'_> {
-    async fn begin<'a>(
-        shard: &'a Rc<Shard>,
-        fetcher: &'a Rc<Fetcher>,
-    ) -> Result<LeaderSession<'a>, FetchError> {
-        let rules = &shard.node.config.replication;
-        let broker_epoch = shard
-            .node
-            .session
-            .broker_epoch()
-            .ok_or(FetchError::NotRegistered)?;
-        let leader = registration_of(shard, fetcher.leader).ok_or(FetchError::NoAddress)?;
-        let endpoint = shard
-            .cluster
-            .inter_broker_endpoint(fetcher.leader)
-            .ok_or(FetchError::NoAddress)?;
-        let answer_bytes_max = rules.fetch_response_max_bytes as usize + ANSWER_BYTES_EXTRA;
-        let link = Link::connect(endpoint, &shard.node.connector, answer_bytes_max).await?;
-        let name = format!("{BROKER_CLIENT_ID}-{}-{}", shard.node.id, shard.id().0);
-        let mut session = LeaderSession {
+impl<'a> LeaderSession<'a> {
+    async fn begin(shard: &'a Rc<Shard>, fetcher: &'a Rc<Fetcher>) -> Result<LeaderSession<'a>, FetchError> {
+        let mut leader = LeaderLink::connect(shard, fetcher.leader, Purpose::Replication).await?;
+        leader.open_session().await?;
+        Ok(LeaderSession {
             shard,
             fetcher,
-            link,
             leader,
-            header: RequestHeader {
-                api_key: FETCH,
-                api_version: REPLICA_FETCH_VERSION,
-                correlation_id: -1,
-                client_id: kafka_protocol::protocol::StrBytes::from_string(name),
-            },
-            fetch: ReplicaFetch {
-                replica_id: shard.node.id.0,
-                broker_epoch: broker_epoch.0,
-                max_wait_ms: to_i32(rules.fetch_wait_max_ms),
-                min_bytes: to_i32(rules.fetch_min_bytes),
-                max_bytes: to_i32(rules.fetch_response_max_bytes),
-                session_id: 0,
-                session_epoch: 0,
-            },
-            in_flight: None,
-            sent: reactor::now(),
-            timeout: Duration::from_millis(rules.socket_timeout_ms.into())
-                + Duration::from_millis(rules.fetch_wait_max_ms.into()),
-        };
-        reactor::timeout(OPEN_TIMEOUT, session.open_session())
-            .await
-            .unwrap_or(Err(FetchError::TimedOut(OPEN_TIMEOUT)))?;
-        Ok(session)
-    }
-
-    /// Sends an empty fetch, which the leader answers at once. So the session has its id before a fetch names
-    /// partitions.
-    async fn open_session(&mut self) -> Result<(), FetchError> {
-        let wait = std::mem::take(&mut self.fetch.max_wait_ms);
-        self.send(&[], &[]).await?;
-        self.fetch.max_wait_ms = wait;
-        while let Some(in_flight) = self.in_flight {
-            let frame = self.link.receive().await?;
-            self.accept(in_flight, frame)?;
-        }
-        Ok(())
+        })
     }
 
     /// Sends the next fetch if none is in flight and there is a partition to follow.
     async fn send_if_due(&mut self) -> Result<(), FetchError> {
         let is_due = self.fetcher.has_changes() || self.fetcher.has_session_partitions();
-        if self.in_flight.is_some() || !is_due {
+        if self.leader.in_flight.is_some() || !is_due {
             return Ok(());
         }
         let max_bytes = to_i32(self.shard.node.config.replication.fetch_max_bytes);
@@ -231,56 +136,38 @@ impl LeaderSession<'_> {
         if named.is_empty() && forgotten.is_empty() && !self.fetcher.has_session_partitions() {
             return Ok(());
         }
-        let wait = self.fetch.max_wait_ms;
+        let wait = self.leader.fetch.max_wait_ms;
         if self.fetcher.is_working() {
-            self.fetch.max_wait_ms = wait.min(WAIT_WHILE_WORKING_MS);
+            self.leader.fetch.max_wait_ms = wait.min(WAIT_WHILE_WORKING_MS);
         }
-        let sent = self.send(&named, &forgotten).await;
-        self.fetch.max_wait_ms = wait;
+        let sent = self.leader.send(&named, &forgotten).await;
+        self.leader.fetch.max_wait_ms = wait;
         sent
-    }
-
-    async fn send(
-        &mut self,
-        named: &[ReplicaFetchPartition],
-        forgotten: &[TopicIdPartition],
-    ) -> Result<(), FetchError> {
-        self.header.correlation_id = self.header.correlation_id.wrapping_add(1) & i32::MAX;
-        let id = self.header.correlation_id;
-        let frame = self.fetch.to_frame(&self.header, named, forgotten);
-        self.link.send(frame).await?;
-        self.in_flight = Some(id);
-        self.sent = reactor::now();
-        self.fetch.session_epoch = match self.fetch.session_epoch {
-            i32::MAX => 1,
-            epoch => epoch + 1,
-        };
-        Ok(())
     }
 
     /// Waits for a response, or for a change to report to the leader.
     async fn next_event(&mut self) -> Result<Event, FetchError> {
         let now = reactor::now();
-        let silence_ends = match self.in_flight {
-            Some(_) => self.sent + self.timeout,
-            None => now + self.timeout,
+        let silence_ends = match self.leader.in_flight {
+            Some(_) => self.leader.sent + self.leader.timeout,
+            None => now + self.leader.timeout,
         };
         let deadline = self
             .fetcher
             .next_deadline(now)
             .map_or(silence_ends, |at| at.min(silence_ends));
         let until = deadline.saturating_since(now);
-        let Some(in_flight) = self.in_flight else {
+        let Some(in_flight) = self.leader.in_flight else {
             let _woken_or_late = reactor::timeout(until, self.fetcher.wake.notified()).await;
             return Ok(Event::Changed);
         };
         let event = {
-            let receive = pin!(self.link.receive());
+            let receive = pin!(self.leader.link.receive());
             let changed = pin!(reactor::timeout(until, self.fetcher.wake.notified()));
             match select(receive, changed).await {
                 Either::Left((frame, _)) => Some(frame?),
                 Either::Right((Err(_), _)) if reactor::now() >= silence_ends => {
-                    return Err(FetchError::TimedOut(self.timeout));
+                    return Err(FetchError::TimedOut(self.leader.timeout));
                 }
                 Either::Right(_) => None,
             }
@@ -288,36 +175,8 @@ impl LeaderSession<'_> {
         let Some(frame) = event else {
             return Ok(Event::Changed);
         };
-        Ok(Event::Answer(self.accept(in_flight, frame)?))
+        Ok(Event::Answer(self.leader.accept(in_flight, frame)?))
     }
-
-    /// Parses the response to the fetch in flight.
-    fn accept(&mut self, expected: i32, frame: BytesMut) -> Result<ReplicaFetchResponse, FetchError> {
-        let answer = ReplicaFetchResponse::parse(frame)?;
-        if answer.correlation_id != expected {
-            return Err(FetchError::OutOfOrder {
-                expected,
-                found: answer.correlation_id,
-            });
-        }
-        self.in_flight = None;
-        if !answer.error.is_ok() {
-            return Err(FetchError::Refused(answer.error));
-        }
-        if answer.session_id == 0 {
-            return Err(FetchError::Refused(ErrorCode::FetchSessionIdNotFound));
-        }
-        self.fetch.session_id = answer.session_id;
-        Ok(answer)
-    }
-}
-
-fn registration_of(shard: &Shard, broker: BrokerId) -> Option<BrokerEpoch> {
-    shard.image().broker(broker).map(|broker| broker.epoch)
-}
-
-fn to_i32(amount: u32) -> i32 {
-    i32::try_from(amount).unwrap_or(i32::MAX)
 }
 
 /// Records of one partition that were appended, and must be on disk before the next fetch.
@@ -580,7 +439,23 @@ fn append(
     (high_watermark, log_start): (Offset, Offset),
 ) -> Option<Appended<impl Future<Output = Result<(), DiskFault>> + use<>>> {
     let (key, bytes) = (partition.id, records.len());
-    match append_batches(&partition, epoch, records) {
+    let appended = append_batches(fetcher, &partition, epoch, records);
+    match &appended {
+        Ok(_) if bytes > 0 => fetcher.set_doubt(&key, false),
+        Ok(_) => {}
+        Err(ReplicateError::Gap { .. } | ReplicateError::Append(FollowerAppendError::Batch(_))) => {
+            fetcher.set_doubt(&key, true)
+        }
+        // A flipped bit has lowered the epoch of the leader's batch, or raised that of an earlier one.
+        Err(ReplicateError::Append(FollowerAppendError::Append(AppendError::StaleEpoch { .. }))) => {
+            if fetcher.has_doubt(&key) {
+                partition.log.doubt_latest_epoch();
+            }
+            fetcher.set_doubt(&key, true);
+        }
+        Err(ReplicateError::Append(FollowerAppendError::Append(_))) => {}
+    }
+    match appended {
         Ok(end) => Some(Appended {
             key,
             bytes,
@@ -599,14 +474,35 @@ fn append(
     }
 }
 
+#[derive(Debug, thiserror::Error)]
+enum ReplicateError {
+    #[error(transparent)]
+    Append(#[from] FollowerAppendError),
+    #[error("the leader's batch begins at offset {found}, but the log ends at {end} and is not compacted")]
+    Gap { end: Offset, found: Offset },
+}
+
 /// Appends whole batches. Returns the new end of the log, which must be committed next.
 fn append_batches(
+    fetcher: &Fetcher,
     partition: &Partition,
     epoch: LeaderEpoch,
     mut records: BytesMut,
-) -> Result<Offset, FollowerAppendError> {
+) -> Result<Offset, ReplicateError> {
     while !records.is_empty() {
-        let size_bytes = Batch::split_first(&records)?.0.size_bytes();
+        let (batch, _) = Batch::split_first(&records).map_err(FollowerAppendError::from)?;
+        let (size_bytes, found, end) = (
+            batch.size_bytes(),
+            batch.base_offset(),
+            partition.log.end_offset(),
+        );
+        if found > end && partition.log.expects_no_gaps() {
+            // No checksum covers a base offset. If the leader has verified it, the topic was compacted in the past.
+            if !fetcher.has_doubt(&partition.id) {
+                return Err(ReplicateError::Gap { end, found });
+            }
+            partition.log.accept_gaps();
+        }
         let batch = records.split_to(size_bytes);
         match partition.append_as_follower(epoch, batch) {
             Some(appended) => appended?,

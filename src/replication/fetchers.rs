@@ -12,6 +12,7 @@ use reactor::sync::Notify;
 use types::{BrokerId, LeaderEpoch, Offset, TopicIdPartition};
 
 use super::fetcher;
+use super::followed_partitions::doubting;
 use crate::shard::Shard;
 
 /// The fetchers of a shard.
@@ -27,6 +28,9 @@ impl Fetchers {
     pub fn follow(&self, shard: &Rc<Shard>, key: TopicIdPartition, leader: BrokerId, epoch: LeaderEpoch) {
         if self.is_stopped.get() {
             return;
+        }
+        if shard.replication.damaged.is_withheld(&key) {
+            return self.unfollow(&key);
         }
         let before = self.leader_of.borrow_mut().insert(key, leader);
         if let Some(before) = before.filter(|before| *before != leader) {
@@ -141,6 +145,8 @@ struct Entry {
     is_throttled: bool,
     /// The disk had no room for the last records of the leader.
     lacks_room: bool,
+    /// The last records of the leader were invalid. The next fetch asks it to verify them.
+    has_doubt: bool,
 }
 
 impl Fetcher {
@@ -173,6 +179,7 @@ impl Fetcher {
             is_changed: false,
             is_throttled: false,
             lacks_room: false,
+            has_doubt: false,
         };
         let before = self.entries.borrow_mut().insert(key, entry);
         if before.is_some_and(|before| before.sent.is_some()) {
@@ -304,7 +311,11 @@ impl Fetcher {
                 last_fetched_epoch: position.last_epoch.0,
                 log_start_offset: position.log_start.0,
                 // The leader sends one batch in any case. More would probably be dropped again.
-                max_bytes: if entry.lacks_room { 1 } else { max_bytes },
+                max_bytes: match (entry.lacks_room, entry.has_doubt) {
+                    (true, _) => 1,
+                    (false, true) => doubting(max_bytes),
+                    (false, false) => max_bytes,
+                },
             });
         }
         // A partition that was removed and added again since the last fetch is in both lists. It must stay in
@@ -378,6 +389,19 @@ impl Fetcher {
         entries
             .get_mut(key)
             .is_some_and(|entry| std::mem::replace(&mut entry.lacks_room, !has_room) == has_room)
+    }
+
+    pub(super) fn has_doubt(&self, key: &TopicIdPartition) -> bool {
+        self.entries
+            .borrow()
+            .get(key)
+            .is_some_and(|entry| entry.has_doubt)
+    }
+
+    pub(super) fn set_doubt(&self, key: &TopicIdPartition, has_doubt: bool) {
+        if let Some(entry) = self.entries.borrow_mut().get_mut(key) {
+            entry.has_doubt = has_doubt;
+        }
     }
 
     /// Reports the result of an action to the follower's rules.

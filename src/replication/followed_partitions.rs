@@ -13,8 +13,9 @@ use engine::log::{Absent, ReadError, ReadFrom, ReaderId, RemotePart};
 use engine::planted::{self, Bug};
 use engine::replica::FollowerFetch;
 use reactor::Instant;
-use types::{BrokerEpoch, BrokerId, ErrorCode, LeaderEpoch, Offset, TopicIdPartition};
+use types::{BrokerEpoch, BrokerId, ErrorCode, LeaderEpoch, Offset, Timestamp, TopicIdPartition};
 
+use super::leader_session::REPAIR_SUFFIX;
 use super::signal::Signal;
 use crate::fetch::read::PartitionRead;
 use crate::partition::{Follower, Partition, RemoteTier};
@@ -34,7 +35,14 @@ pub struct Position {
     pub offset: i64,
     pub last_epoch: i32,
     pub log_start: i64,
+    /// Negative: see [`doubting`].
     pub max_bytes: i32,
+}
+
+/// The `max_bytes` of a follower that got invalid records. Fetches do not check CRCs, so the leader does not know of its damage. It
+/// verifies the segment before it answers. Earlier releases read the value as 0, and send one batch.
+pub(super) fn doubting(max_bytes: i32) -> i32 {
+    -max_bytes.max(1)
 }
 
 #[derive(Debug)]
@@ -91,12 +99,16 @@ pub struct FollowedPartitions {
     awaiting_metadata: RefCell<HashSet<TopicIdPartition>>,
     /// Partitions that wait for the replication throttle. They become ready together.
     throttled: RefCell<HashSet<TopicIdPartition>>,
+    /// Partitions whose segment is being verified for this follower.
+    verifying: RefCell<HashSet<TopicIdPartition>>,
     /// Partitions in the last response that had more than watermarks.
     unconfirmed: RefCell<Vec<TopicIdPartition>>,
     is_closed: Cell<bool>,
     /// Send a new high watermark at once, because consumers may read from followers. Otherwise it waits for
     /// the next records, which saves fetches (KAFKA-9731).
     sends_watermarks_at_once: bool,
+    /// The follower asks for records that are damaged in its log. Its positions acknowledge nothing.
+    is_repair: bool,
 }
 
 /// The changes to the session that one fetch carries.
@@ -161,6 +173,8 @@ impl Followers {
             new_watermarks: RefCell::default(),
             awaiting_metadata: RefCell::default(),
             throttled: RefCell::default(),
+            verifying: RefCell::default(),
+            is_repair: name.client.ends_with(REPAIR_SUFFIX),
             unconfirmed: RefCell::default(),
             presence: Arc::default(),
             is_closed: Cell::new(false),
@@ -224,7 +238,8 @@ impl FollowedPartitions {
         // If the logs diverge, the follower has other records below its offset. Its position counts only
         // after it has truncated them.
         let offset = Offset(position.offset);
-        if offset > partition.log.end_offset() || diverging(partition, position) != Ok(None) {
+        if self.is_repair || offset > partition.log.end_offset() || diverging(partition, position) != Ok(None)
+        {
             return true;
         }
         partition.follower_fetched(FollowerFetch {
@@ -289,6 +304,9 @@ impl FollowedPartitions {
             entry.position = position;
             entry.is_unconfirmed = false;
         }
+        if position.max_bytes < 0 {
+            self.verify(shard, key, Offset(position.offset));
+        }
         match shard.partitions.opened(&key) {
             Some(partition) => {
                 if !self.acknowledge(&partition, &position) || self.has_data(&partition, &position) {
@@ -310,6 +328,28 @@ impl FollowedPartitions {
                 }
             }
         }
+    }
+
+    /// Verifies the segment that has `offset`. The follower gets no records of the partition meanwhile.
+    fn verify(self: &Rc<FollowedPartitions>, shard: &Rc<Shard>, key: TopicIdPartition, offset: Offset) {
+        if !self.verifying.borrow_mut().insert(key) {
+            return;
+        }
+        let (followed, shard) = (self.clone(), shard.clone());
+        reactor::spawn(async move {
+            if let Ok(partition) = shard.visit(&key).await
+                && let Ok(scrubbed) = partition
+                    .log
+                    .verify_at(offset, Timestamp(reactor::wall_ms()))
+                    .await
+            {
+                shard.metrics.upkeep.scrubbed(&scrubbed);
+                super::damage::check(&shard, &partition);
+            }
+            followed.verifying.borrow_mut().remove(&key);
+            followed.records_available(&key);
+        })
+        .detach();
     }
 
     /// Opens a closed log if it may have data for the follower. Returns whether it may. Fetches for other
@@ -518,7 +558,10 @@ impl FollowedPartitions {
         {
             return ReadResult::Throttled { until };
         }
-        let max_bytes = left.min(u32::try_from(position.max_bytes).unwrap_or(0));
+        if position.max_bytes < 0 && self.verifying.borrow().contains(key) {
+            return ReadResult::Nothing;
+        }
+        let max_bytes = left.min(position.max_bytes.unsigned_abs());
         let end = partition.log.end_offset();
         let from = Offset(position.offset);
         match partition
@@ -542,6 +585,7 @@ impl FollowedPartitions {
             Err(error) => {
                 tracing::error!(topic = %partition.topic, partition = key.partition.0, %error, "cannot read records for a follower");
                 shard.disk_failed(&partition);
+                super::damage::check(shard, &partition);
                 read.code = match error {
                     ReadError::Damaged { .. } => ErrorCode::CorruptMessage,
                     _ => ErrorCode::KafkaStorageError,

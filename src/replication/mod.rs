@@ -11,14 +11,20 @@
 //! it. An idle partition costs one map entry on each side, and no work per fetch.
 
 mod bootstrap;
+pub mod damage;
+mod damage_repair;
 mod destination;
 mod fetcher;
 mod fetchers;
 mod followed_partitions;
 mod isr_changes;
+mod leader_session;
 mod link;
+mod log_reports;
 mod log_start;
+mod loss;
 mod recoveries;
+mod refetch;
 mod repair;
 mod room;
 mod serve;
@@ -29,7 +35,8 @@ mod throttles;
 pub use destination::Destination;
 pub use fetchers::Fetchers;
 pub use followed_partitions::Followers;
-pub use repair::{Change, RepairError, apply as apply_change, write_checkpoint};
+pub use loss::Loss;
+pub use repair::{Change, RepairError, apply as apply_change, replace_checkpoint, write_checkpoint};
 pub use serve::{FollowerCall, answer};
 pub use session::FollowerSessions;
 pub use throttles::Throttles;
@@ -52,11 +59,14 @@ pub struct Replication {
     bootstraps: bootstrap::Bootstraps,
     pub recoveries: recoveries::Recoveries,
     pub throttles: Throttles,
+    pub damaged: damage::DamagedReplicas,
+    pub log_reports: log_reports::LogReports,
 }
 
 /// Starts the tasks that run as long as the shard.
 pub fn start(shard: &Rc<Shard>) {
     reactor::spawn(isr_changes::run(shard.clone())).detach();
+    reactor::spawn(log_reports::run(shard.clone())).detach();
     reactor::spawn(check_follower_lag(shard.clone())).detach();
 }
 

@@ -10,12 +10,12 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use engine::directory::PartitionCheckpoint;
-use engine::log::{RemotePart, TruncateError};
+use engine::log::{Log, RemotePart, TruncateError};
 use engine::replica::FollowerAction;
 use tiered::format::Indexes;
-use types::{LeaderEpoch, Offset, TopicPartition};
+use types::{LeaderEpoch, Offset, TopicIdPartition, TopicPartition};
 
-use crate::log_dirs::DirectoryError;
+use crate::log_dirs::{DirIndex, DirectoryError};
 use crate::partition::Partition;
 use crate::shard::Shard;
 
@@ -116,7 +116,7 @@ pub async fn apply(
     let (topic, index) = (&partition.topic, partition.id.partition);
     if had_records && truncated_to < high_watermark {
         tracing::warn!(%topic, partition = index.0, %end, %high_watermark, %truncated_to,
-            "truncated committed records that the leader lacks, after an unclean election or a loss on its disk");
+            "truncated committed records: they are damaged here, or the leader lacks them after an unclean election");
     } else if let Change::AtTieredEnd { start, .. } = change {
         tracing::info!(%topic, partition = index.0, %end, log_start = %start, tiered_end = %truncated_to, "started at the tiered end");
     } else {
@@ -128,16 +128,34 @@ pub async fn apply(
 
 /// Waits for space on a full disk, because the log must take no records before its checkpoint is written.
 pub async fn write_checkpoint(shard: &Shard, partition: &Partition) -> Result<(), RepairError> {
-    let (key, log) = (partition.id, &partition.log);
     loop {
-        let checkpoint = PartitionCheckpoint::of(TopicPartition::new(&*partition.topic, key.partition), log);
-        let (dirs, dir) = (shard.node.log_dirs.clone(), partition.dir());
-        match reactor::background(move || dirs.get(dir).replace_checkpoint(&checkpoint, key.topic_id)).await {
+        match replace_checkpoint(
+            shard,
+            partition.dir(),
+            &partition.topic,
+            partition.id,
+            &partition.log,
+        )
+        .await
+        {
             Err(error) if error.is_disk_full() && !shard.partitions.is_stopping() => {}
             written => return Ok(written?),
         }
         wait_for_room(partition).await?;
     }
+}
+
+/// Writes the present offsets of one log into the checkpoint files of its directory.
+pub async fn replace_checkpoint(
+    shard: &Shard,
+    dir: DirIndex,
+    topic: &str,
+    key: TopicIdPartition,
+    log: &Log,
+) -> Result<(), DirectoryError> {
+    let checkpoint = PartitionCheckpoint::of(TopicPartition::new(topic, key.partition), log);
+    let dirs = shard.node.log_dirs.clone();
+    reactor::background(move || dirs.get(dir).replace_checkpoint(&checkpoint, key.topic_id)).await
 }
 
 /// Pauses before the next look at a full disk. Fails if the log was closed or deleted meanwhile.

@@ -12,6 +12,7 @@ use super::partitions::Slot;
 use super::topic_config;
 use crate::log_dirs::{ClosedPartition, LastState};
 use crate::partition::Partition;
+use crate::replication::damage;
 use types::{ErrorCode, Offset, Timestamp, TopicIdPartition};
 
 /// How often to look for logs that are idle, or due for maintenance.
@@ -72,6 +73,7 @@ pub async fn visit_closed(shard: Rc<Shard>) {
                 scrub_partition(&shard, &partition, rules).await;
             }
             drop(busy);
+            damage::check(&shard, &partition);
             drop(partition);
             close_if_unused(&shard, &key).await;
         }
@@ -118,6 +120,7 @@ async fn close(shard: &Rc<Shard>, key: &TopicIdPartition, may: impl Fn(&Partitio
         let mut closed = queue.closed.borrow_mut();
         if let Some(last_state) = &mut closed.last_state {
             last_state.state.clean = true;
+            last_state.state.recovery_point = last_state.end.map(|(end, _)| end);
             last_state.visit_ms = if is_outdated { 0 } else { visit_ms };
         }
     }
@@ -169,7 +172,9 @@ fn next_visit_ms(shard: &Shard, partition: &Partition) -> i64 {
         Err(_) => now,
     };
     let scrub = match scrub_rules(shard) {
-        Some(rules) if log.segment_count() > 1 => now.saturating_add(rules.interval_ms),
+        Some(rules) if log.segment_count() > 1 || log.is_replicated() => {
+            now.saturating_add(rules.interval_ms)
+        }
         _ => i64::MAX,
     };
     // Retention and scrubbing wait at least `log.retention.check.interval.ms`. Compaction does not: that pause would begin

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use engine::directory::closed_log;
 use futures_util::StreamExt;
 use futures_util::stream;
-use metadata::controller::InternalTopic;
+use metadata::controller::{InternalTopic, all_report_logs};
 use metadata::image::{ClusterImage, Delta, PartitionImage, TopicImage};
 use types::{BrokerId, DirectoryId, PartitionId, ProducerId, TopicIdPartition};
 
@@ -22,6 +22,7 @@ use crate::log_dirs::Assigned;
 use crate::log_dirs::ClosedPartition;
 use crate::log_dirs::LastRun;
 use crate::partition::Partition;
+use crate::replication::damage;
 use crate::shard::topic_config;
 
 /// Adds every partition of `image` that this shard owns. This needs no I/O: logs open at their first use.
@@ -54,7 +55,7 @@ pub async fn start(shard: &Rc<Shard>, image: &ClusterImage, last_run: &impl Last
                     None if closed.is_some() => unreported.push((key, DirectoryId::LOST)),
                     None => {}
                 }
-            } else if assigned == DirectoryId::LOST {
+            } else if assigned == DirectoryId::LOST || is_gone(shard, assigned) {
                 unreported.extend(
                     closed
                         .as_ref()
@@ -78,6 +79,12 @@ pub async fn start(shard: &Rc<Shard>, image: &ClusterImage, last_run: &impl Last
         .buffer_unordered(OPENING_AT_ONCE)
         .collect::<Vec<()>>()
         .await;
+}
+
+/// Whether no log directory has this id any more. The controller elects no replica that it believes to be there.
+fn is_gone(shard: &Shard, directory: DirectoryId) -> bool {
+    let dirs = &shard.node.log_dirs;
+    dirs.offline_count() == 0 && dirs.assigned(directory) == Assigned::Unknown
 }
 
 /// The directory to report to the controller for a replica that this broker serves.
@@ -218,6 +225,9 @@ fn follow_leader(shard: &Rc<Shard>, key: TopicIdPartition, partition: &Partition
     if partition.leader == Some(shard.node.id) && shard.is_recovering(partition) {
         shard.replication.recoveries.want(key, partition.leader_epoch);
     }
+    if partition.leader.is_none() && partition.replicas.len() > 1 {
+        shard.replication.log_reports.want(key);
+    }
     let fetchers = &shard.replication.fetchers;
     match partition.leader.filter(|leader| *leader != shard.node.id) {
         Some(leader) => fetchers.follow(shard, key, leader, partition.leader_epoch),
@@ -257,6 +267,7 @@ async fn change_partition(
         if opened.is_truncating() {
             return apply_newest_image(shard, opened);
         }
+        opened.log.set_replicated(damage::can_repair(image, partition));
         let minimum = opened.config().min_insync_replicas;
         // Another broker may have led in between, and its coordinator may have written records.
         if partition.leader_epoch.0 > opened.leader_epoch() + 1 {
@@ -304,7 +315,11 @@ pub(super) fn start_empty(
     {
         tracing::warn!(topic = %topic.name, partition = key.partition.0, "the replica starts empty and copies the records of its leader");
         directory_reports::report(shard, directory_of(shard, key, &closed));
+        shard.replication.damaged.started_empty(key);
         add(shard, key, Some(closed));
+        // The fetcher still has the end of the old log.
+        shard.replication.fetchers.unfollow(&key);
+        follow_leader(shard, key, partition);
     }
 }
 
@@ -329,11 +344,16 @@ fn change_coordinator(
 /// Brokers were fenced or unfenced. This changes which replicas may join the ISR.
 fn brokers_changed(shard: &Rc<Shard>, image: &ClusterImage, delta: &Delta) {
     shard.replication.fetchers.brokers_changed();
+    shard.replication.log_reports.brokers_changed();
+    let reports_logs = all_report_logs(image);
     for opened in shard.partitions.all_opened() {
         let key = opened.id;
         let Some(partition) = image.partition(key.topic_id, key.partition) else {
             continue;
         };
+        opened
+            .log
+            .set_replicated(reports_logs && partition.replicas.len() > 1);
         let is_touched = partition.replicas.iter().any(|id| delta.brokers.contains(id));
         if is_touched && partition.leader == Some(shard.node.id) && !opened.is_truncating() {
             let minimum = opened.config().min_insync_replicas;
@@ -406,6 +426,7 @@ async fn delete_partitions(
     for &index in &indexes {
         let key = TopicIdPartition::new(topic.id, index);
         shard.replication.fetchers.unfollow(&key);
+        shard.replication.damaged.forget(&key);
         let slot = shard.partitions.slots.borrow_mut().remove(&key);
         if slot.is_some() {
             shard.coordinators.unload(&topic.name, index);

@@ -10,6 +10,7 @@ use types::Timestamp;
 use super::{Shard, failed_logs, files, idle, old_journals};
 use crate::log_dirs::DirIndex;
 use crate::partition::Partition;
+use crate::replication::damage;
 
 /// How often segments are rolled by time, synced by `flush.ms`, and idle files closed. Kafka's flush
 /// scheduler runs every `log.flush.scheduler.interval.ms`; Kafka checks `segment.ms` in the append.
@@ -71,6 +72,7 @@ async fn upkeep(shard: Rc<Shard>) {
             if is_expiry_due {
                 partition.log.expire_producers(Timestamp(reactor::wall_ms()));
             }
+            damage::check(&shard, &partition);
             drop(partition);
             failed_logs::close_if_failed(&shard, &key);
             reactor::yield_turn().await;

@@ -2,11 +2,12 @@
 
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
+use std::time::Duration;
 
 use engine::directory::{closed_log, stray_dir};
 use engine::journal::Journal;
 use engine::log::file_name::PARTITION_METADATA;
-use engine::log::{DiskFault, Log, LogConfig, OpenError, OpenState, partition_metadata};
+use engine::log::{DiskFault, Log, LogConfig, OpenError, OpenState, RecoveryReport, partition_metadata};
 use metadata::image::TopicImage;
 use types::{ErrorCode, LeaderEpoch, Offset, PartitionId, TopicIdPartition};
 use uuid::Uuid;
@@ -16,9 +17,13 @@ use super::directory_reports;
 use super::image_changes;
 use super::open_queue::OpenQueue;
 use super::partitions::{Entry, Slot};
-use crate::log_dirs::{ClosedPartition, DirIndex};
+use crate::log_dirs::{ClosedPartition, DirIndex, DirectoryError, LastState};
 use crate::partition::Partition;
+use crate::replication::{self, Loss, damage};
 use crate::shard::topic_config;
+
+/// How long a log that has lost records waits for its journal and its checkpoint. On a full disk it could be for ever.
+const RESET_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Why a log could not be opened.
 #[derive(Debug, thiserror::Error)]
@@ -29,10 +34,16 @@ enum OpenFailure {
     Disk(#[from] DiskFault),
     #[error("partition.metadata: {0}")]
     Metadata(#[from] std::io::Error),
+    #[error("{0}")]
+    Checkpoint(#[from] DirectoryError),
     #[error("the disk is too full for another partition")]
     NoSpace,
     #[error("the disk is too full for the records that only the journal has")]
     NotReplayed,
+    #[error("the log has lost records: it stays closed until the controller knows that")]
+    Unreported,
+    #[error("the log has lost records, and the disk is too full or too slow to note that")]
+    NotReset,
     #[error("the topic was deleted while its log was opening")]
     Deleted,
     #[error(
@@ -123,6 +134,14 @@ impl Shard {
         place.await
     }
 
+    /// Like [`Shard::visit`], but does not wait for the end of the pause after a failed open.
+    pub async fn visit_now(self: &Rc<Shard>, key: &TopicIdPartition) -> Result<Rc<Partition>, ErrorCode> {
+        if let Some(Slot::Offline { retry_at, .. }) = self.partitions.slots.borrow_mut().get_mut(key) {
+            *retry_at = reactor::now();
+        }
+        self.visit(key).await
+    }
+
     /// Waits until all in-sync replicas have the records before `end`, this one included.
     pub async fn replicated(&self, partition: &Partition, end: Offset) -> Result<(), ErrorCode> {
         let committed = partition.commit(end).await;
@@ -168,17 +187,7 @@ pub(super) async fn open_for_queue(shard: Rc<Shard>, key: TopicIdPartition, queu
     let _turn = shard.partitions.opening.reserve(1).await;
     let (dir, last_state) = {
         let closed = queue.closed.borrow();
-        let last_state = closed.last_state.as_ref();
-        (
-            closed.dir,
-            last_state.map(|last_state| {
-                (
-                    last_state.state,
-                    last_state.high_watermark,
-                    last_state.had_directory,
-                )
-            }),
-        )
+        (closed.dir, closed.last_state.clone())
     };
     match open(&shard, &key, dir, last_state).await {
         Ok(partition) => {
@@ -190,7 +199,9 @@ pub(super) async fn open_for_queue(shard: Rc<Shard>, key: TopicIdPartition, queu
             queue.open(partition.clone());
             shard.coordinators.load_opened(&shard, &partition);
             directory_reports::report_opened(&shard, key, dir);
+            damage::check(&shard, &partition);
         }
+        Err(OpenFailure::Unreported) => drop(shard.partitions.opening_failed(&key, &queue)),
         Err(OpenFailure::Deleted) => queue.refuse(ErrorCode::UnknownTopicOrPartition),
         Err(error) => {
             let image = shard.image();
@@ -198,14 +209,15 @@ pub(super) async fn open_for_queue(shard: Rc<Shard>, key: TopicIdPartition, queu
             tracing::error!(topic, partition = key.partition.0, %error, "cannot open the partition; the next request tries again");
             let is_gone = matches!(error, OpenFailure::Missing(_) | OpenFailure::MissingTail(_));
             let has_records = !is_gone && !matches!(error, OpenFailure::BelowTieredEnd { .. });
+            let partition = image.partition(key.topic_id, key.partition);
             if is_gone {
-                queue.closed.borrow_mut().mark_gone();
+                let has_others = partition.is_some_and(|partition| partition.replicas.len() > 1);
+                queue.closed.borrow_mut().mark_gone(has_others);
             }
             let is_repeated = shard.partitions.opening_failed(&key, &queue);
             if is_repeated || !has_records {
                 directory_reports::report_lost(&shard, key, has_records);
             }
-            let partition = image.partition(key.topic_id, key.partition);
             if let (Some(topic), Some(partition)) = (image.topic(key.topic_id), partition) {
                 image_changes::start_empty(&shard, key, topic, partition);
             }
@@ -217,14 +229,23 @@ async fn open(
     shard: &Rc<Shard>,
     key: &TopicIdPartition,
     dir: DirIndex,
-    last_state: Option<(OpenState, Option<Offset>, bool)>,
+    last_state: Option<Box<LastState>>,
 ) -> Result<Rc<Partition>, OpenFailure> {
     let is_new = last_state.is_none();
-    let (state, high_watermark, had_directory) = last_state.unwrap_or_default();
+    let last = last_state.unwrap_or_default();
+    let (state, high_watermark, had_directory) = (last.state, last.high_watermark, last.had_directory);
     let topic = topic_of(shard, key)?;
+    if shard.replication.damaged.is_unreported(key) {
+        return Err(OpenFailure::Unreported);
+    }
     if shard.node.log_dirs.get(dir).replay().has(key) {
         return Err(OpenFailure::NotReplayed);
     }
+    let raised = shard.node.log_dirs.get(dir).replay().take_recovery_point(key);
+    let state = OpenState {
+        recovery_point: state.recovery_point.max(raised),
+        ..state
+    };
     if is_new && shard.node.log_dirs.get(dir).is_full() {
         return Err(OpenFailure::NoSpace);
     }
@@ -255,9 +276,15 @@ async fn open(
     let config = topic_config::resolve(shard, &shard.image(), &topic.name);
     let log_config = Rc::new(topic_config::log_config(shard, &config, &shard.dynamic()));
     let journal = shard.directory(dir).journal().await;
-    let log = open_log(&path, topic.id, log_config, state, journal.as_ref()).await?;
+    let (log, report) = open_log(&path, topic.id, log_config, state, journal.as_ref()).await?;
     if is_tiered_alone && !partition.is_some_and(|partition| shard.is_recovering(partition)) {
         check_tiered_end(&log).await?;
+    }
+    log.set_active_checked(last.active_checked);
+    check_for_loss(shard, key, dir, &log, &report, &last).await?;
+    let needs_reset = shard.replication.damaged.needs_reset(key);
+    if needs_reset {
+        reset(shard, key, dir, &log, high_watermark).await?;
     }
     // The cluster may have changed while the log was opening. Read the image again: from here on the
     // partition receives all changes.
@@ -284,9 +311,72 @@ async fn open(
         .with_high_watermark(high_watermark)
         .with_isr_changes(shard.replication.isr_changes.clone());
     partition.take_role(facts);
-    let partition = partition.with_clean_files(state.clean && knew_epoch);
+    let partition =
+        partition.with_clean_files(state.clean && knew_epoch && !needs_reset && report.segments_checked == 0);
     shard.replication.followers.attach(&partition);
     Ok(Rc::new(partition))
+}
+
+/// Fails if the log has lost records that another replica may have. Timeline of the loss otherwise: the shortened log leads, and
+/// the followers truncate theirs to match.
+async fn check_for_loss(
+    shard: &Rc<Shard>,
+    key: &TopicIdPartition,
+    dir: DirIndex,
+    log: &Log,
+    report: &RecoveryReport,
+    last: &LastState,
+) -> Result<(), OpenFailure> {
+    let image = shard.image();
+    let partition = image
+        .partition(key.topic_id, key.partition)
+        .ok_or(OpenFailure::Deleted)?;
+    log.set_replicated(damage::can_repair(&image, partition));
+    // Any log that was open at a crash may have had records in the frames that the journal has lost.
+    let may_lack_frames = !last.state.clean && shard.node.log_dirs.get(dir).replay().has_lost_frames();
+    if log.is_replicated() && (report.truncation.is_some() || last.replay.is_torn || may_lack_frames) {
+        log.set_torn(true);
+    }
+    let loss = Loss::find(log, report, last, partition.leader_epoch);
+    log.set_pending_refetch(loss.as_ref().and_then(Loss::to_refetch))
+        .await;
+    let offsets = loss.as_ref().map(|loss| loss.offsets.clone());
+    if shard
+        .replication
+        .damaged
+        .admit(shard, *key, loss, log.is_replicated())
+    {
+        return Ok(());
+    }
+    tracing::error!(partition = %log.partition(), ?offsets, "the disk has lost records: the replica leaves the ISR, and fetches them again");
+    Err(OpenFailure::Unreported)
+}
+
+/// Makes the journal and the checkpoints forget the records that a log has lost. A start after a crash would replay them in place of
+/// later ones, and trust later ones that were never synced.
+async fn reset(
+    shard: &Shard,
+    key: &TopicIdPartition,
+    dir: DirIndex,
+    log: &Log,
+    high_watermark: Option<Offset>,
+) -> Result<(), OpenFailure> {
+    if shard.node.log_dirs.get(dir).replay().is_pending() {
+        return Err(OpenFailure::NotReset);
+    }
+    if let Some(known) = high_watermark {
+        log.set_high_watermark(known.clamp(log.local_start_offset(), log.end_offset()));
+    }
+    let reset = reactor::timeout(RESET_TIMEOUT, log.reset_journal()).await;
+    reset.map_err(|_| OpenFailure::NotReset)??;
+    let topic = topic_of(shard, key)?;
+    match replication::replace_checkpoint(shard, dir, &topic.name, *key, log).await {
+        // Such a disk takes no records either, and only an open log has retention.
+        Err(error) if error.is_disk_full() => {}
+        written => written?,
+    }
+    shard.replication.damaged.was_reset(key);
+    Ok(())
 }
 
 /// Closes an only replica's log that has lost segments. Timeline of the loss otherwise: it gives out the offsets of uploaded records
@@ -332,13 +422,13 @@ async fn open_log(
     config: Rc<LogConfig>,
     state: OpenState,
     journal: Option<&Journal>,
-) -> Result<Log, OpenFailure> {
+) -> Result<(Log, RecoveryReport), OpenFailure> {
     name_topic(directory, topic_id).await?;
     let (log, report) = Log::open(directory, config, state, journal).await?;
     if report.truncation.is_some() || report.segments_checked > 0 {
         tracing::debug!(partition = %log.partition(), ?report, "recovered");
     }
-    Ok(log)
+    Ok((log, report))
 }
 
 /// Writes the topic id into the directory before the first record. On a helper thread, because it syncs three

@@ -30,7 +30,9 @@ pub(super) enum ActionError {
     Source(#[from] ReadError),
     #[error("cannot read segment {segment}: {error}")]
     Batches { segment: Offset, error: ScanError },
-    #[error("offsets {from} to {below} are damaged on this broker: move the leadership to another replica")]
+    #[error(
+        "offsets {from} to {below} are damaged on this broker: the upload waits until another replica leads"
+    )]
     Quarantined { from: Offset, below: Offset },
     #[error(
         "the tiered end {end} is inside the batch at offset {batch}: the uploaded records are not those of this log"

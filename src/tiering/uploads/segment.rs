@@ -136,7 +136,7 @@ async fn send_batches(
         if !log.still_has(segment) {
             return Ok(None);
         }
-        let piece = piece.map_err(|error| unreadable(segment.base_offset, error))?;
+        let piece = piece.map_err(|error| unreadable(log, segment.base_offset, error))?;
         limits.spend(piece.len() as u64).await;
         object
             .write(piece)
@@ -147,7 +147,10 @@ async fn send_batches(
     Ok(Some(reader.table))
 }
 
-fn unreadable(segment: Offset, error: ScanError) -> ActionError {
+fn unreadable(log: &Log, segment: Offset, error: ScanError) -> ActionError {
+    if error.is_of_file() {
+        log.suspect(segment);
+    }
     ActionError::Batches { segment, error }
 }
 

@@ -177,8 +177,9 @@ pub(super) const SECTION: Section = Section {
                  further request of the connection is read. A single answer may be larger.",
             ),
         long("ringlog.scrub.interval.ms").default("604800000").ms().doc(
-            "How often every closed segment is read and checked for damage. Damaged ranges are \
-             quarantined: reads of them fail, and the rest of the log stays readable. 0 or less: never.",
+            "How often every closed segment, and the active one of a replicated partition, is read and checked \
+             for damage. Damaged ranges are quarantined and fetched again from another replica. Until then \
+             reads of them fail, and the rest of the log stays readable. 0 or less: never.",
         ),
         // Guess to be measured: a tenth of a slow disk; 10 TB take 12 days.
         long("ringlog.scrub.bytes.per.second")

@@ -1,0 +1,254 @@
+//! The task that repairs one damaged replica: it reports the damage, fetches the records again, and lets the replica follow.
+//!
+//! The order prevents this loss: a replica truncates its damaged records while it is in the ISR. The leader dies, the replica is
+//! elected, and the others truncate their logs to match.
+
+use std::rc::Rc;
+use std::sync::Arc;
+use std::time::Duration;
+
+use engine::log::Flaw;
+use metadata::controller::{DamagedReplica, ReplicaDamage, ReportDamage, Request, Response};
+use metadata::image::PartitionImage;
+use reactor::Instant;
+use types::TopicIdPartition;
+
+use super::damage::{DamagedReplicas, Entry, Stage, can_repair, is_overdue};
+use super::refetch::{Refetch, RefetchError};
+use crate::partition::Partition;
+use crate::shard::Shard;
+
+/// Pause before the next look at a stage. It doubles up to the maximum.
+const PAUSE: Duration = Duration::from_millis(20);
+const PAUSE_MAX: Duration = Duration::from_millis(500);
+
+/// After this time an abandoned repair is tried again: a replica with the records may have returned. A guess.
+const TRY_AGAIN_AFTER: Duration = Duration::from_secs(600);
+
+/// Runs until the entry with this number has ended, or another one has replaced it.
+pub(super) async fn run(shard: Rc<Shard>, key: TopicIdPartition, number: u64) {
+    let mut repair = Repair {
+        shard: &shard,
+        damaged: &shard.replication.damaged,
+        key,
+        number,
+        failing_since: None,
+        all_active_since: None,
+    };
+    let mut pause = PAUSE;
+    while let Some((entry, partition)) = repair.current() {
+        repair.note_brokers(&partition);
+        match entry.stage {
+            Stage::Unreported => repair.report(&entry, &partition).await,
+            Stage::Reported if shard.partitions.opened(&key).is_some() => repair.enter(Stage::Withdrawn),
+            // The log moves the entry on when it has opened.
+            Stage::Reported => drop(shard.visit_now(&key).await),
+            Stage::Withdrawn => repair.refetch(&entry, &partition).await,
+            Stage::CatchingUp => repair.end_if_in_sync(&entry, &partition).await,
+            Stage::Abandoned => repair.end_if_due(&entry),
+        }
+        if repair.current().is_some_and(|(now, _)| now.stage == entry.stage) {
+            reactor::sleep(pause).await;
+            pause = (pause * 2).min(PAUSE_MAX);
+        } else {
+            pause = PAUSE;
+        }
+    }
+}
+
+struct Repair<'a> {
+    shard: &'a Rc<Shard>,
+    damaged: &'a DamagedReplicas,
+    key: TopicIdPartition,
+    number: u64,
+    /// Since when the leader fails to supply the records.
+    failing_since: Option<Instant>,
+    /// Since when all replicas are alive, as far as this task has looked.
+    all_active_since: Option<Instant>,
+}
+
+impl Repair<'_> {
+    /// Ask again after each wait.
+    fn current(&self) -> Option<(Entry, Arc<PartitionImage>)> {
+        let entry = self.damaged.entry(&self.key)?;
+        let partition = self
+            .shard
+            .image()
+            .partition(self.key.topic_id, self.key.partition)?
+            .clone();
+        (entry.number == self.number && !self.shard.partitions.is_stopping()).then_some((entry, partition))
+    }
+
+    fn enter(&self, stage: Stage) {
+        let Some((_, partition)) = self.current() else {
+            return;
+        };
+        self.damaged.set_stage(&self.key, stage);
+        let leader = partition.leader.filter(|leader| *leader != self.shard.node.id);
+        if let Some(leader) = leader {
+            let fetchers = &self.shard.replication.fetchers;
+            fetchers.follow(self.shard, self.key, leader, partition.leader_epoch);
+        }
+    }
+
+    /// The open log, which stays open for a while.
+    async fn open(&self) -> Option<Rc<Partition>> {
+        let partition = self.shard.partition(&self.key).await.ok();
+        partition.filter(|_| self.current().is_some())
+    }
+
+    async fn report(&self, entry: &Entry, partition: &PartitionImage) {
+        let (own, is_loss) = (self.shard.node.id, entry.loss.is_some());
+        let reported = if is_loss {
+            Stage::Reported
+        } else {
+            Stage::Withdrawn
+        };
+        if !can_repair(&self.shard.image(), partition) {
+            return self.enter(if is_loss { reported } else { Stage::Abandoned });
+        }
+        if !is_loss
+            && partition
+                .leader
+                .is_none_or(|leader| leader == own && partition.isr == [own])
+        {
+            return self.lead_on().await;
+        }
+        let Some(broker_epoch) = self.shard.node.session.broker_epoch() else {
+            return;
+        };
+        let request = ReportDamage {
+            broker_id: own,
+            broker_epoch,
+            replicas: vec![DamagedReplica {
+                topic_id: self.key.topic_id,
+                partition: self.key.partition,
+                leader_epoch: partition.leader_epoch,
+                damage: if is_loss {
+                    ReplicaDamage::LostEnd
+                } else {
+                    ReplicaDamage::BadRange
+                },
+            }],
+        };
+        let _turn = self.damaged.report_turns.reserve(1).await;
+        let answer = self.shard.call_controller(Request::ReportDamage(request)).await;
+        if matches!(answer, Ok(Response::ReportDamage(accepted)) if accepted == [true]) {
+            self.enter(reported);
+        }
+    }
+
+    /// No other replica can take over, so this one serves what it has.
+    async fn lead_on(&self) {
+        let Some(opened) = self.open().await else { return };
+        // A follower that has got beyond the damage has the records, and will take over.
+        let from = opened.log.first_flaw().map(|flaw| flaw.offsets().start);
+        if opened.leading(|leader| leader.followers().all(|follower| follower.offset <= from)) == Some(true) {
+            self.accept_gap(&opened);
+        }
+        if opened.log.first_flaw().is_none() {
+            self.enter(Stage::CatchingUp);
+            self.damaged.end(&self.key);
+        }
+    }
+
+    fn note_brokers(&mut self, partition: &PartitionImage) {
+        let image = self.shard.image();
+        let is_active = |id| image.broker(id).is_some_and(|broker| broker.is_active());
+        let are_active = partition.replicas.iter().copied().all(is_active);
+        self.all_active_since = are_active.then(|| self.all_active_since.unwrap_or_else(reactor::now));
+    }
+
+    /// Lets readers and followers pass a gap, if all replicas have had the time to supply its offsets.
+    fn accept_gap(&self, opened: &Partition) {
+        if let Some(Flaw::Gap(offsets)) = opened.log.first_flaw()
+            && self.all_active_since.is_some_and(is_overdue)
+        {
+            opened.log.accept_gaps();
+            self.damaged.note_lost(self.shard, self.key, offsets);
+        }
+    }
+
+    async fn refetch(&mut self, entry: &Entry, partition: &PartitionImage) {
+        let own = self.shard.node.id;
+        let Some(leader) = partition.leader else { return };
+        if leader == own {
+            // All other logs were worse.
+            return match &entry.loss {
+                Some(loss) => {
+                    let Some(opened) = self.open().await else { return };
+                    self.damaged.note_lost(self.shard, self.key, loss.offsets.clone());
+                    self.enter(Stage::CatchingUp);
+                    self.damaged.end(&self.key);
+                    opened.log.set_pending_refetch(None).await;
+                }
+                None => self.enter(Stage::Unreported),
+            };
+        }
+        let may_be_elected = [
+            &partition.isr,
+            &partition.eligible_leader_replicas,
+            &partition.last_known_elr,
+        ];
+        let is_reported = !may_be_elected.iter().any(|replicas| replicas.contains(&own));
+        if !can_repair(&self.shard.image(), partition) {
+            return self.enter(Stage::CatchingUp);
+        }
+        if !is_reported {
+            return self.enter(Stage::Unreported);
+        }
+        let Some(opened) = self.open().await else { return };
+        let refetch = Refetch::new(self.shard, &opened, leader, partition.leader_epoch);
+        opened.log.set_scrub_paused(true);
+        let refetched = refetch.run(entry.loss.as_ref()).await;
+        opened.log.set_scrub_paused(false);
+        let error = match refetched {
+            Ok(()) => {
+                opened.log.set_pending_refetch(None).await;
+                return self.enter(Stage::CatchingUp);
+            }
+            Err(error) => error,
+        };
+        tracing::debug!(topic = %opened.topic, partition = self.key.partition.0, %error, "cannot repair a replica yet");
+        if !matches!(error, RefetchError::LeaderDamaged) || self.current().is_none() {
+            return;
+        }
+        if is_overdue(*self.failing_since.get_or_insert_with(reactor::now)) {
+            tracing::error!(topic = %opened.topic, partition = self.key.partition.0, from = %entry.offsets.start, below = %entry.offsets.end,
+                "cannot repair a replica, because the same records are damaged on the leader");
+            self.accept_gap(&opened);
+            opened.log.set_pending_refetch(None).await;
+            self.enter(Stage::Abandoned);
+        }
+    }
+
+    async fn end_if_in_sync(&self, entry: &Entry, partition: &PartitionImage) {
+        if !partition.isr.contains(&self.shard.node.id) {
+            return;
+        }
+        let Some(opened) = self.open().await else { return };
+        self.damaged.end(&self.key);
+        match entry
+            .loss
+            .as_ref()
+            .and_then(|loss| loss.not_recovered(&opened.log))
+        {
+            Some(offsets) => self.damaged.note_lost(self.shard, self.key, offsets),
+            None => {
+                self.damaged.note_repaired();
+                tracing::info!(topic = %opened.topic, partition = self.key.partition.0, "a damaged replica is repaired, and in sync again");
+            }
+        }
+    }
+
+    /// Ends an abandoned repair if retention has removed the damage, or if it is time to begin another one.
+    fn end_if_due(&self, entry: &Entry) {
+        let Some(opened) = self.shard.partitions.opened(&self.key) else {
+            return;
+        };
+        let is_due = reactor::now().saturating_since(entry.found_at) >= TRY_AGAIN_AFTER;
+        if opened.log.first_flaw().is_none() || is_due && opened.log.is_replicated() {
+            self.damaged.end(&self.key);
+        }
+    }
+}
