@@ -105,6 +105,18 @@ groups:
     annotations:
       summary: "A disk of {{ $labels.instance }} has changed stored records"
       runbook: docs/OPERATIONS.md#ringlogdamagedrecords
+  - alert: RinglogReplicaDamaged
+    expr: ringlog_damaged_replicas > 0 or increase(ringlog_replica_repairs_total[1h]) > 0
+    labels: {severity: warning}
+    annotations:
+      summary: "Replicas on {{ $labels.instance }} have lost records on their disk, and needed a repair"
+      runbook: docs/OPERATIONS.md#ringlogreplicadamaged
+  - alert: RinglogRecordsLost
+    expr: ringlog_partitions_with_lost_records > 0
+    labels: {severity: critical}
+    annotations:
+      summary: "Partitions on {{ $labels.instance }} that have lost records for good: {{ $value }}"
+      runbook: docs/OPERATIONS.md#ringlogrecordslost
   - alert: RinglogFewDescriptors
     expr: process_open_fds / process_max_fds > 0.8 and on (job, instance) ringlog_ready
     for: 5m

@@ -27,6 +27,8 @@ FAULTS = {
     "RinglogDiskFillsUp": {"ringlog_log_directory_free_bytes": ("11x30", "9x30"), "ringlog_log_directory_total_bytes": ("100x30", "100x30")},
     "RinglogDiskFailed": {"ringlog_offline_log_directories": (ZERO, ONE)},
     "RinglogDamagedRecords": {"ringlog_scrub_bad_ranges_found_total": (ONE, RISING)},
+    "RinglogReplicaDamaged": {"ringlog_damaged_replicas": (ZERO, ZERO), "ringlog_replica_repairs_total": (ONE, RISING)},
+    "RinglogRecordsLost": {"ringlog_partitions_with_lost_records": (ZERO, ONE)},
     "RinglogFewDescriptors": {"process_open_fds": ("79x30", "81x30"), "process_max_fds": ("100x30", "100x30"), "ringlog_ready": (ONE, ONE)},
     "RinglogSlowProduce": {'ringlog_request_seconds_bucket{api="Produce",le="1.0"}': (RISING, ZERO),
                            'ringlog_request_seconds_bucket{api="Produce",le="5.0"}': (RISING, RISING),

@@ -8,7 +8,9 @@ use kafka_protocol::messages::describe_quorum_request::{PartitionData, TopicData
 use kafka_protocol::messages::{
     DescribeConfigsRequest, DescribeLogDirsRequest, DescribeQuorumRequest, MetadataRequest, TopicName,
 };
+use net::activity::{self, Question};
 use net::client::ClientError;
+use net::damage::MissingOffsets;
 use net::tiers::Bucket;
 
 use super::summary::{brokers, controller, may_describe, metadata_log};
@@ -42,6 +44,8 @@ pub struct Observation {
     pub directories: Vec<Directory>,
     /// Of the brokers that have tiered storage.
     pub buckets: Vec<(i32, Bucket)>,
+    /// By broker.
+    pub missing_offsets: Vec<(i32, MissingOffsets)>,
     pub topics: Vec<Topic>,
     /// `min.insync.replicas` of the topics that have an under-replicated partition.
     pub min_insync_replicas: BTreeMap<String, usize>,
@@ -92,7 +96,7 @@ async fn observe_now(cluster: &Cluster) -> Result<Observation, AskError> {
     seen.controller = controller(control.as_ref(), registered.controller_id.0);
     seen.metadata_log = metadata_log(control);
     seen.ask_quorum(cluster).await?;
-    seen.ask_buckets(cluster).await;
+    seen.ask_ringlog(cluster).await;
     seen.topics = cluster.topics(None).await?;
     seen.ask_configs(cluster).await?;
     seen.cluster_id = registered.cluster_id.to_string();
@@ -141,13 +145,25 @@ impl Observation {
         }
     }
 
-    /// Asks only brokers that have just described their directories, so that a broker that hangs costs no second timeout.
-    async fn ask_buckets(&mut self, cluster: &Cluster) {
+    /// Asks about buckets and damaged replicas. Asks only brokers that have just described their directories, so that a broker that
+    /// hangs costs no second timeout.
+    async fn ask_ringlog(&mut self, cluster: &Cluster) {
         let mut brokers: Vec<i32> = self.directories.iter().map(|dir| dir.broker).collect();
         brokers.dedup();
-        let ask = async |broker| Some((broker, cluster.bucket_of(broker).await.ok()??));
-        let answers = join_all(brokers.into_iter().map(ask)).await;
-        self.buckets = answers.into_iter().flatten().collect();
+        let bucket = async |broker| Some((broker, cluster.bucket_of(broker).await.ok()??));
+        let damage = async |broker| {
+            let answer = cluster.ask_privately(broker, &Question::Damage).await.ok()??;
+            let missing: Vec<MissingOffsets> = activity::decode(&answer)?;
+            Some(missing.into_iter().map(move |missing| (broker, missing)))
+        };
+        let brokers = brokers.iter().copied();
+        let (buckets, damage) = join(
+            join_all(brokers.clone().map(bucket)),
+            join_all(brokers.map(damage)),
+        )
+        .await;
+        self.buckets = buckets.into_iter().flatten().collect();
+        self.missing_offsets = damage.into_iter().flatten().flatten().collect();
     }
 
     async fn ask_quorum(&mut self, cluster: &Cluster) -> Result<(), AskError> {

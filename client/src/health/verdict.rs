@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use net::damage::MissingOffsets;
 use net::tiers::Bucket;
 use serde_json::{Value, json};
 
@@ -90,7 +91,7 @@ struct Rule {
 }
 
 /// The worst first, and within a status causes before their effects.
-const RULES: [Rule; 15] = [
+const RULES: [Rule; 17] = [
     Rule {
         code: "no_controller",
         status: Status::Unavailable,
@@ -173,6 +174,13 @@ const RULES: [Rule; 15] = [
         find: |seen| directories(seen, Directory::is_full),
     },
     Rule {
+        code: "replicas_damaged",
+        status: Status::Degraded,
+        problem: "replicas that have lost records on their disk, and fetch them again",
+        action: "keep the other replicas running until the repair has ended, and check that broker's disk",
+        find: |seen| missing_offsets(seen, |missing| !missing.is_lost),
+    },
+    Rule {
         code: "under_replicated",
         status: Status::Degraded,
         problem: "partitions with replicas that are out of sync",
@@ -203,6 +211,13 @@ const RULES: [Rule; 15] = [
                 None => format!("{}-{}", late.topic, late.partition),
             }))
         },
+    },
+    Rule {
+        code: "records_lost",
+        status: Status::Healthy,
+        problem: "records that a disk has lost, and that no other replica has supplied",
+        action: "produce them again, or restore them from a backup; the partition's folder keeps damaged bytes as *.damaged",
+        find: |seen| missing_offsets(seen, |missing| missing.is_lost),
     },
     Rule {
         code: "log_dirs_low",
@@ -280,6 +295,20 @@ fn partitions(seen: &Observation, has_problem: impl Fn(&Topic, &Partition) -> bo
     any(found
         .iter()
         .map(|(topic, partition)| format!("{}-{}", topic.name, partition.index)))
+}
+
+fn missing_offsets(seen: &Observation, is_meant: impl Fn(&MissingOffsets) -> bool) -> Option<Vec<String>> {
+    let found = seen
+        .missing_offsets
+        .iter()
+        .filter(|(_, missing)| is_meant(missing));
+    any(found.map(|(broker, missing)| {
+        let (first, last) = (missing.first_offset, missing.last_offset);
+        format!(
+            "{}-{} on broker {broker} (offsets {first} to {last})",
+            missing.topic, missing.partition
+        )
+    }))
 }
 
 fn directories(seen: &Observation, has_problem: impl Fn(&Directory) -> bool) -> Option<Vec<String>> {
@@ -387,6 +416,29 @@ mod tests {
         assert_eq!(offline, "degraded log_dirs_offline[/data on broker 1]");
         let full = verdict(|seen| seen.directories[0].space = Some((GB / 10, 100 * GB)));
         assert_eq!(full, "degraded log_dirs_full[/data on broker 1]");
+    }
+
+    /// Breaks in production: a rolling restart stops the last intact replica, or nobody learns which records are gone.
+    #[test]
+    fn damage_is_named_with_its_offsets() {
+        let with = |is_lost| {
+            let missing = MissingOffsets {
+                topic: "t".to_owned(),
+                partition: 0,
+                first_offset: 7,
+                last_offset: 19,
+                is_lost,
+            };
+            verdict(|seen| seen.missing_offsets = vec![(2, missing)])
+        };
+        assert_eq!(
+            with(false),
+            "degraded replicas_damaged[t-0 on broker 2 (offsets 7 to 19)]"
+        );
+        assert_eq!(
+            with(true),
+            "healthy records_lost[t-0 on broker 2 (offsets 7 to 19)]"
+        );
     }
 
     /// Breaks in production: a script waits forever for something that no restart changes.
