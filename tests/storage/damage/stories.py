@@ -1,5 +1,6 @@
 """Single faults on idle topics. If one of these cases fails, one bad disk erases or hides records that two good disks have."""
 
+import json
 import os
 import time
 from contextlib import contextmanager
@@ -7,8 +8,9 @@ from functools import partial
 
 import replicas
 import wire
+from broker import RINGLOG
 from storage import metric
-from suite import wait_until
+from suite import PATIENCE_SECONDS, command, wait_until
 
 # A broker assigns the fields of a batch before this position.
 CRC_AT = 17
@@ -16,6 +18,8 @@ CRC_AT = 17
 SHORT_BYTES = 9_000
 # Such batches bypass the journal, so the segment has their only copy.
 LARGE_BYTES = 530_000
+# In one of the first batches of the metadata log, so that valid ones follow.
+METADATA_BYTE = 400
 IDLE = {"ringlog.log.idle.ms": "1000"}
 
 
@@ -127,3 +131,36 @@ def run(t, cluster):
         leader.stop()
         wait_until(lambda: cluster.leader_of(topic.name) == follower.id, "the repaired replica to lead")
         topic.check_served()
+
+    cluster.start_all()
+    with story(t, cluster, "a voter with a damaged metadata log names the remedy, keeps its partitions, and leads them again"):
+        topic = Topic(cluster, "voter", 3, 5, 100)
+        voter = cluster[topic.assigned[0][0]]
+        voter.stop()
+        folder = voter.data_dir / "__cluster_metadata-0"
+        replicas.flip(min(folder.glob("*.log")), METADATA_BYTE)
+        assert voter.spawn().process.wait(PATIENCE_SECONDS) == 1
+        assert f"move all files out of the folder {folder}" in voter.tail(), voter.tail()
+        for path in folder.iterdir():
+            path.unlink()
+        voter.start()
+        cluster.vote_again(voter.id)
+        topic.check_repaired()
+        elect = [RINGLOG, "cluster", "elect-leaders", "--bootstrap", cluster.bootstrap]
+        wait_until(lambda: command(elect, check=False) and cluster.leader_of(topic.name) == voter.id, "the voter to lead")
+        topic.check_served()
+
+    with story(t, cluster, "cluster health names the offsets that the only replica has lost"):
+        cluster.create_topic("alone", 1, replicas=1, **{"min.insync.replicas": 1})
+        owner = cluster[cluster.leader_of("alone")]
+        for _ in range(20):
+            replicas.at_leader(cluster, "alone", 0, lambda leader: leader.produce("alone", 0, wire.batch([wire.record(bytes(1000))])))
+        owner.stop()
+        os.truncate(next(replicas.folder(owner, "alone", 0).glob("*.log")), SHORT_BYTES)
+        owner.start()
+        replicas.at_leader(cluster, "alone", 0, lambda leader: leader.fetch("alone", 0, 0, max_wait_ms=0))
+        health = json.loads(command([RINGLOG, "cluster", "health", "--json", "--bootstrap", cluster.bootstrap], check=False)[1])
+        lost = [reason["subjects"] for reason in health["reasons"] if reason["code"] == "records_lost"]
+        assert lost == [[f"alone-0 on broker {owner.id} (offsets 8 to 19)"]], health
+        assert metric(owner, "partitions_with_lost_records") == 1
+        command([RINGLOG, "topic", "delete", "alone", "--yes", "--bootstrap", cluster.bootstrap])

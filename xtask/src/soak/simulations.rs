@@ -18,7 +18,7 @@ const FINDING: &str = "finding: ";
 const ENGINE_HUNT_SEEDS: &str = "3000";
 
 /// Each simulation with its seeds in one round, which take some seconds.
-const ROUND: [(&str, u64); 17] = [
+const ROUND: [(&str, u64); 19] = [
     ("engine", 500),
     ("quorum", 1000),
     ("faults", 200),
@@ -27,6 +27,8 @@ const ROUND: [(&str, u64); 17] = [
     ("groups", 20),
     ("shares", 20),
     ("registry", 20),
+    ("tiered", 10),
+    ("bucket-outage", 1),
     ("isolation", 10),
     ("suspension", 10),
     ("takeover", 10),
