@@ -28,6 +28,8 @@ impl Directories {
                 let partition = TopicPartition::new(&*topic.name, *id);
                 let old = self.checkpoint_elsewhere(found.dir, &partition, topic);
                 if let Some(mut old) = old {
+                    // The old directory's journal may turn out to be unreadable, so the log must not count as intact.
+                    old.replay.is_torn = !old.state.clean;
                     old.state.clean &= self.was_clean(found.dir);
                     *found = Found {
                         dir: found.dir,
@@ -36,6 +38,7 @@ impl Directories {
                 } else if self.set().assigned(assigned(topic, *id, own)) == Assigned::Unknown
                     && !self.was_clean(found.dir)
                 {
+                    found.replay.is_torn = true;
                     tracing::warn!(%partition,
                         "the folder comes from a log directory that is missing or offline: it may lack the records in that directory's journal");
                 }

@@ -192,7 +192,9 @@ fn note(last: &mut FoundPartitions, dir: DirIndex, image: &ClusterImage, replaye
             .and_then(|topic| found.get_mut(&*topic.name));
         if let Some(found) = of_topic.and_then(|of_topic| of_topic.get_mut(&key.partition)) {
             found.state.clean = false;
+            let was_torn = found.replay.is_torn;
             found.replay = replayed.findings.get(key).copied().unwrap_or_default();
+            found.replay.is_torn |= was_torn;
             found.state.recovery_point = replayed.recovery_point(*key);
         }
     }
