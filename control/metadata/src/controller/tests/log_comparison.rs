@@ -47,7 +47,11 @@ impl Cluster {
                 },
             );
         let request = RegisterBroker {
-            features: features.into(),
+            // The test's image has no metadata version.
+            features: features
+                .into_iter()
+                .filter(|feature| feature.name != "metadata.version")
+                .collect(),
             ..registration(id, self.next_offset as u128 + 1, shutdown)
         };
         self.call(Request::RegisterBroker(request))?;
