@@ -26,8 +26,8 @@ pub(super) struct Contents {
     /// In the order of their sequences, from the newest `replay_from` on.
     frames: Vec<Found>,
     replay_from: u64,
-    /// The sequence of each partition's last reset.
-    resets: HashMap<TopicIdPartition, u64>,
+    /// The sequence and the position in the frame of each partition's last reset.
+    resets: HashMap<TopicIdPartition, (u64, usize)>,
     /// The ids in the headers of the files.
     journal_ids: BTreeSet<Uuid>,
     /// Files that are shorter than their headers say, and end within their frames.
@@ -101,7 +101,7 @@ impl Contents {
             for entry in entries(frame.header.payload(&bytes)) {
                 let entry = entry.map_err(|error| format_error(&source.path, frame.position, error))?;
                 let reset = self.resets.get(&entry.header.partition);
-                let is_void = reset.is_some_and(|sequence| frame.header.sequence <= *sequence)
+                let is_void = reset.is_some_and(|reset| (frame.header.sequence, entry.position) < *reset)
                     && !planted::is(Bug::JournalResetIgnored);
                 if !is_void && entry.header.kind != EntryKind::Reset {
                     visit(*found, &entry)?;
@@ -220,8 +220,8 @@ impl Contents {
         match entry.header.kind {
             EntryKind::Batch => {}
             EntryKind::Reset => {
-                let last = self.resets.entry(key).or_insert(sequence);
-                *last = sequence.max(*last);
+                let last = self.resets.entry(key).or_default();
+                *last = (sequence, entry.position).max(*last);
             }
             EntryKind::Receipt => receipts
                 .entry(key)

@@ -377,7 +377,7 @@ pub fn frame_bytes(payload_bytes: u64) -> u64 {
 pub enum EntryKind {
     /// Appends the body.
     Batch,
-    /// Voids the partition's entries in earlier frames, because the log was truncated. Synced segments have all
+    /// Voids the partition's earlier entries, because the log was truncated. Synced segments have all
     /// remaining records, up to the offset.
     Reset,
     /// Vouches for a direct write to a reused segment, up to the offset. See [`crate::log::reuse`].

@@ -1,14 +1,16 @@
 //! Power cuts at chosen moments, and the next start; a start whose disk returns read errors.
 
 use std::path::{Path, PathBuf};
+use std::pin::pin;
 use std::rc::Rc;
+use std::task::{Context, Waker};
 
 use engine::batch::{Batches, ControlRecordType};
 use engine::journal::{Journal, JournalConfig, Owner, Replayed, replay};
 use engine::log::{CleanupPolicy, Log, LogConfig, OpenState, partition_metadata};
 use reactor::sim::{Faults, Halt, HaltAfter, Latency, Outcome, SimConfig, SimDisk, run};
 use reactor::{File, OpenMode, disk};
-use types::{LeaderEpoch, Offset, Timestamp};
+use types::{LeaderEpoch, Offset, PartitionId, Timestamp, TopicIdPartition};
 
 use super::support::{
     NOW, append, append_marker, batch, bytes, config, offsets, produce, small_journal, topic_id, transaction,
@@ -101,6 +103,32 @@ fn start(disk: &SimDisk, halt_after: Option<HaltAfter>) -> Option<Replayed> {
 fn log_bytes(disk: &SimDisk) -> Vec<u8> {
     let path = Path::new(LOG_DIR).join(format!("{TOPIC}-0/00000000000000000000.log"));
     disk.cached(&path).unwrap()
+}
+
+/// Breaks in production: a move between log directories gives up waiting for its reset, the log opens again, and a crash
+/// loses the records that share the reset's frame.
+#[test]
+fn records_behind_a_reset_in_the_same_frame_are_replayed() {
+    let disk = SimDisk::new();
+    let machine = disk.clone();
+    let outcome = run(&disk, SimConfig::new(7), async move {
+        create_log_dir();
+        let journal = Journal::open(Path::new(LOG_DIR), 0, two_files()).await.unwrap();
+        let log = open(config(), Some(&journal)).await;
+        produce(&log, batch(1, 900, None)).await;
+        journal.checkpoint().await;
+        let writes = journal.metrics().writes;
+        let key = TopicIdPartition::new(topic_id(TOPIC), PartitionId(0));
+        let release = pin!(journal.release(key, Offset(1)));
+        assert!(release.poll(&mut Context::from_waker(Waker::noop())).is_pending());
+        produce(&log, batch(1, 900, None)).await;
+        assert_eq!(journal.metrics().writes, writes + 1, "one frame");
+        machine.halt(Halt::PowerCut);
+        std::future::pending::<()>().await;
+    });
+    assert!(matches!(outcome.unwrap(), Outcome::PowerCut));
+    start(&disk, None).unwrap();
+    assert_eq!(offsets(&log_bytes(&disk)), [0, 1]);
 }
 
 #[test]
