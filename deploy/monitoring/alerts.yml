@@ -106,7 +106,7 @@ groups:
       summary: "A disk of {{ $labels.instance }} has changed stored records"
       runbook: docs/OPERATIONS.md#ringlogdamagedrecords
   - alert: RinglogReplicaDamaged
-    expr: ringlog_damaged_replicas > 0 or increase(ringlog_replica_repairs_total[1h]) > 0
+    expr: ringlog_damaged_replicas + increase(ringlog_replica_repairs_total[1h]) > 0
     labels: {severity: warning}
     annotations:
       summary: "Replicas on {{ $labels.instance }} have lost records on their disk, and needed a repair"
