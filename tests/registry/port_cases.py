@@ -103,19 +103,22 @@ def begun(registry, length):
 def unread_answers(t):
     with t.case("large answers that nobody reads take bounded memory, and small ones pass"):
         registry = one_broker(t).registry
-        for number in range(12):
-            registry.register(f"large-{number}", record(f"Large{number}", id="long") | {"doc": "x" * 1_000_000})
+        schema_id = registry.register("large", record("Large", id="long") | {"doc": "x" * 1_000_000})
+        # The broker only copies this answer. JSON takes so long on a busy machine that the first clients time out before the last ask.
+        path = f"/schemas/ids/{schema_id}/schema"
         with ExitStack() as stack:
-            def status_of_unread_list():
+            def status_of_unread_answer():
                 client = stack.enter_context(socket.socket())
                 client.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 4096)
+                # With small segments the kernel's send buffer stays smaller than the answer.
+                client.setsockopt(socket.IPPROTO_TCP, socket.TCP_MAXSEG, 536)
                 client.connect((registry.host, registry.port))
-                client.sendall(b"GET /schemas HTTP/1.1\r\nHost: localhost\r\n\r\n")
+                client.sendall(f"GET {path} HTTP/1.1\r\nHost: localhost\r\n\r\n".encode())
                 return client.recv(12)
 
-            assert any(status_of_unread_list() == b"HTTP/1.1 503" for _ in range(30))
-            assert len(registry.get("/subjects")) == 12
-        wait_until(lambda: registry.call("GET", "/schemas").status == 200, "room for a large answer")
+            assert any(status_of_unread_answer() == b"HTTP/1.1 503" for _ in range(200))
+            assert registry.get("/subjects") == ["large"]
+        wait_until(lambda: registry.call("GET", path).status == 200, "room for a large answer")
 
 
 def addresses(t, broker):
