@@ -151,7 +151,7 @@ def run(t, cluster):
         topic.check_served()
 
     with story(t, cluster, "cluster health names the offsets that the only replica has lost"):
-        cluster.create_topic("alone", 1, replicas=1, **{"min.insync.replicas": 1})
+        cluster.create_topic("alone", 1, replicas=1, **{"min.insync.replicas": "1"})
         owner = cluster[cluster.leader_of("alone")]
         for _ in range(20):
             replicas.at_leader(cluster, "alone", 0, lambda leader: leader.produce("alone", 0, wire.batch([wire.record(bytes(1000))])))
