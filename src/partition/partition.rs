@@ -57,6 +57,8 @@ pub struct Partition {
     pub(super) config: RefCell<Arc<TopicConfig>>,
     /// Wall-clock time at which the cleaner owes the log a look, even if the log closes before. `i64::MAX` once it has looked.
     pub cleaner_due_ms: Cell<i64>,
+    /// [`Log::cleanable_end`] at the cleaner's last look, or when the log was opened.
+    pub cleaner_seen: Cell<Offset>,
     /// A task verifies the segment in which a read has failed.
     pub is_verifying: Cell<bool>,
     /// The log has damage for which no other replica has supplied the records in time.
@@ -114,6 +116,7 @@ impl Partition {
         Partition {
             id,
             topic,
+            cleaner_seen: Cell::new(log.cleanable_end()),
             log,
             metrics: Rc::default(),
             dir: DirIndex::FIRST,

@@ -57,7 +57,7 @@ pub async fn visit_closed(shard: Rc<Shard>) {
                 continue; // a follower opened the log meanwhile, and truncates it
             }
             let busy = partition.mark_busy();
-            if partition.config().cleanup_policy.compact && shard.node.config.log.cleaner_enabled {
+            if is_compacted(&shard, &partition) {
                 // Without space for the roll, the closed segments are compacted all the same.
                 if partition
                     .log
@@ -104,6 +104,9 @@ async fn close(shard: &Rc<Shard>, key: &TopicIdPartition, may: impl Fn(&Partitio
     let is_closed = partition.has_unchanged_files() || close_log(&partition).await;
     // a change of the configuration reaches open logs and closed ones, but not this one while it closes
     let is_outdated = topic_config::is_outdated(shard, &partition);
+    // The cleaner may have been busy with other logs, or only the close has synced the last segments.
+    let has_unseen_segments =
+        is_compacted(shard, &partition) && partition.log.cleanable_end() > partition.cleaner_seen.get();
     if !is_closed {
         if is_outdated {
             topic_config::update(shard, &partition);
@@ -121,7 +124,8 @@ async fn close(shard: &Rc<Shard>, key: &TopicIdPartition, may: impl Fn(&Partitio
         if let Some(last_state) = &mut closed.last_state {
             last_state.state.clean = true;
             last_state.state.recovery_point = last_state.end.map(|(end, _)| end);
-            last_state.visit_ms = if is_outdated { 0 } else { visit_ms };
+            let is_due = is_outdated || has_unseen_segments;
+            last_state.visit_ms = if is_due { 0 } else { visit_ms };
         }
     }
     reopen(shard, *key, queue);
@@ -154,15 +158,18 @@ pub(super) fn reopen(shard: &Rc<Shard>, key: TopicIdPartition, queue: Rc<OpenQue
     queue.refuse(ErrorCode::UnknownTopicOrPartition);
 }
 
+fn is_compacted(shard: &Shard, partition: &Partition) -> bool {
+    partition.config().cleanup_policy.compact && shard.node.config.log.cleaner_enabled
+}
+
 fn next_visit_ms(shard: &Shard, partition: &Partition) -> i64 {
     let log = &partition.log;
     if log.size_bytes() == 0 {
         return i64::MAX;
     }
     let now = reactor::wall_ms();
-    let policy = partition.config().cleanup_policy;
     let regular_ms = now.saturating_add(COMPACTED_VISIT_MS);
-    let compaction = match policy.compact && shard.node.config.log.cleaner_enabled {
+    let compaction = match is_compacted(shard, partition) {
         true => regular_ms.min(partition.cleaner_due_ms.get()),
         false => i64::MAX,
     };

@@ -154,6 +154,7 @@ async fn clean(shard: Rc<Shard>) {
 
 pub(super) async fn clean_partition(shard: &Shard, partition: &Partition) {
     partition.cleaner_due_ms.set(i64::MAX);
+    partition.cleaner_seen.set(partition.log.cleanable_end());
     match partition.log.compact(Timestamp(reactor::wall_ms())).await {
         Ok(Some(compacted)) => shard.metrics.upkeep.compacted(&compacted),
         Ok(None) => {}

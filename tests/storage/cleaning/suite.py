@@ -283,7 +283,17 @@ def idle(t):
         create(broker, "changed", {**COMPACT, **NEVER_DIRTY})
         is_compacted_unseen("changed", produce(broker, "changed", updates(700)))
 
+    with t.case("a log that closes before the cleaner has seen its segments is compacted"):
+        create(broker, "unseen", COMPACT)
+        compactions = metric(broker, "compactions_total")
+        written = produce(broker, "unseen", updates(700))
+        wait_until(lambda: metric(broker, "compactions_total") > compactions, "a compaction")
+        await_closed(broker)
+        assert is_compacted(broker, "unseen", written)
+
     with t.case("a log that is opened and closed before its visit is still compacted"):
+        broker.settings |= {"ringlog.log.idle.ms": str(3600 * 1000)}
+        broker.restart()
         create(broker, "opened", COMPACT)
         written = produce(broker, "opened", updates(700))
         before = size_bytes(broker, "opened")

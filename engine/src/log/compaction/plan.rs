@@ -7,6 +7,7 @@ use super::cleaner::Cleaner;
 use super::filter::{Filter, LastRecord};
 use super::{CompactError, Source};
 use crate::log::file_name::FileKind;
+use crate::log::handle::Log;
 use crate::log::state::State;
 use crate::log::transaction_index;
 use crate::log::window::{SCAN_BYTES, ScanError, Window};
@@ -19,6 +20,15 @@ pub(super) struct Plan {
     pub(super) first_dirty: Offset,
     /// Base offset of the first segment that compaction must not touch.
     pub(super) uncleanable: Offset,
+}
+
+impl Log {
+    /// The end of the closed segments that are synced and decided. Compaction gets new work only when this offset grows, or with time.
+    pub fn cleanable_end(&self) -> Offset {
+        let state = self.inner.state.borrow();
+        let synced = state.flush.recovery_point().min(state.last_stable_offset());
+        state.floor_segment(synced)
+    }
 }
 
 impl State {
