@@ -44,7 +44,8 @@ class Client(Wire):
 
     def fill(self, topic, count, per_segment, partitions=1, size=BULK_BYTES):
         """A topic with `count` remote batches of one record in each partition, and one local batch after them."""
-        self.create(topic, tiered(per_segment * size), partitions)
+        # With the journal, a segment takes one batch too many if a checkpoint is writing to it when it becomes full.
+        self.create(topic, tiered(per_segment * size) | {"ringlog.durability": "page-cache"}, partitions)
         for partition in range(partitions):
             self.append(topic, [bulk(size)] * (count + 1), partition)
         for partition in range(partitions):
