@@ -34,7 +34,7 @@ pub struct LastState {
     pub is_missing: bool,
     /// The last attempt to open the log failed.
     pub has_failed: bool,
-    /// What the replay of the journal has found at the end of the log, until the log opens.
+    /// Signs of damage that the replay of the journal has found. They are kept until the log opens.
     pub replay: TailFindings,
     /// See [`engine::log::Log::active_checked`].
     pub active_checked: Timestamp,

@@ -39,7 +39,7 @@ pub(super) enum RefetchError {
     Truncate(#[from] RepairError),
 }
 
-/// What the leader has at an offset.
+/// The leader's response to a fetch at one offset.
 enum Answer {
     Records(Bytes),
     /// Its local log begins behind the offset, or has no committed record there.

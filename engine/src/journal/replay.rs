@@ -61,7 +61,7 @@ pub struct Replayed {
     pub batches_without_place: u64,
     /// Partitions that end before records that were durable.
     pub lost: BTreeMap<TopicIdPartition, Loss>,
-    /// What may be damage at the ends of the partitions with entries.
+    /// Signs of damage at the ends of the partitions that had entries.
     pub findings: HashMap<TopicIdPartition, TailFindings>,
     /// Frames that were durable and cannot be read. Their partitions are unknown, so any log may lack its last records. A power
     /// cut during a write over frames that were no longer needed looks the same.

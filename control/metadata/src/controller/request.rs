@@ -267,7 +267,7 @@ pub struct ReportedLog {
     pub tail: LogTail,
 }
 
-/// What a replica knows about the end of its log after a crash.
+/// The state of a replica's last records, as recovery has found it after a crash.
 #[derive(Copy, Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum LogTail {
     /// Recovery found no sign of a loss.
