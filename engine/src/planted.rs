@@ -114,6 +114,8 @@ types::planted_bugs! {
         MovedEntriesDropped,
         /// Frames of the journal are erased before a frame on the disk tells a start to skip them.
         ErasedBeforeReplayFrom,
+        /// The first write to a journal file that begins again may cover several of its old frames.
+        RewoundWithLargeFrame,
         /// A new log start counts as durable before its directory is synced.
         LogStartNotSynced,
     }

@@ -101,7 +101,7 @@ fn leave_frames(shared: &Rc<Shared>, sequence: u64) -> Option<Step> {
     if !state.files.current().has_frames_up_to(sequence) {
         return None;
     }
-    if !state.is_writing() && state.last_filled < state.replay_from {
+    if state.may_rewind() {
         // A torn write to the first block must not look like the loss of a frame that a start needs.
         if state.last_filled >= skipped_below(&state) {
             return Some(Step::Announce);

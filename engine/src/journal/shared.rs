@@ -72,6 +72,8 @@ pub(super) struct State {
     pub(super) durable_replay_from: u64,
     /// Sequence of the last frame with entries whose write has begun.
     pub(super) last_filled: u64,
+    /// No later write begins before this sequence is durable.
+    written_alone: u64,
     /// The erasure that follows the running one.
     pub(super) erasure: Option<erase::Request>,
     fault: Option<JournalFault>,
@@ -112,18 +114,32 @@ impl State {
         self.fault.as_ref()
     }
 
-    /// Whether the write of a frame is in flight.
-    pub(super) fn is_writing(&self) -> bool {
-        !self.in_flight.is_empty()
+    /// Whether no frame waits or is being written, and synced segments have all entries. Frames without entries need no checkpoint.
+    pub(super) fn may_rewind(&self) -> bool {
+        self.groups.is_empty() && self.in_flight.is_empty() && self.last_filled < self.replay_from
     }
 
-    /// Continues at the first block of the current file. Synced segments must have all entries that were written, and no write
-    /// may be in flight. Frames without entries need no checkpoint.
+    /// Continues at the first block of the current file, with a frame of one block that is written alone.
+    ///
+    /// Timeline of the loss with a larger frame: power fails during its write, and only its later blocks reach the disk. They replace
+    /// the reset of a truncated log, and the frame with the newest `replay_from`. The start replays the first frames of the file.
     pub(super) fn rewind(&mut self) {
-        assert!(self.last_filled < self.replay_from && !self.is_writing());
+        assert!(self.may_rewind());
         self.replay_from = self.next_sequence;
         self.files.release(self.replay_from);
         self.files.rewind();
+        if !planted::is(Bug::RewoundWithLargeFrame) {
+            self.written_alone = self.next_sequence;
+            self.open_group(Group::new(0, 0));
+        }
+    }
+
+    fn open_group(&mut self, group: Group) {
+        if self.groups.is_empty() {
+            self.first_append = now();
+        }
+        self.backlog_bytes += group.len() as u64;
+        self.groups.push_back(group);
     }
 }
 
@@ -185,6 +201,7 @@ impl Shared {
                 replay_from: 1,
                 durable_replay_from: 1,
                 last_filled: 0,
+                written_alone: 0,
                 erasure: None,
                 fault: None,
                 dirty: Vec::new(),
@@ -218,17 +235,12 @@ impl Shared {
         if !state.in_flight.is_empty() || !state.groups.is_empty() && is_waiting() {
             state.writes_in_company = WRITES_IN_COMPANY;
         }
-        if state.groups.is_empty() {
-            state.first_append = now();
-        }
         if !state
             .groups
             .back()
             .is_some_and(|group| group.has_room(body.len()))
         {
-            let group = Group::new(self.config.group_bytes_max, body.len());
-            state.backlog_bytes += group.len() as u64;
-            state.groups.push_back(group);
+            state.open_group(Group::new(self.config.group_bytes_max, body.len()));
         }
         if let Some(group) = state.groups.back_mut() {
             let before = group.len();
@@ -246,10 +258,7 @@ impl Shared {
     pub(super) fn push_nothing(&self) -> u64 {
         let mut state = self.state.borrow_mut();
         if state.groups.is_empty() {
-            let group = Group::new(self.config.group_bytes_max, 0);
-            state.first_append = now();
-            state.backlog_bytes += group.len() as u64;
-            state.groups.push_back(group);
+            state.open_group(Group::new(self.config.group_bytes_max, 0));
             self.work.notify_one();
         }
         state.next_sequence
@@ -283,7 +292,9 @@ impl Shared {
         };
         let is_alone = state.in_flight.is_empty();
         let is_worth = state.groups.len() > 1 || group.len() >= CONCURRENT_BYTES_MIN;
-        if !(is_alone || is_worth && state.in_flight.len() < self.config.writes_in_flight_max) {
+        let may_overlap =
+            state.in_flight.len() < self.config.writes_in_flight_max && state.durable >= state.written_alone;
+        if !(is_alone || is_worth && may_overlap) {
             return Next::Wait;
         }
         let interval = Duration::from_micros(self.config.write_interval_us.load(Ordering::Relaxed));

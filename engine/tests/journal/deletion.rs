@@ -274,6 +274,51 @@ pub fn an_erasure_cut_off_anywhere_brings_nothing_back() {
     }
 }
 
+/// Breaks in production: a large append follows the beginning of an erasure, power fails, and the start replays truncated records.
+#[test]
+pub fn a_torn_write_to_a_rewound_file_brings_nothing_back() {
+    // Returns the number of disk operations before the append.
+    let append = |disk: &SimDisk, seed, halt_after| {
+        let config = SimConfig {
+            halt_after,
+            ..SimConfig::new(seed)
+        };
+        run(disk, config, async {
+            let journal = journal(0).await;
+            let (cut, other) = (
+                log("kept", Some(&journal)).await,
+                log("other", Some(&journal)).await,
+            );
+            produce_value(&cut, SECRET).await;
+            cut.truncate(Offset(0)).await.unwrap();
+            // The erasure announces its `replay_from` in one frame, and rewinds the file right after it.
+            let writes = journal.metrics().writes;
+            while journal.metrics().writes == writes {
+                reactor::sleep(Duration::from_micros(20)).await;
+            }
+            reactor::sleep(Duration::from_micros(100 * (seed % 16))).await;
+            let before = disk.operations();
+            produce(&other, batch(1, 15_000, None)).await;
+            before
+        })
+    };
+    for seed in 0..200 {
+        let Ok(Outcome::Done(before)) = append(&SimDisk::new(), seed, None) else {
+            panic!("the machine has halted");
+        };
+        for operation in before..before + 2 {
+            let (disk, halt) = (SimDisk::new(), Halt::PowerCut);
+            if let Ok(Outcome::PowerCut) = append(&disk, seed, Some(HaltAfter { halt, operation })) {
+                simulated(&disk, async {
+                    start();
+                    let end = log("kept", None).await.end_offset();
+                    assert_eq!(end, Offset(0), "truncated records are replayed, seed {seed}");
+                });
+            }
+        }
+    }
+}
+
 /// Breaks in production: consumers get records again whose deletion was answered before a power cut.
 #[test]
 pub fn a_synced_log_start_survives_a_power_cut() {

@@ -61,6 +61,10 @@ fn each_planted_bug_fails_its_schedule() {
                 deletion::an_erasure_cut_off_anywhere_brings_nothing_back,
                 "truncated records are replayed",
             ),
+            Bug::RewoundWithLargeFrame => (
+                deletion::a_torn_write_to_a_rewound_file_brings_nothing_back,
+                "truncated records are replayed",
+            ),
             Bug::LogStartNotSynced => (
                 deletion::a_synced_log_start_survives_a_power_cut,
                 "deleted records come back",
