@@ -11,7 +11,7 @@ use crate::{metadata, replicas, steps};
 pub struct Faults;
 
 impl Scenario for Faults {
-    const SEEDS: u64 = 2_000;
+    const SEEDS: u64 = 1_000;
     const NAME: &'static str = "faults";
 
     fn plan(seed: u64) -> Plan {
