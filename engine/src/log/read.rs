@@ -191,13 +191,8 @@ impl State {
                 .is_none_or(|first| from < first)
         };
         let skips_tail = prefer == Prefer::File && is_written();
-        if !skips_tail && let Some(tail) = self.active.tail.slice(&span) {
-            self.count_read(tail.bytes, true);
-            return Ok(ReadSlice {
-                pieces: tail.pieces.into_iter().map(SendChunk::Bytes).collect(),
-                bytes: tail.bytes,
-                next_offset: tail.next_offset,
-            });
+        if !skips_tail && let Some(slice) = self.slice_of_tail(&span) {
+            return Ok(slice);
         }
         // `from` is before the batches that the file lacks, so the rest of the span is not empty.
         let unwritten = self.active.tail.first_unwritten_offset();
@@ -208,12 +203,28 @@ impl State {
         }
         let slice = self.slice(&written, read_from);
         self.limit_open_files();
-        let mut slice = slice.map_err(|error| self.read_error(from, error))?;
+        let Some(mut slice) = slice.map_err(|error| self.read_error(from, error))? else {
+            // Compaction has left a gap from `from` to the end of the files. The next batch may be only in memory.
+            let after_gap = unwritten.and_then(|from| self.slice_of_tail(&Span { from, ..span }));
+            let after_gap = after_gap.filter(|slice| slice.bytes > 0);
+            return Ok(after_gap.unwrap_or_else(|| ReadSlice::empty(from)));
+        };
         self.count_read(slice.bytes, false);
         if unwritten == Some(slice.next_offset) {
             self.add_unwritten(&mut slice, &span);
         }
         Ok(slice)
+    }
+
+    /// `None` if the span begins before the tail cache.
+    fn slice_of_tail(&self, span: &Span) -> Option<ReadSlice> {
+        let tail = self.active.tail.slice(span)?;
+        self.count_read(tail.bytes, true);
+        Some(ReadSlice {
+            pieces: tail.pieces.into_iter().map(SendChunk::Bytes).collect(),
+            bytes: tail.bytes,
+            next_offset: tail.next_offset,
+        })
     }
 
     /// Continues a slice that ends with the file, as far as the span allows. Otherwise a fetch would end before the high
@@ -262,16 +273,16 @@ impl State {
         }
     }
 
-    fn slice(&mut self, span: &Span, read_from: ReadFrom) -> Result<ReadSlice, ScanError> {
+    /// `None` if no file has a batch at or after the start of the span.
+    fn slice(&mut self, span: &Span, read_from: ReadFrom) -> Result<Option<ReadSlice>, ScanError> {
         let Some(start) = self.locate(span.from, read_from)? else {
-            // compaction removed everything from `from` on
-            return Ok(ReadSlice::empty(span.from));
+            return Ok(None);
         };
         let slice = self.slice_from(start, span, read_from);
         if slice.is_err() {
             self.memos.put(span.from, start);
         }
-        slice
+        slice.map(Some)
     }
 
     fn slice_from(&mut self, start: Place, span: &Span, read_from: ReadFrom) -> Result<ReadSlice, ScanError> {

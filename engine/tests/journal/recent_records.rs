@@ -143,6 +143,25 @@ async fn fill(log: &Log, count: usize) {
     log.set_high_watermark(log.end_offset());
 }
 
+/// Breaks in production: the leader of a restored compacted topic sends its followers nothing, and they never join the ISR.
+#[test]
+fn a_read_in_a_gap_finds_the_batch_that_only_memory_has() {
+    run(async {
+        let directory = Directory::new();
+        let journal = directory.journal_with(lazy_journal()).await;
+        let log = directory.log("compacted", config(), &journal).await;
+        let mut after_gap = batch(1, 10, None);
+        after_gap[..8].copy_from_slice(&20_i64.to_be_bytes());
+        log.append_as_follower(after_gap, NOW).expect("an append");
+        let read = |below| {
+            let slice = log.read(Offset(0), 1, Offset(below), true).expect("a read");
+            (slice.bytes > 0, slice.next_offset)
+        };
+        assert_eq!(read(21), (true, Offset(21)));
+        assert_eq!(read(20), (false, Offset(0)));
+    });
+}
+
 #[test]
 fn memory_stays_small_without_consumers_and_with_one_at_the_end() {
     // The cache took gigabytes that nobody read, and new memory costs more processor time than the records do.
