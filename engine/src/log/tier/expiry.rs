@@ -41,8 +41,9 @@ impl State {
                 });
             let exceeds_whole =
                 is_surplus(retention_bytes) || (is_rest_old && is_older(youngest, retention_ms));
-            let exceeds_local =
-                is_surplus(tiering.local_retention_bytes) || is_older(youngest, tiering.local_retention_ms);
+            let on_disk_since = self.on_disk_since(segment.base_offset, youngest, now)?;
+            let exceeds_local = is_surplus(tiering.local_retention_bytes)
+                || is_older(on_disk_since, tiering.local_retention_ms);
             if segment.is_active {
                 // Only a closed segment is uploaded.
                 expired.is_active = exceeds_whole || exceeds_local || segment.end <= log_start;
@@ -69,17 +70,31 @@ impl State {
         let Some(first) = self.local_segments().into_iter().next() else {
             return Ok(None);
         };
-        let limits = [self.whole_limits().0, tiering.local_retention_ms];
-        let Some(ms) = limits
-            .into_iter()
-            .filter(|ms| *ms >= 0 && first.size_bytes > 0)
-            .min()
-        else {
+        let (whole_ms, local_ms) = (self.whole_limits().0, tiering.local_retention_ms);
+        if first.size_bytes == 0 || whole_ms.max(local_ms) < 0 {
             return Ok(None);
-        };
-        Ok(Some(Timestamp(
-            self.youngest(first.base_offset)?.0.saturating_add(ms),
-        )))
+        }
+        let youngest = self.youngest(first.base_offset)?;
+        let on_disk_since = self.on_disk_since(first.base_offset, youngest, Timestamp(reactor::wall_ms()))?;
+        let limits = [(youngest, whole_ms), (on_disk_since, local_ms)].into_iter();
+        let limits = limits.filter(|(_, ms)| *ms >= 0);
+        Ok(limits
+            .map(|(since, ms)| Timestamp(since.0.saturating_add(ms)))
+            .min())
+    }
+
+    /// The time from which `local.retention.ms` counts. One record with a future timestamp would keep its segment and all later ones
+    /// on the disk, so the last change of the file counts instead (KAFKA-20609).
+    fn on_disk_since(
+        &mut self,
+        base_offset: Offset,
+        youngest: Timestamp,
+        now: Timestamp,
+    ) -> Result<Timestamp, ScanError> {
+        match self.segment_mut(base_offset).filter(|_| youngest > now) {
+            Some((segment, dir)) => Ok(youngest.min(Timestamp(segment.file(dir)?.modified_ms()?))),
+            None => Ok(youngest),
+        }
     }
 
     /// `retention.ms` and `retention.bytes`. An empty `cleanup.policy` has no limits.
