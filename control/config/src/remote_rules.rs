@@ -25,6 +25,20 @@ const LIMITS: [[&str; 3]; 2] = [
     ["retention.ms", "local.retention.ms", "remote.copy.lag.ms"],
 ];
 
+/// The broker's defaults for [`LIMITS`].
+const BROKER_LIMITS: [[&str; 3]; 2] = [
+    [
+        "log.retention.bytes",
+        "log.local.retention.bytes",
+        "log.remote.copy.lag.bytes",
+    ],
+    [
+        "log.retention.ms",
+        "log.local.retention.ms",
+        "log.remote.copy.lag.ms",
+    ],
+];
+
 /// Rules for the overrides of a topic. `current` is empty for a new topic.
 pub(super) fn topic(view: &ConfigView<'_>, current: &Overrides, new: &Overrides) -> Result<(), ConfigError> {
     let topic = Reader::of(Owner::Topic, view.layers, new);
@@ -68,33 +82,27 @@ pub(super) fn topic(view: &ConfigView<'_>, current: &Overrides, new: &Overrides)
                 )
             },
         )?;
-        // A segment stays on the disk until its upload, so a longer lag would break the local limit.
-        let local_value = if is_as_whole_log { whole.value } else { local.value };
-        if local_value >= 0 && lag.value > local_value {
-            return Err(lag.invalid(format!(
-                "Value must not exceed {} (effective value: {local_value})",
-                local.name
-            )));
-        }
+        lag.within_local(local, whole)?;
     }
     Ok(())
 }
 
-/// The local limits of a broker must be within its limits for the whole log.
+/// The local limits of a broker must be within its limits for the whole log, and its lags within the local limits.
 pub(super) fn broker_defaults(topic: &Reader<'_>) -> Result<(), ConfigError> {
-    let named = |name, of_broker| Setting {
-        name: of_broker,
-        ..Setting::read(topic, name)
-    };
-    named("local.retention.ms", "log.local.retention.ms")
-        .within(named("retention.ms", "log.retention.ms"))?;
-    named("local.retention.bytes", "log.local.retention.bytes")
-        .within(named("retention.bytes", "log.retention.bytes"))
+    for (of_topic, of_broker) in LIMITS.into_iter().zip(BROKER_LIMITS).rev() {
+        let [whole, local, lag] = [0, 1, 2].map(|index| Setting {
+            name: of_broker[index],
+            ..Setting::read(topic, of_topic[index])
+        });
+        local.within(whole)?;
+        lag.within_local(local, whole)?;
+    }
+    Ok(())
 }
 
 /// Whether [`broker_defaults`] depends on the property.
 pub(super) fn is_broker_limit(name: &str) -> bool {
-    name.starts_with("log.retention.") || name.starts_with("log.local.retention.")
+    name.starts_with("log.retention.") || BROKER_LIMITS.as_flattened().contains(&name)
 }
 
 /// The property names the topic's folder. With another folder or none, the topic would lose its remote records.
@@ -140,6 +148,20 @@ impl Setting {
             ))),
             _ => Ok(()),
         }
+    }
+
+    /// Checks a lag. A segment stays on the disk until its upload, so a longer lag would break the local limit.
+    fn within_local(self, local: Setting, whole: Setting) -> Result<(), ConfigError> {
+        let limit = if local.value == AS_WHOLE_LOG {
+            whole.value
+        } else {
+            local.value
+        };
+        if limit >= 0 && self.value > limit {
+            let name = local.name;
+            return Err(self.invalid(format!("Value must not exceed {name} (effective value: {limit})")));
+        }
+        Ok(())
     }
 
     fn invalid(self, reason: String) -> ConfigError {

@@ -32,7 +32,7 @@ pub struct RemoteTopic {
 /// Where a restored topic continues: `GENERATION,LEADER_EPOCH,PRODUCER_ID,PREFIX`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Restored {
-    /// Of the topic's manifests; at least 1.
+    /// Of the topic's manifests. 0 in a drill, which the text has as `drill`: a release without drills must not understand it.
     pub generation: u64,
     /// First leader epoch of each partition.
     pub leader_epoch: i32,
@@ -43,11 +43,15 @@ pub struct Restored {
 }
 
 impl RemoteTopic {
+    /// See [`Restored::is_drill`].
+    pub fn is_drill(&self) -> bool {
+        self.restored.as_ref().is_some_and(Restored::is_drill)
+    }
+
     /// As the topic asks for it. The view knows whether the cluster has a bucket.
     pub(super) fn read(topic: &Reader<'_>) -> RemoteTopic {
         let local_retention_ms = local_limit(topic, "local.retention.ms", "retention.ms");
         let local_retention_bytes = local_limit(topic, "local.retention.bytes", "retention.bytes");
-        let wants_backup = topic.boolean("ringlog.remote.backup");
         RemoteTopic {
             is_tiered: topic.boolean(REMOTE_STORAGE_ENABLE),
             is_copy_disabled: topic.boolean("remote.log.copy.disable"),
@@ -55,7 +59,7 @@ impl RemoteTopic {
             local_retention_bytes,
             copy_lag_ms: topic.limit("remote.copy.lag.ms").or(local_retention_ms),
             copy_lag_bytes: topic.limit("remote.copy.lag.bytes").or(local_retention_bytes),
-            has_backup: wants_backup && is_compacted(topic),
+            has_backup: wants_backup(topic),
             restored: topic.text(RESTORED).and_then(|text| Restored::parse(&text).ok()),
         }
     }
@@ -65,6 +69,10 @@ impl RemoteTopic {
 pub fn asks_for_tiering(overrides: &Overrides) -> bool {
     let value = overrides.get(REMOTE_STORAGE_ENABLE);
     value.is_some_and(|value| value.trim().eq_ignore_ascii_case("true"))
+}
+
+pub(super) fn wants_backup(topic: &Reader<'_>) -> bool {
+    topic.boolean("ringlog.remote.backup") && is_compacted(topic)
 }
 
 pub(super) fn is_compacted(topic: &Reader<'_>) -> bool {
@@ -84,6 +92,12 @@ impl Restored {
     /// Elections must not exhaust the epochs, nor producers the ids: half of each range stays free.
     const LEADER_EPOCH_MAX: i32 = i32::MAX / 2;
     const PRODUCER_ID_MAX: i64 = i64::MAX / 2;
+    const DRILL: &str = "drill";
+
+    /// Whether the folder still belongs to another cluster. No broker changes it then, whatever its own settings are.
+    pub fn is_drill(&self) -> bool {
+        self.generation == 0
+    }
 
     /// The error is the reason.
     pub fn parse(text: &str) -> Result<Restored, String> {
@@ -98,7 +112,10 @@ impl Restored {
             return Err("PREFIX must be the folder of a topic: CLUSTER_ID/topics/NAME-TOPIC_ID".to_owned());
         }
         Ok(Restored {
-            generation: number("GENERATION", generation, 1, u64::from(u32::MAX))?,
+            generation: match generation {
+                Restored::DRILL => 0,
+                _ => number("GENERATION", generation, 1, u64::from(u32::MAX))?,
+            },
             leader_epoch: number("LEADER_EPOCH", leader_epoch, 0, Restored::LEADER_EPOCH_MAX)?,
             producer_id: number("PRODUCER_ID", producer_id, 0, Restored::PRODUCER_ID_MAX)?,
             prefix: prefix.to_owned(),
@@ -133,7 +150,11 @@ impl fmt::Display for Restored {
             producer_id,
             prefix,
         } = self;
-        write!(f, "{generation},{leader_epoch},{producer_id},{prefix}")
+        match self.is_drill() {
+            true => f.write_str(Restored::DRILL)?,
+            false => write!(f, "{generation}")?,
+        }
+        write!(f, ",{leader_epoch},{producer_id},{prefix}")
     }
 }
 

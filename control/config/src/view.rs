@@ -9,7 +9,7 @@ use super::layers::{Layers, Overrides};
 use super::metrics_subscription::MetricsSubscription;
 use super::property::Owner;
 use super::read::Reader;
-use super::remote_topic::RemoteTopic;
+use super::remote_topic::{REMOTE_STORAGE_ENABLE, RemoteTopic, wants_backup};
 use super::topic::TopicConfig;
 
 /// Resolves configuration. Cheap to create. Resolving a topic parses some thirty short texts, so callers do
@@ -71,9 +71,9 @@ impl<'a> ConfigView<'a> {
 
     /// The part of [`ConfigView::topic`] that elections need.
     pub fn election(&self, overrides: &Overrides) -> ElectionConfig {
-        let mut config = ElectionConfig::read(&Reader::of(Owner::Topic, self.layers, overrides));
-        config.is_tiered &= self.may_tier();
-        config
+        let reader = Reader::of(Owner::Topic, self.layers, overrides);
+        let is_tiered = self.may_tier() && reader.boolean(REMOTE_STORAGE_ENABLE);
+        ElectionConfig::read(&reader, is_tiered || (self.has_bucket && wants_backup(&reader)))
     }
 
     pub fn dynamic(&self) -> BrokerDynamic {
@@ -141,7 +141,7 @@ mod tests {
                 local_retention_ms: Some(604_800_000),
                 local_retention_bytes: None,
                 copy_lag_ms: Some(0),
-                copy_lag_bytes: Some(0),
+                copy_lag_bytes: None,
                 has_backup: false,
                 restored: None,
             },

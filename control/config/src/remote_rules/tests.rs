@@ -122,6 +122,8 @@ fn broker_defaults_are_checked_when_they_change() {
         )
         .is_ok()
     );
+    let lagging = "log.local.retention.ms=5 log.remote.copy.lag.ms=6";
+    assert!(change(Resource::BrokerDefault, "", lagging).is_err());
     let order = "ringlog.remote.deleting.id=t";
     assert!(change(Resource::BrokerDefault, "", order).is_err());
     assert_eq!(change(Resource::BrokerDefault, order, ""), Ok(Vec::new()));

@@ -35,6 +35,22 @@ fn local_limits_and_lags_are_resolved() {
     );
 }
 
+/// Breaks in production: `remote.copy.lag.ms` alone delays nothing, or the broker's defaults are ignored.
+#[test]
+fn the_lags_have_kafkas_defaults() {
+    let lags = |file: &str, own| {
+        let remote = topic(file, own).remote;
+        (remote.copy_lag_ms, remote.copy_lag_bytes)
+    };
+    assert_eq!(lags(BUCKET, ""), (Some(0), None));
+    assert_eq!(
+        lags(BUCKET, "remote.copy.lag.ms=5 local.retention.bytes=7"),
+        (Some(5), Some(7))
+    );
+    let file = format!("{BUCKET}\nlog.remote.copy.lag.ms=3\nlog.remote.copy.lag.bytes=4");
+    assert_eq!(lags(&file, ""), (Some(3), Some(4)));
+}
+
 /// Breaks in production: the cleaner rewrites segments that were uploaded, because a broker's default has changed.
 #[test]
 fn a_topic_is_tiered_or_compacted() {
@@ -52,6 +68,8 @@ fn a_topic_is_tiered_or_compacted() {
 fn only_a_topics_folder_can_be_restored() {
     let text = "2,1000,5000,c/topics/t-id";
     assert_eq!(Restored::parse(text).unwrap().to_string(), text);
+    let drill = Restored::parse("drill,1000,5000,c/topics/t-id").unwrap();
+    assert!(drill.is_drill() && drill.to_string().starts_with("drill,1000,"));
     for prefix in [
         "",
         "c",

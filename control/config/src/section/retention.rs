@@ -72,5 +72,17 @@ pub(super) const SECTION: Section = Section {
             .bytes()
             .cluster_wide()
             .doc("Local size beyond which uploaded segments of tiered topics leave the disk; -2: as log.retention.bytes."),
+        long("log.remote.copy.lag.ms")
+            .default("0")
+            .at_least(-1)
+            .ms()
+            .cluster_wide()
+            .doc("Age at which a closed segment of a tiered topic is uploaded; 0: at once; -1: as the local retention. New in Kafka 4.4."),
+        long("log.remote.copy.lag.bytes")
+            .default("-1")
+            .at_least(-1)
+            .bytes()
+            .cluster_wide()
+            .doc("Bytes after a closed segment of a tiered topic at which it is uploaded; 0: at once; -1: as the local retention. New in Kafka 4.4."),
     ],
 };

@@ -217,14 +217,16 @@ pub(super) const SECTION: Section = Section {
             .default("0")
             .at_least(-1)
             .ms()
+            .synonyms(&[same("log.remote.copy.lag.ms")])
             .doc(
                 "Age at which a closed segment may be copied to remote storage; 0: at once; -1: \
                  local.retention.ms. New in Kafka 4.4.",
             ),
         long("remote.copy.lag.bytes")
-            .default("0")
+            .default("-1")
             .at_least(-1)
             .bytes()
+            .synonyms(&[same("log.remote.copy.lag.bytes")])
             .doc(
                 "Bytes after a closed segment at which it may be copied to remote storage; 0: at \
                  once; -1: local.retention.bytes. New in Kafka 4.4.",
