@@ -8,12 +8,15 @@
 //!             "first_end":10,"first_bytes":1000,"first_timestamp":1010}, ...],
 //!   "entries":[{"name":NAME,"base_offset":20,"end":30,"size_bytes":1000,"indexes_bytes":70,"max_timestamp":1030,"uploaded_at":2000}, ...],
 //!   "garbage":[{"object":{"segment":NAME},"size_bytes":1000,"released_at":2500}, ...],
-//!   "sweep_at":9000,"compacted_to":null}}
+//!   "sweep_at":9000,"compacted_to":null,
+//!   "first_writer":{"generation":0,"leader_epoch":0},"released":{"start":0,"end":5}}}
 //! ```
-//! The frame is that of [`sealed`]. The pages and then the entries are the list.
+//! The frame is that of [`sealed`]. The pages and then the entries are the list. `first_writer` and `released` are optional.
 //!
 //! Invariant: the list has no hole and no overlap, and its start <= log start <= end. It grows only at its end and shrinks only at its
 //! start. The one exception is the backup of a compacted log: one write replaces its whole list.
+
+use std::ops::Range;
 
 use bytes::Bytes;
 use engine::log::epoch_cache::EpochEntry;
@@ -54,6 +57,12 @@ pub struct Manifest {
     pub sweep_at: Option<Timestamp>,
     /// Only in the backup of a compacted log: how far the cleaner had come when the list was begun.
     pub compacted_to: Option<Offset>,
+    /// The leader that began without a list. Objects of earlier writers belong to a manifest that was lost, and no sweep deletes them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub first_writer: Option<Writer>,
+    /// The offsets of segments that have left the list and that `garbage` does not name, until a sweep has deleted them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub released: Option<Range<Offset>>,
 }
 
 /// A leader epoch and the offset of its first record.
@@ -100,6 +109,8 @@ impl Manifest {
             garbage: Vec::new(),
             sweep_at: None,
             compacted_to: None,
+            first_writer: None,
+            released: None,
         }
     }
 

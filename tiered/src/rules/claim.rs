@@ -16,6 +16,8 @@ pub struct Claim {
     pub log_start: Offset,
     /// `Log::local_start_offset`. The records between the two are only in the bucket.
     pub local_start: Offset,
+    /// `Log::end_offset`.
+    pub log_end: Offset,
     /// The tiered end that the log has on its disk.
     pub confirmed_end: Option<Offset>,
 }
@@ -37,6 +39,11 @@ pub enum Refusal {
     Outdated { expected: Offset, found: Offset },
     #[error("the uploaded records below offset {end} are not those of this replica's log")]
     Diverged { end: Offset },
+    #[error(
+        "the copy in the bucket has records below offset {end} that this replica's log lacks: to get it back, stop the brokers, remove the \
+         partition's directories and set unclean.leader.election.enable=true; to give it up, set ringlog.remote.backup=false until it is deleted"
+    )]
+    BehindCopy { end: Offset },
 }
 
 impl Claim {
@@ -45,6 +52,7 @@ impl Claim {
             writer,
             log_start: log.start_offset(),
             local_start: log.local_start_offset(),
+            log_end: log.end_offset(),
             confirmed_end: log.remote_part().map(|part| part.end),
         }
     }
@@ -62,8 +70,15 @@ impl Claim {
     ) -> Result<Manifest, Refusal> {
         self.check(found.as_ref())?;
         let Some(mut found) = found else {
-            return Ok(Manifest::empty(self.writer, write_id, self.log_start));
+            return Ok(Manifest {
+                first_writer: Some(self.writer),
+                ..Manifest::empty(self.writer, write_id, self.log_start)
+            });
         };
+        // Neither an empty manifest nor an empty log shows that the segments in the folder are duplicates.
+        if found.end == Offset::ZERO && self.log_end == Offset::ZERO {
+            found.first_writer = Some(self.writer);
+        }
         if planted::is(Bug::LastSegmentDropped)
             && let Some(last) = found.entries.pop_if(|last| last.base_offset >= self.local_start)
         {

@@ -85,7 +85,7 @@ impl Draft {
         }
         self.fit_to_mode(now, facts, policy, schedule);
         let end = self.manifest().end;
-        let is_upload_due = upload_at(facts, policy, end).is_some_and(|at| at <= now);
+        let is_upload_due = upload_at(now, facts, policy, end).is_some_and(|at| at <= now);
         if is_upload_due || !self.manifest().is_empty() {
             self.list.raise_start(facts.log_start);
         }
@@ -143,7 +143,7 @@ impl Draft {
         let manifest = &mut self.list.manifest;
         if !is_backup {
             manifest.compacted_to = None;
-        } else if manifest.is_empty() && (restarts || upload_at(facts, policy, Offset::ZERO).is_some()) {
+        } else if manifest.is_empty() && (restarts || upload_at(now, facts, policy, Offset::ZERO).is_some()) {
             manifest.compacted_to = Some(facts.cleaned);
             (manifest.log_start, manifest.end) = (facts.log_start, facts.log_start);
             schedule.list_begun(now);
@@ -276,6 +276,10 @@ impl Draft {
 
     fn swept(&mut self, surveyed_at: Timestamp) {
         self.sweep = Sweep::Idle;
-        self.list.manifest.sweep_at = (self.settled_at > surveyed_at).then_some(self.settled_at);
+        let manifest = &mut self.list.manifest;
+        manifest.sweep_at = (self.settled_at > surveyed_at).then_some(self.settled_at);
+        if manifest.sweep_at.is_none() {
+            manifest.released = None;
+        }
     }
 }

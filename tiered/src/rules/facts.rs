@@ -78,7 +78,7 @@ impl LogFacts<'_> {
         whole.map(|segment| segment.size_bytes).sum()
     }
 
-    /// Whether the log has other records below `tiered_end` than the bucket. Only an unclean election can cause that.
+    /// Whether the log has other records below `tiered_end` than the bucket. An unclean election or a loss of files causes that.
     pub(super) fn diverges(&self, tiered_end: Offset, last_epoch: Option<LeaderEpoch>) -> bool {
         let own_epoch = self.segments.epoch_at(tiered_end.saturating_add(-1));
         let is_later = own_epoch

@@ -1,5 +1,7 @@
 //! The changes of a manifest's list. Each keeps the invariant of [`Manifest`].
 
+use std::ops::Range;
+
 use engine::thresholds;
 use types::{Offset, Timestamp};
 
@@ -132,8 +134,8 @@ impl List {
                 return;
             };
             self.manifest.pages.remove(0);
-            self.release(Object::Page(page.name), 0);
-            self.has_strays = true;
+            self.release(Object::Page(page.name), 0, page.end);
+            self.leave_to_sweep(page.base_offset..page.end);
         }
         if self.manifest.is_empty() {
             self.manifest.end = start;
@@ -172,26 +174,31 @@ impl List {
                     Some(rest) => self.manifest.pages[0] = rest,
                     None => {
                         self.manifest.pages.remove(0);
-                        self.release(Object::Page(page.name), 0);
+                        self.release(Object::Page(page.name), 0, page.end);
                     }
                 }
                 entry
             }
         };
-        self.release(Object::Segment(entry.name), entry.size_bytes);
+        self.release(Object::Segment(entry.name), entry.size_bytes, entry.end);
         true
     }
 
     /// The delay of the deletion begins with the write of the manifest, which sets the time.
-    fn release(&mut self, object: Object, size_bytes: u64) {
+    fn release(&mut self, object: Object, size_bytes: u64, end: Offset) {
         if self.manifest.garbage.len() >= GARBAGE_MAX {
-            self.has_strays = true;
-            return;
+            return self.leave_to_sweep(object.name().base_offset..end);
         }
         self.manifest.garbage.push(Garbage {
             object,
             size_bytes,
             released_at: Timestamp::NONE,
         });
+    }
+
+    fn leave_to_sweep(&mut self, offsets: Range<Offset>) {
+        let released = self.manifest.released.get_or_insert(offsets.clone());
+        *released = released.start.min(offsets.start)..released.end.max(offsets.end);
+        self.has_strays = true;
     }
 }

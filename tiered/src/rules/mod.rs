@@ -8,7 +8,8 @@
 //! | foreign write | forget all uncommitted uploads, and take over again | a sweep may have deleted them |
 //! | confirm | the log learns only of a manifest that this leader has written | no delayed write of another leader can shorten it |
 //! | retention | one write moves the log start and lists the garbage; the objects go after a delay | a released object is never listed again |
-//! | sweep | list the folder, write the manifest, and then delete the objects that it does not name | the write proves that no other writer can commit them |
+//! | sweep | list the folder, write the manifest, and then delete the failed uploads and the released objects that it does not name | the write proves that no other writer can commit them |
+//! | backup | a new list replaces the old one only if the log reaches the old one's end, in the same history | compaction alone has removed the records that the new list lacks |
 //!
 //! | file | content |
 //! |---|---|

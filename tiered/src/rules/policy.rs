@@ -1,7 +1,7 @@
 //! The settings that the rules follow.
 
 use config::{RemoteConfig, TopicConfig};
-use types::Timestamp;
+use types::{Offset, Timestamp};
 
 /// The purpose of a partition's folder in the bucket.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -22,9 +22,11 @@ pub struct Policy {
     /// The limits of the whole log. `None`: no limit.
     pub retention_ms: Option<u64>,
     pub retention_bytes: Option<u64>,
-    /// A closed segment is uploaded when it reaches either lag. Without any, it is uploaded at once.
+    /// A closed segment is uploaded when it reaches either lag. Without any, it is never uploaded, as in Kafka.
     pub copy_lag_ms: Option<u64>,
     pub copy_lag_bytes: Option<u64>,
+    /// An operator waits for the records below this offset. They wait for no lag and no age.
+    pub urgent_below: Offset,
     /// Age at which the active segment is closed for its upload.
     pub roll_ms: u64,
     /// The least time between two replacements of a backup that only save space.
@@ -45,8 +47,13 @@ impl Policy {
             is_copy_disabled: mode == Mode::Off || (is_tiered && topic.remote.is_copy_disabled),
             retention_ms: topic.retention_ms.filter(|_| expires),
             retention_bytes: topic.retention_bytes.filter(|_| expires),
-            copy_lag_ms: topic.remote.copy_lag_ms.filter(|_| is_tiered),
+            copy_lag_ms: if is_tiered {
+                topic.remote.copy_lag_ms
+            } else {
+                Some(0)
+            },
             copy_lag_bytes: topic.remote.copy_lag_bytes.filter(|_| is_tiered),
+            urgent_below: Offset::ZERO,
             roll_ms: if is_tiered {
                 remote.upload_ms
             } else {

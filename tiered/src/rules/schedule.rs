@@ -14,7 +14,9 @@ use crate::format::Manifest;
 pub(super) struct Summary {
     pub(super) part: RemotePart,
     pub(super) compacted_to: Option<Offset>,
-    pub(super) last_epoch: Option<LeaderEpoch>,
+    /// No uploaded record has a later epoch. The epochs of a compacted log alone do not show that: a replica that has copied it
+    /// lacks those whose records are gone.
+    pub(super) epoch_max: Option<LeaderEpoch>,
     pub(super) garbage_count: u64,
     pub(super) garbage_bytes: u64,
 }
@@ -22,10 +24,11 @@ pub(super) struct Summary {
 impl Summary {
     pub(super) fn of(manifest: &Manifest, policy: &Policy) -> Summary {
         let sizes = manifest.garbage.iter().map(|garbage| garbage.size_bytes);
+        let uploaded_in = manifest.entries.last().map(|last| last.name.writer.leader_epoch);
         Summary {
             part: manifest.remote_part(policy.delete_delay_ms),
             compacted_to: manifest.compacted_to,
-            last_epoch: manifest.last_epoch(),
+            epoch_max: manifest.last_epoch().max(uploaded_in),
             garbage_count: manifest.garbage.len() as u64,
             garbage_bytes: sizes.fold(0, u64::saturating_add),
         }
@@ -36,7 +39,7 @@ impl Summary {
         Summary {
             part: part.unwrap_or(RemotePart::empty(Offset::ZERO)),
             compacted_to: None,
-            last_epoch: None,
+            epoch_max: None,
             garbage_count: 0,
             garbage_bytes: 0,
         }
@@ -126,13 +129,15 @@ impl Schedule {
         policy: &Policy,
         tiered_end: Offset,
     ) -> Option<Timestamp> {
-        let ((_, seen_at), since) = (self.active?, facts.active_since?);
+        let ((base_offset, seen_at), since) = (self.active?, facts.active_since?);
         let twentieth_ms = policy.roll_ms / 20;
         let jitter_ms = self.jitter % (twentieth_ms + 1);
         // Timestamps may be old. Only the segment that a new leader finds can be older than its first sight. Those rolls are spread, too.
         let since = if seen_at == self.began_at { since } else { seen_at };
         let at = after(since, policy.roll_ms - jitter_ms).max(after(seen_at, twentieth_ms + jitter_ms));
-        (!policy.is_copy_disabled && tiered_end.max(facts.log_start) < facts.end).then_some(at)
+        let next = tiered_end.max(facts.log_start);
+        let is_urgent = base_offset.max(next) < policy.urgent_below;
+        (!policy.is_copy_disabled && next < facts.end).then_some(if is_urgent { AT_ONCE } else { at })
     }
 
     /// When the list must be begun again, because it does not fit the mode or the compacted log.
@@ -152,7 +157,6 @@ impl Schedule {
             (Mode::Tiered, None) => None,
             (Mode::Tiered, Some(_)) => (facts.log_start == facts.local_start).then_some(AT_ONCE),
             (Mode::Off, _) | (Mode::Backup, None) => Some(AT_ONCE),
-            (Mode::Backup, Some(_)) if facts.diverges(summary.part.end, summary.last_epoch) => Some(AT_ONCE),
             (Mode::Backup, Some(_)) => {
                 // The round of the cleaner began before its end was seen. Half of the time leaves room for that.
                 let unsafe_at = self
@@ -186,10 +190,10 @@ impl Schedule {
         let part = &summary.part;
         let has_start_moved = part.segment_count > 0 && part.start < facts.log_start;
         let times = [
-            has_start_moved.then_some(AT_ONCE),
+            (has_start_moved || is_behind_copy(facts, policy, summary)).then_some(AT_ONCE),
             self.restart_at(facts, policy, summary),
             self.refresh_at(facts, policy, summary),
-            upload_at(facts, policy, part.end).map(|at| self.upload.delay(now, at)),
+            upload_at(now, facts, policy, part.end).map(|at| self.upload.delay(now, at)),
             expiry_at(facts, policy, part).map(|at| self.retention.delay(now, at)),
             part.cleanup_at
                 .is_some()
@@ -211,7 +215,7 @@ impl Schedule {
         let timestamp = closed
             .first()
             .and_then(|first| facts.segments.timestamp_at(first.base_offset));
-        let is_due = ripe_at(facts, policy, part.end).is_some_and(|at| at <= now);
+        let is_due = ripe_at(now, facts, policy, part.end).is_some_and(|at| at <= now);
         self.due_since = is_due.then(|| self.due_since.unwrap_or(now));
         Lag {
             part,
@@ -244,13 +248,18 @@ pub(super) fn restart_offset(facts: &LogFacts<'_>, policy: &Policy) -> Offset {
 }
 
 /// When the next closed segment is uploaded. `None` while it has an open transaction, or records that a replica lacks.
-pub(super) fn upload_at(facts: &LogFacts<'_>, policy: &Policy, tiered_end: Offset) -> Option<Timestamp> {
+pub(super) fn upload_at(
+    now: Timestamp,
+    facts: &LogFacts<'_>,
+    policy: &Policy,
+    tiered_end: Offset,
+) -> Option<Timestamp> {
     let is_stable = facts.pending(tiered_end).first()?.end <= facts.last_stable;
-    ripe_at(facts, policy, tiered_end).filter(|_| is_stable)
+    ripe_at(now, facts, policy, tiered_end).filter(|_| is_stable)
 }
 
 /// When the next closed segment has waited for `remote.copy.lag.*`.
-fn ripe_at(facts: &LogFacts<'_>, policy: &Policy, tiered_end: Offset) -> Option<Timestamp> {
+fn ripe_at(now: Timestamp, facts: &LogFacts<'_>, policy: &Policy, tiered_end: Offset) -> Option<Timestamp> {
     let pending = facts.pending(tiered_end);
     let (first, later) = pending.split_first()?;
     if first.is_active || policy.is_copy_disabled {
@@ -258,11 +267,16 @@ fn ripe_at(facts: &LogFacts<'_>, policy: &Policy, tiered_end: Offset) -> Option<
     }
     let later_bytes: u64 = later.iter().map(|segment| segment.size_bytes).sum();
     match (policy.copy_lag_ms, policy.copy_lag_bytes) {
-        (None, None) | (Some(0), _) => Some(AT_ONCE),
+        _ if tiered_end.max(facts.log_start) < policy.urgent_below => Some(AT_ONCE),
+        (Some(0), _) => Some(AT_ONCE),
         (_, Some(lag_bytes)) if later_bytes >= lag_bytes => Some(AT_ONCE),
-        (None, Some(_)) => None,
+        (None, _) => None,
         (Some(lag_ms), _) => {
-            let timestamp = facts.segments.timestamp_at(first.base_offset);
+            // As in Kafka, a future timestamp does not hold back its segment and all later ones.
+            let timestamp = facts
+                .segments
+                .timestamp_at(first.base_offset)
+                .filter(|at| *at <= now);
             Some(timestamp.map_or(AT_ONCE, |timestamp| after(timestamp, lag_ms)))
         }
     }
@@ -274,6 +288,13 @@ fn expiry_at(facts: &LogFacts<'_>, policy: &Policy, part: &RemotePart) -> Option
     limits
         .expiry_at(part.oldest_bytes, part.oldest_timestamp)
         .filter(|_| part.segment_count > 0)
+}
+
+/// Whether the backup of a compacted log has records that the log has lost. Such a backup is neither continued nor replaced: it may be
+/// their only copy (invariant 17).
+pub(super) fn is_behind_copy(facts: &LogFacts<'_>, policy: &Policy, summary: &Summary) -> bool {
+    let is_copy = summary.compacted_to.is_some() && summary.part.segment_count > 0;
+    policy.mode == Mode::Backup && is_copy && facts.diverges(summary.part.end, summary.epoch_max)
 }
 
 fn has_cleaner_passed(facts: &LogFacts<'_>, summary: &Summary) -> bool {

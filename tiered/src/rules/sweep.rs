@@ -1,17 +1,30 @@
-//! Finds the orphans in a listing of a partition's folder: objects that the manifest does not name.
+//! Finds the orphans in a listing of a partition's folder: objects that the manifest does not name, and that may be deleted.
+//!
+//! That a manifest lacks a segment is no reason to delete it (invariant 17): the manifest may replace one that was lost.
+//!
+//! | writer of the unnamed object | decision | why |
+//! |---|---|---|
+//! | later than the manifest's | keep | it may still commit the object |
+//! | before [`Manifest::first_writer`] | keep | a lost manifest may have listed the object |
+//! | of an earlier generation | delete only inside [`Manifest::released`] | the disks of that cluster are gone, so this may be the only copy |
+//! | any other | delete | the upload was never committed and the log has kept its records, or this manifest has released it |
 
 use std::collections::BTreeSet;
+use std::ops::Range;
 
 use types::Offset;
 
-use crate::format::{Entry, Manifest, Object, ObjectName, PageEntry};
+use crate::format::{Entry, Manifest, Object, ObjectName, PageEntry, Writer};
 use crate::planted::{self, Bug};
 
-/// The objects that may be orphans. Those of a later writer never are: it may still commit them.
+/// The objects that may be orphans.
 #[derive(Debug)]
 pub struct Survey {
     segments: BTreeSet<ObjectName>,
     pages: Vec<Object>,
+    generation: u64,
+    first_writer: Option<Writer>,
+    released: Range<Offset>,
 }
 
 impl Survey {
@@ -20,6 +33,9 @@ impl Survey {
         let mut survey = Survey {
             segments: BTreeSet::new(),
             pages: Vec::new(),
+            generation: manifest.writer.generation,
+            first_writer: manifest.first_writer,
+            released: manifest.released.clone().unwrap_or(Offset::ZERO..Offset::ZERO),
         };
         for object in listed {
             let is_planted = planted::is(Bug::SweepByEpochAlone) && object.name().writer < manifest.writer;
@@ -54,11 +70,14 @@ impl Survey {
     }
 
     pub fn into_orphans(self) -> Vec<Object> {
-        self.segments
-            .into_iter()
-            .map(Object::Segment)
-            .chain(self.pages)
-            .collect()
+        let segments = self.segments.iter().copied().map(Object::Segment);
+        let unnamed = segments.chain(self.pages.iter().copied());
+        unnamed.filter(|object| self.may_delete(object.name())).collect()
+    }
+
+    fn may_delete(&self, name: ObjectName) -> bool {
+        self.first_writer.is_none_or(|first| name.writer >= first)
+            && (name.writer.generation == self.generation || self.released.contains(&name.base_offset))
     }
 
     fn between(&self, from: Offset, below: Offset) -> Vec<ObjectName> {

@@ -7,7 +7,7 @@ use types::{Offset, Timestamp};
 use super::backoff::Backoff;
 use super::draft::Draft;
 use super::policy::after;
-use super::schedule::{AT_ONCE, Schedule, Summary};
+use super::schedule::{AT_ONCE, Schedule, Summary, is_behind_copy};
 use super::{Action, Claim, Lag, LogFacts, Mode, Outcome, Policy, Refusal};
 use crate::catalog::Stored;
 use crate::format::{RandomId, Writer};
@@ -131,14 +131,19 @@ impl Uploader {
             State::Working(draft) => {
                 let stored = &draft.stored.manifest;
                 let is_tier = policy.mode == Mode::Tiered && stored.compacted_to.is_none();
-                if is_tier && facts.diverges(stored.end, stored.last_epoch()) {
-                    self.refusal = Some(Refusal::Diverged { end: stored.end });
+                let end = stored.end;
+                self.refusal = if is_tier && facts.diverges(end, stored.last_epoch()) {
+                    Some(Refusal::Diverged { end })
+                } else {
+                    is_behind_copy(facts, policy, &Summary::of(stored, policy))
+                        .then_some(Refusal::BehindCopy { end })
+                };
+                if self.refusal.is_some() {
                     self.schedule
                         .manifest
                         .fail(now, policy.task_interval_ms, &mut self.schedule.dice);
                     return None;
                 }
-                self.refusal = None;
                 confirmation.or_else(|| draft.poll_action(now, facts, policy, &mut self.schedule))
             }
         }
@@ -298,6 +303,7 @@ impl Uploader {
             writer: self.writer,
             log_start: facts.log_start,
             local_start: facts.local_start,
+            log_end: facts.end,
             confirmed_end: facts.confirmed.map(|part| part.end),
         }
     }

@@ -1,7 +1,7 @@
 use types::Offset;
 
-use super::world::{ROLL_MS, World};
-use crate::rules::Mode;
+use super::world::{DELAY_MS, FakeLog, ROLL_MS, World};
+use crate::rules::{Mode, Refusal};
 
 fn backed_up(segment_count: usize) -> World {
     let mut world = World::new(Mode::Backup);
@@ -66,4 +66,41 @@ fn a_backup_never_becomes_a_tier() {
     world.policy.mode = Mode::Tiered;
     assert_eq!(world.run(), "upload upload write confirm");
     assert!(world.named().is_disjoint(&old));
+}
+
+/// Breaks in production: a replica has lost its files, and its new records replace the only copy of all keys.
+#[test]
+fn a_log_that_has_lost_records_does_not_replace_its_backup() {
+    let mut world = backed_up(3);
+    let copy = world.named();
+    world.log = FakeLog::default();
+    world.log.epoch = 2;
+    world.elect(2);
+    // The log is shorter than the backup at first, and then longer and compacted.
+    for cleaned in [0, 40] {
+        world.add_segments(2);
+        world.log.cleaned = cleaned;
+        for _ in 0..3 {
+            world.run();
+            world.wait(ROLL_MS + DELAY_MS);
+        }
+        assert_eq!((&world.objects, &world.named()), (&copy, &copy));
+        assert_eq!(
+            world.leader.refusal(),
+            Some(&Refusal::BehindCopy { end: Offset(30) })
+        );
+    }
+    (world.policy.mode, world.policy.is_copy_disabled) = (Mode::Off, true);
+    world.assert_becomes_clean();
+    assert!(world.objects.is_empty());
+}
+
+/// Breaks in production: the last leader lacked an epoch whose records compaction had removed, and the backups stop for good.
+#[test]
+fn an_epoch_from_before_the_upload_is_no_loss() {
+    let mut world = backed_up(2);
+    world.log.epoch = 1;
+    world.elect(2);
+    world.add_segments(1);
+    assert_eq!(world.run(), "read take-over upload write");
 }

@@ -1,8 +1,8 @@
 use types::{LeaderEpoch, Offset, Timestamp};
 
-use super::world::{DELAY_MS, World};
+use super::world::{DELAY_MS, FakeLog, World};
 use crate::format::{Manifest, RandomId, Writer};
-use crate::rules::{Claim, Mode, Outcome, Refusal};
+use crate::rules::{Action, Claim, Mode, Outcome, Refusal};
 
 const PAUSE_MS: u64 = 1000;
 
@@ -73,6 +73,59 @@ fn the_sweep_removes_failed_uploads_also_between_pages() {
     world.assert_becomes_clean();
 }
 
+/// Breaks in production: the manifest and the disk are lost, and the sweep deletes the only copy of the records.
+#[test]
+fn the_sweep_keeps_the_segments_of_a_lost_or_emptied_manifest() {
+    for is_missing in [true, false] {
+        let mut world = World::new(Mode::Tiered);
+        world.add_segments(3);
+        world.run();
+        let old = world.objects.clone();
+        world.stored = world.stored.take().filter(|_| !is_missing);
+        if let Some(stored) = &mut world.stored {
+            stored.manifest = Manifest::empty(stored.manifest.writer, RandomId(0), Offset::ZERO);
+        }
+        world.log = FakeLog::default();
+        // The leader that recovers takes over before it serves.
+        world.carry_out(&Action::TakeOver(Claim {
+            writer: Writer {
+                generation: 0,
+                leader_epoch: LeaderEpoch(2),
+            },
+            log_start: Offset::ZERO,
+            local_start: Offset::ZERO,
+            log_end: Offset::ZERO,
+            confirmed_end: None,
+        }));
+        world.elect(3);
+        world.add_segments(5);
+        world.run();
+        world.wait(DELAY_MS);
+        assert!(world.run().contains("survey"));
+        assert_eq!(world.objects, &world.named() | &old);
+    }
+}
+
+/// Breaks in production: a restored cluster deletes a segment that only the bucket has, or keeps those that a user has deleted.
+#[test]
+fn the_sweep_takes_from_an_earlier_generation_only_what_was_released() {
+    let mut world = World::new(Mode::Tiered);
+    world.add_segments(300);
+    world.run();
+    world.add_segments(1);
+    world.run_until("write");
+    let uncommitted = &world.objects - &world.named();
+    assert_eq!(uncommitted.len(), 1);
+    world.restore();
+    world.log.start = 2900;
+    for _ in 0..4 {
+        world.run();
+        world.wait(DELAY_MS);
+    }
+    assert_eq!(world.objects, &world.named() | &uncommitted);
+    assert_eq!((world.range(), &world.manifest().released), ((2900, 3010), &None));
+}
+
 /// Breaks in production: a broker without the permission to delete stops its uploads, and its disk fills.
 #[test]
 fn failed_deletions_do_not_hold_up_uploads() {
@@ -113,6 +166,7 @@ fn a_missing_short_or_later_manifest_is_not_taken_over() {
             writer: writer(0, 5),
             log_start: Offset(10),
             local_start: Offset(local_start),
+            log_end: Offset(30),
             confirmed_end: confirmed_end.map(Offset),
         };
         let found = found.map(|(writer, end)| Manifest::empty(writer, RandomId(1), Offset(end)));

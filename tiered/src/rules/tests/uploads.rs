@@ -86,6 +86,33 @@ fn either_copy_lag_releases_a_segment() {
     assert_eq!(world.range(), (0, 30));
 }
 
+/// Breaks in production: one future timestamp stops the uploads, or a topic without any limit is uploaded, unlike in Kafka.
+#[test]
+fn a_future_timestamp_has_no_lag_and_unlimited_lags_never_end() {
+    let mut world = World::new(Mode::Tiered);
+    world.policy.copy_lag_ms = None;
+    world.add_segments(2);
+    world.log.closed.insert(10, types::Timestamp(i64::MAX));
+    assert_eq!(world.run(), "");
+    world.policy.copy_lag_ms = Some(5000);
+    world.run();
+    assert_eq!(world.range(), (0, 10));
+}
+
+/// Breaks in production: `cluster upload` waits for an hour, or closes a segment for each later record.
+#[test]
+fn urgent_records_wait_for_no_lag_and_no_age() {
+    let mut world = World::new(Mode::Tiered);
+    world.policy.copy_lag_ms = Some(5000);
+    world.add_segments(1);
+    world.append(3);
+    world.policy.urgent_below = types::Offset(13);
+    world.run();
+    assert_eq!(world.range(), (0, 13));
+    world.append(1);
+    assert_eq!(world.run(), "");
+}
+
 /// Breaks in production: after an election the list has a hole or an overlap.
 #[test]
 fn a_new_leader_continues_inside_its_segment() {

@@ -21,6 +21,8 @@ pub struct FakeLog {
     pub end: i64,
     pub open_transaction: Option<i64>,
     pub cleaned: i64,
+    /// The leader epoch of all records.
+    pub epoch: i32,
     pub confirmed: Option<RemotePart>,
     /// By their ends.
     pub closed: BTreeMap<i64, Timestamp>,
@@ -62,7 +64,7 @@ impl LocalSegments for FakeLog {
     }
 
     fn epoch_at(&self, _: Offset) -> Option<LeaderEpoch> {
-        Some(LeaderEpoch(0))
+        Some(LeaderEpoch(self.epoch))
     }
 }
 
@@ -87,8 +89,9 @@ impl World {
                 is_copy_disabled: false,
                 retention_ms: None,
                 retention_bytes: None,
-                copy_lag_ms: None,
+                copy_lag_ms: Some(0),
                 copy_lag_bytes: None,
+                urgent_below: Offset::ZERO,
                 roll_ms: ROLL_MS,
                 replace_ms: ROLL_MS,
                 delete_retention_ms: 0,
@@ -107,6 +110,15 @@ impl World {
     /// Returns the deposed leader.
     pub fn elect(&mut self, epoch: i32) -> Uploader {
         std::mem::replace(&mut self.leader, leader(self.now, epoch))
+    }
+
+    /// A new cluster continues with the manifest as it is.
+    pub fn restore(&mut self) {
+        let writer = Writer {
+            generation: 1,
+            leader_epoch: LeaderEpoch(10_000),
+        };
+        self.leader = Uploader::new(self.now, writer, u64::MAX);
     }
 
     pub fn append(&mut self, record_count: i64) {
