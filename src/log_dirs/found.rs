@@ -5,11 +5,9 @@ use std::io;
 use std::path::Path;
 use std::sync::Arc;
 
-use config::asks_for_tiering;
 use engine::directory::{DataDirectory, closed_log, stray_dir};
 use engine::log::{OpenState, TailFindings, is_disk_full};
-use metadata::controller::serves_tiering;
-use metadata::image::{ClusterImage, ConfigResource, TopicImage};
+use metadata::image::{ClusterImage, TopicImage};
 use metadata::store::embedded::LOG_DIR;
 use types::{BrokerId, DirectoryId, Offset, PartitionId, TopicIdPartition, TopicPartition};
 
@@ -47,6 +45,7 @@ impl Directories {
         image: &ClusterImage,
         own: BrokerId,
         retention_check_ms: i64,
+        is_in_bucket: impl Fn(&TopicImage) -> bool,
     ) -> Result<FoundPartitions, DirectoryError> {
         let mut found: HashMap<String, BTreeMap<PartitionId, Found>> = HashMap::new();
         let contested = self.contested();
@@ -61,7 +60,7 @@ impl Directories {
         self.follow_moved_folders(image, own, &mut found);
         Ok(FoundPartitions {
             set: self.set().clone(),
-            missing: Arc::new(self.missing(image, own, &found)),
+            missing: Arc::new(self.missing(image, own, &found, is_in_bucket)),
             found: Arc::new(found),
             began_ms: reactor::wall_ms(),
             retention_check_ms,
@@ -124,7 +123,7 @@ impl Directories {
         Ok(())
     }
 
-    /// Partitions with other replicas or a remote tier that are in the checkpoints but in no directory.
+    /// Partitions with other replicas or with records in the bucket that are in the checkpoints but in no directory.
     ///
     /// Timeline of the loss otherwise: somebody removes a partition's directory. The broker stays alone in
     /// the ISR, because no follower could fetch from it. After a restart it leads with an empty log, and the
@@ -134,6 +133,7 @@ impl Directories {
         image: &ClusterImage,
         own: BrokerId,
         found: &HashMap<String, BTreeMap<PartitionId, Found>>,
+        is_in_bucket: impl Fn(&TopicImage) -> bool,
     ) -> HashMap<TopicIdPartition, Found> {
         let mut missing = HashMap::new();
         for (index, directory) in self.online() {
@@ -143,12 +143,10 @@ impl Directories {
                     continue;
                 }
                 let found = found.get(&*topic.name);
-                let configs = image.config(&ConfigResource::topic(&topic.name));
-                let is_tiered =
-                    configs.is_some_and(|configs| asks_for_tiering(configs)) && serves_tiering(image);
+                let is_in_bucket = is_in_bucket(topic);
                 for (id, partition) in &topic.partitions {
                     let is_shared =
-                        (partition.replicas.len() > 1 || is_tiered) && partition.replicas.contains(&own);
+                        (partition.replicas.len() > 1 || is_in_bucket) && partition.replicas.contains(&own);
                     if !is_shared || found.is_some_and(|found| found.contains_key(id)) {
                         continue;
                     }

@@ -10,6 +10,7 @@ use std::time::Duration;
 use config::{ADMIN_LISTENER, BrokerConfig, Endpoint, IoBackend, StoreUrl};
 use futures_util::future::{Either, LocalBoxFuture, select, select_all};
 use metadata::acl::Authorizer;
+use metadata::controller::first_producer_ids;
 use metadata::image::ClusterImage;
 use metadata::service::{
     self, CallError, ControlMetrics, ControllerPort, OpenNetwork, Registrar, ServiceConfig, ServiceFault,
@@ -231,6 +232,8 @@ async fn run_under<G>(
     };
     let network = control_network(&config, &store, protection, meeting);
     let is_cluster = network.is_some();
+    let mut first_records = first_user::records(&config);
+    first_records.push(first_producer_ids(reactor::random_u64()));
     let control = ServiceConfig {
         broker: config.clone(),
         store,
@@ -241,7 +244,7 @@ async fn run_under<G>(
         network,
         session: session.clone(),
         metrics: metrics.clone(),
-        first_records: first_user::records(&config),
+        first_records,
         is_of_earlier_release: log_dirs::is_of_earlier_release(locked.first()),
     };
     let starting = service::start(control, Box::new(ShardPublisher::new(mesh.control)));
@@ -462,7 +465,9 @@ async fn recover(
     let own = BrokerId(config.node_id);
     directories.adopt_checkpoints(image, own)?;
     let retention_check_ms = i64::try_from(config.log.retention_check_interval_ms).unwrap_or(i64::MAX);
-    let mut last_run = directories.find_partitions(image, own, retention_check_ms)?;
+    let mut last_run = directories.find_partitions(image, own, retention_check_ms, |topic| {
+        crate::shard::topic_config::is_in_bucket(config, image, topic)
+    })?;
     let progress = Arc::new(ReplayProgress::default());
     life.enter(Stage::Recovering(progress.clone()));
     log_dirs::replay_journals(&mut last_run, image, config, &progress).await;

@@ -3,7 +3,7 @@
 //! A replica can be lost although its disk works: its directory was removed, or a file cannot be read. The
 //! controller then elects a broker that has the records. When the log opens again, the controller gets its
 //! directory. A replica without a directory starts again with an empty log if another broker leads: see
-//! [`super::empty_replica`]. The only replica of a tiered partition is reported too: it then recovers from the bucket.
+//! [`super::empty_replica`]. An only replica is reported too if the bucket has its records: it then recovers from there.
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
@@ -138,7 +138,7 @@ fn is_needed(shard: &Shard, key: &TopicIdPartition, report: Report) -> bool {
     let is_last_in_sync = partition.isr == [own];
     let has_bucket = || {
         let topic = image.topic(key.topic_id).filter(|_| partition.replicas == [own]);
-        topic.is_some_and(|topic| topic_config::resolve(shard, &image, &topic.name).remote.is_tiered)
+        topic.is_some_and(|topic| topic_config::is_in_bucket(&shard.node.config, &image, topic))
     };
     let has_other_source = has_others || (!report.has_records && has_bucket());
     has_other_source

@@ -5,8 +5,9 @@
 //! missing, and a leader with an empty log would make all others truncate theirs. Without a leader it may not
 //! start empty either: an unclean election could choose the empty log.
 //!
-//! The only replica of a tiered partition may start empty, because it recovers from the bucket before it serves. That loses the
-//! records that were not uploaded, so the topic must allow unclean elections. The same holds if only its segments are gone.
+//! The only replica of a tiered partition, or of a compacted one with a backup, may start empty, because it recovers from the bucket
+//! before it serves. That loses the records that were not uploaded, so the topic must allow unclean elections. The same holds if only
+//! its segments are gone.
 
 use metadata::image::{ConfigResource, PartitionImage, TopicImage};
 use types::BrokerId;
@@ -48,7 +49,7 @@ fn may_start_from_bucket(shard: &Shard, topic: &TopicImage, partition: &Partitio
     let image = shard.image();
     let overrides = topic_config::overrides(&image, &ConfigResource::topic(&topic.name));
     let config = topic_config::view(&shard.node, &image).election(overrides);
-    config.is_tiered && config.unclean_election
+    config.is_in_bucket && config.unclean_election && !topic.is_internal()
 }
 
 #[cfg(test)]

@@ -61,6 +61,15 @@ enum OpenFailure {
         "the log ends at offset {end}, but the records below {tiered_end} were uploaded: it will recover from the bucket"
     )]
     BelowTieredEnd { end: Offset, tiered_end: Offset },
+    #[error(
+        "the log ends at offset {end}, but the records below {synced} were synced: it will recover from the bucket"
+    )]
+    BelowSyncedEnd { end: Offset, synced: Offset },
+    #[error(
+        "the segments with the offsets {from} to {below} are missing: restore them. To give up the records that were not uploaded, and go on \
+         with those in the bucket, stop the broker, remove the partition's directory, and set unclean.leader.election.enable=true for the topic"
+    )]
+    MissingSegments { from: Offset, below: Offset },
 }
 
 impl Shard {
@@ -208,7 +217,11 @@ pub(super) async fn open_for_queue(shard: Rc<Shard>, key: TopicIdPartition, queu
             let topic = image.topic(key.topic_id).map_or("?", |topic| &*topic.name);
             tracing::error!(topic, partition = key.partition.0, %error, "cannot open the partition; the next request tries again");
             let is_gone = matches!(error, OpenFailure::Missing(_) | OpenFailure::MissingTail(_));
-            let has_records = !is_gone && !matches!(error, OpenFailure::BelowTieredEnd { .. });
+            let has_records = !is_gone
+                && !matches!(
+                    error,
+                    OpenFailure::BelowTieredEnd { .. } | OpenFailure::BelowSyncedEnd { .. }
+                );
             let partition = image.partition(key.topic_id, key.partition);
             if is_gone {
                 let has_others = partition.is_some_and(|partition| partition.replicas.len() > 1);
@@ -252,10 +265,8 @@ async fn open(
     let path = shard.partition_path(dir, &topic.name, key.partition);
     let partition = topic.partitions.get(&key.partition);
     let is_shared = partition.is_some_and(|partition| partition.replicas.len() > 1);
-    let is_tiered_alone = !is_shared
-        && topic_config::resolve(shard, &shard.image(), &topic.name)
-            .remote
-            .is_tiered;
+    let is_alone_with_bucket =
+        !is_shared && topic_config::is_in_bucket(&shard.node.config, &shard.image(), &topic);
     if had_directory {
         // Timeline of the loss otherwise: somebody removes the directory of a leader, or all its files. The
         // leader starts again with an empty log. The followers truncate their logs to match.
@@ -263,11 +274,13 @@ async fn open(
             state.recovery_point.max(high_watermark) > Some(state.log_start.unwrap_or(Offset::ZERO));
         let seen = path.clone();
         let is_gone = move || -> std::io::Result<bool> {
-            Ok(is_missing(&seen, (is_shared || is_tiered_alone) && had_records)?
-                || is_shared && closed_log::is_disowned(&seen)?)
+            Ok(
+                is_missing(&seen, (is_shared || is_alone_with_bucket) && had_records)?
+                    || is_shared && closed_log::is_disowned(&seen)?,
+            )
         };
         if reactor::background(is_gone).await? {
-            return Err(match is_tiered_alone {
+            return Err(match is_alone_with_bucket {
                 true => OpenFailure::MissingTail(path),
                 false => OpenFailure::Missing(path),
             });
@@ -277,8 +290,17 @@ async fn open(
     let log_config = Rc::new(topic_config::log_config(shard, &config, &shard.dynamic()));
     let journal = shard.directory(dir).journal().await;
     let (log, report) = open_log(&path, topic.id, log_config, state, journal.as_ref()).await?;
-    if is_tiered_alone && !partition.is_some_and(|partition| shard.is_recovering(partition)) {
-        check_tiered_end(&log).await?;
+    if is_alone_with_bucket {
+        let is_recovering = partition.is_some_and(|partition| shard.is_recovering(partition));
+        let failure = match config.remote.is_tiered {
+            true => below_tiered_end(&log).filter(|_| !is_recovering),
+            false => lacks_segments(&report, state)
+                .or(below_synced_end(&log, &report, state).filter(|_| !is_recovering)),
+        };
+        if let Some(failure) = failure {
+            log.close().await?;
+            return Err(failure);
+        }
     }
     log.set_active_checked(last.active_checked);
     check_for_loss(shard, key, dir, &log, &report, &last).await?;
@@ -379,17 +401,26 @@ async fn reset(
     Ok(())
 }
 
-/// Closes an only replica's log that has lost segments. Timeline of the loss otherwise: it gives out the offsets of uploaded records
-/// again, and local retention deletes the new records because they are below the tiered end.
-async fn check_tiered_end(log: &Log) -> Result<(), OpenFailure> {
-    let end = log.end_offset();
-    let Some(part) = log.remote_part().filter(|part| part.end > end) else {
-        return Ok(());
-    };
-    log.close().await?;
-    Err(OpenFailure::BelowTieredEnd {
-        end,
-        tiered_end: part.end,
+/// An only replica's log must not serve if it has lost segments. Timeline of the loss otherwise: it gives out the offsets of uploaded
+/// records again, and local retention deletes the new records because they are below the tiered end.
+fn below_tiered_end(log: &Log) -> Option<OpenFailure> {
+    let (end, tiered_end) = (log.end_offset(), log.remote_part()?.end);
+    (end < tiered_end).then_some(OpenFailure::BelowTieredEnd { end, tiered_end })
+}
+
+/// A compacted log does not know where its backup ends. The backup may have any record that was synced.
+fn below_synced_end(log: &Log, report: &RecoveryReport, state: OpenState) -> Option<OpenFailure> {
+    let (end, synced) = (log.end_offset(), report.synced.max(state.recovery_point)?);
+    (end < synced).then_some(OpenFailure::BelowSyncedEnd { end, synced })
+}
+
+/// A compacted log must not serve without its first segments. Timeline of the loss otherwise: its log start rises, and the backup
+/// releases the only copy of their keys. After a crash the remembered log start may be too low, and proves nothing.
+fn lacks_segments(report: &RecoveryReport, state: OpenState) -> Option<OpenFailure> {
+    let missing = report.missing.clone().filter(|_| state.clean)?;
+    Some(OpenFailure::MissingSegments {
+        from: missing.start,
+        below: missing.end,
     })
 }
 

@@ -4,10 +4,10 @@ use std::collections::{BTreeSet, HashMap};
 use std::rc::Rc;
 use std::sync::Arc;
 
-use config::{BrokerDynamic, ConfigView, Durability as Outlives, Overrides, TopicConfig};
+use config::{BrokerConfig, BrokerDynamic, ConfigView, Durability as Outlives, Overrides, TopicConfig};
 use engine::log::{CleanupPolicy, Durability, LogConfig, Tiering};
 use metadata::controller::serves_tiering;
-use metadata::image::{ClusterImage, ConfigResource, ResourceKind};
+use metadata::image::{ClusterImage, ConfigResource, ResourceKind, TopicImage};
 
 use super::{Node, Shard};
 use crate::partition::Partition;
@@ -17,12 +17,16 @@ static NO_OVERRIDES: Overrides = Overrides::new();
 
 /// The broker's current configuration. Topics and groups override it.
 pub fn view<'a>(node: &'a Node, image: &'a ClusterImage) -> ConfigView<'a> {
+    view_of(&node.config, image)
+}
+
+fn view_of<'a>(config: &'a BrokerConfig, image: &'a ClusterImage) -> ConfigView<'a> {
     let view = ConfigView::new(
-        &node.config,
+        config,
         overrides(image, &ConfigResource::all_brokers()),
         overrides(
             image,
-            &ConfigResource::new(ResourceKind::Broker, &node.id.0.to_string()),
+            &ConfigResource::new(ResourceKind::Broker, &config.node_id.to_string()),
         ),
     );
     match serves_tiering(image) {
@@ -45,6 +49,12 @@ pub fn overrides<'a>(image: &'a ClusterImage, resource: &ConfigResource) -> &'a 
 /// The current configuration of a topic.
 pub fn resolve(shard: &Shard, image: &ClusterImage, topic: &str) -> Arc<TopicConfig> {
     Arc::new(view(&shard.node, image).topic(overrides(image, &ConfigResource::topic(topic))))
+}
+
+/// Whether the bucket may have records that a replica lacks: the topic is tiered, or compacted with a backup.
+pub fn is_in_bucket(config: &BrokerConfig, image: &ClusterImage, topic: &TopicImage) -> bool {
+    let overrides = overrides(image, &ConfigResource::topic(&topic.name));
+    config.remote.is_some() && !topic.is_internal() && view_of(config, image).election(overrides).is_in_bucket
 }
 
 /// Whether the partition has missed a change of its configuration.

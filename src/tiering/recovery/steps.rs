@@ -13,9 +13,10 @@ use super::error::RecoveryError;
 use super::markers;
 use super::task::Recoverer;
 use crate::partition::Partition;
-use crate::remote::topic_folder;
+use crate::remote::{Problem, RemoteStorage, topic_folder};
 use crate::replication::{Change, apply_change, write_checkpoint};
 use crate::shard::topic_config;
+use crate::tiering::drill;
 use crate::tiering::takeover::{TakeOverError, take_over};
 
 pub struct Recovery<'a> {
@@ -36,13 +37,17 @@ impl Recovery<'_> {
         let (config, folder) = {
             let image = shard.image();
             let topic = image.topic(key.topic_id).ok_or(RecoveryError::Superseded)?;
+            if !topic_config::is_in_bucket(&shard.node.config, &image, topic) {
+                return Ok(());
+            }
             let config = topic_config::resolve(shard, &image, &topic.name);
             let folder = topic_folder(&shard.node.cluster_id, &topic.name, topic.id, &config);
             (config, folder)
         };
         let restored = config.remote.restored.as_ref();
-        let is_downloaded = restored.is_some() && config.remote.has_backup;
-        if !config.remote.is_tiered && !is_downloaded {
+        let is_downloaded = config.remote.has_backup;
+        if remote.config.is_read_only && restored.is_none() && is_downloaded {
+            // This cluster has written no backup, and could never take a manifest over.
             return Ok(());
         }
         // Downloads take long, and must not keep the other partitions waiting.
@@ -66,8 +71,14 @@ impl Recovery<'_> {
             leader_epoch: epoch,
         };
         let claim = Claim::of(writer, log);
-        let manifest = match take_over(remote, &recovery.catalog, claim).await {
-            Ok(stored) => stored.manifest,
+        let taken = match config.remote.is_drill() {
+            true => Ok(drill::manifest(&recovery.catalog, writer).await?),
+            false => take_over(remote, &recovery.catalog, claim)
+                .await
+                .map(|stored| stored.manifest),
+        };
+        let manifest = match taken {
+            Ok(manifest) => manifest,
             // The remedy is DeleteRecords, which only a leader that serves can take. Its uploader goes on refusing.
             Err(TakeOverError::Refused {
                 key,
@@ -76,8 +87,24 @@ impl Recovery<'_> {
                 tracing::warn!(key, %refusal, "a new leader serves its log without a comparison with the bucket");
                 return Ok(());
             }
+            // The bucket belongs to another cluster for good. Only these disks have the records after the last upload.
+            Err(error)
+                if is_superseded(remote, &error)
+                    && claim.confirmed_end <= Some(log.end_offset())
+                    && restored.is_none_or(|restored| {
+                        log.latest_epoch() >= Some(LeaderEpoch(restored.leader_epoch))
+                    }) =>
+            {
+                tracing::warn!(topic = %recovery.partition.topic, partition = key.partition.0, %error,
+                    "another cluster has restored this partition: a new leader serves its log without a comparison with the bucket");
+                return Ok(());
+            }
             Err(error) => return Err(error.into()),
         };
+        if is_downloaded && restored.is_none() && manifest.compacted_to.is_none() {
+            // There is no backup yet. Any segments are those of a tier that the user has switched off.
+            return Ok(());
+        }
         let local = LocalLog {
             start: log.start_offset(),
             end: log.end_offset(),
@@ -171,5 +198,16 @@ impl Recovery<'_> {
         (is_wanted && has_role)
             .then_some(())
             .ok_or(RecoveryError::Superseded)
+    }
+}
+
+/// Whether a restore has taken over the whole cluster, or the partition's topic.
+fn is_superseded(remote: &RemoteStorage, error: &TakeOverError) -> bool {
+    match error {
+        TakeOverError::Refused {
+            refusal: Refusal::Fenced { own, found },
+            ..
+        } => found.generation > own.generation,
+        _ => matches!(remote.problem(), Some(Problem::Superseded { .. })),
     }
 }

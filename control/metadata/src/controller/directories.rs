@@ -77,7 +77,7 @@ impl Controller {
 
     /// Removes `broker` as leader, from the ISR and from the eligible replicas of partitions that it reports
     /// as lost: the state of their logs is unknown. A partition's only replica keeps its place, since no
-    /// other could take it. If it is tiered, it recovers from the bucket in a new leader epoch.
+    /// other could take it. If the bucket has its records, it recovers from there in a new leader epoch.
     fn lose(
         &self,
         broker: BrokerId,
@@ -98,7 +98,7 @@ impl Controller {
                 }
                 if partition.replicas.len() == 1 {
                     let is_news = partition.leader_recovery != LeaderRecovery::Recovering;
-                    return (is_news && configs.of(topic).is_tiered).then(|| {
+                    return (is_news && configs.of(topic).is_in_bucket).then(|| {
                         Record::from(PartitionChangeRecord {
                             topic_id: *topic_id,
                             partition_id: *id,

@@ -93,12 +93,13 @@ impl<'a> ElectionConfigs<'a> {
         {
             return config;
         }
-        let config = match self.image.config(&ConfigResource::topic(&topic.name)) {
+        let mut config = match self.image.config(&ConfigResource::topic(&topic.name)) {
             Some(overrides) => self.view.election(overrides),
             None => *self
                 .default
                 .get_or_insert_with(|| self.view.election(&Overrides::new())),
         };
+        config.is_in_bucket &= !topic.is_internal();
         self.last = Some((topic.id, config));
         config
     }
@@ -107,7 +108,7 @@ impl<'a> ElectionConfigs<'a> {
         let config = self.of(topic);
         let mut change = PartitionChange::new(topic.id, id, partition, config.min_insync_replicas);
         change.election = Election::of_topic(config.unclean_election);
-        change.is_tiered = config.is_tiered;
+        change.is_in_bucket = config.is_in_bucket;
         change.compares_logs = self.compares_logs && partition.replicas.len() > 1;
         change
     }
@@ -198,7 +199,7 @@ impl Controller {
                     || was_unclean && partition.last_known_elr.contains(&broker);
                 let is_lost = is_only_replica
                     && is_elsewhere(partition, broker, log_dirs)
-                    && configs.of(found.0).is_tiered;
+                    && configs.of(found.0).is_in_bucket;
                 if !is_touched || is_only_replica && !was_unclean && !is_lost {
                     continue;
                 }

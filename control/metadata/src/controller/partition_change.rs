@@ -80,7 +80,7 @@ pub(super) struct PartitionChange<'a> {
     /// A leader that stays gets a new epoch, too.
     pub(super) needs_new_epoch: bool,
     /// The bucket is another copy, so even an only replica has something to recover.
-    pub(super) is_tiered: bool,
+    pub(super) is_in_bucket: bool,
 }
 
 /// The result of an election.
@@ -112,7 +112,7 @@ impl<'a> PartitionChange<'a> {
             compares_logs: false,
             compared: None,
             needs_new_epoch: false,
-            is_tiered: false,
+            is_in_bucket: false,
         }
     }
 
@@ -135,7 +135,7 @@ impl<'a> PartitionChange<'a> {
             if elected.may_lose_records {
                 self.isr = vec![leader];
                 eligible.clear();
-                if self.replicas.len() > 1 || self.is_tiered {
+                if self.replicas.len() > 1 || self.is_in_bucket {
                     self.recovery = LeaderRecovery::Recovering;
                 }
             } else if self.isr.is_empty() {
