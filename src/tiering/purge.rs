@@ -11,13 +11,13 @@ use std::time::Duration;
 use futures_util::{StreamExt, TryStreamExt, stream};
 use metadata::controller::{DeletedFolder, Response};
 use reactor::Instant;
-use tiered::bucket::{Bucket, BucketError, Condition, Version};
+use tiered::bucket::{BucketError, Condition, Version};
 use tiered::catalog::{Catalog, CatalogError};
 use tiered::format::{FormatError, Manifest, PartitionFolder, RandomId, TopicFolder, Writer};
 use types::{LeaderEpoch, Offset};
 use uuid::Uuid;
 
-use crate::remote::RemoteStorage;
+use crate::remote::{Problem, RemoteStorage};
 use crate::shard::{Shard, ShardId};
 
 /// Longest pause between the two times. Longer than a broker's session and a request together; a guess.
@@ -31,9 +31,19 @@ enum PurgeError {
     Bucket(#[from] BucketError),
     #[error("{0}")]
     Manifest(#[from] CatalogError),
+    #[error("{0}")]
+    Owner(#[from] Problem),
     /// The folder is no longer this topic's, so the order ends.
     #[error("a restore or a newer ringlog has taken over {0}")]
     TakenOver(PartitionFolder),
+}
+
+/// Whether the objects may go although the manifest cannot be replaced first.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Fence {
+    Required,
+    /// The last round has failed. A full bucket rejects every write, and only deletions make room in it.
+    Attempted,
 }
 
 /// Runs as long as the shard. Only the first shard works.
@@ -64,7 +74,12 @@ pub async fn run(shard: Rc<Shard>, remote: Arc<RemoteStorage>) {
                     0,
                 ),
             };
-            match empty(&remote.bucket, &folder, generation).await {
+            let fence = if has_failed {
+                Fence::Attempted
+            } else {
+                Fence::Required
+            };
+            match empty(&remote, &folder, generation, fence).await {
                 Ok(()) if first_time.is_some() => complete(&shard, &deleted).await,
                 Ok(()) => drop(emptied_at.insert(deleted.topic_id, reactor::now())),
                 Err(why @ PurgeError::TakenOver(_)) => {
@@ -86,7 +101,14 @@ pub async fn run(shard: Rc<Shard>, remote: Arc<RemoteStorage>) {
 
 fn may_delete(shard: &Shard, remote: &RemoteStorage) -> bool {
     let node = &shard.node;
-    node.control.controller() == Some(node.id) && node.session.is_live(reactor::now()) && remote.is_writable()
+    // A full bucket fails the broker's test of writes.
+    let may_be_full = matches!(
+        remote.problem(),
+        Some(Problem::Unavailable(_) | Problem::Denied(_) | Problem::Invalid(_))
+    );
+    node.control.controller() == Some(node.id)
+        && node.session.is_live(reactor::now())
+        && (remote.is_writable() || may_be_full)
 }
 
 /// Removes the order from the metadata. After a failure it is still there, and the next round repeats this.
@@ -98,8 +120,15 @@ async fn complete(shard: &Shard, deleted: &DeletedFolder) {
     }
 }
 
-async fn empty(bucket: &Bucket, folder: &TopicFolder, generation: u64) -> Result<(), PurgeError> {
-    let prefix = folder.prefix();
+async fn empty(
+    remote: &RemoteStorage,
+    folder: &TopicFolder,
+    generation: u64,
+    fence: Fence,
+) -> Result<(), PurgeError> {
+    // Without its manifests, only the owner shows that a restore has taken the folder.
+    remote.check_owner().await?;
+    let (bucket, prefix) = (&remote.bucket, folder.prefix());
     let names = bucket.list_folders(&prefix).await?;
     let partitions = names
         .iter()
@@ -115,7 +144,7 @@ async fn empty(bucket: &Bucket, folder: &TopicFolder, generation: u64) -> Result
         .await?;
     let emptied = checked
         .into_iter()
-        .map(|(catalog, version)| empty_partition(catalog, version, generation));
+        .map(|(catalog, version)| empty_partition(catalog, version, generation, fence));
     stream::iter(emptied).buffered(PARALLEL_COUNT).try_collect().await
 }
 
@@ -140,8 +169,9 @@ async fn empty_partition(
     catalog: Catalog,
     version: Option<Version>,
     generation: u64,
+    fence: Fence,
 ) -> Result<(), PurgeError> {
-    let Catalog { bucket, folder } = catalog;
+    let Catalog { bucket, folder } = &catalog;
     let manifest_key = folder.manifest();
     if let Some(version) = version {
         let writer = Writer {
@@ -150,15 +180,23 @@ async fn empty_partition(
         };
         // Nobody needs to recognise this write: after an unknown outcome, the next round begins again.
         let nothing = Manifest::empty(writer, RandomId(0), Offset(0)).encode();
-        bucket
+        match bucket
             .put_if(&manifest_key, nothing, Condition::Matches(version))
-            .await?;
+            .await
+        {
+            Ok(_) => {}
+            Err(error) if fence == Fence::Required || error == BucketError::ConditionFailed => {
+                return Err(error.into());
+            }
+            // The write may have taken long.
+            Err(_) => drop(own_manifest(&catalog, generation).await?),
+        }
     }
     let listed = bucket.list(&folder.prefix()).await?;
     let keys: Vec<String> = listed.into_iter().map(|object| object.key).collect();
     let mut objects = keys.iter().filter_map(|key| folder.object_of(key));
     if objects.any(|object| object.name().writer.generation > generation) {
-        return Err(PurgeError::TakenOver(folder));
+        return Err(PurgeError::TakenOver(folder.clone()));
     }
     let (manifest, rest) = keys.into_iter().partition(|key| *key == manifest_key);
     bucket.delete(rest).await?;
