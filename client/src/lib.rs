@@ -88,7 +88,7 @@ pub use registry::NoRegistry;
 pub use resource::Resource;
 pub use retry::{Made, Tries, change, retry, wait_silently};
 pub use security::{Security, SecurityError};
-pub use tiers::Tiers;
+pub use tiers::{Tail, Tiers, Upload};
 pub use topic::{Partition, Topic};
 pub use transaction::{HeldPartition, ListedTransaction, OpenTransactions, ProducerState, Transaction};
 pub use usage::{Rate, Sample, Size, Usage};

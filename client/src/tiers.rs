@@ -6,6 +6,7 @@ use futures_util::future::join_all;
 use net::activity::{self, Question};
 pub use net::tiers::Partition as Tiers;
 use net::tiers::{Bucket, TOPICS_MAX};
+pub use net::tiers::{Tail, Upload};
 
 use crate::{AskError, Cluster, Topic};
 
@@ -34,6 +35,13 @@ impl Cluster {
         // During an election two brokers may answer for a partition.
         found.dedup_by(|one, other| one.topic == other.topic && one.partition == other.partition);
         found
+    }
+
+    /// Makes a broker upload its records and write its backups now, and returns its progress. It continues while this is repeated.
+    /// `is_first` includes the records up to this moment. `None`: the broker has no bucket, or is too old. Needs ALTER on the cluster.
+    pub async fn upload(&self, broker: i32, is_first: bool) -> Result<Option<Upload>, AskError> {
+        let answer = self.ask_privately(broker, &Question::Upload { is_first }).await?;
+        Ok(answer.and_then(|answer| activity::decode(&answer)))
     }
 
     /// `None`: the broker has no bucket. Needs DESCRIBE on the cluster.

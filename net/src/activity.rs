@@ -28,6 +28,10 @@ pub enum Question {
     Bucket,
     /// Gets the [`tiers::Partition`](crate::tiers::Partition)s that the broker leads. Topics without DESCRIBE are left out.
     Tiers { topics: Vec<String> },
+    /// Makes the broker upload its records and write its backups now, for as long as the question is repeated. `is_first` includes
+    /// the records up to this moment. Gets a [`tiers::Upload`](crate::tiers::Upload), or `null` from a broker without a bucket.
+    /// Needs ALTER on the cluster. Topics without DESCRIBE are counted, but not named.
+    Upload { is_first: bool },
     /// Gets the [`MissingOffsets`](crate::damage::MissingOffsets) of the broker's replicas. Needs DESCRIBE on the cluster. Topics
     /// without DESCRIBE are left out.
     Damage,

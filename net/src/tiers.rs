@@ -16,6 +16,8 @@ pub struct Bucket {
     pub lag_bytes: u64,
     /// The first of the partitions whose uploads are late.
     pub late: Vec<Late>,
+    /// Why its backups of the metadata or of the groups' offsets fail or are late.
+    pub backup_problem: Option<String>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -41,5 +43,43 @@ pub struct Partition {
     /// How long the oldest of them has been due.
     pub lag_ms: u64,
     /// What holds their upload back.
+    pub cause: Option<String>,
+}
+
+/// The most partitions, and the most topics, that an [`Upload`] names.
+pub const NAMES_MAX: usize = 100;
+
+/// How far a broker has come with the records and offsets that it had when `ringlog cluster upload` began.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Upload {
+    /// All shards have looked at their partitions, so the numbers are complete.
+    pub is_counted: bool,
+    /// Partitions of the whole cluster that are tiered or have a backup.
+    pub partition_count: usize,
+    /// Partitions that this broker leads and has uploaded.
+    pub uploaded_count: usize,
+    /// Uploaded partitions that have newer records by now.
+    pub grown_count: usize,
+    /// The first of the partitions that are not uploaded, and that this broker leads or nobody does.
+    pub missing: Vec<Tail>,
+    /// The broker has written its backups of the metadata and of the groups' offsets.
+    pub has_backups: bool,
+    /// Why it has not.
+    pub backup_problem: Option<String>,
+    /// Topics whose records never go to the bucket, and the first of their names.
+    pub local_topic_count: usize,
+    pub local_topics: Vec<String>,
+}
+
+/// The records of a partition that the bucket lacks.
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Tail {
+    pub topic: String,
+    pub partition: i32,
+    /// The first offset that is not uploaded, and the end of the log when the command began. `None`: unknown.
+    pub from: Option<i64>,
+    pub below: Option<i64>,
     pub cause: Option<String>,
 }

@@ -65,6 +65,9 @@ pub async fn answer(
         Some(Question::Bucket) => context
             .require_on_cluster(AclOperation::Describe)
             .map(|()| activity::encode(&tiers::bucket(&shard.node, context))),
+        Some(Question::Upload { is_first }) => context
+            .require_on_cluster(AclOperation::Alter)
+            .map(|()| activity::encode(&tiers::upload(shard, context, is_first))),
         Some(Question::Damage) => match context.require_on_cluster(AclOperation::Describe) {
             Err(code) => Err(code),
             Ok(()) => Ok(activity::encode(&damage::missing_offsets(shard, context).await?)),

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::rc::Rc;
 use std::sync::Arc;
 
-use net::tiers::{Bucket, Late, Partition, TOPICS_MAX};
+use net::tiers::{Bucket, Late, Partition, TOPICS_MAX, Upload};
 use types::{AclOperation, ResourceType, TopicIdPartition};
 
 use crate::access::RequestContext;
@@ -20,6 +20,7 @@ pub fn bucket(node: &Node, context: &RequestContext) -> Option<Bucket> {
     let now_ms = reactor::wall_ms();
     let mut bucket = Bucket {
         problem: remote.problem().map(|problem| problem.to_string()),
+        backup_problem: remote.counters.backups.problem(reactor::now()),
         ..Bucket::default()
     };
     for (key, status) in remote.counters.partitions() {
@@ -37,6 +38,25 @@ pub fn bucket(node: &Node, context: &RequestContext) -> Option<Bucket> {
         }
     }
     Some(bucket)
+}
+
+/// Begins or prolongs a round of `ringlog cluster upload`. `None`: the broker has no bucket.
+pub fn upload(shard: &Shard, context: &RequestContext, is_first: bool) -> Option<Upload> {
+    let remote = shard.node.remote.as_ref()?;
+    let rounds = &remote.counters.upload_rounds;
+    if is_first || rounds.current(reactor::now()).is_none() {
+        rounds.begin();
+    }
+    let mut upload = rounds.ask(reactor::now(), shard.router.shard_count());
+    if let Some(problem) = remote.problem().filter(|_| !upload.has_backups) {
+        upload.backup_problem = Some(problem.to_string());
+    } else if remote.config.is_read_only {
+        upload.backup_problem = Some("the broker has ringlog.remote.read.only=true".to_owned());
+    }
+    let is_allowed = |topic: &str| context.allows(AclOperation::Describe, ResourceType::Topic, topic);
+    upload.missing.retain(|tail| is_allowed(&tail.topic));
+    upload.local_topics.retain(|topic| is_allowed(topic));
+    Some(upload)
 }
 
 /// The partitions of `topics` that this broker leads and uploads.

@@ -16,12 +16,16 @@ use std::time::Duration;
 use reactor::Instant;
 use types::{Offset, ProducerId, Timestamp, TopicIdPartition};
 
+use super::backups::BackupStatus;
+
 /// The largest burst of uploads, in time of the copy quota.
 const COPY_CREDIT_MAX: Duration = Duration::from_secs(1);
 
 /// One for each broker. The maps are bounded by the cluster's topics and this broker's partitions.
 #[derive(Debug, Default)]
 pub struct Counters {
+    pub upload_rounds: super::upload_rounds::UploadRounds,
+    pub backups: BackupStatus,
     topics: Mutex<BTreeMap<Arc<str>, Arc<TopicCounters>>>,
     partitions: Mutex<BTreeMap<TopicIdPartition, PartitionStatus>>,
     /// The time until which the copy quota is used up.

@@ -86,7 +86,7 @@ OTHERS = {"serve", "bench ceiling", "cluster quorum", "cluster unregister", "clu
 # Commands that need an open transaction or a login: see tests/inspection.
 OTHERS |= {"transaction describe", "transaction abort", "token create", "token list", "token renew", "token expire"}
 # Commands that need a bucket: see tests/tiered.
-OTHERS |= {"topic restore", "cluster restore"}
+OTHERS |= {"topic restore", "cluster restore", "cluster upload"}
 # Commands that need the schema registry: see tests/registry.
 OTHERS |= {f"schema {verb}" for verb in ["list", "show", "diff", "register", "check", "compatibility", "delete"]}
 # Only the broker or the build of a package starts them, so `--help` does not list them.

@@ -9,6 +9,7 @@ mod info;
 mod log_dirs;
 mod quorum;
 mod unregister;
+mod upload;
 mod voter;
 
 use clap::Subcommand;
@@ -43,6 +44,8 @@ pub enum ClusterAction {
     AddVoter(voter::AddVoter),
     /// Remove a voter from the metadata quorum.
     RemoveVoter(voter::RemoveVoter),
+    /// Upload all records of tiered and compacted topics now, and back up metadata and offsets. Waits, and says what the bucket still lacks.
+    Upload(upload::Upload),
     /// Restore the topics, configs, offsets, quotas and ACLs of a lost cluster from the bucket of tiered storage.
     Restore(crate::restore::RestoreCluster),
 }
@@ -61,6 +64,7 @@ impl ClusterAction {
             Self::Quorum(action) => action.run(),
             Self::AddVoter(action) => action.run(),
             Self::RemoveVoter(action) => action.run(),
+            Self::Upload(action) => action.run(),
             Self::Restore(action) => action.run(),
         }
     }
@@ -80,6 +84,7 @@ impl Answer for ClusterAction {
             | Self::Unregister(_)
             | Self::AddVoter(_)
             | Self::RemoveVoter(_)
+            | Self::Upload(_)
             | Self::Restore(_) => Err(needs_terminal()),
         }
     }

@@ -10,6 +10,7 @@ use tiered::format::backup::BackupError;
 use super::cluster::ClusterSaver;
 use super::offsets::OffsetsSaver;
 use super::predecessor;
+use super::uploads::UploadsSaver;
 use crate::remote::{Problem, RemoteStorage};
 use crate::shard::{Shard, ShardId};
 
@@ -23,7 +24,7 @@ pub enum SaveError {
     Owner(#[from] Problem),
     #[error(
         "{key} is the backup of another cluster with the same id: it names topic {topic}, which has records in the bucket and is unknown \
-         here. Give this cluster a new id and run `ringlog cluster restore`, or remove that folder of backups"
+         here. Run `ringlog cluster restore` on a new cluster without that ringlog.cluster.id, or remove that folder of backups"
     )]
     Predecessor { key: String, topic: String },
 }
@@ -33,10 +34,19 @@ pub async fn run(shard: Rc<Shard>, remote: Arc<RemoteStorage>) {
     let every = Duration::from_millis(remote.config.backup_ms);
     let look_every = every.min(Duration::from_millis(remote.config.task_interval_ms));
     let (mut cluster, mut offsets) = (ClusterSaver::default(), OffsetsSaver::default());
+    let mut uploads = UploadsSaver::default();
     let (mut has_failed, mut owns_backups) = (false, false);
+    let (status, index) = (&remote.counters.backups, shard.id().0);
     while !shard.partitions.is_stopping() {
-        reactor::sleep(look_every).await;
+        let rounds = &remote.counters.upload_rounds;
+        let round = rounds.await_backups(index, look_every).await;
+        let every = if round.is_some() { Duration::ZERO } else { every };
+        status.begin(index, reactor::now());
         if !may_write(&shard, &remote) {
+            // Without a fault of the bucket, this broker has nothing to write: others take over its duties.
+            if remote.problem().is_none() {
+                status.complete(index);
+            }
             // Another broker may write the metadata meanwhile.
             cluster = ClusterSaver::default();
             continue;
@@ -47,7 +57,10 @@ pub async fn run(shard: Rc<Shard>, remote: Arc<RemoteStorage>) {
                 owns_backups = true;
             }
             let of_cluster = match shard.id() {
-                ShardId(0) => cluster.save_if_due(&shard, &remote, every).await,
+                ShardId(0) => {
+                    let of_metadata = cluster.save_if_due(&shard, &remote, every).await;
+                    of_metadata.and(uploads.save_if_due(&shard, &remote, every).await)
+                }
                 _ => Ok(()),
             };
             of_cluster.and(offsets.save_due(&shard, &remote, every).await)
@@ -61,6 +74,14 @@ pub async fn run(shard: Rc<Shard>, remote: Arc<RemoteStorage>) {
             _ => {}
         }
         has_failed = saved.is_err();
+        // A saver that has lost the right to write skips its backup.
+        if let Some(round) = round.filter(|_| may_write(&shard, &remote)) {
+            rounds.report_backups(round, index, saved.as_ref().copied().map_err(ToString::to_string));
+        }
+        match saved {
+            Ok(()) => status.complete(index),
+            Err(error) => status.fail(index, error.to_string()),
+        }
     }
 }
 

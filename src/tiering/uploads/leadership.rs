@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use config::TopicConfig;
 use engine::log::Log;
+use net::tiers::Tail;
 use tiered::catalog::Catalog;
 use tiered::format::Writer;
 use tiered::rules::{Action, Lag, LogFacts, Mode, Outcome, Policy, Uploader};
@@ -17,6 +18,7 @@ use super::limits::Limits;
 use crate::partition::Partition;
 use crate::remote::counters::PartitionStatus;
 use crate::remote::topic_folder;
+use crate::remote::upload_rounds::Round;
 
 /// The broker logs one failure in this time. The status of each partition has its own last error.
 const LOG_FAILURE_EVERY: Duration = Duration::from_secs(60);
@@ -36,9 +38,22 @@ pub(super) struct Leadership {
     due_at: Cell<Option<Timestamp>>,
     /// The start, the end and the cleaned offset of the log, when `due_at` was computed.
     seen: Cell<Option<(Offset, Offset, Option<Offset>)>>,
+    /// The first offset that the bucket lacked at the last look. `None`: unknown, or the bucket has other records than the log.
+    next: Cell<Option<Offset>>,
+    /// The end of the log when this leader learnt of a round of `ringlog cluster upload`.
+    urgent: Cell<Option<(Round, Offset)>>,
     last_error: RefCell<Option<String>>,
     published: RefCell<Option<PartitionStatus>>,
     has_ended: Cell<bool>,
+}
+
+/// The state of a partition in a round of `ringlog cluster upload`.
+pub(super) enum Progress {
+    /// `has_grown`: the log has newer records, which the bucket lacks.
+    Uploaded {
+        has_grown: bool,
+    },
+    Missing(Tail),
 }
 
 pub(super) fn mode_of(config: &TopicConfig) -> Mode {
@@ -79,6 +94,8 @@ impl Leadership {
             uploader: RefCell::new(None),
             due_at: Cell::new(Some(wall_now())),
             seen: Cell::new(None),
+            next: Cell::new(None),
+            urgent: Cell::new(None),
             last_error: RefCell::new(None),
             published: RefCell::new(None),
             has_ended: Cell::new(false),
@@ -122,18 +139,59 @@ impl Leadership {
     /// Since when the closed log has to be opened. It may have changed after the last look, or without one.
     pub(super) fn closed_due_at(&self, limits: &Limits, now: Timestamp) -> Option<Timestamp> {
         let partitions = &limits.shard.partitions;
-        let due_at = self.due_at.get().filter(|at| *at <= now);
+        let due_at = || self.due_at.get().filter(|at| *at <= now);
         match self.seen.get() {
-            Some(seen) if partitions.closed_offsets(&self.key) == Some(seen) => {
-                due_at.filter(|_| limits.may_write())
+            Some(seen @ (_, end, _)) if partitions.closed_offsets(&self.key) == Some(seen) => {
+                if self.join_round(limits, end) && self.next.get() < Some(end) {
+                    self.due_at.set(Some(now));
+                }
+                due_at().filter(|_| limits.may_write())
             }
-            _ => partitions.has_records(&self.key).then(|| due_at.unwrap_or(now)),
+            _ => partitions.has_records(&self.key).then(|| due_at().unwrap_or(now)),
+        }
+    }
+
+    /// The offset up to which the current round waits for this partition. `None` until the leader has joined the round.
+    fn urgent_below(&self, limits: &Limits) -> Option<Offset> {
+        let (round, end) = self.urgent.get()?;
+        (limits.round.get() == Some(round)).then_some(end)
+    }
+
+    /// Returns whether there is a round, and it is new to this leader.
+    fn join_round(&self, limits: &Limits, end: Offset) -> bool {
+        let is_new = limits.round.get().is_some() && self.urgent_below(limits).is_none();
+        if is_new {
+            self.urgent.set(limits.round.get().map(|round| (round, end)));
+        }
+        is_new
+    }
+
+    pub(super) fn progress(&self, limits: &Limits) -> Progress {
+        let (next, below) = (self.next.get(), self.urgent_below(limits));
+        if !limits.shard.partitions.has_records(&self.key) || (below.is_some() && next >= below) {
+            let has_grown = self.seen.get().is_some_and(|(_, end, _)| next < Some(end));
+            return Progress::Uploaded { has_grown };
+        }
+        Progress::Missing(Tail {
+            topic: self.topic.to_string(),
+            partition: self.key.partition.0,
+            from: next.map(|next| next.0),
+            below: below.map(|below| below.0),
+            cause: self.published.borrow().as_ref().and_then(PartitionStatus::cause),
+        })
+    }
+
+    fn policy(&self, limits: &Limits, partition: &Partition) -> Policy {
+        self.join_round(limits, partition.log.end_offset());
+        Policy {
+            urgent_below: self.urgent_below(limits).unwrap_or(Offset::ZERO),
+            ..policy_of(limits, partition)
         }
     }
 
     /// Shows the open log to the rules, and publishes the status. Returns whether an action is due.
     pub(super) fn look(&self, limits: &Limits, partition: &Partition) -> bool {
-        let (now, log, policy) = (wall_now(), &partition.log, policy_of(limits, partition));
+        let (now, log, policy) = (wall_now(), &partition.log, self.policy(limits, partition));
         let facts = LogFacts::of(log);
         let mut uploader = self.uploader.borrow_mut();
         let uploader =
@@ -146,6 +204,9 @@ impl Leadership {
 
         let is_due = due_at.is_some_and(|at| at <= now);
         let refusal = uploader.refusal().map(ToString::to_string);
+        let next = lag.part.end.max(facts.log_start);
+        self.next
+            .set((refusal.is_none() && next <= facts.end).then_some(next));
         let problem = || {
             is_due
                 .then(|| limits.remote.problem())
@@ -169,7 +230,7 @@ impl Leadership {
         if !self.look(limits, partition) {
             return None;
         }
-        let policy = policy_of(limits, partition);
+        let policy = self.policy(limits, partition);
         let mut uploader = self.uploader.borrow_mut();
         let uploader = uploader.as_mut()?;
         let action = uploader.poll_action(wall_now(), &LogFacts::of(&partition.log), &policy);

@@ -9,6 +9,7 @@ use reactor::sync::{Budget, Reservation};
 
 use crate::machine::memory_plan::UPLOAD_BYTES;
 use crate::remote::RemoteStorage;
+use crate::remote::upload_rounds::Round;
 use crate::shard::Shard;
 
 /// Partitions that read or write a manifest, or delete, at the same time. A guess: 100 partitions a second with a cloud's latency.
@@ -27,6 +28,8 @@ pub(super) struct Limits {
     pub(super) remote: Arc<RemoteStorage>,
     /// Jobs that have opened a closed log, and have not ended.
     pub(super) visit_count: Cell<usize>,
+    /// The round of `ringlog cluster upload` that the last scan has found.
+    pub(super) round: Cell<Option<Round>>,
     requests: Budget,
     memory: Budget,
     disk: Budget,
@@ -39,6 +42,7 @@ impl Limits {
             shard,
             remote,
             visit_count: Cell::new(0),
+            round: Cell::new(None),
             requests: Budget::new(REQUESTS_AT_ONCE),
             memory: Budget::new(memory_bytes),
             disk: Budget::new(1),

@@ -5,10 +5,12 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use metadata::image::{ClusterImage, ConfigMap, ConfigResource, ResourceKind, TopicImage};
+use tiered::format::TopicFolder;
 use tiered::rules::Mode;
 use types::TopicIdPartition;
 use uuid::Uuid;
 
+use super::folders::{self, Folders};
 use super::leadership::{Leadership, mode_of};
 use super::limits::Limits;
 use crate::shard::{Shard, topic_config};
@@ -20,11 +22,22 @@ pub(super) struct Roster {
     image: Option<Arc<ClusterImage>>,
     /// Whether each topic uses the bucket. To resolve the configuration of all topics for each image would take too long.
     topics: BTreeMap<Uuid, bool>,
+    /// `None` until a topic does not seem to use the bucket.
+    folders: Option<Folders>,
 }
 
 impl Roster {
     pub(super) async fn update(&mut self, limits: &Limits) {
         let (shard, image) = (&limits.shard, limits.shard.image());
+        if let Some(folders) = self.folders.as_ref().and_then(|folders| folders.take()) {
+            for topic in image.topics() {
+                if folders.contains(&TopicFolder::new(&shard.node.cluster_id, &topic.name, topic.id))
+                    && self.topics.insert(topic.id, true) != Some(true)
+                {
+                    self.image = None;
+                }
+            }
+        }
         let before = self.image.replace(image.clone());
         if before.as_ref().is_some_and(|before| Arc::ptr_eq(before, &image)) {
             return;
@@ -54,6 +67,8 @@ impl Roster {
                     }
                     leaderships.insert(leadership.key, leadership);
                 }
+            } else {
+                self.folders.get_or_insert_with(|| folders::list(limits));
             }
             if uses_bucket || known.is_none() || is_reconfigured {
                 reactor::yield_turn().await;
@@ -96,8 +111,8 @@ impl Roster {
     }
 }
 
-/// Whether the topic has objects in the bucket, or may have had some. After tiering or the backup is switched off, only these properties
-/// tell a new leader that it has to look for objects to delete.
+/// Whether the topic has objects in the bucket, or may have had some. After tiering or the backup is switched off, these properties
+/// tell a new leader that it has to look for objects to delete. [`folders`] finds the topics that are no longer compacted.
 fn uses_bucket(shard: &Shard, image: &ClusterImage, topic: &TopicImage) -> bool {
     let overrides = topic_config::overrides(image, &ConfigResource::topic(&topic.name));
     let is = |name: &str, value: &str| {
@@ -105,7 +120,13 @@ fn uses_bucket(shard: &Shard, image: &ClusterImage, topic: &TopicImage) -> bool 
             .get(name)
             .is_some_and(|found| found.trim().eq_ignore_ascii_case(value))
     };
-    mode_of(&topic_config::resolve(shard, image, &topic.name)) != Mode::Off
+    let config = topic_config::resolve(shard, image, &topic.name);
+    if config.remote.is_drill() {
+        return false;
+    }
+    mode_of(&config) != Mode::Off
         || is("remote.log.delete.on.disable", "true")
         || is("ringlog.remote.backup", "false")
+        // The listing lacks the folder of a restored topic. Only a policy of its own shows that a user has ended its compaction.
+        || (overrides.contains_key(config::RESTORED) && overrides.contains_key("cleanup.policy"))
 }

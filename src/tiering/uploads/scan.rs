@@ -8,6 +8,7 @@ use super::job;
 use super::leadership::wall_now;
 use super::limits::Limits;
 use super::roster::Roster;
+use super::tails;
 use crate::remote::RemoteStorage;
 use crate::shard::Shard;
 
@@ -31,7 +32,12 @@ pub async fn run(shard: Rc<Shard>, remote: Arc<RemoteStorage>) {
     while !limits.shard.partitions.is_stopping() {
         reactor::sleep(every).await;
         roster.update(&limits).await;
+        let rounds = &limits.remote.counters.upload_rounds;
+        limits.round.set(rounds.current(reactor::now()));
         scan(&limits, &roster).await;
+        if let Some(round) = limits.round.get() {
+            rounds.report_tails(round, limits.shard.id().0, tails::count(&limits, &roster).await);
+        }
     }
 }
 
