@@ -13,7 +13,7 @@ sys.path.append(str(Path(__file__).resolve().parent))  # after the harness, whic
 from places import Store
 from suite import TARGET, Skip
 
-PARTS = ["contract", "bucket", "log", "writer", "reader", "restore", "mishap", "monitoring"]
+PARTS = ["contract", "bucket", "cloud", "log", "writer", "reader", "restore", "rebuild", "drill", "successor", "mishap", "keeping", "monitoring", "stores"]
 
 
 def run(t):
