@@ -52,4 +52,9 @@ impl TlsClient {
         config.resumption = Resumption::disabled(); // listeners of this project offer none
         Ok(TlsClient(Arc::new(config)))
     }
+
+    /// The configuration for a library that opens its own connections.
+    pub fn into_config(self) -> ClientConfig {
+        Arc::unwrap_or_clone(self.0)
+    }
 }

@@ -45,7 +45,7 @@ pub fn client_with(
 }
 
 /// The public authorities, and those in the file that OpenSSL's variable names.
-fn system_trust() -> Result<Vec<CertificateDer<'static>>, ClientTlsError> {
+pub fn system_trust() -> Result<Vec<CertificateDer<'static>>, ClientTlsError> {
     let public = SYSTEM_TRUST
         .iter()
         .find_map(|path| certificates_in(Path::new(path)));

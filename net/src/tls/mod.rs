@@ -36,7 +36,7 @@ mod verifier;
 mod version_1;
 
 pub use client::{HostNameCheck, TlsClient};
-pub use client_settings::{ClientTlsError, client_tls, client_with};
+pub use client_settings::{ClientTlsError, client_tls, client_with, system_trust};
 pub use handshake::HandshakeError;
 pub use load::{Files, LoadError, Loaded, load};
 pub use offer::{Offer, OfferError};

@@ -10,6 +10,7 @@ mod conditions;
 mod driver;
 mod error;
 mod folder;
+mod long_names;
 mod object;
 mod open;
 mod requests;

@@ -4,6 +4,7 @@ use config::{RemoteStore, RemoteUrl};
 
 use super::Bucket;
 use super::folder::Folder;
+use super::long_names::LongNames;
 
 /// No message contains a secret.
 #[derive(Debug, thiserror::Error)]
@@ -23,7 +24,7 @@ impl Bucket {
     pub fn open(store: &RemoteStore) -> Result<Bucket, OpenError> {
         let url = store.url.to_string();
         match &store.url {
-            RemoteUrl::File(root) => Ok(Bucket::new(url, Folder::open(root)?)),
+            RemoteUrl::File(root) => Ok(Bucket::new(url, LongNames::new(Folder::open(root)?))),
             #[cfg(feature = "object-store")]
             RemoteUrl::Bucket {
                 service,
@@ -31,7 +32,7 @@ impl Bucket {
                 prefix,
             } => Ok(Bucket::new(
                 url,
-                super::cloud::Cloud::open(store, *service, bucket, prefix)?,
+                LongNames::new(super::cloud::Cloud::open(store, *service, bucket, prefix)?),
             )),
             #[cfg(not(feature = "object-store"))]
             RemoteUrl::Bucket { .. } => Err(OpenError::NoDriver),

@@ -1,20 +1,21 @@
-//! Builds the client of a store, with credentials from the configured source only.
-//!
-//! Without credentials, each builder of `object_store` asks the machine's metadata address. Only `instance` may do that. So the other
-//! sources fail here unless the builder has credentials that it prefers.
+//! Builds the clients of a store.
 
-use std::path::Path;
-use std::str::FromStr;
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use config::{RemoteCredentials, RemoteService, RemoteStore};
-use object_store::aws::{AmazonS3Builder, AmazonS3ConfigKey};
-use object_store::azure::{AzureConfigKey, MicrosoftAzureBuilder};
-use object_store::gcp::{GoogleCloudStorageBuilder, GoogleConfigKey};
+use net::tls::CertificateDer;
+use object_store::aws::{AmazonS3Builder, AmazonS3ConfigKey, Checksum};
+use object_store::azure::AzureConfigKey;
+use object_store::gcp::GoogleConfigKey;
 use object_store::{BackoffConfig, ClientConfigKey, ObjectStore, RetryConfig};
 
-use super::failure::{causes, root_cause};
+use super::checksums::Client;
+use super::connector::{Connector, Direction, trusted_certificates};
+use super::credentials::{azure, gcs, s3};
+use super::failure::root_cause;
+use super::write::STALL_TIMEOUT;
 use crate::bucket::OpenError;
 
 /// Retries hide single failures. In an outage the callers decide when to try again.
@@ -28,221 +29,134 @@ const RETRY: RetryConfig = RetryConfig {
     retry_timeout: Duration::from_secs(20),
 };
 
-#[derive(Clone, Copy)]
-pub(super) enum Direction {
-    Read,
-    Write,
+/// A part may take half a minute on a slow link, and its failure restarts the whole segment. A write that has stalled is not repeated.
+const WRITE_RETRY: RetryConfig = RetryConfig {
+    retry_timeout: STALL_TIMEOUT,
+    ..RETRY
+};
+
+/// Builds the client of each thread.
+pub(super) struct Clients<'a> {
+    store: &'a RemoteStore,
+    service: RemoteService,
+    bucket: &'a str,
+    credentials: &'a RemoteCredentials,
+    is_plain_http: bool,
+    trusted: Arc<[CertificateDer<'static>]>,
+    wants_checksums: Arc<AtomicBool>,
 }
 
-pub(super) fn client(
-    store: &RemoteStore,
-    service: RemoteService,
-    bucket: &str,
-    direction: Direction,
-) -> Result<Arc<dyn ObjectStore>, OpenError> {
-    let _is_installed_already = rustls::crypto::ring::default_provider().install_default();
-    let Some(credentials) = &store.credentials else {
-        return Err(OpenError::Credentials("the bucket needs credentials"));
-    };
-    let options = options(store, service, direction).into_iter();
-    let built = match service {
-        RemoteService::S3 => options
-            .fold(s3(store, credentials)?, |builder, (key, value)| {
-                builder.with_config(AmazonS3ConfigKey::Client(key), value)
-            })
-            .with_bucket_name(bucket)
-            .with_retry(RETRY)
-            .build()
-            .map(shared),
-        RemoteService::Gcs => options
-            .fold(gcs(store, credentials)?, |builder, (key, value)| {
-                builder.with_config(GoogleConfigKey::Client(key), value)
-            })
-            .with_bucket_name(bucket)
-            .with_retry(RETRY)
-            .build()
-            .map(shared),
-        RemoteService::Azure => options
-            .fold(azure(store, credentials)?, |builder, (key, value)| {
-                builder.with_config(AzureConfigKey::Client(key), value)
-            })
-            .with_container_name(bucket)
-            .with_retry(RETRY)
-            .build()
-            .map(shared),
-    };
-    built.map_err(|error| {
-        if causes(&error).any(|cause| cause.is::<reqwest::Error>()) {
-            return OpenError::Https(root_cause(&error));
-        }
-        // The library's text may quote a key.
-        OpenError::Credentials(match service {
-            RemoteService::S3 => "the credentials are incomplete, or an AWS_ variable is invalid",
-            RemoteService::Gcs => {
-                "cannot read the service account's key: expected the JSON that Google issues"
-            }
-            RemoteService::Azure => "the credentials are incomplete, or the account's key is not in Base64",
+impl<'a> Clients<'a> {
+    pub(super) fn new(
+        store: &'a RemoteStore,
+        service: RemoteService,
+        bucket: &'a str,
+    ) -> Result<Clients<'a>, OpenError> {
+        let _is_installed_already = rustls::crypto::ring::default_provider().install_default();
+        let Some(credentials) = &store.credentials else {
+            return Err(OpenError::Credentials("the bucket needs credentials"));
+        };
+        let is_plain_http = store
+            .endpoint
+            .as_ref()
+            .is_some_and(|endpoint| !endpoint.starts_with("https"));
+        // With keys and plain HTTP no request needs TLS, and a machine without CA certificates works.
+        let trusted = match is_plain_http && matches!(credentials, RemoteCredentials::Keys { .. }) {
+            true => Vec::new(),
+            false => trusted_certificates()?,
+        };
+        Ok(Clients {
+            store,
+            service,
+            bucket,
+            credentials,
+            is_plain_http,
+            trusted: trusted.into(),
+            wants_checksums: Arc::default(),
         })
-    })
+    }
+
+    pub(super) fn build(&self, direction: Direction) -> Result<Client, OpenError> {
+        // The signature needs this hash anyway.
+        let with_checksums = (self.service == RemoteService::S3 && direction == Direction::Write)
+            .then(|| self.object_store(direction, Some(Checksum::SHA256)));
+        Ok(Client::new(
+            self.object_store(direction, None)?,
+            with_checksums.transpose()?,
+            self.wants_checksums.clone(),
+        ))
+    }
+
+    fn object_store(
+        &self,
+        direction: Direction,
+        checksum: Option<Checksum>,
+    ) -> Result<Arc<dyn ObjectStore>, OpenError> {
+        let connector = Connector {
+            direction,
+            trusted: self.trusted.clone(),
+        };
+        let retry = match direction {
+            Direction::Read => RETRY,
+            Direction::Write => WRITE_RETRY,
+        };
+        let allow_http = self
+            .is_plain_http
+            .then_some(ClientConfigKey::AllowHttp)
+            .into_iter();
+        let built = match self.service {
+            RemoteService::S3 => {
+                let builder = s3(self.store, self.credentials)?;
+                let builder = checksum
+                    .into_iter()
+                    .fold(builder, AmazonS3Builder::with_checksum_algorithm);
+                allow_http
+                    .fold(builder, |builder, key| {
+                        builder.with_config(AmazonS3ConfigKey::Client(key), "true")
+                    })
+                    .with_bucket_name(self.bucket)
+                    .with_retry(retry)
+                    .with_http_connector(connector)
+                    .build()
+                    .map(shared)
+            }
+            RemoteService::Gcs => allow_http
+                .fold(gcs(self.store, self.credentials)?, |builder, key| {
+                    builder.with_config(GoogleConfigKey::Client(key), "true")
+                })
+                .with_bucket_name(self.bucket)
+                .with_retry(retry)
+                .with_http_connector(connector)
+                .build()
+                .map(shared),
+            RemoteService::Azure => allow_http
+                .fold(azure(self.store, self.credentials)?, |builder, key| {
+                    builder.with_config(AzureConfigKey::Client(key), "true")
+                })
+                .with_container_name(self.bucket)
+                .with_retry(retry)
+                .with_http_connector(connector)
+                .build()
+                .map(shared),
+        };
+        built.map_err(|error| {
+            if matches!(error, object_store::Error::Generic { store: "HTTP", .. }) {
+                return OpenError::Https(root_cause(&error));
+            }
+            // The library's text may quote a key.
+            OpenError::Credentials(match self.service {
+                RemoteService::S3 => "the credentials are incomplete, or an AWS_ variable is invalid",
+                RemoteService::Gcs => {
+                    "cannot read the service account's key: expected the JSON that Google issues"
+                }
+                RemoteService::Azure => {
+                    "the credentials are incomplete, or the account's key is not in Base64"
+                }
+            })
+        })
+    }
 }
 
 fn shared(client: impl ObjectStore) -> Arc<dyn ObjectStore> {
     Arc::new(client)
-}
-
-fn options(
-    store: &RemoteStore,
-    service: RemoteService,
-    direction: Direction,
-) -> Vec<(ClientConfigKey, &'static str)> {
-    let mut options = vec![(
-        ClientConfigKey::UserAgent,
-        concat!("ringlog/", env!("CARGO_PKG_VERSION")),
-    )];
-    match direction {
-        // A long download may continue while bytes arrive.
-        Direction::Read => options.extend([
-            (ClientConfigKey::Timeout, "120s"),
-            (ClientConfigKey::ReadTimeout, "15s"),
-        ]),
-        Direction::Write => options.push((ClientConfigKey::Timeout, "60s")),
-    }
-    if store
-        .endpoint
-        .as_ref()
-        .is_some_and(|endpoint| !endpoint.starts_with("https"))
-    {
-        options.push((ClientConfigKey::AllowHttp, "true"));
-        // No request needs TLS then, and a machine without CA certificates works.
-        if matches!(store.credentials, Some(RemoteCredentials::Keys { .. })) && service != RemoteService::Gcs
-        {
-            options.push((ClientConfigKey::NoSystemCertificates, "true"));
-        }
-    }
-    options
-}
-
-fn s3(store: &RemoteStore, credentials: &RemoteCredentials) -> Result<AmazonS3Builder, OpenError> {
-    use AmazonS3ConfigKey::{AccessKeyId, RoleArn, S3Endpoint, SecretAccessKey, Token, WebIdentityTokenFile};
-    let mut builder = match credentials {
-        RemoteCredentials::Keys {
-            access_key,
-            secret_key,
-        } => AmazonS3Builder::new()
-            .with_access_key_id(access_key)
-            .with_secret_access_key(secret_key),
-        RemoteCredentials::Environment => {
-            let builder = AmazonS3Builder::from_env();
-            let has = |key| builder.get_config_value(&key).is_some();
-            let has_keys = has(AccessKeyId) && has(SecretAccessKey);
-            let has_identity = has(WebIdentityTokenFile) && has(RoleArn);
-            if !has_keys && !has_identity {
-                return Err(OpenError::Credentials(
-                    "the environment has no credentials: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or \
-                     AWS_WEB_IDENTITY_TOKEN_FILE and AWS_ROLE_ARN. For the role of a machine, an ECS task or an EKS pod, \
-                     set ringlog.remote.credentials=instance",
-                ));
-            }
-            builder
-        }
-        // ECS and EKS name their metadata addresses in the environment.
-        RemoteCredentials::Instance => variables("AWS_")
-            .filter(|(key, _)| !matches!(key, AccessKeyId | SecretAccessKey | Token | WebIdentityTokenFile))
-            .fold(AmazonS3Builder::new(), |builder, (key, value)| {
-                builder.with_config(key, value)
-            }),
-    };
-    if let Some(region) = &store.region {
-        builder = builder.with_region(region);
-    }
-    if let Some(endpoint) = &store.endpoint {
-        // This key wins over all variables.
-        builder = builder.with_config(S3Endpoint, endpoint);
-    }
-    Ok(builder)
-}
-
-fn gcs(store: &RemoteStore, credentials: &RemoteCredentials) -> Result<GoogleCloudStorageBuilder, OpenError> {
-    use GoogleConfigKey::{ApplicationCredentials, ServiceAccount, ServiceAccountKey};
-    let builder = match credentials {
-        RemoteCredentials::Keys { secret_key, .. } => {
-            GoogleCloudStorageBuilder::new().with_service_account_key(secret_key)
-        }
-        RemoteCredentials::Environment => {
-            let builder = GoogleCloudStorageBuilder::from_env();
-            let sources = [ApplicationCredentials, ServiceAccount, ServiceAccountKey];
-            if sources.iter().all(|key| builder.get_config_value(key).is_none()) {
-                return Err(OpenError::Credentials(
-                    "the environment has no credentials: set GOOGLE_APPLICATION_CREDENTIALS or GOOGLE_SERVICE_ACCOUNT_KEY",
-                ));
-            }
-            builder
-        }
-        RemoteCredentials::Instance => {
-            // The builder would prefer this file to the machine's account.
-            let login = |home| Path::new(&home).join(".config/gcloud/application_default_credentials.json");
-            if std::env::var_os("HOME")
-                .map(login)
-                .is_some_and(|file| reactor::disk::exists(&file))
-            {
-                return Err(OpenError::Credentials(
-                    "gcloud's application_default_credentials.json would replace the credentials of the instance: \
-                     remove that file, or start ringlog with another HOME",
-                ));
-            }
-            GoogleCloudStorageBuilder::new()
-        }
-    };
-    Ok(match &store.endpoint {
-        Some(endpoint) => builder.with_base_url(endpoint),
-        None => builder,
-    })
-}
-
-fn azure(store: &RemoteStore, credentials: &RemoteCredentials) -> Result<MicrosoftAzureBuilder, OpenError> {
-    use AzureConfigKey::{AccessKey, ClientSecret, FederatedTokenFile, SasKey, Token};
-    let mut builder = match credentials {
-        RemoteCredentials::Keys { secret_key, .. } => MicrosoftAzureBuilder::new()
-            .with_access_key(secret_key)
-            .with_credential_type("access_key"),
-        RemoteCredentials::Environment => {
-            let builder = MicrosoftAzureBuilder::from_env();
-            let kinds = [
-                (Token, "bearer_token"),
-                (AccessKey, "access_key"),
-                (FederatedTokenFile, "workload_identity"),
-                (ClientSecret, "client_secret"),
-                (SasKey, "sas_token"),
-            ];
-            let Some((_, kind)) = kinds
-                .iter()
-                .find(|(key, _)| builder.get_config_value(key).is_some())
-            else {
-                return Err(OpenError::Credentials(
-                    "the environment has no credentials: set AZURE_STORAGE_ACCOUNT_KEY, AZURE_STORAGE_SAS_KEY, \
-                     AZURE_FEDERATED_TOKEN_FILE or AZURE_CLIENT_SECRET",
-                ));
-            };
-            builder.with_credential_type(*kind)
-        }
-        // AZURE_CLIENT_ID chooses one of several identities.
-        RemoteCredentials::Instance => {
-            MicrosoftAzureBuilder::from_env().with_credential_type("managed_identity")
-        }
-    };
-    if let Some(account) = &store.account {
-        builder = builder.with_account(account);
-    }
-    if let Some(endpoint) = &store.endpoint {
-        builder = builder.with_endpoint(endpoint.clone());
-    }
-    Ok(builder)
-}
-
-/// The variables with this prefix that name an option of a builder.
-fn variables<K: FromStr>(prefix: &str) -> impl Iterator<Item = (K, String)> {
-    std::env::vars_os().filter_map(move |(name, value)| {
-        let name = name.to_str().filter(|name| name.starts_with(prefix))?;
-        Some((name.to_ascii_lowercase().parse().ok()?, value.into_string().ok()?))
-    })
 }

@@ -1,17 +1,21 @@
 //! The requests of a [`Driver`] as calls of `object_store`.
 
 use std::ops::Range;
+use std::sync::Arc;
 
 use bytes::Bytes;
 use config::{RemoteService, RemoteStore};
 use futures_util::{StreamExt, stream};
 use object_store::path::Path;
-use object_store::{GetOptions, PutMode, PutMultipartOptions, UpdateVersion};
+use object_store::{GetOptions, PutMode, PutMultipartOptions, PutPayload, UpdateVersion};
 
-use super::client::{Direction, client};
-use super::failure::{self, of_read, of_write};
+use super::checksums::Client;
+use super::client::Clients;
+use super::connector::Direction;
+use super::failure::{self, of_read};
 use super::lane::{Lane, result_of};
 use super::parts::CloudParts;
+use super::window::{self, Window};
 use crate::bucket::driver::{check_listing, check_whole_object};
 use crate::bucket::{
     Answer, BucketError, Condition, Driver, Listed, Object, OpenError, Parts, Target, Version,
@@ -20,7 +24,9 @@ use crate::bucket::{
 /// Each request has a connection. 128 ranges of 4 MiB fill 25 Gbit/s at a delay of 150 ms.
 const READS_MAX: usize = 128;
 /// Most writes are small manifests. A guess.
-const WRITES_MAX: usize = 64;
+const WRITES_MAX: usize = window::SIZE_MAX + 16;
+/// An object of this size waits for the [`Window`], as parts do.
+const LARGE_WRITE_BYTES: usize = 1 << 20;
 /// For each direction. One thread moves about 1 GB/s through TLS. A guess.
 const THREADS_MAX: usize = 4;
 const CORES_PER_THREAD: usize = 4;
@@ -29,6 +35,7 @@ const CORES_PER_THREAD: usize = 4;
 pub(in crate::bucket) struct Cloud {
     reads: Lane,
     writes: Lane,
+    window: Arc<Window>,
     /// Empty, or with a slash at its end.
     prefix: String,
 }
@@ -41,11 +48,13 @@ impl Cloud {
         prefix: &str,
     ) -> Result<Cloud, OpenError> {
         let threads = (reactor::allowed_cores().len() / CORES_PER_THREAD).clamp(1, THREADS_MAX);
-        let clients = |direction| move || client(store, service, bucket, direction);
+        let factory = &Clients::new(store, service, bucket)?;
+        let clients = |direction| move || factory.build(direction);
         let slash = if prefix.is_empty() { "" } else { "/" };
         Ok(Cloud {
             reads: Lane::start("bucket-read", threads, READS_MAX, clients(Direction::Read))?,
             writes: Lane::start("bucket-write", threads, WRITES_MAX, clients(Direction::Write))?,
+            window: Window::new(),
             prefix: format!("{prefix}{slash}"),
         })
     }
@@ -119,29 +128,31 @@ impl Driver for Cloud {
                 PutMode::Update(UpdateVersion { e_tag, version: id })
             }
         };
-        Box::pin(self.writes.call(|client| async move {
-            let answer = client
-                .put_opts(&path?, pieces.into_iter().collect(), mode.into())
-                .await;
-            let answer = answer.map_err(of_write)?;
-            Ok(Version {
-                e_tag: answer.e_tag,
-                id: answer.version,
-            })
-        }))
+        Box::pin(async move {
+            let (worker, payload) = (self.writes.worker(), PutPayload::from_iter(pieces));
+            // A manifest never waits behind segments.
+            let is_large = payload.content_length() >= LARGE_WRITE_BYTES && mode == PutMode::Overwrite;
+            let request = put(worker.client.current(), path?, payload, mode);
+            let running = match is_large {
+                true => worker.begin(self.window.permit().await.send(request)).await,
+                false => worker.begin(request).await,
+            };
+            result_of(running?).await
+        })
     }
 
     fn begin_parts<'a>(&'a self, key: &'a str) -> Answer<'a, Box<dyn Parts>> {
         Box::pin(async move {
             let (path, worker) = (self.path(key)?, self.writes.worker());
-            let owner = worker.clone();
+            let (owner, client, window) = (worker.clone(), worker.client.current(), self.window.clone());
             // The request makes the `CloudParts`, so the upload is aborted also if the caller has stopped waiting.
             let request = async move {
-                let upload = owner
-                    .client
+                let upload = client
+                    .store()
                     .put_multipart_opts(&path, PutMultipartOptions::default())
                     .await;
-                Ok(CloudParts::new(owner, upload.map_err(of_write)?))
+                let upload = upload.map_err(|error| client.write_failed(error))?;
+                Ok(CloudParts::new(owner, client, window, upload))
             };
             let parts = result_of(worker.begin(request).await?).await?;
             Ok(Box::new(parts) as Box<dyn Parts>)
@@ -196,4 +207,29 @@ impl Driver for Cloud {
             Ok(())
         }))
     }
+}
+
+async fn put(client: Client, path: Path, payload: PutPayload, mode: PutMode) -> Result<Version, BucketError> {
+    let mut answer = put_once(&client, &path, &payload, &mode).await;
+    if let Some(other) = answer.as_ref().err().and_then(|error| client.alternative(error)) {
+        answer = put_once(&other, &path, &payload, &mode).await;
+    }
+    answer
+}
+
+async fn put_once(
+    client: &Client,
+    path: &Path,
+    payload: &PutPayload,
+    mode: &PutMode,
+) -> Result<Version, BucketError> {
+    let answer = client
+        .store()
+        .put_opts(path, payload.clone(), mode.clone().into())
+        .await;
+    let answer = answer.map_err(|error| client.write_failed(error))?;
+    Ok(Version {
+        e_tag: answer.e_tag,
+        id: answer.version,
+    })
 }

@@ -10,6 +10,7 @@ use object_store::Error;
 use object_store::client::{HttpError, HttpErrorKind};
 
 use crate::bucket::BucketError;
+use crate::bucket::long_names::name_too_long;
 
 const CODE_BYTES_MAX: usize = 64;
 
@@ -22,7 +23,9 @@ pub(super) fn of_read(error: Error) -> BucketError {
     }
     match &error {
         Error::NotFound { .. } => BucketError::NotFound,
-        Error::AlreadyExists { .. } | Error::Precondition { .. } => BucketError::ConditionFailed,
+        Error::AlreadyExists { .. } | Error::Precondition { .. } if answer.is_lost_race() => {
+            BucketError::ConditionFailed
+        }
         _ => answer
             .by_status()
             .unwrap_or_else(|| without_status(&error, &text)),
@@ -52,7 +55,7 @@ pub(super) fn is_past_the_end(error: &Error) -> bool {
 }
 
 /// The innermost cause, such as "Connection refused" or "invalid peer certificate: UnknownIssuer".
-pub(super) fn root_cause(error: &Error) -> String {
+pub(super) fn root_cause(error: &dyn StdError) -> String {
     let cause = causes(error).last().map(ToString::to_string).unwrap_or_default();
     if cause.contains("://") {
         return "the connection failed".to_owned();
@@ -60,7 +63,7 @@ pub(super) fn root_cause(error: &Error) -> String {
     cause
 }
 
-pub(super) fn causes(error: &Error) -> impl Iterator<Item = &(dyn StdError + 'static)> {
+pub(super) fn causes(error: &dyn StdError) -> impl Iterator<Item = &(dyn StdError + 'static)> {
     successors(error.source(), |cause| (*cause).source())
 }
 
@@ -70,7 +73,16 @@ fn without_status(error: &Error, text: &str) -> BucketError {
         Some(http) if http.kind() == HttpErrorKind::Timeout => {
             BucketError::Unavailable("no answer in time".to_owned())
         }
-        Some(_) => BucketError::Unavailable(root_cause(error)),
+        Some(_) => {
+            let mut cause = root_cause(error);
+            if ["UnknownIssuer", "CaUsedAsEndEntity"]
+                .iter()
+                .any(|name| cause.contains(name))
+            {
+                cause.push_str(". Name the store's certificate authority, or its self-signed certificate, in SSL_CERT_FILE");
+            }
+            BucketError::Unavailable(cause)
+        }
         None if text.contains("redirect without LOCATION") => {
             invalid("the bucket is in another region: check ringlog.remote.region")
         }
@@ -103,11 +115,21 @@ impl<'a> Answer<'a> {
         }
     }
 
+    /// The library takes each 409 for an object that exists. Azure also sends it for many states of a blob or a container.
+    fn is_lost_race(&self) -> bool {
+        let names_condition = |code: &str| code.contains("Exists") || code.contains("ondition");
+        self.status != Some(409) || self.code.is_none_or(names_condition)
+    }
+
     fn by_code(&self) -> Option<BucketError> {
         let code = self.code?;
         let denied = |reason| BucketError::Denied(format!("{reason} ({code})"));
         Some(match code {
-            "NoSuchBucket" | "ContainerNotFound" => BucketError::NoBucket,
+            "NoSuchBucket" | "ContainerNotFound" | "ContainerBeingDeleted" => BucketError::NoBucket,
+            "XMinioInvalidObjectName" | "KeyTooLongError" => name_too_long(),
+            "BlobImmutableDueToPolicy" | "BlobImmutableDueToLegalHold" => denied("the object is immutable"),
+            "BlobArchived" | "BlobBeingRehydrated" => denied("the object is archived"),
+            "LeaseIdMissing" => denied("another program has a lease on the object"),
             "SignatureDoesNotMatch" => denied("the secret key is wrong"),
             "InvalidAccessKeyId" => denied("the access key is unknown"),
             "ExpiredToken" | "ExpiredTokenException" | "TokenRefreshRequired" => {
@@ -137,7 +159,7 @@ impl<'a> Answer<'a> {
         };
         Some(match status {
             401 | 403 => BucketError::Denied(told),
-            408 | 429 | 500 | 502.. => BucketError::Unavailable(told),
+            408 | 409 | 429 | 500 | 502.. => BucketError::Unavailable(told),
             _ => BucketError::Invalid(told),
         })
     }
@@ -169,6 +191,26 @@ mod tests {
         assert_eq!(generic("400 Bad Request", "ExpiredToken"), expired);
         let denied = BucketError::Denied("HTTP status 403".to_owned());
         assert_eq!(generic("403 Forbidden", "key=SECRET"), denied);
+    }
+
+    /// Breaks in production: a leader looks for another writer, and nobody learns that a policy forbids the write.
+    #[test]
+    fn not_every_conflict_is_a_lost_race() {
+        let conflict = |code| {
+            let source = answered("409 Conflict", code);
+            of_write(Error::AlreadyExists {
+                path: String::new(),
+                source,
+            })
+        };
+        assert_eq!(conflict("BlobAlreadyExists"), BucketError::ConditionFailed);
+        assert_eq!(conflict("ContainerBeingDeleted"), BucketError::NoBucket);
+        assert!(matches!(
+            conflict("BlobImmutableDueToPolicy"),
+            BucketError::Denied(_)
+        ));
+        let other = BucketError::Unavailable("HTTP status 409 (PendingCopyOperation)".to_owned());
+        assert_eq!(conflict("PendingCopyOperation"), other);
     }
 
     /// Breaks in production: a leader takes a wrong bucket for an empty one.

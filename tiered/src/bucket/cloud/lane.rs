@@ -9,6 +9,7 @@ use tokio::runtime::Handle;
 use tokio::sync::{Semaphore, oneshot};
 use tokio::task::JoinHandle;
 
+use super::checksums::Client;
 use crate::bucket::{BucketError, OpenError};
 
 /// How long a request waits for one of the others to end.
@@ -23,7 +24,7 @@ pub(super) struct Lane {
 
 /// One thread. It has a client of its own, because a connection belongs to the runtime that opened it.
 pub(super) struct Worker {
-    pub(super) client: Arc<dyn ObjectStore>,
+    pub(super) client: Client,
     pub(super) runtime: Handle,
     /// Shared by all workers of the lane.
     turns: Arc<Semaphore>,
@@ -38,7 +39,7 @@ impl Lane {
         name: &str,
         thread_count: usize,
         requests_max: usize,
-        client: impl Fn() -> Result<Arc<dyn ObjectStore>, OpenError>,
+        client: impl Fn() -> Result<Client, OpenError>,
     ) -> Result<Lane, OpenError> {
         let turns = Arc::new(Semaphore::new(requests_max));
         let workers = (0..thread_count).map(|_| Worker::start(name, client()?, turns.clone()));
@@ -62,16 +63,17 @@ impl Lane {
         F: Future<Output = Result<T, BucketError>> + Send + 'static,
     {
         let worker = self.worker();
-        result_of(worker.begin(request(worker.client.clone())).await?).await
+        result_of(
+            worker
+                .begin(request(worker.client.current().store().clone()))
+                .await?,
+        )
+        .await
     }
 }
 
 impl Worker {
-    fn start(
-        name: &str,
-        client: Arc<dyn ObjectStore>,
-        turns: Arc<Semaphore>,
-    ) -> Result<Arc<Worker>, OpenError> {
+    fn start(name: &str, client: Client, turns: Arc<Semaphore>) -> Result<Arc<Worker>, OpenError> {
         let runtime = tokio::runtime::Builder::new_current_thread()
             .enable_all()
             .max_blocking_threads(BLOCKING_THREADS_MAX)

@@ -9,8 +9,9 @@ use bytes::Bytes;
 use futures_util::TryFutureExt;
 use object_store::MultipartUpload;
 
-use super::failure::of_write;
+use super::checksums::Client;
 use super::lane::{Running, Worker, result_of};
+use super::window::Window;
 use crate::bucket::{Answer, BucketError, Parts};
 
 /// With two, the link stays busy while the store answers one.
@@ -20,15 +21,25 @@ const ABORT_PAUSES_SECONDS: [u64; 5] = [0, 1, 4, 16, 64];
 
 pub(super) struct CloudParts {
     worker: Arc<Worker>,
+    /// The client that has begun the upload.
+    client: Client,
+    window: Arc<Window>,
     /// `None` once it is complete.
     upload: Option<Box<dyn MultipartUpload>>,
     sending: VecDeque<Running<()>>,
 }
 
 impl CloudParts {
-    pub(super) fn new(worker: Arc<Worker>, upload: Box<dyn MultipartUpload>) -> CloudParts {
+    pub(super) fn new(
+        worker: Arc<Worker>,
+        client: Client,
+        window: Arc<Window>,
+        upload: Box<dyn MultipartUpload>,
+    ) -> CloudParts {
         CloudParts {
             worker,
+            client,
+            window,
             upload: Some(upload),
             sending: VecDeque::new(),
         }
@@ -49,8 +60,10 @@ impl Parts for CloudParts {
         Box::pin(async move {
             self.wait_until_sending(SENDING_MAX - 1).await?;
             if let Some(upload) = &mut self.upload {
+                let (permit, client) = (self.window.permit().await, self.client.clone());
                 let request = upload.put_part(pieces.into_iter().collect());
-                let running = self.worker.begin(request.map_err(of_write)).await?;
+                let request = request.map_err(move |error| client.write_failed(error));
+                let running = self.worker.begin(permit.send(request)).await?;
                 self.sending.push_back(running);
             }
             Ok(())
@@ -63,7 +76,8 @@ impl Parts for CloudParts {
             let worker = self.worker.clone();
             let request = async move {
                 if let Some(upload) = &mut self.upload {
-                    upload.complete().await.map_err(of_write)?;
+                    let completed = upload.complete().await;
+                    completed.map_err(|error| self.client.write_failed(error))?;
                 }
                 self.upload = None;
                 Ok(())

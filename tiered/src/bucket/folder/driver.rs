@@ -9,6 +9,7 @@ use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use bytes::Bytes;
 
 use super::files::{Files, version_of};
+use super::mount;
 use super::staged::Staged;
 use super::threads::Threads;
 use crate::bucket::{Answer, BucketError, Condition, Driver, Listed, Object, Parts, Target, Version};
@@ -51,12 +52,12 @@ impl Folder {
         work: impl FnOnce(&Files, Staged) -> Result<T, BucketError> + Send + 'static,
     ) -> Answer<'_, T> {
         let (files, random) = (self.files.clone(), reactor::random_u64());
-        let is_cleanup_due = self
-            .write_count
-            .fetch_add(1, Relaxed)
-            .is_multiple_of(WRITES_PER_CLEANUP);
+        let earlier_count = self.write_count.fetch_add(1, Relaxed);
         Box::pin(self.writes.call(move || {
-            if is_cleanup_due {
+            if earlier_count == 0 {
+                mount::check(&files.root);
+            }
+            if earlier_count.is_multiple_of(WRITES_PER_CLEANUP) {
                 Staged::remove_abandoned(&files.root);
             }
             work(&files, files.stage(random)?)

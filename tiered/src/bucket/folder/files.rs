@@ -11,6 +11,7 @@ use twox_hash::XxHash3_64;
 use super::key_lock::KeyLock;
 use super::staged::Staged;
 use crate::bucket::driver::{check_listing, check_whole_object};
+use crate::bucket::long_names::name_too_long;
 use crate::bucket::{BucketError, Condition, Listed, Object, Target, Version};
 
 pub(super) struct Files {
@@ -118,6 +119,7 @@ impl Files {
             ErrorKind::PermissionDenied | ErrorKind::ReadOnlyFilesystem => {
                 BucketError::Denied(error.to_string())
             }
+            ErrorKind::InvalidFilename => name_too_long(),
             _ if is_missing(&error) && !self.root.is_dir() => BucketError::NoBucket,
             _ => BucketError::Unavailable(error.to_string()),
         }

@@ -11,6 +11,7 @@
 mod driver;
 mod files;
 mod key_lock;
+mod mount;
 mod staged;
 #[cfg(test)]
 mod tests;
