@@ -2,11 +2,7 @@
 
 import json
 import re
-import ssl
 import subprocess
-import threading
-from contextlib import contextmanager
-from http.server import BaseHTTPRequestHandler, HTTPServer
 
 import verification
 from broker import PATIENCE_SECONDS, RINGLOG
@@ -15,6 +11,7 @@ from s3 import ACCESS_KEY, SECRET_KEY
 from shell import Shell
 from storage import consume, kcat
 from suite import command, wait_until
+from web_mock import error, web_mock
 from wire import Wire
 
 TOPIC = "orders"
@@ -44,18 +41,18 @@ def has_bucket_threads(broker):
     return "bucket-" in command(["ps", "-L", "-o", "comm", "-p", broker.process.pid])[1]
 
 
-def fill(broker, count=300):
+def fill(broker, count=300, topic=TOPIC):
     """Creates a tiered topic with one segment, which leaves the disk as soon as it is uploaded. Returns its records, of 1 kB each."""
     shell = Shell(broker.bootstrap)
-    shell.text(f"topic create {TOPIC} -p 1 -c remote.storage.enable=true")
+    shell.text(f"topic create {topic} -p 1 -c remote.storage.enable=true")
     lines = [f"{number:01000}" for number in range(count)]
-    kcat(broker, "-P", "-t", TOPIC, "-p", "0", "-X", "batch.size=100000", input="\n".join(lines).encode())
-    shell.text(f"config set --topic {TOPIC} local.retention.ms=1")
+    kcat(broker, "-P", "-t", topic, "-p", "0", "-X", "batch.size=100000", input="\n".join(lines).encode())
+    shell.text(f"config set --topic {topic} local.retention.ms=1")
     return lines
 
 
-def has_first_segment(broker):
-    return (broker.data_dir / f"{TOPIC}-0/{0:020}.log").exists()
+def has_first_segment(broker, topic=TOPIC):
+    return (broker.data_dir / f"{topic}-0/{0:020}.log").exists()
 
 
 def complaints(broker):
@@ -146,35 +143,26 @@ def flaky(t, place):
         assert broker.stop() == 0 and "uploads are stopped" not in broker.output()[seen:], broker.tail()
 
 
-@contextmanager
-def https_store_without_buckets(key_and_certificate):
-    class Handler(BaseHTTPRequestHandler):
-        def do_GET(self):
-            self.wfile.write(b"HTTP/1.1 404 Not Found\r\nContent-Length: 25\r\n\r\n<Code>NoSuchBucket</Code>")
+def verify(*words, **variables):
+    """Nothing of the developer's own environment reaches the command."""
+    done = subprocess.run([RINGLOG, "log", "verify", *map(str, words)], env=variables, capture_output=True, text=True,
+                          timeout=PATIENCE_SECONDS)
+    assert has_no_keys(done.stdout + done.stderr), done
+    return done.returncode, done.stderr
 
-    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-    context.load_cert_chain(key_and_certificate)
-    with HTTPServer(("127.0.0.1", 0), Handler) as server:
-        server.socket = context.wrap_socket(server.socket, server_side=True)
-        threading.Thread(target=server.serve_forever, args=[0.02], daemon=True).start()
-        try:
-            yield f"https://127.0.0.1:{server.server_port}"
-        finally:
-            server.shutdown()
+
+def properties(server, **values):
+    values = {"endpoint": server.endpoint, **values}
+    return [word for name, value in values.items() for word in ["--set", f"ringlog.remote.{name.replace('_', '.')}={value}"]]
+
+
+def service_account():
+    """A key as Google issues it."""
+    private_key = command(["openssl", "genpkey", "-algorithm", "RSA"])[1]
+    return {"private_key": private_key, "private_key_id": "1", "client_email": "test@example.invalid"}
 
 
 def commands(t, store, place):
-    def verify(*words, **variables):
-        """Nothing of the developer's own environment reaches the command."""
-        done = subprocess.run([RINGLOG, "log", "verify", *map(str, words)], env=variables, capture_output=True, text=True,
-                              timeout=PATIENCE_SECONDS)
-        assert has_no_keys(done.stdout + done.stderr), done
-        return done.returncode, done.stderr
-
-    def properties(proxy, **values):
-        values = {"endpoint": proxy.endpoint, **values}
-        return [word for name, value in values.items() for word in ["--set", f"ringlog.remote.{name.replace('_', '.')}={value}"]]
-
     with t.case("credentials come from the named source, and from no other"):
         # The metadata service of these commands is a mock of this test.
         proxy, metadata = store.proxy(), store.proxy()
@@ -207,19 +195,18 @@ def commands(t, store, place):
     with t.case("an https endpoint needs a certificate of a trusted authority"):
         home = store.fresh_folder("https").folder
         Certificates(home).issue("store", "/CN=store", "IP:127.0.0.1")
-        with https_store_without_buckets(home / "store-both.pem") as endpoint:
+        with web_mock(lambda _: error(404, "NoSuchBucket"), home / "store-both.pem") as server:
             for authority, message in [("ca", "does not exist"), ("foreign-ca", "invalid peer certificate"), ("none", "CA certificates")]:
-                code, said = verify(*place.flags, "--set", f"ringlog.remote.endpoint={endpoint}", SSL_CERT_FILE=home / f"{authority}.pem")
+                code, said = verify(*place.flags, *properties(server), SSL_CERT_FILE=home / f"{authority}.pem")
                 assert code and message in said, said
 
     with t.case("the drivers of Azure and GCS reach their endpoint, and explain its refusal"):
-        private_key = command(["openssl", "genpkey", "-algorithm", "RSA"])[1]
-        account = json.dumps({"private_key": private_key, "private_key_id": "1", "client_email": "test@example.invalid"})
-        for url, values, error in [
+        account = json.dumps(service_account())
+        for url, values, error_code in [
             ("az://missing/prefix", {"access_key": "account", "secret_key": "c2VjcmV0"}, "ContainerNotFound"),
             ("gs://missing/prefix", {"secret_key": account}, "NoSuchBucket"),
         ]:
-            with proxy.fail(404, code=error) as fault:
+            with proxy.fail(404, code=error_code) as fault:
                 code, said = verify(url, *properties(proxy, **values))
                 assert code and "the bucket does not exist" in said and fault.hits == 1, said
             code, said = verify(url, *properties(proxy, **values | {"secret_key": WRONG_SECRET}))

@@ -27,6 +27,13 @@ class S3:
     def create_bucket(self):
         self.request("PUT", accepted=[409])
 
+    def create_locked_bucket(self):
+        """Object Lock keeps each version for a day."""
+        self.request("PUT", headers={"x-amz-bucket-object-lock-enabled": "true"})
+        rule = (b"<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled><Rule><DefaultRetention><Mode>GOVERNANCE</Mode>"
+                b"<Days>1</Days></DefaultRetention></Rule></ObjectLockConfiguration>")
+        self.request("PUT", query={"object-lock": ""}, body=rule)
+
     def get(self, key, first=None, last=None):
         """The object, or its bytes from `first` to `last`, inclusive. None if it does not exist."""
         status, body = self.request("GET", key, headers={} if first is None else {"range": f"bytes={first}-{last}"}, accepted=[404])

@@ -1,6 +1,7 @@
 """A proxy between brokers and the S3 server. It counts requests, and adds delay and faults.
 
     proxy.delay = 0.05                                     every request waits so many seconds
+    proxy.upload_rate = 100_000                            each connection takes so many bytes a second
     with proxy.outage(): ...                               every connection is closed without an answer
     with proxy.fail(503, share=0.3): ...                   three of ten requests get this status
     with proxy.hang("PUT", "manifest", times=1) as fault:  the request waits, and continues at the end of the block
@@ -30,10 +31,11 @@ PIPE_BYTES = 1 << 20
 
 
 class Fault:
-    def __init__(self, kind, method=None, path="", times=None, after=0, share=1.0, status=None, code=None):
-        """The fault spares the first `after` requests that match. Then it hits the `share` of them, at most `times` in all."""
+    def __init__(self, kind, method=None, path="", times=None, after=0, share=1.0, status=None, code=None, only=None):
+        """The fault spares the first `after` requests that match. Then it hits the `share` of them, at most `times` in all.
+        `only(request, head)` narrows the requests that match."""
         self.kind, self.method, self.path, self.status, self.code = kind, method, re.compile(path), status, code
-        self.times, self.after, self.share = times, after, share
+        self.times, self.after, self.share, self.only = times, after, share, only
         self.matches = self.hits = 0
         self.ended = threading.Event()
 
@@ -46,8 +48,10 @@ class Fault:
     def __exit__(self, *_):
         self.end()
 
-    def takes(self, request):
+    def takes(self, request, head):
         if self.ended.is_set() or self.method not in (None, request.method) or not self.path.search(request.path):
+            return False
+        if self.only and not self.only(request, head):
             return False
         self.matches += 1
         is_hit = self.hits != self.times and self.hits < (self.matches - self.after) * self.share
@@ -57,7 +61,7 @@ class Fault:
 
 class S3Proxy:
     def __init__(self, target):
-        self.target, self.delay, self.requests = target, 0, []
+        self.target, self.delay, self.upload_rate, self.requests = target, 0, None, []
         self._faults, self._lock, self._sockets = [], threading.Lock(), set()
         self.address = ("127.0.0.1", free_port())
         self.endpoint = "http://{}:{}".format(*self.address)
@@ -108,8 +112,24 @@ class S3Proxy:
         """A conditional write overwrites every object. The proxy signs it again, without its condition."""
         return self._add(Fault("ignore", method, path, **choice))
 
+    def demand_checksums(self):
+        """As a bucket of S3 with Object Lock."""
+        return self.fail(400, "PUT", code="InvalidRequest", only=lambda _, head: not header(head, "x-amz-checksum-sha256"))
+
+    def allow_one_write_a_second(self):
+        """To each key, as GCS and R2 do."""
+        passed_at = {}
+
+        def is_early(request, _):
+            if time.monotonic() < passed_at.get(request.path, -1) + 1:
+                return True
+            passed_at[request.path] = time.monotonic()
+            return False
+
+        return self.fail(429, "PUT", only=is_early)
+
     def heal(self):
-        self.delay = 0
+        self.delay, self.upload_rate = 0, None
         for fault in self._faults:
             fault.end()
 
@@ -137,12 +157,13 @@ class S3Proxy:
     def _exchange(self, client, server):
         """Serves one request. Returns whether the connection stays open."""
         head = read_head(client)
-        body = read_exactly(client, int(header(head, "content-length") or 0))
+        size = int(header(head, "content-length") or 0)
+        body = read_slowly(client, size, self.upload_rate) if self.upload_rate else read_exactly(client, size)
         method, path = head.decode().split()[:2]
         request = Request(method, unquote(path), header(head, "range"))
         with self._lock:
             self.requests.append(request)
-            fault = next((fault for fault in self._faults if fault.takes(request)), None)
+            fault = next((fault for fault in self._faults if fault.takes(request, head)), None)
         kind = fault and fault.kind
         if kind == "outage":
             return False
@@ -186,6 +207,15 @@ def read_exactly(end, size):
         if not (more := end.recv(size - len(data), socket.MSG_WAITALL)):
             raise EOFError
         data += more
+    return data
+
+
+def read_slowly(end, size, rate):
+    end.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 1 << 17)  # a slow link holds no megabytes
+    data = bytearray()
+    while len(data) < size:
+        data += (piece := read_exactly(end, min(size - len(data), rate // 10)))
+        time.sleep(len(piece) / rate)
     return data
 
 

@@ -34,6 +34,8 @@ const JAVA_CLIENTS: [&str; 2] = ["4.3.1", "4.4.0"];
 const SEAWEEDFS_PACKAGE: &str = "seaweedfs=4.18";
 const SEAWEEDFS_MODULE: &str = "github.com/seaweedfs/seaweedfs@v0.0.0-20261109003541-7506e5f91cd6";
 
+const MINIO_PACKAGE: &str = "minio-server=2025.01.20.14.49.07";
+
 /// Suites in `tests/clients` that run a Java application. Their folders contain its source and a pom.xml that names its library.
 const JAVA_APPLICATIONS: [&str; 3] = ["streams", "connect", "flink"];
 
@@ -305,6 +307,23 @@ fn seaweedfs() -> Done {
         r#"go mod download "$1" && go build -C "$(go env GOMODCACHE)/$1" -buildvcs=false -o "$2" ./weed"#;
     let mut go = shell::program("sh");
     shell::run(go.args(["-c", build, "sh", SEAWEEDFS_MODULE]).arg(program))
+}
+
+/// Installs MinIO and Azurite, which the gate does not use.
+pub fn emulators() -> Done {
+    node_modules(
+        "azurite",
+        &shell::root().join("tests/tiered/azurite/package.json"),
+    )?;
+    if shell::cache().join("minio/bin/minio").exists() {
+        return Ok(());
+    }
+    if !shell::have("micromamba") {
+        shell::step("no micromamba: left out are the tests with MinIO");
+        return Ok(());
+    }
+    shell::step("installing minio into .cache");
+    conda_forge("minio", &[MINIO_PACKAGE])
 }
 
 /// Creates the environment `.cache/NAME`.

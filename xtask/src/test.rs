@@ -22,11 +22,12 @@ usage: cargo xtask test [OPTION]...
 
 pub fn run(arguments: &[String]) -> Done {
     let mut words = arguments.iter();
-    let mut is_only = false;
+    let (mut is_only, mut is_thorough) = (false, false);
     while let Some(word) = words.next() {
         match word.as_str() {
             "help" | "--help" => return Err(USAGE.to_owned()),
-            "--quick" | "--thorough" | "--long" => {}
+            "--quick" => {}
+            "--thorough" | "--long" => is_thorough = true,
             "--only" | "--beside" => {
                 is_only |= word == "--only";
                 words
@@ -35,6 +36,10 @@ pub fn run(arguments: &[String]) -> Done {
             }
             other => return Err(format!("{other}: no such option\n\n{USAGE}")),
         }
+    }
+    if is_thorough {
+        install::all()?;
+        install::emulators()?;
     }
     // with --only, all other tests would only delay the result
     if is_only {

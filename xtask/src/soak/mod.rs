@@ -20,6 +20,7 @@ The minutes begin after the builds. A hunt or a suite that has begun runs to its
                   hunts        the simulations must find each planted bug
                   upgrade      rolling upgrades from the last two releases, and back; the first run builds them
                   damage       100 rounds of damage to a replica of three real brokers
+                  stores       tiered storage with all its cases: SeaweedFS, MinIO, Azurite and a slow link
                   suites       the suites in a random order, against the release build
                   fuzz         libFuzzer with the address sanitizer, and new cases of the property tests
                   simulations  new seeds of the storage engine, the quorum and whole clusters
@@ -30,18 +31,20 @@ enum Part {
     Hunts,
     Upgrade,
     Damage,
+    Stores,
     Suites,
     Fuzz,
     Simulations,
 }
 
 /// The parts in their order, with names and shares of the time. Those that cannot stop in the middle come first, so that the others can
-/// make up for them. The hunts have no share: they take as long as the bugs hide. The upgrades and the
-/// rounds of damage run once.
-const PARTS: [(Part, &str, u32); 6] = [
+/// make up for them. The hunts have no share: they take as long as the bugs hide. The upgrades, the
+/// rounds of damage and the stores run once.
+const PARTS: [(Part, &str, u32); 7] = [
     (Part::Hunts, "hunts", 0),
     (Part::Upgrade, "upgrade", 0),
     (Part::Damage, "damage", 0),
+    (Part::Stores, "stores", 0),
     (Part::Suites, "suites", 2),
     (Part::Fuzz, "fuzz", 1),
     (Part::Simulations, "simulations", 1),
@@ -75,6 +78,7 @@ pub fn run(arguments: &[String]) -> Done {
                 Part::Hunts => simulations::hunt(),
                 Part::Upgrade => upgrade(&build::release_broker()?),
                 Part::Damage => damage(&build::release_broker()?, *seed),
+                Part::Stores => stores(&build::release_broker()?),
                 Part::Suites => run_suites(&build::release_broker()?, time, *seed),
                 Part::Fuzz => shell::all_of([properties(*seed), fuzz::search_for(time, *seed)]),
                 Part::Simulations => simulations::search(time, *seed),
@@ -131,6 +135,11 @@ impl Options {
                     install::all()?;
                     build::release_broker()?;
                 }
+                Part::Stores => {
+                    install::all()?;
+                    install::emulators()?;
+                    build::release_broker()?;
+                }
                 Part::Suites => {
                     install::all()?;
                     build::release_broker()?;
@@ -157,6 +166,10 @@ fn without_stores() -> Done {
 
 fn upgrade(broker: &Path) -> Done {
     shell::run(suites::command(broker).args(["--thorough", "--only", "released"]))
+}
+
+fn stores(broker: &Path) -> Done {
+    shell::run(suites::command(broker).args(["--thorough", "--only", "tiered"]))
 }
 
 fn damage(broker: &Path, seed: u64) -> Done {
@@ -205,7 +218,7 @@ mod tests {
     fn options_select_parts_or_are_refused() {
         let options = parse("30 --only simulations --seed 7 --only fuzz").expect("valid");
         assert_eq!((options.time.as_secs(), options.seed), (1800, 7));
-        assert_eq!(options.parts, PARTS[4..]);
+        assert_eq!(options.parts, PARTS[5..]);
         assert_eq!(parse("1").expect("valid").parts, PARTS);
         for wrong in [
             "",
