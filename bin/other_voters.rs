@@ -37,7 +37,6 @@ enum Reason {
 /// Asks every voter of the sets except `own`. A voter counts as gone only if its port accepts no connection.
 pub(super) fn objections(
     own: BrokerId,
-    cluster_id: &str,
     connector: &Connector,
     known: [&VoterSet; 2],
 ) -> Result<Vec<Objection>, CliError> {
@@ -60,7 +59,7 @@ pub(super) fn objections(
         is_newcomer: false,
     });
     on_reactor(async {
-        let peers = ringlog::quorum_peers(cluster_id, connector);
+        let peers = ringlog::quorum_peers(connector);
         let asked = others.into_iter().map(|(voter, endpoint)| {
             let answer = peers.ask(&endpoint, request.clone());
             async move {

@@ -10,11 +10,11 @@ use config::StoreUrl;
 use config::{BrokerConfig, Settings};
 use metadata::image::{ClusterImage, PartitionImage};
 use metadata::quorum::{ReplicaKey, Voter, VoterSet};
-use metadata::store::kraft::{Survivor, cluster_id_of};
+use metadata::store::kraft::{Survivor, derived_cluster_id};
 use ringlog::serve::ServeError;
 use ringlog::{Connector, Locked};
 use serde_json::{Value, json};
-use types::BrokerId;
+use types::{BrokerId, UuidText};
 
 use super::other_voters::{Objection, objections};
 use crate::error::CommandError;
@@ -101,14 +101,14 @@ impl RebuildQuorum {
             endpoint: endpoint.clone(),
         });
         let listed = VoterSet::new(listed);
-        let locked = Locked::open(&config, config.store.scheme()).map_err(ServeError::from)?;
-        self.rebuild(&config, &locked, &dir, &listed)
+        let mut locked = Locked::open(&config, config.store.scheme()).map_err(ServeError::from)?;
+        self.rebuild(&config, &mut locked, &dir, &listed)
     }
 
     fn rebuild(
         &self,
         config: &BrokerConfig,
-        locked: &Locked,
+        locked: &mut Locked,
         dir: &Path,
         listed: &VoterSet,
     ) -> Result<(), CommandError> {
@@ -116,9 +116,12 @@ impl RebuildQuorum {
             let text = "the log directories have partitions, which a new cluster would not know";
             return Err(CliError::Usage(text.to_owned()).into());
         }
-        let cluster_id = locked
-            .cluster_id()
-            .map_or_else(|| cluster_id_of(listed), str::to_owned);
+        let cluster_id = match locked.cluster_id().or(config.first_cluster_id.as_deref()) {
+            Some(id) => id.to_owned(),
+            None if self.found => UuidText(UuidText::new_id(&mut reactor::random_u64)).to_string(),
+            // An earlier release was interrupted at its first start, before it had stored the id.
+            None => derived_cluster_id(listed),
+        };
         let survivor = Survivor::open(dir, &cluster_id)?;
         let id = BrokerId(config.node_id);
         let voters = survivor.voters.clone().unwrap_or_else(|| listed.clone());
@@ -157,9 +160,9 @@ impl RebuildQuorum {
         };
         if self.confirm {
             if !self.force {
-                check_other_voters(config, id, &report.cluster_id, [&voters, listed])?;
+                check_other_voters(config, id, [&voters, listed])?;
             }
-            locked.keep_first_id().map_err(ServeError::from)?;
+            locked.keep_ids(&report.cluster_id).map_err(ServeError::from)?;
             let directory = locked.directory_ids().first().copied();
             let key = directory.map_or(ReplicaKey::of(id), |directory| ReplicaKey::new(id, directory));
             survivor.rebuild(Voter { key, endpoint }, &lost)?;
@@ -204,12 +207,11 @@ impl RebuildQuorum {
 fn check_other_voters(
     config: &BrokerConfig,
     node: BrokerId,
-    cluster_id: &str,
     known: [&VoterSet; 2],
 ) -> Result<(), CommandError> {
     let connector =
         Connector::to_control_threads(config, ringlog::cluster_secret(config)).map_err(ServeError::from)?;
-    let objections = objections(node, cluster_id, &connector, known)?;
+    let objections = objections(node, &connector, known)?;
     if objections.is_empty() {
         return Ok(());
     }
@@ -333,8 +335,6 @@ fn list(ids: &[i32]) -> String {
 
 #[cfg(test)]
 mod tests {
-    use types::UuidText;
-
     use super::*;
 
     fn confirmed(dir: &Path, found: bool) -> RebuildQuorum {

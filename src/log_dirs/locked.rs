@@ -139,12 +139,15 @@ impl Locked {
         ids.collect()
     }
 
-    /// Persists the id of the directory with the metadata log, if Kafka before 3.7 gave it none. The log may
-    /// contain the id from now on.
-    pub fn keep_first_id(&self) -> Result<(), DirectoryError> {
+    /// Persists the ids of the cluster and of the directory with the metadata log, where they are missing: Kafka before 3.7
+    /// gave a directory none. The log may depend on them from now on.
+    pub fn keep_ids(&mut self, cluster_id: &str) -> Result<(), DirectoryError> {
+        if self.cluster_id.is_empty() {
+            cluster_id.clone_into(&mut self.cluster_id);
+        }
+        self.identify_new()?;
         match self.dirs.first() {
             Some((_, Attempt::Open(directory, id))) => self.write_identity(&directory.directory, *id),
-            // A new directory has its id in the file of the first start.
             _ => Ok(()),
         }
     }

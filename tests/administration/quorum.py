@@ -148,14 +148,13 @@ def changes(t, cluster, folder):
             decides(cluster, "with-a-new-disk")
             working.goes_on()
 
-        with t.case("a broker with an empty disk joins through the current voters if it gets the cluster id"):
+        with t.case("a broker with an empty disk joins through the current voters, and learns the cluster id from them"):
             cluster.first_voters = [cluster[number] for number in left]
             node, id = cluster[gone], re.search(r"ClusterId:\s+(\S+)", quorum_tool(cluster, "describe", "--status")[1])[1]
             node.stop()
             node.empty_disk()
-            node.data_dir.mkdir()
-            (node.data_dir / "meta.properties").write_text(f"version=1\ncluster.id={id}\nnode.id={gone}\n")
             node.start()
+            assert f"cluster.id={id}\n" in (node.data_dir / "meta.properties").read_text()
             cluster.await_in_sync(TOPIC, replicas=3)
             wait_until(lambda: gone in voters(cluster)[2], "the broker to appear in the tool's output")
             working.goes_on()

@@ -63,6 +63,16 @@ def run(t, release, old):
                     node.kill()
                 if store:
                     store.remove()
+    for old_count in [1, 0]:
+        with t.case(f"{release}: a quorum that {old_count} voters of the release have founded works with both versions"):
+            nodes = [Node(number, old if number > 3 - old_count else RINGLOG) for number in [1, 2, 3]]
+            t.keep(*nodes)
+            try:
+                write_files(nodes, None, KAFKAS_TLS)
+                go_back(nodes, old)
+            finally:
+                for node in nodes:
+                    node.kill()
 
 
 def build(release):
@@ -126,6 +136,22 @@ def upgrade(nodes):
     for partition in range(PARTITIONS):
         read = command([RINGLOG, "consume", TOPIC, "-p", partition, "--from", "earliest", "--to-end", "--bootstrap", nodes[0].bootstrap])[1]
         assert read.split() == list(map(str, range(writer.written))), f"partition {partition} differs from its {writer.written} records"
+
+
+def go_back(nodes, old):
+    """The founders agree on the cluster's id, which the release then accepts."""
+    for node in nodes:
+        node.spawn()
+    for node in nodes:
+        node.await_ready()
+    cluster_id = ask(nodes[0], "cluster", "info")["cluster_id"]
+    ask(nodes[0], "topic", "create", TOPIC, "--partitions", PARTITIONS, "--replication-factor", 3)
+    for node in nodes:
+        assert node.stop() == 0, node.tail()
+        node.program = old
+        node.start()
+        wait_until(lambda: all(map(is_in_sync, nodes)), f"all replicas after the restart of broker {node.number}")
+        assert ask(node, "cluster", "info")["cluster_id"] == cluster_id
 
 
 def ask(node, *words):

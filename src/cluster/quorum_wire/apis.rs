@@ -6,11 +6,11 @@ use bytes::{Bytes, BytesMut};
 use futures_util::future::LocalBoxFuture;
 use kafka_protocol::messages::api_versions_response::ApiVersion;
 use kafka_protocol::messages::{
-    AddRaftVoterRequest, ApiVersionsResponse as PlainApiVersions, BeginQuorumEpochRequest,
+    self as kafka, AddRaftVoterRequest, ApiVersionsResponse as PlainApiVersions, BeginQuorumEpochRequest,
     DescribeClusterRequest, DescribeQuorumRequest, EndQuorumEpochRequest, FetchRequest, FetchSnapshotRequest,
     RemoveRaftVoterRequest, UpdateRaftVoterRequest, VoteRequest,
 };
-use kafka_protocol::protocol::{Encodable, HeaderVersion, Request as Message, StrBytes};
+use kafka_protocol::protocol::{Encodable, HeaderVersion, Request as Message};
 use metadata::quorum::{Request, Response};
 use net::header::RequestHeader;
 use net::message::{decode_request, encode_response};
@@ -88,19 +88,15 @@ async fn answer(replica: Replica, mut frame: BytesMut) -> Option<Bytes> {
             _ => None,
         };
     }
+    let (server, foreign) = (&replica.server, ErrorCode::InconsistentClusterId.code());
     match key {
         FetchRequest::KEY => {
-            let request: FetchRequest = asked.decode()?;
-            if is_foreign(&replica, request.cluster_id.as_ref()) {
-                let code = ErrorCode::InconsistentClusterId.code();
-                return asked
-                    .reply(&kafka_protocol::messages::FetchResponse::default().with_error_code(code));
+            let message: FetchRequest = asked.decode()?;
+            let request = Request::Fetch(asks::read_fetch(&message)?);
+            if !server.admits(message.cluster_id.as_deref(), &request) {
+                return asked.reply(&kafka::FetchResponse::default().with_error_code(foreign));
             }
-            match replica
-                .server
-                .serve(Request::Fetch(asks::read_fetch(&request)?))
-                .await?
-            {
+            match server.serve(request).await? {
                 Response::Fetch(response) => asked.reply(&responses::fetch(&response)),
                 _ => None,
             }
@@ -110,64 +106,47 @@ async fn answer(replica: Replica, mut frame: BytesMut) -> Option<Bytes> {
             asked.reply(&ApiVersionsResponse(versions(ErrorCode::None)))
         }
         VoteRequest::KEY => {
-            let request: VoteRequest = asked.decode()?;
-            if is_foreign(&replica, request.cluster_id.as_ref()) {
-                let code = ErrorCode::InconsistentClusterId.code();
-                replica
-                    .server
-                    .heard_foreign(&Request::Vote(asks::read_vote(&request)?));
-                return asked.reply(&kafka_protocol::messages::VoteResponse::default().with_error_code(code));
+            let message: VoteRequest = asked.decode()?;
+            let request = Request::Vote(asks::read_vote(&message)?);
+            if !server.admits(message.cluster_id.as_deref(), &request) {
+                return asked.reply(&kafka::VoteResponse::default().with_error_code(foreign));
             }
-            match replica
-                .server
-                .serve(Request::Vote(asks::read_vote(&request)?))
-                .await?
-            {
+            match server.serve(request).await? {
                 Response::Vote(response) => asked.reply(&responses::vote(&response)),
                 _ => None,
             }
         }
         BeginQuorumEpochRequest::KEY => {
-            let request: BeginQuorumEpochRequest = asked.decode()?;
-            if is_foreign(&replica, request.cluster_id.as_ref()) {
-                let code = ErrorCode::InconsistentClusterId.code();
-                let begun = Request::BeginQuorumEpoch(asks::read_begin(&request)?);
-                replica.server.heard_foreign(&begun);
-                return asked.reply(
-                    &kafka_protocol::messages::BeginQuorumEpochResponse::default().with_error_code(code),
-                );
+            let message: BeginQuorumEpochRequest = asked.decode()?;
+            let request = Request::BeginQuorumEpoch(asks::read_begin(&message)?);
+            if !server.admits(message.cluster_id.as_deref(), &request) {
+                return asked.reply(&kafka::BeginQuorumEpochResponse::default().with_error_code(foreign));
             }
-            let request = Request::BeginQuorumEpoch(asks::read_begin(&request)?);
-            match replica.server.serve(request).await? {
+            match server.serve(request).await? {
                 Response::BeginQuorumEpoch(response) => asked.reply(&responses::begin(&response)),
                 _ => None,
             }
         }
         EndQuorumEpochRequest::KEY => {
-            let request: EndQuorumEpochRequest = asked.decode()?;
-            if is_foreign(&replica, request.cluster_id.as_ref()) {
-                let code = ErrorCode::InconsistentClusterId.code();
-                return asked.reply(
-                    &kafka_protocol::messages::EndQuorumEpochResponse::default().with_error_code(code),
-                );
+            let message: EndQuorumEpochRequest = asked.decode()?;
+            let request = Request::EndQuorumEpoch(asks::read_end(&message)?);
+            if !server.admits(message.cluster_id.as_deref(), &request) {
+                return asked.reply(&kafka::EndQuorumEpochResponse::default().with_error_code(foreign));
             }
-            let request = Request::EndQuorumEpoch(asks::read_end(&request)?);
-            match replica.server.serve(request).await? {
+            match server.serve(request).await? {
                 Response::EndQuorumEpoch(response) => asked.reply(&responses::end(&response)),
                 _ => None,
             }
         }
         FetchSnapshotRequest::KEY => {
-            let request: FetchSnapshotRequest = asked.decode()?;
-            if is_foreign(&replica, request.cluster_id.as_ref()) {
-                let code = ErrorCode::InconsistentClusterId.code();
-                return asked.reply(
-                    &kafka_protocol::messages::FetchSnapshotResponse::default().with_error_code(code),
-                );
+            let message: FetchSnapshotRequest = asked.decode()?;
+            let part = asks::read_fetch_snapshot(&message)?;
+            let id = part.id;
+            let request = Request::FetchSnapshot(part);
+            if !server.admits(message.cluster_id.as_deref(), &request) {
+                return asked.reply(&kafka::FetchSnapshotResponse::default().with_error_code(foreign));
             }
-            let request = asks::read_fetch_snapshot(&request)?;
-            let id = request.id;
-            match replica.server.serve(Request::FetchSnapshot(request)).await? {
+            match server.serve(request).await? {
                 Response::FetchSnapshot(response) => asked.reply(&responses::fetch_snapshot(id, &response)),
                 _ => None,
             }
@@ -179,17 +158,7 @@ async fn answer(replica: Replica, mut frame: BytesMut) -> Option<Bytes> {
         }
         DescribeClusterRequest::KEY => {
             let request: DescribeClusterRequest = asked.decode()?;
-            let (leader, voters) = (replica.server.leadership(), replica.server.voters());
-            let voters = voters
-                .into_iter()
-                .map(|(id, endpoint)| (id.0, endpoint))
-                .collect();
-            asked.reply(&describe::controllers(
-                &replica.cluster_id,
-                leader,
-                voters,
-                request.endpoint_type,
-            ))
+            asked.reply(&describe::controllers(server.offer()?, request.endpoint_type))
         }
         AddRaftVoterRequest::KEY => change::<AddRaftVoterRequest>(&replica, &asked).await,
         RemoveRaftVoterRequest::KEY => change::<RemoveRaftVoterRequest>(&replica, &asked).await,
@@ -198,15 +167,10 @@ async fn answer(replica: Replica, mut frame: BytesMut) -> Option<Bytes> {
     }
 }
 
-/// Whether the request comes from another cluster. A request without a cluster id is accepted, as in Kafka.
-fn is_foreign(replica: &Replica, cluster_id: Option<&StrBytes>) -> bool {
-    cluster_id.is_some_and(|id| id.as_str() != replica.cluster_id)
-}
-
 async fn describe_quorum(
     replica: &Replica,
     request: &DescribeQuorumRequest,
-) -> kafka_protocol::messages::DescribeQuorumResponse {
+) -> kafka::DescribeQuorumResponse {
     if let Some(quorum) = replica.server.describe() {
         return describe::described(request, &quorum);
     }
@@ -227,8 +191,10 @@ where
     T::Response: Encodable + HeaderVersion,
 {
     let request: T = asked.decode()?;
-    if is_foreign(replica, request.cluster_id()) {
-        let message = format!("this is cluster {}", replica.cluster_id);
+    let own_id = replica.server.cluster_id()?;
+    // A request without a cluster id is accepted, as in Kafka.
+    if request.cluster_id().is_some_and(|id| id.as_str() != own_id) {
+        let message = format!("this is cluster {own_id}");
         return asked.reply(&T::response(ErrorCode::InconsistentClusterId, Some(message)));
     }
     let Some(change) = request.change() else {

@@ -27,11 +27,11 @@ fn is_ours(name: &TopicName, partition: i32) -> bool {
     name.0.as_str() == TOPIC && partition == 0
 }
 
-fn cluster(id: &str) -> Option<StrBytes> {
-    Some(text(id))
+fn cluster(id: Option<&str>) -> Option<StrBytes> {
+    id.map(text)
 }
 
-pub(super) fn vote(cluster_id: &str, request: &VoteRequest) -> kafka::VoteRequest {
+pub(super) fn vote(cluster_id: Option<&str>, request: &VoteRequest) -> kafka::VoteRequest {
     use kafka::vote_request::{PartitionData, TopicData};
     let voter = request.voter.unwrap_or(ReplicaKey::of(BrokerId(-1)));
     let partition = PartitionData::default()
@@ -66,7 +66,7 @@ pub(super) fn read_vote(request: &kafka::VoteRequest) -> Option<VoteRequest> {
     })
 }
 
-pub(super) fn begin(cluster_id: &str, request: &BeginQuorumEpoch) -> kafka::BeginQuorumEpochRequest {
+pub(super) fn begin(cluster_id: Option<&str>, request: &BeginQuorumEpoch) -> kafka::BeginQuorumEpochRequest {
     use kafka::begin_quorum_epoch_request::{LeaderEndpoint, PartitionData, TopicData};
     let voter = request.voter.unwrap_or(ReplicaKey::of(BrokerId(-1)));
     let partition = PartitionData::default()
@@ -106,7 +106,7 @@ pub(super) fn read_begin(request: &kafka::BeginQuorumEpochRequest) -> Option<Beg
     })
 }
 
-pub(super) fn end(cluster_id: &str, request: &EndQuorumEpoch) -> kafka::EndQuorumEpochRequest {
+pub(super) fn end(cluster_id: Option<&str>, request: &EndQuorumEpoch) -> kafka::EndQuorumEpochRequest {
     use kafka::end_quorum_epoch_request::{PartitionData, ReplicaInfo, TopicData};
     let candidates = request.successors.iter().map(|key| {
         ReplicaInfo::default()
@@ -142,7 +142,7 @@ pub(super) fn read_end(request: &kafka::EndQuorumEpochRequest) -> Option<EndQuor
     })
 }
 
-pub(super) fn fetch(cluster_id: &str, request: &FetchRequest) -> kafka::FetchRequest {
+pub(super) fn fetch(cluster_id: Option<&str>, request: &FetchRequest) -> kafka::FetchRequest {
     use kafka::fetch_request::{FetchPartition, FetchTopic, ReplicaState};
     let partition = FetchPartition::default()
         .with_partition(0)
@@ -181,7 +181,7 @@ pub(super) fn read_fetch(request: &kafka::FetchRequest) -> Option<FetchRequest> 
 }
 
 pub(super) fn fetch_snapshot(
-    cluster_id: &str,
+    cluster_id: Option<&str>,
     request: &FetchSnapshotRequest,
 ) -> kafka::FetchSnapshotRequest {
     use kafka::fetch_snapshot_request::{PartitionSnapshot, SnapshotId, TopicSnapshot};

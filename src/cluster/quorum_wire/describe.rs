@@ -6,18 +6,18 @@ use kafka_protocol::messages::describe_quorum_response::{
     self as response, Listener, Node, PartitionData, TopicData,
 };
 use kafka_protocol::messages::{
-    BrokerId, DescribeClusterResponse, DescribeQuorumRequest, DescribeQuorumResponse, TopicName,
+    BrokerId, DescribeClusterRequest, DescribeClusterResponse, DescribeQuorumRequest, DescribeQuorumResponse,
+    TopicName,
 };
 use kafka_protocol::protocol::StrBytes;
 use metadata::quorum::{Description, ReplicaState, VoterSet};
-use metadata::store::Leadership;
-use metadata::store::kraft::{Leaderless, told_silent};
+use metadata::store::kraft::{Leaderless, Offer, told_silent};
 use reactor::Instant;
 use types::ErrorCode;
 use uuid::Uuid;
 
 use super::mapping::node;
-use super::{LISTENER, TOPIC};
+use super::{LISTENER, TOPIC, tagged};
 use net::text;
 
 const ENDPOINT_CONTROLLERS: i8 = 2;
@@ -145,28 +145,43 @@ pub fn at_version(mut response: DescribeQuorumResponse, version: i16) -> Describ
     response
 }
 
-/// Describes the controllers, for clients that have their addresses (KIP-919).
-pub(super) fn controllers(
-    cluster_id: &str,
-    leader: Option<Leadership>,
-    voters: Vec<(i32, Endpoint)>,
-    endpoint_type: i8,
-) -> DescribeClusterResponse {
+/// Describes the controllers, for clients that have their addresses (KIP-919), and for members without a cluster id.
+pub(super) fn controllers(offer: Offer, endpoint_type: i8) -> DescribeClusterResponse {
     if endpoint_type != ENDPOINT_CONTROLLERS {
         return DescribeClusterResponse::default()
             .with_error_code(ErrorCode::MismatchedEndpointType.code())
             .with_error_message(Some(text("this is a listener of controllers")));
     }
-    let brokers = voters.into_iter().map(|(id, endpoint)| {
+    let brokers = offer.voters.into_iter().map(|(id, endpoint)| {
         DescribeClusterBroker::default()
-            .with_broker_id(BrokerId(id))
+            .with_broker_id(node(id))
             .with_host(text(endpoint.host))
             .with_port(i32::from(endpoint.port))
     });
     DescribeClusterResponse::default()
         .with_endpoint_type(ENDPOINT_CONTROLLERS)
-        .with_cluster_id(text(cluster_id))
-        .with_controller_id(leader.map_or(BrokerId(-1), |leader| node(leader.controller)))
+        .with_cluster_id(text(offer.id))
+        .with_controller_id(offer.leader.map_or(NO_LEADER, node))
         .with_brokers(brokers.collect())
         .with_cluster_authorized_operations(i32::MIN)
+        .with_unknown_tagged_fields(tagged::proposal(!offer.is_settled))
+}
+
+pub(super) fn ask_offer() -> DescribeClusterRequest {
+    DescribeClusterRequest::default().with_endpoint_type(ENDPOINT_CONTROLLERS)
+}
+
+/// `None` for an error, or an invalid port.
+pub(super) fn read_offer(response: &DescribeClusterResponse) -> Option<Offer> {
+    let voters = response.brokers.iter().map(|voter| {
+        let (host, port) = (voter.host.to_string(), u16::try_from(voter.port).ok()?);
+        Some((types::BrokerId(voter.broker_id.0), Endpoint { host, port }))
+    });
+    let leader = response.controller_id;
+    (response.error_code == ErrorCode::None.code()).then_some(Offer {
+        id: response.cluster_id.to_string(),
+        is_settled: !tagged::is_proposal(&response.unknown_tagged_fields),
+        leader: (leader != NO_LEADER).then_some(types::BrokerId(leader.0)),
+        voters: voters.collect::<Option<_>>()?,
+    })
 }

@@ -46,7 +46,6 @@ pub struct Meeting(u64);
 #[derive(Clone)]
 struct Replica {
     server: QuorumServer,
-    cluster_id: String,
     connector: Connector,
 }
 

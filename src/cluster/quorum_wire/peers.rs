@@ -10,7 +10,7 @@ use metadata::quorum::{NoAnswer, Request, Response};
 use metadata::store::kraft::{QuorumNetwork, QuorumPeers, QuorumServer};
 use net::client::ClientError;
 
-use super::{Meeting, Replica, asks, responses};
+use super::{Meeting, Replica, asks, describe, responses};
 use crate::cluster::connection_pool::{ConnectionPool, Purpose};
 use crate::cluster::connector::Connector;
 
@@ -22,75 +22,114 @@ pub struct WireNetwork {
 }
 
 impl QuorumNetwork for WireNetwork {
-    fn open(&self, server: QuorumServer, cluster_id: &str) -> Rc<dyn QuorumPeers> {
-        let peers = WirePeers::new(cluster_id, &self.connector);
+    fn open(&self, server: QuorumServer) -> Rc<dyn QuorumPeers> {
+        let peers = WirePeers::new(Some(server.clone()), &self.connector);
         self.meeting.attach(Replica {
             server,
-            cluster_id: cluster_id.to_owned(),
             connector: self.connector.clone(),
         });
         Rc::new(peers)
     }
 }
 
-/// Sends requests to the members of a cluster. The caller need not be a member.
-pub fn peers(cluster_id: &str, connector: &Connector) -> Rc<dyn QuorumPeers> {
-    Rc::new(WirePeers::new(cluster_id, connector))
+/// Sends requests to the members of any cluster, for a caller that is no member.
+pub fn peers(connector: &Connector) -> Rc<dyn QuorumPeers> {
+    Rc::new(WirePeers::new(None, connector))
 }
 
+#[derive(Clone)]
 struct WirePeers {
-    cluster_id: String,
+    /// The replica that asks.
+    own: Option<QuorumServer>,
     connections: Rc<ConnectionPool>,
-}
-
-impl WirePeers {
-    fn new(cluster_id: &str, connector: &Connector) -> WirePeers {
-        WirePeers {
-            cluster_id: cluster_id.to_owned(),
-            connections: Rc::new(ConnectionPool::new(connector.clone())),
-        }
-    }
 }
 
 impl QuorumPeers for WirePeers {
     fn ask(&self, to: &Endpoint, request: Request) -> LocalBoxFuture<'static, Result<Response, NoAnswer>> {
-        let (to, cluster_id, connections) = (to.clone(), self.cluster_id.clone(), self.connections.clone());
+        let (peers, to) = (self.clone(), to.clone());
         Box::pin(async move {
-            let answer = match &request {
-                Request::Vote(request) => {
-                    let message = asks::vote(&cluster_id, request);
-                    let response = ask(&connections, &to, Purpose::Elections, &message).await?;
-                    responses::read_vote(&response).map(Response::Vote)
-                }
-                Request::BeginQuorumEpoch(request) => {
-                    let message = asks::begin(&cluster_id, request);
-                    let response = ask(&connections, &to, Purpose::Elections, &message).await?;
-                    responses::read_begin(&response).map(Response::BeginQuorumEpoch)
-                }
-                Request::EndQuorumEpoch(request) => {
-                    let message = asks::end(&cluster_id, request);
-                    let response = ask(&connections, &to, Purpose::Elections, &message).await?;
-                    responses::read_end(&response).map(Response::EndQuorumEpoch)
-                }
-                Request::Fetch(request) => {
-                    let message = asks::fetch(&cluster_id, request);
-                    let response = ask(&connections, &to, Purpose::MetadataLog, &message).await?;
-                    responses::read_fetch(request, &response).map(Response::Fetch)
-                }
-                Request::FetchSnapshot(request) => {
-                    let message = asks::fetch_snapshot(&cluster_id, request);
-                    let response = ask(&connections, &to, Purpose::MetadataLog, &message).await?;
-                    responses::read_fetch_snapshot(&response).map(Response::FetchSnapshot)
-                }
-            };
-            if answer.is_none() {
+            let searching = peers.own.as_ref().filter(|own| own.needs_offers());
+            if let Some(own) = searching {
+                peers.learn_cluster(own, &to).await?;
+            }
+            let cluster_id = peers.cluster_id();
+            let answer = peers.send(&to, cluster_id.as_deref(), &request).await?;
+            // A replica without an id may be rejected by another one that has learned the id sooner.
+            if answer.is_none() && searching.is_none() {
                 tracing::warn!(
                     host = to.host,
                     port = to.port,
                     "a member refuses this one: has it another cluster id?"
                 );
             }
-            answer.ok_or(NoAnswer::Lost)
+            // Records of one cluster must not be stored under the id of another.
+            let is_current = peers.cluster_id() == cluster_id;
+            answer.filter(|_| is_current).ok_or(NoAnswer::Lost)
+        })
+    }
+}
+
+impl WirePeers {
+    fn new(own: Option<QuorumServer>, connector: &Connector) -> WirePeers {
+        WirePeers {
+            own,
+            connections: Rc::new(ConnectionPool::new(connector.clone())),
+        }
+    }
+
+    fn cluster_id(&self) -> Option<String> {
+        self.own.as_ref()?.cluster_id()
+    }
+
+    /// Fails unless the member at `to` belongs to the cluster that `own` joins or founds.
+    async fn learn_cluster(&self, own: &QuorumServer, to: &Endpoint) -> Result<(), NoAnswer> {
+        let response = ask(&self.connections, to, Purpose::Elections, &describe::ask_offer()).await?;
+        let offer = describe::read_offer(&response).ok_or(NoAnswer::Lost)?;
+        if own.consider(to, &offer) {
+            return Ok(());
+        }
+        tracing::warn!(
+            host = to.host,
+            port = to.port,
+            "a member has other voters or another cluster id: check ringlog.store, or set ringlog.cluster.id to join it"
+        );
+        Err(NoAnswer::Lost)
+    }
+
+    /// `None`: the member has rejected the whole request.
+    async fn send(
+        &self,
+        to: &Endpoint,
+        cluster_id: Option<&str>,
+        request: &Request,
+    ) -> Result<Option<Response>, NoAnswer> {
+        let connections = &self.connections;
+        Ok(match request {
+            Request::Vote(request) => {
+                let message = asks::vote(cluster_id, request);
+                let response = ask(connections, to, Purpose::Elections, &message).await?;
+                responses::read_vote(&response).map(Response::Vote)
+            }
+            Request::BeginQuorumEpoch(request) => {
+                let message = asks::begin(cluster_id, request);
+                let response = ask(connections, to, Purpose::Elections, &message).await?;
+                responses::read_begin(&response).map(Response::BeginQuorumEpoch)
+            }
+            Request::EndQuorumEpoch(request) => {
+                let message = asks::end(cluster_id, request);
+                let response = ask(connections, to, Purpose::Elections, &message).await?;
+                responses::read_end(&response).map(Response::EndQuorumEpoch)
+            }
+            Request::Fetch(request) => {
+                let message = asks::fetch(cluster_id, request);
+                let response = ask(connections, to, Purpose::MetadataLog, &message).await?;
+                responses::read_fetch(request, &response).map(Response::Fetch)
+            }
+            Request::FetchSnapshot(request) => {
+                let message = asks::fetch_snapshot(cluster_id, request);
+                let response = ask(connections, to, Purpose::MetadataLog, &message).await?;
+                responses::read_fetch_snapshot(&response).map(Response::FetchSnapshot)
+            }
         })
     }
 }

@@ -11,6 +11,8 @@ use uuid::Uuid;
 const NEWCOMER: i32 = 10_000;
 /// In its response: whether there is a log. A byte for the kind, and an id if there is one.
 const HOLDING: i32 = 10_001;
+/// In the response to DescribeCluster, without content: the cluster's id is only a proposal.
+const PROPOSAL: i32 = 10_002;
 
 const NOTHING: u8 = 0;
 const LOG: u8 = 1;
@@ -26,6 +28,14 @@ pub(super) fn newcomer(is_newcomer: bool) -> Tagged {
 
 pub(super) fn is_newcomer(fields: &Tagged) -> bool {
     fields.contains_key(&NEWCOMER)
+}
+
+pub(super) fn proposal(is_proposal: bool) -> Tagged {
+    Tagged::from_iter(is_proposal.then(|| (PROPOSAL, Bytes::new())))
+}
+
+pub(super) fn is_proposal(fields: &Tagged) -> bool {
+    fields.contains_key(&PROPOSAL)
 }
 
 pub(super) fn holding(holding: Holding) -> Tagged {

@@ -63,7 +63,10 @@ fn what_is_asked_arrives_as_it_was() {
         end_offset: Offset(77),
         pre_vote: true,
     };
-    assert_eq!(asks::read_vote(&asked(2, &asks::vote("c", &vote))), Some(vote));
+    assert_eq!(
+        asks::read_vote(&asked(2, &asks::vote(Some("c"), &vote))),
+        Some(vote)
+    );
     let begin = BeginQuorumEpoch {
         epoch: ControllerEpoch(3),
         leader: BrokerId(1),
@@ -71,7 +74,7 @@ fn what_is_asked_arrives_as_it_was() {
         voter: Some(key(3)),
     };
     assert_eq!(
-        asks::read_begin(&asked(1, &asks::begin("c", &begin))),
+        asks::read_begin(&asked(1, &asks::begin(Some("c"), &begin))),
         Some(begin)
     );
     let end = EndQuorumEpoch {
@@ -79,7 +82,7 @@ fn what_is_asked_arrives_as_it_was() {
         leader: BrokerId(1),
         successors: vec![key(3), key(2)],
     };
-    assert_eq!(asks::read_end(&asked(1, &asks::end("c", &end))), Some(end));
+    assert_eq!(asks::read_end(&asked(1, &asks::end(Some("c"), &end))), Some(end));
     let fetch = FetchRequest {
         epoch: ControllerEpoch(3),
         replica: key(2),
@@ -90,7 +93,7 @@ fn what_is_asked_arrives_as_it_was() {
         is_newcomer: false,
     };
     assert_eq!(
-        asks::read_fetch(&asked(18, &asks::fetch("c", &fetch))),
+        asks::read_fetch(&asked(18, &asks::fetch(Some("c"), &fetch))),
         Some(fetch)
     );
     let snapshot = FetchSnapshotRequest {
@@ -102,7 +105,7 @@ fn what_is_asked_arrives_as_it_was() {
         },
         position: 1 << 40,
     };
-    let message = asks::fetch_snapshot("c", &snapshot);
+    let message = asks::fetch_snapshot(Some("c"), &snapshot);
     assert_eq!(asks::read_fetch_snapshot(&asked(1, &message)), Some(snapshot));
 }
 
@@ -255,7 +258,7 @@ fn a_quorum_describes_itself() {
         let refused = ask(&apis, 0, &remove).await;
         assert_eq!(refused.error_code, ErrorCode::VoterNotFound.code());
         let foreign = asks::vote(
-            "another-cluster",
+            Some("another-cluster"),
             &VoteRequest {
                 epoch: ControllerEpoch(100),
                 candidate: key(9),

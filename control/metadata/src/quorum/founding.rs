@@ -162,8 +162,8 @@ impl Core {
         }
     }
 
-    /// A member of a cluster with another id contacts this node as a voter. An empty disk takes the cluster
-    /// id from `--store`, which may differ from the id of its earlier cluster.
+    /// A member of a cluster with another id contacts this node as a voter. The id that an empty disk
+    /// was given may differ from the id of its earlier cluster.
     pub fn heard_foreign(&mut self, now: Instant, request: &Request) {
         let (from, voter) = match request {
             Request::Vote(vote) if vote.end_offset > Offset::ZERO => (vote.candidate.id, vote.voter),
@@ -174,8 +174,8 @@ impl Core {
         if is_meant && self.may_found() && self.founding.holder.is_none() {
             tracing::warn!(
                 voter = from.0,
-                "a cluster with another id has this node as a voter: to join it, write that id into \
-                 meta.properties"
+                "a cluster with another id has this node as a voter: to join it, start on an empty \
+                 directory, without ringlog.cluster.id or with that id"
             );
             self.heard_log(now, from, None);
         }

@@ -208,6 +208,7 @@ pub(super) async fn prepare(
         .await
         .map_err(AppendError::from)
         .map_err(ServiceFault::from)?;
+    let cluster_id = state.log.learned_cluster_id().unwrap_or(cluster_id);
     let seen = replay(&state.log, &cluster_id).await?;
     if is_alone {
         admission::check(state.me.id, &state.log.voters(), &seen.image)?;

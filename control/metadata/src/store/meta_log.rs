@@ -160,6 +160,7 @@ pub struct Snapshot {
 /// An open store.
 pub struct Opened {
     pub log: MetaLog,
+    /// An empty member of a quorum learns it later: see [`MetaLog::learned_cluster_id`].
     pub cluster_id: String,
 }
 
@@ -251,6 +252,14 @@ impl MetaLog {
         match self {
             MetaLog::Embedded(_) | MetaLog::Shared(_) => Ok(()),
             MetaLog::Quorum(log) => log.caught_up().await,
+        }
+    }
+
+    /// After [`MetaLog::caught_up`], the id that replaces the one in [`Opened`]. `None` if that one is final.
+    pub fn learned_cluster_id(&self) -> Option<String> {
+        match self {
+            MetaLog::Embedded(_) | MetaLog::Shared(_) => None,
+            MetaLog::Quorum(log) => Some(log.cluster_id()),
         }
     }
 

@@ -5,7 +5,7 @@
 {{- end }}
 {{- $founders := lookup "apps/v1" "StatefulSet" .Release.Namespace $name | dig "metadata" "annotations" "ringlog/voters" $voters }}
 {{- if ne $founders $voters }}
-{{- fail (printf "voters must stay %s: the id of the cluster derives from its first voters" $founders) }}
+{{- fail (printf "voters must stay %s: it names the first voters, and `ringlog cluster add-voter` adds others" $founders) }}
 {{- end -}}
 apiVersion: apps/v1
 kind: StatefulSet

@@ -8,6 +8,7 @@ use std::rc::{Rc, Weak};
 use std::time::Duration;
 
 use bytes::Bytes;
+use engine::directory::MetaProperties;
 use engine::log::is_disk_failure;
 use reactor::sync::Notify;
 use reactor::{Instant, disk, oneshot};
@@ -17,6 +18,7 @@ use super::contacts::Contacts;
 use super::disk_space::DiskSpace;
 use super::disk_task::Op;
 use super::files::{self, Files};
+use super::identity::Identity;
 use super::network::{ChangeOutcome, QuorumPeers};
 use super::pending::{Fate, PendingAppend, fate};
 use super::{election_state, encode};
@@ -46,6 +48,7 @@ const ASKED_MAX: usize = 4096;
 
 pub(super) struct Host {
     pub(super) member: Member,
+    pub(super) identity: RefCell<Identity>,
     pub(super) core: RefCell<Core>,
     pub(super) files: RefCell<Files>,
     pub(super) peers: OnceCell<Rc<dyn QuorumPeers>>,
@@ -66,9 +69,16 @@ pub(super) struct Host {
 }
 
 impl Host {
-    pub(super) fn new(member: Member, core: Core, files: Files, contacts: Contacts) -> Rc<Host> {
+    pub(super) fn new(
+        member: Member,
+        identity: Identity,
+        core: Core,
+        files: Files,
+        contacts: Contacts,
+    ) -> Rc<Host> {
         Rc::new_cyclic(|own| Host {
             member,
+            identity: RefCell::new(identity),
             core: RefCell::new(core),
             files: RefCell::new(files),
             peers: OnceCell::new(),
@@ -215,6 +225,17 @@ impl Host {
                 true => AppendError::Fault(self.fail(LogFault::new("write", path, &error))),
             })
         };
+        // Timeline otherwise: the replica stores a vote or records, restarts without an id, and takes that of another cluster.
+        if !self.identity.borrow().is_settled() && actions.iter().any(stores_data) {
+            let properties = MetaProperties {
+                cluster_id: self.identity.borrow().id().to_owned(),
+                node_id: self.member.id.0,
+                directory_id: self.member.log_dirs.first().map(|directory| directory.0),
+            };
+            let (path, text) = (dir.with_file_name("meta.properties"), properties.encode());
+            written(&path, beside(&|| disk::write_atomic(&path, text.as_bytes())))?;
+            self.identity.replace(Identity::Settled(properties.cluster_id));
+        }
         for action in actions {
             match action {
                 Action::Found(voters) => {
@@ -520,5 +541,23 @@ impl Host {
             }
             let _due_or_changed = reactor::timeout(due.saturating_since(now), changed).await;
         }
+    }
+}
+
+/// Whether the action gives the directory data of a cluster.
+fn stores_data(action: &Action) -> bool {
+    match action {
+        Action::Found(_)
+        | Action::Persist(_)
+        | Action::Append { .. }
+        | Action::StoreSnapshot { .. }
+        | Action::InstallSnapshot { .. } => true,
+        Action::Truncate { .. }
+        | Action::Ask { .. }
+        | Action::Answer { .. }
+        | Action::AnswerRecords { .. }
+        | Action::AnswerSnapshot { .. }
+        | Action::AnswerChange { .. }
+        | Action::Fault(_) => false,
     }
 }

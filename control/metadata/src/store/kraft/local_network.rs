@@ -49,7 +49,7 @@ impl LocalNetwork {
 }
 
 impl QuorumNetwork for LocalNetwork {
-    fn open(&self, server: QuorumServer, _cluster_id: &str) -> Rc<dyn QuorumPeers> {
+    fn open(&self, server: QuorumServer) -> Rc<dyn QuorumPeers> {
         SERVERS.with_borrow_mut(|servers| servers.insert(self.port, server));
         Rc::new(LocalPeers { port: self.port })
     }

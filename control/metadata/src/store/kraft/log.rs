@@ -6,14 +6,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use reactor::Task;
-use types::{BrokerId, ControllerEpoch, DirectoryId, Offset, UuidText};
-use uuid::Uuid;
+use types::{BrokerId, ControllerEpoch, DirectoryId, Offset};
 
 use super::contacts::Contacts;
 use super::disk_task::Op;
 use super::election_state;
 use super::files::{self, Files};
 use super::host::Host;
+use super::identity::{Identity, derived_cluster_id};
 use super::network::{QuorumNetwork, QuorumServer};
 use crate::image::ClusterImage;
 use crate::quorum::{Core, CoreConfig, Event, ReplicaKey, Timers, VoterSet};
@@ -61,27 +61,35 @@ impl Drop for Open {
 }
 
 impl QuorumMetaLog {
-    /// Opens this member's replica, which joins the quorum at once. Also returns the cluster's id: the
-    /// member's own, or one that all members derive from the initial voters.
+    /// Opens this member's replica, which joins the quorum at once. Also returns the cluster's id as
+    /// far as it is known: see [`QuorumMetaLog::cluster_id`].
     pub fn open(config: &QuorumConfig, member: &Member) -> Result<(QuorumMetaLog, String), OpenError> {
         let dir = config.dir.join(LOG_DIR);
         let with_remedy = |error: OpenError| error.of_voter(member.id, &dir);
         let (files, log) = Files::open(dir.clone()).map_err(with_remedy)?;
         let state = election_state::load(&files.dir).map_err(with_remedy)?;
         let directory = member.log_dirs.first().copied().unwrap_or(DirectoryId::MIGRATING);
+        let node = ReplicaKey::new(member.id, directory);
         let core_config = CoreConfig {
-            node: ReplicaKey::new(member.id, directory),
+            node,
             voters: config.voters.clone(),
             has_records: config.has_records,
             timers: config.timers.clone(),
             seed: reactor::random_u64(),
         };
+        let has_voted = state.epoch > ControllerEpoch(0);
         let core = Core::new(reactor::now(), core_config, state, log);
-        let host = Host::new(member.clone(), core, files, Contacts::new(config.timers.fetch));
-        let own_id = member.cluster_id.clone();
-        let cluster_id = own_id.unwrap_or_else(|| cluster_id_of(&config.voters));
-        let server = QuorumServer(Rc::downgrade(&host));
-        let peers = config.network.open(server, &cluster_id);
+        let is_used = has_voted || core.log().end() > Offset::ZERO || core.voters().log_id().is_some();
+        let identity = match &member.cluster_id {
+            Some(id) => Identity::Settled(id.clone()),
+            // An earlier release was interrupted at its first start, before it had stored the id.
+            None if is_used => Identity::Settled(derived_cluster_id(&config.voters)),
+            None => Identity::open(node, member.endpoint.clone(), config.voters.clone()),
+        };
+        let cluster_id = identity.id().to_owned();
+        let contacts = Contacts::new(config.timers.fetch);
+        let host = Host::new(member.clone(), identity, core, files, contacts);
+        let peers = config.network.open(QuorumServer(Rc::downgrade(&host)));
         let _first = host.peers.set(peers);
         let tasks = [
             reactor::spawn(Host::watch_time(Rc::downgrade(&host))),
@@ -118,6 +126,11 @@ impl QuorumMetaLog {
             }
             changed.await;
         }
+    }
+
+    /// On an empty directory the id can change until [`QuorumMetaLog::caught_up`] has returned.
+    pub fn cluster_id(&self) -> String {
+        self.host().identity.borrow().id().to_owned()
     }
 
     pub(super) fn host(&self) -> &Host {
@@ -368,22 +381,6 @@ impl QuorumMetaLog {
                 return Err(fault.clone());
             }
             changed.await;
-        }
-    }
-}
-
-/// The cluster id of members with the same initial voters: 128 bits of FNV-1a over the voters.
-pub fn cluster_id_of(voters: &VoterSet) -> String {
-    let text = voters.to_string();
-    let mut bits: u128 = 0x6c62_272e_07bb_0142_62b8_2175_6295_c58d;
-    loop {
-        for byte in text.bytes() {
-            bits = (bits ^ u128::from(byte)).wrapping_mul(0x0000_0000_0100_0000_0000_0000_0000_013b);
-        }
-        // mix all bits: the multiplication only carries upwards
-        let mixed = bits ^ bits.rotate_left(64) ^ bits.rotate_left(31);
-        if let Some(id) = UuidText::from_random(mixed) {
-            return UuidText(Uuid::from_u128(id.as_u128())).to_string();
         }
     }
 }

@@ -16,6 +16,7 @@ mod election_state;
 mod encode;
 mod files;
 mod host;
+mod identity;
 mod local_network;
 mod log;
 mod network;
@@ -26,8 +27,9 @@ mod voters_record;
 pub use contacts::{Leaderless, SilentVoter, told as told_silent};
 pub use election_state::{encode as encode_election_state, parse as parse_election_state};
 pub use encode::decode as decode_entries;
+pub use identity::{Offer, derived_cluster_id};
 pub use local_network::{Cut, LocalNetwork};
-pub use log::{QuorumConfig, QuorumMetaLog, cluster_id_of};
+pub use log::{QuorumConfig, QuorumMetaLog};
 pub use network::{ChangeOutcome, QuorumNetwork, QuorumPeers, QuorumServer};
 pub use survivor::{Survivor, SurvivorError};
 

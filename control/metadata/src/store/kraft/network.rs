@@ -8,6 +8,7 @@ use futures_util::future::LocalBoxFuture;
 
 use super::contacts::Leaderless;
 use super::host::Host;
+use super::identity::Offer;
 use crate::quorum::{ChangeError, Description, NoAnswer, Request, Response, VoterChange};
 use crate::store::meta_log::Leadership;
 use config::Endpoint;
@@ -21,7 +22,7 @@ pub trait QuorumPeers: 'static {
 
 /// Opens the network on the control thread, and passes requests of other replicas to `server`.
 pub trait QuorumNetwork: Send + Sync + fmt::Debug {
-    fn open(&self, server: QuorumServer, cluster_id: &str) -> Rc<dyn QuorumPeers>;
+    fn open(&self, server: QuorumServer) -> Rc<dyn QuorumPeers>;
 }
 
 /// The result of a change of the voters.
@@ -43,11 +44,47 @@ impl QuorumServer {
         reactor::timeout(ANSWER_MAX, answered).await.ok()?.ok()
     }
 
-    /// Notes a request that was rejected because it names another cluster's id.
-    pub fn heard_foreign(&self, request: &Request) {
-        if let Some(host) = self.0.upgrade() {
+    /// Whether a request that names this cluster may be served. Without a name it may, as in Kafka.
+    pub fn admits(&self, cluster_id: Option<&str>, request: &Request) -> bool {
+        let (Some(host), Some(cluster_id)) = (self.0.upgrade(), cluster_id) else {
+            return true;
+        };
+        let is_admitted = host.identity.borrow_mut().admits(cluster_id, request);
+        if !is_admitted {
             host.core.borrow_mut().heard_foreign(reactor::now(), request);
         }
+        is_admitted
+    }
+
+    /// The id for this replica's requests.
+    pub fn cluster_id(&self) -> Option<String> {
+        Some(self.0.upgrade()?.identity.borrow().id().to_owned())
+    }
+
+    /// Whether this replica must pass the offer of another one to [`QuorumServer::consider`] before it fetches from it.
+    pub fn needs_offers(&self) -> bool {
+        let host = self.0.upgrade();
+        host.is_some_and(|host| !host.identity.borrow().is_settled())
+    }
+
+    /// This replica's answer to the question of its cluster.
+    pub fn offer(&self) -> Option<Offer> {
+        let host = self.0.upgrade()?;
+        let identity = host.identity.borrow();
+        Some(Offer {
+            id: identity.offered().to_owned(),
+            is_settled: identity.is_settled(),
+            leader: host.controller().map(|leadership| leadership.controller),
+            voters: self.voters(),
+        })
+    }
+
+    /// Whether this replica may fetch from the one at `from`, which has made this offer.
+    pub fn consider(&self, from: &Endpoint, offer: &Offer) -> bool {
+        self.0.upgrade().is_some_and(|host| {
+            let leader = host.core.borrow().leader();
+            host.identity.borrow_mut().consider(from, offer, leader)
+        })
     }
 
     /// Changes the voters if this replica leads; otherwise [`ChangeError::NotLeader`].
@@ -77,7 +114,7 @@ impl QuorumServer {
     }
 
     /// The voters in this replica's log, with their addresses.
-    pub fn voters(&self) -> Vec<(BrokerId, Endpoint)> {
+    fn voters(&self) -> Vec<(BrokerId, Endpoint)> {
         let Some(host) = self.0.upgrade() else {
             return Vec::new();
         };
