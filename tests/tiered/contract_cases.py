@@ -101,14 +101,16 @@ def one_broker(t, place):
         assert place.list(folder).keys() >= before and place.manifest("taken")["content"]["entries"]
         assert "stay in the bucket" in broker.output()
 
-    restore = f"-p 1 -c remote.storage.enable=true -c ringlog.remote.restored=1,70,5000,{OLD_FOLDER}"
+    # Beyond the range in which a new cluster begins.
+    least = 1 << 52
+    restore = f"-p 1 -c remote.storage.enable=true -c ringlog.remote.restored=1,70,{least},{OLD_FOLDER}"
     with t.case("a restored topic continues its offsets and epochs, and producers get new ids"):
         empty = {"entries": [], "pages": [], "garbage": [], "leader_epochs": [], "log_start": 40, "end": 40}
         place.put(f"{OLD_FOLDER}/0/manifest.json", sealed(manifest, 1, **empty))
         # Each connection may reach another core, and each core keeps a block of ids.
-        assert all(new_producer_id(broker) < 5000 for _ in range(8))
+        assert all(1 << 40 <= new_producer_id(broker) < least for _ in range(8))
         shell.text(f"topic create restored {restore}")
-        assert all(new_producer_id(broker) >= 5000 for _ in range(8))
+        assert all(least <= new_producer_id(broker) < 1 << 53 for _ in range(8))
         shell.produce("restored", 0, 1)
         with Wire(broker.address) as wire:
             error, _, records = wire.fetch("restored", 0, 40)

@@ -53,7 +53,7 @@ impl Controller {
             records.clear();
         }
         tiering::raise_level(image, &mut records);
-        tiering::skip_producer_ids(image, &mut records);
+        tiering::skip_producer_ids(context, image, &mut records);
         Ok(Decision {
             response: Response::CreateTopics(results),
             records,

@@ -50,7 +50,7 @@ pub use features::{
 pub use internal_topics::{InternalTopic, ShortTopic};
 pub use liveness::Liveness;
 pub use mutation_quota::{MutationQuota, Payer};
-pub use producer_ids::PRODUCER_ID_BLOCK;
+pub use producer_ids::{PRODUCER_ID_BLOCK, first_producer_ids};
 pub use request::{
     AllocateProducerIds, AlterClientQuotas, AlterConfigs, AlterConfigsResource, AlterPartition,
     AlterPartitionItem, AlterPartitionReassignments, AlterUserScramCredentials, AssignDirectories,

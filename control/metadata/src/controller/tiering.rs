@@ -5,16 +5,17 @@
 //! level only if it has a bucket.
 
 use config::{REMOTE_STORAGE_ENABLE, REMOTE_URL, RESTORED, Restored, asks_for_tiering};
-use types::{BrokerId, ErrorCode, LeaderEpoch, ProducerId, UuidText};
+use types::{ErrorCode, LeaderEpoch, ProducerId, UuidText};
 use uuid::Uuid;
 
-use super::configs;
+use super::decider::Context;
 use super::deleted_folders::DeletedFolder;
 use super::error::ApiError;
+use super::{configs, producer_ids};
 use crate::image::{
     BrokerImage, ClusterImage, ConfigMap, ConfigResource, LeaderRecovery, PartitionImage, ResourceKind,
 };
-use crate::record::{FeatureLevelRecord, FeatureRange, ProducerIdsRecord, Record};
+use crate::record::{FeatureLevelRecord, FeatureRange, Record};
 
 /// From 1 on, topics may have records that only the bucket has.
 pub const REMOTE_VERSION_FEATURE: &str = "ringlog.remote.version";
@@ -172,19 +173,17 @@ pub(super) fn continue_restored(partition: &mut PartitionImage, restored: &Resto
 
 /// Skips the producer ids that the logs of restored topics know. A new producer with such an id would be taken for the old
 /// one, and its records for duplicates.
-pub(super) fn skip_producer_ids(image: &ClusterImage, records: &mut Vec<Record>) {
+pub(super) fn skip_producer_ids(context: &mut Context<'_>, image: &ClusterImage, records: &mut Vec<Record>) {
     let ids = records.iter().filter_map(|record| match record {
         Record::Config(config) if config.name == RESTORED => Restored::parse(config.value.as_deref()?).ok(),
         _ => None,
     });
     if let Some(least) = ids.map(|restored| restored.producer_id).max() {
-        // It always advances: by that, brokers notice that they must check the blocks that they already have.
-        let next_producer_id = ProducerId(least.max(image.next_producer_id().0.saturating_add(1)));
-        records.push(Record::from(ProducerIdsRecord {
-            broker_id: BrokerId(-1),
-            next_producer_id,
-            ..ProducerIdsRecord::default()
-        }));
+        records.push(producer_ids::skip_below(
+            ProducerId(least),
+            image,
+            (context.random)(),
+        ));
     }
 }
 

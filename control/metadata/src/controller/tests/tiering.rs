@@ -112,7 +112,7 @@ fn a_restored_topic_continues_its_epochs_and_producer_ids() {
     assert_eq!(partition.leader_epoch, LeaderEpoch(70));
     assert_eq!(partition.leader_recovery, LeaderRecovery::Recovering);
     assert_eq!(partition.isr, Vec::from_iter(partition.leader));
-    assert_eq!(cluster.image.next_producer_id(), ProducerId(5000));
+    assert!(cluster.image.next_producer_id() >= ProducerId(5000));
     assert_eq!(least_new_producer_id(&cluster.image), ProducerId(5000));
     assert!(serves_tiering(&cluster.image));
 }
