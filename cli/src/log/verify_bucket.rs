@@ -24,6 +24,7 @@ pub fn run(bucket: &Bucket, is_json: bool) -> Result<(), CliError> {
             "bytes": report.size_bytes,
             "findings": findings.iter().map(Finding::to_json).collect::<Vec<Value>>(),
             "orphans": report.orphans.iter().map(orphan).collect::<Vec<Value>>(),
+            "empty_folders": report.empty_folders,
         })
     };
     output::emit(is_json, json, || text(files, &report, &findings));
@@ -74,6 +75,10 @@ fn text(object_count: usize, report: &Report, findings: &[Finding]) -> String {
             report.orphans.iter().map(|orphan| orphan.size_bytes).sum::<u64>(),
         ));
     }
+    let empty = report.empty_folders.iter();
+    lines.extend(empty.map(|folder| {
+        format!("{folder}: no objects. The topic has uploaded nothing yet, or its folder is gone.")
+    }));
     if findings.is_empty() {
         lines.push(format!(
             "{object_count} objects, {} partitions, {} segments with {} bytes, no problems",

@@ -9,5 +9,6 @@ mod predecessor;
 mod series;
 mod snapshot;
 mod task;
+mod uploads;
 
 pub use task::run;

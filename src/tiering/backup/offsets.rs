@@ -3,7 +3,7 @@
 //! Each coordinator has a folder of its own. No broker asks another one, so logins and ACLs play no part. A coordinator that
 //! is unavailable leaves its last backup in place.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -15,8 +15,8 @@ use types::{LeaderEpoch, PartitionId};
 
 use super::series::{Encoded, Series};
 use super::task::{SaveError, may_write};
-use crate::remote::RemoteStorage;
-use crate::shard::Shard;
+use crate::remote::{RemoteStorage, topic_folder};
+use crate::shard::{Shard, topic_config};
 
 /// One leadership of one coordinator. Between two leaderships another broker may have written to the folder.
 type Term = (&'static str, PartitionId, LeaderEpoch);
@@ -113,7 +113,22 @@ fn collect(shard: &Shard, (topic, index, epoch): Term) -> Option<OffsetsBackup> 
             }
         });
     }
+    offsets.folders = folders(shard, &offsets);
     Some(offsets)
+}
+
+/// A topic that is deleted, and whose offsets the coordinator still has, gets an empty name.
+fn folders(shard: &Shard, offsets: &OffsetsBackup) -> BTreeMap<String, String> {
+    let image = shard.image();
+    let names: BTreeSet<&String> = offsets.groups.values().flat_map(BTreeMap::keys).collect();
+    let folder = |name: &str| {
+        let (id, config) = (image.topic_id(name)?, topic_config::resolve(shard, &image, name));
+        Some(topic_folder(&shard.node.cluster_id, name, id, &config).to_string())
+    };
+    let names = names.into_iter();
+    names
+        .map(|name| (name.clone(), folder(name).unwrap_or_default()))
+        .collect()
 }
 
 fn saved(partition: i32, offset: i64, metadata: &str) -> SavedOffset {

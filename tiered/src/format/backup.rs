@@ -3,17 +3,22 @@
 //! ```text
 //! <cluster id>/cluster/metadata/<time>.json                      written by the active broker with the lowest id
 //! <cluster id>/cluster/offsets/<topic>-<partition>/<time>.json   written by the coordinator of that partition
+//! <cluster id>/cluster/uploads/<broker id>/<time>.json           written by that broker
 //! ```
 //! `<time>` is in milliseconds since 1970, with 13 digits, so the last key of a folder is the newest. No object is ever changed.
 //! No object contains a password, a SCRAM key or a delegation token.
+//!
+//! The last field is `"crc32c"`, which covers all bytes before its comma. Backups of releases before 0.4.0 lack it.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
+use engine::batch::crc::crc32c;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 const VERSION: u32 = 1;
+const BEFORE_CRC: &str = ",\"crc32c\":\"";
 
 pub type Configs = BTreeMap<String, String>;
 
@@ -91,6 +96,16 @@ pub struct OffsetsBackup {
     pub is_of_share_groups: bool,
     /// By group, then by topic.
     pub groups: BTreeMap<String, BTreeMap<String, Vec<SavedOffset>>>,
+    /// The folder of each topic in `groups`, which tells it from a later topic of that name. Empty before release 0.4.0.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub folders: BTreeMap<String, String>,
+}
+
+/// The partitions for which one broker has seen uploads. It tells a lost folder from one that never existed.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct UploadsBackup {
+    /// By the folder of their topic.
+    pub partitions: BTreeMap<String, BTreeSet<i32>>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -107,6 +122,8 @@ pub enum BackupError {
     Json(#[from] serde_json::Error),
     #[error("the backup has version {0}, but this ringlog reads version {VERSION}")]
     Version(u32),
+    #[error("invalid backup: its CRC is wrong")]
+    Crc,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -127,6 +144,19 @@ impl OffsetsBackup {
     }
 }
 
+impl UploadsBackup {
+    pub fn merge(&mut self, other: UploadsBackup) {
+        for (folder, partitions) in other.partitions {
+            self.partitions.entry(folder).or_default().extend(partitions);
+        }
+    }
+
+    /// The partitions of a topic that had uploads.
+    pub fn of(&self, folder: &str) -> impl Iterator<Item = i32> {
+        self.partitions.get(folder).into_iter().flatten().copied()
+    }
+}
+
 /// Like [`BTreeMap::entry`], but allocates only for a new name.
 fn entry<'a, T: Default>(map: &'a mut BTreeMap<String, T>, name: &str) -> &'a mut T {
     match map.contains_key(name) {
@@ -138,10 +168,22 @@ fn entry<'a, T: Default>(map: &'a mut BTreeMap<String, T>, name: &str) -> &'a mu
 /// Equal backups give equal bytes.
 pub fn encode(content: &impl Serialize) -> Result<Bytes, BackupError> {
     let version = VERSION;
-    Ok(serde_json::to_vec(&Versioned { version, content })?.into())
+    let mut bytes = serde_json::to_vec(&Versioned { version, content })?;
+    // The closing brace.
+    bytes.pop();
+    bytes.extend(last_field(crc32c(&bytes)).bytes());
+    Ok(bytes.into())
+}
+
+fn last_field(crc: u32) -> String {
+    format!("{BEFORE_CRC}{crc:08x}\"}}")
 }
 
 pub fn parse<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, BackupError> {
+    let (covered, last) = bytes.split_at(bytes.len().saturating_sub(last_field(0).len()));
+    if last.starts_with(BEFORE_CRC.as_bytes()) && last != last_field(crc32c(covered)).as_bytes() {
+        return Err(BackupError::Crc);
+    }
     match serde_json::from_slice::<Header>(bytes)?.version {
         VERSION => Ok(serde_json::from_slice(bytes)?),
         other => Err(BackupError::Version(other)),
@@ -155,6 +197,11 @@ pub fn metadata_folder(cluster_id: &str) -> String {
 /// Has a folder for each coordinator.
 pub fn offsets_folder(cluster_id: &str) -> String {
     format!("{cluster_id}/cluster/offsets")
+}
+
+/// Has a folder for each broker.
+pub fn uploads_folder(cluster_id: &str) -> String {
+    format!("{cluster_id}/cluster/uploads")
 }
 
 pub fn key(folder: &str, saved_ms: i64) -> String {
@@ -173,12 +220,31 @@ pub fn parse_key(key: &str) -> Option<(&str, i64)> {
 mod tests {
     use super::*;
 
+    fn with_crc(text: &str) -> String {
+        let covered = text.strip_suffix('}').unwrap();
+        format!("{covered},\"crc32c\":\"{:08x}\"}}", crc32c(covered.as_bytes()))
+    }
+
+    /// Breaks in production: one changed bit restores a topic under another name, or a group at another offset.
+    #[test]
+    fn a_changed_byte_is_noticed() {
+        let sound = with_crc(r#"{"version":1,"partitions":{"c/topics/t-x":[0,2]}}"#);
+        let read: UploadsBackup = parse(sound.as_bytes()).unwrap();
+        assert_eq!(encode(&read).unwrap(), sound);
+        for changed in [sound.replace("[0,", "[1,"), sound.replace(":1,", ":3,")] {
+            assert!(matches!(
+                parse::<UploadsBackup>(changed.as_bytes()),
+                Err(BackupError::Crc)
+            ));
+        }
+    }
+
     /// Breaks in production: a new release cannot restore from the backups of an earlier one.
     #[test]
     fn version_1_is_read_and_written() {
         let offsets = r#"{"version":1,"is_of_share_groups":false,"groups":{"g":{"t":[{"partition":0,"offset":7},{"partition":1,"offset":9,"metadata":"m"}]}}}"#;
         let read: OffsetsBackup = parse(offsets.as_bytes()).unwrap();
-        assert_eq!(encode(&read).unwrap(), offsets);
+        assert_eq!(encode(&read).unwrap(), with_crc(offsets));
         let metadata = concat!(
             r#"{"version":1,"next_producer_id":1000,"topics":[{"name":"t","folder":"c/topics/t-x","records":"tiered","#,
             r#""partition_count":2,"replication_factor":3,"configs":{"a":"b"},"inherited":{"retention.ms":"-1"}}],"#,
@@ -187,7 +253,7 @@ mod tests {
             r#""quotas":[{"entity":{"user":null},"key":"producer_byte_rate","value":1.5}],"users":["a"]}"#
         );
         let read: MetadataBackup = parse(metadata.as_bytes()).unwrap();
-        assert_eq!(encode(&read).unwrap(), metadata);
+        assert_eq!(encode(&read).unwrap(), with_crc(metadata));
     }
 
     /// Breaks in production: a restore takes half of a backup, or misreads a later format.

@@ -4,12 +4,13 @@ use std::collections::BTreeMap;
 
 use futures_util::{StreamExt, stream};
 
+use super::folders::Expected;
 use super::partition::PartitionCheck;
 use super::{Fault, Report, Unreadable};
 use crate::bucket::{Bucket, BucketError, Listed};
 use crate::catalog::Catalog;
 use crate::format::PartitionFolder;
-use crate::format::backup::{self, MetadataBackup, OffsetsBackup};
+use crate::format::backup::{self, OffsetsBackup};
 use crate::owner::Owner;
 
 /// Partitions that are checked at the same time. Each downloads at most 32 MiB at once.
@@ -28,6 +29,7 @@ enum Document {
     Owner,
     Metadata,
     Offsets,
+    Uploads,
 }
 
 impl Inventory {
@@ -58,15 +60,18 @@ impl Inventory {
 
     /// Reads every object. `advance` gets the size of each download.
     pub async fn verify(self, bucket: &Bucket, advance: &dyn Fn(u64)) -> Result<Report, Unreadable> {
-        let mut report = Report::default();
+        let (mut report, mut expected) = (Report::default(), Expected::default());
         for (key, document) in self.documents {
             match bucket.get(&key).await {
-                Ok(object) => report.faults.extend(document.fault(&key, &object.bytes)),
+                Ok(object) => report
+                    .faults
+                    .extend(document.read(&key, &object.bytes, &mut expected).err()),
                 // A newer backup has replaced it.
                 Err(BucketError::NotFound) => {}
                 Err(error) => return Err(Unreadable { key, error }),
             }
         }
+        expected.compare(self.partitions.keys(), &mut report);
         let checks = self.partitions.into_iter().map(|(folder, objects)| {
             let catalog = Catalog::new(bucket.clone(), folder);
             PartitionCheck {
@@ -91,22 +96,32 @@ impl Document {
             _ if backup::parse_key(key).is_none() => None,
             [_, "metadata", "cluster", ..] => Some(Document::Metadata),
             [_, _, "offsets", "cluster"] => Some(Document::Offsets),
+            [_, _, "uploads", "cluster"] => Some(Document::Uploads),
             _ => None,
         }
     }
 
-    fn fault(self, key: &str, bytes: &[u8]) -> Option<Fault> {
+    fn read(self, key: &str, bytes: &[u8], expected: &mut Expected) -> Result<(), Fault> {
+        let fault = |of| move |error| Fault::new(key, of, error);
         match self {
-            Document::Owner => Owner::parse(bytes).err().map(|why| Fault::new(key, "owner", why)),
+            Document::Owner => {
+                let owner = Owner::parse(bytes).map_err(|why| Fault::new(key, "owner", why))?;
+                expected.add_owner(key, &owner);
+            }
             Document::Metadata => {
-                let error = backup::parse::<MetadataBackup>(bytes).err()?;
-                Some(Fault::new(key, "backup of the metadata", error))
+                expected.add_metadata(
+                    key,
+                    backup::parse(bytes).map_err(fault("backup of the metadata"))?,
+                );
             }
             Document::Offsets => {
-                let error = backup::parse::<OffsetsBackup>(bytes).err()?;
-                Some(Fault::new(key, "backup of offsets", error))
+                backup::parse::<OffsetsBackup>(bytes).map_err(fault("backup of offsets"))?;
+            }
+            Document::Uploads => {
+                expected.add_uploads(backup::parse(bytes).map_err(fault("list of uploaded partitions"))?);
             }
         }
+        Ok(())
     }
 }
 

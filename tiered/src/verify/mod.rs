@@ -3,6 +3,7 @@
 //! The URL may name the whole prefix, or the folder of a cluster, a topic or a partition.
 
 mod batches;
+mod folders;
 mod inventory;
 mod partition;
 mod report;

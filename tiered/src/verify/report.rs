@@ -14,6 +14,8 @@ pub struct Report {
     pub faults: Vec<Fault>,
     /// Segments and pages that no manifest names. They are no fault: an upload may be running, and a leader's sweep deletes the rest.
     pub orphans: Vec<Listed>,
+    /// Folders of topics that a backup names, without any object. No backup says that they had uploads, so they are no fault.
+    pub empty_folders: Vec<String>,
 }
 
 /// An object that is damaged or missing.
