@@ -146,7 +146,8 @@ impl Bootstrap {
             return Err(BootstrapError::NoManifest { key });
         };
         let restored = config.remote.restored.as_ref();
-        if stored.manifest.writer.generation > restored.map_or(0, |restored| restored.generation) {
+        let own_generation = restored.map_or(0, |restored| restored.generation);
+        if stored.manifest.writer.generation > own_generation && !config.remote.is_drill() {
             return Err(BootstrapError::Restored { key });
         }
         let end = match config.remote.is_copy_disabled && self.tier.local_start > self.log_start {

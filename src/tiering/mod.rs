@@ -6,8 +6,10 @@
 //! | `recovery` | compares a leader's log with the bucket after an unclean election or a restore |
 //! | `backup` | saves the cluster's metadata and the groups' offsets |
 //! | `purge` | empties the folders of deleted topics |
+//! | `drill` | takes the place of all but `recovery` on a broker that only reads the bucket |
 
 mod backup;
+mod drill;
 mod purge;
 mod recovery;
 mod takeover;
@@ -20,8 +22,11 @@ use crate::shard::Shard;
 /// Starts the tasks. They end with the shard.
 pub fn start(shard: &Rc<Shard>) {
     let Some(remote) = &shard.node.remote else { return };
-    reactor::spawn(uploads::run(shard.clone(), remote.clone())).detach();
     reactor::spawn(recovery::run(shard.clone(), remote.clone())).detach();
+    if remote.config.is_read_only {
+        return reactor::spawn(drill::run(shard.clone(), remote.clone())).detach();
+    }
+    reactor::spawn(uploads::run(shard.clone(), remote.clone())).detach();
     reactor::spawn(backup::run(shard.clone(), remote.clone())).detach();
     reactor::spawn(purge::run(shard.clone(), remote.clone())).detach();
 }

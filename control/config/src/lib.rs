@@ -106,7 +106,7 @@ pub use properties::PropertiesError;
 pub use property::{Applies, Importance, Owner, Property, Section, Unit, Update};
 pub use registry::{REGISTRY_LISTEN, REGISTRY_LISTENER, RegistryConfig};
 pub use remote_rules::DELETING_PREFIX;
-pub use remote_store::{REMOTE_URL, RemoteConfig, RemoteCredentials, RemoteStore};
+pub use remote_store::{REMOTE_READ_ONLY, REMOTE_URL, RemoteConfig, RemoteCredentials, RemoteStore};
 pub use remote_topic::{REMOTE_STORAGE_ENABLE, RESTORED, RemoteTopic, Restored, asks_for_tiering};
 pub use remote_url::{RemoteService, RemoteUrl, RemoteUrlError};
 pub use sasl::SaslSettings;

@@ -13,6 +13,8 @@ use super::url::{Url, UrlError};
 
 /// The property that switches tiered storage on.
 pub const REMOTE_URL: &str = "ringlog.remote.url";
+/// The property of the brokers of a drill.
+pub const REMOTE_READ_ONLY: &str = "ringlog.remote.read.only";
 pub(super) const SYSTEM_ENABLE: &str = "remote.log.storage.system.enable";
 const ENDPOINT: &str = "ringlog.remote.endpoint";
 const REGION: &str = "ringlog.remote.region";
@@ -32,6 +34,8 @@ pub struct RemoteConfig {
     pub delete_delay_ms: u64,
     /// Interval of the backups of the metadata, the offsets and the compacted topics.
     pub backup_ms: u64,
+    /// The broker never writes to the bucket.
+    pub is_read_only: bool,
 }
 
 /// All that is needed to reach a bucket. `Debug` shows no secret.
@@ -98,6 +102,7 @@ impl RemoteConfig {
             upload_ms: broker.amount("ringlog.remote.upload.ms"),
             delete_delay_ms: broker.amount("ringlog.remote.delete.delay.ms"),
             backup_ms: broker.amount("ringlog.remote.backup.ms"),
+            is_read_only: broker.boolean(REMOTE_READ_ONLY),
         }))
     }
 }

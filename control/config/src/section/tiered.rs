@@ -49,6 +49,10 @@ pub(super) const SECTION: Section = Section {
             .at_least(1)
             .ms()
             .doc("How often the metadata, the groups' offsets and compacted topics are saved to the bucket, if they changed."),
+        boolean("ringlog.remote.read.only").default("false").doc(
+            "Never write to the bucket: no uploads, no backups and no deletions. For the test cluster of ringlog \
+             cluster restore --drill.",
+        ),
         boolean("remote.log.storage.system.enable")
             .default("false")
             .doc("Whether tiered storage is on. It follows ringlog.remote.url; a value that contradicts it is rejected."),

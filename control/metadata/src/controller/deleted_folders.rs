@@ -100,6 +100,9 @@ impl Controller {
             let configs = image.config(&ConfigResource::topic(&topic.name));
             let configs = configs.map_or(&none, |configs| &**configs);
             let config = self.with_config_view(image, |view| view.topic(configs));
+            if config.remote.is_drill() {
+                continue;
+            }
             let has_objects = configs.contains_key(REMOTE_STORAGE_ENABLE)
                 || config.cleanup_policy.compact
                 || config.remote.restored.is_some();
