@@ -6,12 +6,10 @@ import subprocess
 
 from broker import RINGLOG
 from cluster import STEADY, Cluster
-from restore_tools import COMPACTED, TIERED, Tools, below, latest, same
+from restore_tools import COMPACTED, SMALL, TIERED, Tools, below, latest, same
 from suite import command, wait_until
 from wire import Wire, batch, record
 
-SMALL = {"offsets.topic.num.partitions": "2", "transaction.state.log.num.partitions": "1", "log.cleaner.backoff.ms": "200",
-         "share.coordinator.state.topic.num.partitions": "2", "auto.create.topics.enable": "false"}
 NOT_LEADER = 6
 PASSWORD = "a password of the test"
 
@@ -127,9 +125,9 @@ def lost_cluster(t, store, old, place):
         assert "all records of topic plain" in tools.restore("--dry-run")[1]
         assert before == {key: place.get(key) for key in before} and tools.json("topic", "list") == []
 
-    with t.case("a damaged manifest stops a restore, which can then leave out that topic"):
+    with t.case("a manifest of a newer release stops a restore, which can then leave out that topic"):
         [key] = place.keys(rf"^{old_id}/.*/ledger-.*manifest\.json$")
-        place.put(key, before[key][:-10])
+        place.put(key, before[key].replace(b'"version":1', b'"version":9'))
         assert "--without-topic ledger" in tools.refusal()
         assert 'no topic "legder"' in tools.refusal("--without-topic", "legder")
         with proxy.fail(403, "PUT", "/profiles-.*manifest", code="AccessDenied"):

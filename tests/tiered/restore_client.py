@@ -1,4 +1,4 @@
-"""Steps of restore_cases.py with confluent-kafka (librdkafka). usage: restore_client.py HOST:PORT STEP ARGUMENT..."""
+"""Steps of the tests of restores, with confluent-kafka (librdkafka). usage: restore_client.py HOST:PORT STEP ARGUMENT..."""
 
 import json
 import sys
@@ -40,4 +40,10 @@ def committed(group, topic, count):
     consumer.close()
 
 
-{"transactions": transactions, "commit": commit, "committed": committed}[sys.argv[2]](*sys.argv[3:])
+def earliest(topic):
+    consumer = Consumer(CONFIG | {"group.id": "unused"})
+    print(consumer.get_watermark_offsets(TopicPartition(topic, 0), PATIENCE)[0])
+    consumer.close()
+
+
+{"transactions": transactions, "commit": commit, "committed": committed, "earliest": earliest}[sys.argv[2]](*sys.argv[3:])

@@ -1,4 +1,4 @@
-"""The clients and commands with which restore_cases.py fills a cluster, restores it and reads it."""
+"""The clients and commands with which the tests of restores fill a cluster, restore it and read it."""
 
 import json
 from pathlib import Path
@@ -6,6 +6,8 @@ from pathlib import Path
 from broker import RINGLOG
 from suite import CACHE, command, wait_until
 
+SMALL = {"offsets.topic.num.partitions": "2", "transaction.state.log.num.partitions": "1", "log.cleaner.backoff.ms": "200",
+         "share.coordinator.state.topic.num.partitions": "2", "auto.create.topics.enable": "false"}
 SEGMENT = ["-c", "internal.segment.bytes=20000"]
 TIERED = [*SEGMENT, "-c", "remote.storage.enable=true", "-c", "local.retention.bytes=1"]
 COMPACTED = [*SEGMENT, "-c", "cleanup.policy=compact", "-c", "min.cleanable.dirty.ratio=0.01"]
@@ -69,6 +71,13 @@ class Tools:
 
     def await_backup(self, cluster_id, kind, *texts):
         wait_until(lambda: all(map(self.backups(cluster_id, kind).__contains__, texts)), f"a backup with {texts}")
+
+
+def started(t, place, settings):
+    """A new cluster of one broker that has checked its bucket, and its tools."""
+    broker = t.broker(place.settings | settings)
+    wait_until(lambda: "the bucket is ready" in broker.output(), "the check of the bucket")
+    return broker, Tools(broker.bootstrap, place)
 
 
 def below(records, end):

@@ -13,7 +13,8 @@ sys.path.append(str(Path(__file__).resolve().parent))  # after the harness, whic
 from places import Store
 from suite import TARGET, Skip
 
-PARTS = ["contract", "bucket", "cloud", "log", "writer", "reader", "restore", "rebuild", "drill", "successor", "mishap", "keeping", "monitoring", "stores"]
+PARTS = ["contract", "bucket", "cloud", "log", "writer", "reader", "restore", "rebuild", "drill", "successor",
+         "mishap", "keeping", "monitoring", "stores"]
 
 
 def run(t):

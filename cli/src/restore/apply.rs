@@ -1,12 +1,12 @@
 //! Carries out a plan.
 
-use client::{Cluster, OffsetSpec, retry};
+use client::{AskError, Cluster, OffsetSpec, Offsets, retry};
 use config::Restored;
 use futures_util::{StreamExt, TryStreamExt, stream};
 use tiered::bucket::Bucket;
 
 use super::fence;
-use super::plan::{Action, Plan, PlannedTopic};
+use super::plan::{Action, Mode, Plan, PlannedTopic};
 use super::settings::Settings;
 use super::topic::TOPICS_AT_ONCE;
 use crate::CliError;
@@ -24,6 +24,8 @@ pub struct Outcome {
     /// Why some leaders do not serve yet.
     pub not_ready: Option<String>,
     pub settings: Settings,
+    /// Why a drill has not brought back all that the bucket should have.
+    pub drill_failures: Vec<String>,
 }
 
 pub async fn restore(
@@ -41,17 +43,24 @@ pub async fn restore(
     };
     let metadata = &plan.source.metadata;
     if plan.cluster.is_some() {
-        fence::cluster(bucket, &plan.source.cluster_id, own_id).await?;
+        if plan.mode == Mode::Real {
+            fence::cluster(bucket, &plan.source.cluster_id, own_id).await?;
+        }
         // Topics inherit from these.
         outcome.settings.configs(cluster, &metadata.configs).await?;
     }
     let producer_id = metadata.next_producer_id.saturating_add(PRODUCER_ID_MARGIN);
-    let creations = stream::iter(&plan.topics).map(|topic| create(cluster, bucket, topic, producer_id));
+    let creations =
+        stream::iter(&plan.topics).map(|topic| create(cluster, bucket, plan.mode, topic, producer_id));
     creations.buffered(TOPICS_AT_ONCE).try_collect::<()>().await?;
     if let Some(whole) = &plan.cluster {
         outcome.settings.offsets(cluster, plan, &whole.offsets).await?;
     }
-    outcome.not_ready = await_leaders(cluster, plan).await;
+    let ends = await_leaders(cluster, plan).await;
+    outcome.not_ready = ends.as_ref().err().map(ToString::to_string);
+    if plan.mode == Mode::Drill {
+        outcome.drill_failures = drill_failures(plan, &ends.unwrap_or_default());
+    }
     if let Some(whole) = &plan.cluster {
         outcome.settings.quotas(cluster, &metadata.quotas).await?;
         // The ACLs may deny everything to the user who runs this command.
@@ -66,6 +75,7 @@ pub async fn restore(
 async fn create(
     cluster: &Cluster,
     bucket: &Bucket,
+    mode: Mode,
     topic: &PlannedTopic,
     producer_id: i64,
 ) -> Result<(), CliError> {
@@ -73,10 +83,17 @@ async fn create(
         Action::Keep(_) => return Ok(()),
         Action::CreateEmpty => None,
         Action::Restore => {
-            let latest = fence::topic(bucket, &topic.old).await?;
+            let old = &topic.old;
+            let (generation, latest_epoch) = match mode {
+                Mode::Drill => (0, old.latest_epoch(&old.uploaded)),
+                Mode::Real => {
+                    let (generation, partitions) = fence::topic(bucket, old).await?;
+                    (generation, old.latest_epoch(&partitions))
+                }
+            };
             Some(Restored {
-                generation: latest.generation,
-                leader_epoch: latest.leader_epoch.0.saturating_add(LEADER_EPOCH_MARGIN),
+                generation,
+                leader_epoch: latest_epoch.0.saturating_add(LEADER_EPOCH_MARGIN),
                 producer_id,
                 prefix: topic.old.saved.folder.clone(),
             })
@@ -87,8 +104,8 @@ async fn create(
         .await?)
 }
 
-/// Waits until every leader serves clients. A large download takes longer, and continues without this command.
-async fn await_leaders(cluster: &Cluster, plan: &Plan) -> Option<String> {
+/// Waits until every leader serves clients, and returns the ends of the logs. A large download takes longer, and continues without this command.
+async fn await_leaders(cluster: &Cluster, plan: &Plan) -> Result<Offsets, AskError> {
     let names: Vec<&str> = plan
         .topics
         .iter()
@@ -100,5 +117,30 @@ async fn await_leaders(cluster: &Cluster, plan: &Plan) -> Option<String> {
             .offsets_now(&topics, |_, _| true, OffsetSpec::Latest)
             .await
     });
-    asked.await.err().map(|error| error.to_string())
+    asked.await
+}
+
+fn drill_failures(plan: &Plan, ends: &Offsets) -> Vec<String> {
+    let damaged = plan.damaged.iter().map(|topic| &topic.saved.name);
+    let mut failures: Vec<String> = damaged
+        .map(|name| format!("topic {name}, which needs a repair"))
+        .collect();
+    for topic in plan.topics.iter().filter(|topic| topic.action == Action::Restore) {
+        let name = &topic.old.saved.name;
+        failures.extend(
+            topic
+                .gone
+                .iter()
+                .map(|index| format!("{name}-{index}, whose folder is gone")),
+        );
+        for planned in &topic.old.uploaded {
+            let (index, expected) = (planned.index, planned.end.0);
+            if let Some(end) = ends.get(&(name.clone(), index)).filter(|end| **end < expected) {
+                failures.push(format!(
+                    "{name}-{index}, which ends at offset {end}, expected {expected}: the brokers may read another bucket"
+                ));
+            }
+        }
+    }
+    failures
 }

@@ -7,7 +7,7 @@ use client::Cluster;
 use tiered::bucket::Bucket;
 
 use super::destination::Destination;
-use super::plan::{Plan, Scope};
+use super::plan::{Mode, Order, Plan, Scope};
 use super::source::Source;
 use super::{apply, report};
 use crate::bucket::BucketFlags;
@@ -22,7 +22,7 @@ pub struct RestoreCluster {
     /// Restore no ACLs. Required if the new cluster has no authorizer for them, or if no backup of the metadata can be read.
     #[arg(long)]
     without_acls: bool,
-    /// Leave out this topic, for example because its objects are damaged. Can be repeated. `ringlog topic restore` can add it later.
+    /// Leave out this topic, for example until its lost objects are back. Can be repeated. `ringlog topic restore` can add it later.
     #[arg(long, value_name = "TOPIC")]
     without_topic: Vec<String>,
 }
@@ -44,6 +44,12 @@ struct Restore {
     /// The id of the old cluster, if the bucket has several.
     #[arg(long, value_name = "ID", allow_hyphen_values = true)]
     from_cluster: Option<String>,
+    /// The id of the topic to restore, if several topics of one name have records in the bucket. Can be repeated.
+    #[arg(long, value_name = "ID", allow_hyphen_values = true)]
+    topic_id: Vec<String>,
+    /// Restore into a test cluster whose brokers have ringlog.remote.read.only=true. The bucket is only read, and the old cluster goes on.
+    #[arg(long)]
+    drill: bool,
     /// Replicas of each partition [default: as before, but at most the number of brokers].
     #[arg(long, short, value_name = "N", value_parser = clap::value_parser!(i16).range(1..))]
     replication_factor: Option<i16>,
@@ -82,7 +88,13 @@ impl Restore {
 
     async fn restore(&self, cluster: &Cluster, bucket: &Bucket, scope: Scope<'_>) -> Result<(), CliError> {
         let topic = scope.topic();
-        let destination = Destination::check(cluster, bucket, &self.url).await?;
+        let order = Order {
+            scope,
+            mode: if self.drill { Mode::Drill } else { Mode::Real },
+            replication_factor: self.replication_factor,
+            topic_ids: &self.topic_id,
+        };
+        let destination = Destination::check(cluster, bucket, &self.url, order.mode).await?;
         let source = Source::choose(
             bucket,
             self.from_cluster.as_deref(),
@@ -90,15 +102,7 @@ impl Restore {
             topic,
         )
         .await?;
-        let plan = Plan::make(
-            cluster,
-            bucket,
-            &destination,
-            source,
-            scope,
-            self.replication_factor,
-        )
-        .await?;
+        let plan = Plan::make(cluster, bucket, &destination, source, &order).await?;
         let is_json = self.target.json;
         if !is_json {
             // A restore must not begin if nobody can read what it loses.
@@ -115,6 +119,12 @@ impl Restore {
             Some(topic) => format!("Restore topic {topic} of cluster {}", plan.source.cluster_id),
             None => format!("Restore cluster {}", plan.source.cluster_id),
         };
+        let change = match plan.recent_write_s() {
+            Some(age_s) => format!(
+                "The old cluster wrote {age_s} s ago, and may still run. This fences it for good. {change}"
+            ),
+            None => change,
+        };
         self.confirm.ask(cluster, &change)?;
         let outcome = apply::restore(cluster, bucket, &plan, &destination.cluster_id).await;
         let outcome = outcome.map_err(|error| CliError::Explained {
@@ -126,6 +136,11 @@ impl Restore {
             || report::json(&plan, Some(&outcome)),
             || report::outcome_text(&outcome),
         );
+        if !outcome.drill_failures.is_empty() {
+            return Err(CliError::Restore(
+                "the drill has not restored all records".to_owned(),
+            ));
+        }
         match outcome.settings.failures.len() {
             0 => Ok(()),
             failed => Err(CliError::Some {

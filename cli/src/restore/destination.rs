@@ -3,10 +3,11 @@
 use std::collections::BTreeMap;
 
 use client::{Cluster, Resource};
-use config::{REMOTE_URL, RemoteUrl};
+use config::{REMOTE_READ_ONLY, REMOTE_URL, RemoteUrl};
 use tiered::bucket::Bucket;
 use tiered::owner::Owner;
 
+use super::plan::Mode;
 use crate::CliError;
 
 pub struct Destination {
@@ -18,13 +19,34 @@ pub struct Destination {
 
 impl Destination {
     /// The brokers read the records from their own URL. At another place they would find no manifest, and start empty logs.
-    pub async fn check(cluster: &Cluster, bucket: &Bucket, url: &str) -> Result<Destination, CliError> {
+    pub async fn check(
+        cluster: &Cluster,
+        bucket: &Bucket,
+        url: &str,
+        mode: Mode,
+    ) -> Result<Destination, CliError> {
         let url = RemoteUrl::parse(url).map_err(|error| CliError::Usage(error.to_string()))?;
         let metadata = cluster.metadata(Some(&[])).await?;
         let cluster_id = metadata.cluster_id.map(|id| id.to_string()).unwrap_or_default();
         let brokers = cluster.brokers();
         for broker in brokers.keys() {
             let configs = cluster.configs(&Resource::Broker(Some(*broker))).await?;
+            let is_true = |value: &String| value.trim().eq_ignore_ascii_case("true");
+            let read_only = configs.iter().find(|config| config.name == REMOTE_READ_ONLY);
+            let is_read_only = read_only.is_some_and(|config| config.value.as_ref().is_some_and(is_true));
+            match (mode, is_read_only) {
+                (Mode::Real, false) | (Mode::Drill, true) => {}
+                (Mode::Real, true) => {
+                    return Err(CliError::Restore(format!(
+                        "broker {broker} has {REMOTE_READ_ONLY}=true: pass --drill, or start all brokers without it"
+                    )));
+                }
+                (Mode::Drill, false) => {
+                    return Err(CliError::Restore(format!(
+                        "broker {broker} may write to the bucket: for --drill, start all brokers with {REMOTE_READ_ONLY}=true"
+                    )));
+                }
+            }
             let own = configs.into_iter().find(|config| config.name == REMOTE_URL);
             let own = own.and_then(|config| RemoteUrl::parse(&config.value?).ok());
             match (own, &url) {
@@ -43,9 +65,9 @@ impl Destination {
                 }
             }
         }
-        // Two servers can have buckets of the same name.
+        // Two servers can have buckets of the same name. The brokers of a drill write nothing, so it compares the ends of its logs instead.
         let key = Owner::key(&cluster_id);
-        if super::source::get(bucket, &key).await?.is_none() {
+        if mode == Mode::Real && super::source::get(bucket, &key).await?.is_none() {
             return Err(CliError::Restore(format!(
                 "{url} lacks {key}, which the brokers of the new cluster write: their {REMOTE_URL} is another place, or they \
                  cannot write there (see `ringlog cluster health`)"

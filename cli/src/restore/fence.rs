@@ -1,86 +1,63 @@
 //! Raises the generation in the bucket. The old cluster may come back, and must then write and delete nothing.
 
 use futures_util::{StreamExt, TryStreamExt, stream};
-use tiered::bucket::{Bucket, BucketError, Condition};
-use tiered::catalog::{Catalog, Stored};
-use tiered::format::{Manifest, RandomId, TopicFolder, Writer};
-use tiered::owner::Owner;
-use types::{LeaderEpoch, Offset, PartitionId};
+use tiered::bucket::Bucket;
+use tiered::catalog::Catalog;
+use tiered::format::TopicFolder;
+use tiered::owner::{Owner, OwnerError};
+use tiered::rebuild::{self, Damage, RestoreError};
+use types::PartitionId;
 
 use super::partition::{MANIFESTS_AT_ONCE, Uploaded};
-use super::source::failed;
 use super::topic::OldTopic;
 use crate::CliError;
 
-/// Each further attempt means that the old leader has written meanwhile, or that the store has failed.
-const ATTEMPTS_MAX: usize = 5;
-
 /// Stops the old cluster's backups, and its uploads of topics that are not restored.
 pub async fn cluster(bucket: &Bucket, cluster_id: &str, successor: &str) -> Result<(), CliError> {
-    let raised = Owner::raise(bucket, cluster_id, 1, successor).await;
     let key = Owner::key(cluster_id);
-    raised
-        .map(drop)
-        .map_err(|error| CliError::Restore(format!("cannot raise the generation in {key}: {error}")))
+    let raise = async {
+        match Owner::raise(bucket, cluster_id, 1, successor).await {
+            Err(OwnerError::Damaged { .. }) => {
+                bucket.delete(vec![key.clone()]).await?;
+                Owner::raise(bucket, cluster_id, 1, successor).await
+            }
+            raised => raised,
+        }
+    };
+    let raised = raise.await.map(drop);
+    raised.map_err(|error| CliError::Restore(format!("cannot raise the generation in {key}: {error}")))
 }
 
-/// Gives each partition a manifest of a new generation. Returns that generation, and the latest leader epoch of any partition.
-pub async fn topic(bucket: &Bucket, topic: &OldTopic) -> Result<Writer, CliError> {
-    let restored = topic.restored();
+/// Gives each partition a sound manifest of a new generation. Returns that generation, and the partitions.
+pub async fn topic(bucket: &Bucket, topic: &OldTopic) -> Result<(u64, Vec<Uploaded>), CliError> {
     let of_manifests = topic.uploaded.iter().map(|uploaded| uploaded.writer.generation);
-    let latest = of_manifests
-        .chain(restored.as_ref().map(|restored| restored.generation))
-        .max();
-    let generation = latest.unwrap_or(0).saturating_add(1);
-    let folder = TopicFolder::at(&topic.saved.folder);
+    let own = topic.restored().map(|restored| restored.generation);
+    let generation = of_manifests.chain(own).max().unwrap_or(0).saturating_add(1);
     let raised =
-        stream::iter(0..topic.saved.partition_count).map(|index| raise(bucket, &folder, index, generation));
-    let epochs: Vec<LeaderEpoch> = raised.buffered(MANIFESTS_AT_ONCE).try_collect().await?;
-    let first_epoch = LeaderEpoch(restored.map_or(0, |restored| restored.leader_epoch));
-    Ok(Writer {
+        stream::iter(0..topic.saved.partition_count).map(|index| raise(bucket, topic, index, generation));
+    let partitions = raised.buffered(MANIFESTS_AT_ONCE).try_collect().await;
+    Ok((
         generation,
-        leader_epoch: epochs.into_iter().fold(first_epoch, Ord::max),
-    })
+        partitions.map_err(|error| CliError::Restore(error.to_string()))?,
+    ))
 }
 
+/// The objects of a partition that the plan has found sound are not read again.
 async fn raise(
     bucket: &Bucket,
-    folder: &TopicFolder,
+    topic: &OldTopic,
     index: i32,
     generation: u64,
-) -> Result<LeaderEpoch, CliError> {
-    let catalog = Catalog::new(bucket.clone(), folder.partition(PartitionId(index)));
-    let (key, write_id) = (catalog.folder.manifest(), RandomId(reactor::random_u64()));
-    let mut attempt = 1;
-    loop {
-        let found = catalog.manifest().await;
-        let (mut manifest, condition) = match found.map_err(|error| CliError::Restore(error.to_string()))? {
-            // An earlier attempt has succeeded, although its answer was an error.
-            Some(Stored { manifest, .. }) if manifest.write_id == write_id => {
-                return Ok(Uploaded::of(index, manifest).latest_epoch());
-            }
-            Some(Stored { manifest, .. }) if manifest.writer.generation >= generation => {
-                return Err(CliError::Restore(format!(
-                    "another restore has just changed {key}"
-                )));
-            }
-            Some(Stored { manifest, version }) => (manifest, Condition::Matches(version)),
-            None => {
-                let writer = Writer {
-                    generation,
-                    leader_epoch: LeaderEpoch(0),
-                };
-                (Manifest::empty(writer, write_id, Offset::ZERO), Condition::Absent)
-            }
-        };
-        manifest.writer.generation = generation;
-        manifest.write_id = write_id;
-        match bucket.put_if(&key, manifest.encode(), condition).await {
-            Ok(_) => return Ok(Uploaded::of(index, manifest).latest_epoch()),
-            Err(BucketError::ConditionFailed | BucketError::Unavailable(_)) if attempt < ATTEMPTS_MAX => {
-                attempt += 1
-            }
-            Err(error) => return Err(failed(bucket, "write", &key, &error)),
-        }
+) -> Result<Uploaded, RestoreError> {
+    let folder = TopicFolder::at(&topic.saved.folder).partition(PartitionId(index));
+    let catalog = Catalog::new(bucket.clone(), folder);
+    if topic
+        .partition(index)
+        .is_some_and(|planned| !planned.damage.needs_repair())
+        && let Some(manifest) = rebuild::fence(&catalog, generation).await?
+    {
+        return Ok(Uploaded::of(index, manifest, Damage::default()));
     }
+    let (manifest, damage) = rebuild::restore(&catalog, topic.saved.records, generation).await?;
+    Ok(Uploaded::of(index, manifest, damage))
 }

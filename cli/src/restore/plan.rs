@@ -1,5 +1,7 @@
 //! What a restore will do. Making the plan changes nothing, and finds the refusals of the new cluster.
 
+use std::collections::BTreeSet;
+
 use client::{Cluster, ConfigSource, NewTopic, Resource, retry};
 use config::{RESTORED, Restored};
 use futures_util::{StreamExt, TryStreamExt, stream};
@@ -16,7 +18,24 @@ use super::topic::{OldTopic, TOPICS_AT_ONCE};
 use crate::CliError;
 use crate::confirm::listed;
 
+/// By default, a cluster whose groups commit offsets writes a backup every ten minutes.
+const RECENT_MS: i64 = 15 * 60 * 1000;
+
 /// What the operator has asked for.
+pub struct Order<'a> {
+    pub scope: Scope<'a>,
+    pub mode: Mode,
+    pub replication_factor: Option<i16>,
+    pub topic_ids: &'a [String],
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Mode {
+    Real,
+    /// The bucket is only read, and the old cluster keeps it.
+    Drill,
+}
+
 #[derive(Clone, Copy)]
 pub enum Scope<'a> {
     Topic(&'a str),
@@ -44,14 +63,21 @@ impl<'a> Scope<'a> {
 
 pub struct Plan {
     pub source: Source,
+    pub mode: Mode,
     /// Sorted by name.
     pub topics: Vec<PlannedTopic>,
+    /// The topics that a drill leaves out, because it cannot write their repairs.
+    pub damaged: Vec<OldTopic>,
+    /// The latest backup or upload that was read. `None` also if an earlier run has restored topics.
+    pub last_write_ms: Option<i64>,
     /// `None`: only a topic is restored.
     pub cluster: Option<PlannedCluster>,
 }
 
 pub struct PlannedCluster {
     pub offsets: Vec<OffsetsBackup>,
+    /// Topics whose saved offsets were those of another topic with the same name, and are dropped.
+    pub replaced: Vec<String>,
     pub is_without_acls: bool,
     pub left_out: Vec<String>,
 }
@@ -63,6 +89,8 @@ pub struct PlannedTopic {
     pub configs: Configs,
     /// Names of the configs in which a topic that is kept differs from the backup.
     pub differing: Vec<String>,
+    /// Partitions that had uploads, and have no object any more.
+    pub gone: Vec<i32>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -81,9 +109,9 @@ impl Plan {
         bucket: &Bucket,
         destination: &Destination,
         mut source: Source,
-        scope: Scope<'_>,
-        replication_factor: Option<i16>,
+        order: &Order<'_>,
     ) -> Result<Plan, CliError> {
+        let (scope, replication_factor) = (order.scope, order.replication_factor);
         if let Scope::Cluster {
             is_without_acls,
             left_out,
@@ -99,7 +127,7 @@ impl Plan {
                 )));
             }
         }
-        let old = OldTopic::find(bucket, &source, |name| scope.includes(name)).await?;
+        let old = OldTopic::find(bucket, &source, |name| scope.includes(name), order.topic_ids).await?;
         if let Some(name) = scope.topic()
             && old.iter().all(|topic| topic.saved.records == SavedRecords::None)
         {
@@ -107,6 +135,16 @@ impl Plan {
                 "the bucket has no records of topic {name}: it was deleted, or was neither tiered nor compacted"
             )));
         }
+        let needs_repair = |topic: &OldTopic| {
+            topic
+                .uploaded
+                .iter()
+                .any(|partition| partition.damage.needs_repair())
+        };
+        let (damaged, old): (Vec<_>, Vec<_>) = old
+            .into_iter()
+            .partition(|topic| order.mode == Mode::Drill && needs_repair(topic));
+        let uploads = source.uploads(bucket).await?;
         let broker_count = i16::try_from(destination.broker_count).unwrap_or(i16::MAX);
         if replication_factor.is_some_and(|wanted| wanted > broker_count) {
             return Err(CliError::Usage(format!(
@@ -131,14 +169,20 @@ impl Plan {
         }
         let planned = stream::iter(old).map(async |old| {
             let name = old.saved.name.clone();
-            let Some(action) = action(cluster, destination, &old).await? else {
+            let Some(action) = action(cluster, destination, &old, order.mode).await? else {
                 return Ok::<_, CliError>(Err(name));
             };
             let differing = match action {
                 Action::Keep(None) => differing(cluster, &old).await?,
                 _ => Vec::new(),
             };
+            let had_uploads = uploads
+                .of(&old.saved.folder)
+                .filter(|_| action == Action::Restore);
             Ok(Ok(PlannedTopic {
+                gone: had_uploads
+                    .filter(|index| old.partition(*index).is_none())
+                    .collect(),
                 differing,
                 action,
                 replication_factor: replication_factor
@@ -156,25 +200,70 @@ impl Plan {
             )));
         }
         let topics: Vec<PlannedTopic> = planned.into_iter().flatten().collect();
-        let checks = stream::iter(&topics).map(|topic| topic.validate(cluster));
+        let checks = stream::iter(&topics).map(|topic| topic.validate(cluster, order.mode));
         checks.buffered(TOPICS_AT_ONCE).try_collect::<()>().await?;
+        let partitions = topics.iter().flat_map(|topic| &topic.old.uploaded);
+        let mut last_write_ms = partitions
+            .filter_map(|partition| partition.uploaded_ms)
+            .max()
+            .max(source.saved_ms);
         let whole = match scope {
             Scope::Topic(_) => None,
             Scope::Cluster {
                 is_without_acls,
                 left_out,
-            } => Some(PlannedCluster {
-                offsets: source.offsets(bucket).await?,
-                is_without_acls,
-                left_out: left_out.to_vec(),
-            }),
+            } => {
+                let (times_ms, mut offsets): (Vec<i64>, Vec<_>) =
+                    source.offsets(bucket).await?.into_iter().unzip();
+                last_write_ms = last_write_ms.max(times_ms.into_iter().max());
+                Some(PlannedCluster {
+                    replaced: drop_replaced(&mut offsets, &topics),
+                    offsets,
+                    is_without_acls,
+                    left_out: left_out.to_vec(),
+                })
+            }
         };
+        let is_repeated = topics
+            .iter()
+            .any(|topic| matches!(topic.action, Action::Keep(Some(_))));
         Ok(Plan {
             source,
+            mode: order.mode,
             topics,
+            damaged,
+            last_write_ms: last_write_ms.filter(|_| !is_repeated),
             cluster: whole,
         })
     }
+
+    /// The seconds since the old cluster's last write, if it may still run and this restore would fence it.
+    pub fn recent_write_s(&self) -> Option<i64> {
+        let age_ms = reactor::wall_ms().saturating_sub(self.last_write_ms?).max(0);
+        (self.mode == Mode::Real && age_ms < RECENT_MS).then_some(age_ms / 1000)
+    }
+}
+
+/// Removes the offsets that groups had in another topic with the name of a restored one. They would skip its records. Returns these names.
+fn drop_replaced(offsets: &mut [OffsetsBackup], topics: &[PlannedTopic]) -> Vec<String> {
+    let mut names = BTreeSet::new();
+    for OffsetsBackup { groups, folders, .. } in offsets {
+        let is_replaced = |name: &String| {
+            let position = topics.binary_search_by(|topic| topic.old.saved.name.cmp(name));
+            let saved = position.ok().map(|at| &topics[at].old.saved);
+            // The offsets in an empty topic become 0, which is right for any topic of that name.
+            let saved = saved.filter(|saved| saved.records != SavedRecords::None);
+            saved
+                .zip(folders.get(name))
+                .is_some_and(|(saved, folder)| saved.folder != *folder)
+        };
+        for of_group in groups.values_mut() {
+            names.extend(of_group.keys().filter(|name| is_replaced(name)).cloned());
+            of_group.retain(|name, _| !is_replaced(name));
+        }
+        groups.retain(|_, of_group| !of_group.is_empty());
+    }
+    names.into_iter().collect()
 }
 
 /// `None`: the new cluster has another topic of that name.
@@ -182,6 +271,7 @@ async fn action(
     cluster: &Cluster,
     destination: &Destination,
     old: &OldTopic,
+    mode: Mode,
 ) -> Result<Option<Action>, CliError> {
     let (saved, name) = (&old.saved, &old.saved.name);
     Ok(match (destination.topics.get(name), saved.records) {
@@ -195,7 +285,10 @@ async fn action(
             let configs = cluster.configs(&Resource::Topic(name.clone())).await?;
             let restored = configs.into_iter().find(|config| config.name == RESTORED);
             let restored = restored.and_then(|config| Restored::parse(&config.value?).ok());
-            let own = restored.filter(|restored| restored.prefix == saved.folder);
+            // The topic of a drill never uploads, so a real restore must not keep it.
+            let own = restored.filter(|restored| {
+                restored.prefix == saved.folder && restored.is_drill() == (mode == Mode::Drill)
+            });
             own.map(|restored| Action::Keep(Some(restored)))
         }
     })
@@ -257,12 +350,12 @@ async fn has_authorizer(cluster: &Cluster) -> Result<bool, CliError> {
 
 impl PlannedTopic {
     /// A refusal must come before the old cluster is fenced.
-    async fn validate(&self, cluster: &Cluster) -> Result<(), CliError> {
+    async fn validate(&self, cluster: &Cluster, mode: Mode) -> Result<(), CliError> {
         let restored = match self.action {
             Action::Keep(_) => return Ok(()),
             Action::CreateEmpty => None,
             Action::Restore => Some(Restored {
-                generation: 1,
+                generation: u64::from(mode == Mode::Real),
                 leader_epoch: 0,
                 producer_id: 0,
                 prefix: self.old.saved.folder.clone(),

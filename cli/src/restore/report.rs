@@ -6,10 +6,15 @@ use serde_json::{Value, json};
 use tiered::format::backup::SavedRecords;
 
 use super::apply::Outcome;
-use super::plan::{Action, Plan, PlannedCluster, PlannedTopic};
+use super::partition::Uploaded;
+use super::plan::{Action, Mode, Plan, PlannedCluster, PlannedTopic};
 use super::settings::{is_of_one_broker, resource_name};
+use super::topic::OldTopic;
 use crate::confirm::listed;
 use crate::output::{Table, number, time};
+
+/// The text names so many damaged objects of a partition. The JSON has all.
+const FAULTS_SHOWN_MAX: usize = 3;
 
 pub fn plan_text(plan: &Plan) -> String {
     let source = &plan.source;
@@ -31,7 +36,12 @@ pub fn plan_text(plan: &Plan) -> String {
             "also restored: configs ({configs}), groups with their offsets ({groups}), quotas ({quotas}), ACLs ({acls})"
         ));
     }
-    for (title, texts) in [("may be lost:", losses(plan)), ("note:", notes(plan))] {
+    let sections = [
+        ("damaged:", faults(plan)),
+        ("may be lost:", losses(plan)),
+        ("note:", notes(plan)),
+    ];
+    for (title, texts) in sections.into_iter().filter(|(_, texts)| !texts.is_empty()) {
         lines.push(title.to_owned());
         lines.extend(texts.iter().map(|text| format!("  - {text}")));
     }
@@ -59,6 +69,7 @@ pub fn outcome_text(outcome: &Outcome) -> String {
             .settings
             .failures
             .iter()
+            .chain(&outcome.drill_failures)
             .map(|failure| format!("not restored: {failure}")),
     );
     lines.join("\n")
@@ -71,7 +82,15 @@ pub fn json(plan: &Plan, outcome: Option<&Outcome>) -> Value {
         "from_cluster": plan.source.cluster_id,
         "backup_time": plan.source.saved_ms.map(time::format),
         "dry_run": outcome.is_none(),
+        "drill": plan.mode == Mode::Drill,
+        "last_write_time": plan.last_write_ms.map(time::format),
         "partitions": partitions(plan).to_json(),
+        "damaged": examined(plan).filter(|(_, partition)| partition.damage.needs_repair()).map(|(topic, partition)| json!({
+            "topic": topic.saved.name,
+            "partition": partition.index,
+            "faults": partition.damage.faults,
+            "lost_offsets": Vec::from_iter(partition.damage.lost.iter().map(|lost| [lost.start.0, lost.end.0 - 1])),
+        })).collect::<Value>(),
         "configs": configs,
         "groups": groups,
         "quotas": quotas,
@@ -84,7 +103,7 @@ pub fn json(plan: &Plan, outcome: Option<&Outcome>) -> Value {
             "kept": outcome.kept_count,
             "clamped_offsets": outcome.settings.clamped_count,
             "serving": outcome.not_ready.is_none(),
-            "failures": outcome.settings.failures,
+            "failures": Vec::from_iter(outcome.settings.failures.iter().chain(&outcome.drill_failures)),
         })),
     })
 }
@@ -160,12 +179,87 @@ fn restored_acl_count(plan: &Plan) -> usize {
     }
 }
 
+/// The partitions whose objects this restore is about. Those of a topic that is kept belong to the new cluster.
+fn examined(plan: &Plan) -> impl Iterator<Item = (&OldTopic, &Uploaded)> {
+    let restored = plan.topics.iter().filter(|topic| topic.action == Action::Restore);
+    let topics = restored.map(|topic| &topic.old).chain(&plan.damaged);
+    topics.flat_map(|topic| topic.uploaded.iter().map(move |partition| (topic, partition)))
+}
+
+fn faults(plan: &Plan) -> Vec<String> {
+    let mut lines = Vec::new();
+    for (topic, partition) in examined(plan) {
+        let faults = &partition.damage.faults;
+        lines.extend(faults.iter().take(FAULTS_SHOWN_MAX).cloned());
+        if let more @ 1.. = faults.len().saturating_sub(FAULTS_SHOWN_MAX) {
+            lines.push(format!(
+                "{more} more objects of {}-{}",
+                topic.saved.name, partition.index
+            ));
+        }
+    }
+    lines
+}
+
+/// What the damage in the bucket costs.
+fn losses_of_damage(plan: &Plan) -> Vec<String> {
+    let mut losses = Vec::new();
+    for (
+        topic,
+        Uploaded {
+            index, end, damage, ..
+        },
+    ) in examined(plan)
+    {
+        let name = format!("{}-{index}", topic.saved.name);
+        let keys = match topic.saved.records {
+            SavedRecords::Compacted => ". Their keys may have earlier values, also deleted keys",
+            SavedRecords::Tiered | SavedRecords::None => "",
+        };
+        losses.extend(damage.lost.iter().map(|lost| {
+            let (first, last) = (lost.start, lost.end.0 - 1);
+            format!("offsets {first} to {last} of {name}: no object has their records, and consumers will skip them{keys}")
+        }));
+        losses.extend(damage.undecided.iter().map(|first| {
+            format!("the transaction from offset {first} of {name}: its outcome is lost, so it is aborted")
+        }));
+        if damage.is_manifest_lost {
+            losses.push(format!(
+                "the log start of {name}: deleted records come back if the bucket still has their segment"
+            ));
+        }
+        if damage.has_unlisted {
+            losses.push(format!(
+                "the segments of {name} from offset {end} on: the manifest lacks them, as during an upload. If it is an old version, \
+                 remove it to have it rebuilt"
+            ));
+        }
+    }
+    for topic in &plan.topics {
+        let name = &topic.old.saved.name;
+        let gone = topic.gone.iter();
+        losses.extend(
+            gone.map(|index| {
+                format!("all records of {name}-{index}: it had uploads, but its folder is gone")
+            }),
+        );
+        let others = topic.old.namesakes.iter();
+        losses.extend(
+            others.map(|other| {
+                format!("another topic {name}, with {other}: --topic-id leaves it in the bucket")
+            }),
+        );
+    }
+    losses
+}
+
 fn losses(plan: &Plan) -> Vec<String> {
     let metadata = &plan.source.metadata;
     let mut losses = vec![
         "the records of each partition after its last record above: they were not uploaded".to_owned(),
         "parts of transactions: each partition ends at its own time, so a committed transaction may be incomplete".to_owned(),
     ];
+    losses.extend(losses_of_damage(plan));
     if let Some(topics) = named(plan, |topic| topic.old.saved.records == SavedRecords::None) {
         losses.push(format!(
             "all records of {topics}: neither tiered nor compacted with a backup"
@@ -199,6 +293,12 @@ fn losses(plan: &Plan) -> Vec<String> {
             "{topics}, with the offsets of groups there: left out by --without-topic"
         ));
     }
+    if !whole.replaced.is_empty() {
+        let topics = listed("topic", &whole.replaced);
+        losses.push(format!(
+            "the offsets of groups in {topics}: they were saved for another topic of that name"
+        ));
+    }
     if plan.source.saved_ms.is_none() {
         losses.push("all configs, quotas and ACLs, and all topics without uploads: no backup of the metadata can be read".to_owned());
     }
@@ -229,11 +329,29 @@ fn losses(plan: &Plan) -> Vec<String> {
 }
 
 fn notes(plan: &Plan) -> Vec<String> {
-    let mut notes = vec![match plan.cluster {
-        Some(_) => "the old cluster can never write to the bucket again; keep clients away from the new one until the restore has ended",
-        None => "the topic's objects belong to the new cluster from now on; the old one can never upload to them again",
+    let mut notes = vec![match (plan.mode, &plan.cluster) {
+        (Mode::Drill, _) => "this is a drill: the bucket is only read, and the old cluster goes on. Keep its clients away from this one",
+        (Mode::Real, Some(_)) => "the old cluster can never write to the bucket again; keep clients away from the new one until the restore has ended",
+        (Mode::Real, None) => "the topic's objects belong to the new cluster from now on; the old one can never upload to them again",
     }
     .to_owned()];
+    if let Some(age_s) = plan.recent_write_s() {
+        notes.push(format!(
+            "the old cluster wrote to the bucket {age_s} s ago, and may still run: stop it first, or test the restore with --drill"
+        ));
+    }
+    notes.push(
+        "the offsets from each partition's end on will be given again, to other records. An application that stores its own offsets, \
+         as Flink, Spark and some sinks do, must move them back to that end: otherwise it skips new records, or takes them for duplicates"
+            .to_owned(),
+    );
+    if examined(plan).any(|(_, partition)| partition.damage.needs_repair()) {
+        notes.push(match plan.mode {
+            Mode::Real => "the damaged objects are rebuilt from the segments. If you have copies of them, put them back first",
+            Mode::Drill => "a drill leaves out the topics with damaged objects. A real restore rebuilds these from the segments",
+        }
+        .to_owned());
+    }
     if restored_acl_count(plan) > 0 {
         notes.push(
             "the ACLs may lock you out: create the users first (`ringlog user create`), and name your own in the brokers' super.users"
@@ -249,7 +367,8 @@ fn notes(plan: &Plan) -> Vec<String> {
     }
     let is_taken = |topic: &PlannedTopic| {
         let own = topic.old.restored().map_or(0, |restored| restored.generation);
-        topic.action == Action::Restore
+        plan.mode == Mode::Real
+            && topic.action == Action::Restore
             && topic
                 .old
                 .uploaded
@@ -266,10 +385,11 @@ fn notes(plan: &Plan) -> Vec<String> {
     }) {
         notes.push(format!("fewer replicas than before: {topics}"));
     }
-    notes.push(
-        "retention applies as soon as a topic is restored, also to records that have expired meanwhile"
-            .to_owned(),
-    );
+    notes.push(match plan.mode {
+        Mode::Real => "retention applies as soon as a topic is restored, also to records that have expired meanwhile",
+        Mode::Drill => "the old cluster's retention goes on removing the oldest records of tiered topics",
+    }
+    .to_owned());
     notes
 }
 

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use futures_util::{StreamExt, TryStreamExt, stream};
 use tiered::bucket::{Bucket, BucketError};
 use tiered::format::TopicFolder;
-use tiered::format::backup::{self, BackupError, MetadataBackup, OffsetsBackup};
+use tiered::format::backup::{self, BackupError, MetadataBackup, OffsetsBackup, UploadsBackup};
 
 use crate::CliError;
 use crate::output::time;
@@ -83,8 +83,8 @@ impl Source {
         })
     }
 
-    /// The newest backup of each coordinator.
-    pub async fn offsets(&mut self, bucket: &Bucket) -> Result<Vec<OffsetsBackup>, CliError> {
+    /// The newest backup of each coordinator, with its time.
+    pub async fn offsets(&mut self, bucket: &Bucket) -> Result<Vec<(i64, OffsetsBackup)>, CliError> {
         let mut by_folder: BTreeMap<String, Vec<String>> = BTreeMap::new();
         for key in keys(bucket, &backup::offsets_folder(&self.cluster_id)).await? {
             if let Some((folder, _)) = backup::parse_key(&key) {
@@ -99,10 +99,45 @@ impl Source {
         let loaded: Vec<_> = loads.buffered(REQUESTS_AT_ONCE).try_collect().await?;
         let mut offsets = Vec::new();
         for (newest, damaged) in loaded {
-            offsets.extend(newest.map(|(_, backup)| backup));
+            offsets.extend(newest);
             self.damaged.extend(damaged);
         }
+        self.add_folders(bucket, &mut offsets).await?;
         Ok(offsets)
+    }
+
+    /// Earlier releases saved only the names of the topics. The backup of the metadata from that time has their folders.
+    async fn add_folders(
+        &self,
+        bucket: &Bucket,
+        offsets: &mut [(i64, OffsetsBackup)],
+    ) -> Result<(), CliError> {
+        let lacks_folders = |backup: &OffsetsBackup| backup.folders.is_empty() && !backup.groups.is_empty();
+        if !offsets.iter().any(|(_, backup)| lacks_folders(backup)) {
+            return Ok(());
+        }
+        let folder = backup::metadata_folder(&self.cluster_id);
+        let history = readable(bucket, &folder, backup::parse::<MetadataBackup>).await?;
+        for (saved_ms, backup) in offsets.iter_mut().filter(|(_, backup)| lacks_folders(backup)) {
+            let then = history
+                .iter()
+                .rfind(|(at_ms, _)| at_ms <= saved_ms)
+                .or(history.first());
+            let topics = then.into_iter().flat_map(|(_, metadata)| &metadata.topics);
+            backup.folders = topics
+                .map(|topic| (topic.name.clone(), topic.folder.clone()))
+                .collect();
+        }
+        Ok(())
+    }
+
+    /// The partitions that are known to have had uploads.
+    pub async fn uploads(&self, bucket: &Bucket) -> Result<UploadsBackup, CliError> {
+        let mut all = UploadsBackup::default();
+        for (_, one) in readable(bucket, &backup::uploads_folder(&self.cluster_id), backup::parse).await? {
+            all.merge(one);
+        }
+        Ok(all)
     }
 
     pub fn has(&self, topic: &str) -> bool {
@@ -146,6 +181,20 @@ async fn newest<T>(
     Ok(None)
 }
 
+/// All backups below a folder that can be read, with their times, in the order of their keys.
+async fn readable<T>(
+    bucket: &Bucket,
+    folder: &str,
+    parse: impl Fn(&[u8]) -> Result<T, BackupError>,
+) -> Result<Vec<(i64, T)>, CliError> {
+    let loads = stream::iter(keys(bucket, folder).await?).map(async |key| {
+        let content = get(bucket, &key).await?.and_then(|bytes| parse(&bytes).ok());
+        Ok::<_, CliError>(backup::parse_key(&key).map(|(_, saved_ms)| saved_ms).zip(content))
+    });
+    let loaded: Vec<_> = loads.buffered(REQUESTS_AT_ONCE).try_collect().await?;
+    Ok(loaded.into_iter().flatten().collect())
+}
+
 /// `None` if the object does not exist.
 pub async fn get(bucket: &Bucket, key: &str) -> Result<Option<Bytes>, CliError> {
     match bucket.get(key).await {
@@ -166,6 +215,6 @@ async fn keys(bucket: &Bucket, prefix: &str) -> Result<Vec<String>, CliError> {
     Ok(listed.into_iter().map(|object| object.key).collect())
 }
 
-pub fn failed(bucket: &Bucket, verb: &str, key: &str, error: &BucketError) -> CliError {
+fn failed(bucket: &Bucket, verb: &str, key: &str, error: &BucketError) -> CliError {
     CliError::Restore(format!("cannot {verb} {}/{key}: {error}", bucket.url()))
 }

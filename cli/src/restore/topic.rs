@@ -8,10 +8,12 @@ use metadata::controller::InternalTopic;
 use tiered::bucket::Bucket;
 use tiered::format::TopicFolder;
 use tiered::format::backup::{Configs, SavedRecords, SavedTopic};
+use types::{LeaderEpoch, UuidText};
 
 use super::partition::Uploaded;
 use super::source::Source;
 use crate::CliError;
+use crate::output::{number, time};
 
 /// Topics that are read or restored at a time.
 pub const TOPICS_AT_ONCE: usize = 8;
@@ -29,14 +31,17 @@ pub struct OldTopic {
     /// No backup has the topic, so its configs are guessed.
     pub is_newer: bool,
     pub uploaded: Vec<Uploaded>,
+    /// Summaries of the other topics of this name that have records, and that the operator has not chosen.
+    pub namesakes: Vec<String>,
 }
 
 impl OldTopic {
-    /// The topics that are wanted, by name.
+    /// The topics that are wanted, by name. `chosen_ids` decide between topics of one name.
     pub async fn find(
         bucket: &Bucket,
         source: &Source,
         is_wanted: impl Fn(&str) -> bool,
+        chosen_ids: &[String],
     ) -> Result<Vec<OldTopic>, CliError> {
         let metadata = &source.metadata;
         let own: BTreeSet<&str> = source.folders.iter().map(TopicFolder::as_str).collect();
@@ -54,30 +59,93 @@ impl OldTopic {
         let all = all.filter(|(topic, _)| !InternalTopic::is_one(&topic.name) && is_wanted(&topic.name));
         let loads = stream::iter(all).map(async |(saved, is_newer)| {
             let uploaded = match own.contains(saved.folder.as_str()) || saved.configs.contains_key(RESTORED) {
-                true => Uploaded::all(bucket, &saved.name, &TopicFolder::at(&saved.folder)).await?,
+                true => Uploaded::all(bucket, &saved).await?,
                 false => Vec::new(),
             };
             Ok::<_, CliError>(OldTopic::new(saved, is_newer, uploaded))
         });
         let loaded: Vec<OldTopic> = loads.buffered(TOPICS_AT_ONCE).try_collect().await?;
-        // A topic may have been deleted and created again since the backup. The folder with the latest records is the new one.
-        let mut by_name: BTreeMap<String, OldTopic> = BTreeMap::new();
+        if let Some(id) = chosen_ids
+            .iter()
+            .find(|id| loaded.iter().all(|topic| topic.id() != **id))
+        {
+            return Err(CliError::Restore(format!(
+                "--topic-id: no topic to restore has the id {id:?}"
+            )));
+        }
+        let mut by_name: BTreeMap<String, Vec<OldTopic>> = BTreeMap::new();
         for topic in loaded
             .into_iter()
             .filter(|topic| !(topic.is_newer && topic.uploaded.is_empty()))
         {
-            let is_later = |other: &OldTopic| topic.last_record_ms() >= other.last_record_ms();
-            if by_name.get(&topic.saved.name).is_none_or(is_later) {
-                by_name.insert(topic.saved.name.clone(), topic);
+            by_name.entry(topic.saved.name.clone()).or_default().push(topic);
+        }
+        let (mut topics, mut undecided) = (Vec::new(), Vec::new());
+        for (name, same) in by_name {
+            match OldTopic::choose(same, chosen_ids) {
+                Ok(topic) => topics.push(topic),
+                Err(each) => undecided.push(format!("topic {name} has {}", each.join(" and "))),
             }
         }
-        Ok(by_name.into_values().collect())
+        match undecided.is_empty() {
+            true => Ok(topics),
+            false => Err(CliError::Restore(format!(
+                "several topics of one name have records; choose one for each name with --topic-id: {}",
+                undecided.join("; ")
+            ))),
+        }
+    }
+
+    /// One of the topics of a name. The error has the summaries of those between which the operator must choose.
+    ///
+    /// The later one may be the right one, after a deletion. Or a deployment has created it in an empty cluster with the old id.
+    fn choose(mut same: Vec<OldTopic>, chosen_ids: &[String]) -> Result<OldTopic, Vec<String>> {
+        let rank = |topic: &OldTopic| (chosen_ids.contains(&topic.id()), topic.size_bytes() > 0);
+        same.sort_by_key(|topic| (rank(topic), topic.is_newer));
+        let mut best = same.pop().ok_or_else(Vec::new)?;
+        same.retain(|other| rank(other) != (false, false));
+        best.namesakes = same.iter().map(OldTopic::summary).collect();
+        match same.last().is_some_and(|second| rank(second).0 || !rank(&best).0) {
+            true => Err(same.iter().chain([&best]).map(OldTopic::summary).collect()),
+            false => Ok(best),
+        }
+    }
+
+    /// The id with which the folder was created.
+    fn id(&self) -> String {
+        let folder = TopicFolder::at(&self.saved.folder);
+        folder
+            .topic()
+            .map(|(_, id)| UuidText(id).to_string())
+            .unwrap_or_default()
+    }
+
+    fn size_bytes(&self) -> u64 {
+        self.uploaded.iter().map(|partition| partition.size_bytes).sum()
+    }
+
+    fn summary(&self) -> String {
+        let spans = self
+            .uploaded
+            .iter()
+            .map(|partition| partition.end.0 - partition.start.0);
+        format!(
+            "id {} ({} offsets, {}, last record {}, {} the backup)",
+            self.id(),
+            spans.fold(0, i64::saturating_add),
+            number::bytes(self.size_bytes()),
+            self.last_record_ms()
+                .map_or("without a time".to_owned(), time::format),
+            if self.is_newer { "not in" } else { "in" },
+        )
     }
 
     fn new(mut saved: SavedTopic, is_newer: bool, uploaded: Vec<Uploaded>) -> OldTopic {
         let last_index = uploaded.last().map_or(0, |last| last.index);
         saved.partition_count = saved.partition_count.max(last_index + 1);
-        if let Some(with_records) = uploaded.iter().find(|partition| partition.size_bytes > 0) {
+        // A rebuilt manifest only repeats what the backup says.
+        let with_records = uploaded.iter().filter(|partition| partition.size_bytes > 0);
+        if let Some(with_records) = with_records.min_by_key(|partition| partition.damage.is_manifest_lost) {
             saved.records = match with_records.is_compacted {
                 true => SavedRecords::Compacted,
                 false => SavedRecords::Tiered,
@@ -87,6 +155,7 @@ impl OldTopic {
             saved,
             is_newer,
             uploaded,
+            namesakes: Vec::new(),
         }
     }
 
@@ -100,6 +169,15 @@ impl OldTopic {
     /// Set if the old cluster had itself restored the topic.
     pub fn restored(&self) -> Option<Restored> {
         Restored::parse(self.saved.configs.get(RESTORED)?).ok()
+    }
+
+    /// The latest leader epoch of the old cluster that these partitions of the topic reveal.
+    pub fn latest_epoch(&self, partitions: &[Uploaded]) -> LeaderEpoch {
+        let first = LeaderEpoch(self.restored().map_or(0, |restored| restored.leader_epoch));
+        partitions
+            .iter()
+            .map(Uploaded::latest_epoch)
+            .fold(first, Ord::max)
     }
 
     fn last_record_ms(&self) -> Option<i64> {
