@@ -65,6 +65,10 @@ impl RemoteStorage {
 
     /// Checks the bucket until it passes, and again whenever the store refuses the broker. In between it makes no request.
     pub async fn watch(self: Arc<Self>, broker: BrokerId) {
+        if self.config.is_read_only {
+            // Every write waits for `is_writable`, which stays false.
+            return tracing::info!(url = self.bucket.url(), "the bucket is ready, for reads only");
+        }
         let pause_max = PAUSE_MAX.min(Duration::from_millis(
             self.config.task_interval_ms.saturating_mul(10),
         ));
