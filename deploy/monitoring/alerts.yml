@@ -158,3 +158,10 @@ groups:
     annotations:
       summary: "Segments of {{ $labels.topic }} on {{ $labels.instance }} wait for their upload since {{ $value | humanizeDuration }}"
       runbook: docs/OPERATIONS.md#ringloguploadslate
+  - alert: RinglogBackupsLate
+    expr: ringlog_remote_backup_lag_seconds > 600
+    for: 5m
+    labels: {severity: warning}
+    annotations:
+      summary: "{{ $labels.instance }} has written no backup of the metadata or the offsets for {{ $value | humanizeDuration }}"
+      runbook: docs/OPERATIONS.md#ringlogbackupslate

@@ -1,4 +1,4 @@
-//! Metrics of tiered storage, and its line of `/health`. A broker without a bucket has neither.
+//! Metrics of tiered storage, and its lines of `/health`. A broker without a bucket has neither.
 
 use std::sync::atomic::Ordering::Relaxed;
 
@@ -23,7 +23,7 @@ pub fn collect(node: &Node, out: &mut Snapshot) {
     }
 }
 
-/// One line, or nothing.
+/// One line for the uploads if they fail, and one for the backups.
 pub fn warning(node: &Node) -> String {
     let Some(remote) = &node.remote else {
         return String::new();
@@ -33,13 +33,17 @@ pub fn warning(node: &Node) -> String {
         partitions.find_map(|(_, status)| status.last_error)
     };
     let problem = remote.problem().map(|problem| problem.to_string());
-    match problem.or_else(failed) {
-        Some(cause) => format!(
-            "uploads fail, and old segments stay on the disks: {}\n",
-            types::printable::line(&cause)
-        ),
-        None => String::new(),
-    }
+    let line = |what: &str, cause: Option<String>| {
+        cause.map_or_else(String::new, |cause| {
+            format!("{what}: {}\n", types::printable::line(&cause))
+        })
+    };
+    let uploads = line(
+        "uploads fail, and old segments stay on the disks",
+        problem.or_else(failed),
+    );
+    let backups = remote.counters.backups.problem(reactor::now());
+    uploads + &line("backups of the metadata and the offsets are late", backups)
 }
 
 fn downloads(reads: &ReadCounters, out: &mut Snapshot) {
@@ -92,6 +96,19 @@ fn bucket(remote: &RemoteStorage, out: &mut Snapshot) {
         "1 while the broker may write to its bucket.",
         &[],
         f64::from(u8::from(remote.is_writable())),
+    );
+    let backups = &remote.counters.backups;
+    out.gauge(
+        "remote_backup_lag_seconds",
+        "Time for which the backups of the metadata and the offsets have been behind.",
+        &[],
+        backups.lag(reactor::now()).as_secs_f64(),
+    );
+    out.counter(
+        "remote_backup_errors",
+        "Attempts at a backup that failed.",
+        &[],
+        backups.errors.get(),
     );
     for verb in Verb::ALL {
         for outcome in Outcome::ALL {

@@ -38,6 +38,7 @@ FAULTS = {
     "RinglogAuditEventsLost": {"ringlog_audit_events_lost_total": (ONE, RISING)},
     "RinglogBucketNotWritable": {"ringlog_remote_writable": (ONE, ZERO)},
     "RinglogUploadsLate": {'ringlog_remote_copy_lag_seconds{topic="orders"}': ("30x30", "0+60x30")},
+    "RinglogBackupsLate": {"ringlog_remote_backup_lag_seconds": ("30x30", "0+60x30")},
 }
 # The machine of the test decides these: its disk may be nearly full, or it may stand still for seconds.
 OF_THE_MACHINE = {"RinglogDiskFillsUp", "RinglogSlowProduce"}

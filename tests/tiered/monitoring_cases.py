@@ -63,3 +63,14 @@ def run(t, store):
             assert status == 200 and text.startswith("ok\nuploads fail"), text
             assert "held back" in broker.http(f"/console/topic?name={TOPIC}")[1]
         wait_until(lambda: reasons() == {} and tiers()["lag_bytes"] == 0, "the uploads to catch up")
+
+    with t.case("backups that fail show with their cause, until one is written"):
+        with place.proxy.fail(403, "PUT", "/cluster/", code="AccessDenied"):
+            shell.text("config set --topic plain retention.ms=7654321")
+            wait_until(lambda: "backups_late" in reasons(), "the verdict")
+            assert "denied" in reasons()["backups_late"][0], reasons()
+            assert sample(broker, "remote_backup_lag_seconds") > 0 and sample(broker, "remote_backup_errors_total") > 0
+            status, text = broker.http("/health")
+            assert status == 200 and "\nbackups of the metadata" in text, text
+        wait_until(lambda: reasons() == {} and sample(broker, "remote_backup_lag_seconds") == 0, "the backup")
+        assert any(b"7654321" in (place.get(key) or b"") for key in place.keys("/cluster/metadata/"))

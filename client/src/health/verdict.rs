@@ -91,7 +91,7 @@ struct Rule {
 }
 
 /// The worst first, and within a status causes before their effects.
-const RULES: [Rule; 17] = [
+const RULES: [Rule; 18] = [
     Rule {
         code: "no_controller",
         status: Status::Unavailable,
@@ -210,6 +210,17 @@ const RULES: [Rule; 17] = [
                 Some(cause) => format!("{}-{} ({cause})", late.topic, late.partition),
                 None => format!("{}-{}", late.topic, late.partition),
             }))
+        },
+    },
+    Rule {
+        code: "backups_late",
+        status: Status::Degraded,
+        problem: "brokers whose backups fail or are late, so a restore would bring old configs, ACLs and offsets",
+        action: "mend the cause, such as the bucket's permissions for the folder `cluster`; backups continue by themselves",
+        find: |seen| {
+            let of_broker =
+                |(id, bucket): &(i32, Bucket)| Some(format!("{id} ({})", bucket.backup_problem.as_ref()?));
+            any(seen.buckets.iter().filter_map(of_broker))
         },
     },
     Rule {
