@@ -318,7 +318,7 @@ impl<'a> Replay<'a> {
         }
         self.damage.lose(lost.clone());
         let mut markers = self.markers_in(&lost);
-        markers.entry(lost.end.saturating_add(-1)).or_insert(None);
+        markers.entry(lost.end.saturating_add(-1)).or_default();
         for (offset, marker) in markers {
             let epoch = self.epoch_at(offset).unwrap_or(LeaderEpoch(0));
             let mut builder = BatchBuilder::new(offset).leader_epoch(epoch);
@@ -411,7 +411,7 @@ impl Output {
 /// The kind and the coordinator epoch. `None` if compaction has removed the record.
 fn marker_of(batch: &Batch<'_>) -> Option<(ControlRecordType, i32)> {
     let records = batch.records(MAX_DECOMPRESSED_BYTES).ok()?;
-    let record = (&records).into_iter().next()?.ok()?;
+    let record = records.iter().next()?.ok()?;
     let kind = ControlRecordType::parse(record.key?).ok()?;
     Some((
         kind,

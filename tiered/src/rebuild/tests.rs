@@ -106,7 +106,7 @@ async fn content(catalog: &Catalog, manifest: &Manifest) -> String {
             .bytes;
         for batch in Batches::new(&bytes).map(Result::unwrap) {
             let records = batch.records(MAX_DECOMPRESSED_BYTES).unwrap();
-            let word = match (&records).into_iter().next().map(Result::unwrap) {
+            let word = match records.iter().next().map(Result::unwrap) {
                 None => "_",
                 Some(record) if record.key == Some(&ControlRecordType::Abort.key()[..]) => "a",
                 Some(_) if batch.attributes().is_control() => "c",
