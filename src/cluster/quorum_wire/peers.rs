@@ -1,7 +1,9 @@
 //! Requests to other replicas.
 
+use std::cell::Cell;
 use std::io;
 use std::rc::Rc;
+use std::time::Duration;
 
 use config::Endpoint;
 use futures_util::future::LocalBoxFuture;
@@ -9,10 +11,14 @@ use kafka_protocol::protocol::Request as Message;
 use metadata::quorum::{NoAnswer, Request, Response};
 use metadata::store::kraft::{QuorumNetwork, QuorumPeers, QuorumServer};
 use net::client::ClientError;
+use reactor::Instant;
 
 use super::{Meeting, Replica, asks, describe, responses};
 use crate::cluster::connection_pool::{ConnectionPool, Purpose};
 use crate::cluster::connector::Connector;
+
+/// A rejected replica tries again several times a second.
+const WARN_EVERY: Duration = Duration::from_secs(10);
 
 /// Connects the replica to others, and lets the control listener find it.
 #[derive(Debug)]
@@ -42,6 +48,7 @@ struct WirePeers {
     /// The replica that asks.
     own: Option<QuorumServer>,
     connections: Rc<ConnectionPool>,
+    warned_at: Rc<Cell<Option<Instant>>>,
 }
 
 impl QuorumPeers for WirePeers {
@@ -56,11 +63,7 @@ impl QuorumPeers for WirePeers {
             let answer = peers.send(&to, cluster_id.as_deref(), &request).await?;
             // A replica without an id may be rejected by another one that has learned the id sooner.
             if answer.is_none() && searching.is_none() {
-                tracing::warn!(
-                    host = to.host,
-                    port = to.port,
-                    "a member refuses this one: has it another cluster id?"
-                );
+                peers.warn(&to, "a member refuses this one: has it another cluster id?");
             }
             // Records of one cluster must not be stored under the id of another.
             let is_current = peers.cluster_id() == cluster_id;
@@ -74,6 +77,15 @@ impl WirePeers {
         WirePeers {
             own,
             connections: Rc::new(ConnectionPool::new(connector.clone())),
+            warned_at: Rc::default(),
+        }
+    }
+
+    fn warn(&self, to: &Endpoint, message: &str) {
+        let (now, last) = (reactor::now(), self.warned_at.get());
+        if last.is_none_or(|last| now.saturating_since(last) >= WARN_EVERY) {
+            self.warned_at.set(Some(now));
+            tracing::warn!(host = to.host, port = to.port, "{message}");
         }
     }
 
@@ -88,10 +100,9 @@ impl WirePeers {
         if own.consider(to, &offer) {
             return Ok(());
         }
-        tracing::warn!(
-            host = to.host,
-            port = to.port,
-            "a member has other voters or another cluster id: check ringlog.store, or set ringlog.cluster.id to join it"
+        self.warn(
+            to,
+            "a member has other voters or another cluster id: check ringlog.store, or set ringlog.cluster.id to join it",
         );
         Err(NoAnswer::Lost)
     }
