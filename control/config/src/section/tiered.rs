@@ -21,7 +21,7 @@ pub(super) const SECTION: Section = Section {
             .one_of(&["keys", "environment", "instance"])
             .doc(
                 "Source of the bucket's credentials. keys: ringlog.remote.access.key and ringlog.remote.secret.key; \
-                 environment: the cloud's usual variables; instance: the machine's metadata service.",
+                 environment: the cloud's usual variables; instance: the identity of the pod or the machine.",
             ),
         password("ringlog.remote.access.key")
             .doc("S3: the id of the access key. Azure: the name of the storage account, also with instance."),
