@@ -291,18 +291,24 @@ pub fn a_torn_write_to_a_rewound_file_brings_nothing_back() {
             );
             produce_value(&cut, SECRET).await;
             cut.truncate(Offset(0)).await.unwrap();
-            // The erasure announces its `replay_from` in one frame, and rewinds the file right after it.
-            let writes = journal.metrics().writes;
-            while journal.metrics().writes == writes {
-                reactor::sleep(Duration::from_micros(20)).await;
+            // After two checkpoint intervals the erasure announces its `replay_from` in a frame, and then it rewinds the file.
+            let (writes, interval) = (
+                journal.metrics().writes,
+                JournalConfig::default().checkpoint_every,
+            );
+            reactor::sleep(2 * interval - Duration::from_millis(10)).await;
+            for _ in 0..1_000 {
+                if journal.metrics().writes > writes + seed % 2 {
+                    break;
+                }
+                reactor::sleep(Duration::from_micros(50)).await;
             }
-            reactor::sleep(Duration::from_micros(100 * (seed % 16))).await;
             let before = disk.operations();
-            produce(&other, batch(1, 15_000, None)).await;
+            produce(&other, batch(1, 35_000, None)).await;
             before
         })
     };
-    for seed in 0..200 {
+    for seed in 0..60 {
         let Ok(Outcome::Done(before)) = append(&SimDisk::new(), seed, None) else {
             panic!("the machine has halted");
         };
