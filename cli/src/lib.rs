@@ -58,6 +58,7 @@ pub use log::Log;
 pub use matcher::Matcher;
 pub use place::{Place, parse_place};
 pub use probe::Probe;
+pub use restore::RestoreCluster;
 pub use produce::Produce;
 pub use profile::Profile;
 pub use quota::Quota;

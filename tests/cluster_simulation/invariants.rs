@@ -57,6 +57,10 @@ pub const NAMED_OBJECTS: &str = "no object that a manifest names is deleted";
 pub const IN_RANGE: &str = "no consumer gets OFFSET_OUT_OF_RANGE inside the log";
 /// After a new leader has swept, the bucket has only what the manifests name. A deleted topic has nothing.
 pub const NO_ORPHAN: &str = "no orphan remains after the sweep";
+/// Neither a lost object, nor a lost replica, nor a restore makes a broker delete a record from the bucket.
+pub const ONLY_RELEASED: &str = "only released objects are deleted";
+/// After the loss of a cluster or of an only replica, consumers get every record of the intact segments in the bucket.
+pub const RESTORED: &str = "uploaded records come back";
 /// All answers give the same schema for an id, also after that schema was deleted and its records were compacted.
 pub const ONE_SCHEMA: &str = "no id has two schemas";
 /// A registration that was answered keeps its subject and its id until a client deletes it permanently.

@@ -29,6 +29,7 @@ mod reader;
 mod repeatable;
 mod replicas;
 mod restarts;
+mod restore;
 mod scenario;
 mod schema_registry;
 mod share_history;
@@ -49,7 +50,7 @@ use reactor::sim::seeds;
 use crate::scenario::Entry;
 
 /// The last one takes the most time.
-static SCENARIOS: [Entry; 17] = [
+static SCENARIOS: [Entry; 18] = [
     Entry::of::<first_requests::FirstRequests>(),
     Entry::of::<late_fetch::LateFetch>(),
     Entry::of::<checkpoint::Checkpoint>(),
@@ -65,6 +66,7 @@ static SCENARIOS: [Entry; 17] = [
     Entry::of::<full_disk::FullDisk>(),
     Entry::of::<tiering::LongOutage>(),
     Entry::of::<tiering::Tiered>(),
+    Entry::of::<restore::Restore>(),
     Entry::of::<damage::Damage>(),
     Entry::of::<faults::Faults>(),
 ];

@@ -25,6 +25,8 @@ pub struct Producer {
     pub acks: Acks,
     /// Pause between two batches.
     pub pause: Duration,
+    /// Number of different keys. `None`: records have no key.
+    pub key_count: Option<u64>,
     access: Rc<Access>,
     identity: Option<(ProducerId, ProducerEpoch)>,
     /// For each partition: the next record, and its sequence under the current producer id.
@@ -52,6 +54,7 @@ impl Producer {
             number,
             acks,
             pause,
+            key_count: None,
             access,
             identity: None,
             next: vec![(0, 0); partition_count],
@@ -204,7 +207,9 @@ impl Producer {
             batch = batch.producer(id, epoch, Sequence(self.next[partition].1));
         }
         for record in records {
-            batch.append(Timestamp(reactor::wall_ms()), None, Some(&record.to_value()));
+            let key = self.key_count.map(|count| (record.number % count).to_string());
+            let (key, value) = (key.as_ref().map(String::as_bytes), record.to_value());
+            batch.append(Timestamp(reactor::wall_ms()), key, Some(&value));
         }
         batch.build().expect("a batch of few records")
     }
@@ -212,11 +217,15 @@ impl Producer {
 
 /// Creates the topic; retries until it exists.
 pub async fn create_topic(access: &Access, replication_factor: i16) {
-    create_topic_with(access, replication_factor, &[]).await;
+    create_topic_with::<i64>(access, replication_factor, &[]).await;
 }
 
 /// Creates the topic with these configs; retries until it exists.
-pub async fn create_topic_with(access: &Access, replication_factor: i16, configs: &[(&'static str, i64)]) {
+pub async fn create_topic_with<V: ToString>(
+    access: &Access,
+    replication_factor: i16,
+    configs: &[(&'static str, V)],
+) {
     use kafka_protocol::messages::CreateTopicsRequest;
     use kafka_protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
     let configs = configs.iter().map(|(name, value)| {

@@ -66,10 +66,20 @@ struct Restore {
 
 impl RestoreCluster {
     pub fn run(self) -> Result<(), CliError> {
-        self.restore.run(Scope::Cluster {
+        self.restore.run(self.scope())
+    }
+
+    /// Restores through connections that the caller has made, and neither prints nor asks. The simulation of clusters calls this.
+    pub async fn run_unattended(&self, cluster: &Cluster, bucket: &Bucket) -> Result<(), CliError> {
+        let (plan, destination) = self.restore.plan(cluster, bucket, self.scope()).await?;
+        exit_of(&apply::restore(cluster, bucket, &plan, &destination.cluster_id).await?)
+    }
+
+    fn scope(&self) -> Scope<'_> {
+        Scope::Cluster {
             is_without_acls: self.without_acls,
             left_out: &self.without_topic,
-        })
+        }
     }
 }
 
@@ -86,8 +96,12 @@ impl Restore {
             .run(async |cluster| self.restore(&cluster, &bucket, scope).await)
     }
 
-    async fn restore(&self, cluster: &Cluster, bucket: &Bucket, scope: Scope<'_>) -> Result<(), CliError> {
-        let topic = scope.topic();
+    async fn plan(
+        &self,
+        cluster: &Cluster,
+        bucket: &Bucket,
+        scope: Scope<'_>,
+    ) -> Result<(Plan, Destination), CliError> {
         let order = Order {
             scope,
             mode: if self.drill { Mode::Drill } else { Mode::Real },
@@ -99,10 +113,15 @@ impl Restore {
             bucket,
             self.from_cluster.as_deref(),
             &destination.cluster_id,
-            topic,
+            scope.topic(),
         )
         .await?;
         let plan = Plan::make(cluster, bucket, &destination, source, &order).await?;
+        Ok((plan, destination))
+    }
+
+    async fn restore(&self, cluster: &Cluster, bucket: &Bucket, scope: Scope<'_>) -> Result<(), CliError> {
+        let (plan, destination) = self.plan(cluster, bucket, scope).await?;
         let is_json = self.target.json;
         if !is_json {
             // A restore must not begin if nobody can read what it loses.
@@ -115,7 +134,7 @@ impl Restore {
             output::emit(is_json, || report::json(&plan, None), text);
             return Ok(());
         }
-        let change = match topic {
+        let change = match scope.topic() {
             Some(topic) => format!("Restore topic {topic} of cluster {}", plan.source.cluster_id),
             None => format!("Restore cluster {}", plan.source.cluster_id),
         };
@@ -136,18 +155,22 @@ impl Restore {
             || report::json(&plan, Some(&outcome)),
             || report::outcome_text(&outcome),
         );
-        if !outcome.drill_failures.is_empty() {
-            return Err(CliError::Restore(
-                "the drill has not restored all records".to_owned(),
-            ));
-        }
-        match outcome.settings.failures.len() {
-            0 => Ok(()),
-            failed => Err(CliError::Some {
-                failed,
-                total: outcome.settings.change_count,
-                what: "changes of configs, offsets, quotas and ACLs",
-            }),
-        }
+        exit_of(&outcome)
+    }
+}
+
+fn exit_of(outcome: &apply::Outcome) -> Result<(), CliError> {
+    if !outcome.drill_failures.is_empty() {
+        return Err(CliError::Restore(
+            "the drill has not restored all records".to_owned(),
+        ));
+    }
+    match outcome.settings.failures.len() {
+        0 => Ok(()),
+        failed => Err(CliError::Some {
+            failed,
+            total: outcome.settings.change_count,
+            what: "changes of configs, offsets, quotas and ACLs",
+        }),
     }
 }

@@ -13,5 +13,8 @@ mod scenario;
 mod stage;
 mod topic;
 
+pub use audit::partition_of;
+pub use episodes::quick_bucket;
 pub use outage::LongOutage;
 pub use scenario::Tiered;
+pub use stage::directory;
