@@ -61,10 +61,17 @@ impl Partition {
     /// Records what a manifest has confirmed ([`engine::log::Log::confirm_remote`]), and tells the followers.
     pub async fn confirm_remote(&self, part: RemotePart) -> Result<(), DiskFault> {
         self.log.confirm_remote(part).await?;
-        for follower in &*self.followers.borrow() {
-            follower.watermarks_changed(&self.id);
-        }
+        self.announce_remote_part();
         Ok(())
+    }
+
+    /// Makes the next responses to the followers carry the remote part, unless they know it.
+    pub fn announce_remote_part(&self) {
+        if self.log.remote_part().is_some() {
+            for follower in &*self.followers.borrow() {
+                follower.watermarks_changed(&self.id);
+            }
+        }
     }
 
     /// Records the leader's remote part, in a task that no fetch waits for.

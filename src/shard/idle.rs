@@ -102,6 +102,8 @@ async fn close(shard: &Rc<Shard>, key: &TopicIdPartition, may: impl Fn(&Partitio
     };
     let visit_ms = next_visit_ms(shard, &partition);
     let is_closed = partition.has_unchanged_files() || close_log(&partition).await;
+    // A response that was made while the log was closing lacks the last upload. Without it, the followers keep their segments.
+    partition.announce_remote_part();
     // a change of the configuration reaches open logs and closed ones, but not this one while it closes
     let is_outdated = topic_config::is_outdated(shard, &partition);
     // The cleaner may have been busy with other logs, or only the close has synced the last segments.
