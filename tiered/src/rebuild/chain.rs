@@ -95,7 +95,13 @@ impl Listing {
     }
 
     /// The links that cover `offsets` without a hole or an overlap. `entries` are sorted by their base offsets.
-    pub(super) fn chain(&self, entries: &[Entry], offsets: Range<Offset>, lineage: &Lineage) -> Vec<Link> {
+    pub(super) fn chain(
+        &self,
+        entries: &[Entry],
+        offsets: Range<Offset>,
+        lineage: &Lineage,
+        is_compacted: bool,
+    ) -> Vec<Link> {
         let mut entries = entries.iter().filter(|entry| lineage.includes(entry)).peekable();
         let (mut links, mut covering, mut from) = (Vec::new(), Vec::new(), offsets.start);
         while from < offsets.end {
@@ -103,12 +109,25 @@ impl Listing {
                 entries.next_if(|entry| entry.base_offset <= from).copied()
             }));
             covering.retain(|entry: &Entry| entry.end > from);
-            // Of two copies of a compacted log, the later one has the longer or the smaller segments. An earlier one before a later
-            // one could have a key whose tombstone is gone.
-            let best = covering.iter().max_by_key(|entry| {
+            let fit = |entry: &Entry| {
                 let is_whole = self.size_bytes(entry.name) == Some(entry.size_bytes);
-                let fits = (is_whole, entry.base_offset == from, entry.indexes_bytes > 0);
-                (fits, entry.name.writer, entry.end, Reverse(entry.size_bytes))
+                let generation = entry.name.writer.generation;
+                (
+                    is_whole,
+                    entry.base_offset == from,
+                    entry.indexes_bytes > 0,
+                    generation,
+                )
+            };
+            let best = covering.iter().max_by(|one, other| {
+                // The later copy of a compacted log has a later writer, or longer or smaller segments.
+                let age = |entry: &Entry| (entry.name.writer, entry.end, Reverse(entry.size_bytes));
+                let later = age(one).cmp(&age(other));
+                // Timeline of the loss with the later copy: the cleaner removes a record, because its key has a newer one. The cluster
+                // is lost before the upload of that copy has reached the newer record.
+                fit(one)
+                    .cmp(&fit(other))
+                    .then(if is_compacted { later.reverse() } else { later })
             });
             let entry = best.copied().unwrap_or_else(|| {
                 let name = ObjectName {

@@ -173,7 +173,7 @@ async fn listed_links(
                 damage.faults.push(fault);
                 let offsets = page.base_offset..page.end;
                 let entries = listing.entries(catalog, offsets.clone(), &released).await?;
-                links.extend(listing.chain(&entries, offsets, &lineage));
+                links.extend(listing.chain(&entries, offsets, &lineage, manifest.compacted_to.is_some()));
             }
         }
     }
@@ -205,6 +205,11 @@ async fn found_links(
         .max()
         .unwrap_or(Offset::ZERO);
     manifest.compacted_to = (records == SavedRecords::Compacted).then_some(manifest.log_start);
-    let links = listing.chain(&entries, manifest.log_start..manifest.end, &lineage);
+    let links = listing.chain(
+        &entries,
+        manifest.log_start..manifest.end,
+        &lineage,
+        manifest.compacted_to.is_some(),
+    );
     Ok((manifest, links))
 }

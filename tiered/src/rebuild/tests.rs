@@ -216,15 +216,15 @@ fn the_list_follows_the_latest_leader() {
     });
 }
 
-/// Breaks in production: a deleted key returns, or the end of the log is lost because its new copy was not complete.
+/// Breaks in production: keys or the end of the log are lost, because its new copy was not complete.
 #[test]
-fn the_later_copy_of_a_compacted_log_comes_first() {
+fn the_earlier_copy_of_a_compacted_log_comes_first() {
     run(async |catalog| {
         upload(&catalog, 0, 0, "x", "rr").await;
         upload(&catalog, 2, 0, "x", "rrrr").await;
         upload(&catalog, 0, 0, "y", "-r-r").await;
         let (manifest, damage) = restored(&catalog, Compacted, 1).await;
-        assert_eq!(content(&catalog, &manifest).await, "1y 3y 4x 5x");
+        assert_eq!(content(&catalog, &manifest).await, "0x 1x 2x 3x 4x 5x");
         assert!(manifest.compacted_to.is_some() && damage.lost.is_empty());
     });
 }
