@@ -10,7 +10,7 @@ const ARROWS: [(&str, &[&str]); 20] = [
     ("wire", &["types"]),
     ("reactor", &[]),
     ("engine", &["reactor", "types"]),
-    ("tiered", &["config", "engine", "reactor", "types"]),
+    ("tiered", &["config", "engine", "net", "reactor", "types"]),
     ("net", &["config", "reactor", "types", "wire"]),
     ("config", &["types"]),
     ("coordinator", &["metadata", "types", "wire"]),

@@ -1,9 +1,10 @@
 //! The flags of the two commands, and the order of their steps.
 
 use std::io::IsTerminal;
+use std::time::Duration;
 
 use clap::Args;
-use client::Cluster;
+use client::{ClientConfig, Cluster, Security};
 use tiered::bucket::Bucket;
 
 use super::destination::Destination;
@@ -69,10 +70,22 @@ impl RestoreCluster {
         self.restore.run(self.scope())
     }
 
-    /// Restores through connections that the caller has made, and neither prints nor asks. The simulation of clusters calls this.
-    pub async fn run_unattended(&self, cluster: &Cluster, bucket: &Bucket) -> Result<(), CliError> {
-        let (plan, destination) = self.restore.plan(cluster, bucket, self.scope()).await?;
-        exit_of(&apply::restore(cluster, bucket, &plan, &destination.cluster_id).await?)
+    /// Restores on the caller's reactor and without a login. It neither prints the plan nor asks. The simulation of clusters calls this.
+    pub async fn run_unattended(
+        &self,
+        bootstrap: String,
+        timeout: Duration,
+        bucket: &Bucket,
+    ) -> Result<(), CliError> {
+        let config = ClientConfig {
+            bootstrap,
+            timeout,
+            patience: timeout,
+            security: Security::default(),
+        };
+        let cluster = Cluster::connect(config).await?;
+        let (plan, destination) = self.restore.plan(&cluster, bucket, self.scope()).await?;
+        exit_of(&apply::restore(&cluster, bucket, &plan, &destination.cluster_id).await?)
     }
 
     fn scope(&self) -> Scope<'_> {

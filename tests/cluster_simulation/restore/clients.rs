@@ -5,7 +5,6 @@ use std::time::Duration;
 
 use clap::{Args, FromArgMatches};
 use cli::RestoreCluster;
-use client::{ClientConfig, Security};
 use kafka_protocol::messages::MetadataRequest;
 use tiered::bucket::Bucket;
 use types::ErrorCode;
@@ -16,6 +15,7 @@ use crate::invariants::RESTORED;
 
 /// The operator's number among the clients of the bucket. Those of brokers are lower.
 pub const OPERATOR: usize = 100;
+const TIMEOUT: Duration = Duration::from_secs(5);
 
 pub async fn cluster_id(access: &Access) -> String {
     loop {
@@ -40,19 +40,8 @@ pub async fn restore(bucket: Bucket, brokers: Vec<SocketAddr>, old_id: String) {
     let matches = RestoreCluster::augment_args(clap::Command::new("restore")).get_matches_from(words);
     let command = RestoreCluster::from_arg_matches(&matches).expect("valid flags");
     let brokers: Vec<String> = brokers.iter().map(SocketAddr::to_string).collect();
-    let config = ClientConfig {
-        bootstrap: brokers.join(","),
-        timeout: Duration::from_secs(5),
-        patience: Duration::from_secs(5),
-        security: Security::default(),
-    };
-    loop {
-        if let Ok(cluster) = client::Cluster::connect(config.clone()).await {
-            match command.run_unattended(&cluster, &bucket).await {
-                Ok(()) => return,
-                Err(error) => reactor::sim::trace_line(&format!("the restore has failed: {error}")),
-            }
-        }
+    while let Err(error) = command.run_unattended(brokers.join(","), TIMEOUT, &bucket).await {
+        reactor::sim::trace_line(&format!("the restore has failed: {error}"));
         reactor::sleep(Duration::from_secs(1)).await;
     }
 }
