@@ -116,6 +116,8 @@ types::planted_bugs! {
         ErasedBeforeReplayFrom,
         /// The first write to a journal file that begins again may cover several of its old frames.
         RewoundWithLargeFrame,
+        /// The same, for the only file of a journal that has no room to grow.
+        OnlyFileRewoundWithLargeFrame,
         /// A new log start counts as durable before its directory is synced.
         LogStartNotSynced,
     }

@@ -228,9 +228,10 @@ fn release(shared: &Rc<Shared>, logs: &[Rc<LogInner>]) {
     }
     state.replay_from = oldest;
     state.checkpoints += 1;
-    let is_freed = state.files.release(oldest);
+    // A writer that finds no room asks for the next checkpoint at once. Woken in vain, it would keep both tasks busy.
+    let has_room = state.files.release(oldest) || state.is_stuck();
     drop(state);
-    if is_freed {
+    if has_room {
         shared.work.notify_one();
     }
 }

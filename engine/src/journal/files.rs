@@ -159,19 +159,15 @@ impl Files {
         self.is_in_need = false;
     }
 
-    /// Rewinds the only file if the ring waits for a second one that the disk has no room for.
-    pub(super) fn rewind_if_stuck(&mut self) {
-        if self.may_rewind() {
-            self.rewind();
-        }
-    }
-
-    fn may_rewind(&self) -> bool {
+    /// Whether the ring waits for a second file that the disk has no room for, and its only file could be rewound instead.
+    pub(super) fn is_stuck(&self) -> bool {
         let is_alone = self.full.is_empty() && self.free.is_empty();
-        self.is_in_need && self.cannot_grow && is_alone && self.current.is_below(self.released)
+        let file = &self.current;
+        let is_released = file.has_frames_up_to(self.released) && file.is_below(self.released);
+        self.is_in_need && self.cannot_grow && is_alone && is_released && !file.is_erasing()
     }
 
-    /// Frees the files whose frames are all below `replay_from`. Returns whether there is new room for frames.
+    /// Frees the files whose frames are all below `replay_from`. Returns whether there were any.
     pub(super) fn release(&mut self, replay_from: u64) -> bool {
         self.released = replay_from;
         let count = self
@@ -183,7 +179,7 @@ impl Files {
             file.end_round();
             self.free.push_back(file);
         }
-        count > 0 || self.may_rewind()
+        count > 0
     }
 
     /// The file that takes the next frame.
@@ -233,9 +229,9 @@ impl Files {
         self.free.extend(file.map(RingFile::new));
     }
 
-    /// Size of the largest frame that fits into a file.
+    /// Size of the largest frame that fits into a file, behind its header and the empty frame of a rewind.
     pub(super) fn frame_bytes_max(&self) -> u64 {
-        self.layout.file_bytes - BLOCK_BYTES as u64
+        self.layout.file_bytes - 2 * BLOCK_BYTES as u64
     }
 }
 

@@ -25,7 +25,7 @@ use super::config::JournalConfig;
 use super::erase;
 use super::error::JournalFault;
 use super::files::Files;
-use super::format::{EntryHeader, EntryKind, FRAME_HEADER_BYTES, entry_bytes, frame_bytes};
+use super::format::{BLOCK_BYTES, EntryHeader, EntryKind, FRAME_HEADER_BYTES, entry_bytes, frame_bytes};
 use super::group::Group;
 use crate::log::handle::Inner as LogInner;
 use crate::log::segment_syncs::SegmentSyncs;
@@ -134,6 +134,31 @@ impl State {
         }
     }
 
+    /// Whether the writer can go on only by rewinding the only file, and may do so now.
+    pub(super) fn is_stuck(&self) -> bool {
+        self.in_flight.is_empty() && self.files.is_stuck()
+    }
+
+    /// Like [`State::rewind`], while groups wait. They have their sequences already, so the frame of one block repeats the last
+    /// durable sequence. A start then skips all older frames.
+    fn rewind_stuck(&mut self, journal_id: Uuid) -> Option<Write> {
+        self.files.rewind();
+        if planted::is(Bug::OnlyFileRewoundWithLargeFrame) {
+            return None;
+        }
+        let sequence = self.durable;
+        let (file, position) = self.files.place(BLOCK_BYTES as u64, sequence)?;
+        let (buf, _) = Group::new(0, 0).seal(journal_id, sequence, sequence, sequence - 1);
+        self.metrics.writes += 1;
+        self.metrics.bytes += BLOCK_BYTES as u64;
+        Some(Write {
+            sequence,
+            buf,
+            file,
+            position,
+        })
+    }
+
     fn open_group(&mut self, group: Group) {
         if self.groups.is_empty() {
             self.first_append = now();
@@ -161,6 +186,8 @@ pub(super) struct Write {
 /// The next step of the writer.
 pub(super) enum Next {
     Write(Write),
+    /// The first frame of a rewound file. No other write may begin before this one has ended.
+    Rewind(Write),
     /// There is nothing to write, or enough writes are in flight.
     Wait,
     /// The next write may start after this time.
@@ -305,8 +332,10 @@ impl Shared {
         }
         let bytes = frame_bytes((group.len() - FRAME_HEADER_BYTES) as u64);
         let sequence = state.next_sequence;
-        if is_alone {
-            state.files.rewind_if_stuck();
+        if state.is_stuck()
+            && let Some(write) = state.rewind_stuck(self.journal_id)
+        {
+            return Next::Rewind(write);
         }
         let Some((file, position)) = state.files.place(bytes, sequence) else {
             return Next::Full;

@@ -17,8 +17,14 @@ pub(super) async fn run(shared: Rc<Shared>) {
     loop {
         match shared.next_write() {
             Next::Write(write) => {
-                reactor::spawn(one(shared.clone(), write)).detach();
+                reactor::spawn(write_group(shared.clone(), write)).detach();
                 make_file_if_wanted(&shared);
+                continue;
+            }
+            Next::Rewind(write) => {
+                if let Err(error) = write_frame(&shared, write).await {
+                    shared.fail("write journal", error);
+                }
                 continue;
             }
             Next::Full => {
@@ -37,17 +43,21 @@ pub(super) async fn run(shared: Rc<Shared>) {
     }
 }
 
-/// Writes one group. A write may fail for lack of memory or disk space; file systems that copy on write need space for
-/// any block. Such a write is retried: it left nothing valid, and its records were not acknowledged.
-async fn one(shared: Rc<Shared>, write: Write) {
+async fn write_group(shared: Rc<Shared>, write: Write) {
+    let sequence = write.sequence;
+    let result = write_frame(&shared, write).await;
+    shared.written(sequence, result);
+}
+
+/// A write may fail for lack of memory or disk space; file systems that copy on write need space for any block. Such a write is
+/// retried: it left nothing valid, and its records were not acknowledged.
+async fn write_frame(shared: &Shared, write: Write) -> std::io::Result<()> {
     let mut buf = write.buf;
     loop {
         let (back, result) = write.file.write_synced(buf, write.position).await;
         let passes = matches!(&result, Err(error) if is_shortage(error));
         if !passes || shared.state.borrow().is_closing || shared.fault().is_some() {
-            drop(back);
-            shared.written(write.sequence, result);
-            return;
+            return result;
         }
         buf = back;
         reactor::sleep(WRITE_AGAIN_AFTER).await;

@@ -325,6 +325,57 @@ pub fn a_torn_write_to_a_rewound_file_brings_nothing_back() {
     }
 }
 
+/// Breaks in production: on a full disk the journal begins its only file again, power fails, and the start replays truncated records.
+#[test]
+pub fn a_torn_write_to_the_only_file_brings_nothing_back() {
+    // Returns the number of disk operations before the append that needs the rewind, and after it.
+    let append = |disk: &SimDisk, seed, halt_after| {
+        let config = SimConfig {
+            halt_after,
+            ..SimConfig::new(seed)
+        };
+        run(disk, config, async {
+            let one_file = JournalConfig {
+                file_bytes: 64 << 10,
+                reserved_bytes: 1 << 20,
+                ..JournalConfig::default()
+            };
+            disk::create_dir_all(Path::new(LOG_DIR)).unwrap();
+            let journal = Journal::open(Path::new(LOG_DIR), 0, one_file).await.unwrap();
+            disk.set_limit(Some(1 << 20));
+            let (cut, other) = (
+                log("kept", Some(&journal)).await,
+                log("other", Some(&journal)).await,
+            );
+            produce_value(&other, b"first").await;
+            produce_value(&cut, SECRET).await;
+            cut.truncate(Offset(0)).await.unwrap();
+            for _ in 0..5 {
+                produce_value(&other, b"later").await;
+            }
+            let before = disk.operations();
+            produce(&other, batch(1, 35_000, None)).await;
+            assert_eq!(disk.names(&shard_dir(Path::new(LOG_DIR), 0)).len(), 1);
+            before..disk.operations()
+        })
+    };
+    for seed in 0..40 {
+        let Ok(Outcome::Done(operations)) = append(&SimDisk::new(), seed, None) else {
+            panic!("the machine has halted");
+        };
+        for operation in operations {
+            let (disk, halt) = (SimDisk::new(), Halt::PowerCut);
+            if let Ok(Outcome::PowerCut) = append(&disk, seed, Some(HaltAfter { halt, operation })) {
+                simulated(&disk, async {
+                    start();
+                    let end = log("kept", None).await.end_offset();
+                    assert_eq!(end, Offset(0), "truncated records are replayed, seed {seed}");
+                });
+            }
+        }
+    }
+}
+
 /// Breaks in production: consumers get records again whose deletion was answered before a power cut.
 #[test]
 pub fn a_synced_log_start_survives_a_power_cut() {

@@ -108,6 +108,34 @@ fn a_journal_that_may_not_grow_reuses_its_only_file() {
     });
 }
 
+/// Breaks in production: the writer and the checkpoint wake each other without a pause while the last write to the only file lasts.
+#[test]
+fn a_journal_that_may_not_grow_waits_for_its_last_write() {
+    for seed in 0..10 {
+        let machine = SimDisk::new();
+        let outcome = reactor::sim::run(&machine, SimConfig::new(seed), async {
+            let config = JournalConfig {
+                reserved_bytes: 1 << 20,
+                ..small_journal()
+            };
+            let journal = open_journal(config).await;
+            let log = create("a", Some(&journal)).await;
+            machine.set_limit(Some(machine.used_bytes() + (1 << 20)));
+            for _ in 0..6 {
+                for _ in 0..20 {
+                    append(&log, batch(1, 3000, None));
+                }
+                log.sync().await.unwrap();
+            }
+            produce(&log, batch(1, 100, None)).await.commit_offset()
+        });
+        assert!(
+            matches!(outcome, Ok(Outcome::Done(Offset(121)))),
+            "seed {seed}: {outcome:?}"
+        );
+    }
+}
+
 /// Breaks in production: a broker applies no more metadata, and so never deletes the topic that fills its disk.
 #[test]
 fn a_deletion_does_not_wait_for_a_truncation_that_waits_for_the_journal() {

@@ -65,6 +65,10 @@ fn each_planted_bug_fails_its_schedule() {
                 deletion::a_torn_write_to_a_rewound_file_brings_nothing_back,
                 "truncated records are replayed",
             ),
+            Bug::OnlyFileRewoundWithLargeFrame => (
+                deletion::a_torn_write_to_the_only_file_brings_nothing_back,
+                "truncated records are replayed",
+            ),
             Bug::LogStartNotSynced => (
                 deletion::a_synced_log_start_survives_a_power_cut,
                 "deleted records come back",
