@@ -2,6 +2,7 @@
 
 import json
 import re
+from concurrent.futures import ThreadPoolExecutor
 
 from broker import RINGLOG
 from cluster import STEADY, Cluster
@@ -75,6 +76,14 @@ def drill(t, store):
         assert not re.search("WARN|ERROR", source.output(mark)), source.tail(mark)
     cluster.kill_all() if cluster else broker.kill()
 
+    with t.case("a drill fails if it cannot check its logs"):
+        cut_off = store.proxy()
+        broker, tools = started(t, place, SMALL | READ_ONLY | {"ringlog.remote.endpoint": cut_off.endpoint})
+        with cut_off.outage():
+            code, out, said = tools.restore("--drill", "--timeout-ms", 6000, check=False)
+        assert code == 1 and "which the drill could not check" in out, (out, said)
+        broker.kill()
+
     with t.case("a drill names damage that it cannot repair, and fails"):
         [key] = place.keys(r"/profiles-.*manifest\.json$")
         sound = place.flip(key)
@@ -105,6 +114,15 @@ def drill(t, store):
         assert "This fences it for good" in terminal.shows("[y/N]")
         terminal.type("n")
         assert terminal.end()[0] == 1 and place.json(f"{old_id}/owner.json")["generation"] == 0
+
+    with t.case("a restore waits for brokers that have not checked their bucket yet"), ThreadPoolExecutor() as pool:
+        slow = store.proxy()
+        with slow.hang():
+            tools = Tools(t.broker(place.settings | SMALL | {"ringlog.remote.endpoint": slow.endpoint}).bootstrap, place)
+            owner = f"{tools.cluster_id()}/owner.json"
+            restore = pool.submit(tools.restore, "--from-cluster", old_id, "--dry-run", "--timeout-ms", 120_000)
+            wait_until(lambda: restore.done() or proxy.count("GET", owner) > 1, "the command to look twice")
+        assert "orders" in restore.result()[1]
 
 
 def namesakes(t, store):

@@ -256,7 +256,7 @@ def secured(t, store):
 
     with t.case("a cluster with another bucket is refused"):
         elsewhere = start(store.fresh_folder("elsewhere").settings | {"super.users": "User:admin"})
-        assert "another place" in login(elsewhere, "admin").refusal()
+        assert "another place" in login(elsewhere, "admin").refusal("--timeout-ms", 8000)
         assert place.json(f"{old_id}/owner.json")["generation"] == 0
 
     with t.case("ACLs are left out only on request: without an authorizer, and if all backups are damaged"):
@@ -264,8 +264,6 @@ def secured(t, store):
         elsewhere.settings |= place.settings
         del elsewhere.settings["authorizer.class.name"]
         tools = login(elsewhere.start(), "admin")
-        own_id = tools.cluster_id()
-        wait_until(lambda: place.get(f"{own_id}/owner.json"), "the first write to this bucket")
         assert "no authorizer" in tools.refusal()
         assert json.loads(tools.restore("--without-acls", "--dry-run", "--json")[1])["acls"] == 0
         backups = {key: place.get(key) for key in place.keys("/cluster/metadata/")}

@@ -59,7 +59,7 @@ pub async fn restore(
     let ends = await_leaders(cluster, plan).await;
     outcome.not_ready = ends.as_ref().err().map(ToString::to_string);
     if plan.mode == Mode::Drill {
-        outcome.drill_failures = drill_failures(plan, &ends.unwrap_or_default());
+        outcome.drill_failures = drill_failures(plan, ends.ok().as_ref());
     }
     if let Some(whole) = &plan.cluster {
         outcome.settings.quotas(cluster, &metadata.quotas).await?;
@@ -120,11 +120,17 @@ async fn await_leaders(cluster: &Cluster, plan: &Plan) -> Result<Offsets, AskErr
     asked.await
 }
 
-fn drill_failures(plan: &Plan, ends: &Offsets) -> Vec<String> {
+/// `ends` is `None` if the leaders did not serve in time.
+fn drill_failures(plan: &Plan, ends: Option<&Offsets>) -> Vec<String> {
     let damaged = plan.damaged.iter().map(|topic| &topic.saved.name);
     let mut failures: Vec<String> = damaged
         .map(|name| format!("topic {name}, which needs a repair"))
         .collect();
+    if ends.is_none() {
+        failures.push(
+            "the logs that are still loading, which the drill could not check: raise --timeout-ms".to_owned(),
+        );
+    }
     for topic in plan.topics.iter().filter(|topic| topic.action == Action::Restore) {
         let name = &topic.old.saved.name;
         failures.extend(
@@ -135,7 +141,8 @@ fn drill_failures(plan: &Plan, ends: &Offsets) -> Vec<String> {
         );
         for planned in &topic.old.uploaded {
             let (index, expected) = (planned.index, planned.end.0);
-            if let Some(end) = ends.get(&(name.clone(), index)).filter(|end| **end < expected) {
+            let end = ends.and_then(|ends| ends.get(&(name.clone(), index)));
+            if let Some(end) = end.filter(|end| **end < expected) {
                 failures.push(format!(
                     "{name}-{index}, which ends at offset {end}, expected {expected}: the brokers may read another bucket"
                 ));

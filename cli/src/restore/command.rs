@@ -77,6 +77,7 @@ impl RestoreCluster {
         timeout: Duration,
         bucket: &Bucket,
     ) -> Result<(), CliError> {
+        client::wait_silently();
         let config = ClientConfig {
             bootstrap,
             timeout,

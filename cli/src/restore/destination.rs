@@ -1,6 +1,7 @@
 //! The new cluster, and the check that it uses the bucket from which it is restored.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use client::{Cluster, Resource};
 use config::{REMOTE_READ_ONLY, REMOTE_URL, RemoteUrl};
@@ -9,6 +10,8 @@ use tiered::owner::Owner;
 
 use super::plan::Mode;
 use crate::CliError;
+
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 pub struct Destination {
     pub cluster_id: String,
@@ -67,7 +70,7 @@ impl Destination {
         }
         // Two servers can have buckets of the same name. The brokers of a drill write nothing, so it compares the ends of its logs instead.
         let key = Owner::key(&cluster_id);
-        if mode == Mode::Real && super::source::get(bucket, &key).await?.is_none() {
+        if mode == Mode::Real && !appears(bucket, &key, cluster.timeout()).await? {
             return Err(CliError::Restore(format!(
                 "{url} lacks {key}, which the brokers of the new cluster write: their {REMOTE_URL} is another place, or they \
                  cannot write there (see `ringlog cluster health`)"
@@ -80,4 +83,16 @@ impl Destination {
             topics: topics.map(|topic| (topic.name, topic.partitions.len())).collect(),
         })
     }
+}
+
+/// Brokers serve clients before they have checked their bucket, so a restore right after their start has to wait.
+async fn appears(bucket: &Bucket, key: &str, timeout: Duration) -> Result<bool, CliError> {
+    let deadline = reactor::now() + timeout;
+    while super::source::get(bucket, key).await?.is_none() {
+        if reactor::now() >= deadline {
+            return Ok(false);
+        }
+        reactor::sleep(POLL_INTERVAL).await;
+    }
+    Ok(true)
 }
