@@ -122,6 +122,8 @@ def run(t, cluster):
     with story(t, cluster, "a follower whose idle log was shortened fetches what it lacks, and serves all records as the next leader"):
         topic = Topic(cluster, "idle", 1, 20, 1000)
         leader, follower = (cluster[number] for number in topic.assigned[0][:2])
+        # An open log has no descriptor either while its records are only in the journal.
+        wait_until(lambda: topic.segment(0, 1).stat().st_size >= sum(map(len, topic.sent)), "the follower to write its segment")
         wait_until(lambda: not any("/idle-0/" in path for path in follower.open_files().values()), "the follower to close its log")
         repairs = metric(follower, "replica_repairs_total")
         os.truncate(topic.segment(0, 1), SHORT_BYTES)
