@@ -143,6 +143,15 @@ impl Counters {
         locked(&self.partitions).clone().into_iter().collect()
     }
 
+    /// The partitions that have segments in the bucket, with the names of their topics.
+    pub fn uploaded_partitions(&self) -> Vec<(TopicIdPartition, Arc<str>)> {
+        let partitions = locked(&self.partitions);
+        let uploaded = partitions.iter().filter(|(_, status)| status.remote_segments > 0);
+        uploaded
+            .map(|(key, status)| (*key, status.topic.clone()))
+            .collect()
+    }
+
     /// `None`: this broker no longer uploads the partition.
     pub fn set_partition(&self, key: TopicIdPartition, status: Option<PartitionStatus>) {
         let mut partitions = locked(&self.partitions);

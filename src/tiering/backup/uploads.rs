@@ -32,11 +32,11 @@ impl UploadsSaver {
         if self.saved_at.is_some_and(|at| now.saturating_since(at) < every) {
             return Ok(());
         }
-        let mut new = remote.counters.partitions();
-        new.retain(|(key, status)| status.remote_segments > 0 && !self.saved.contains(key));
+        let mut new = remote.counters.uploaded_partitions();
+        new.retain(|(key, _)| !self.saved.contains(key));
         if !new
             .iter()
-            .any(|(_, status)| remote.counters.topic(&status.topic).copy_bytes.get() > 0)
+            .any(|(_, topic)| remote.counters.topic(topic).copy_bytes.get() > 0)
         {
             return Ok(());
         }
