@@ -38,6 +38,8 @@ def drill(t, store):
     old.await_backup(old_id, "offsets", "billing")
     old.await_backup(old_id, "uploads", "/orders-", "/profiles-")
     wait_until(lambda: all(old.manifest(topic)["sweep_at"] is None for topic in ["orders", "profiles"]), "the end of the source's work")
+    # A producer may have taken a new block of ids, and the backup of that change waits for its interval.
+    old.run("cluster", "upload")
     written = {topic: old.read(topic) for topic in ["orders", "profiles"]}
     # Only the source uses the place's own proxy.
     proxy = store.proxy()
@@ -65,7 +67,7 @@ def drill(t, store):
         tools.run("topic", "delete", "profiles")
         assert "ringlog.remote.deleting." not in tools.configs("--broker", "default")
         wait_until(lambda: tools.run("cluster", "health", check=False)[0] == 0, "a healthy cluster")
-        assert contents(place) == before and proxy.count() == proxy.count("GET"), proxy.requests[-5:]
+        assert contents(place) == before and not proxy.writes(), proxy.writes()
 
     with t.case("the source goes on uploading and deleting, and the drill follows its log start"):
         old.write("orders", 0, 30, "later")
@@ -104,7 +106,7 @@ def drill(t, store):
         assert "already has topic orders" in tools.refusal()
         tools.run("topic", "delete", "orders", "own")
         wait_until(lambda: "ringlog.remote.deleting." not in tools.configs("--broker", "default"), "the purge")
-        assert proxy.count(path=old_id) == proxy.count("GET", old_id) and max(old.read("orders")) == 79
+        assert not proxy.writes(old_id) and max(old.read("orders")) == 79
 
     with t.case("a real restore says that the old cluster has just written, and asks on a terminal"), Terminal() as terminal:
         assert "may write to the bucket" in tools.refusal("--drill")

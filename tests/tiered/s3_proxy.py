@@ -84,6 +84,10 @@ class S3Proxy:
     def count(self, method=None, path=""):
         return sum(method in (None, request.method) and bool(re.search(path, request.path)) for request in list(self.requests))
 
+    def writes(self, path=""):
+        """All requests but GETs. Two calls of `count` cannot tell that, because a read may arrive between them."""
+        return [request for request in list(self.requests) if request.method != "GET" and re.search(path, request.path)]
+
     # -- faults -------------------------------------------------------------------------------------------------
 
     def outage(self, method=None, path="", **choice):
