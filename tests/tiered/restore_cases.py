@@ -6,7 +6,7 @@ import subprocess
 
 from broker import RINGLOG
 from cluster import STEADY, Cluster
-from restore_tools import COMPACTED, SMALL, TIERED, Tools, below, latest, same
+from restore_tools import COMPACTED, SMALL, TIERED, Tools, await_topic, below, latest, same
 from suite import command, wait_until
 from wire import Wire, batch, record
 
@@ -140,6 +140,7 @@ def lost_cluster(t, store, old, place):
     with t.case("a restore that was interrupted continues, and every uploaded record is at its offset"):
         result = json.loads(tools.restore("--json", "--timeout-ms", 120_000)[1])["result"]
         assert result["kept"] and result["restored"] and result["serving"], result
+        await_topic(new, "ledger")
         check_records(tools, written, ends)
         assert min(tools.read("orders", 1)) == 23
         new.await_in_sync("orders", "ledger", "profiles", "plain")

@@ -80,6 +80,11 @@ def started(t, place, settings):
     return broker, Tools(broker.bootstrap, place)
 
 
+def await_topic(cluster, topic):
+    """A restore waits only for the leaders. kcat asks any broker, and ends if that one does not know the topic yet."""
+    wait_until(lambda: all(cluster.metadata(topic, of=node).partitions for node in cluster.nodes), f"all brokers to know {topic}")
+
+
 def below(records, end):
     return {offset: record for offset, record in records.items() if offset < end}
 

@@ -1,7 +1,7 @@
 """A quorum loses all disks, and is restored twice on the same machines. Then its old disks come back."""
 
 from cluster import STEADY, Cluster
-from restore_tools import Tools
+from restore_tools import Tools, await_topic
 from suite import command, wait_until
 
 
@@ -50,6 +50,7 @@ def run(t, store):
             cluster.start()
             ids.append(tools.cluster_id())
             tools.restore("--from-cluster", ids[0], "--yes", "--timeout-ms", 120_000)
+            await_topic(cluster, "orders")
 
         with t.case("the same voters on new disks are another cluster, and can restore the old one"):
             restore()
