@@ -23,17 +23,24 @@ METADATA_BYTE = 400
 IDLE = {"ringlog.log.idle.ms": "1000"}
 
 
+def numbered(sequence, value):
+    """A batch of an idempotent producer. Its retry after a change of the leader is not stored twice."""
+    return wire.batch([wire.record(value)], producer_id=7, producer_epoch=0, base_sequence=sequence)
+
+
 class Topic:
-    """A topic with the same batches in each partition, all of them acknowledged."""
+    """A topic with the same batches in each partition, all of them acknowledged and on every replica."""
 
     def __init__(self, cluster, name, partitions, batches, value_bytes):
         self.cluster, self.name, self.partitions = cluster, name, range(partitions)
-        self.sent = [wire.batch([wire.record(bytes([number]) * value_bytes)]) for number in range(batches)]
+        self.sent = [numbered(number, bytes([number]) * value_bytes) for number in range(batches)]
         cluster.create_topic(name, partitions)
         self.assigned = {partition: found.replicas for (_, partition), found in cluster.metadata(name).partitions.items()}
         for offset, batch in enumerate(self.sent):
             for partition in self.partitions:
                 assert self.write(partition, batch) == offset
+        # A broker that was fenced meanwhile may lack the last batches.
+        cluster.await_in_sync(name)
 
     def segment(self, partition, place):
         """The only segment of the replica at this place of the assignment. Place 0 is the preferred leader."""
@@ -71,12 +78,31 @@ class Topic:
             self.read(partition)  # a damaged replica must not serve before a write opens the logs, either
             offset = self.write(partition, wire.batch([wire.record(b"later")]))
             assert offset >= len(self.sent), f"{self.name}-{partition} has only {offset} of {len(self.sent)} acknowledged records"
-            assert self.read(partition) == len(self.sent)
+            wait_until(lambda at=partition: self.read(at) == len(self.sent), f"the leader of {self.name}-{partition} to serve all batches")
             ends.append(offset + 1)
         return ends
 
     def check_repaired(self):
         replicas.await_repair(self.cluster, self.name, self.check_served())
+
+    def prefer(self, node):
+        """Moves the broker to place 0 in the assignment of partition 0. The leader stays."""
+        self.assigned[0].sort(key=lambda number: number != node.id)
+        plan = node.home / "plan.json"
+        plan.write_text(json.dumps({"version": 1, "partitions": [{"topic": self.name, "partition": 0, "replicas": self.assigned[0]}]}))
+        command([RINGLOG, "reassign", "--from", plan, "--execute", "--bootstrap", self.cluster.bootstrap])
+
+    def elect(self, node):
+        """Waits until the preferred replica of partition 0 leads. After a fencing it would wait minutes for its leadership."""
+        elect = [RINGLOG, "cluster", "elect-leaders", "--bootstrap", self.cluster.bootstrap]
+        wait_until(lambda: command(elect, check=False) and self.cluster.leader_of(self.name) == node.id, f"broker {node.id} to lead")
+
+
+def lost_records(cluster):
+    """The subjects of each such reason of `cluster health`. It leaves out a broker that its metadata does not list yet."""
+    _, out, _ = command([RINGLOG, "cluster", "health", "--json", "--bootstrap", cluster.bootstrap], check=False)
+    reasons = json.loads(out)["reasons"] if out else []
+    return [reason["subjects"] for reason in reasons if reason["code"] == "records_lost"]
 
 
 @contextmanager
@@ -130,8 +156,9 @@ def run(t, cluster):
         topic.check_repaired()
         wait_until(lambda: metric(follower, "replica_repairs_total") > repairs, "the metrics to count the repair")
         wait_until(lambda: metric(follower, "damaged_replicas") == 0, "the metrics to show no damaged replica")
+        topic.prefer(follower)
         leader.stop()
-        wait_until(lambda: cluster.leader_of(topic.name) == follower.id, "the repaired replica to lead")
+        topic.elect(follower)
         topic.check_served()
 
     cluster.start_all()
@@ -148,21 +175,19 @@ def run(t, cluster):
         voter.start()
         cluster.vote_again(voter.id)
         topic.check_repaired()
-        elect = [RINGLOG, "cluster", "elect-leaders", "--bootstrap", cluster.bootstrap]
-        wait_until(lambda: command(elect, check=False) and cluster.leader_of(topic.name) == voter.id, "the voter to lead")
+        topic.elect(voter)
         topic.check_served()
 
     with story(t, cluster, "cluster health names the offsets that the only replica has lost"):
         cluster.create_topic("alone", 1, replicas=1, **{"min.insync.replicas": "1"})
         owner = cluster[cluster.leader_of("alone")]
-        for _ in range(20):
-            replicas.at_leader(cluster, "alone", 0, lambda leader: leader.produce("alone", 0, wire.batch([wire.record(bytes(1000))])))
+        for batch in [numbered(sequence, bytes(1000)) for sequence in range(20)]:
+            replicas.at_leader(cluster, "alone", 0, lambda leader, batch=batch: leader.produce("alone", 0, batch))
         owner.stop()
         os.truncate(next(replicas.folder(owner, "alone", 0).glob("*.log")), SHORT_BYTES)
         owner.start()
         replicas.at_leader(cluster, "alone", 0, lambda leader: leader.fetch("alone", 0, 0, max_wait_ms=0))
-        health = json.loads(command([RINGLOG, "cluster", "health", "--json", "--bootstrap", cluster.bootstrap], check=False)[1])
-        lost = [reason["subjects"] for reason in health["reasons"] if reason["code"] == "records_lost"]
-        assert lost == [[f"alone-0 on broker {owner.id} (offsets 8 to 19)"]], health
+        lost = wait_until(lambda: lost_records(cluster), "cluster health to name lost records")
+        assert lost == [[f"alone-0 on broker {owner.id} (offsets 8 to 19)"]], lost
         assert metric(owner, "partitions_with_lost_records") == 1
         command([RINGLOG, "topic", "delete", "alone", "--yes", "--bootstrap", cluster.bootstrap])
