@@ -7,6 +7,7 @@ does not survive.
         cluster.kill(cluster.leader_of("topic", 0))
 """
 
+import json
 import re
 import shutil
 import signal
@@ -258,8 +259,25 @@ class Cluster:
         if self.store or self.target == "kafka":
             return
         address = f"{number}@{self[number].host}:{self.quorum_ports[number]}"
-        for change in [["remove-voter", number], ["add-voter", address]]:
-            command([*self[number].inside, RINGLOG, "cluster", *change, "--bootstrap", self.bootstrap])
+
+        def run(*words):
+            return command([*self[number].inside, RINGLOG, "cluster", *words, "--json", "--bootstrap", self.bootstrap], check=False)
+
+        def has_role(wanted):
+            code, out, _ = run("quorum")
+            rows = [] if code else json.loads(out)
+            own = [row["role"] for row in rows if row["node"] == number]
+            return any(row["role"] == "leader" for row in rows) and len(own) == 1 and own[0] in wanted
+
+        def change(words, roles):
+            """The quorum needs both other voters now. If one of them is slow, an election fails the command, before or after its effect."""
+            code, _, err = run(*words)
+            if code:
+                print(f"# cluster {words[0]}: {err.strip()}", flush=True)
+                wait_until(lambda: has_role(roles) or run(*words)[0] == 0, f"cluster {words[0]} to succeed")
+
+        change(["remove-voter", number], ["observer"])
+        change(["add-voter", address], ["voter", "leader"])
 
     def kill_store_leader(self):
         """Kills the store's leader. In a quorum this is the active controller. Returns the function that repairs it."""
