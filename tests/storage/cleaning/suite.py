@@ -287,6 +287,8 @@ def idle(t):
         create(broker, "unseen", COMPACT)
         compactions = metric(broker, "compactions_total")
         written = produce(broker, "unseen", updates(700))
+        # If the producer pauses, the log closes twice, and the first compaction covers only a part.
+        wait_until(lambda: sum(sizes(broker, "unseen")[:-1]) < 2 * KEYS * VALUE_BYTES, "one value of each key in the closed segments")
         wait_until(lambda: metric(broker, "compactions_total") > compactions, "a compaction")
         await_closed(broker)
         assert is_compacted(broker, "unseen", written)
