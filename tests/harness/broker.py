@@ -42,7 +42,9 @@ COMMON_SETTINGS = {"group.initial.rebalance.delay.ms": "300"}
 
 # A process that reserves port N locks byte N of this file until it ends. The port stays reserved while its broker is down.
 HANDED_OUT = open(Path(tempfile.gettempdir()) / f"ringlog-test-ports-{os.getuid()}", "a")
-handed_out = set()  # a process does not see its own locks
+# The voters' addresses are part of the data in tests/released, so no suite may take their ports.
+RELEASED_VOTERS = {1: 21921, 2: 21922, 3: 21923}
+handed_out = set(RELEASED_VOTERS.values())  # a process does not see its own locks
 
 
 def free_port():

@@ -9,7 +9,7 @@ import urllib.request
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from broker import PATIENCE_SECONDS, RINGLOG, Broker, handed_out
+from broker import PATIENCE_SECONDS, RINGLOG, Broker
 from suite import command, wait_until
 
 PLAIN = ["plain", "z-gzip", "z-snappy", "z-lz4", "z-zstd"]
@@ -17,9 +17,6 @@ PLAIN = ["plain", "z-gzip", "z-snappy", "z-lz4", "z-zstd"]
 SUBJECTS = ["old-value", "p-value", "j-value"]
 # kcat's format: topic, partition, offset, timestamp, key, value
 EVERYTHING = r"%t %p %o %T %k %s\n"
-# The voters' addresses are part of the data, so these ports are fixed.
-VOTERS = {1: 21921, 2: 21922, 3: 21923}
-handed_out.update(VOTERS.values())
 
 # The data is older than any usual retention of offsets.
 SETTINGS = {"offsets.retention.minutes": "50000000"}

@@ -9,7 +9,7 @@ import data
 import interface
 import round_trip
 import upgrade
-from broker import RINGLOG, TARGET, Broker, StartFailed, free_port
+from broker import RELEASED_VOTERS, RINGLOG, TARGET, Broker, StartFailed, free_port
 from suite import Skip, command
 
 RELEASES = sorted(path for path in Path(__file__).resolve().parent.iterdir() if (path / "interface.txt").exists())
@@ -140,8 +140,8 @@ def tiered(t, release, home):
 
 def quorum(t, release, home):
     with t.case(f"{release.name}: the data of three voters opens completely"):
-        voters = ",".join(f"{node}@127.0.0.1:{port}" for node, port in data.VOTERS.items())
-        nodes = [Voter(node, home / "three" / str(node), f"quorum://{voters}") for node in data.VOTERS]
+        voters = ",".join(f"{node}@127.0.0.1:{port}" for node, port in RELEASED_VOTERS.items())
+        nodes = [Voter(node, home / "three" / str(node), f"quorum://{voters}") for node in RELEASED_VOTERS]
         t.keep(*nodes)
         for node in nodes:
             node.spawn()
