@@ -1,4 +1,4 @@
-# Three brokers on one machine. Its clients use localhost:9092, other containers ringlog-1:19092. See docs/INSTALL.md.
+# Three brokers on one machine. Its clients use localhost:9092, other containers ringlog-1:19092. See docs/start/install.md.
 name: ringlog
 
 x-broker: &broker

@@ -9,159 +9,159 @@ groups:
     labels: {severity: warning}
     annotations:
       summary: "Prometheus cannot scrape the broker {{ $labels.instance }}"
-      runbook: docs/OPERATIONS.md#ringlogbrokerdown
+      runbook: docs/operate/runbooks.md#ringlogbrokerdown
   - alert: RinglogNotReady
     expr: ringlog_ready == 0
     for: 2m
     labels: {severity: warning}
     annotations:
       summary: "The broker {{ $labels.instance }} serves no clients"
-      runbook: docs/OPERATIONS.md#ringlognotready
+      runbook: docs/operate/runbooks.md#ringlognotready
   - alert: RinglogBrokerFenced
     expr: max by (job) (ringlog_brokers_fenced) > 0
     for: 10m
     labels: {severity: warning}
     annotations:
       summary: "Brokers of {{ $labels.job }} that are registered, but down or not caught up: {{ $value }}"
-      runbook: docs/OPERATIONS.md#ringlogbrokerfenced
+      runbook: docs/operate/runbooks.md#ringlogbrokerfenced
   - alert: RinglogNoController
     expr: sum by (job) (ringlog_active_controller) != 1
     for: 30s
     labels: {severity: critical}
     annotations:
       summary: "{{ $labels.job }} has {{ $value }} active controllers"
-      runbook: docs/OPERATIONS.md#ringlognocontroller
+      runbook: docs/operate/runbooks.md#ringlognocontroller
   - alert: RinglogMetadataLogRefusesWrites
     expr: min by (job) (ringlog_metadata_log_writable) == 0
     for: 30s
     labels: {severity: critical}
     annotations:
       summary: "The metadata log of {{ $labels.job }} accepts no writes"
-      runbook: docs/OPERATIONS.md#ringlogmetadatalogrefuseswrites
+      runbook: docs/operate/runbooks.md#ringlogmetadatalogrefuseswrites
   - alert: RinglogVoterSilent
     expr: ringlog_quorum_voters_answering < ringlog_quorum_voters
     for: 2m
     labels: {severity: warning}
     annotations:
       summary: "Only {{ $value }} voters of {{ $labels.job }} answer"
-      runbook: docs/OPERATIONS.md#ringlogvotersilent
+      runbook: docs/operate/runbooks.md#ringlogvotersilent
   - alert: RinglogOfflinePartitions
     expr: max by (job) (ringlog_offline_partitions) > 0
     for: 30s
     labels: {severity: critical}
     annotations:
       summary: "Partitions of {{ $labels.job }} without a leader: {{ $value }}"
-      runbook: docs/OPERATIONS.md#ringlogofflinepartitions
+      runbook: docs/operate/runbooks.md#ringlogofflinepartitions
   - alert: RinglogUnderMinIsr
     expr: sum by (job) (ringlog_partitions_under_min_isr) > 0
     for: 1m
     labels: {severity: critical}
     annotations:
       summary: "Partitions of {{ $labels.job }} that reject acks=all: {{ $value }}"
-      runbook: docs/OPERATIONS.md#ringlogunderminisr
+      runbook: docs/operate/runbooks.md#ringlogunderminisr
   - alert: RinglogUnderReplicated
     expr: sum by (job) (ringlog_under_replicated_partitions) > 0
     for: 10m
     labels: {severity: warning}
     annotations:
       summary: "Partitions of {{ $labels.job }} with a replica that is not in sync: {{ $value }}"
-      runbook: docs/OPERATIONS.md#ringlogunderreplicated
+      runbook: docs/operate/runbooks.md#ringlogunderreplicated
   - alert: RinglogFollowerBehind
     expr: max by (job, follower) (ringlog_follower_lag_seconds) > 60
     for: 5m
     labels: {severity: warning}
     annotations:
       summary: "Broker {{ $labels.follower }} of {{ $labels.job }} is {{ $value | humanizeDuration }} behind its leaders"
-      runbook: docs/OPERATIONS.md#ringlogfollowerbehind
+      runbook: docs/operate/runbooks.md#ringlogfollowerbehind
   - alert: RinglogUncleanElection
     expr: sum by (job) (increase(ringlog_unclean_leader_elections_total[10m])) > 0
     labels: {severity: critical}
     annotations:
       summary: "A replica of {{ $labels.job }} became leader without being in sync"
-      runbook: docs/OPERATIONS.md#ringloguncleanelection
+      runbook: docs/operate/runbooks.md#ringloguncleanelection
   - alert: RinglogInternalTopicShortOfReplicas
     expr: max by (job) (ringlog_internal_topics_short_of_replicas) > 0
     for: 15m
     labels: {severity: warning}
     annotations:
       summary: "Internal topics of {{ $labels.job }} with too few replicas: {{ $value }}"
-      runbook: docs/OPERATIONS.md#ringloginternaltopicshortofreplicas
+      runbook: docs/operate/runbooks.md#ringloginternaltopicshortofreplicas
   - alert: RinglogDiskFillsUp
     expr: ringlog_log_directory_free_bytes / ringlog_log_directory_total_bytes < 0.1
     for: 5m
     labels: {severity: warning}
     annotations:
       summary: "{{ $labels.directory }} of {{ $labels.instance }} has {{ $value | humanizePercentage }} free space"
-      runbook: docs/OPERATIONS.md#ringlogdiskfillsup
+      runbook: docs/operate/runbooks.md#ringlogdiskfillsup
   - alert: RinglogDiskFailed
     expr: ringlog_offline_log_directories > 0
     labels: {severity: critical}
     annotations:
       summary: "Log directories of {{ $labels.instance }} that have failed: {{ $value }}"
-      runbook: docs/OPERATIONS.md#ringlogdiskfailed
+      runbook: docs/operate/runbooks.md#ringlogdiskfailed
   - alert: RinglogDamagedRecords
     expr: increase(ringlog_scrub_bad_ranges_found_total[1h]) > 0
     labels: {severity: critical}
     annotations:
       summary: "A disk of {{ $labels.instance }} has changed stored records"
-      runbook: docs/OPERATIONS.md#ringlogdamagedrecords
+      runbook: docs/operate/runbooks.md#ringlogdamagedrecords
   - alert: RinglogReplicaDamaged
     expr: ringlog_damaged_replicas + increase(ringlog_replica_repairs_total[1h]) > 0
     labels: {severity: warning}
     annotations:
       summary: "Replicas on {{ $labels.instance }} have lost records on their disk, and needed a repair"
-      runbook: docs/OPERATIONS.md#ringlogreplicadamaged
+      runbook: docs/operate/runbooks.md#ringlogreplicadamaged
   - alert: RinglogRecordsLost
     expr: ringlog_partitions_with_lost_records > 0
     labels: {severity: critical}
     annotations:
       summary: "Partitions on {{ $labels.instance }} that have lost records for good: {{ $value }}"
-      runbook: docs/OPERATIONS.md#ringlogrecordslost
+      runbook: docs/operate/runbooks.md#ringlogrecordslost
   - alert: RinglogFewDescriptors
     expr: process_open_fds / process_max_fds > 0.8 and on (job, instance) ringlog_ready
     for: 5m
     labels: {severity: warning}
     annotations:
       summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its file descriptors"
-      runbook: docs/OPERATIONS.md#ringlogfewdescriptors
+      runbook: docs/operate/runbooks.md#ringlogfewdescriptors
   - alert: RinglogSlowProduce
     expr: histogram_quantile(0.99, sum by (job, instance, le) (rate(ringlog_request_seconds_bucket{api="Produce"}[5m]))) > 1
     for: 5m
     labels: {severity: warning}
     annotations:
       summary: "One in a hundred Produce requests to {{ $labels.instance }} takes more than a second"
-      runbook: docs/OPERATIONS.md#ringlogslowproduce
+      runbook: docs/operate/runbooks.md#ringlogslowproduce
   - alert: RinglogCertificateExpires
     expr: ringlog_certificate_expiry_timestamp_seconds - time() < 14 * 86400
     for: 5m
     labels: {severity: warning}
     annotations:
       summary: "The certificate {{ $labels.subject }} of {{ $labels.instance }} expires within two weeks, or has expired"
-      runbook: docs/OPERATIONS.md#ringlogcertificateexpires
+      runbook: docs/operate/runbooks.md#ringlogcertificateexpires
   - alert: RinglogAuditEventsLost
     expr: increase(ringlog_audit_events_lost_total[1h]) > 0
     labels: {severity: warning}
     annotations:
       summary: "Events of {{ $labels.instance }} are missing in the audit topic"
-      runbook: docs/OPERATIONS.md#ringlogauditeventslost
+      runbook: docs/operate/runbooks.md#ringlogauditeventslost
   - alert: RinglogBucketNotWritable
     expr: ringlog_remote_writable == 0
     for: 5m
     labels: {severity: warning}
     annotations:
       summary: "{{ $labels.instance }} cannot write to its bucket"
-      runbook: docs/OPERATIONS.md#ringlogbucketnotwritable
+      runbook: docs/operate/runbooks.md#ringlogbucketnotwritable
   - alert: RinglogUploadsLate
     expr: ringlog_remote_copy_lag_seconds > 600
     for: 5m
     labels: {severity: warning}
     annotations:
       summary: "Segments of {{ $labels.topic }} on {{ $labels.instance }} wait for their upload since {{ $value | humanizeDuration }}"
-      runbook: docs/OPERATIONS.md#ringloguploadslate
+      runbook: docs/operate/runbooks.md#ringloguploadslate
   - alert: RinglogBackupsLate
     expr: ringlog_remote_backup_lag_seconds > 600
     for: 5m
     labels: {severity: warning}
     annotations:
       summary: "{{ $labels.instance }} has written no backup of the metadata or the offsets for {{ $value | humanizeDuration }}"
-      runbook: docs/OPERATIONS.md#ringlogbackupslate
+      runbook: docs/operate/runbooks.md#ringlogbackupslate

@@ -52,7 +52,7 @@ def status(t, cluster, expected, observers):
 
 
 def add(cluster, number, check=True):
-    """Adds a voter as docs/COMPATIBILITY.md describes. The tool reads the new voter's properties from a file like that of a Kafka
+    """Adds a voter as docs/reference/compatibility.md describes. The tool reads the new voter's properties from a file like that of a Kafka
     controller."""
     node = cluster[number]
     file = node.home / "voter.properties"

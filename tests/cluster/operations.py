@@ -18,7 +18,7 @@ from cluster import Metadata
 from suite import PATIENCE_SECONDS, wait_until
 from wire import Closed, Wire
 
-DOCUMENTS = [ROOT / "README.md", ROOT / "docs/OPERATIONS.md", ROOT / "docs/TIERED.md", ROOT / "docs/SCHEMAS.md"]
+DOCUMENTS = [ROOT / "README.md", *(ROOT / "docs/operate" / name for name in ["cluster.md", "tiered-storage.md", "schema-registry.md"])]
 BLOCK = re.compile(r"(?:<!-- test (?P<name>\S+) -->\s*)?^```sh\n(?P<commands>.*?)^```", re.DOTALL | re.MULTILINE)
 
 

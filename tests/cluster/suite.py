@@ -1,4 +1,4 @@
-"""Tests three brokers on each store: faults under load, rejected brokers, and the commands of docs/OPERATIONS.md.
+"""Tests three brokers on each store: faults under load, rejected brokers, and the commands of docs/operate/cluster.md.
 
 RINGLOG_TEST_STORE=etcd,quorum selects stores, RINGLOG_TEST_DRILL=SIGSTOP selects drills by words of their names. `--quick` does not
 need root. The other modes need it for network namespaces, in which they isolate brokers.

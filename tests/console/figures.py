@@ -1,4 +1,4 @@
-"""Measures the figures of docs/CONSOLE.md on one broker, with few and with many partitions. It asserts no time."""
+"""Measures the figures of docs/operate/console.md on one broker, with few and with many partitions. It asserts no time."""
 
 import json
 import random

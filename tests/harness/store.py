@@ -144,7 +144,7 @@ class Etcd(Store):
                 "--listen-peer-urls", urls(member.peer_port), "--initial-advertise-peer-urls", urls(member.peer_port),
                 "--initial-cluster", ",".join(f"m{one.number}={urls(one.peer_port)}" for one in self.members),
                 "--initial-cluster-token", self.home.name,
-                # recommended by docs/OPERATIONS.md for members in one location
+                # recommended by docs/operate/cluster.md for members in one location
                 "--heartbeat-interval", "50", "--election-timeout", "500", "--log-level", "warn"]
 
     def _status(self, member):

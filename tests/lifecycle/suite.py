@@ -146,7 +146,7 @@ def run(t):
         samples = exposition.read(text)
         # these metrics exist only in a cluster
         elsewhere = {"ringlog_quorum_voters", "ringlog_quorum_voters_answering", "ringlog_follower_lag_records", "ringlog_follower_lag_seconds"}
-        documented = set(re.findall(r"\b(?:ringlog|process)_[a-z_]+\b", (ROOT / "docs/MONITORING.md").read_text()))
+        documented = set(re.findall(r"\b(?:ringlog|process)_[a-z_]+\b", (ROOT / "docs/reference/metrics.md").read_text()))
         # these with quotas, with TLS, and with tokens of an issuer
         elsewhere |= {"ringlog_client_throttle_seconds_total", "ringlog_certificate_reloads_refused_total", "ringlog_certificates_expired",
                       "ringlog_certificate_expiry_timestamp_seconds", "ringlog_token_issuer_keys", "ringlog_token_issuer_reads_failed_total"}

@@ -67,11 +67,11 @@ def rules_of(prometheus):
 def of_sound_cluster(t, prometheus):
     rules = rules_of(prometheus)
 
-    with t.case("each alert has a severity and a simulated fault, and leads to its section of OPERATIONS.md"):
-        sections = re.findall(r"^### (Ringlog\w+)$", (ROOT / "docs/OPERATIONS.md").read_text(), re.MULTILINE)
+    with t.case("each alert has a severity and a simulated fault, and leads to its section of docs/operate/runbooks.md"):
+        sections = re.findall(r"^## (Ringlog\w+)$", (ROOT / "docs/operate/runbooks.md").read_text(), re.MULTILINE)
         assert list(rules) == sections == list(FAULTS), (list(rules), sections)
         for name, rule in rules.items():
-            assert rule["annotations"]["runbook"] == f"docs/OPERATIONS.md#{name.lower()}", name
+            assert rule["annotations"]["runbook"] == f"docs/operate/runbooks.md#{name.lower()}", name
             assert rule["annotations"]["summary"] and rule["labels"]["severity"] in {"warning", "critical"}, name
 
     with t.case("the query of each alert finds its series in a loaded cluster, and no fault"):

@@ -44,10 +44,10 @@ def run(t, broker):
         counts = dict(re.findall(r'^ringlog_request_seconds_count\{api="(\w+)"\} (\d+)$', scrape(broker)[1], re.MULTILINE))
         assert "Metadata" in counts and "DeleteTopics" not in counts and "0" not in counts.values(), counts
 
-    with t.case("MONITORING.md has every family in a table, and no other"):
+    with t.case("docs/reference/metrics.md has every family in a table, and no other"):
         families = declared()
         served = set(types(scrape(broker)[1]))
         assert served <= families, f"not found in the code, or without help: {served - families}"
-        cells = re.findall(r"^\| (.*?) \|", (ROOT / "docs/MONITORING.md").read_text(), re.MULTILINE)
+        cells = re.findall(r"^\| (.*?) \|", (ROOT / "docs/reference/metrics.md").read_text(), re.MULTILINE)
         documented = set(re.findall(r"`((?:ringlog|process)_\w+?)(?:_total|_bucket)?[`{]", " ".join(cells)))
         assert documented == families, f"missing: {sorted(families - documented)}; unknown: {sorted(documented - families)}"

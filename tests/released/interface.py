@@ -79,5 +79,5 @@ def of_apis(broker: Broker) -> set[str]:
 
 
 def of_properties() -> set[str]:
-    text = Path(ROOT, "docs/CONFIG.md").read_text()
+    text = Path(ROOT, "docs/reference/configuration.md").read_text()
     return {f"property {name}" for name in re.findall(r"^\|\s*`([a-z][\w.]+)`", text, re.M)}

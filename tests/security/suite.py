@@ -1,4 +1,4 @@
-"""Follows the recipes of docs/SECURITY.md on four machines, as a reader would. Needs root.
+"""Follows the recipes of docs/operate/secure-cluster.md on four machines, as a reader would. Needs root.
 
 A comment `<!-- test NAME -->` marks each block. The test pastes commands, copies folders, and edits the files as the text says.
 """
@@ -15,12 +15,12 @@ sys.path.append(str(Path(__file__).resolve().parent))  # after the harness, whic
 from machines import BROKERS, Machines
 from suite import ROOT, TARGET, Skip, wait_until
 
-RECIPES = (ROOT / "docs/SECURITY.md").read_text().split("\n## Threat model\n")[0]
+RECIPES = (ROOT / "docs/operate/secure-cluster.md").read_text()
 BLOCKS = dict(re.findall(r"^<!-- test (\S+) -->\n```\w+\n(.*?)^```", RECIPES, re.DOTALL | re.MULTILINE))
 OPEN = "--bootstrap broker-{}:9092"
 ADMIN = "--bootstrap broker-{}:9093 --command-config admin.properties"
 SHOP = "--bootstrap broker-1:9093 --command-config shop.properties"
-# The stores of an open cluster, as in docs/OPERATIONS.md.
+# The stores of an open cluster, as in docs/operate/cluster.md.
 QUORUM = "ringlog.store=quorum://1@broker-1:9192,2@broker-2:9192,3@broker-3:9192"
 ETCD = "ringlog.store=etcd://broker-1:2379"
 
@@ -112,7 +112,7 @@ def check_protection(machines, ports):
     code, _, said = machines.paste(f"ringlog topic delete orders {SHOP}", check=False)
     assert code != 0 and "AUTHORIZATION_FAILED" in said, said
     for broker in machines.brokers.values():
-        doubts = [line for line in broker.said().splitlines() if re.search("no effect|unknown property|no login|SECURITY.md", line)]
+        doubts = [line for line in broker.said().splitlines() if re.search("no effect|unknown property|no login|docs/operate/", line)]
         assert not doubts, doubts
 
 

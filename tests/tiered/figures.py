@@ -1,4 +1,4 @@
-"""Measures the figures of docs/TIERED.md. It asserts no time. The arguments choose rows; RINGLOG_TEST_GB changes the size."""
+"""Measures the figures of docs/operate/tiered-storage.md. It asserts no time. The arguments choose rows; RINGLOG_TEST_GB changes the size."""
 
 import http.client
 import json

@@ -1,4 +1,4 @@
-//! Checks that the crates depend on each other only as drawn in `docs/ARCHITECTURE.md`. The source is `cargo metadata`.
+//! Checks that the crates depend on each other only as drawn in `docs/internals/architecture.md`. The source is `cargo metadata`.
 
 use crate::shell::{self, Done};
 use crate::{broker_folders, shard_circle};
@@ -93,7 +93,7 @@ fn violations(metadata: &Value) -> Vec<String> {
             let target = text(dependency, "name");
             if ours.contains(&target) && !allowed.contains(&target) {
                 wrong.push(format!(
-                    "{name} uses {target}, but docs/ARCHITECTURE.md does not allow it"
+                    "{name} uses {target}, but docs/internals/architecture.md does not allow it"
                 ));
             }
         }

@@ -1,5 +1,5 @@
-//! Checks that the folders of the broker (`src/`) use each other only as drawn in `docs/ARCHITECTURE.md`, so that no new import cycle
-//! grows.
+//! Checks that the folders of the broker (`src/`) use each other only as drawn in `docs/internals/architecture.md`, so that no new import
+//! cycle grows.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -79,7 +79,9 @@ fn violations(folder: &str, used: &BTreeSet<String>) -> Vec<String> {
     };
     let others = used.iter().filter(|other| *other != folder && !is_allowed(other));
     others
-        .map(|other| format!("src/{folder} uses src/{other}, but docs/ARCHITECTURE.md does not allow it"))
+        .map(|other| {
+            format!("src/{folder} uses src/{other}, but docs/internals/architecture.md does not allow it")
+        })
         .collect()
 }
 

@@ -12,6 +12,6 @@ pub fn run() -> Done {
     shell::run(clippy.args(["--fix", "--allow-dirty", "--allow-staged"]))?;
     shell::step("formatting");
     shell::run(shell::cargo().args(["fmt", "--all"]))?;
-    shell::step("docs/CONFIG.md");
+    shell::step("docs/reference/configuration.md");
     documents::write_config()
 }

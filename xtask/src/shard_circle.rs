@@ -70,8 +70,9 @@ fn violations(shard_source: &str, folders: &BTreeSet<String>) -> Vec<String> {
 /// A missing name is reported too. Otherwise it could return unnoticed, and a struct that has moved would always pass.
 fn differences(owner: &str, kind: &str, found: &BTreeSet<&str>, listed: &[&str]) -> Vec<String> {
     let new = found.iter().filter(|name| !listed.contains(name));
-    let new =
-        new.map(|name| format!("{owner} has the new {kind} {name}, but docs/ARCHITECTURE.md allows none"));
+    let new = new.map(|name| {
+        format!("{owner} has the new {kind} {name}, but docs/internals/architecture.md allows none")
+    });
     let gone = listed.iter().filter(|name| !found.contains(*name));
     let gone =
         gone.map(|name| format!("{owner} has no {kind} {name}: remove it from xtask/src/shard_circle.rs"));
@@ -137,7 +138,7 @@ mod tests {
         ] {
             assert_eq!(
                 found(line),
-                ["Shard has the new field mirror, but docs/ARCHITECTURE.md allows none"]
+                ["Shard has the new field mirror, but docs/internals/architecture.md allows none"]
             );
         }
         assert_eq!(violations("", &folders_with(&[])).len(), FIELDS.len());

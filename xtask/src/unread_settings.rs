@@ -1,5 +1,6 @@
 //! Finds settings that are parsed but never used. The broker must read each field of the typed views (`control/config/src`), or
-//! `docs/CONFIG.md` promises an effect that does not exist. A test beside the views checks that each property reaches a view.
+//! `docs/reference/configuration.md` promises an effect that does not exist. A test beside the views checks that each property reaches a
+//! view.
 //!
 //! The compiler cannot warn because the fields are public. So this searches the sources for reads such as `config.log.idle_ms`. Other types
 //! may have a field of the same name. Then only reads through a name of the view count: a field or function of its type, a parameter, or a

@@ -1,4 +1,4 @@
-//! Prints `docs/CONFIG.md`, made from the property table.
+//! Prints `docs/reference/configuration.md`, made from the property table.
 
 fn main() {
     print!("{}", config::markdown());

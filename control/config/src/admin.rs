@@ -104,7 +104,9 @@ mod tests {
         let said = |file: &str| start(file).unwrap().1;
         assert_eq!(
             said("ringlog.admin.listener=:9644"),
-            ["clients on other machines need no login: ringlog.admin.listener :9644. See docs/SECURITY.md"]
+            [
+                "clients on other machines need no login: ringlog.admin.listener :9644. See docs/operate/secure-cluster.md"
+            ]
         );
         let user = "ringlog.admin.listener=:9644\nringlog.admin.user=prom\nringlog.admin.password=p";
         assert_eq!(

@@ -79,7 +79,7 @@ impl BrokerConfig {
                 None => "Set ringlog.cluster.secret",
             };
             said.push(format!(
-                "the control listener {endpoint} lets {who} read and change the cluster's metadata. {remedy}. See docs/SECURITY.md"
+                "the control listener {endpoint} lets {who} read and change the cluster's metadata. {remedy}. See docs/operate/secure-cluster.md"
             ));
         }
         let is_short = |secret: &String| secret.chars().count() < SECRET_CHARACTERS_ADVISED;

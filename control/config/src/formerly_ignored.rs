@@ -67,7 +67,7 @@ pub(super) fn foreign_code(name: &str, value: &str) -> Option<ConfigError> {
         (_, Some(mechanism))
             if mechanism != "oauthbearer" && oauthbearer::is_foreign_handler(row.name, value) =>
         {
-            "it runs in Java only. docs/SECURITY.md has the built-in ways to check logins"
+            "it runs in Java only. docs/operate/authentication.md has the built-in ways to check logins"
         }
         _ => return None,
     };
@@ -154,7 +154,7 @@ mod tests {
             ),
             (
                 "listener.name.a.plain.sasl.server.callback.handler.class=a.B",
-                "SECURITY.md",
+                "docs/operate/authentication.md",
             ),
             ("metadata.log.dir=/b\nlog.dirs=/a,/b", "first in log.dirs"),
             ("zookeeper.connect=a:2181", "ringlog.store"),

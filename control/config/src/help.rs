@@ -57,7 +57,7 @@ mod tests {
         assert!(all.contains("  num.partitions=1  (int [1,...])"));
         assert!(
             !all.contains("num.io.threads"),
-            "what does nothing is left to docs/CONFIG.md"
+            "what does nothing is left to docs/reference/configuration.md"
         );
     }
 }

@@ -10,7 +10,7 @@
 //!  view      ->  TopicConfig, GroupConfig, ElectionConfig, BrokerDynamic, ClientListeners    static settings under dynamic overrides, once per change
 //!    |
 //! describe, alter                   DescribeConfigs rows; checks of AlterConfigs and IncrementalAlterConfigs
-//! markdown, help                    docs/CONFIG.md and the command line's help
+//! markdown, help                    docs/reference/configuration.md and the command line's help
 //! ```
 //!
 //! Names, units and defaults are Kafka's (4.4). A test compares them with the `ConfigDef`s of 4.3.1. Kafka

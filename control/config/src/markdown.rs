@@ -1,4 +1,4 @@
-//! Generates `docs/CONFIG.md`.
+//! Generates `docs/reference/configuration.md`.
 
 use std::fmt::Write;
 
@@ -8,7 +8,7 @@ use super::section::without_effect::why_harmless;
 use super::table;
 
 /// The whole page. It is committed; update it with `cargo run -p config --example config_doc >
-/// docs/CONFIG.md`.
+/// docs/reference/configuration.md`.
 pub fn markdown() -> String {
     let mut contents = Vec::new();
     let (mut effective, mut without_effect) = (String::new(), String::new());
@@ -50,7 +50,7 @@ const INTRO: &str = "\
 `ringlog serve --config FILE` reads Kafka's `server.properties`, with Kafka's names, units and defaults (4.4). `--set NAME=VALUE`
 and the flags named below override it. ringlog's own properties begin with `ringlog.`. The broker warns about unknown names and
 ignores them. If a property has an invalid value, the broker does not start, and lists all such values with their lines. In a container,
-[variables](INSTALL.md#variables) set properties, too.
+[variables](../start/install.md#variables) set properties, too.
 
 `ringlog config` and `kafka-configs.sh` can change some properties while the broker runs: those marked *broker* for single brokers, and
 those marked *all brokers* also as the default of all. Topic and group properties can be changed for each topic and group. Order of
@@ -175,10 +175,10 @@ mod tests {
 
     #[test]
     fn committed_page_matches_the_table() {
-        let checked_in = include_str!("../../../docs/CONFIG.md");
+        let checked_in = include_str!("../../../docs/reference/configuration.md");
         assert!(
             checked_in == markdown(),
-            "renew it: cargo run -p config --example config_doc > docs/CONFIG.md"
+            "renew it: cargo run -p config --example config_doc > docs/reference/configuration.md"
         );
     }
 

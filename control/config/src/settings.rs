@@ -534,7 +534,7 @@ impl fmt::Display for Warning {
             Warning::Open { listeners } => {
                 write!(
                     f,
-                    "clients on other machines need no login: {}. See docs/SECURITY.md",
+                    "clients on other machines need no login: {}. See docs/operate/secure-cluster.md",
                     listeners.join(", ")
                 )
             }

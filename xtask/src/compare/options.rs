@@ -10,7 +10,7 @@ pub const USAGE: &str = "\
 usage: cargo xtask compare [ROW]... [OPTION]...
 
 sets of rows:
-  summary             the rows of README.md and docs/PERFORMANCE.md (default; under 20 minutes)
+  summary             the rows of README.md and docs/reference/performance.md (default; under 20 minutes)
   spread              6x63 6x15 6x1000 100x63 100x15 1000x2 (partitions x records a batch)
   all                 every row (some two hours)
 
@@ -32,7 +32,7 @@ other rows:
   --loop-image SIZE   measure each row also on a default ext4 of that size (e.g. 40G) in a file, loop-mounted (root)
   --binary FILE       the ringlog for broker and load (default: build the profile dist)
   --perf              profile the broker during the measurement, and count its system calls afterwards
-  --write             write the summary into docs/PERFORMANCE.md and README.md
+  --write             write the summary into docs/reference/performance.md and README.md
 
 All figures go to target/compare/compare.md. A ratio is ringlog's figure divided by the other broker's.";
 

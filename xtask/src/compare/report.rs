@@ -8,7 +8,7 @@ use crate::shell::{self, Done};
 use std::fs;
 use std::path::Path;
 
-const DOCUMENT: &str = "docs/PERFORMANCE.md";
+const DOCUMENT: &str = "docs/reference/performance.md";
 const README: &str = "README.md";
 /// Beside the document, and in `target/compare`.
 const CHART: &str = "performance.svg";

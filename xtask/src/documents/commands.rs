@@ -5,7 +5,7 @@ use crate::shell::{self, Done};
 
 const README: &str = "README.md";
 /// `tests/cluster/operations.py` runs its marked commands.
-const OPERATIONS: &str = "docs/OPERATIONS.md";
+const CLUSTER_PAGE: &str = "docs/operate/cluster.md";
 const STORES: [&str; 3] = ["etcd", "quorum", "zookeeper"];
 
 /// `cargo xtask WORD` in a document, where WORD is not a command.
@@ -27,10 +27,10 @@ pub fn unknown(text: &str) -> Vec<Finding> {
 
 pub fn untested_in_readme() -> Done<Vec<String>> {
     let text = |file| shell::read(&shell::root().join(file));
-    Ok(untested_clusters(&text(README)?, &text(OPERATIONS)?))
+    Ok(untested_clusters(&text(README)?, &text(CLUSTER_PAGE)?))
 }
 
-/// Stores whose commands in the README differ from the tested ones in OPERATIONS.md.
+/// Stores whose commands in the README differ from the tested ones in docs/operate/cluster.md.
 fn untested_clusters(readme: &str, operations: &str) -> Vec<String> {
     let differs = |store: &&&str| {
         let tested = marked(operations, store);
@@ -40,7 +40,9 @@ fn untested_clusters(readme: &str, operations: &str) -> Vec<String> {
         .iter()
         .filter(differs)
         .map(|store| {
-            format!("the commands marked <!-- test {store} --> are not the same in {README} and {OPERATIONS}")
+            format!(
+                "the commands marked <!-- test {store} --> are not the same in {README} and {CLUSTER_PAGE}"
+            )
         })
         .collect()
 }

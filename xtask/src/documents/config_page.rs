@@ -1,8 +1,9 @@
-//! `docs/CONFIG.md`, which is generated from the property table. A test of the crate `config` fails if the page is out of date.
+//! `docs/reference/configuration.md`, which is generated from the property table. A test of the crate `config` fails if the page is out of
+//! date.
 
 use crate::shell::{self, Done};
 
-const CONFIG: &str = "docs/CONFIG.md";
+const CONFIG: &str = "docs/reference/configuration.md";
 
 pub fn write() -> Done {
     let page =

@@ -70,15 +70,15 @@ mod tests {
     /// A heading that is renamed or moved to another page leaves its links behind.
     #[test]
     fn a_link_needs_its_heading() {
-        let text = "# Own heading\n[a](#own-heading) [b](docs/CONFIG.md#configuration)\n\
-                    [c](#configuration)\n[d](docs/CONFIG.md#own-heading)";
+        let text = "# Own heading\n[a](#own-heading) [b](docs/reference/configuration.md#configuration)\n\
+                    [c](#configuration)\n[d](docs/reference/configuration.md#own-heading)";
         assert_eq!(
             broken_in_readme(text),
             [
                 (3, "link to #configuration: no such heading".to_owned()),
                 (
                     4,
-                    "link to docs/CONFIG.md#own-heading: no such heading".to_owned()
+                    "link to docs/reference/configuration.md#own-heading: no such heading".to_owned()
                 )
             ]
         );

@@ -51,7 +51,9 @@ fn an_open_broker_says_so_once() {
     let all = format!("{names}listeners=A://:1,B://10.0.0.1:2,C://:3\n");
     assert_eq!(
         said(&all),
-        ["clients on other machines need no login: A://:1, B://10.0.0.1:2. See docs/SECURITY.md"]
+        [
+            "clients on other machines need no login: A://:1, B://10.0.0.1:2. See docs/operate/secure-cluster.md"
+        ]
     );
     for quiet in [
         String::new(),

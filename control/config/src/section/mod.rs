@@ -35,7 +35,7 @@ mod topics;
 mod transactions;
 pub(super) mod without_effect;
 
-/// The order in `docs/CONFIG.md`: settings that operators need first come first.
+/// The order in `docs/reference/configuration.md`: settings that operators need first come first.
 pub(super) const ALL: &[&Section] = &[
     &node::SECTION,
     &listeners::SECTION,

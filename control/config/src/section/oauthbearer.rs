@@ -5,7 +5,7 @@ use crate::property::{Owner, Section, boolean, class, int, list, long, password,
 
 pub(super) const SECTION: Section = Section {
     title: "Logins with tokens",
-    intro: "Which tokens the mechanism OAUTHBEARER accepts: [SECURITY.md](SECURITY.md#tokens-of-an-issuer).",
+    intro: "Which tokens the mechanism OAUTHBEARER accepts: [authentication.md](../operate/authentication.md#tokens-of-an-issuer).",
     owner: Owner::Broker,
     rows: &[
         string("sasl.oauthbearer.jwks.endpoint.url")

@@ -6,7 +6,7 @@ use crate::property::{Owner, Section, boolean, class, int, list, long, password,
 
 pub(super) const SECTION: Section = Section {
     title: "Security",
-    intro: "How clients log in, what they may do, and how connections are encrypted: [SECURITY.md](SECURITY.md). \
+    intro: "How clients log in, what they may do, and how connections are encrypted: [security.md](../operate/security.md). \
      While the broker runs, an open listener takes \
      another keystore and truststore, with its prefix. All other properties of listeners can be changed together with a new one.",
     owner: Owner::Broker,
@@ -35,7 +35,7 @@ pub(super) const SECTION: Section = Section {
             .default("")
             .low()
             .cluster_wide()
-            .doc("Names of providers that replace `${NAME:PATH:KEY}` in other values by secrets from files and variables: see [SECURITY.md](SECURITY.md#secrets-outside-the-configuration). Only the start uses them, and a change while the broker runs is rejected."),
+            .doc("Names of providers that replace `${NAME:PATH:KEY}` in other values by secrets from files and variables: see [security.md](../operate/security.md#secrets-outside-the-configuration). Only the start uses them, and a change while the broker runs is rejected."),
         list("sasl.enabled.mechanisms")
             .default("GSSAPI")
             .per_broker()
@@ -44,7 +44,7 @@ pub(super) const SECTION: Section = Section {
         password("sasl.jaas.config")
             .per_broker()
             .only_per_mechanism()
-            .doc("Login settings in Java's form, with the users of PLAIN and the key for GSSAPI: see [SECURITY.md](SECURITY.md)."),
+            .doc("Login settings in Java's form, with the users of PLAIN and the key for GSSAPI: see [authentication.md](../operate/authentication.md)."),
         string("ringlog.jaas.file").doc("A JAAS file, as Kafka takes it from `-Djava.security.auth.login.config`. Mechanisms without `sasl.jaas.config` take their login module from its section `<listener>.KafkaServer`, or else `KafkaServer`."),
         password("ringlog.jaas.text").low().doc("The text of such a file, in place of ringlog.jaas.file."),
         string("sasl.kerberos.service.name")
@@ -55,7 +55,7 @@ pub(super) const SECTION: Section = Section {
             .default("DEFAULT")
             .per_broker()
             .per_listener()
-            .doc("Rules that make a user's name of a Kerberos principal: DEFAULT, or those of Hadoop's `auth_to_local`. The first that matches decides. If none matches, the client is refused. See [SECURITY.md](SECURITY.md#kerberos)."),
+            .doc("Rules that make a user's name of a Kerberos principal: DEFAULT, or those of Hadoop's `auth_to_local`. The first that matches decides. If none matches, the client is refused. See [authentication.md](../operate/authentication.md#kerberos)."),
         string("sasl.mechanism.inter.broker.protocol")
             .default("GSSAPI")
             .per_broker()
