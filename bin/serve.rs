@@ -15,10 +15,10 @@ pub struct Serve {
     /// A Kafka `server.properties` file.
     #[arg(long, value_name = "FILE")]
     config: Option<PathBuf>,
-    /// Read the KAFKA_* variables and files of the image apache/kafka, with defaults for a container. See docs/INSTALL.md.
+    /// Read the KAFKA_* variables and files of the image apache/kafka, with defaults for a container. See docs/start/install.md.
     #[arg(long)]
     kafka_environment: bool,
-    /// A property, by Kafka's name; can be repeated. See docs/CONFIG.md.
+    /// A property, by Kafka's name; can be repeated. See docs/reference/configuration.md.
     #[arg(long = "set", value_name = "KEY=VALUE")]
     set: Vec<String>,
     /// The data directory (log.dirs) [default: ./data].

@@ -1,5 +1,5 @@
 //! One round trip of 128 bytes over loopback. The servers are `reactor` with both drivers, and tokio-uring, the
-//! measured alternative of docs/adr/0001. Client and server sleep and wake once per round trip, so wake-ups dominate.
+//! measured alternative of docs/internals/adr/0001. Client and server sleep and wake once per round trip, so wake-ups dominate.
 //! Compare results of the same run only.
 
 use std::io::{Read, Write};

@@ -82,7 +82,7 @@ impl CliError {
         CliError::Usage(words.join(" "))
     }
 
-    /// The names are listed in docs/RECIPES.md.
+    /// The names are listed in docs/reference/commands.md.
     pub fn cause(&self) -> Cause {
         Cause::named(match self {
             CliError::Ask(AskError::NoRegistry(_)) => "NO_SCHEMA_REGISTRY",

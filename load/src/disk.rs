@@ -21,7 +21,7 @@ use super::usage::own_seconds;
 
 /// Large enough that the timed writes rarely return to the same block within a second.
 pub const FILE_BYTES: u64 = 512 << 20;
-/// The shape with the highest synced bandwidth on the disk of docs/PERFORMANCE.md, measured with fio.
+/// The shape with the highest synced bandwidth on the disk of docs/reference/performance.md, measured with fio.
 const WRITES: Shape = Shape {
     bytes: 128 << 10,
     at_a_time: 4,

@@ -144,7 +144,7 @@ mod tests {
 
     #[test]
     fn times_are_read_from_the_right_fields() {
-        // With a wrong field, every "CPU per GB" in docs/PERFORMANCE.md would be wrong.
+        // With a wrong field, every "CPU per GB" in docs/reference/performance.md would be wrong.
         let stat = "12 (a) b) S 1 2 3 4 5 6 7 8 9 10 150 50 0 0 20 0 1 0 5 6 7";
         assert_eq!(process_seconds(stat), Some(2.0));
         assert_eq!(process_seconds("12 (short) S 1"), None);

@@ -1,7 +1,7 @@
 //! Limits a reactor's cold reads, because its synced writes share the device's queue.
 //!
 //! A device serves its queue in order, so a synced write waits for every large read before it. Measured on the virtio
-//! disk of docs/PERFORMANCE.md, with reads of 512 KiB beside a 16 KiB write every millisecond: 1, 2, 4 and 8 parallel
+//! disk of docs/reference/performance.md, with reads of 512 KiB beside a 16 KiB write every millisecond: 1, 2, 4 and 8 parallel
 //! reads give 0.88, 0.91, 0.95 and 1.0 GB/s. The median write takes 0.9, 1.9, 7 and 15 ms, and 0.2 ms without reads.
 //! One read of 256 KiB at a time gives 0.85 GB/s and 0.5 ms. A cloud disk with a byte quota delays both reads and
 //! writes, for a second and more, once the reads have used up the quota. So reads also pause while writes take much

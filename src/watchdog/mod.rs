@@ -5,7 +5,7 @@
 //! learn of it. The kernel keeps their connections open, and an unanswered request costs a client its
 //! `request.timeout.ms` (30 s for Java's producer, 60 s for librdkafka's). So after that time the watchdog
 //! closes these connections and rejects new ones. The clients then ask another broker, which knows the new
-//! leaders. See docs/adr/0006.
+//! leaders. See docs/internals/adr/0006.
 //!
 //! The watchdog does not use the reactor, because it must work when the reactor does not. The broker has a
 //! thread that sends ten heartbeats per session through a pipe ([`Guard`]). The watchdog counts its own turns

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use crate::log::{RecordCache, ReuseSpace};
 
-/// Sizes of a shard's journal, and the limits that start a checkpoint. The records of decisions 4, 7 and 9 in `docs/adr`
+/// Sizes of a shard's journal, and the limits that start a checkpoint. The records of decisions 4, 7 and 9 in `docs/internals/adr`
 /// have the measurements behind the defaults.
 #[derive(Clone, Debug)]
 pub struct JournalConfig {

@@ -14,7 +14,7 @@ use reactor::{Instant, now};
 use super::handle::Inner;
 use super::state::State;
 
-/// A sync of this many bytes gains nothing from more: the disk of docs/PERFORMANCE.md is as fast with 320 KiB.
+/// A sync of this many bytes gains nothing from more: the disk of docs/reference/performance.md is as fast with 320 KiB.
 const GATHERED_BYTES_MAX: u64 = 512 << 10;
 /// A log waits as long as the last sync took, but at most this time. A guess.
 const WAIT_MAX: Duration = Duration::from_millis(5);

@@ -226,7 +226,7 @@ fn alone() -> Markup {
         p {
             "The brokers of a cluster share a store. Start each with the same " code { "--store" } ", an unused node id and an empty "
             "directory. A new broker gets replicas of new topics at once, and this page moves existing ones to it. "
-            "docs/OPERATIONS.md has the steps."
+            "docs/operate/add-and-remove-brokers.md has the steps."
         }
         (html::command_line("ringlog serve --node-id 2 --data-dir DIRECTORY --store STORE"))
     };

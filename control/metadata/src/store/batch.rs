@@ -228,7 +228,7 @@ mod tests {
 
     #[test]
     fn layouts_match_format_md() {
-        // docs/FORMAT.md; a Kafka that uses the directory again reads them.
+        // docs/reference/formats.md; a Kafka that uses the directory again reads them.
         let leader_change = Control::LeaderChange {
             leader: BrokerId(2),
             voters: vec![BrokerId(1), BrokerId(2)],

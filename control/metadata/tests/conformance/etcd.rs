@@ -501,7 +501,7 @@ fn etcd_without_space_rejects_changes_until_it_has_some() {
     });
 }
 
-/// The procedure in FAILURES.md for an etcd that has lost all data except one member's file.
+/// The procedure in docs/operate/disaster-recovery.md for an etcd that has lost all data except one member's file.
 #[test]
 fn an_etcd_restored_from_a_members_file_is_the_same_store() {
     let Some(program) = wanted(PROGRAM) else {
