@@ -6,7 +6,8 @@ use crate::shell::{self, Done};
 const README: &str = "README.md";
 /// `tests/cluster/operations.py` runs its marked commands.
 const CLUSTER_PAGE: &str = "docs/operate/cluster.md";
-const STORES: [&str; 3] = ["etcd", "quorum", "zookeeper"];
+/// The store of the README's cluster example.
+const STORE: &str = "quorum";
 
 /// `cargo xtask WORD` in a document, where WORD is not a command.
 pub fn unknown(text: &str) -> Vec<Finding> {
@@ -27,24 +28,15 @@ pub fn unknown(text: &str) -> Vec<Finding> {
 
 pub fn untested_in_readme() -> Done<Vec<String>> {
     let text = |file| shell::read(&shell::root().join(file));
-    Ok(untested_clusters(&text(README)?, &text(CLUSTER_PAGE)?))
+    let fault = untested_cluster(&text(README)?, &text(CLUSTER_PAGE)?);
+    Ok(Vec::from_iter(fault))
 }
 
-/// Stores whose commands in the README differ from the tested ones in docs/operate/cluster.md.
-fn untested_clusters(readme: &str, operations: &str) -> Vec<String> {
-    let differs = |store: &&&str| {
-        let tested = marked(operations, store);
-        tested.is_none() || marked(readme, store) != tested
-    };
-    STORES
-        .iter()
-        .filter(differs)
-        .map(|store| {
-            format!(
-                "the commands marked <!-- test {store} --> are not the same in {README} and {CLUSTER_PAGE}"
-            )
-        })
-        .collect()
+/// Reports a cluster example in the README that is missing, or differs from the tested one in docs/operate/cluster.md.
+fn untested_cluster(readme: &str, cluster_page: &str) -> Option<String> {
+    let tested = marked(cluster_page, STORE);
+    let differs = tested.is_none() || marked(readme, STORE) != tested;
+    differs.then(|| format!("<!-- test {STORE} --> marks different commands in {README} and {CLUSTER_PAGE}"))
 }
 
 /// The code block after a mark.
@@ -67,11 +59,12 @@ mod tests {
     #[test]
     fn the_readme_shows_tested_commands() {
         let block = |store: &str, command: &str| format!("<!-- test {store} -->\n```sh\n{command}\n```\n");
-        let tested: String = STORES.iter().map(|store| block(store, "serve")).collect();
-        assert_eq!(untested_clusters(&tested, &tested), Vec::<String>::new());
-        let other = block("etcd", "serve") + &block("quorum", "serve --other");
-        let found = untested_clusters(&other, &tested);
-        assert_eq!(found.len(), 2, "{found:?}");
-        assert!(found[0].contains("test quorum") && found[1].contains("test zookeeper"));
+        let readme = block(STORE, "serve");
+        let tested = block("etcd", "serve --etcd") + &readme;
+        assert_eq!(untested_cluster(&readme, &tested), None);
+        let changed = untested_cluster(&block(STORE, "serve --other"), &tested);
+        assert!(changed.is_some_and(|fault| fault.contains("test quorum")));
+        assert!(untested_cluster("", &tested).is_some());
+        assert!(untested_cluster("", "").is_some());
     }
 }
