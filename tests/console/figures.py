@@ -1,4 +1,4 @@
-"""Measures the figures of docs/operate/console.md on one broker, with few and with many partitions. It asserts no time."""
+"""Measures the console's figures in docs/reference/performance.md on one broker, with few and with many partitions. It asserts no time."""
 
 import json
 import random
@@ -20,7 +20,7 @@ LISTS = ["", "topics", "topics?topics.sort=size", "groups", "records", "transact
          "group?name=group-7", "records?topic=searched"]
 # What ten people have open.
 OPEN = ["", "", "", "topics", "topics", "groups", "groups", "group?name=group-7", "topic?name=topic-7", "balance"]
-# Without logins, each address has a session of its own. So the ten share no answer, like ten users.
+# Without authentication, each address has a session of its own. So the ten share no answer, like ten users.
 ADDRESSES = [f"127.0.0.{10 + at}" for at in range(len(OPEN))]
 SETTINGS = {"ringlog.console.remote.open": "true"}
 PAUSE_SECONDS = 2

@@ -1,4 +1,4 @@
-"""Measures the figures of docs/operate/schema-registry.md. It asserts no time. The arguments choose rows.
+"""Measures the registry's figures in docs/reference/performance.md. It asserts no time. The arguments choose rows.
 
 The broker has one core, and this program another one. If this program is the slower of the two, the broker's processor time tells more.
 """
@@ -65,7 +65,7 @@ def measure_reads(name, broker, registry):
 
 
 def reads():
-    """By id, over connections that stay open: without a login, and with a password in each request."""
+    """By id, over connections that stay open: without authentication, and with a password in each request."""
     with on_one_core(switch_on(Broker())) as broker:
         measure_reads("no login", broker, broker.registry)
     broker = switch_on(Broker({"sasl.enabled.mechanisms": "SCRAM-SHA-256,SCRAM-SHA-512"}))

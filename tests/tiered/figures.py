@@ -1,4 +1,6 @@
-"""Measures the figures of docs/operate/tiered-storage.md. It asserts no time. The arguments choose rows; RINGLOG_TEST_GB changes the size."""
+"""Measures the figures of tiered storage in docs/reference/performance.md. It asserts no time.
+
+The arguments choose rows; RINGLOG_TEST_GB changes the size."""
 
 import http.client
 import json

@@ -1,5 +1,4 @@
-//! `cargo xtask tiered` and `cargo xtask registry`: the figures of docs/operate/tiered-storage.md and docs/operate/schema-registry.md, from
-//! a release build.
+//! `cargo xtask tiered` and `cargo xtask registry`: their figures in docs/reference/performance.md, from a release build.
 
 use crate::shell::{self, Done};
 use crate::{build, install};
