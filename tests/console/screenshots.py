@@ -1,4 +1,4 @@
-"""Takes the README's two pictures of the console. With a folder as its argument, it writes every page there: light, dark and narrow."""
+"""Takes the manual's two pictures of the console. With a folder as its argument, it writes every page there: light, dark and narrow."""
 
 import sys
 import time

@@ -4,7 +4,7 @@ use crate::shell::{self, Done};
 use crate::{build, install};
 
 const USAGE: &str = "\
-usage: cargo xtask console screenshots [FOLDER]   the two pictures of the README; with a folder, every page in three looks
+usage: cargo xtask console screenshots [FOLDER]   the two pictures of the manual; with a folder, every page in three looks
        cargo xtask console figures                measure lists, searches, and what open consoles cost a producer";
 
 pub fn run(arguments: &[String]) -> Done {
