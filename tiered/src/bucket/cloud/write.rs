@@ -184,6 +184,8 @@ mod tests {
                 }
                 Ok(())
             };
+            // The first timeout begins before the first sleep. This renews it, however long the thread is preempted between them.
+            progress.notify_one();
             assert!(until_stalled(slow, &progress, timeout).await.is_ok());
             let stalled = until_stalled::<()>(std::future::pending(), &progress, timeout).await;
             assert_eq!(stalled.unwrap_err().kind(), HttpErrorKind::Timeout);
