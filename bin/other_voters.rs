@@ -14,7 +14,7 @@ use ringlog::Connector;
 use types::{BrokerId, ControllerEpoch, Offset};
 
 /// TCP repeats a lost request for a connection after one and after three seconds.
-const CONNECT_PATIENCE: Duration = Duration::from_secs(4);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(4);
 
 /// A voter that prevents a rebuild.
 #[derive(Debug, PartialEq, Eq)]
@@ -82,7 +82,7 @@ async fn accepts_connections(endpoint: &Endpoint) -> bool {
         return false;
     };
     let connecting = reactor::connect_to_any(&addresses, Socket::connect);
-    matches!(reactor::timeout(CONNECT_PATIENCE, connecting).await, Ok(Ok(_)))
+    matches!(reactor::timeout(CONNECT_TIMEOUT, connecting).await, Ok(Ok(_)))
 }
 
 fn objection(voter: BrokerId, endpoint: Endpoint, view: &LeaderView) -> Option<Objection> {

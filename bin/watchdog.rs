@@ -12,8 +12,8 @@ use crate::error::CommandError;
 #[derive(Debug, Args)]
 pub struct Watchdog {
     /// How long the broker may be silent, in milliseconds.
-    #[arg(long, value_name = "MS", value_parser = clap::value_parser!(u64).range(1..))]
-    patience_ms: u64,
+    #[arg(long = "patience-ms", value_name = "MS", value_parser = clap::value_parser!(u64).range(1..))]
+    timeout_ms: u64,
     /// An address that the broker's clients connect to; can be repeated.
     #[arg(long = "listener", value_name = "IP:PORT")]
     listeners: Vec<SocketAddr>,
@@ -22,7 +22,7 @@ pub struct Watchdog {
 impl Watchdog {
     pub fn run(self) -> Result<(), CommandError> {
         let log = Log::start().map_err(CommandError::Log)?;
-        let ended = ringlog::watchdog::run(Duration::from_millis(self.patience_ms), self.listeners);
+        let ended = ringlog::watchdog::run(Duration::from_millis(self.timeout_ms), self.listeners);
         ended.map_err(|error| {
             log.end(&error);
             CommandError::Logged

@@ -27,7 +27,7 @@ x-environment: &environment
   KAFKA_INTER_BROKER_LISTENER_NAME: CONTAINERS
   KAFKA_DEFAULT_REPLICATION_FACTOR: 3
   KAFKA_MIN_INSYNC_REPLICAS: 2
-  # The browser is outside the container. The consoles need no login, so their ports are published on loopback only.
+  # The browser is outside the container. The consoles need no authentication, so their ports are published on loopback only.
   KAFKA_RINGLOG_CONSOLE_REMOTE_OPEN: "true"
   # true: other containers have a schema registry at http://ringlog-1:8081. For this machine, add "127.0.0.1:8081:8081" to its ports.
   KAFKA_RINGLOG_SCHEMA_REGISTRY: ${RINGLOG_SCHEMA_REGISTRY:-false}

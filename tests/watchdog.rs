@@ -6,7 +6,7 @@ use std::net::{TcpListener, TcpStream};
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
-const PATIENCE: Duration = Duration::from_secs(3);
+const TIMEOUT: Duration = Duration::from_secs(3);
 const BEAT: Duration = Duration::from_millis(50);
 /// Limit for events without a fixed time.
 const DEADLINE: Duration = Duration::from_secs(120);
@@ -33,7 +33,7 @@ fn client_connections_are_closed_while_the_broker_is_silent() {
     let (others, other, _kept) = listen();
     let address = clients.local_addr().expect("bound");
     let mut watchdog = Command::new(env!("CARGO_BIN_EXE_ringlog"))
-        .args(["watchdog", "--patience-ms", &PATIENCE.as_millis().to_string()])
+        .args(["watchdog", "--patience-ms", &TIMEOUT.as_millis().to_string()])
         .arg(format!("--listener={address}"))
         .stdin(Stdio::piped())
         .spawn()

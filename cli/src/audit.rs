@@ -19,7 +19,7 @@ use crate::target::Target;
 const KEPT_BYTES_MAX: usize = 8 << 20;
 const FETCH_BYTES: i32 = 256 << 10;
 
-/// Show the newest events of the audit topic: changes, denied operations and failed logins.
+/// Show the newest events of the audit topic: changes, denied operations and failed authentications.
 ///
 /// The brokers record what ringlog.audit.topic.events names. Needs READ on the topic __ringlog_audit.
 #[derive(Debug, Args)]
@@ -119,10 +119,10 @@ impl Audit {
         partitions: &[i32],
         newest: &RefCell<Newest>,
     ) -> Option<Result<(), AskError>> {
-        let patience = cluster.broker_patience();
+        let timeout = cluster.broker_timeout();
         let offsets = |spec| list_offsets(cluster, &topic.name, partitions, spec);
         let both = join(offsets(OffsetSpec::Earliest), offsets(OffsetSpec::Latest));
-        let (starts, ends) = match reactor::timeout(patience, both).await.ok()? {
+        let (starts, ends) = match reactor::timeout(timeout, both).await.ok()? {
             (Ok(starts), Ok(ends)) => (starts, ends),
             (Err(error), _) | (_, Err(error)) => return Some(Err(error)),
         };
@@ -150,7 +150,7 @@ impl Audit {
                     true
                 })
             });
-            if let Err(error) = reactor::timeout(patience, read).await.ok()? {
+            if let Err(error) = reactor::timeout(timeout, read).await.ok()? {
                 return Some(Err(error));
             }
         }

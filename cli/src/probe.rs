@@ -66,7 +66,7 @@ impl Probe {
                         return Ok(());
                     }
                     503 => format!("{failure}: {}", body.trim_end().replace('\n', "; ")),
-                    401 => "needs a login: give --command-config with ringlog.admin.user and ringlog.admin.password, which \
+                    401 => "requires authentication: give --command-config with ringlog.admin.user and ringlog.admin.password, which \
                             other machines get only with --tls, or set ringlog.admin.probes.open=true on the broker"
                         .to_owned(),
                     404 => format!("has no {path}: it runs an earlier release, or is another server"),

@@ -11,7 +11,7 @@ const PAUSES_MS: [u64; 4] = [25, 50, 125, 300];
 /// The share of equal characters from which a name is worth suggesting. A guess: two typos in six letters.
 const SIMILARITY_MIN: f64 = 0.6;
 
-/// What to do about a missing topic whose name does not look misspelled.
+/// The reaction to a missing topic whose name does not look misspelled.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum IfMissing {
     Fail,

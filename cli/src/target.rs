@@ -56,7 +56,7 @@ impl Target {
         }
     }
 
-    /// Where the cluster is, and how to log in. Flags beat variables, and variables beat the profile in use.
+    /// Where the cluster is, and how to authenticate. Flags beat variables, and variables beat the profile in use.
     pub fn config(&self) -> Result<ClientConfig, CliError> {
         let profile = self.profile()?;
         let of_profile = profile.as_ref().and_then(ProfileFile::bootstrap);
@@ -81,7 +81,7 @@ impl Target {
         Ok(ClientConfig {
             bootstrap: address.unwrap_or_else(|| DEFAULT_BOOTSTRAP.to_owned()),
             timeout,
-            patience: timeout,
+            retry_timeout: timeout,
             security,
         })
     }

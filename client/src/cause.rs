@@ -1,7 +1,7 @@
-//! What kind of failure an [`AskError`] is: a name for programs, and advice for people.
+//! Classifies an [`AskError`]: a name for programs, and advice for people.
 
 use net::client::ClientError;
-use net::sasl::LoginError;
+use net::sasl::AuthenticationError;
 use net::tls::HandshakeError;
 use rustls::CertificateError;
 use types::ErrorCode;
@@ -64,7 +64,7 @@ fn of_mismatch(mismatch: &Mismatch) -> Cause {
             "CERTIFICATE_REQUIRED",
             "use a profile with --certificate and --key, or set ssl.keystore.location",
         ),
-        Mismatch::NeedsLogin { .. } => Cause::advised(
+        Mismatch::NeedsAuthentication { .. } => Cause::advised(
             "LOGIN_REQUIRED",
             "use a profile with --user, or set security.protocol, sasl.mechanism and sasl.jaas.config",
         ),
@@ -80,7 +80,7 @@ fn of_handshake(error: &HandshakeError) -> Cause {
             CertificateError::UnknownIssuer | CertificateError::BadSignature,
         )) => Cause::advised(
             "UNKNOWN_AUTHORITY",
-            "an unknown authority has signed the broker's certificate: use a profile with --ca, or set ssl.truststore.location",
+            "an unknown certificate authority has signed the broker's certificate: use a profile with --ca, or set ssl.truststore.location",
         ),
         HandshakeError::Tls(AlertReceived(rustls::AlertDescription::CertificateRequired)) => {
             of_mismatch(&Mismatch::NeedsCertificate)
@@ -91,13 +91,13 @@ fn of_handshake(error: &HandshakeError) -> Cause {
 
 fn of_connection(error: &ClientError) -> Cause {
     match error {
-        ClientError::Login { reason, .. } => match reason {
-            LoginError::NotExpected => Cause::advised(
+        ClientError::Authentication { reason, .. } => match reason {
+            AuthenticationError::NotExpected => Cause::advised(
                 "LOGIN_NOT_OFFERED",
                 "check the port, or set security.protocol to PLAINTEXT or SSL",
             ),
-            LoginError::Mechanism { .. } => Cause::named(ErrorCode::UnsupportedSaslMechanism.name()),
-            LoginError::Refused(_) => Cause::advised(
+            AuthenticationError::Mechanism { .. } => Cause::named(ErrorCode::UnsupportedSaslMechanism.name()),
+            AuthenticationError::Refused(_) => Cause::advised(
                 ErrorCode::SaslAuthenticationFailed.name(),
                 "check the user and the password or token",
             ),

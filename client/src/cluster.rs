@@ -31,8 +31,8 @@ pub struct ClientConfig {
     pub bootstrap: String,
     /// How long to wait for one answer, and how long to try again what may succeed later.
     pub timeout: Duration,
-    /// How long to try again to reach a broker, and to create a topic. Zero: one try, for who measures a start.
-    pub patience: Duration,
+    /// How long to try again to reach a broker, and to create a topic. Zero: one try, for measuring a start.
+    pub retry_timeout: Duration,
     pub security: Security,
 }
 
@@ -48,20 +48,20 @@ pub struct Cluster {
     brokers: RefCell<BTreeMap<i32, String>>,
     controller: Cell<i32>,
     connections: RefCell<BTreeMap<Node, Rc<Client>>>,
-    broker_patience: Duration,
+    broker_timeout: Duration,
     /// When `brokers` was last replaced.
     learnt_at: Cell<Instant>,
 }
 
 /// A guess: far above the time that a busy broker takes for an answer.
-const BROKER_PATIENCE: Duration = Duration::from_secs(5);
+const BROKER_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The requests of one page need only one refresh.
 const BROKERS_AGE_MAX: Duration = Duration::from_millis(500);
 
 const NO_CONTROLLER: i32 = -1;
 
-/// Whom a connection leads to.
+/// The peer of a connection.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Node {
     Bootstrap,
@@ -80,7 +80,7 @@ impl Cluster {
             parse(address)?;
         }
         let cluster = Cluster {
-            broker_patience: BROKER_PATIENCE.min(config.timeout),
+            broker_timeout: BROKER_TIMEOUT.min(config.timeout),
             config,
             bootstrap,
             answer_bytes_max: ClientOptions::default().answer_bytes_max,
@@ -89,7 +89,7 @@ impl Cluster {
             connections: RefCell::default(),
             learnt_at: Cell::new(reactor::now()),
         };
-        retry(cluster.config.patience, async || {
+        retry(cluster.config.retry_timeout, async || {
             match cluster.metadata_now(Some(&[])).await {
                 Err(error) if error.is_cut_off() => Err(cluster.mismatch().await.unwrap_or(error)),
                 answer => answer,
@@ -112,7 +112,7 @@ impl Cluster {
             brokers: self.brokers.clone(),
             controller: self.controller.clone(),
             connections: RefCell::default(),
-            broker_patience: self.broker_patience,
+            broker_timeout: self.broker_timeout,
             learnt_at: self.learnt_at.clone(),
         }
     }
@@ -145,18 +145,18 @@ impl Cluster {
         self.config.timeout
     }
 
-    pub fn patience(&self) -> Duration {
-        self.config.patience
+    pub fn retry_timeout(&self) -> Duration {
+        self.config.retry_timeout
     }
 
     /// How long a survey of all brokers waits for one of them. A slower broker is reported, and holds up nothing.
-    pub fn broker_patience(&self) -> Duration {
-        self.broker_patience
+    pub fn broker_timeout(&self) -> Duration {
+        self.broker_timeout
     }
 
-    pub fn with_broker_patience(self, broker_patience: Duration) -> Cluster {
+    pub fn with_broker_timeout(self, broker_timeout: Duration) -> Cluster {
         Cluster {
-            broker_patience,
+            broker_timeout,
             ..self
         }
     }
@@ -306,7 +306,7 @@ impl Cluster {
         connections.get(&node).filter(|client| !client.is_lost()).cloned()
     }
 
-    /// Of concurrent requests that have each connected, the first one wins.
+    /// Stores a new connection. If concurrent requests have each connected, the first one wins.
     fn keep(&self, node: Node, client: Client) -> Rc<Client> {
         self.live(node).unwrap_or_else(|| {
             let client = Rc::new(client);
@@ -326,17 +326,17 @@ impl Cluster {
         self.forget_lost(&client, client.call(request).await)
     }
 
-    /// Asks a question for a survey of all brokers: see [`Cluster::broker_patience`]. It may be sent twice.
+    /// Asks a question for a survey of all brokers: see [`Cluster::broker_timeout`]. It may be sent twice.
     pub async fn ask_broker_briefly<R: Request>(
         &self,
         broker: i32,
         request: &R,
     ) -> Result<R::Response, AskError> {
-        let (patience, is_kept) = (self.broker_patience(), self.live(Node::Broker(broker)).is_some());
-        match self.ask_broker_within(patience, broker, request).await {
+        let (timeout, is_kept) = (self.broker_timeout(), self.live(Node::Broker(broker)).is_some());
+        match self.ask_broker_within(timeout, broker, request).await {
             // A machine that has restarted, or a firewall, resets an old connection only when it is used.
             Err(AskError::Connection(ClientError::Lost(_))) if is_kept => {
-                self.ask_broker_within(patience, broker, request).await
+                self.ask_broker_within(timeout, broker, request).await
             }
             answer => answer,
         }
@@ -345,16 +345,16 @@ impl Cluster {
     /// Unlike a timeout around [`Cluster::ask_broker`], gives up the connection: its peer may never answer again.
     pub(crate) async fn ask_broker_within<R: Request>(
         &self,
-        patience: Duration,
+        timeout: Duration,
         broker: i32,
         request: &R,
     ) -> Result<R::Response, AskError> {
-        let deadline = reactor::now() + patience;
-        let connected = reactor::timeout(patience, self.broker(broker)).await;
-        let client = connected.map_err(|_| ClientError::Timeout(patience))??;
+        let deadline = reactor::now() + timeout;
+        let connected = reactor::timeout(timeout, self.broker(broker)).await;
+        let client = connected.map_err(|_| ClientError::Timeout(timeout))??;
         let left = deadline.saturating_since(reactor::now());
         let answer = reactor::timeout(left, client.call(request)).await;
-        self.forget_lost(&client, answer.unwrap_or(Err(ClientError::Timeout(patience))))
+        self.forget_lost(&client, answer.unwrap_or(Err(ClientError::Timeout(timeout))))
     }
 
     /// Asks at a version of the caller's choice.
@@ -425,7 +425,10 @@ impl Cluster {
 
     /// Topics by name; `None` for all. Never creates one. Waits for a broker that answers.
     pub async fn metadata(&self, topics: Option<&[&str]>) -> Result<MetadataResponse, AskError> {
-        retry(self.config.patience, async || self.metadata_now(topics).await).await
+        retry(self.config.retry_timeout, async || {
+            self.metadata_now(topics).await
+        })
+        .await
     }
 
     async fn metadata_now(&self, topics: Option<&[&str]>) -> Result<MetadataResponse, AskError> {
@@ -468,7 +471,7 @@ impl Cluster {
 
     /// A topic that has been created a moment ago: brokers hear of it one after the other.
     pub async fn new_topic(&self, name: &str) -> Result<Topic, AskError> {
-        retry(self.config.patience, async || {
+        retry(self.config.retry_timeout, async || {
             self.topic(name).await.map_err(to_come)
         })
         .await
@@ -560,7 +563,7 @@ impl Cluster {
     }
 }
 
-/// What a broker has answered says more than an address at which none listens.
+/// Picks the error to report. An answer of a broker is more informative than an address at which no broker listens.
 fn more_telling(earlier: Option<AskError>, later: AskError) -> AskError {
     let has_answered = |error: &AskError| error.is_cut_off() || !error.is_retriable();
     earlier

@@ -10,10 +10,10 @@ use net::control_state::{ControlState, TAG};
 use super::{AskError, Cluster};
 
 /// For the controller, which may be the one that does not answer: what another broker knows is told then.
-const CONTROLLER_PATIENCE: Duration = Duration::from_secs(3);
+const CONTROLLER_TIMEOUT: Duration = Duration::from_secs(3);
 
 impl Cluster {
-    /// What the controller itself says, else what the asked broker knows. `None`: the cluster is none of ringlog, or of an earlier
+    /// The state as the controller reports it, or else as the asked broker knows it. `None`: the cluster is not ringlog, or has an earlier
     /// version.
     pub(crate) async fn control_state(&self) -> Result<Option<ControlState>, AskError> {
         let Some(known) = self.known_state().await? else {
@@ -21,8 +21,8 @@ impl Cluster {
         };
         let live = known.controller.filter(|id| self.brokers().contains_key(id));
         if let Some(controller) = live {
-            let patience = CONTROLLER_PATIENCE.min(self.broker_patience());
-            let asked = self.ask_broker_within(patience, controller, &request()).await;
+            let timeout = CONTROLLER_TIMEOUT.min(self.broker_timeout());
+            let asked = self.ask_broker_within(timeout, controller, &request()).await;
             if let Some(own) = asked.ok().and_then(|answer| state(&answer)) {
                 return Ok(Some(own));
             }

@@ -1,4 +1,4 @@
-//! Delegation tokens (KIP-48): logins that a user makes for programs.
+//! Delegation tokens (KIP-48): credentials that a user makes for programs.
 
 use std::time::Duration;
 
@@ -13,7 +13,7 @@ use types::{ErrorCode, base64};
 
 use crate::{AskError, Cluster, change, refused, retry, text};
 
-/// The only type of principal that can log in.
+/// The only type of principal that can authenticate.
 const USER: &str = "User";
 /// As a period: the broker's default, or at once for an expiry.
 const NO_PERIOD: i64 = -1;
@@ -34,7 +34,7 @@ pub struct DelegationToken {
 }
 
 impl DelegationToken {
-    /// The password of a login with SCRAM. The user name is the token's id.
+    /// The password for authentication with SCRAM. The user name is the token's id.
     pub fn password(&self) -> String {
         base64::encode(&self.hmac)
     }

@@ -1,4 +1,4 @@
-//! Connections that the program makes itself. The console runs inside a broker, and logs in nowhere.
+//! Connections that the program makes itself. The console runs inside a broker, and does not authenticate.
 
 use std::fmt::Debug;
 use std::io;
@@ -6,7 +6,7 @@ use std::io;
 use futures_util::future::LocalBoxFuture;
 use net::transport::Transport;
 
-/// Replaces the look-up of names, TLS and the login.
+/// Replaces the look-up of names, TLS and authentication.
 pub trait Dialer: Debug + Send + Sync {
     /// The client id of all requests on its connections.
     fn client_id(&self) -> &'static str;

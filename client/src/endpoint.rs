@@ -20,7 +20,7 @@ pub struct Endpoint {
 }
 
 impl Endpoint {
-    /// A new connection, after its handshake and login.
+    /// A new connection, after its handshake and authentication.
     pub async fn connect(&self) -> io::Result<Transport> {
         if let Some(dialer) = self.security.dialer() {
             return dialer.dial(&self.name).await;

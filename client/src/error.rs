@@ -5,7 +5,7 @@ use std::io;
 use kafka_protocol::protocol::StrBytes;
 use net::client::ClientError;
 use net::frame_receiver::LostConnection;
-use net::sasl::LoginError;
+use net::sasl::AuthenticationError;
 use net::tls::HandshakeError;
 use types::ErrorCode;
 
@@ -34,7 +34,7 @@ pub enum AskError {
         code: ErrorCode,
         message: Option<String>,
     },
-    /// Of the cluster's metadata: final, unless the topic has just been created.
+    /// The cluster's metadata lacks the topic. This is final, unless the topic has just been created.
     #[error("topic {topic}: {}", explained(ErrorCode::UnknownTopicOrPartition, None))]
     NoTopic { topic: String },
     #[error("broker {broker} is not among the cluster's brokers")]
@@ -118,7 +118,9 @@ impl AskError {
                 kind,
                 BrokenPipe | ConnectionAborted | ConnectionReset | PermissionDenied | UnexpectedEof
             ),
-            AskError::Connection(ClientError::Login { reason, .. }) => matches!(reason, LoginError::Lost(_)),
+            AskError::Connection(ClientError::Authentication { reason, .. }) => {
+                matches!(reason, AuthenticationError::Lost(_))
+            }
             _ => false,
         }
     }
@@ -176,7 +178,7 @@ fn explained(code: ErrorCode, message: Option<&str>) -> String {
     }
 }
 
-/// What a code means where brokers send no message along.
+/// Explains an error code for which brokers send no message.
 fn meaning(code: ErrorCode) -> Option<&'static str> {
     Some(match code {
         ErrorCode::OffsetOutOfRange => "the log does not reach there",
@@ -199,7 +201,7 @@ fn meaning(code: ErrorCode) -> Option<&'static str> {
         ErrorCode::DelegationTokenOwnerMismatch => {
             "only its owner, its requester and its renewers may change it"
         }
-        ErrorCode::DelegationTokenRequestNotAllowed => "tokens need a login that is not itself a token",
+        ErrorCode::DelegationTokenRequestNotAllowed => "tokens require authentication, and not with a token",
         ErrorCode::DelegationTokenAuthorizationFailed => {
             "a token for another user needs CREATE_TOKENS on that user"
         }

@@ -1,4 +1,4 @@
-//! What has become of the transaction of a batch, as far as one fetch shows it.
+//! The outcome of a batch's transaction, as far as one fetch shows it.
 
 use std::collections::{BTreeMap, BTreeSet};
 

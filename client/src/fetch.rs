@@ -40,7 +40,7 @@ pub struct Position {
     pub offset: i64,
 }
 
-/// What a fetch asks of one partition.
+/// One partition of a fetch request.
 #[derive(Debug, Clone, Copy)]
 pub struct Wanted<'a> {
     pub topic: &'a str,
@@ -67,7 +67,7 @@ impl Isolation {
     }
 }
 
-/// What one partition's fetch brought.
+/// The result of a fetch for one partition.
 #[derive(Debug)]
 pub struct FetchedBatches {
     pub topic: String,
@@ -79,7 +79,7 @@ pub struct FetchedBatches {
     pub records: Bytes,
     /// In the order of their first offsets. Only readers of committed records get them.
     pub aborted: Vec<AbortedTransaction>,
-    /// What the partition itself answered.
+    /// The partition-level error of the response, if any.
     pub outcome: Result<(), AskError>,
 }
 

@@ -11,12 +11,12 @@ use net::client::ClientError;
 use crate::{AskError, Cluster, OffsetSpec, Offsets, Topic};
 
 /// A guess: far more than a busy broker needs, and less than a person waits.
-const PATIENCE: Duration = Duration::from_secs(1);
+const TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The answer of one broker, if it comes in time.
 pub(crate) async fn in_time<T>(asked: impl Future<Output = Result<T, AskError>>) -> Result<T, AskError> {
-    let answer = reactor::timeout(PATIENCE, asked).await;
-    answer.unwrap_or_else(|_| Err(ClientError::Timeout(PATIENCE).into()))
+    let answer = reactor::timeout(TIMEOUT, asked).await;
+    answer.unwrap_or_else(|_| Err(ClientError::Timeout(TIMEOUT).into()))
 }
 
 impl Cluster {

@@ -12,7 +12,7 @@ use super::error::AskError;
 use super::security::Security;
 
 /// A page is an addition to a command's result, which should not wait long for it.
-const PATIENCE: Duration = Duration::from_secs(3);
+const TIMEOUT: Duration = Duration::from_secs(3);
 /// Longest response. A page about ten thousand members has two megabytes.
 const RESPONSE_BYTES_MAX: usize = 16 << 20;
 /// All but the unreserved characters of RFC 3986.
@@ -48,7 +48,7 @@ pub enum PageError {
 impl AdminPort {
     /// The body of a page with status 200. `None` for any other response, and if nobody answers.
     pub async fn get_page(&self, security: &Security, path: &str) -> Option<Bytes> {
-        let response = self.get(security, path, PATIENCE).await.ok()?;
+        let response = self.get(security, path, TIMEOUT).await.ok()?;
         (response.status == 200).then_some(response.body)
     }
 

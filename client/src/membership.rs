@@ -36,7 +36,7 @@ pub struct MembershipConfig {
     pub rebalance_timeout: Duration,
 }
 
-/// What the group gave a member, until the next rebalance.
+/// The assignment of a group member, valid until the next rebalance.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Assignment {
     pub generation: i32,

@@ -1,4 +1,4 @@
-//! Finds out why a broker closes connections without a word: it and this client differ in TLS or in logins.
+//! Finds out why a broker closes connections without a word: it and this client differ in TLS or in authentication.
 //!
 //! A broker that is starting, or has too many connections, closes them too, and is worth another try. So only an answer of
 //! the broker counts as a finding. No question here carries a password.
@@ -17,7 +17,7 @@ use types::ErrorCode;
 
 use super::Security;
 
-const PATIENCE: Duration = Duration::from_secs(3);
+const TIMEOUT: Duration = Duration::from_secs(3);
 
 /// A ClientHello without content. A server of TLS answers with an alert, and any other takes it for an oversized request.
 const EMPTY_HELLO: [u8; 9] = [0x16, 3, 1, 0, 4, 1, 0, 0, 0];
@@ -32,8 +32,8 @@ pub enum Mismatch {
     HasNoTls,
     #[error("the broker expects a client certificate that it trusts")]
     NeedsCertificate,
-    #[error("the broker expects a login with {mechanisms}")]
-    NeedsLogin { mechanisms: String },
+    #[error("the broker requires authentication with {mechanisms}")]
+    NeedsAuthentication { mechanisms: String },
 }
 
 pub(super) async fn find(security: &Security, address: SocketAddr, host: &str) -> Option<Mismatch> {
@@ -43,8 +43,8 @@ pub(super) async fn find(security: &Security, address: SocketAddr, host: &str) -
             Err(error) => Err(ClientError::connect(address.to_string(), &error)),
         };
         match greeted {
-            Ok(_) if security.has_login() => None,
-            Ok(client) => needed_login(&client).await,
+            Ok(_) if security.has_credentials() => None,
+            Ok(client) => required_authentication(&client).await,
             // With TLS 1.3, the alert that refuses a certificate comes after the handshake.
             Err(ClientError::Lost(LostConnection::Io(ErrorKind::PermissionDenied))) if security.has_tls() => {
                 Some(Mismatch::NeedsCertificate)
@@ -56,19 +56,19 @@ pub(super) async fn find(security: &Security, address: SocketAddr, host: &str) -
             Err(_) => needed_tls(address).await,
         }
     };
-    reactor::timeout(PATIENCE, search).await.ok().flatten()
+    reactor::timeout(TIMEOUT, search).await.ok().flatten()
 }
 
-/// Brokers tell their versions before a login.
+/// Brokers tell their versions before authentication.
 async fn greet(transport: Transport) -> Result<Client, ClientError> {
     Client::begin(ClientOptions::default(), async { Ok(transport) }).await
 }
 
-/// A listener with logins answers an unknown mechanism with those that it has.
-async fn needed_login(client: &Client) -> Option<Mismatch> {
+/// A listener with authentication answers an unknown mechanism with those that it has.
+async fn required_authentication(client: &Client) -> Option<Mismatch> {
     let answer = client.call(&SaslHandshakeRequest::default()).await.ok()?;
     let names: Vec<&str> = answer.mechanisms.iter().map(|name| name.as_str()).collect();
-    (answer.error_code == ErrorCode::UnsupportedSaslMechanism.code()).then(|| Mismatch::NeedsLogin {
+    (answer.error_code == ErrorCode::UnsupportedSaslMechanism.code()).then(|| Mismatch::NeedsAuthentication {
         mechanisms: names.join(" or "),
     })
 }

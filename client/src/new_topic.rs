@@ -41,7 +41,7 @@ impl Cluster {
             .with_topics(vec![topic.creatable()])
             .with_timeout_ms(self.timeout().as_millis() as i32)
             .with_validate_only(true);
-        retry(self.patience(), async || {
+        retry(self.retry_timeout(), async || {
             let answer = self.ask_controller(&request).await?;
             let what = format!("topic {}", topic.name);
             let Some(found) = answer.topics.into_iter().next() else {
@@ -70,7 +70,7 @@ impl Cluster {
         let request = CreateTopicsRequest::default()
             .with_topics(vec![topic.creatable()])
             .with_timeout_ms(self.timeout().as_millis() as i32);
-        let made = change(self.patience(), ErrorCode::TopicAlreadyExists, async || {
+        let made = change(self.retry_timeout(), ErrorCode::TopicAlreadyExists, async || {
             let answer = self.ask_controller(&request).await?;
             let Some(topic) = answer.topics.first() else {
                 return Err(AskError::Incomplete {

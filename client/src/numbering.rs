@@ -10,7 +10,7 @@ use types::{ProducerEpoch, ProducerId, Sequence};
 pub struct Numbering {
     pub id: ProducerId,
     pub epoch: ProducerEpoch,
-    /// Of the next record.
+    /// Sequence number of the next record.
     pub sequence: Sequence,
 }
 

@@ -20,7 +20,7 @@ const IN_FLIGHT_MAX: usize = 5;
 /// connection without a reason.
 const UNCHECKED_BYTES_MAX: usize = 1 << 20;
 
-/// Whose acknowledgement a producer waits for.
+/// The replicas whose acknowledgement a producer waits for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Acks {
     None,

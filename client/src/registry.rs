@@ -1,4 +1,4 @@
-//! Requests to the schema registry of a ringlog broker, over the Kafka connection and under its login.
+//! Requests to the schema registry of a ringlog broker, over the Kafka connection and as its principal.
 
 use bytes::Bytes;
 use net::client::ClientError;

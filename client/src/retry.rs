@@ -18,12 +18,12 @@ const BACKOFF_MAX: Duration = Duration::from_secs(1);
 /// A person who waits longer wants to know for what.
 const SILENCE_MAX: Duration = Duration::from_secs(1);
 
-/// Asks until the answer is final or `patience` is over; then the last failure stands.
+/// Asks until the answer is final or `timeout` is over; then the last failure stands.
 pub async fn retry<T>(
-    patience: Duration,
+    timeout: Duration,
     mut ask: impl AsyncFnMut() -> Result<T, AskError>,
 ) -> Result<T, AskError> {
-    let mut tries = Tries::new(patience);
+    let mut tries = Tries::new(timeout);
     loop {
         match ask().await {
             Ok(answer) => return Ok(answer),
@@ -33,7 +33,7 @@ pub async fn retry<T>(
     }
 }
 
-/// Who made a change.
+/// The attempt that made a change.
 #[derive(Debug)]
 pub enum Made {
     /// The last try.
@@ -46,12 +46,12 @@ pub enum Made {
 ///
 /// Such a refusal is final. After a try whose outcome is unknown it means that this try has succeeded.
 pub async fn change(
-    patience: Duration,
+    timeout: Duration,
     made: ErrorCode,
     mut ask: impl AsyncFnMut() -> Result<(), AskError>,
 ) -> Result<Made, AskError> {
     let mut is_open = false;
-    let outcome = retry(patience, async || match ask().await {
+    let outcome = retry(timeout, async || match ask().await {
         Ok(()) => Ok(Ok(Made::Now)),
         Err(refusal) if refusal.code() == Some(made) => Ok(match is_open {
             true => Ok(Made::Before(refusal)),
@@ -74,15 +74,15 @@ pub async fn change(
 #[derive(Debug)]
 pub struct Tries {
     began: Instant,
-    patience: Duration,
+    timeout: Duration,
     attempt: u32,
 }
 
 impl Tries {
-    pub fn new(patience: Duration) -> Tries {
+    pub fn new(timeout: Duration) -> Tries {
         Tries {
             began: reactor::now(),
-            patience,
+            timeout,
             attempt: 0,
         }
     }
@@ -90,7 +90,7 @@ impl Tries {
     /// After a failure: waits until the next try is due. False if there is to be none.
     pub async fn pause(&mut self, error: &AskError) -> bool {
         let next = reactor::now() + backoff(self.attempt, reactor::random_u64());
-        let deadline = self.began + self.patience;
+        let deadline = self.began + self.timeout;
         if !error.is_retriable() || next > deadline {
             return false;
         }
@@ -155,9 +155,9 @@ mod tests {
     /// Creates a topic at a broker that gives these answers, one after the other.
     fn create(answers: Vec<Result<(), AskError>>) -> Result<Made, AskError> {
         let answers = RefCell::new(answers.into_iter());
-        let patience = Duration::from_secs(60);
+        let timeout = Duration::from_secs(60);
         let asked = async || answers.borrow_mut().next().expect("asked once too often");
-        let asking = change(patience, ErrorCode::TopicAlreadyExists, asked);
+        let asking = change(timeout, ErrorCode::TopicAlreadyExists, asked);
         reactor::run(reactor::Config::default(), asking).unwrap()
     }
 

@@ -7,12 +7,12 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use config::{
-    ClientLogin, ConfigError, Environment, Overrides, SecurityProtocol, SettingsError, TlsSettings,
+    ConfigError, CredentialSource, Environment, Overrides, SecurityProtocol, SettingsError, TlsSettings,
 };
-use net::sasl::log_in;
+use net::sasl::authenticate;
 use net::tls::{ClientTlsError, HostNameCheck, TlsClient, client_tls};
 use net::transport::Transport;
-use types::{Login, base64};
+use types::{SaslCredentials, base64};
 
 use super::Dialer;
 use super::token::Tokens;
@@ -20,7 +20,7 @@ use super::token::Tokens;
 #[derive(Debug, Clone, Default)]
 pub struct Security {
     tls: Option<TlsClient>,
-    login: Option<LogIn>,
+    credentials: Option<Credentials>,
     /// For the brokers' admin ports.
     admin_tls: Option<TlsClient>,
     admin_user: Option<AdminUser>,
@@ -28,8 +28,8 @@ pub struct Security {
 }
 
 #[derive(Debug, Clone)]
-enum LogIn {
-    Password(Login),
+enum Credentials {
+    Password(SaslCredentials),
     Token(Tokens),
 }
 
@@ -72,7 +72,7 @@ impl Security {
         let set = |name: &str| values.get(name).map(|value| value.trim().to_owned());
         let get = |name: &'static str| set(name).filter(|value| !value.is_empty());
         // Rejects unknown protocols.
-        let login = config::client_login(values).map_err(|source| in_file(path, source))?;
+        let source = config::credential_source(values).map_err(|source| in_file(path, source))?;
         let protocol = get("security.protocol").and_then(|name| SecurityProtocol::parse(&name));
         let tls = || -> Result<TlsClient, SecurityError> {
             let check = match set("ssl.endpoint.identification.algorithm").as_deref() {
@@ -98,13 +98,13 @@ impl Security {
             let credentials = base64::encode(format!("{user}:{password}").as_bytes());
             AdminUser(format!("Basic {credentials}"))
         });
-        let login = login.map(|login| match login {
-            ClientLogin::Password(login) => LogIn::Password(login),
-            ClientLogin::Token(source) => LogIn::Token(Tokens::new(source)),
+        let credentials = source.map(|source| match source {
+            CredentialSource::Password(credentials) => Credentials::Password(credentials),
+            CredentialSource::Token(source) => Credentials::Token(Tokens::new(source)),
         });
         Ok(Security {
             tls,
-            login,
+            credentials,
             admin_tls,
             admin_user,
             dialer: None,
@@ -127,11 +127,11 @@ impl Security {
         self.tls.is_some()
     }
 
-    pub(super) fn has_login(&self) -> bool {
-        self.login.is_some()
+    pub(super) fn has_credentials(&self) -> bool {
+        self.credentials.is_some()
     }
 
-    /// Connects without logging in.
+    /// Connects without authenticating.
     pub(super) async fn open(&self, address: SocketAddr, host: &str) -> io::Result<Transport> {
         // A connection past the dialer would not be that of its user.
         if self.dialer.is_some() {
@@ -143,10 +143,12 @@ impl Security {
     /// `host`: the name that the user or the cluster gave this address.
     pub async fn connect(&self, address: SocketAddr, host: &str) -> io::Result<Transport> {
         let transport = self.open(address, host).await?;
-        match &self.login {
+        match &self.credentials {
             None => {}
-            Some(LogIn::Password(login)) => log_in(&transport, login).await?,
-            Some(LogIn::Token(tokens)) => log_in(&transport, &tokens.login().await?).await?,
+            Some(Credentials::Password(credentials)) => authenticate(&transport, credentials).await?,
+            Some(Credentials::Token(tokens)) => {
+                authenticate(&transport, &tokens.credentials().await?).await?
+            }
         }
         Ok(transport)
     }

@@ -1,4 +1,4 @@
-//! Tokens with which commands log in (OAUTHBEARER).
+//! Tokens with which commands authenticate (OAUTHBEARER).
 
 use std::io;
 use std::path::PathBuf;
@@ -9,7 +9,7 @@ use config::{TokenIssuer, TokenSource, decode_text_lossy};
 use net::http::{Form, WebError, ask_url};
 use reactor::Instant;
 use serde_json::Value;
-use types::{Login, SaslMechanism, base64};
+use types::{SaslCredentials, SaslMechanism, base64};
 
 use super::http::encode_segment;
 
@@ -64,14 +64,14 @@ impl Tokens {
         }))
     }
 
-    /// The login for a new connection.
-    pub async fn login(&self) -> Result<Login, TokenError> {
+    /// The credentials for a new connection.
+    pub async fn credentials(&self) -> Result<SaslCredentials, TokenError> {
         let token = match &self.0.source {
             // Something else renews the file.
             TokenSource::File(path) => read(path.clone())?,
             TokenSource::Issuer(issuer) => self.issued(issuer).await?,
         };
-        Ok(Login {
+        Ok(SaslCredentials {
             mechanism: SaslMechanism::OAuthBearer,
             user: String::new(),
             password: token,

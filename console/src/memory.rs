@@ -1,4 +1,4 @@
-//! What the pages keep between the requests of one session. It ends with the session, and no other user sees it.
+//! Data that the pages keep between the requests of one session. It ends with the session, and no other user sees it.
 
 use std::any::Any;
 use std::cell::RefCell;

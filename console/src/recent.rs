@@ -22,7 +22,7 @@ const FRESH_MIN: Duration = Duration::from_millis(1500);
 const FRESH_FACTOR: u32 = 10;
 const FRESH_MAX: Duration = Duration::from_secs(10);
 /// Leaves a list time to render within 300 ms.
-const PATIENCE: Duration = Duration::from_millis(150);
+const TIMEOUT: Duration = Duration::from_millis(150);
 /// A page tells the age of an answer that is older.
 const OLD: Duration = Duration::from_secs(15);
 /// Then the memory of an answer is freed. Longer than the longest pause of a live page.
@@ -76,7 +76,7 @@ pub async fn optional<T: Question>(visit: &Visit) -> Option<Rc<Answer<T>>> {
         .since(change_count)
         .is_none_or(|answer| reactor::now() >= answer.fresh_until)
     {
-        let _ = reactor::timeout(PATIENCE, recent.ask(visit)).await;
+        let _ = reactor::timeout(TIMEOUT, recent.ask(visit)).await;
     }
     recent.since(change_count)
 }

@@ -12,7 +12,7 @@ use crate::link::Link;
 use crate::memory::Memory;
 use crate::reply::{Outcome, Page};
 
-/// What the console offers to a user. The cluster's ACLs decide on top of it.
+/// The functions that the console offers to a user. The cluster's ACLs apply in addition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Rights {
     pub may_read_records: bool,
@@ -23,7 +23,7 @@ pub struct Rights {
 pub struct Visit {
     /// The session's connections. All its requests share them, so a request that waits at the broker needs its own.
     pub cluster: Rc<Cluster>,
-    /// `None`: the cluster has no logins.
+    /// `None`: the cluster has no authentication.
     pub user: Option<String>,
     pub rights: Rights,
     /// Whether this broker runs the schema registry.

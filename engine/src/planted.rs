@@ -14,7 +14,7 @@ types::planted_bugs! {
         DirectoryNotSyncedAfterRoll,
         /// Recovery believes batches whose CRC is wrong.
         CrcSkippedInRecovery,
-        /// What was written to a segment before it was closed is not synced.
+        /// Bytes that were written to a segment before it was closed are not synced.
         ClosedSegmentNotSynced,
         /// The snapshot written at a roll has no producers in it.
         ProducersLostOnRoll,
@@ -146,7 +146,7 @@ types::planted_bugs! {
         LeaderEpochNotBumped,
         /// A controller writes although another one has taken over.
         FenceNotChecked,
-        /// Who waited at a leader that was deposed is answered by what the next leader commits.
+        /// A producer that waited at a deposed leader is acknowledged by the commits of the next leader.
         DeposedAcknowledges,
     }
 
@@ -158,7 +158,7 @@ types::planted_bugs! {
         HighWatermarkFromLogEnd,
         /// While the ISR grows, the high watermark waits for its old members only.
         PendingMembersNotCounted,
-        /// Whoever asks counts as the follower, whatever life of its broker it is.
+        /// Any fetch counts as the follower's, whatever its broker epoch.
         BrokerEpochNotChecked,
     }
 
@@ -166,7 +166,7 @@ types::planted_bugs! {
     OF_CONTROLLER_SCHEDULES {
         /// A change of the ISR counts whatever state it began from.
         PartitionEpochNotChecked,
-        /// Whoever was in sync in an earlier life may join the ISR.
+        /// A replica that was in sync in an earlier broker epoch may join the ISR.
         IsrEpochsNotChecked,
     }
 

@@ -1,4 +1,4 @@
-//! `ringlog bench connections`: how many connections a broker accepts per second, with their handshakes and logins.
+//! `ringlog bench connections`: how many connections a broker accepts per second, with their handshakes and authentication.
 
 use std::cell::{Cell, RefCell};
 use std::time::Duration;

@@ -84,7 +84,7 @@ struct Report {
     small_writes_cpu_s: f64,
     appends_cpu_s: f64,
     files: disk_files::Report,
-    /// Of existing files.
+    /// Figures for cold reads of existing files.
     cold_reads: Option<Figures>,
     is_direct: bool,
 }

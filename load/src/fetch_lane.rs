@@ -25,7 +25,7 @@ pub struct FetchLane {
     buffer: BytesMut,
 }
 
-/// What one fetch brought.
+/// The result of one fetch.
 #[derive(Debug, Default)]
 pub struct Brought {
     pub records: u64,

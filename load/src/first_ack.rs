@@ -80,7 +80,7 @@ impl FirstAck {
         let begun = reactor::now();
         let deadline = begun + Duration::from_millis(self.target.timeout_ms);
         let config = ClientConfig {
-            patience: Duration::ZERO, // the client's pauses between tries would be part of the result
+            retry_timeout: Duration::ZERO, // the client's pauses between tries would be part of the result
             ..self.target.config()?
         };
         let cluster = retry_until(deadline, async || Ok(Cluster::connect(config.clone()).await?)).await?;

@@ -8,7 +8,7 @@
 //! that write and read frames themselves, because the general client would need more processor time than the
 //! broker. `tally` counts, and `usage` measures processor times. `first_ack` measures a start, and
 //! `ceiling` is a server without a broker's work, as an upper limit. `disk` and `disk_files` measure a disk alone.
-//! `groups` and `transactions` measure coordinators, `connections` handshakes and logins.
+//! `groups` and `transactions` measure coordinators, `connections` handshakes and authentication.
 
 mod ceiling;
 mod connections;
@@ -64,7 +64,7 @@ enum Action {
     Disk(disk::Disk),
     /// Measure a large consumer group: the time until it is stable, heartbeats and commits.
     Groups(groups::Groups),
-    /// Open many connections, with their handshakes and logins. Latency: until the first answer.
+    /// Open many connections, with their handshakes and authentication. Latency: until the first answer.
     Connections(connections::Connections),
     /// Commit small transactions. Latency: of each commit.
     Transactions(transactions::Transactions),

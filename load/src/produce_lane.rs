@@ -71,7 +71,7 @@ impl Source {
     }
 }
 
-/// What a lane is made of.
+/// The configuration of a lane.
 pub struct LaneConfig {
     pub endpoint: Endpoint,
     pub version: i16,
@@ -307,7 +307,7 @@ struct Request {
     pieces: Vec<SendChunk>,
 }
 
-/// What is counted when nobody acknowledges.
+/// A sent request, as it is counted with `acks=0`.
 struct Sent {
     intended: Instant,
     records: u64,

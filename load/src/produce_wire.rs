@@ -17,14 +17,14 @@ pub const VERSIONS: (i16, i16) = (3, 12);
 /// Where the correlation id lies in a frame, length included.
 const CORRELATION_ID_AT: std::ops::Range<usize> = 8..12;
 
-/// What is the same in every request of its kind.
+/// The bytes that are the same in every request of a kind.
 #[derive(Debug, Clone)]
 pub enum RequestTemplate {
     /// One batch to one partition, but for the lengths, the correlation id and the batch itself.
     One {
         /// From the frame's length to before the length of the records.
         head: Bytes,
-        /// What follows the records.
+        /// The bytes after the records.
         tail: Bytes,
         encoding: Encoding,
     },
@@ -169,13 +169,13 @@ fn set_correlation_id(frame: &mut BytesMut, correlation_id: i32) {
     }
 }
 
-/// What an answer to such a request says.
+/// The decoded response to such a request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Answer {
     pub correlation_id: i32,
     /// Partitions that refused.
     pub refused: u64,
-    /// What the first of them said.
+    /// The error of the first partition that refused.
     pub error: ErrorCode,
 }
 

@@ -20,7 +20,7 @@ use crate::transport::Transport;
 pub const ACT_AS: i16 = 32_016;
 const VERSION: i16 = 0;
 
-/// The client that permissions, quotas and the audit trail see.
+/// The client that authorization, quotas and the audit trail see.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Actor {
     /// Only a name: an actor can never be a member.
@@ -32,8 +32,8 @@ pub struct Actor {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Verdict {
     Accepted = 0,
-    /// The actor is anonymous, and the clients of this broker must log in.
-    NeedsLogin = 1,
+    /// The actor is anonymous, and the clients of this broker must authenticate.
+    NeedsAuthentication = 1,
 }
 
 impl Actor {
@@ -47,7 +47,7 @@ impl Actor {
     /// A broker of an earlier release closes the connection.
     pub async fn announce(&self, transport: &Transport) -> io::Result<Verdict> {
         let answer = member_proof::exchange(transport, ACT_AS, VERSION, 0, &self.encode()).await?;
-        let mut verdicts = [Verdict::Accepted, Verdict::NeedsLogin].into_iter();
+        let mut verdicts = [Verdict::Accepted, Verdict::NeedsAuthentication].into_iter();
         let verdict = verdicts.find(|verdict| answer[..] == [*verdict as u8]);
         verdict.ok_or_else(|| io::ErrorKind::InvalidData.into())
     }

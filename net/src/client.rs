@@ -19,10 +19,10 @@ use crate::frame_receiver::LostConnection;
 use crate::header::RequestHeader;
 use crate::message::encode_request;
 use crate::messages::{ApiVersionsRequest, ApiVersionsResponse};
-use crate::pipeline::{Answer, Pipeline, Turn};
+use crate::pipeline::{Answer, Pipeline, RequestPermit};
 use crate::produce::ProduceRequest;
 use crate::registry::CLIENT_SOFTWARE;
-use crate::sasl::LoginError;
+use crate::sasl::AuthenticationError;
 use crate::transport::Transport;
 use crate::wire::{Encoding, Reader};
 use types::ErrorCode;
@@ -35,8 +35,11 @@ pub enum ClientError {
         address: String,
         kind: io::ErrorKind,
     },
-    #[error("cannot log in at {address}: {reason}")]
-    Login { address: String, reason: LoginError },
+    #[error("cannot authenticate at {address}: {reason}")]
+    Authentication {
+        address: String,
+        reason: AuthenticationError,
+    },
     #[error(transparent)]
     Lost(#[from] LostConnection),
     #[error("the broker serves API {api_key} at {broker_min} to {broker_max}, this client at {min} to {max}")]
@@ -72,9 +75,9 @@ impl ClientError {
     pub fn connect(address: String, error: &io::Error) -> ClientError {
         let refused = error
             .get_ref()
-            .and_then(|inner| inner.downcast_ref::<LoginError>());
+            .and_then(|inner| inner.downcast_ref::<AuthenticationError>());
         match refused {
-            Some(reason) => ClientError::Login {
+            Some(reason) => ClientError::Authentication {
                 address,
                 reason: reason.clone(),
             },
@@ -287,7 +290,7 @@ impl Client {
         Ok(None)
     }
 
-    fn header(&self, turn: &Turn, api_key: i16, api_version: i16) -> RequestHeader {
+    fn header(&self, turn: &RequestPermit, api_key: i16, api_version: i16) -> RequestHeader {
         RequestHeader {
             api_key,
             api_version,

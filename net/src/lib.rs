@@ -9,7 +9,7 @@
 //! | [`produce`], [`fetch`], [`share_fetch`] | the same without copying records |
 //! | [`control_state`], [`activity`] | ringlog's own tagged fields in DescribeCluster |
 //! | [`wire`], [`messages`], [`shape`] | the encoding, the declared messages and the check of requests, from the crate `wire` |
-//! | [`sasl`], [`jwt`] | how clients log in, also with tokens of others |
+//! | [`sasl`], [`jwt`] | how clients authenticate, also with tokens of others |
 //! | [`transport`], [`listener`] | the bytes of a connection, and accepting connections |
 //! | [`tls`] | encrypted connections, and the certificates of both sides |
 //! | [`member_proof`], [`actor`] | brokers recognise each other, and act for a user of the console |

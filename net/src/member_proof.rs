@@ -10,7 +10,7 @@
 //! A proof is an HMAC of both nonces under the secret, and names its side. So nobody can send a proof back to its sender, or
 //! use it again. It protects no later byte: on a network that others can change, connections between brokers need TLS.
 //!
-//! Whoever has a proof can test guesses of the secret against it. So a server gives its proof only to a member, and the key is
+//! Anybody with a proof can test guesses of the secret against it. So a server gives its proof only to a member, and the key is
 //! stretched. Version 0 does neither, and is answered only during an upgrade, or if the secret is random. An earlier server
 //! ignores the version; the length of its answer shows it. A client may always continue with that server, because the server
 //! has to prove first.
@@ -86,7 +86,7 @@ enum Side {
     Server,
 }
 
-/// What one side signs.
+/// The message that one side signs.
 fn signed(side: Side, client: &Nonce, server: &Nonce) -> Vec<u8> {
     let name: &[u8] = match side {
         Side::Client => b"ringlog client",

@@ -1,7 +1,7 @@
 //! Several requests at a time on one connection. An answer finds its request by the correlation id.
 //!
 //! ```text
-//! Turn::ask -> queue -> sending task -> transport -> receiving task -> the Answer of that correlation id
+//! RequestPermit::ask -> queue -> sending task -> transport -> receiving task -> the Answer of that correlation id
 //! ```
 //! Requests are whole frames that their sender has encoded. Answers are Kafka's frames: they begin with the correlation id.
 
@@ -24,7 +24,7 @@ pub struct Pipeline {
     tasks: [Task<()>; 2],
 }
 
-/// `waiting.len() <= in_flight_max` and `queue.len() <= in_flight_max`, as far as a [`Turn`] is used at once.
+/// `waiting.len() <= in_flight_max` and `queue.len() <= in_flight_max`, as far as a [`RequestPermit`] is used at once.
 struct Shared {
     transport: Transport,
     in_flight_max: usize,
@@ -63,7 +63,7 @@ impl Pipeline {
     }
 
     /// Waits until one more request may be in flight.
-    pub fn turn(&self) -> impl Future<Output = Result<Turn, LostConnection>> + use<> {
+    pub fn turn(&self) -> impl Future<Output = Result<RequestPermit, LostConnection>> + use<> {
         let shared = self.shared.clone();
         async move {
             loop {
@@ -78,7 +78,7 @@ impl Pipeline {
             }
             let correlation_id = shared.next_correlation_id.get();
             shared.next_correlation_id.set(correlation_id.wrapping_add(1));
-            Ok(Turn {
+            Ok(RequestPermit {
                 shared,
                 correlation_id,
             })
@@ -115,12 +115,12 @@ impl Drop for Pipeline {
 
 /// The right to send one request, which has this correlation id. To be used at once, or the bound on requests in
 /// flight does not hold.
-pub struct Turn {
+pub struct RequestPermit {
     shared: Rc<Shared>,
     correlation_id: i32,
 }
 
-impl Turn {
+impl RequestPermit {
     pub fn correlation_id(&self) -> i32 {
         self.correlation_id
     }

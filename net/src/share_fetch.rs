@@ -30,7 +30,7 @@ pub struct ShareFetchTopicResponse {
 pub struct ShareFetchPartitionResponse {
     pub index: i32,
     pub error: ErrorCode,
-    /// Of the acknowledgements in the request.
+    /// Error for the acknowledgements in the request.
     pub acknowledge_error: ErrorCode,
     pub current_leader: Option<LeaderIdAndEpoch>,
     pub records: Vec<SendChunk>,

@@ -42,7 +42,7 @@ pub struct Partition {
     pub lag_bytes: u64,
     /// How long the oldest of them has been due.
     pub lag_ms: u64,
-    /// What holds their upload back.
+    /// The reason why their upload is delayed.
     pub cause: Option<String>,
 }
 

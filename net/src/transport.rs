@@ -6,8 +6,8 @@
 //! A new security protocol adds:
 //! - a variant of `Layer`, which the compiler then asks for in every method below;
 //! - the client's half of its handshake in [`Transport::connect`], and the server's half in
-//!   [`Incoming::accept`](crate::listener::Incoming::accept). Both are awaited before anybody sees the transport. A login with
-//!   SASL comes after them, see [`log_in`](crate::sasl::log_in);
+//!   [`Incoming::accept`](crate::listener::Incoming::accept). Both are awaited before anybody sees the transport. Authentication with
+//!   SASL comes after them, see [`authenticate`](crate::sasl::authenticate);
 //! - its settings: an argument of `connect`, and a field of [`Listener`](crate::listener::Listener), which gives them to each connection.
 //!
 //! `Layer::Tls` reads the file slices that it is to send. `Layer::Plaintext` leaves them to the kernel.
@@ -62,7 +62,7 @@ impl Transport {
     /// Connects with TLS to `host`, which has this address. The server's certificate must name the host.
     ///
     /// # Errors
-    /// Of kind `InvalidData`, with a [`HandshakeError`], if one side does not accept the other.
+    /// The error has the kind `InvalidData`, with a [`HandshakeError`], if one side does not accept the other.
     pub async fn connect_tls(address: SocketAddr, host: &str, tls: &TlsClient) -> io::Result<Transport> {
         // a name may end with a dot, and certificates have none
         let name = host.strip_suffix('.').unwrap_or(host);

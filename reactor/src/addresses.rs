@@ -69,7 +69,7 @@ async fn first_to_end<T>(running: &mut Vec<Attempt<'_, T>>) -> io::Result<T> {
     .await
 }
 
-/// Of several errors, the caller gets the heaviest. An error of a handshake says most, because it comes from the server.
+/// Ranks errors: the caller gets the heaviest. A handshake error is the most informative, because it comes from the server.
 fn weight(error: &io::Error) -> u8 {
     match error.kind() {
         io::ErrorKind::ConnectionRefused => 0,

@@ -38,7 +38,7 @@ pub(crate) const STALL_MAX: Duration = Duration::from_millis(100);
 /// Reads ahead of one sequential reader: two fetches of Kafka's default size for a partition.
 const READS_AHEAD: usize = 4;
 
-/// What is known of the reader of a file.
+/// The known access pattern of a file's reader.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Reader {
     Unknown,
@@ -183,7 +183,7 @@ fn start(file: OsFile, offset: u64, len: usize, reservation: Reservation) -> Sta
     core::with(|core| Counters::add(&core.counters.cold_reads, 1));
     Started(spawn(async move {
         let core = core::current();
-        let _place = core.device.place().await;
+        let _slot = core.device.slot().await;
         let is_again = file.id().is_ok_and(|id| core.reread.note(id, offset, len));
         let is_shared = is_again || file.readers.is_shared(offset);
         let bytes = match file.direct_file() {

@@ -21,7 +21,7 @@ use crate::slab::{Key, Slab};
 use crate::sync::Budget;
 use crate::task::Header;
 use crate::timers::Timers;
-use crate::turn::Turn;
+use crate::turn::TurnBudget;
 
 pub(crate) type BoxedTask = Pin<Box<dyn Future<Output = ()>>>;
 
@@ -42,7 +42,7 @@ pub(crate) struct Core {
     pub(crate) remote: Arc<Remote>,
     pub(crate) driver: Driver,
     pub(crate) timers: RefCell<Timers>,
-    pub(crate) turn: Turn,
+    pub(crate) turn: TurnBudget,
     pub(crate) counters: Counters,
     pub(crate) cold: Budget,
     /// One unit: the turn of [`crate::compute()`].
@@ -143,7 +143,7 @@ impl Core {
             remote,
             driver,
             timers: RefCell::new(Timers::new()),
-            turn: Turn::new(),
+            turn: TurnBudget::new(),
             counters: Counters::default(),
             cold,
             computing: Budget::new(1),
@@ -300,7 +300,7 @@ pub(crate) fn is_entered() -> bool {
     with(|_| ()).is_some()
 }
 
-/// Yields once if the task or the turn has used up its share; see [`Turn`].
+/// Yields once if the task or the turn has used up its share; see [`TurnBudget`].
 pub(crate) fn poll_proceed(cx: &mut Context<'_>) -> Poll<()> {
     if with(|core| core.turn.may_proceed()).unwrap_or(true) {
         return Poll::Ready(());

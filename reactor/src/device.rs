@@ -30,7 +30,7 @@ const PAUSE_MAX: Duration = Duration::from_millis(50);
 
 /// One reactor's share of the device's queue.
 pub(crate) struct DeviceQueue {
-    places: Budget,
+    slots: Budget,
     /// When the last synced write began or ended.
     written: Cell<Option<Instant>>,
     /// Smoothed duration of a synced write without parallel reads.
@@ -42,7 +42,7 @@ pub(crate) struct DeviceQueue {
 impl Default for DeviceQueue {
     fn default() -> DeviceQueue {
         DeviceQueue {
-            places: Budget::new(READS_MAX),
+            slots: Budget::new(READS_MAX),
             written: Cell::new(None),
             alone: Cell::new(None),
             pause: Cell::default(),
@@ -92,7 +92,7 @@ impl DeviceQueue {
     }
 
     fn is_read(&self) -> bool {
-        self.places.available() < self.places.total()
+        self.slots.available() < self.slots.total()
     }
 
     /// Whether there are synced writes, which wait behind reads.
@@ -112,15 +112,15 @@ impl DeviceQueue {
     }
 
     /// Waits until a read may start.
-    pub(crate) async fn place(&self) -> Reservation {
+    pub(crate) async fn slot(&self) -> Reservation {
         if !self.is_written_to() {
-            let place = self.places.reserve(1).await;
+            let slot = self.slots.reserve(1).await;
             // Writes may have begun during the wait.
             if !self.is_written_to() {
-                return place;
+                return slot;
             }
         }
-        let all = self.places.reserve(READS_MAX).await;
+        let all = self.slots.reserve(READS_MAX).await;
         if !self.pause.get().is_zero() {
             sleep(self.pause.get()).await;
         }

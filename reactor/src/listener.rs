@@ -46,8 +46,8 @@ impl Listener {
     pub fn bind(address: SocketAddr) -> io::Result<Listener> {
         let driver = &core::current().driver;
         if let Driver::Sim(driver) = driver {
-            let place = driver.place().ok_or_else(|| sim_only(NO_NETWORK))?;
-            let (listener, local) = SimListener::bind(&place.net, place.host, place.process, address)?;
+            let context = driver.context().ok_or_else(|| sim_only(NO_NETWORK))?;
+            let (listener, local) = SimListener::bind(&context.net, context.host, context.process, address)?;
             return Ok(Listener::new(Kind::Sim(listener), local));
         }
         let socket = sys::socket::listen(address)?;

@@ -12,7 +12,7 @@ use crate::sys;
 const EXT4: i64 = 0xef53;
 const XFS: i64 = 0x5846_5342;
 
-/// What makes a direct write to written blocks durable.
+/// The event that makes a direct write to written blocks durable.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum DurableBy {
     /// Its own sync.

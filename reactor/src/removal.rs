@@ -105,11 +105,11 @@ mod tests {
                 crate::spawn(crate::background(move || released.recv())).detach();
             }
             crate::yield_turn().await;
-            let patience = std::time::Duration::from_secs(300);
-            let removed = crate::timeout(patience, remove_gently(path.clone())).await;
+            let timeout = std::time::Duration::from_secs(300);
+            let removed = crate::timeout(timeout, remove_gently(path.clone())).await;
             removed.expect("the removal waits for other jobs").unwrap();
             assert!(!path.exists());
-            let removed = crate::timeout(patience, remove_dir_gently(partition.clone(), ".log")).await;
+            let removed = crate::timeout(timeout, remove_dir_gently(partition.clone(), ".log")).await;
             removed.expect("the removal waits for other jobs").unwrap();
             assert!(!partition.exists());
         })

@@ -78,8 +78,8 @@ pub fn shutdown_signal() -> impl Future<Output = Signal> {
     async move {
         match bell {
             Some(bell) => os_signal(bell).await,
-            None => match sim::current_place() {
-                Some(place) => place.bell.wait().await,
+            None => match sim::current_context() {
+                Some(context) => context.bell.wait().await,
                 None => std::future::pending().await,
             },
         }

@@ -33,21 +33,21 @@ struct Shared {
 pub struct Socket(Rc<Shared>);
 
 /// Marks a socket as receiving (or sending) until dropped.
-struct Turn<'a>(&'a Cell<bool>);
+struct BusyGuard<'a>(&'a Cell<bool>);
 
-impl<'a> Turn<'a> {
-    fn take(taken: &'a Cell<bool>) -> io::Result<Turn<'a>> {
+impl<'a> BusyGuard<'a> {
+    fn take(taken: &'a Cell<bool>) -> io::Result<BusyGuard<'a>> {
         if taken.replace(true) {
             return Err(io::Error::new(
                 io::ErrorKind::ResourceBusy,
                 "another task already receives or sends on this socket",
             ));
         }
-        Ok(Turn(taken))
+        Ok(BusyGuard(taken))
     }
 }
 
-impl Drop for Turn<'_> {
+impl Drop for BusyGuard<'_> {
     fn drop(&mut self) {
         self.0.set(false);
     }
@@ -57,8 +57,8 @@ impl Socket {
     pub async fn connect(address: SocketAddr) -> io::Result<Socket> {
         let driver = core::current().driver.clone();
         if let Driver::Sim(driver) = &driver {
-            let place = driver.place().ok_or_else(|| sim_only(NO_NETWORK))?;
-            let stream = SimSocket::connect(&place.net, place.host, place.process, address).await?;
+            let context = driver.context().ok_or_else(|| sim_only(NO_NETWORK))?;
+            let stream = SimSocket::connect(&context.net, context.host, context.process, address).await?;
             return Ok(Socket::of(Kind::Sim(stream), address));
         }
         let socket = Rc::new(sys::socket::connect(address)?);
@@ -91,8 +91,8 @@ impl Socket {
 
     pub(crate) fn of_simulated(end: SimEnd) -> io::Result<Socket> {
         let core = core::current();
-        let place = core.driver.sim().and_then(|driver| driver.place());
-        let net = &place.ok_or_else(|| sim_only(NO_NETWORK))?.net;
+        let context = core.driver.sim().and_then(|driver| driver.context());
+        let net = &context.ok_or_else(|| sim_only(NO_NETWORK))?.net;
         let (stream, peer) = end.attach(net)?;
         Ok(Socket::of(Kind::Sim(stream), peer))
     }
@@ -123,7 +123,7 @@ impl Socket {
     /// Appends the received bytes to `buf` (at least 1, at most 128 KiB) and returns their number; 0 after the peer has
     /// finished sending. A dropped call loses nothing: the next receive returns the bytes.
     pub async fn recv(&self, buf: &mut BytesMut) -> io::Result<usize> {
-        let _turn = Turn::take(&self.0.receiving)?;
+        let _turn = BusyGuard::take(&self.0.receiving)?;
         match &self.0.kind {
             Kind::Uring(stream) => stream.recv(buf).await,
             Kind::Epoll(stream) => stream.recv(buf).await,
@@ -137,7 +137,7 @@ impl Socket {
     /// # Errors
     /// `UnexpectedEof` if the peer finishes earlier. `buf` then has the bytes received so far.
     pub async fn recv_exact(&self, buf: &mut BytesMut, n: usize) -> io::Result<()> {
-        let _turn = Turn::take(&self.0.receiving)?;
+        let _turn = BusyGuard::take(&self.0.receiving)?;
         match &self.0.kind {
             Kind::Uring(stream) => stream.recv_exact(buf, n).await,
             Kind::Epoll(stream) => stream.recv_exact(buf, n).await,
@@ -148,7 +148,7 @@ impl Socket {
     /// Sends all pieces in order, and waits while the peer does not read. After an error or a dropped call, an unknown
     /// part has been sent, and the connection can only be closed.
     pub async fn send(&self, pieces: Vec<SendChunk>) -> io::Result<()> {
-        let _turn = Turn::take(&self.0.sending)?;
+        let _turn = BusyGuard::take(&self.0.sending)?;
         match &self.0.kind {
             Kind::Uring(stream) => {
                 let mut outgoing = Outgoing::new(pieces);

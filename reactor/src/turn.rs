@@ -10,14 +10,14 @@ const TURN_SOCKET_BYTES: i64 = 256 * 1024;
 /// Immediately ready operations (messages, chunks) per poll of one task. A guess: tokio's number.
 const TASK_OPS: u32 = 128;
 
-pub(crate) struct Turn {
+pub(crate) struct TurnBudget {
     socket_bytes_left: Cell<i64>,
     task_ops_left: Cell<u32>,
 }
 
-impl Turn {
-    pub(crate) fn new() -> Turn {
-        Turn {
+impl TurnBudget {
+    pub(crate) fn new() -> TurnBudget {
+        TurnBudget {
             socket_bytes_left: Cell::new(TURN_SOCKET_BYTES),
             task_ops_left: Cell::new(TASK_OPS),
         }

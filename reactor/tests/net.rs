@@ -164,15 +164,15 @@ on_both! {
         let mut got = BytesMut::new();
         let mut dropped = 0;
         for round in 0u64.. {
-            let patience = Duration::from_micros(round * 37 % 300);
+            let recv_timeout = Duration::from_micros(round * 37 % 300);
             let left = sent.len() - got.len();
             if left == 0 {
                 break;
             }
             let ended = if round % 2 == 0 {
-                timeout(patience, server.recv_exact(&mut got, left.min(300_000))).await.is_ok()
+                timeout(recv_timeout, server.recv_exact(&mut got, left.min(300_000))).await.is_ok()
             } else {
-                timeout(patience, server.recv(&mut got)).await.is_ok()
+                timeout(recv_timeout, server.recv(&mut got)).await.is_ok()
             };
             dropped += u32::from(!ended);
         }

@@ -1,4 +1,4 @@
-//! The context of a request. Topic look-ups, coordinators and calls to the controller check permissions with
+//! The context of a request. Topic look-ups, coordinators and calls to the controller authorize with
 //! it.
 
 use std::cell::Cell;
@@ -10,7 +10,7 @@ use metadata::acl::{AclEntries, Client};
 use net::connection::{ConnectionContext, Request};
 use types::{AclOperation, CLUSTER_NAME, ErrorCode, Principal, ResourceType};
 
-use super::permissions::Permissions;
+use super::authorization::ShardAuthorizer;
 use crate::audit::Requester;
 
 /// The permissions that the requests of an API need.
@@ -20,7 +20,7 @@ pub struct Needs {
     pub api: &'static str,
     /// By the type of the resources that a request names.
     pub operations: &'static [(AclOperation, ResourceType)],
-    /// Who may perform this operation on the cluster needs none of the others.
+    /// A client that may perform this operation on the cluster needs none of the others.
     pub or_on_cluster: Option<AclOperation>,
 }
 
@@ -30,7 +30,7 @@ pub struct RequestContext {
     pub connection: Rc<ConnectionContext>,
     pub api_version: i16,
     needs: Needs,
-    permissions: Rc<Permissions>,
+    authorization: Rc<ShardAuthorizer>,
     throttle_time: Cell<Duration>,
     /// Set if the client has a quota for the time that its requests take.
     pub work: Option<Rc<dyn WorkQuota>>,
@@ -43,13 +43,13 @@ pub trait WorkQuota {
 }
 
 impl RequestContext {
-    pub fn new(request: &Request, needs: Needs, permissions: Rc<Permissions>) -> RequestContext {
+    pub fn new(request: &Request, needs: Needs, authorization: Rc<ShardAuthorizer>) -> RequestContext {
         RequestContext {
             principal: request.connection.principal.borrow().clone(),
             connection: request.connection.clone(),
             api_version: request.header.api_version,
             needs,
-            permissions,
+            authorization,
             throttle_time: Cell::default(),
             work: None,
         }
@@ -131,7 +131,7 @@ impl RequestContext {
 
     /// Whether the client may perform an operation. Logs nothing.
     pub fn allows(&self, operation: AclOperation, resource_type: ResourceType, name: &str) -> bool {
-        self.permissions
+        self.authorization
             .allow(self.client(), operation, (resource_type, name))
     }
 
@@ -155,7 +155,7 @@ impl RequestContext {
     /// Checks that the client may produce without a transactional id: who may write to any topic may (KIP-679).
     pub fn authorize_idempotent_producer(&self) -> Result<(), ErrorCode> {
         match self
-            .permissions
+            .authorization
             .allow_any(self.client(), AclOperation::Write, ResourceType::Topic)
         {
             true => Ok(()),
@@ -166,7 +166,7 @@ impl RequestContext {
     /// The client, for the audit trail.
     pub fn requester(&self) -> Requester<'_> {
         Requester {
-            audit: &self.permissions.audit,
+            audit: &self.authorization.audit,
             principal: &self.principal,
             connection: &self.connection,
             api: self.needs.api,
@@ -203,14 +203,14 @@ impl RequestContext {
         }
     }
 
-    /// Whether permissions are checked at all.
+    /// Whether authorization is enabled.
     pub fn has_authorizer(&self) -> bool {
-        self.permissions.are_checked()
+        self.authorization.are_checked()
     }
 
     /// The entries that decide now. A request that has waited compares them with those of its beginning.
     pub fn acls(&self) -> Arc<AclEntries> {
-        self.permissions.entries()
+        self.authorization.entries()
     }
 
     /// The operations that the client may perform on a resource, as bits by their codes (KIP-430).
@@ -235,7 +235,7 @@ impl RequestContext {
             api_version: self.api_version,
             client_id: self.connection.client_id.borrow().to_string(),
             client_host: format!("/{host}"),
-            visible_topics: self.permissions.visible_topics(&self.principal, host),
+            visible_topics: self.authorization.visible_topics(&self.principal, host),
         }
     }
 }
@@ -261,7 +261,7 @@ pub mod tests {
             listener: "PLAINTEXT".into(),
             peer: Cell::new(([127, 0, 0, 1], 5000).into()),
             has_actor: Cell::new(false),
-            place: RefCell::default(),
+            slot: RefCell::default(),
             presence: Default::default(),
             principal: RefCell::new(Principal::anonymous()),
             client_id: RefCell::default(),
@@ -274,8 +274,8 @@ pub mod tests {
         })
     }
 
-    /// The permissions of a cluster that is open but for these entries.
-    pub fn denying(denied: &[(AclOperation, ResourceType, &str)]) -> Rc<Permissions> {
+    /// The authorizer of a cluster that is open but for these entries.
+    pub fn denying(denied: &[(AclOperation, ResourceType, &str)]) -> Rc<ShardAuthorizer> {
         let entries = denied.iter().enumerate();
         let entries = entries.map(|(id, (operation, resource_type, name))| {
             Record::from(AccessControlEntryRecord {
@@ -296,18 +296,18 @@ pub mod tests {
             is_open_without_entries: true,
             ..Authorizer::default()
         };
-        Rc::new(Permissions::new(1, Some(Arc::new(authorizer)), image.acls()))
+        Rc::new(ShardAuthorizer::new(1, Some(Arc::new(authorizer)), image.acls()))
     }
 
     /// The context of a request that needs WRITE on topics.
-    pub fn context(permissions: Rc<Permissions>) -> RequestContext {
-        context_for(&[(AclOperation::Write, ResourceType::Topic)], None, permissions)
+    pub fn context(authorization: Rc<ShardAuthorizer>) -> RequestContext {
+        context_for(&[(AclOperation::Write, ResourceType::Topic)], None, authorization)
     }
 
     fn context_for(
         operations: &'static [(AclOperation, ResourceType)],
         or_on_cluster: Option<AclOperation>,
-        permissions: Rc<Permissions>,
+        authorization: Rc<ShardAuthorizer>,
     ) -> RequestContext {
         let request = Request {
             header: RequestHeader {
@@ -325,7 +325,7 @@ pub mod tests {
             operations,
             or_on_cluster,
         };
-        RequestContext::new(&request, needs, permissions)
+        RequestContext::new(&request, needs, authorization)
     }
 
     /// Denials are logged by a task.
@@ -348,8 +348,8 @@ pub mod tests {
         run(async {
             let names = ["orders", "salaries", "bills"];
             assert_eq!(context(Rc::default()).authorize_topics(names), Ok(()));
-            let permissions = denying(&[(AclOperation::Write, ResourceType::Topic, "salaries")]);
-            let denied = context(permissions).authorize_topics(names);
+            let authorization = denying(&[(AclOperation::Write, ResourceType::Topic, "salaries")]);
+            let denied = context(authorization).authorize_topics(names);
             assert_eq!(denied, Err(ErrorCode::TopicAuthorizationFailed));
         });
     }

@@ -1,4 +1,4 @@
-//! The user that a new cluster begins with (`ringlog.first.user`). Without one, nobody could log in to create the others.
+//! The user that a new cluster begins with (`ringlog.first.user`). Without one, nobody could authenticate to create the others.
 
 use std::num::NonZeroU32;
 

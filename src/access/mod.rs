@@ -1,15 +1,15 @@
-//! Principals of clients, and their permissions.
+//! Principals of clients, and their authorization.
 
+mod authorization;
 mod context;
 pub mod first_user;
 pub mod kerberos;
-mod permissions;
 mod revocation;
-mod token_logins;
+mod token_credentials;
 
+pub use authorization::ShardAuthorizer;
 #[cfg(test)]
 pub use context::tests;
 pub use context::{Needs, RequestContext, WorkQuota};
-pub use permissions::Permissions;
 pub use revocation::{REVOKED, is_revoked};
-pub use token_logins::TokenLogins;
+pub use token_credentials::TokenCredentialCache;

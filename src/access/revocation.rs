@@ -1,11 +1,11 @@
-//! Logins whose credential has left the metadata. Kafka lets their connections continue.
+//! Sessions whose credential has left the metadata. Kafka lets their connections continue.
 
 use metadata::image::ClusterImage;
 use net::sasl::Session;
 use types::SaslMechanism;
 
 /// The reason in the log.
-pub const REVOKED: &str = "the user or the delegation token of the login was deleted";
+pub const REVOKED: &str = "the user or the delegation token of the session was deleted";
 
 /// A changed password revokes nothing, so that it can be replaced while applications run.
 pub fn is_revoked(session: &Session, image: &ClusterImage) -> bool {

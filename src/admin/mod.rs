@@ -39,7 +39,7 @@ use question::{Answer, Question};
 const CONNECTIONS: Limits = Limits {
     short: 64,
     // Browsers open connections that they never use.
-    crowded_patience: Duration::from_millis(250),
+    crowded_timeout: Duration::from_millis(250),
     // A guess: forty browsers with six connections each.
     kept: 256,
     kept_per_address: 96,
@@ -111,8 +111,8 @@ impl Port {
         });
         if let Some(running) = self.life.running() {
             drop(running.main.send(ShardId(0), async move |shard: Rc<Shard>| {
-                let audit = &shard.permissions.audit;
-                audit.login_failed(peer, "", ADMIN_LISTENER, CAUSE);
+                let audit = &shard.authorization.audit;
+                audit.authentication_failed(peer, "", ADMIN_LISTENER, CAUSE);
             }));
         }
     }

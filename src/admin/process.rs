@@ -8,11 +8,11 @@ use crate::metrics::Snapshot;
 
 /// Reading the values may block on a disk that hangs. The other metrics are most needed then, and must not
 /// wait.
-const PATIENCE: Duration = Duration::from_millis(500);
+const TIMEOUT: Duration = Duration::from_millis(500);
 
 /// Returns no metrics if the kernel does not provide them.
 pub async fn collect() -> Snapshot {
-    match reactor::timeout(PATIENCE, reactor::background(reactor::process_usage)).await {
+    match reactor::timeout(TIMEOUT, reactor::background(reactor::process_usage)).await {
         Ok(Ok(usage)) => metrics(&usage),
         Ok(Err(error)) => unknown(error),
         Err(late) => unknown(late),

@@ -180,7 +180,7 @@ async fn collect(shard: Rc<Shard>) -> Snapshot {
 }
 
 fn audit(shard: &Shard, out: &mut Snapshot) {
-    let (written, lost) = shard.permissions.audit.trail().counts();
+    let (written, lost) = shard.authorization.audit.trail().counts();
     out.counter(
         "audit_events_written",
         "Events written to the topic __ringlog_audit.",

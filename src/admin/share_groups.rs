@@ -1,4 +1,4 @@
-//! What share groups do with the records of the partitions that this broker leads.
+//! Share group metrics for the partitions that this broker leads.
 
 use std::collections::BTreeMap;
 use std::rc::Rc;

@@ -38,9 +38,10 @@ impl Port {
         let security = &self.config.admin_security;
         let verdict = guard::judge(security, &Question::of(&request, connection));
         let readiness = match self.life.stage() {
-            // The logins of a cluster replace the guard of the port.
+            // The cluster's authentication replaces the guard of the port.
             Stage::Open(running)
-                if verdict != Verdict::Admitted && !running.node.listeners.entrances().need_login =>
+                if verdict != Verdict::Admitted
+                    && !running.node.listeners.entrances().requires_authentication =>
             {
                 let peer = connection.peer;
                 return Box::pin(async move { self.refuse(verdict, peer).await.into() });

@@ -1,4 +1,4 @@
-//! CreateDelegationToken: a user makes a login for programs, its own or that of another user (KIP-48, KIP-373).
+//! CreateDelegationToken: a user makes credentials for programs, its own or that of another user (KIP-48, KIP-373).
 
 use std::rc::Rc;
 
@@ -8,7 +8,9 @@ use types::{AclOperation, ErrorCode, Principal, ResourceType};
 
 use super::Api;
 use crate::handling::reply::text;
-use crate::handling::token_requests::{NO_TIME, REQUESTER_SINCE, change_token, check_login, token_key};
+use crate::handling::token_requests::{
+    NO_TIME, REQUESTER_SINCE, change_token, check_authentication, token_key,
+};
 use crate::request::{Call, Hangup, Outcome};
 use crate::shard::Shard;
 
@@ -48,7 +50,7 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
     call.reply(&response)
 }
 
-/// Whose login the token will be. `None`: nobody can log in as this principal.
+/// The owner of the new token. `None`: no client can authenticate as this principal.
 fn owner(request: &CreateDelegationTokenRequest, requester: &Principal) -> Option<Principal> {
     match request.owner_principal_name.as_deref() {
         None | Some("") => Some(requester.clone()),
@@ -65,7 +67,7 @@ fn check(
     owner: Option<&Principal>,
     request: &CreateDelegationTokenRequest,
 ) -> Result<CreateDelegationToken, ErrorCode> {
-    check_login(call)?;
+    check_authentication(call)?;
     let requester = &call.context.principal;
     let owner = owner.ok_or(ErrorCode::InvalidPrincipalType)?;
     if owner != requester {

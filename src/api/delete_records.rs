@@ -36,8 +36,8 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
         .into_iter()
         .map(|topic| (topic.name, topic.partitions))
         .collect();
-    let patience = Duration::from_millis(u64::try_from(request.timeout_ms).unwrap_or(0));
-    let ask = |partition: &DeleteRecordsPartition| (partition.partition_index, (partition.offset, patience));
+    let timeout = Duration::from_millis(u64::try_from(request.timeout_ms).unwrap_or(0));
+    let ask = |partition: &DeleteRecordsPartition| (partition.partition_index, (partition.offset, timeout));
     let results = by_partition::run(
         &shard,
         &call.context,
@@ -82,7 +82,7 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
 async fn delete_before(
     shard: Rc<Shard>,
     key: TopicIdPartition,
-    (offset, patience): (i64, Duration),
+    (offset, timeout): (i64, Duration),
 ) -> Result<i64, ErrorCode> {
     let partition = shard.led_partition(&key).await?;
     if InternalTopic::is_one(&partition.topic) {
@@ -117,7 +117,7 @@ async fn delete_before(
         return Err(ErrorCode::KafkaStorageError);
     }
     if partition.low_watermark() < log_start {
-        reactor::timeout(patience, partition.deleted_everywhere(log_start))
+        reactor::timeout(timeout, partition.deleted_everywhere(log_start))
             .await
             .map_err(|_| ErrorCode::RequestTimedOut)?
             .map_err(|_| ErrorCode::NotLeaderOrFollower)?;

@@ -15,7 +15,7 @@ use types::{AclOperation, ErrorCode, ResourceType};
 use super::Api;
 use crate::access::RequestContext;
 use crate::handling::reply::text;
-use crate::handling::token_requests::{REQUESTER_SINCE, check_login, token_key};
+use crate::handling::token_requests::{REQUESTER_SINCE, check_authentication, token_key};
 use crate::request::{Call, Outcome};
 use crate::shard::Shard;
 
@@ -37,7 +37,7 @@ fn describe(
     call: &Call,
     request: &DescribeDelegationTokenRequest,
 ) -> Result<Vec<DescribedDelegationToken>, ErrorCode> {
-    check_login(call)?;
+    check_authentication(call)?;
     let key = token_key(shard)?;
     // Like Kafka, the filter also finds tokens that these principals have requested or may renew.
     let wanted: Option<BTreeSet<String>> = request.owners.as_ref().map(|owners| {

@@ -1,4 +1,4 @@
-//! DescribeUserScramCredentials: the users who can log in with SCRAM, without their secrets (KIP-554).
+//! DescribeUserScramCredentials: the users who can authenticate with SCRAM, without their secrets (KIP-554).
 
 use std::collections::BTreeMap;
 use std::rc::Rc;
@@ -77,7 +77,7 @@ mod tests {
 
     use super::*;
 
-    /// Breaks in production: an operator cannot see which users can log in.
+    /// Breaks in production: an operator cannot see which users can authenticate.
     #[test]
     fn users_are_described_as_in_kafka() {
         let credential = |name: &str, mechanism| {

@@ -54,11 +54,7 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
         })?;
     if request.replica_id >= 0 {
         if let Err(code) = call.context.require_on_cluster(AclOperation::ClusterAction) {
-            tracing::debug!(
-                replica = request.replica_id,
-                ?code,
-                "a follower without permission"
-            );
+            tracing::debug!(replica = request.replica_id, ?code, "an unauthorized follower");
             let response = refuse_all(&request, ErrorCode::TopicAuthorizationFailed);
             return Ok(Reply::Frame(response.into_pieces(version, correlation_id)));
         }

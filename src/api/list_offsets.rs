@@ -28,9 +28,9 @@ pub static API: Api = Api::new(2, "ListOffsets", (1, 11), |shard, call| {
 const LATEST: i64 = -1;
 const EARLIEST: i64 = -2;
 const MAX_TIMESTAMP: i64 = -3;
-/// The first offset on local disks; older data may be in remote storage (KIP-405).
+/// The first offset on local disks; older data may be in tiered storage (KIP-405).
 const EARLIEST_LOCAL: i64 = -4;
-/// The last offset in remote storage (KIP-1005), and the first that waits for upload (KIP-1023).
+/// The last offset in tiered storage (KIP-1005), and the first that waits for upload (KIP-1023).
 const LATEST_TIERED: i64 = -5;
 const EARLIEST_PENDING_UPLOAD: i64 = -6;
 const READ_COMMITTED: i8 = 1;
@@ -235,7 +235,7 @@ fn tiered_end(partition: &Partition) -> Option<Offset> {
     partition.config().remote.is_tiered.then_some(part.end)
 }
 
-/// `None` without tiering, for an empty log, and while the tiered end is unknown.
+/// `None` without tiered storage, for an empty log, and while the tiered end is unknown.
 fn pending_upload(partition: &Partition) -> Option<Offset> {
     let (log, start) = (&partition.log, partition.log.start_offset());
     if !partition.config().remote.is_tiered {

@@ -125,7 +125,7 @@ pub struct Api {
     pub counts_entries: bool,
     /// Permissions that a client needs, by the type of the resources that the request names.
     pub operations: &'static [(AclOperation, ResourceType)],
-    /// Who may perform this operation on the cluster needs none of the others.
+    /// A client that may perform this operation on the cluster needs none of the others.
     pub or_on_cluster: Option<AclOperation>,
     pub handler: fn(Rc<Shard>, Call) -> Answer,
 }
@@ -228,7 +228,7 @@ impl Api {
         }
     }
 
-    pub fn permissions(&self) -> Needs {
+    pub fn authorization(&self) -> Needs {
         Needs {
             api: self.name,
             operations: self.operations,

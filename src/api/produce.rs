@@ -112,7 +112,7 @@ fn resolve(
     request: ProduceRequest,
 ) -> (ProduceResponse, Vec<(TopicIdPartition, Work)>) {
     let acks = request.acks;
-    let patience = Duration::from_millis(u64::try_from(request.timeout_ms).unwrap_or(0));
+    let timeout = Duration::from_millis(u64::try_from(request.timeout_ms).unwrap_or(0));
     let claim = claim(context, request.transactional_id.as_deref());
     let client = (!context.principal.is_member()).then_some(context.connection.id);
     let image = shard.image();
@@ -132,7 +132,7 @@ fn resolve(
                     Work {
                         records,
                         acks,
-                        patience,
+                        timeout,
                         claim,
                         client,
                     },
@@ -243,7 +243,7 @@ struct Work {
     records: Option<BytesMut>,
     acks: i16,
     /// How long acks=all may wait for the followers.
-    patience: Duration,
+    timeout: Duration,
     /// The transaction to which the records belong.
     claim: Option<Claim>,
     /// `None` for a broker. Its dead letters and audit events need no schema id, as if it led the partition itself.
@@ -310,11 +310,11 @@ async fn append(shard: Rc<Shard>, key: TopicIdPartition, work: Work) -> Result<D
         let took = now.saturating_since(began);
         shard.metrics.sync_latency.borrow_mut().observe(took);
         if work.acks == ACKS_ALL {
-            let patience = work.patience.saturating_sub(took);
+            let timeout = work.timeout.saturating_sub(took);
             // boxed to keep futures that only wait for the disk small: a request can have hundreds of
             // partitions
             if !is_replicated(&partition, end) {
-                Box::pin(replicate(&partition, end, patience)).await?;
+                Box::pin(replicate(&partition, end, timeout)).await?;
             }
             partition
                 .check_in_sync()
@@ -354,8 +354,8 @@ fn is_replicated(partition: &Partition, end: Offset) -> bool {
 
 /// Waits until all in-sync replicas have the records. This depends on no clock: only the metadata defines the
 /// ISR.
-async fn replicate(partition: &Partition, end: Offset, patience: Duration) -> Result<(), ProduceError> {
-    reactor::timeout(patience, partition.replicated(end))
+async fn replicate(partition: &Partition, end: Offset, timeout: Duration) -> Result<(), ProduceError> {
+    reactor::timeout(timeout, partition.replicated(end))
         .await
         .map_err(|_| ProduceError::TimedOut)??;
     Ok(())

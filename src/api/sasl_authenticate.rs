@@ -1,5 +1,5 @@
-//! SaslAuthenticate on an open connection: the client renews its login (KIP-368). Before the first login,
-//! `dispatch::login` answers it.
+//! SaslAuthenticate on an open connection: the client re-authenticates (KIP-368). During the first authentication,
+//! `dispatch::authentication` answers it.
 
 use std::rc::Rc;
 use std::time::Duration;
@@ -7,7 +7,7 @@ use std::time::Duration;
 use config::SaslSettings;
 use kafka_protocol::messages::{SaslAuthenticateRequest, SaslAuthenticateResponse};
 use net::connection::{CloseReason, Reply};
-use net::sasl::{Denied, Progress, ServerLogin, Session};
+use net::sasl::{Denied, Progress, ServerAuthenticator, Session};
 use types::ErrorCode;
 
 use super::Api;
@@ -24,37 +24,37 @@ pub static API: Api = Api::new(36, "SaslAuthenticate", (0, 2), |shard, call| {
 async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
     let request: SaslAuthenticateRequest = call.decode()?;
     let connection = call.request.connection.clone();
-    let logins = shard.node.listeners.logins(&connection.listener);
+    let authentication = shard.node.listeners.authentication(&connection.listener);
     let renewal = connection
         .session
         .borrow_mut()
         .as_mut()
         .and_then(Session::take_renewal);
-    let (Ok(Some(logins)), Some(mut login)) = (logins, renewal) else {
+    let (Ok(Some(authentication)), Some(mut authenticator)) = (authentication, renewal) else {
         return call.reply(&not_expected());
     };
-    let sasl = &logins.sasl;
-    let mechanism = login.mechanism();
-    if let Err(denied) = prepare(&logins, mechanism, &request.auth_bytes).await {
-        return Ok(Reply::Close(CloseReason::Login(denied.to_string())));
+    let sasl = &authentication.sasl;
+    let mechanism = authenticator.mechanism();
+    if let Err(denied) = prepare(&authentication, mechanism, &request.auth_bytes).await {
+        return Ok(Reply::Close(CloseReason::Authentication(denied.to_string())));
     }
     let users = KnownUsers {
         shard: &shard,
-        logins: &logins,
+        authentication: &authentication,
     };
-    let progress = login.answer_token(&request.auth_bytes, &users).await;
+    let progress = authenticator.answer_token(&request.auth_bytes, &users).await;
     if let Err(denied @ Denied::Transient(_)) = &progress {
-        return Ok(Reply::Close(CloseReason::Login(denied.to_string())));
+        return Ok(Reply::Close(CloseReason::Authentication(denied.to_string())));
     }
     let response = match &mut *connection.session.borrow_mut() {
-        Some(session) => renew(sasl, session, login, progress),
+        Some(session) => renew(sasl, session, authenticator, progress),
         None => not_expected(),
     };
     if response.error_code == ErrorCode::SaslAuthenticationFailed.code() {
         let client_id = &call.request.header.client_id;
         let peer = call.request.connection.peer.get();
-        let audit = &shard.permissions.audit;
-        audit.login_failed(peer, client_id, call.listener(), "the login was not renewed");
+        let audit = &shard.authorization.audit;
+        audit.authentication_failed(peer, client_id, call.listener(), "re-authentication failed");
         // The delay limits how many passwords a client can try.
         reactor::sleep(Duration::from_millis(sasl.failure_delay_ms.into())).await;
     }
@@ -64,13 +64,13 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
 fn renew(
     sasl: &SaslSettings,
     session: &mut Session,
-    login: ServerLogin,
+    authenticator: ServerAuthenticator,
     progress: Result<Progress, Denied>,
 ) -> SaslAuthenticateResponse {
     let (now, mechanism) = (reactor::now(), session.mechanism());
     match progress {
         Ok(Progress::Challenge(token)) => {
-            session.continue_renewal(login);
+            session.continue_renewal(authenticator);
             accepted(token, None)
         }
         Ok(Progress::Done { identity, token }) => {

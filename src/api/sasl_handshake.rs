@@ -1,5 +1,5 @@
-//! SaslHandshake on an open connection: the client renews its login (KIP-368). Before the first login,
-//! `dispatch::login` answers it.
+//! SaslHandshake on an open connection: the client re-authenticates (KIP-368). During the first authentication,
+//! `dispatch::authentication` answers it.
 
 use std::rc::Rc;
 
@@ -22,7 +22,7 @@ async fn answer(_: Rc<Shard>, mut call: Call) -> Outcome {
     let mut session = call.request.connection.session.borrow_mut();
     let begun = match &mut *session {
         Some(session) => session.handle_handshake(now, call.version(), &request.mechanism, new_nonce()),
-        None => Err(IllegalState), // the listener has no logins
+        None => Err(IllegalState), // the listener has no SASL
     };
     let code = match begun {
         Ok(Handshake::Accepted) => ErrorCode::None,

@@ -250,7 +250,7 @@ async fn alter(shard: Rc<Shard>, mut call: Call) -> Outcome {
                         state_epoch: epoch,
                         start_offset: partition.start_offset,
                     };
-                    ask_patiently(&shard, initialize).await
+                    ask_with_retries(&shard, initialize).await
                 }
                 Err(code) => Err(code),
             };
@@ -360,7 +360,7 @@ async fn delete_progress(
             key: key(group, topic, *index),
         };
         // The progress on a deleted topic is deleted, too.
-        if let Err(code) = ask_patiently(shard, delete).await
+        if let Err(code) = ask_with_retries(shard, delete).await
             && code != ErrorCode::UnknownTopicOrPartition
         {
             result = Err(code);
@@ -376,7 +376,7 @@ async fn delete_progress(
 }
 
 /// Tries again while the coordinator is busy with another change, or is moving.
-async fn ask_patiently(shard: &Rc<Shard>, request: StateRequest) -> Result<(), ErrorCode> {
+async fn ask_with_retries(shard: &Rc<Shard>, request: StateRequest) -> Result<(), ErrorCode> {
     let mut tries = 0;
     loop {
         let answer = share_states::ask(shard, request.clone()).await;

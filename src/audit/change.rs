@@ -37,7 +37,7 @@ pub enum Change {
     },
     UserCreated {
         user: String,
-        /// What happened to each mechanism.
+        /// The change of each mechanism.
         changes: String,
     },
     CredentialsChanged {

@@ -1,4 +1,4 @@
-//! Who did what: denied operations in the log, and the events of the audit topic.
+//! Audit events: denied operations in the log, and the events of the audit topic.
 
 use std::cell::Cell;
 use std::net::{IpAddr, SocketAddr};
@@ -14,7 +14,7 @@ use super::trail::{AuditEvent, AuditTrail, Outcome, limited};
 /// The target of all audit lines, for `RUST_LOG`. It stays the same if modules get other names.
 pub(super) const AUDIT: &str = "ringlog::audit";
 
-/// Different denials, and different failed logins, that a shard remembers. A guess: more than one misconfigured
+/// Different denials, and different failed authentications, that a shard remembers. A guess: more than one misconfigured
 /// application causes.
 const DENIALS_MAX: usize = 100;
 /// A guess: more than the clients of a shard use in ten seconds. They take some megabytes.
@@ -63,9 +63,9 @@ impl Operation {
     }
 }
 
-/// A client that could not log in.
+/// A client that could not authenticate.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-struct FailedLogin {
+struct FailedAuthentication {
     host: IpAddr,
     client_id: Box<str>,
     listener: Box<str>,
@@ -78,7 +78,7 @@ pub struct Audit {
     selected: Rc<Cell<AuditedEvents>>,
     denied: Rc<Repetitions<Operation>>,
     allowed: Rc<Repetitions<Operation>>,
-    failed_logins: Rc<Repetitions<FailedLogin>>,
+    failed_authentications: Rc<Repetitions<FailedAuthentication>>,
     commits: Rc<Repetitions<(ConnectionId, Operation)>>,
 }
 
@@ -101,9 +101,11 @@ impl Audit {
                 add_operation(&trail, operation, times, Outcome::Allowed);
             }
         };
-        let failed_login = {
+        let failed_authentication = {
             let trail = trail.clone();
-            move |login: Option<&FailedLogin>, times| add_failed_login(&trail, login, times)
+            move |failure: Option<&FailedAuthentication>, times| {
+                add_failed_authentication(&trail, failure, times)
+            }
         };
         let commit = {
             let trail = trail.clone();
@@ -120,7 +122,7 @@ impl Audit {
             commits: Repetitions::new(ALLOWED_MAX, commit),
             denied: Repetitions::new(DENIALS_MAX, denied),
             allowed: Repetitions::new(ALLOWED_MAX, allowed),
-            failed_logins: Repetitions::new(DENIALS_MAX, failed_login),
+            failed_authentications: Repetitions::new(DENIALS_MAX, failed_authentication),
             trail,
             selected,
         }
@@ -152,10 +154,10 @@ impl Audit {
         self.commits.count(&(connection, Operation::of(access)))
     }
 
-    /// The log has failed logins among the refused connections.
-    pub fn login_failed(&self, peer: SocketAddr, client_id: &str, listener: &str, reason: &str) {
+    /// The log has failed authentications among the refused connections.
+    pub fn authentication_failed(&self, peer: SocketAddr, client_id: &str, listener: &str, reason: &str) {
         if self.selected.get().denied {
-            self.failed_logins.add(FailedLogin {
+            self.failed_authentications.add(FailedAuthentication {
                 host: peer.ip(),
                 client_id: limited(client_id, REMEMBERED_CHARS_MAX).into(),
                 listener: listener.into(),
@@ -168,7 +170,7 @@ impl Audit {
     pub fn end_windows(&self) {
         self.denied.end_window();
         self.allowed.end_window();
-        self.failed_logins.end_window();
+        self.failed_authentications.end_window();
         self.commits.end_window();
     }
 }
@@ -212,15 +214,15 @@ fn add_operation(trail: &AuditTrail, operation: Option<&Operation>, times: u64, 
     }
 }
 
-fn add_failed_login(trail: &AuditTrail, login: Option<&FailedLogin>, times: u64) {
-    match login {
-        Some(login) => trail.add(AuditEvent {
-            host: &login.host.to_string(),
-            client_id: &login.client_id,
+fn add_failed_authentication(trail: &AuditTrail, failure: Option<&FailedAuthentication>, times: u64) {
+    match failure {
+        Some(failure) => trail.add(AuditEvent {
+            host: &failure.host.to_string(),
+            client_id: &failure.client_id,
             operation: "LOGIN",
             resource_type: "LISTENER",
-            resource: &login.listener,
-            details: &login.reason,
+            resource: &failure.listener,
+            details: &failure.reason,
             ..others(Outcome::Denied, times)
         }),
         None => trail.add(AuditEvent {
@@ -280,14 +282,14 @@ mod tests {
             };
             let peer = ([10, 0, 0, 1], 5000).into();
             audit.denied(&access("before"));
-            audit.login_failed(peer, "", "CLIENTS", "wrong password");
+            audit.authentication_failed(peer, "", "CLIENTS", "wrong password");
             audit.select(AuditedEvents {
                 denied: true,
                 ..AuditedEvents::default()
             });
             for _ in 0..1000 {
                 audit.denied(&access("salaries"));
-                audit.login_failed(peer, "", "CLIENTS", "wrong password");
+                audit.authentication_failed(peer, "", "CLIENTS", "wrong password");
             }
             let told = |resource: &str, times| (format!("{resource} denied"), times);
             assert_eq!(outcomes(&audit), [told("salaries", 1), told("CLIENTS", 1)]);

@@ -1,4 +1,4 @@
-//! What a request of the schema registry adds to the audit log and to the audit topic.
+//! The entries that a schema registry request adds to the audit log and to the audit topic.
 
 use std::net::SocketAddr;
 

@@ -1,4 +1,4 @@
-//! What a request adds to the audit log and to the audit topic.
+//! The entries that a request adds to the audit log and to the audit topic.
 
 use metadata::controller::InternalTopic;
 use net::connection::ConnectionContext;

@@ -14,7 +14,7 @@ const WAITING_BYTES_MAX: usize = 4 << 20;
 /// Longer texts are shortened. Clients choose many of them.
 const TEXT_CHARS_MAX: usize = 1000;
 
-/// What came of an operation.
+/// The outcome of an audited operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Outcome {
     /// It changed the cluster.
@@ -36,7 +36,7 @@ impl Outcome {
     }
 }
 
-/// Who did what to which resource.
+/// One audited operation, with its principal and resource.
 #[derive(Clone, Copy, Debug)]
 pub struct AuditEvent<'a> {
     pub principal: &'a str,

@@ -21,9 +21,9 @@ const RETRY_SOON: Duration = Duration::from_millis(50);
 /// Failed attempts before the log says so, and between its lines.
 const ATTEMPTS_PER_LINE: usize = 30;
 /// How long a broker that stops waits for the topic.
-const LAST_PATIENCE: Duration = Duration::from_secs(3);
+const STOP_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// What the writer needs of its broker. A shard provides it: shards own the events, so this folder cannot name them.
+/// The writer's interface to its broker. A shard provides it: shards own the events, so this folder cannot name them.
 pub trait Broker: 'static {
     fn id(&self) -> BrokerId;
     fn audit(&self) -> &Audit;
@@ -63,7 +63,7 @@ pub async fn start(shard: Rc<impl Broker>) {
 pub async fn flush(shard: Rc<impl Broker>) {
     let audit = shard.audit();
     audit.end_windows();
-    let _others_may_take_them = reactor::timeout(LAST_PATIENCE, audit.trail().end()).await;
+    let _others_may_take_them = reactor::timeout(STOP_TIMEOUT, audit.trail().end()).await;
 }
 
 /// Writes the last events, after the last request. Other brokers may lead the topic now.

@@ -15,7 +15,7 @@ use types::BrokerId;
 use uuid::Uuid;
 
 /// Longer than an election, after which the new controller fences the dead one.
-const PATIENCE_MIN: Duration = Duration::from_secs(3);
+const TIMEOUT_MIN: Duration = Duration::from_secs(3);
 /// Longer than the pauses between attempts to connect.
 const FORGET_AFTER: Duration = Duration::from_secs(10);
 /// For each address. Keeps the log readable after a night.
@@ -160,7 +160,7 @@ impl State {
 
     /// Returns the error, if the log is to report it now.
     fn fail(&mut self, now: Instant, address: &str, error: &io::Error) -> Option<String> {
-        let patience = self.patience();
+        let outage_timeout = self.outage_timeout();
         let outage = self.outages.get_mut(address)?;
         let text = error.to_string();
         if outage.error != text {
@@ -169,7 +169,9 @@ impl State {
         match error.kind() {
             io::ErrorKind::InvalidData | io::ErrorKind::PermissionDenied => outage.due(now),
             // Something runs there, and closes every connection.
-            io::ErrorKind::ConnectionAborted if now.saturating_since(outage.error_since) >= patience => {
+            io::ErrorKind::ConnectionAborted
+                if now.saturating_since(outage.error_since) >= outage_timeout =>
+            {
                 outage.due(now)
             }
             _ => None,
@@ -196,14 +198,15 @@ impl State {
         let alive_until = other.alive_until(now)?;
         other.addresses.iter().find_map(|address| {
             let outage = self.outages.get(address)?;
-            let is_lasting = outage.last.min(alive_until).saturating_since(outage.since) >= self.patience();
+            let is_lasting =
+                outage.last.min(alive_until).saturating_since(outage.since) >= self.outage_timeout();
             (is_lasting && now.saturating_since(outage.last) < FORGET_AFTER)
                 .then_some((address.as_str(), outage))
         })
     }
 
-    fn patience(&self) -> Duration {
-        PATIENCE_MIN.max(self.session_timeout * 2)
+    fn outage_timeout(&self) -> Duration {
+        TIMEOUT_MIN.max(self.session_timeout * 2)
     }
 }
 

@@ -13,16 +13,16 @@ use types::{Principal, SaslMechanism};
 
 use super::broker::LocalBroker;
 use crate::admission::Rejected;
-use crate::listeners::{Entrance, Entrances, Logins, Secrets};
+use crate::listeners::{Entrance, Entrances, ListenerAuthentication, Secrets};
 use crate::shard::Shard;
 
 /// Whether this browser may send a password.
 pub fn passwords(entrances: &Entrances, browser: &Browser) -> Passwords {
     let is_overheard = !browser.is_encrypted && !browser.is_at_localhost();
     let has_certificates = |entrance: &Entrance| {
-        entrance.needs_certificate || (entrance.logins.is_none() && entrance.tls.is_some())
+        entrance.needs_certificate || (entrance.authentication.is_none() && entrance.tls.is_some())
     };
-    if is_overheard && entrances.encrypt(Logins::take_passwords) {
+    if is_overheard && entrances.encrypt(ListenerAuthentication::take_passwords) {
         Passwords::NeedTls
     } else if !entrances.password_ways(&browser.certificates).is_empty() {
         Passwords::Accepted
@@ -43,8 +43,8 @@ pub async fn of_password(
     let entrances = broker.node.listeners.entrances();
     let ways = entrances.password_ways(&browser.certificates);
     let mut denied = None;
-    for &(logins, mechanism) in &ways {
-        let secrets = secrets_of(&broker, logins, mechanism, user).await?;
+    for &(authentication, mechanism) in &ways {
+        let secrets = secrets_of(&broker, authentication, mechanism, user).await?;
         match reactor::compute(|| check_password(mechanism, user, password, &secrets)).await {
             Err(why) => denied = Some(why.to_string()),
             Ok(()) => {
@@ -61,7 +61,10 @@ pub async fn of_password(
         }
     }
     report(&broker, browser, denied?);
-    let delay_ms = ways.iter().map(|(logins, _)| logins.sasl.failure_delay_ms).max();
+    let delay_ms = ways
+        .iter()
+        .map(|(authentication, _)| authentication.sasl.failure_delay_ms)
+        .max();
     reactor::sleep(Duration::from_millis(delay_ms?.into())).await;
     None
 }
@@ -85,13 +88,19 @@ fn owner(broker: &LocalBroker, certificates: &[CertificateDer<'_>]) -> Option<Pr
 /// `None`: the broker stops.
 async fn secrets_of(
     broker: &LocalBroker,
-    logins: &Arc<Logins>,
+    authentication: &Arc<ListenerAuthentication>,
     mechanism: SaslMechanism,
     user: &str,
 ) -> Option<Secrets> {
-    let (logins, user) = (logins.clone(), user.to_owned());
+    let (authentication, user) = (authentication.clone(), user.to_owned());
     let reading = broker.shards.run(async move |shard: Rc<Shard>| {
-        Secrets::read(&shard.image(), &shard.node.secret, logins, mechanism, &user)
+        Secrets::read(
+            &shard.image(),
+            &shard.node.secret,
+            authentication,
+            mechanism,
+            &user,
+        )
     });
     reading.await.ok()
 }
@@ -105,8 +114,8 @@ fn report(broker: &LocalBroker, browser: &Browser, cause: String) {
         cause: &cause,
     });
     drop(broker.shards.run(async move |shard: Rc<Shard>| {
-        let audit = &shard.permissions.audit;
-        audit.login_failed(peer, CLIENT_ID, ADMIN_LISTENER, &cause);
+        let audit = &shard.authorization.audit;
+        audit.authentication_failed(peer, CLIENT_ID, ADMIN_LISTENER, &cause);
     }));
 }
 
@@ -122,16 +131,19 @@ struct Password {
 impl Credential for Password {
     fn is_valid(&self) -> LocalBoxFuture<'_, bool> {
         Box::pin(async {
-            // A listener gets new logins whenever its users or mechanisms change.
-            let (entrances, logins) = (self.broker.node.listeners.entrances(), &self.secrets.logins);
-            let mut offered = entrances.logins_for(&self.certificates).into_iter();
-            if !offered.any(|offered| Arc::ptr_eq(offered, logins)) {
+            // A listener gets new authentication settings whenever its users or mechanisms change.
+            let (entrances, authentication) = (
+                self.broker.node.listeners.entrances(),
+                &self.secrets.authentication,
+            );
+            let mut offered = entrances.authentication_for(&self.certificates).into_iter();
+            if !offered.any(|offered| Arc::ptr_eq(offered, authentication)) {
                 return false;
             }
             if self.mechanism == SaslMechanism::Plain {
                 return true;
             }
-            let now = secrets_of(&self.broker, logins, self.mechanism, &self.user).await;
+            let now = secrets_of(&self.broker, authentication, self.mechanism, &self.user).await;
             now.is_some_and(|now| now.stored_key() == self.secrets.stored_key())
         })
     }

@@ -45,8 +45,8 @@ impl Broker for LocalBroker {
         )
     }
 
-    fn needs_login(&self) -> bool {
-        self.node.listeners.entrances().need_login
+    fn requires_authentication(&self) -> bool {
+        self.node.listeners.entrances().requires_authentication
     }
 
     fn passwords(&self, browser: &Browser) -> Passwords {

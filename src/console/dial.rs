@@ -6,7 +6,7 @@ use std::rc::Rc;
 use config::Endpoint;
 use net::actor::{Actor, Verdict};
 use net::listener::connect_to_self;
-use net::sasl::LoginError;
+use net::sasl::AuthenticationError;
 use net::transport::Transport;
 use types::Principal;
 
@@ -17,7 +17,8 @@ use crate::shard::{Node, Shard};
 const NO_SECRET: &str = "the console acts for its users only on brokers that recognise this one: set ringlog.cluster.secret on all brokers";
 const CLOSED: &str = "that broker does not let the console act for a user: it needs this release of ringlog, and the same \
                       ringlog.cluster.secret";
-const NEEDS_LOGIN: &str = "that broker needs a login, and this one has none: open the console of that broker";
+const NEEDS_AUTHENTICATION: &str =
+    "that broker requires authentication, and this one does not: open the console of that broker";
 
 /// Connects to this broker, past its listeners. So it needs no secret, no trust in its own certificate, and no route to its
 /// advertised address, which a container often lacks.
@@ -42,13 +43,13 @@ pub async fn other(node: &Node, endpoint: &Endpoint, actor: &Actor) -> io::Resul
         None => NO_SECRET,
         Some(_) => match announce(node, endpoint, actor).await {
             Ok((transport, Verdict::Accepted)) => return Ok(transport),
-            Ok((_, Verdict::NeedsLogin)) => return Err(refusal(NEEDS_LOGIN)),
+            Ok((_, Verdict::NeedsAuthentication)) => return Err(refusal(NEEDS_AUTHENTICATION)),
             Err(error) if is_closed(&error) => CLOSED,
             Err(error) => return Err(error),
         },
     };
     // An ordinary connection has this broker's address and certificate. They grant nothing only where nobody is told apart.
-    let is_open_to_all = node.authorizer.is_none() && !node.listeners.entrances().need_login;
+    let is_open_to_all = node.authorizer.is_none() && !node.listeners.entrances().requires_authentication;
     match is_open_to_all && actor.principal() == Principal::anonymous() {
         true => node.connector.connect_unproven(endpoint).await,
         false => Err(refusal(obstacle)),
@@ -63,5 +64,5 @@ async fn announce(node: &Node, endpoint: &Endpoint, actor: &Actor) -> io::Result
 
 /// The client shows the text of this kind of error.
 fn refusal(why: &str) -> io::Error {
-    LoginError::Refused(why.to_owned()).into()
+    AuthenticationError::Refused(why.to_owned()).into()
 }

@@ -17,7 +17,7 @@ use types::{BrokerId, ErrorCode, Sequence};
 
 use super::{ask, transactions};
 use crate::cluster::connection_pool::Purpose;
-use crate::partition::{Partition, Turn};
+use crate::partition::{AppendTicket, Partition};
 use crate::shard::Shard;
 
 /// The transaction that a producer names with its records.
@@ -26,7 +26,7 @@ pub struct Claim {
     pub transactional_id: Arc<str>,
     /// With the second protocol the producer adds no partitions: the leader does.
     pub version: TransactionVersion,
-    /// What the producer is told if the partition does not belong to the transaction.
+    /// The error that the producer gets if the partition does not belong to the transaction.
     pub refusal: ErrorCode,
 }
 
@@ -63,7 +63,7 @@ pub async fn confirm(
     partition: &Partition,
     claim: &Claim,
     batch: &BatchProducer,
-) -> Result<Option<Turn>, ErrorCode> {
+) -> Result<Option<AppendTicket>, ErrorCode> {
     let (producer_id, producer_epoch) = (batch.id, batch.epoch);
     let turn = partition.transaction_turn(producer_id, producer_epoch);
     let Some(mut turn) = turn.filter(|_| !planted::is(Bug::TransactionNotConfirmed)) else {

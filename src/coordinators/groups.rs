@@ -1,4 +1,4 @@
-//! Group coordinators: permissions and settings.
+//! Group coordinators: authorization and settings.
 
 use std::convert::Infallible;
 use std::rc::Rc;

@@ -39,7 +39,7 @@ pub struct Host<C: Coordinator> {
     partition: Rc<Partition>,
     waiting: RefCell<HashMap<Token, oneshot::Sender<C::Response>>>,
     next_token: Cell<u64>,
-    /// What is in the log and may not be replicated yet, in log order, each with the end of the log after it.
+    /// Appends that may not be replicated yet, in log order, each with the end of the log after it.
     uncommitted: RefCell<VecDeque<(Offset, Uncommitted)>>,
     calls: RefCell<VecDeque<C::Call>>,
     called: Notify,
@@ -78,7 +78,7 @@ impl Loaded {
 
 enum Uncommitted {
     Records(Ticket),
-    /// Whoever sent the marker learns when the coordinator knows it.
+    /// The channel notifies the marker's sender when the coordinator has applied it.
     Marker(Marker, oneshot::Sender<()>),
 }
 
@@ -136,11 +136,11 @@ impl<C: Hosted> Host<C> {
         reactor::spawn(self.clone().run_calls(shard.clone())).detach();
     }
 
-    /// Returns when this host serves requests or has stopped, and at the latest after `patience`.
-    pub(super) async fn await_load(&self, patience: Duration) {
+    /// Returns when this host serves requests or has stopped, and at the latest after `timeout`.
+    pub(super) async fn await_load(&self, timeout: Duration) {
         if !self.loaded.get() {
             let started = self.unless_stopped(self.started.notified());
-            let _may_still_load = reactor::timeout(patience, started).await;
+            let _may_still_load = reactor::timeout(timeout, started).await;
         }
     }
 

@@ -23,7 +23,7 @@ const RELOAD_PAUSE: Duration = Duration::from_secs(1);
 
 /// How long a request waits for a load that another one began. Most loads take milliseconds, and librdkafka pauses for up to three
 /// seconds after a refusal.
-const LOAD_PATIENCE: Duration = Duration::from_secs(1);
+const LOAD_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// A coordinator that this broker can host.
 pub trait Hosted: Coordinator + Sized {
@@ -67,7 +67,7 @@ impl<C: Hosted> Hosts<C> {
     /// Like [`Hosts::get`], but waits for a load that another request has begun.
     async fn get_loaded(&self, partition: PartitionId) -> Option<Rc<Host<C>>> {
         let host = self.get(partition)?;
-        host.await_load(LOAD_PATIENCE).await;
+        host.await_load(LOAD_TIMEOUT).await;
         Some(host)
     }
 
@@ -76,7 +76,7 @@ impl<C: Hosted> Hosts<C> {
     }
 
     /// The coordinator of a partition that this broker leads. If there is none yet, it is loaded from the partition's log. Other
-    /// requests meanwhile wait for [`LOAD_PATIENCE`]; then the coordinator answers them with COORDINATOR_LOAD_IN_PROGRESS.
+    /// requests meanwhile wait for [`LOAD_TIMEOUT`]; then the coordinator answers them with COORDINATOR_LOAD_IN_PROGRESS.
     ///
     /// # Errors
     /// The partition is not led here, or its log cannot be read.

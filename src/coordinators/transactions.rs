@@ -1,4 +1,4 @@
-//! Transaction coordinators: permissions, settings, and their work outside the partition.
+//! Transaction coordinators: authorization, settings, and their work outside the partition.
 
 use std::rc::Rc;
 use std::time::Duration;

@@ -21,7 +21,7 @@ pub(super) fn passes_for_broker(shard: &Shard, context: &RequestContext, client_
 }
 
 /// Whether the client is another broker, which may name the user for whom it asks. Without a secret, the cluster already trusts any
-/// client that may replicate, on the listener between brokers. Brokers never log in there.
+/// client that may replicate, on the listener between brokers. Brokers never use SASL there.
 pub(super) fn is_broker(shard: &Shard, call: &Call) -> bool {
     let (context, connection) = (&call.context, &call.context.connection);
     context.principal.is_member()
@@ -69,9 +69,10 @@ pub(super) fn answer_act_as(shard: &Shard, request: &Request) -> Reply {
     let Some(actor) = Actor::decode(header.api_version, &request.body) else {
         return Reply::refuse("it wants to act as a user, with a malformed request");
     };
-    // While logins are introduced broker by broker, the other console may still admit everybody.
-    if actor.principal() == Principal::anonymous() && shard.node.listeners.entrances().need_login {
-        return Verdict::NeedsLogin.frame(header.correlation_id).into();
+    // While authentication is introduced broker by broker, the other console may still admit everybody.
+    if actor.principal() == Principal::anonymous() && shard.node.listeners.entrances().requires_authentication
+    {
+        return Verdict::NeedsAuthentication.frame(header.correlation_id).into();
     }
     connection.act_as(&actor);
     Verdict::Accepted.frame(header.correlation_id).into()

@@ -1,6 +1,6 @@
-//! Leads a client's connection to the APIs: first its login, then each request to its handler.
+//! Leads a client's connection to the APIs: first authentication, then each request to its handler.
 
-mod login;
+mod authentication;
 mod member;
 mod registry;
 mod service;

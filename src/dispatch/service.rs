@@ -20,7 +20,7 @@ use net::transport::Transport;
 use reactor::Instant;
 use reactor::sync::Budget;
 
-use super::login;
+use super::authentication;
 use super::member::{answer_act_as, answer_proof, passes_for_broker};
 use crate::access::{RequestContext, WorkQuota};
 use crate::admission::Rejected;
@@ -33,8 +33,8 @@ use crate::shard::{Clients, Shard};
 pub struct Dispatch {
     /// Weak, because the shard owns the connections, and they own this.
     shard: Weak<Shard>,
-    /// For messages before the login.
-    login_room: Budget,
+    /// For messages before authentication.
+    authentication_room: Budget,
 }
 
 /// Creates the client connections of a shard. They serve the APIs of this folder.
@@ -55,7 +55,7 @@ pub fn connect_clients(shard: &Rc<Shard>) -> Box<dyn Clients> {
     let budget = Budget::keeping(memory.request_bytes + kept_bytes, kept_bytes);
     let dispatch = Dispatch {
         shard: Rc::downgrade(shard),
-        login_room: Budget::keeping(memory.login_bytes, memory.login_bytes / 2),
+        authentication_room: Budget::keeping(memory.authentication_bytes, memory.authentication_bytes / 2),
     };
     shard
         .metrics
@@ -84,15 +84,15 @@ impl Service for Dispatch {
         })
     }
 
-    fn log_in(
+    fn authenticate(
         &self,
         transport: Transport,
         connection: Rc<ConnectionContext>,
     ) -> impl Future<Output = Result<(), CloseReason>> + 'static {
-        let (shard, room) = (self.shard.upgrade(), self.login_room.clone());
+        let (shard, room) = (self.shard.upgrade(), self.authentication_room.clone());
         async move {
             let shard = shard.ok_or(CloseReason::Shutdown)?;
-            login::log_in(shard, room, transport, connection).await
+            authentication::authenticate(shard, room, transport, connection).await
         }
     }
 
@@ -100,11 +100,11 @@ impl Service for Dispatch {
         let Some(shard) = self.shard.upgrade().filter(|_| reason.is_refusal()) else {
             return;
         };
-        // After its login, a client that does not renew it is disconnected. This is no failed login.
-        if let (CloseReason::Login(why), None) = (reason, &*connection.session.borrow()) {
+        // A client that does not re-authenticate in time is disconnected. This is not a failed authentication.
+        if let (CloseReason::Authentication(why), None) = (reason, &*connection.session.borrow()) {
             let (peer, listener) = (connection.peer.get(), &connection.listener);
-            let audit = &shard.permissions.audit;
-            audit.login_failed(peer, &connection.client_id.borrow(), listener, why);
+            let audit = &shard.authorization.audit;
+            audit.authentication_failed(peer, &connection.client_id.borrow(), listener, why);
         }
         shard.node.rejection_log.log(&Rejected {
             peer: connection.peer.get(),
@@ -150,9 +150,9 @@ impl Dispatch {
                 .as_ref()
                 .is_some_and(has_ended)
         {
-            let why = "the login has ended (connections.max.reauth.ms, its token has expired, or its user or token was \
-                       deleted), and the client has not renewed it";
-            return Err(Reply::Close(CloseReason::Login(why.to_owned())));
+            let why = "the session has expired (connections.max.reauth.ms, its token has expired, or its user or token was \
+                       deleted), and the client has not re-authenticated";
+            return Err(Reply::Close(CloseReason::Authentication(why.to_owned())));
         }
         let Some(api) = find(key).filter(|api| api.serves(version) && api.is_served_with(&shard.node.config))
         else {
@@ -168,7 +168,7 @@ impl Dispatch {
             });
         };
         let entries = charge_entries(&shard, api, &request)?;
-        let mut context = RequestContext::new(&request, api.permissions(), shard.permissions.clone());
+        let mut context = RequestContext::new(&request, api.authorization(), shard.authorization.clone());
         if passes_for_broker(&shard, &context, &request.header.client_id) {
             request.connection.memory.grant_to_broker();
         }

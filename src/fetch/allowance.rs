@@ -13,7 +13,7 @@ use crate::machine::memory_plan::MemoryPlan;
 /// A response may always have this much, so that consumers of small records notice no shortage.
 const FREE_BYTES: usize = 16 * 1024;
 
-/// What one more response may keep in memory.
+/// The memory that one more response may use.
 #[derive(Clone, Copy, Debug)]
 pub struct Allowance {
     unsent_bytes: usize,

@@ -1,4 +1,4 @@
-//! What the heartbeats of consumer groups and of share groups have in common.
+//! Code that the heartbeats of consumer groups and of share groups have in common.
 
 use coordinator::group::ConsumerGroupHeartbeatResponse as Answer;
 use kafka_protocol::messages::consumer_group_heartbeat_response::{Assignment, TopicPartitions};

@@ -1,4 +1,4 @@
-//! The permission for the configs of a resource.
+//! Authorization for the configs of a resource.
 
 use metadata::image::ResourceKind;
 use types::{CLUSTER_NAME, ErrorCode, ResourceType};

@@ -1,4 +1,4 @@
-//! The secrets by which users log in on a listener.
+//! The secrets by which users authenticate on a listener.
 
 use std::time::Duration;
 
@@ -6,19 +6,19 @@ use metadata::delegation_token::TokenKey;
 use net::sasl::{Credentials, Identity, InvalidToken, KerberosService, ScramCredential, TokenCredential};
 use types::{Principal, ScramHash};
 
-use crate::listeners::{self, Logins};
+use crate::listeners::{self, ListenerAuthentication};
 use crate::shard::Shard;
 
 /// The users of PLAIN are in the broker's configuration, those of SCRAM and the delegation tokens in the metadata.
 /// Tokens of OAUTHBEARER name the others.
 pub struct KnownUsers<'a> {
     pub shard: &'a Shard,
-    pub logins: &'a Logins,
+    pub authentication: &'a ListenerAuthentication,
 }
 
 impl Credentials for KnownUsers<'_> {
     fn plain_password(&self, user: &str) -> Option<&str> {
-        self.logins.sasl.plain_users.get(user).map(String::as_str)
+        self.authentication.sasl.plain_users.get(user).map(String::as_str)
     }
 
     fn scram(&self, hash: ScramHash, user: &str) -> Option<ScramCredential> {
@@ -32,16 +32,16 @@ impl Credentials for KnownUsers<'_> {
         let owner = Principal::parse(&token.owner).ok().filter(Principal::is_user)?;
         let left_ms = u64::try_from(token.ends().0.saturating_sub(reactor::wall_ms())).ok();
         let left_ms = left_ms.filter(|left_ms| *left_ms > 0)?;
-        let logins = &self.shard.token_logins;
+        let cache = &self.shard.token_credentials;
         Some(TokenCredential {
             owner: owner.name().to_owned(),
             ends: reactor::now() + Duration::from_millis(left_ms),
-            scram: logins.credential(hash, id, &key.hmac(id), &self.disguise()),
+            scram: cache.credential(hash, id, &key.hmac(id), &self.disguise()),
         })
     }
 
     fn bearer(&self, token: &str) -> Result<Identity, InvalidToken> {
-        let tokens = self.logins.tokens.as_ref().ok_or_else(|| InvalidToken {
+        let tokens = self.authentication.tokens.as_ref().ok_or_else(|| InvalidToken {
             reason: "the listener accepts no tokens".to_owned(),
             required_scope: None,
         })?;
@@ -57,6 +57,6 @@ impl Credentials for KnownUsers<'_> {
     }
 
     fn kerberos(&self) -> Option<&KerberosService> {
-        self.logins.kerberos.as_ref()
+        self.authentication.kerberos.as_ref()
     }
 }

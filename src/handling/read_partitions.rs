@@ -19,7 +19,7 @@ use crate::shard::{Shard, ShardGone, scatter};
 /// A partition to read, or the error for it.
 pub type Target = (Result<TopicIdPartition, ErrorCode>, FetchSpec);
 
-/// What a waiting fetch keeps for a partition: its entries in the plan and in the targets, and a place among the partition's
+/// Memory that a waiting fetch keeps for a partition: its entries in the plan and in the targets, and one in the partition's list of
 /// waiters. That list grows by doubling, and up to half of it are fetches that have ended.
 const IDLE_ENTRY_BYTES: usize =
     size_of::<(FetchKey, FetchSpec)>() + size_of::<Target>() + 4 * size_of::<Arc<FetchWaiter>>();

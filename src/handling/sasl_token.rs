@@ -1,4 +1,4 @@
-//! One token of a SASL exchange, in the first login of a connection or in a renewal.
+//! One token of a SASL exchange, in the first authentication of a connection or in a renewal.
 
 use std::time::Duration;
 
@@ -9,9 +9,9 @@ use net::sasl::{Denied, bearer_token};
 use types::{ErrorCode, SaslMechanism};
 
 use super::reply::text;
-use crate::listeners::Logins;
+use crate::listeners::ListenerAuthentication;
 
-/// How long a login with this mechanism is valid, unless its credential ends earlier. `None`: as long as its
+/// How long a session with this mechanism is valid, unless its credential ends earlier. `None`: as long as its
 /// connection.
 pub fn lifetime(sasl: &SaslSettings, mechanism: SaslMechanism) -> Option<Duration> {
     sasl.session_ms
@@ -21,9 +21,13 @@ pub fn lifetime(sasl: &SaslSettings, mechanism: SaslMechanism) -> Option<Duratio
 }
 
 /// Lets the broker read the key that a token of OAUTHBEARER needs. Call it before the token is checked.
-pub async fn prepare(logins: &Logins, mechanism: Option<SaslMechanism>, token: &[u8]) -> Result<(), Denied> {
+pub async fn prepare(
+    authentication: &ListenerAuthentication,
+    mechanism: Option<SaslMechanism>,
+    token: &[u8],
+) -> Result<(), Denied> {
     if mechanism == Some(SaslMechanism::OAuthBearer)
-        && let (Some(tokens), Some(token)) = (&logins.tokens, bearer_token(token))
+        && let (Some(tokens), Some(token)) = (&authentication.tokens, bearer_token(token))
     {
         let prepared = tokens.prepare(token).await;
         // Java's client gives up after a refusal, and its token may be valid.
@@ -32,7 +36,7 @@ pub async fn prepare(logins: &Logins, mechanism: Option<SaslMechanism>, token: &
     Ok(())
 }
 
-/// The answer to a token. The client learns how long its login is valid.
+/// The answer to a token. The client learns how long its session is valid.
 pub fn accepted(token: Bytes, lifetime: Option<Duration>) -> SaslAuthenticateResponse {
     let lifetime_ms = lifetime.map_or(0, |lifetime| {
         i64::try_from(lifetime.as_millis()).unwrap_or(i64::MAX)

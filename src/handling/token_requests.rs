@@ -1,4 +1,4 @@
-//! What the APIs of delegation tokens have in common.
+//! Code that the delegation token APIs have in common.
 
 use metadata::controller::{DelegationTokenState, Request, Response};
 use metadata::delegation_token::TokenKey;
@@ -19,18 +19,18 @@ pub type Changed = Result<DelegationTokenState, ErrorCode>;
 
 /// Checks that the client may ask about tokens. It must have proved who it is, and not with a token: a stolen token could
 /// make itself others.
-pub fn check_login(call: &Call) -> Result<(), ErrorCode> {
-    match has_own_login(&call.request.connection) {
+pub fn check_authentication(call: &Call) -> Result<(), ErrorCode> {
+    match is_authenticated_without_token(&call.request.connection) {
         true => Ok(()),
         false => Err(ErrorCode::DelegationTokenRequestNotAllowed),
     }
 }
 
-fn has_own_login(connection: &ConnectionContext) -> bool {
+fn is_authenticated_without_token(connection: &ConnectionContext) -> bool {
     if let Some(session) = &*connection.session.borrow() {
         return session.identity().token_id.is_none();
     }
-    // On a listener without logins, a client can have a certificate.
+    // On a listener without SASL, a client can have a certificate.
     let principal = connection.principal.borrow();
     principal.is_user() && *principal != Principal::anonymous()
 }
@@ -42,7 +42,7 @@ pub fn token_key(shard: &Shard) -> Result<TokenKey, ErrorCode> {
 
 /// Asks the controller to change tokens. Returns the changed one, or Kafka's error.
 pub async fn change_token(shard: &Shard, call: &Call, change: Request) -> Result<Changed, Hangup> {
-    if let Err(code) = check_login(call) {
+    if let Err(code) = check_authentication(call) {
         return Ok(Err(code));
     }
     match call.control(shard, change).await {
@@ -74,22 +74,22 @@ mod tests {
 
     /// Breaks in production: who steals a token has access for ever, because each token can make the next one.
     #[test]
-    fn tokens_need_a_login_without_a_token() {
+    fn tokens_need_authentication_without_a_token() {
         let connection = connection();
-        let log_in = |has_token: bool| {
+        let authenticate = |has_token: bool| {
             let identity = Identity {
                 token_id: has_token.then(|| "id".to_owned()),
                 ..Identity::of_user("alice")
             };
             let session = Session::begin(SaslMechanism::Plain, identity, reactor::now(), None);
             connection.session.replace(Some(session));
-            has_own_login(&connection)
+            is_authenticated_without_token(&connection)
         };
-        assert!(log_in(false) && !log_in(true));
+        assert!(authenticate(false) && !authenticate(true));
         connection.session.replace(None);
         let with_certificate = |principal| {
             connection.principal.replace(principal);
-            has_own_login(&connection)
+            is_authenticated_without_token(&connection)
         };
         assert!(with_certificate(Principal::user("CN=alice")));
         assert!(!with_certificate(Principal::anonymous()) && !with_certificate(Principal::member()));

@@ -1,4 +1,4 @@
-//! One client's connection: who it is, which place it has, and how long it may take.
+//! One client's connection: who it is, which connection slot it has, and how long it may take.
 
 use std::cell::{Cell, OnceCell, RefCell};
 use std::net::SocketAddr;
@@ -11,26 +11,26 @@ use reactor::Instant;
 use reactor::sync::Reservation;
 use types::Principal;
 
-use super::places::{Kept, Places};
+use super::slots::{ConnectionSlots, Kept};
 
 /// For a short connection, from the accept to the last byte.
-const PATIENCE: Duration = Duration::from_secs(5);
+const SHORT_TIMEOUT: Duration = Duration::from_secs(5);
 /// A kept connection waits this long for the whole head of its next request.
 const IDLE_MAX: Duration = Duration::from_secs(30);
 
 pub struct Connection {
     pub peer: SocketAddr,
     transport: OnceCell<Transport>,
-    places: Rc<Places>,
-    place: RefCell<Place>,
+    slots: Rc<ConnectionSlots>,
+    slot: RefCell<ConnectionSlot>,
     accepted: Instant,
     /// `None` while a kept request is answered: its service bounds the time.
     deadline: Cell<Option<Instant>>,
     latest: Cell<Latest>,
 }
 
-enum Place {
-    Short { _place: Reservation },
+enum ConnectionSlot {
+    Short { _slot: Reservation },
     Kept(Kept),
 }
 
@@ -43,15 +43,15 @@ enum Latest {
 }
 
 impl Connection {
-    pub(super) fn new(peer: SocketAddr, places: Rc<Places>, place: Reservation) -> Rc<Connection> {
+    pub(super) fn new(peer: SocketAddr, slots: Rc<ConnectionSlots>, slot: Reservation) -> Rc<Connection> {
         let accepted = reactor::now();
         Rc::new(Connection {
             peer: SocketAddr::new(peer.ip().to_canonical(), peer.port()),
             transport: OnceCell::new(),
-            places,
-            place: RefCell::new(Place::Short { _place: place }),
+            slots,
+            slot: RefCell::new(ConnectionSlot::Short { _slot: slot }),
             accepted,
-            deadline: Cell::new(Some(accepted + PATIENCE)),
+            deadline: Cell::new(Some(accepted + SHORT_TIMEOUT)),
             latest: Cell::new(Latest::None),
         })
     }
@@ -72,14 +72,14 @@ impl Connection {
     }
 
     /// Lifts the deadline of the current request, and allows further ones. Call it before the service returns its future.
-    /// False if there is no place: the request stays a short one.
+    /// False if there is no free slot: the request stays a short one.
     pub fn keep(&self) -> bool {
-        let mut place = self.place.borrow_mut();
-        if let Place::Short { .. } = *place {
-            let Some(kept) = self.places.kept(self.peer.ip()) else {
+        let mut slot = self.slot.borrow_mut();
+        if let ConnectionSlot::Short { .. } = *slot {
+            let Some(kept) = self.slots.kept(self.peer.ip()) else {
                 return false;
             };
-            *place = Place::Kept(kept);
+            *slot = ConnectionSlot::Kept(kept);
         }
         self.latest.set(Latest::Kept);
         self.deadline.set(None);
@@ -92,7 +92,7 @@ impl Connection {
 
     pub(super) fn begin_request(&self) {
         if self.latest.replace(Latest::Short) != Latest::None {
-            self.deadline.set(Some(reactor::now() + PATIENCE));
+            self.deadline.set(Some(reactor::now() + SHORT_TIMEOUT));
         }
     }
 
@@ -103,7 +103,7 @@ impl Connection {
     /// Whether another request may follow the current one.
     pub(super) fn stays_open(&self) -> bool {
         self.latest.get() == Latest::Kept
-            && matches!(&*self.place.borrow(), Place::Kept(kept) if kept.may_idle())
+            && matches!(&*self.slot.borrow(), ConnectionSlot::Kept(kept) if kept.may_idle())
     }
 
     pub(super) fn end_response(&self) {
@@ -124,13 +124,13 @@ impl Connection {
         loop {
             // No new deadline is nearer than the pause, so none is missed.
             let pause = match self.latest.get() {
-                Latest::None => self.places.limits.crowded_patience.min(PATIENCE),
-                Latest::Short | Latest::Kept => PATIENCE,
+                Latest::None => self.slots.limits.crowded_timeout.min(SHORT_TIMEOUT),
+                Latest::Short | Latest::Kept => SHORT_TIMEOUT,
             };
             let next = reactor::now() + pause;
             reactor::sleep_until(self.deadline.get().map_or(next, |deadline| deadline.min(next))).await;
             let is_in_the_way =
-                self.latest.get() == Latest::None && self.places.was_crowded_since(self.accepted);
+                self.latest.get() == Latest::None && self.slots.was_crowded_since(self.accepted);
             if is_in_the_way || self.deadline.get().is_some_and(|at| at <= reactor::now()) {
                 return;
             }

@@ -13,7 +13,7 @@ use hyper::service::service_fn;
 use net::listener::{Incoming, Listener};
 
 use super::body::Outgoing;
-use super::places::{Limits, Places};
+use super::slots::{ConnectionSlots, Limits};
 use super::stream::Stream;
 use super::{Connection, Response};
 
@@ -27,9 +27,9 @@ type Service = dyn Fn(Request, &Connection) -> LocalBoxFuture<'static, Response>
 
 /// Serves connections for ever. The future of a kept request is dropped when its client leaves.
 pub async fn serve(listener: Listener, limits: Limits, service: Rc<Service>) {
-    let places = Places::new(limits);
+    let slots = ConnectionSlots::new(limits);
     loop {
-        let place = places.short().await;
+        let slot = slots.short().await;
         let incoming = match listener.accept().await {
             Ok(incoming) => incoming,
             Err(error) => {
@@ -38,7 +38,7 @@ pub async fn serve(listener: Listener, limits: Limits, service: Rc<Service>) {
                 continue;
             }
         };
-        let connection = Connection::new(incoming.peer_addr(), places.clone(), place);
+        let connection = Connection::new(incoming.peer_addr(), slots.clone(), slot);
         let service = service.clone();
         reactor::spawn(async move {
             let conversation = pin!(converse(incoming, &connection, &*service));

@@ -14,9 +14,9 @@ use reactor::SendChunk;
 
 use super::Connection;
 
-/// A client must read this much within [`SEND_PATIENCE`].
+/// A client must read this much within [`SEND_TIMEOUT`].
 const SEND_BYTES_MAX: usize = 64 * 1024;
-const SEND_PATIENCE: Duration = Duration::from_secs(30);
+const SEND_TIMEOUT: Duration = Duration::from_secs(30);
 
 pub(super) struct Stream {
     transport: Transport,
@@ -57,7 +57,7 @@ impl Read for Stream {
             let received = ready!(receiving.as_mut().poll(cx));
             this.receiving = None;
             // hyper drops the request of a client that has left. But a probe may end its side and still read the answer, and a
-            // client with a wrong password must keep its place during the delay.
+            // client with a wrong password must keep its connection slot during the delay.
             let has_ended = !received.as_ref().is_ok_and(|bytes| !bytes.is_empty());
             if has_ended && this.connection.is_short_request() {
                 return Poll::Pending;
@@ -93,7 +93,7 @@ impl Write for Stream {
         let (count, transport) = (bytes.len(), self.transport.clone());
         self.sending = Some(Box::pin(async move {
             let sending = transport.send(vec![SendChunk::Bytes(bytes.into())]);
-            let sent = reactor::timeout(SEND_PATIENCE, sending).await;
+            let sent = reactor::timeout(SEND_TIMEOUT, sending).await;
             sent.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()))
         }));
         Poll::Ready(Ok(count))

@@ -63,7 +63,7 @@ impl AcceptedTokens {
         let (known, failed) = keys.counts();
         out.gauge(
             "token_issuer_keys",
-            "Public keys with which a listener verifies tokens. Without any, all logins with tokens fail.",
+            "Public keys with which a listener verifies tokens. Without any, no client can authenticate with a token.",
             &[("listener", listener)],
             known as f64,
         );

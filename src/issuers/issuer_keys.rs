@@ -18,8 +18,8 @@ use super::refresh_plan::{Pace, RefreshPlan};
 
 /// Files are local, so a look costs little. A guess.
 const FILE_INTERVAL: Duration = Duration::from_secs(5);
-/// How long a login waits for a key that is being read.
-const KEY_PATIENCE: Duration = Duration::from_secs(5);
+/// How long an authentication waits for a key that is being read.
+const KEY_TIMEOUT: Duration = Duration::from_secs(5);
 /// More than any issuer has. A longer file is a mistake.
 const FILE_BYTES_MAX: u64 = 512 * 1024;
 
@@ -38,7 +38,7 @@ struct State {
     plan: RefreshPlan,
     /// Number of failed readings.
     failed: u64,
-    /// Logins that wait for the end of a reading. Each has a connection, so there are not too many.
+    /// Authentications that wait for the end of a reading. Each has a connection, so there are not too many.
     waiting: Vec<oneshot::Sender<()>>,
 }
 
@@ -112,7 +112,7 @@ impl IssuerKeys {
                 let _has_ended = end_of_reading.await;
             }
         };
-        let _it_is_refused_then = reactor::timeout(KEY_PATIENCE, prepared).await;
+        let _it_is_refused_then = reactor::timeout(KEY_TIMEOUT, prepared).await;
         self.lock().keys.as_ref().map(|_| ()).map_err(Clone::clone)
     }
 
@@ -190,8 +190,8 @@ impl IssuerKeys {
         }
         let waiting = std::mem::take(&mut state.waiting);
         drop(state);
-        for login in waiting {
-            let _it_may_have_gone = login.send(());
+        for waiter in waiting {
+            let _it_may_have_gone = waiter.send(());
         }
     }
 

@@ -159,7 +159,7 @@ mod tests {
         assert_eq!(plan.next(), at(20_100), "the pauses begin anew");
     }
 
-    /// Breaks in production: logins fail for an hour after the issuer has changed its key.
+    /// Breaks in production: authentication fails for an hour after the issuer has changed its key.
     #[test]
     fn an_unknown_key_causes_one_early_reading() {
         let mut plan = RefreshPlan::new(at(0), PACE);

@@ -5,19 +5,19 @@ use std::sync::Arc;
 use net::tls::{CertificateDer, TlsServer};
 use types::{Principal, SaslMechanism};
 
-use super::Logins;
+use super::ListenerAuthentication;
 
 #[derive(Debug)]
 pub struct Entrances {
-    /// A listener needs a login, or offers one and permissions depend on it.
-    pub need_login: bool,
+    /// A listener requires authentication, or offers it and authorization depends on it.
+    pub requires_authentication: bool,
     pub open: Vec<Entrance>,
 }
 
-/// What one listener asks of its clients.
+/// One listener's requirements for its clients.
 #[derive(Debug)]
 pub struct Entrance {
-    pub logins: Option<Arc<Logins>>,
+    pub authentication: Option<Arc<ListenerAuthentication>>,
     pub tls: Option<TlsServer>,
     pub needs_certificate: bool,
 }
@@ -26,7 +26,7 @@ pub struct Entrance {
 impl Default for Entrances {
     fn default() -> Entrances {
         Entrances {
-            need_login: true,
+            requires_authentication: true,
             open: Vec::new(),
         }
     }
@@ -34,39 +34,50 @@ impl Default for Entrances {
 
 impl Entrances {
     /// Whether these secrets of the cluster travel in TLS. An HTTP port must then not take them in the clear.
-    pub fn encrypt(&self, takes_them: fn(&Logins) -> bool) -> bool {
+    pub fn encrypt(&self, takes_them: fn(&ListenerAuthentication) -> bool) -> bool {
         let mut encrypted = self.open.iter().filter(|entrance| entrance.tls.is_some());
-        encrypted.any(|entrance| entrance.logins.as_deref().is_some_and(takes_them))
+        encrypted.any(|entrance| entrance.authentication.as_deref().is_some_and(takes_them))
     }
 
-    /// The logins of the listeners whose handshake a client with these certificates would pass.
-    pub fn logins_for(&self, certificates: &[CertificateDer<'_>]) -> Vec<&Arc<Logins>> {
+    /// The authentication settings of the listeners whose handshake a client with these certificates would pass.
+    pub fn authentication_for(
+        &self,
+        certificates: &[CertificateDer<'_>],
+    ) -> Vec<&Arc<ListenerAuthentication>> {
         // A listener may demand a certificate and a password.
         let passed = self
             .open
             .iter()
             .filter(|entrance| !entrance.needs_certificate || entrance.owner_of(certificates).is_some());
-        passed.filter_map(|entrance| entrance.logins.as_ref()).collect()
+        passed
+            .filter_map(|entrance| entrance.authentication.as_ref())
+            .collect()
     }
 
     /// The checks of which a password must pass one.
-    pub fn password_ways(&self, certificates: &[CertificateDer<'_>]) -> Vec<(&Arc<Logins>, SaslMechanism)> {
-        let mut ways: Vec<(&Arc<Logins>, SaslMechanism)> = Vec::new();
-        for logins in self.logins_for(certificates) {
-            for mechanism in logins.password_mechanisms() {
+    pub fn password_ways(
+        &self,
+        certificates: &[CertificateDer<'_>],
+    ) -> Vec<(&Arc<ListenerAuthentication>, SaslMechanism)> {
+        let mut ways: Vec<(&Arc<ListenerAuthentication>, SaslMechanism)> = Vec::new();
+        for authentication in self.authentication_for(certificates) {
+            for mechanism in authentication.password_mechanisms() {
                 // All listeners have the same users of SCRAM.
                 if mechanism == SaslMechanism::Plain || ways.iter().all(|(_, known)| *known != mechanism) {
-                    ways.push((logins, mechanism));
+                    ways.push((authentication, mechanism));
                 }
             }
         }
         ways
     }
 
-    /// The user that these certificates log in. An HTTP port may trust more authorities than the listeners do, such as that of
-    /// Prometheus, so a listener decides. A listener with SASL takes no certificate as a login.
+    /// The user that these certificates authenticate. An HTTP port may trust more authorities than the listeners do, such as that of
+    /// Prometheus, so a listener decides. A listener with SASL does not authenticate by certificate.
     pub fn owner_of(&self, certificates: &[CertificateDer<'_>]) -> Option<Principal> {
-        let mut without_sasl = self.open.iter().filter(|entrance| entrance.logins.is_none());
+        let mut without_sasl = self
+            .open
+            .iter()
+            .filter(|entrance| entrance.authentication.is_none());
         without_sasl.find_map(|entrance| entrance.owner_of(certificates))
     }
 }
@@ -77,7 +88,7 @@ impl Entrance {
     }
 }
 
-impl Logins {
+impl ListenerAuthentication {
     pub fn take_passwords(&self) -> bool {
         self.password_mechanisms().next().is_some()
     }

@@ -1,4 +1,4 @@
-//! What all shards know of the open listeners.
+//! The state of the open listeners, shared by all shards.
 
 use std::collections::BTreeMap;
 use std::future::poll_fn;
@@ -12,15 +12,15 @@ use super::Entrances;
 use crate::issuers::AcceptedTokens;
 use crate::metrics::Snapshot;
 
-/// The lock is taken once for each login, and for each list of brokers that a client gets.
+/// The lock is taken once for each authentication, and for each list of brokers that a client gets.
 #[derive(Debug, Default)]
 pub struct Listeners(Mutex<State>);
 
 #[derive(Debug, Default)]
 struct State {
     advertised: Arc<[Advertised]>,
-    /// Of each open listener. `None`: its clients do not log in.
-    logins: BTreeMap<String, Option<Arc<Logins>>>,
+    /// Authentication settings of each open listener. `None`: its clients do not use SASL.
+    authentication: BTreeMap<String, Option<Arc<ListenerAuthentication>>>,
     entrances: Arc<Entrances>,
     /// The changes of this broker's listeners in the newest image.
     wanted: Overrides,
@@ -35,9 +35,9 @@ pub struct Advertised {
     pub protocol: SecurityProtocol,
 }
 
-/// How clients log in at a listener.
+/// How clients authenticate at a listener.
 #[derive(Debug)]
-pub struct Logins {
+pub struct ListenerAuthentication {
     pub sasl: SaslSettings,
     pub kerberos: Option<KerberosService>,
     pub tokens: Option<AcceptedTokens>,
@@ -66,21 +66,30 @@ impl Listeners {
         self.lock().entrances.clone()
     }
 
-    /// `logins`: `None` if clients do not log in.
-    pub fn opened(&self, listener: &str, logins: Option<Arc<Logins>>) {
-        self.lock().logins.insert(listener.to_owned(), logins);
+    /// `authentication`: `None` if clients do not use SASL.
+    pub fn opened(&self, listener: &str, authentication: Option<Arc<ListenerAuthentication>>) {
+        self.lock()
+            .authentication
+            .insert(listener.to_owned(), authentication);
     }
 
     pub fn closed(&self, listener: &str) {
-        self.lock().logins.remove(listener);
+        self.lock().authentication.remove(listener);
     }
 
-    /// `None`: the listener's clients do not log in.
+    /// `None`: the listener's clients do not use SASL.
     ///
     /// # Errors
-    /// If the listener is closed. Its clients must not get in without a login.
-    pub fn logins(&self, listener: &str) -> Result<Option<Arc<Logins>>, ClosedListener> {
-        self.lock().logins.get(listener).cloned().ok_or(ClosedListener)
+    /// If the listener is closed. Its clients must not get in without authentication.
+    pub fn authentication(
+        &self,
+        listener: &str,
+    ) -> Result<Option<Arc<ListenerAuthentication>>, ClosedListener> {
+        self.lock()
+            .authentication
+            .get(listener)
+            .cloned()
+            .ok_or(ClosedListener)
     }
 
     /// Takes the changes of this broker's configuration. Every shard reports the same ones.
@@ -112,8 +121,11 @@ impl Listeners {
     }
 
     pub fn collect(&self, out: &mut Snapshot) {
-        for (listener, logins) in &self.lock().logins {
-            if let Some(tokens) = logins.as_ref().and_then(|logins| logins.tokens.as_ref()) {
+        for (listener, authentication) in &self.lock().authentication {
+            if let Some(tokens) = authentication
+                .as_ref()
+                .and_then(|authentication| authentication.tokens.as_ref())
+            {
                 tokens.collect(listener, out);
             }
         }
@@ -128,14 +140,14 @@ impl Listeners {
 mod tests {
     use super::*;
 
-    /// Breaks in production: a client that connected just before its listener was closed would be served without a login.
+    /// Breaks in production: a client that connected just before its listener was closed would be served without authentication.
     #[test]
     fn clients_of_a_closed_listener_do_not_get_in() {
         let listeners = Listeners::default();
-        assert!(listeners.logins("IN").is_err());
+        assert!(listeners.authentication("IN").is_err());
         listeners.opened("IN", None);
-        assert!(matches!(listeners.logins("IN"), Ok(None)));
+        assert!(matches!(listeners.authentication("IN"), Ok(None)));
         listeners.closed("IN");
-        assert!(listeners.logins("IN").is_err());
+        assert!(listeners.authentication("IN").is_err());
     }
 }

@@ -6,6 +6,6 @@ mod open;
 mod secrets;
 
 pub use entrances::{Entrance, Entrances};
-pub use known::{Advertised, ClosedListener, Listeners, Logins};
+pub use known::{Advertised, ClosedListener, ListenerAuthentication, Listeners};
 pub use open::{OpenError, advertised, open, try_out};
 pub use secrets::{Secrets, disguise, scram_credential};

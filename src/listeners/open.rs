@@ -1,4 +1,4 @@
-//! Opens one listener: its address, its certificates and what its logins need.
+//! Opens one listener: its address, its certificates and the keys for authentication.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -7,7 +7,7 @@ use std::sync::Arc;
 use config::{ClientListeners, ListenerSecurity, SecurityProtocol};
 use net::listener::Listener;
 
-use super::known::{Advertised, Logins};
+use super::known::{Advertised, ListenerAuthentication};
 use crate::access::kerberos::{self, KerberosError};
 use crate::issuers::AcceptedTokens;
 use crate::machine::address::{self, ListenError};
@@ -27,7 +27,7 @@ pub enum OpenError {
 /// Clients can connect, and wait until somebody accepts them.
 pub struct OpenListener {
     pub socket: Listener,
-    pub logins: Option<Arc<Logins>>,
+    pub authentication: Option<Arc<ListenerAuthentication>>,
     /// `None`: it has no TLS.
     pub tls: Option<OfferedTls>,
 }
@@ -40,9 +40,9 @@ pub async fn open(
     certificates: &Arc<Certificates>,
     brokers: Option<&BrokerTls>,
 ) -> Result<OpenListener, OpenError> {
-    let logins = match security.and_then(|security| security.sasl.clone()) {
+    let authentication = match security.and_then(|security| security.sasl.clone()) {
         None => None,
-        Some(sasl) => Some(Arc::new(Logins {
+        Some(sasl) => Some(Arc::new(ListenerAuthentication {
             kerberos: match &sasl.kerberos {
                 Some(settings) => Some(kerberos::service(name, settings).await?),
                 None => None,
@@ -62,7 +62,7 @@ pub async fn open(
             Some(tls) => socket.with_tls(tls.server()),
             None => socket.without_tls(),
         },
-        logins,
+        authentication,
         tls,
     })
 }

@@ -10,10 +10,10 @@ use net::sasl::{
 };
 use types::{SaslMechanism, ScramHash};
 
-use super::Logins;
+use super::ListenerAuthentication;
 
 pub struct Secrets {
-    pub logins: Arc<Logins>,
+    pub authentication: Arc<ListenerAuthentication>,
     scram: Option<ScramCredential>,
     disguise: Vec<u8>,
 }
@@ -22,12 +22,12 @@ impl Secrets {
     pub fn read(
         image: &ClusterImage,
         cluster: &ClusterSecret,
-        logins: Arc<Logins>,
+        authentication: Arc<ListenerAuthentication>,
         mechanism: SaslMechanism,
         user: &str,
     ) -> Secrets {
         Secrets {
-            logins,
+            authentication,
             scram: match mechanism {
                 SaslMechanism::Scram(hash) => scram_credential(image, hash, user),
                 SaslMechanism::Plain | SaslMechanism::Gssapi | SaslMechanism::OAuthBearer => None,
@@ -43,7 +43,7 @@ impl Secrets {
 
 impl Credentials for Secrets {
     fn plain_password(&self, user: &str) -> Option<&str> {
-        self.logins.sasl.plain_users.get(user).map(String::as_str)
+        self.authentication.sasl.plain_users.get(user).map(String::as_str)
     }
 
     fn scram(&self, _hash: ScramHash, _user: &str) -> Option<ScramCredential> {

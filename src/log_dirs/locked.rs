@@ -103,14 +103,14 @@ impl Locked {
         Ok(locked)
     }
 
-    /// Like [`Locked::open`], but waits up to `patience` for directories that another process has locked. A process that was
+    /// Like [`Locked::open`], but waits up to `timeout` for directories that another process has locked. A process that was
     /// just killed keeps its locks for a moment.
     pub async fn open_after_predecessor(
         config: &BrokerConfig,
         store: &'static str,
-        patience: Duration,
+        timeout: Duration,
     ) -> Result<Locked, DirectoryError> {
-        let give_up = reactor::now() + patience;
+        let give_up = reactor::now() + timeout;
         loop {
             match Locked::open(config, store) {
                 Err(DirectoryError::Engine(EngineError::InUse { .. })) if reactor::now() < give_up => {}
@@ -433,7 +433,7 @@ mod tests {
             .add_flag("--data-dir", &temp.path().display().to_string())
             .unwrap();
         let (config, _) = BrokerConfig::from_settings(settings).unwrap();
-        let open = |patience| Locked::open_after_predecessor(&config, store_mark::EMBEDDED, patience);
+        let open = |timeout| Locked::open_after_predecessor(&config, store_mark::EMBEDDED, timeout);
         reactor::run(reactor::Config::default(), async {
             let predecessor = open(Duration::ZERO).await.unwrap();
             let refused = open(2 * LOCK_AGAIN_AFTER).await;

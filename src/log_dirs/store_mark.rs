@@ -67,7 +67,7 @@ pub(super) fn check(dir: &Path, configured: &str) -> Result<(), DirectoryError> 
     Err(other_store(dir, found, configured))
 }
 
-/// What has happened to the directory so far. An unreadable one counts as used; opening it reports the error.
+/// The previous use of the directory. An unreadable one counts as used; opening it reports the error.
 pub fn directory_use(dir: &Path) -> DirectoryUse {
     let of_store = |store: &str| match store {
         QUORUM => DirectoryUse::Quorum,

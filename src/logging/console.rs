@@ -18,7 +18,7 @@ use rustix::io::Errno;
 const WAITING_BYTES_MAX: usize = 1 << 20;
 
 /// How long the end of the process waits for the reader.
-const END_PATIENCE: Duration = Duration::from_secs(1);
+const END_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Owns the stream. Dropping it first writes the waiting lines, unless the reader does not take them.
 #[derive(Debug)]
@@ -74,7 +74,7 @@ impl Console {
 
 impl Drop for Console {
     fn drop(&mut self) {
-        self.lines.settle(END_PATIENCE);
+        self.lines.settle(END_TIMEOUT);
         self.lines.0.lock().has_ended = true;
         self.lines.0.filled.notify_all();
     }
@@ -86,12 +86,12 @@ impl Lines {
         self.0.push(format!("{line}\n").as_bytes());
     }
 
-    /// Waits until all lines are written, or until `patience` is over.
-    pub fn settle(&self, patience: Duration) {
+    /// Waits until all lines are written, or until `timeout` is over.
+    pub fn settle(&self, timeout: Duration) {
         let began = Instant::now();
         let mut state = self.0.lock();
         while state.is_writing || !state.waiting.is_empty() {
-            let Some(left) = patience.checked_sub(began.elapsed()) else {
+            let Some(left) = timeout.checked_sub(began.elapsed()) else {
                 return;
             };
             let woken = self.0.written.wait_timeout(state, left);

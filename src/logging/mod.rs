@@ -24,7 +24,7 @@ pub use levels::{NoLog, ROOT, set_level};
 
 /// How long a panic waits until its message is written, because the process may end with it. Short, because
 /// after the panic of a task, its shard must go on.
-const PANIC_PATIENCE: Duration = Duration::from_millis(100);
+const PANIC_TIMEOUT: Duration = Duration::from_millis(100);
 
 /// Target of panics and of the error that ends the process. It has its own name, so that `RUST_LOG` cannot
 /// disable it.
@@ -67,7 +67,7 @@ impl Log {
         let lines = console.lines();
         std::panic::set_hook(Box::new(move |panic| {
             log_panic(panic);
-            lines.settle(PANIC_PATIENCE);
+            lines.settle(PANIC_TIMEOUT);
         }));
         Ok(Log { _console: console })
     }

@@ -32,7 +32,7 @@ pub async fn listen_admin(config: &BrokerConfig) -> Result<Option<Listener>, Lis
 
 /// How long to wait for the directories and addresses of a killed predecessor. The kernel frees its memory before it closes
 /// its files. It ends its ring some time after the process, and only then closes the socket that its accept holds.
-pub const PREDECESSOR_PATIENCE: Duration = Duration::from_secs(3);
+pub const PREDECESSOR_TIMEOUT: Duration = Duration::from_secs(3);
 const BIND_AGAIN_AFTER: Duration = Duration::from_millis(20);
 
 /// Binds the first address of the host. An empty host means all addresses of this machine.
@@ -48,7 +48,7 @@ pub async fn bind(endpoint: &Endpoint) -> Result<Listener, ListenError> {
             Some(first.ok_or_else(|| failed(io::ErrorKind::AddrNotAvailable.into()))?)
         }
     };
-    let give_up = reactor::now() + PREDECESSOR_PATIENCE;
+    let give_up = reactor::now() + PREDECESSOR_TIMEOUT;
     loop {
         let bound = match address {
             Some(address) => Listener::bind(address),
@@ -89,12 +89,12 @@ pub async fn name_this_machine(mut listeners: ClientListeners) -> ClientListener
 }
 
 /// The longest wait for a name server at a start.
-const RESOLVER_PATIENCE: Duration = Duration::from_secs(2);
+const RESOLVER_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The full name, if the resolver has one. In many networks, other machines cannot resolve the short name.
 async fn machine_name() -> String {
     let name = reactor::host_name().unwrap_or_else(|_| "localhost".to_owned());
-    let asked = reactor::timeout(RESOLVER_PATIENCE, reactor::canonical_name(&name)).await;
+    let asked = reactor::timeout(RESOLVER_TIMEOUT, reactor::canonical_name(&name)).await;
     match asked.unwrap_or(Err(io::ErrorKind::TimedOut.into())) {
         Ok(full) if full.strip_prefix(&name).is_some_and(|rest| rest.starts_with('.')) => full,
         // The resolver may return another name, such as `localhost` if /etc/hosts lists both in one line. Clients

@@ -13,7 +13,7 @@ const MIB: u64 = 1 << 20;
 
 /// The program, the image of the cluster, and the threads that are no shards. An idle broker takes half of it.
 const PROCESS_BYTES: u64 = 32 * MIB;
-/// What a shard needs whatever its size: receive buffers (8 MiB), and 16 MiB each for cold reads, one decompressed batch and
+/// Memory that a shard needs whatever its size: receive buffers (8 MiB), and 16 MiB each for cold reads, one decompressed batch and
 /// dead letters.
 const FIXED_BYTES: u64 = 56 * MIB;
 /// The least cache of a shard. Consumers at the end of a log must find the last writes in memory.
@@ -60,16 +60,16 @@ pub struct MemoryPlan {
     pub unwritten_bytes: u64,
     pub kept_tail_bytes: u64,
     pub fetch_session_bytes: usize,
-    /// Long messages of clients that log in.
-    pub login_bytes: usize,
+    /// Long messages of clients that authenticate.
+    pub authentication_bytes: usize,
     /// Records from the bucket, and their manifests and indexes. 0 without a bucket.
     pub remote_read_bytes: usize,
     /// Records on their way to the bucket. 0 without a bucket.
     pub remote_upload_bytes: usize,
     cleaner_bytes: u64,
-    /// Of all shards together.
+    /// Cache size of all shards together.
     pub cache_bytes: u64,
-    /// Of all shards together.
+    /// Number of connections of all shards together.
     connection_count: u32,
 }
 
@@ -97,7 +97,7 @@ impl MemoryPlan {
             unwritten_bytes: (2 * part / dir_count).min(AMPLE_BYTES),
             kept_tail_bytes: (part / dir_count).min(AMPLE_BYTES),
             fetch_session_bytes: size(part.min(AMPLE_BYTES)),
-            login_bytes: size(part.min(16 * MIB)),
+            authentication_bytes: size(part.min(16 * MIB)),
             remote_read_bytes: 0,
             remote_upload_bytes: 0,
             cleaner_bytes: (3 * part).min(128 * MIB),
@@ -130,7 +130,8 @@ impl MemoryPlan {
     fn others_bytes(&self, shard_count: u64, dir_count: u64) -> u64 {
         // Records are copied once on their way to the disk.
         let requests = 2 * (self.request_bytes + 2 * self.kept_request_bytes) as u64;
-        let clients = self.held_back_bytes + self.work_bytes + self.fetch_session_bytes + self.login_bytes;
+        let clients =
+            self.held_back_bytes + self.work_bytes + self.fetch_session_bytes + self.authentication_bytes;
         let connections = u64::from(self.connection_count) / shard_count * CONNECTION_BYTES;
         let tails = (self.unwritten_bytes + self.kept_tail_bytes) * dir_count;
         let remote = (self.remote_read_bytes + self.remote_upload_bytes) as u64;

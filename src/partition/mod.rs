@@ -34,7 +34,7 @@ pub use produce_error::ProduceError;
 pub use purgatory::{FetchWaiter, Watchers};
 pub use remote_tier::RemoteTier;
 pub use role::RoleFacts;
-pub use transaction_turns::Turn;
+pub use transaction_turns::AppendTicket;
 
 #[cfg(test)]
 pub use partition::tests;

@@ -225,7 +225,7 @@ impl Partition {
         let start = self.log.start_offset();
         self.log.set_config(log_config);
         if self.log.start_offset() != start {
-            self.log_start_moved(); // tiering was switched off
+            self.log_start_moved(); // tiered storage was switched off
         }
         if self.leading(Leader::is_alone) == Some(false) {
             let (now, ends) = (reactor::now(), self.ends());

@@ -1,4 +1,4 @@
-//! What the leader and its followers know of a partition's records in the bucket.
+//! The state of a partition's records in the bucket, as the leader and its followers know it.
 
 use std::rc::Rc;
 
@@ -8,7 +8,7 @@ use types::Offset;
 
 use super::partition::Partition;
 
-/// What a leader tells its followers in each answer for a tiered partition. So they need not ask the bucket.
+/// The tiered storage state that a leader sends to its followers in each answer, so that they need not ask the bucket.
 ///
 /// The form is the local log start (i64), then [`RemotePart::encode`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -76,7 +76,7 @@ impl Partition {
 
     /// Records the leader's remote part, in a task that no fetch waits for.
     ///
-    /// A lower tiered end replaces a higher one too. Timeline of the loss otherwise: tiering is switched off and on while this
+    /// A lower tiered end replaces a higher one too. Timeline of the loss otherwise: tiered storage is switched off and on while this
     /// broker is down. It then deletes segments below the old tiered end, which the bucket no longer has.
     pub fn follow_remote_tier(self: &Rc<Partition>, tier: RemoteTier) {
         let is_running = self.unrecorded_part.get().is_some();
@@ -129,7 +129,7 @@ mod tests {
         assert!((0..bytes.len()).all(|cut| RemoteTier::parse(&bytes[..cut]).is_none()));
     }
 
-    /// Breaks in production: a leader that has lost its file erases those of its followers, or they miss that tiering began again.
+    /// Breaks in production: a leader that has lost its file erases those of its followers, or they miss that tiered storage began again.
     #[test]
     fn a_part_counts_only_if_it_reaches_the_leaders_disk() {
         assert!(!tier(0, 0).is_complete(Offset(0)));

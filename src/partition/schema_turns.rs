@@ -9,12 +9,12 @@ use std::task::{Poll, Waker};
 
 use net::connection::ConnectionId;
 
-type Place = (ConnectionId, u64);
+type QueueKey = (ConnectionId, u64);
 
 /// Bounded by the requests in flight.
 #[derive(Default)]
 pub struct SchemaTurns {
-    waiting: RefCell<BTreeMap<Place, Option<Waker>>>,
+    waiting: RefCell<BTreeMap<QueueKey, Option<Waker>>>,
     next_ticket: Cell<u64>,
 }
 
@@ -28,34 +28,34 @@ impl SchemaTurns {
     }
 
     pub fn join(&self, client: ConnectionId) -> SchemaTurn<'_> {
-        let place = (client, self.next_ticket.get());
-        self.next_ticket.set(place.1 + 1);
-        self.waiting.borrow_mut().insert(place, None);
-        SchemaTurn { turns: self, place }
+        let key = (client, self.next_ticket.get());
+        self.next_ticket.set(key.1 + 1);
+        self.waiting.borrow_mut().insert(key, None);
+        SchemaTurn { turns: self, key }
     }
 
-    fn first_of(&self, client: ConnectionId) -> Option<Place> {
+    fn first_of(&self, client: ConnectionId) -> Option<QueueKey> {
         let waiting = self.waiting.borrow();
         let first = waiting.range((client, 0)..=(client, u64::MAX)).next();
-        first.map(|(place, _)| *place)
+        first.map(|(key, _)| *key)
     }
 }
 
 /// A place in a connection's queue. Dropping it wakes the next batch, which runs after the holder's next wait begins.
 pub struct SchemaTurn<'a> {
     turns: &'a SchemaTurns,
-    place: Place,
+    key: QueueKey,
 }
 
 impl SchemaTurn<'_> {
     /// Waits until all earlier batches of the connection have left the queue.
     pub async fn reached(&self) {
         std::future::poll_fn(|cx| {
-            if self.turns.first_of(self.place.0) == Some(self.place) {
+            if self.turns.first_of(self.key.0) == Some(self.key) {
                 return Poll::Ready(());
             }
             let waker = Some(cx.waker().clone());
-            self.turns.waiting.borrow_mut().insert(self.place, waker);
+            self.turns.waiting.borrow_mut().insert(self.key, waker);
             Poll::Pending
         })
         .await;
@@ -65,9 +65,9 @@ impl SchemaTurn<'_> {
 impl Drop for SchemaTurn<'_> {
     fn drop(&mut self) {
         let turns = self.turns;
-        let left = turns.waiting.borrow_mut().remove(&self.place);
+        let left = turns.waiting.borrow_mut().remove(&self.key);
         drop(left);
-        let next = turns.first_of(self.place.0);
+        let next = turns.first_of(self.key.0);
         let waker = next.and_then(|next| turns.waiting.borrow_mut().get_mut(&next)?.take());
         if let Some(waker) = waker {
             waker.wake();

@@ -44,12 +44,12 @@ impl TransactionTurns {
         self.queues.borrow().contains_key(&producer)
     }
 
-    fn join(self: &Rc<Self>, producer: ProducerId) -> Turn {
+    fn join(self: &Rc<Self>, producer: ProducerId) -> AppendTicket {
         let queue = self.queues.borrow_mut().entry(producer).or_default().clone();
         let ticket = queue.next_ticket.get();
         queue.next_ticket.set(ticket + 1);
         queue.waiting.borrow_mut().insert(ticket, None);
-        Turn {
+        AppendTicket {
             turns: self.clone(),
             producer,
             queue,
@@ -67,7 +67,7 @@ impl TransactionTurns {
 
 impl Partition {
     /// `None` if the transaction is open here and no earlier batch waits: the next one can be appended at once.
-    pub fn transaction_turn(&self, producer: ProducerId, epoch: ProducerEpoch) -> Option<Turn> {
+    pub fn transaction_turn(&self, producer: ProducerId, epoch: ProducerEpoch) -> Option<AppendTicket> {
         let is_confirmed = self.log.has_open_transaction(producer, epoch);
         let may_pass = is_confirmed && !self.transaction_turns.has(producer);
         (!may_pass).then(|| self.transaction_turns.join(producer))
@@ -113,7 +113,7 @@ impl Partition {
 
 /// A place in a queue. It resolves when all earlier batches have been appended or rejected. Keep it until the append:
 /// dropping it lets the next batch continue.
-pub struct Turn {
+pub struct AppendTicket {
     turns: Rc<TransactionTurns>,
     producer: ProducerId,
     queue: Rc<Queue>,
@@ -127,7 +127,7 @@ pub struct Asked {
     leader_epoch: i32,
 }
 
-impl Turn {
+impl AppendTicket {
     pub fn asked(&self, partition: &Partition) -> Asked {
         Asked {
             markers: self.queue.markers.get(),
@@ -158,7 +158,7 @@ impl Turn {
     }
 }
 
-impl Future for Turn {
+impl Future for AppendTicket {
     type Output = ();
 
     fn poll(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<()> {
@@ -176,7 +176,7 @@ impl Future for Turn {
     }
 }
 
-impl Drop for Turn {
+impl Drop for AppendTicket {
     fn drop(&mut self) {
         let mut waiting = self.queue.waiting.borrow_mut();
         let left = waiting.remove(&self.ticket);

@@ -35,7 +35,7 @@ pub fn decide(used: &Rate, now: Instant, bytes: u64, limit: f64) -> (Delivery, D
 mod tests {
     use super::*;
 
-    /// What a consumer gets that always asks again as soon as it may: the size of each answer, and when it came.
+    /// Simulates a consumer that fetches again as soon as it may. Returns the arrival time of each answer.
     fn consume(batch_bytes: u64, limit: f64, time: Duration) -> Vec<Duration> {
         let began = Instant::default() + Duration::from_millis(100_500);
         let (mut used, mut now) = (Rate::default(), began);

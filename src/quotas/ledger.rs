@@ -96,7 +96,7 @@ impl Ledger {
         }
     }
 
-    /// What the account's clients have used on all shards.
+    /// The usage of the account's clients on all shards.
     pub fn used(&self, account: &Account) -> Rate {
         self.used.get(account).map(Used::total).unwrap_or_default()
     }

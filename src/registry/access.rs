@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use metadata::acl::{AclEntries, Authorizer, Client};
-use registry::{Action, Outcome, Permissions, Resource, Response};
+use registry::{Action, Outcome, Resource, Response};
 use types::{AclOperation, CLUSTER_NAME, ResourceType};
 
 use super::host::Host;
@@ -12,7 +12,7 @@ use crate::audit::{Change, RegistryRequester};
 use crate::shard::{Caller, Shard, ShardId};
 
 /// A denied client waits for its event, so that it cannot fill the shard's queue.
-const AUDIT_PATIENCE: Duration = Duration::from_secs(1);
+const AUDIT_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The permissions of one client, at one moment.
 pub struct Acls<'a> {
@@ -31,7 +31,7 @@ impl<'a> Acls<'a> {
     }
 }
 
-impl Permissions for Acls<'_> {
+impl registry::Authorizer for Acls<'_> {
     fn allows(&self, operation: AclOperation, resource: Resource<'_>) -> bool {
         let Some((authorizer, entries)) = &self.rules else {
             return true;
@@ -60,7 +60,7 @@ impl Host {
                 };
                 requester(&shard, &caller).denied(denial.operation, resource);
             });
-            let _denied_in_any_case = reactor::timeout(AUDIT_PATIENCE, reported).await;
+            let _denied_in_any_case = reactor::timeout(AUDIT_TIMEOUT, reported).await;
         }
         outcome.response
     }
@@ -85,7 +85,7 @@ pub fn audit_change(shard: &Shard, change: &registry::Change, caller: &Caller) {
 
 fn requester<'a>(shard: &'a Shard, caller: &'a Caller) -> RegistryRequester<'a> {
     RegistryRequester {
-        audit: &shard.permissions.audit,
+        audit: &shard.authorization.audit,
         principal: &caller.principal,
         address: caller.address,
         client_id: &caller.client_id,

@@ -14,7 +14,7 @@ use super::link::Link;
 use super::trouble::Trouble;
 
 /// After this time the leader is asked again: another one may have a shorter log.
-const COPY_PATIENCE: Duration = Duration::from_secs(1);
+const COPY_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Questions for the end of the log. One is in flight at a time, and its answer serves all requests that arrived before it was sent.
 pub struct Probes {
@@ -48,7 +48,7 @@ impl Host {
         // The mark of a topic that does not exist has no id. Any later state will do.
         let has_reached =
             || self.copy.borrow().has_reached(mark) || (mark.topic_id.is_nil() && self.is_copy_usable());
-        match self.wait_until(COPY_PATIENCE, has_reached).await {
+        match self.wait_until(COPY_TIMEOUT, has_reached).await {
             true => Ok(()),
             false => Err(self.follow_trouble.borrow().clone().unwrap_or(Trouble::Behind)),
         }

@@ -19,12 +19,12 @@ use crate::shard::{Caller, Node, RegistryHandle};
 /// Memory of the requests that wait for the leader or for their turn. Further ones get 503. A read of a known id waits for nothing.
 const WAITING_BYTES: usize = 64 << 20;
 /// Charged for each waiting request, beside its own bytes. It may keep an answer of this size.
-pub const PLACE_BYTES: usize = 32 << 10;
+pub const WAITER_BYTES: usize = 32 << 10;
 
 /// A request outlasts the session of a dead leader by this time. A guess: an election of the controller, and then one of the leader.
-const ELECTION_PATIENCE: Duration = Duration::from_secs(9);
+const ELECTION_TIMEOUT: Duration = Duration::from_secs(9);
 /// Commands wait 30 s for an answer, and most serializers a minute.
-const PATIENCE_MAX: Duration = Duration::from_secs(20);
+const TIMEOUT_MAX: Duration = Duration::from_secs(20);
 /// The pause between attempts doubles from the first to the second of these.
 const RETRY_AFTER: (Duration, Duration) = (Duration::from_millis(5), Duration::from_millis(200));
 
@@ -65,8 +65,8 @@ impl Host {
     }
 
     /// Room for a request that must wait. Its body counts twice: the route has a parsed copy.
-    pub fn place(&self, request: &Request) -> Result<Reservation, Trouble> {
-        let bytes = PLACE_BYTES + 2 * (request.target.len() + request.body.len());
+    pub fn reserve_room(&self, request: &Request) -> Result<Reservation, Trouble> {
+        let bytes = WAITER_BYTES + 2 * (request.target.len() + request.body.len());
         self.waiting.try_reserve(bytes).ok_or(Trouble::Busy)
     }
 
@@ -92,14 +92,14 @@ impl Host {
     }
 
     /// How long a request may wait for a leader.
-    pub fn patience(&self) -> Duration {
+    pub fn leader_timeout(&self) -> Duration {
         let session = Duration::from_millis(self.node.config.cluster.session_timeout_ms);
-        (session + ELECTION_PATIENCE).min(PATIENCE_MAX)
+        (session + ELECTION_TIMEOUT).min(TIMEOUT_MAX)
     }
 
     /// When a request that begins now gives up.
     pub fn deadline(&self) -> Instant {
-        reactor::now() + self.patience()
+        reactor::now() + self.leader_timeout()
     }
 
     /// Repeats `attempt` while its trouble may pass. The deadline also cancels an attempt.
@@ -125,12 +125,12 @@ impl Host {
     }
 
     /// Waits for a condition on the copy or the image. Returns whether it holds.
-    pub async fn wait_until(&self, patience: Duration, holds: impl Fn() -> bool) -> bool {
+    pub async fn wait_until(&self, timeout: Duration, holds: impl Fn() -> bool) -> bool {
         let waiting = async {
             while !holds() {
                 self.changed.notified().await;
             }
         };
-        reactor::timeout(patience, waiting).await.is_ok() || holds()
+        reactor::timeout(timeout, waiting).await.is_ok() || holds()
     }
 }

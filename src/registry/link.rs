@@ -17,9 +17,9 @@ use super::trouble::Trouble;
 use crate::cluster::connection_pool::BROKER_CLIENT_ID;
 
 /// For a connection or a read. A machine that has lost its power does not close its connections.
-const PATIENCE: Duration = Duration::from_secs(5);
+const TIMEOUT: Duration = Duration::from_secs(5);
 /// How long a former leader may still answer. One that runs does so at once, and then the outcome of a write is known.
-const HANDOVER_PATIENCE: Duration = Duration::from_millis(200);
+const HANDOVER_TIMEOUT: Duration = Duration::from_millis(200);
 /// An image wakes the waiting task. This is for the wake-up that a full mailbox has dropped.
 const IMAGE_POLL: Duration = Duration::from_secs(1);
 
@@ -54,11 +54,11 @@ impl Link {
 }
 
 impl Connection<'_> {
-    pub async fn call(self, api_key: i16, body: Vec<u8>, patience: Duration) -> Result<Bytes, Trouble> {
+    pub async fn call(self, api_key: i16, body: Vec<u8>, timeout: Duration) -> Result<Bytes, Trouble> {
         let broker = self.leader.broker;
         let calling = async {
-            let answer = reactor::timeout(patience, self.client.call_raw(api_key, VERSION, body)).await;
-            let answer = answer.unwrap_or(Err(ClientError::Timeout(patience)));
+            let answer = reactor::timeout(timeout, self.client.call_raw(api_key, VERSION, body)).await;
+            let answer = answer.unwrap_or(Err(ClientError::Timeout(timeout)));
             answer.map_err(|error| Trouble::Unreachable(broker, error.to_string()))
         };
         let answer = while_led(self.host, self.leader, calling).await?;
@@ -78,7 +78,7 @@ impl Host {
             while_led(self, leader, read).await?
         } else {
             let connection = link.open(self, leader).await?;
-            let answer = connection.call(REGISTRY_READ, request.encode(), PATIENCE).await?;
+            let answer = connection.call(REGISTRY_READ, request.encode(), TIMEOUT).await?;
             ReadAnswer::decode(&answer)
                 .ok_or_else(|| Trouble::malformed(leader.broker))?
                 .0
@@ -95,7 +95,7 @@ async fn while_led<T>(
 ) -> Result<T, Trouble> {
     let deposed = async {
         while !host.wait_until(IMAGE_POLL, || host.leader() != Ok(leader)).await {}
-        reactor::sleep(HANDOVER_PATIENCE).await;
+        reactor::sleep(HANDOVER_TIMEOUT).await;
     };
     match select(pin!(work), pin!(deposed)).await {
         Either::Left((result, _)) => result,
@@ -125,8 +125,8 @@ async fn connect(host: &Host, broker: BrokerId) -> Result<Client, Trouble> {
         let connected = host.node.connector.connect_aside(&endpoint).await;
         connected.map_err(|error| ClientError::connect(endpoint.to_string(), &error))
     });
-    let client = reactor::timeout(PATIENCE, connecting).await;
-    let client = client.unwrap_or(Err(ClientError::Timeout(PATIENCE)));
+    let client = reactor::timeout(TIMEOUT, connecting).await;
+    let client = client.unwrap_or(Err(ClientError::Timeout(TIMEOUT)));
     let client = client.map_err(|error| unreachable(error.to_string()))?;
     match client.versions().contains_key(&REGISTRY_READ) {
         true => Ok(client),

@@ -7,11 +7,11 @@
 //! |---|---|
 //! | `thread`, `host` | the thread, and the state that its tasks share |
 //! | `copy`, `follow`, `catch_up` | the copy, the task that feeds it, and the proof that it is complete |
-//! | `http/` | the port of the REST API, and its logins |
+//! | `http/` | the port of the REST API, and its authentication |
 //! | `read`, `write` | the way of a request |
 //! | `topic`, `link`, `shards` | the leader of the topic, connections to it, and tasks for this broker's shards |
 //! | `log_read`, `log_append` | the work of the leader's shard |
-//! | `access`, `trouble` | permissions and audit events; errors |
+//! | `access`, `trouble` | authorization and audit events; errors |
 
 mod access;
 mod catch_up;

@@ -3,7 +3,7 @@
 use registry::planted::{self, Bug};
 use registry::{Outcome, Request, Response, Route};
 
-use super::host::{Host, PLACE_BYTES};
+use super::host::{Host, WAITER_BYTES};
 use super::trouble::Trouble;
 use crate::shard::Caller;
 
@@ -13,7 +13,10 @@ pub async fn answer(
     route: &Route,
     caller: &Caller,
 ) -> Result<Response, Trouble> {
-    let mut place = route.may_be_slow().then(|| host.place(request)).transpose()?;
+    let mut room = route
+        .may_be_slow()
+        .then(|| host.reserve_room(request))
+        .transpose()?;
     let mut earlier = None;
     let turn = host.turn_of(route).await;
     if host.is_copy_usable() {
@@ -23,11 +26,11 @@ pub async fn answer(
             return Ok(host.conclude(outcome, caller).await);
         }
         let position = host.copy.borrow().position();
-        earlier = (outcome.response.body.len() <= PLACE_BYTES).then_some((position, outcome));
+        earlier = (outcome.response.body.len() <= WAITER_BYTES).then_some((position, outcome));
     }
     drop(turn);
-    if place.is_none() {
-        place = Some(host.place(request)?);
+    if room.is_none() {
+        room = Some(host.reserve_room(request)?);
     }
     let attempt = async || {
         let caught_up = host.catch_up().await;
@@ -47,7 +50,7 @@ pub async fn answer(
     };
     // Boxed, so that the task of a read by id stays small.
     let outcome = Box::pin(host.persist(host.deadline(), attempt)).await?;
-    drop(place);
+    drop(room);
     Ok(host.conclude(outcome, caller).await)
 }
 

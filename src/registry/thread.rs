@@ -104,7 +104,7 @@ async fn ask(host: &Host, request: &Request, caller: &Caller) -> Response {
 }
 
 async fn catch_up(host: &Host) -> Result<(), RegistryUnavailable> {
-    let _place = host.place(&Request::default())?;
+    let _room = host.reserve_room(&Request::default())?;
     Ok(host
         .persist(host.deadline(), async || host.catch_up().await)
         .await?)

@@ -38,7 +38,7 @@ pub async fn answer(
     route: &Route,
     caller: &Caller,
 ) -> Result<Response, Trouble> {
-    let _place = host.place(request)?;
+    let _room = host.reserve_room(request)?;
     let write = Write::new(host, request, route, caller, host.deadline());
     let (response, end) = write.persist(async || write.attempt().await).await?;
     if let Some(end) = end {
@@ -49,14 +49,14 @@ pub async fn answer(
 
 /// Answers a broker that takes this one for the leader. The request goes no further: that broker looks for the next leader.
 pub async fn answer_forwarded(host: &Host, request: &Request, route: &Route, caller: &Caller) -> Written {
-    let deadline = reactor::now() + host.patience().saturating_sub(FORWARDING_MARGIN);
+    let deadline = reactor::now() + host.leader_timeout().saturating_sub(FORWARDING_MARGIN);
     let write = Write::new(host, request, route, caller, deadline);
     let attempt = async || match host.leader() {
         Ok(leader) if leader.broker == host.node.id => write.decide(leader).await.map(Some),
         _ => Ok(None),
     };
-    let decided = match host.place(request) {
-        Ok(_place) => write.persist(attempt).await,
+    let decided = match host.reserve_room(request) {
+        Ok(_room) => write.persist(attempt).await,
         Err(trouble) => Err(trouble),
     };
     match decided {
@@ -192,8 +192,8 @@ impl<'a> Write<'a> {
         };
         let connection = link.open(host, leader).await?;
         let was_uncertain = self.is_uncertain.replace(true);
-        let patience = self.deadline.saturating_since(reactor::now());
-        let answer = connection.call(REGISTRY_REST, request.encode(), patience).await?;
+        let timeout = self.deadline.saturating_since(reactor::now());
+        let answer = connection.call(REGISTRY_REST, request.encode(), timeout).await?;
         let refusal = match RestAnswer::decode(&answer) {
             Some(RestAnswer::Answered { status, body, end }) => {
                 let response = Response {

@@ -1,4 +1,4 @@
-//! What the broker has done with its bucket, and how far its uploads lag. Any thread may read and count.
+//! Counters of the broker's work with its bucket, and the lag of its uploads. Any thread may read and count.
 //!
 //! For metrics, `topic describe` and `cluster health`:
 //! - [`Counters::topics`] has the totals since the start. Kafka's `Remote{Copy,Fetch,Delete}...PerSec` and
@@ -107,7 +107,7 @@ impl PartitionStatus {
         self.last_error.is_some() || self.lag_ms(now_ms) >= LATE_MS
     }
 
-    /// What holds the next upload back.
+    /// The reason why the next upload is delayed.
     pub fn cause(&self) -> Option<String> {
         let open = |(producer, offset): (ProducerId, Offset)| {
             format!(

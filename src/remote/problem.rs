@@ -13,7 +13,7 @@ pub enum Problem {
     #[error("the bucket does not exist. Create the bucket or the directory, or correct ringlog.remote.url")]
     NoBucket,
     #[error("{0}. Two leaders could overwrite each other's manifests: use a store with conditional writes")]
-    IgnoresConditions(ProbeError),
+    NoConditionalWrites(ProbeError),
     #[error(
         "{key} names generation {generation} of cluster {cluster_id}, which has taken over this cluster's objects. \
          Stop this cluster, or give it a prefix of its own"
@@ -45,7 +45,7 @@ impl From<ProbeError> for Problem {
     fn from(error: ProbeError) -> Problem {
         match error {
             ProbeError::Bucket(error) => error.into(),
-            ProbeError::Ignores(_) | ProbeError::Rejects(_) => Problem::IgnoresConditions(error),
+            ProbeError::Ignores(_) | ProbeError::Rejects(_) => Problem::NoConditionalWrites(error),
         }
     }
 }

@@ -93,7 +93,7 @@ impl RemoteStorage {
     async fn check(&self, broker: BrokerId) -> Result<(), Problem> {
         self.check_owner().await?;
         let folder = format!("{}/probes/{}", self.cluster_id, broker.0);
-        self.bucket.probe_conditions(&folder).await?;
+        self.bucket.probe_conditional_writes(&folder).await?;
         self.accept(Owner::claim(&self.bucket, &self.cluster_id).await?)
     }
 

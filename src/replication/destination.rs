@@ -105,7 +105,7 @@ impl audit::Broker for Shard {
     }
 
     fn audit(&self) -> &Audit {
-        &self.permissions.audit
+        &self.authorization.audit
     }
 
     fn image(&self) -> Arc<ClusterImage> {

@@ -548,8 +548,8 @@ async fn await_commit(
     let mut commit = pin!(commit);
     loop {
         let is_full = dir.is_full();
-        let patience = if is_full { Duration::ZERO } else { FULL_CHECK_EVERY };
-        if let Ok(result) = reactor::timeout(patience, &mut commit).await {
+        let timeout = if is_full { Duration::ZERO } else { FULL_CHECK_EVERY };
+        if let Ok(result) = reactor::timeout(timeout, &mut commit).await {
             if result.is_ok() {
                 on_disk(partition);
             }

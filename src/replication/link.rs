@@ -11,7 +11,7 @@ use reactor::SendChunk;
 
 use crate::cluster::connector::Connector;
 
-const CONNECT_PATIENCE: Duration = Duration::from_secs(2);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Why a connection is given up.
 #[derive(Debug, thiserror::Error)]
@@ -33,7 +33,7 @@ impl Link {
         connector: &Connector,
         answer_bytes_max: usize,
     ) -> Result<Link, LinkError> {
-        let transport = reactor::timeout(CONNECT_PATIENCE, connector.connect(&leader))
+        let transport = reactor::timeout(CONNECT_TIMEOUT, connector.connect(&leader))
             .await
             .unwrap_or(Err(io::ErrorKind::TimedOut.into()))
             .map_err(|source| LinkError::Connect { leader, source })?;

@@ -15,7 +15,7 @@ use net::listener::Listener;
 use reactor::Task;
 
 use super::{accept, registration};
-use crate::listeners::{Entrance, Entrances, Logins, OpenError, advertised, open};
+use crate::listeners::{Entrance, Entrances, ListenerAuthentication, OpenError, advertised, open};
 use crate::machine::address;
 use crate::shard::{Node, Router, Shard, ShardId, topic_config};
 use crate::tls::{BrokerTls, Certificates, OfferedTls};
@@ -23,7 +23,7 @@ use crate::tls::{BrokerTls, Certificates, OfferedTls};
 /// Pause before another attempt to open a listener, or to register its address.
 const RETRY_AFTER: Duration = Duration::from_secs(5);
 /// How long the clients of a closed listener may take to read their last answers.
-const FAREWELL_PATIENCE: Duration = Duration::from_secs(5);
+const FAREWELL_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The open listeners, by name.
 pub struct OpenListeners {
@@ -46,7 +46,7 @@ struct Open {
     bound: SocketAddr,
     security: Option<ListenerSecurity>,
     tls: Option<OfferedTls>,
-    logins: Option<Arc<Logins>>,
+    authentication: Option<Arc<ListenerAuthentication>>,
     state: State,
 }
 
@@ -118,7 +118,7 @@ impl OpenListeners {
             address,
             security: security.cloned(),
             tls: opened.tls,
-            logins: opened.logins,
+            authentication: opened.authentication,
             state: State::Bound(opened.socket),
         };
         self.open.insert(name.clone(), open);
@@ -247,7 +247,7 @@ impl OpenListeners {
     /// Tells the shards of the listeners, and their addresses to clients.
     pub fn publish(&self, node: &Node) {
         for (name, open) in &self.open {
-            node.listeners.opened(name, open.logins.clone());
+            node.listeners.opened(name, open.authentication.clone());
         }
         node.listeners.set_entrances(self.entrances(node));
         let mut addresses = advertised(&self.settings, &self.bound());
@@ -257,13 +257,14 @@ impl OpenListeners {
         node.admissions.set_listeners(&names, &self.inter_broker);
     }
 
-    /// A listener that cannot be opened still demands its login.
+    /// A listener that cannot be opened still requires authentication.
     fn entrances(&self, node: &Node) -> Entrances {
-        let demands_login = |security: &ListenerSecurity| {
-            security.needs_login() || (node.authorizer.is_some() && security.offers_login())
+        let demands_authentication = |security: &ListenerSecurity| {
+            security.requires_authentication()
+                || (node.authorizer.is_some() && security.offers_authentication())
         };
         let entrance = |open: &Open| Entrance {
-            logins: open.logins.clone(),
+            authentication: open.authentication.clone(),
             tls: open.tls.as_ref().map(OfferedTls::server),
             needs_certificate: open
                 .security
@@ -271,7 +272,8 @@ impl OpenListeners {
                 .is_some_and(ListenerSecurity::needs_certificate),
         };
         Entrances {
-            need_login: self.lacks_security || self.settings.security.values().any(demands_login),
+            requires_authentication: self.lacks_security
+                || self.settings.security.values().any(demands_authentication),
             open: self.open.values().map(entrance).collect(),
         }
     }
@@ -331,7 +333,7 @@ fn is_address_of(advertised: &Address, listener: &Address) -> bool {
     advertised.name == listener.name && told.port == bound.port && is_same_host
 }
 
-/// What an open listener keeps of its security.
+/// The security settings that cannot change while a listener is open.
 fn kept(security: Option<&ListenerSecurity>) -> Option<ListenerSecurity> {
     security.map(ListenerSecurity::without_stores)
 }
@@ -374,7 +376,7 @@ fn say_goodbye(main: &Router, listener: &str) {
         let listener = listener.to_owned();
         drop(main.send(shard, async move |shard: Rc<Shard>| {
             if let Some(connections) = shard.clients() {
-                connections.close_listener(&listener, FAREWELL_PATIENCE).await;
+                connections.close_listener(&listener, FAREWELL_TIMEOUT).await;
             }
         }));
     }

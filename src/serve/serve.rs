@@ -45,7 +45,7 @@ use crate::dispatch;
 use crate::handling::activity;
 use crate::listeners::{Listeners, OpenError};
 use crate::log_dirs::{self, Checkpoint, Directories, FoundPartitions, Locked, ReplayProgress};
-use crate::machine::address::{self, ListenError, PREDECESSOR_PATIENCE};
+use crate::machine::address::{self, ListenError, PREDECESSOR_TIMEOUT};
 use crate::machine::cores::Cores;
 use crate::machine::descriptors;
 use crate::machine::kernel;
@@ -106,10 +106,10 @@ pub fn serve(config: BrokerConfig, commit: &'static str, announce: &dyn Fn(&str)
     kernel::check();
     descriptors::raise_limit();
     let main = reactor_config(backend, "main".to_owned(), None);
-    let patience = watchdog_patience(&config);
+    let timeout = watchdog_timeout(&config);
     let served = |serving: &Serving| {
         announce(&serving.announcement);
-        patience.map(|patience| Guard::start(patience, serving.listeners.clone()))
+        timeout.map(|timeout| Guard::start(timeout, serving.listeners.clone()))
     };
     let manager = ServiceManager::of_process(&config);
     let life = run_under(manager, commit, config, backend, None, None, served);
@@ -117,7 +117,7 @@ pub fn serve(config: BrokerConfig, commit: &'static str, announce: &dyn Fn(&str)
 }
 
 /// `None` for a single broker: its clients have no other one to use.
-fn watchdog_patience(config: &BrokerConfig) -> Option<Duration> {
+fn watchdog_timeout(config: &BrokerConfig) -> Option<Duration> {
     let is_wanted = config.has_watchdog && config.store != StoreUrl::Embedded;
     is_wanted.then(|| Duration::from_millis(config.cluster.session_timeout_ms))
 }
@@ -194,7 +194,7 @@ async fn run_under<G>(
     config.listeners = address::name_this_machine(config.listeners).await;
     let config = Arc::new(config);
     let bucket = open_bucket(&config, bucket)?;
-    let locked = Locked::open_after_predecessor(&config, config.store.scheme(), PREDECESSOR_PATIENCE).await?;
+    let locked = Locked::open_after_predecessor(&config, config.store.scheme(), PREDECESSOR_TIMEOUT).await?;
     let meeting = Meeting::new();
     let secret = store::cluster_secret(&config);
     let transition = Transition::resume(&config, locked.first(), log_dirs::was_member(locked.first()));
@@ -385,7 +385,7 @@ async fn run_under<G>(
         tracing::error!(%error, "stopping");
     } else if is_cluster {
         main.everywhere(audit::flush).await;
-        controller.leave(HANDOVER_PATIENCE).await;
+        controller.leave(HANDOVER_TIMEOUT).await;
     }
     checkpoints.abort();
     let epoch = session.broker_epoch().unwrap_or(BrokerEpoch(-1));
@@ -405,7 +405,7 @@ fn open_bucket(config: &BrokerConfig, simulated: Option<Bucket>) -> Result<Optio
 fn authorizer(config: &BrokerConfig) -> Option<Arc<Authorizer>> {
     let authorization = config.authorization.as_ref()?;
     if authorization.super_users.contains(&Principal::anonymous()) {
-        tracing::warn!("super.users has User:ANONYMOUS: clients that do not log in may do everything");
+        tracing::warn!("super.users has User:ANONYMOUS: clients that do not authenticate may do everything");
     }
     for principal in authorization
         .super_users
@@ -536,7 +536,7 @@ async fn join(
 }
 
 /// How long the controller may take to move this broker's leaderships when it stops.
-const HANDOVER_PATIENCE: Duration = Duration::from_secs(10);
+const HANDOVER_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Starts to accept clients.
 fn accept_clients(mut listeners: OpenListeners, registrar: Registrar, node: &Arc<Node>, main: &Rc<Router>) {

@@ -82,7 +82,7 @@ impl ServiceManager {
     fn event(&self, life: &Life) -> &'static str {
         let refusal = life.control().log_writes().refusal();
         let refused_for = refusal.map(|refusal| reactor::now().saturating_since(refusal.since));
-        let waits_for_store = self.is_cluster && refused_for >= Some(STORE_PATIENCE);
+        let waits_for_store = self.is_cluster && refused_for >= Some(STORE_TIMEOUT);
         match life.stage() {
             Stage::Stopping(_) => STOPPING,
             _ if self.has_reported_ready.get() => "",
@@ -115,6 +115,6 @@ const EXTEND_TIMEOUT: &str = "EXTEND_TIMEOUT_USEC=90000000\n";
 /// How old the text in `systemctl status` may be.
 const INTERVAL: Duration = Duration::from_millis(500);
 /// Longer than the election of a controller, which an ordinary start may have to wait for.
-const STORE_PATIENCE: Duration = Duration::from_secs(3);
+const STORE_TIMEOUT: Duration = Duration::from_secs(3);
 /// systemd drops messages of more than 4,096 bytes, and a character has up to four.
 const STATUS_CHARS_MAX: usize = 1000;

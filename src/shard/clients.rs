@@ -25,8 +25,8 @@ pub trait Clients {
     #[cfg_attr(not(feature = "console"), allow(dead_code))]
     fn serve_actor(&self, transport: Transport, listener: &Rc<str>, actor: &Actor);
 
-    /// Answers the requests already received, then closes. After `patience`, closes the connections anyway.
-    fn drain(&self, patience: Duration) -> LocalBoxFuture<'_, ()>;
+    /// Answers the requests already received, then closes. After `timeout`, closes the connections anyway.
+    fn drain(&self, timeout: Duration) -> LocalBoxFuture<'_, ()>;
 
     /// The connection that was idle longest, and since when. Ignores connections of the listener `protected`.
     fn longest_idle(&self, protected: &str) -> Option<(Instant, ConnectionId)>;
@@ -35,10 +35,10 @@ pub trait Clients {
     fn displace(&self, id: ConnectionId) -> LocalBoxFuture<'_, ()>;
 
     /// Closes the connections of a listener, as [`drain`](Self::drain) does with all.
-    fn close_listener<'a>(&'a self, listener: &'a str, patience: Duration) -> LocalBoxFuture<'a, ()>;
+    fn close_listener<'a>(&'a self, listener: &'a str, timeout: Duration) -> LocalBoxFuture<'a, ()>;
 
     /// Closes the connections of users and delegation tokens that `image` does not have.
-    fn revoke_logins(&self, image: &ClusterImage);
+    fn revoke_sessions(&self, image: &ClusterImage);
 
     fn counters(&self) -> &ConnectionCounters;
 
@@ -55,9 +55,9 @@ impl<S: Service> Clients for Connections<S> {
         Connections::serve_actor(self, transport, listener, actor);
     }
 
-    fn drain(&self, patience: Duration) -> LocalBoxFuture<'_, ()> {
+    fn drain(&self, timeout: Duration) -> LocalBoxFuture<'_, ()> {
         Box::pin(async move {
-            let _drained = Connections::drain(self, patience).await;
+            let _drained = Connections::drain(self, timeout).await;
         })
     }
 
@@ -69,12 +69,12 @@ impl<S: Service> Clients for Connections<S> {
         Box::pin(Connections::displace(self, id))
     }
 
-    fn close_listener<'a>(&'a self, listener: &'a str, patience: Duration) -> LocalBoxFuture<'a, ()> {
-        Box::pin(Connections::close_listener(self, listener, patience))
+    fn close_listener<'a>(&'a self, listener: &'a str, timeout: Duration) -> LocalBoxFuture<'a, ()> {
+        Box::pin(Connections::close_listener(self, listener, timeout))
     }
 
-    fn revoke_logins(&self, image: &ClusterImage) {
-        Connections::revoke_logins(self, REVOKED, |session| is_revoked(session, image));
+    fn revoke_sessions(&self, image: &ClusterImage) {
+        Connections::revoke_sessions(self, REVOKED, |session| is_revoked(session, image));
     }
 
     fn counters(&self) -> &ConnectionCounters {

@@ -120,14 +120,14 @@ fn add(shard: &Shard, key: TopicIdPartition, closed: Option<ClosedPartition>) {
 /// when this returns.
 pub async fn apply(shard: &Rc<Shard>, image: Arc<ClusterImage>, delta: &Delta) {
     let before = shard.cluster.set_image(image.clone(), delta);
-    shard.permissions.follow(image.acls());
+    shard.authorization.follow(image.acls());
     if let Some(registry) = shard.node.registry.as_ref().filter(|_| shard.id() == ShardId(0)) {
         registry.follow(&image);
     }
     if delta.security
         && let Some(clients) = shard.clients()
     {
-        clients.revoke_logins(&image);
+        clients.revoke_sessions(&image);
     }
     for topic in delta.topics_deleted.values() {
         delete(shard, topic).await;

@@ -49,11 +49,11 @@ impl OpenQueue {
     }
 
     /// Joins the queue now. The future resolves when it is this caller's turn.
-    pub fn join(self: &Rc<OpenQueue>) -> Place {
+    pub fn join(self: &Rc<OpenQueue>) -> OpenTicket {
         let ticket = self.next_ticket.get();
         self.next_ticket.set(ticket + 1);
         self.waiting.borrow_mut().insert(ticket, None);
-        Place {
+        OpenTicket {
             queue: self.clone(),
             ticket,
         }
@@ -120,12 +120,12 @@ impl OpenQueue {
 }
 
 /// A place in the queue; see [`OpenQueue::pass`]. Dropping it leaves the queue.
-pub struct Place {
+pub struct OpenTicket {
     queue: Rc<OpenQueue>,
     ticket: u64,
 }
 
-impl Future for Place {
+impl Future for OpenTicket {
     type Output = Result<Rc<Partition>, ErrorCode>;
 
     fn poll(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Self::Output> {
@@ -150,7 +150,7 @@ impl Future for Place {
     }
 }
 
-impl Drop for Place {
+impl Drop for OpenTicket {
     fn drop(&mut self) {
         self.queue.leave(self.ticket);
     }
@@ -177,9 +177,9 @@ mod tests {
             let queue = OpenQueue::new(ClosedPartition::new(DirIndex::FIRST));
             let order = Rc::new(RefCell::new(Vec::new()));
             let come = |number: u32| {
-                let (place, order) = (queue.join(), order.clone());
+                let (ticket, order) = (queue.join(), order.clone());
                 reactor::spawn(async move {
-                    if place.await.is_ok() {
+                    if ticket.await.is_ok() {
                         order.borrow_mut().push(number);
                     }
                 })

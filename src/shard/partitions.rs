@@ -26,7 +26,7 @@ use tiered::read::Reader;
 use types::{ErrorCode, LeaderEpoch, Offset, TopicIdPartition, TopicPartition};
 use uuid::Uuid;
 
-use super::open_queue::{OpenQueue, Place};
+use super::open_queue::{OpenQueue, OpenTicket};
 use super::scatter::KeyHasher;
 use crate::log_dirs::ClosedPartition;
 use crate::log_dirs::{DirIndex, LogDirs, Unclean};
@@ -90,9 +90,9 @@ impl Slot {
 /// Result of [`Partitions::enter`].
 pub(super) enum Entry {
     Open(Rc<Partition>),
-    Wait(Place),
+    Wait(OpenTicket),
     /// The caller must open the log, or call [`Partitions::opening_failed`].
-    Begin(Rc<OpenQueue>, Place),
+    Begin(Rc<OpenQueue>, OpenTicket),
 }
 
 type NamedMetrics = (Arc<str>, Rc<TopicMetrics>);
@@ -146,8 +146,8 @@ impl Partitions {
         let dir = closed.dir;
         let queue = OpenQueue::new(std::mem::replace(closed, ClosedPartition::new(dir)));
         *slot = Slot::Queued(queue.clone());
-        let place = queue.join();
-        Ok(Entry::Begin(queue, place))
+        let ticket = queue.join();
+        Ok(Entry::Begin(queue, ticket))
     }
 
     /// Rejects callers from now on if a log would have to be opened for them.

@@ -17,7 +17,7 @@ use crate::schema_ids::SchemaIds;
 /// Jobs on their way to the thread. They arrive while it parses a schema. A guess: one for each connection of a busy port.
 const JOBS_MAX: usize = 1024;
 
-/// The client of a request, as permissions and the audit trail see it.
+/// The client of a request, as authorization and the audit trail see it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Caller {
     pub principal: Principal,

@@ -27,10 +27,10 @@ const CHECKPOINTS_AT_ONCE: usize = 256;
 const CLOSING_AT_ONCE: usize = 32;
 
 /// How long connections may wait for their last responses when the broker stops.
-const DRAIN_PATIENCE: Duration = Duration::from_secs(5);
+const DRAIN_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// How long a stop waits for the end of a truncation. On a full disk, it could be for ever. The next start repeats it. A guess.
-const TRUNCATION_PATIENCE: Duration = Duration::from_secs(10);
+const TRUNCATION_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Input of [`run`].
 pub struct Setup {
@@ -76,9 +76,12 @@ pub async fn adopt(shard: Rc<Shard>, incoming: Incoming, listener: String, admis
                 return;
             };
             clients.counters().handshake_failed();
-            if cause.is_failed_login() {
+            if cause.is_failed_authentication() {
                 let why = cause.to_string();
-                shard.permissions.audit.login_failed(peer, "", &listener, &why);
+                shard
+                    .authorization
+                    .audit
+                    .authentication_failed(peer, "", &listener, &why);
             }
             // load balancers connect and leave again, to see whether the broker lives
             if *cause != HandshakeError::Closed {
@@ -134,7 +137,7 @@ fn checkpoint(shard: &Shard, key: &TopicIdPartition) -> Option<Checkpoint> {
 /// Closes the connections after their requests in flight are answered.
 pub async fn drain(shard: Rc<Shard>) {
     if let Some(clients) = shard.clients() {
-        clients.drain(DRAIN_PATIENCE).await;
+        clients.drain(DRAIN_TIMEOUT).await;
     }
 }
 
@@ -156,7 +159,7 @@ pub async fn close(shard: Rc<Shard>) -> Vec<Unclean> {
             .unload(&partition.topic, partition.id.partition);
     }
     let closing = shard.partitions.all_opened().into_iter().map(|partition| async move {
-        let truncated = reactor::timeout(TRUNCATION_PATIENCE, partition.truncation_ended()).await;
+        let truncated = reactor::timeout(TRUNCATION_TIMEOUT, partition.truncation_ended()).await;
         if truncated.is_err() {
             tracing::error!(topic = %partition.topic, partition = partition.id.partition.0, "cannot close a log: its truncation does not end");
             return Some(partition.dir());

@@ -26,7 +26,7 @@ use super::node::Node;
 use super::partitions::Partitions;
 use super::router::{Router, ShardGone, ShardId};
 use super::topic_config;
-use crate::access::{Permissions, TokenLogins};
+use crate::access::{ShardAuthorizer, TokenCredentialCache};
 use crate::admission::{self};
 use crate::coordinators::Coordinators;
 use crate::coordinators::producer_ids::ProducerIds;
@@ -45,8 +45,8 @@ pub struct Shard {
     pub router: Router,
     pub cluster: ClusterView,
     /// Those of the clients.
-    pub permissions: Rc<Permissions>,
-    pub token_logins: TokenLogins,
+    pub authorization: Rc<ShardAuthorizer>,
+    pub token_credentials: TokenCredentialCache,
     pub partitions: Partitions,
     pub moves: Moves,
     directories: Vec<LogDirectory>,
@@ -90,12 +90,12 @@ impl Shard {
             )
         });
         let directories = directories.collect();
-        let permissions = Permissions::new(node.id.0, node.authorizer.clone(), image.acls());
-        permissions.audit.select(dynamic.audited);
+        let authorization = ShardAuthorizer::new(node.id.0, node.authorizer.clone(), image.acls());
+        authorization.audit.select(dynamic.audited);
         let shard = Rc::new(Shard {
             router,
-            permissions: Rc::new(permissions),
-            token_logins: TokenLogins::default(),
+            authorization: Rc::new(authorization),
+            token_credentials: TokenCredentialCache::default(),
             cluster: ClusterView::new(node.clone(), image),
             partitions: Partitions::default(),
             moves: Moves::default(),
@@ -150,7 +150,7 @@ impl Shard {
 
     pub fn set_dynamic(&self, dynamic: BrokerDynamic) {
         admission::apply_config(&self.node.admissions, &self.node.memory, &dynamic);
-        self.permissions.audit.select(dynamic.audited);
+        self.authorization.audit.select(dynamic.audited);
         *self.dynamic.borrow_mut() = dynamic;
     }
 

@@ -221,7 +221,7 @@ impl SharePartitions {
         });
     }
 
-    /// What each group did with its records on this shard, and how many its members have now.
+    /// Usage of each group on this shard: the outcomes of its records, and how many its members hold now.
     pub fn usage(&self, shard: &Shard) -> Vec<(Arc<str>, GroupUsage)> {
         let image = shard.image();
         let mut usage = self.counters.usage(reactor::now());
@@ -259,9 +259,9 @@ async fn first_offset(shard: &Shard, partition: &Partition, reset: OffsetReset) 
             let since = Timestamp(reactor::wall_ms().saturating_sub(i64::try_from(ms).unwrap_or(i64::MAX)));
             // Records may arrive during a search in the bucket. They are not too old.
             let end = log.high_watermark();
-            let patience = Duration::from_millis(shard.dynamic().remote_list_offsets_timeout_ms);
+            let timeout = Duration::from_millis(shard.dynamic().remote_list_offsets_timeout_ms);
             let search = Box::pin(shard.offset_for_timestamp(partition, since));
-            let Ok(Ok(found)) = reactor::timeout(patience, search).await else {
+            let Ok(Ok(found)) = reactor::timeout(timeout, search).await else {
                 return Err(ErrorCode::KafkaStorageError);
             };
             found.map_or(end.0, |found| found.offset.0)

@@ -27,11 +27,11 @@ pub struct Guard {
 
 impl Guard {
     /// Starts the watchdog. If that fails, logs it and continues without one.
-    pub fn start(patience: Duration, listeners: Vec<SocketAddr>) -> Guard {
+    pub fn start(timeout: Duration, listeners: Vec<SocketAddr>) -> Guard {
         let (held, end) = channel();
         let thread = std::thread::Builder::new()
             .name("watchdog".to_owned())
-            .spawn(move || keep(patience, &listeners, &end));
+            .spawn(move || keep(timeout, &listeners, &end));
         if let Err(error) = &thread {
             tracing::warn!(%error, "cannot start the watchdog's thread");
         }
@@ -54,13 +54,13 @@ impl Drop for Guard {
 }
 
 /// Keeps a watchdog running until the sender of `end` is dropped.
-fn keep(patience: Duration, listeners: &[SocketAddr], end: &Receiver<Infallible>) {
+fn keep(timeout: Duration, listeners: &[SocketAddr], end: &Receiver<Infallible>) {
     let mut is_logged = false; // log it once: the reasons (no /proc, process limit) persist
     loop {
-        match Watchdog::start(patience, listeners) {
+        match Watchdog::start(timeout, listeners) {
             Ok(mut watchdog) => {
                 is_logged = false;
-                match watchdog.beat(interval(patience), end) {
+                match watchdog.beat(interval(timeout), end) {
                     None => return,
                     // The watchdog has logged the reason, and would fail again.
                     Some(status) if status.code().is_some() => return,
@@ -85,11 +85,11 @@ struct Watchdog {
 }
 
 impl Watchdog {
-    fn start(patience: Duration, listeners: &[SocketAddr]) -> io::Result<Watchdog> {
+    fn start(timeout: Duration, listeners: &[SocketAddr]) -> io::Result<Watchdog> {
         let mut command = Command::new("/proc/self/exe");
         command
             .arg0("ringlog-watchdog")
-            .args(["watchdog", "--patience-ms", &patience.as_millis().to_string()])
+            .args(["watchdog", "--patience-ms", &timeout.as_millis().to_string()])
             .args(listeners.iter().map(|address| format!("--listener={address}")))
             // the terminal's signals to the broker's process group must not reach the watchdog
             .process_group(0)

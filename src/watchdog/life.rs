@@ -25,7 +25,7 @@ pub enum WatchdogError {
 
 /// Watches the parent process, which sends heartbeats through standard input, until that ends. `addresses`
 /// are its client listeners.
-pub fn run(patience: Duration, addresses: Vec<SocketAddr>) -> Result<(), WatchdogError> {
+pub fn run(timeout: Duration, addresses: Vec<SocketAddr>) -> Result<(), WatchdogError> {
     // the result does not matter: the name is only for lists of processes
     let _named = rustix::thread::set_name(c"ringlog-watchdog");
     // The end of standard input reaches only a running watchdog. A suspended one would keep the listeners of
@@ -35,7 +35,7 @@ pub fn run(patience: Duration, addresses: Vec<SocketAddr>) -> Result<(), Watchdo
     let mut watch = Watch::default();
     let mut listeners: Vec<OwnedFd> = Vec::new();
     let mut is_checked = false;
-    let turn = Timespec::try_from(interval(patience))
+    let turn = Timespec::try_from(interval(timeout))
         .map_err(|_| WatchdogError::Poll(io::ErrorKind::InvalidInput.into()))?;
     loop {
         let (has_beat, waiting) = wait(&listeners, &turn).map_err(WatchdogError::Poll)?;
@@ -59,7 +59,7 @@ pub fn run(patience: Duration, addresses: Vec<SocketAddr>) -> Result<(), Watchdo
                     listeners = done.listeners;
                     tracing::warn!(
                         connections = done.connections,
-                        ?patience,
+                        patience = ?timeout,
                         "the broker is suspended: closed its clients' connections, rejecting new ones"
                     );
                 }

@@ -27,6 +27,6 @@ pub use life::{WatchdogError, run};
 const BEATS: u32 = 10;
 
 /// Time between two heartbeats.
-fn interval(patience: Duration) -> Duration {
-    (patience / BEATS).max(Duration::from_millis(1))
+fn interval(timeout: Duration) -> Duration {
+    (timeout / BEATS).max(Duration::from_millis(1))
 }

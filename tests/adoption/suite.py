@@ -11,7 +11,7 @@ import time
 
 import wire
 from broker import CACHE, RINGLOG, TARGET, Broker, StartFailed, java
-from suite import PATIENCE_SECONDS, command, wait_until
+from suite import TIMEOUT_SECONDS, command, wait_until
 
 PYTHON = CACHE / "python/bin/python"
 TOOLS = "tools-4.3.1"
@@ -237,7 +237,7 @@ def recover(ringlog):
         if not (ringlog.data_dir / "ringlog-journal").exists():
             return
         seconds *= 2
-        assert seconds < PATIENCE_SECONDS, ringlog.tail()
+        assert seconds < TIMEOUT_SECONDS, ringlog.tail()
 
 
 # -- how Kafka can be set up ------------------------------------------------------------------------------------------

@@ -10,7 +10,7 @@ from pathlib import Path
 
 from broker import READY, StartFailed, free_port
 from cluster import STEADY, Cluster
-from suite import PATIENCE_SECONDS, wait_until
+from suite import TIMEOUT_SECONDS, wait_until
 from wire import Wire, batch, record
 
 
@@ -18,10 +18,10 @@ def refused(node, *, says, data_dir=None, node_id=None, store=None, more=()):
     """Starts another process like this node. It must end by itself, soon, with a message that matches these regular expressions."""
     command = node.ringlog_command(data_dir=data_dir, port=free_port(), admin_port=free_port(), node_id=node_id, store=store, more=more)
     try:
-        done = subprocess.run(command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, timeout=PATIENCE_SECONDS)
+        done = subprocess.run(command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, timeout=TIMEOUT_SECONDS)
         said, code = done.stdout.decode(errors="replace"), done.returncode
     except subprocess.TimeoutExpired as late:
-        raise AssertionError(f"still running after {PATIENCE_SECONDS} s: {' '.join(command)}\n"
+        raise AssertionError(f"still running after {TIMEOUT_SECONDS} s: {' '.join(command)}\n"
                              f"{(late.stdout or b'').decode(errors='replace')[-800:]}") from None
     assert code != 0, f"accepted: {said[-800:]}"
     assert "panicked" not in said, said[-800:]
@@ -68,8 +68,8 @@ def control_port(node):
 
 
 def answer_to_stranger(node, api_key, body=b""):
-    """What the control listener sends to a client that has proved nothing."""
-    with socket.create_connection((node.host, control_port(node)), PATIENCE_SECONDS) as connection:
+    """The bytes that the control listener sends to a client that has proved nothing."""
+    with socket.create_connection((node.host, control_port(node)), TIMEOUT_SECONDS) as connection:
         request = struct.pack(">hhih", api_key, 0, 1, -1) + body
         connection.sendall(struct.pack(">i", len(request)) + request)
         return connection.recv(4)
@@ -120,7 +120,7 @@ def run(t, kind):
                 assert alone.poll() is None, (home / "embedded.txt").read_text()
             finally:
                 alone.terminate()
-                alone.wait(PATIENCE_SECONDS)
+                alone.wait(TIMEOUT_SECONDS)
             refused(cluster[1], node_id=4, data_dir=embedded, says=["embedded", "store|cluster"])
             cluster[3].stop()
             refused(cluster[3], data_dir=cluster[3].data_dir, store="embedded", says=["embedded|" + kind, "store|cluster"])

@@ -16,7 +16,7 @@ from functools import partial
 import history
 from broker import TARGET
 from load import Load
-from suite import PATIENCE_SECONDS, wait_until
+from suite import TIMEOUT_SECONDS, wait_until
 
 PARTITIONS = 6
 INTERVALS_US = {"java": 5_000, "librdkafka": 20_000}
@@ -29,8 +29,8 @@ LIBRDKAFKA = {"producer.socket.timeout.ms": 3000, "consumer.socket.timeout.ms": 
 CONFIGS = {"java": JAVA, "librdkafka": LIBRDKAFKA}
 # Longer than any wait of the tests. So a client that is served again in time did not need its timeout.
 REQUEST_TIMEOUT_MS = 200_000
-assert REQUEST_TIMEOUT_MS > 1000 * PATIENCE_SECONDS
-PATIENT = {
+assert REQUEST_TIMEOUT_MS > 1000 * TIMEOUT_SECONDS
+LONG_TIMEOUTS = {
     "java": {**JAVA, "producer.request.timeout.ms": REQUEST_TIMEOUT_MS, "producer.delivery.timeout.ms": 2 * REQUEST_TIMEOUT_MS,
              "consumer.request.timeout.ms": REQUEST_TIMEOUT_MS},
     "librdkafka": {**LIBRDKAFKA, "producer.socket.timeout.ms": REQUEST_TIMEOUT_MS, "consumer.socket.timeout.ms": REQUEST_TIMEOUT_MS},
@@ -284,7 +284,7 @@ THOROUGH = {
     "the store killed and restarted": store_restarted,
 }
 # Drills with clients that must not need their timeouts.
-OF_PATIENT_CLIENTS = {pause_leader, pause_leader_shortly} if TARGET != "kafka" else set()
+FAULTS_WITH_LONG_TIMEOUTS = {pause_leader, pause_leader_shortly} if TARGET != "kafka" else set()
 LONG = {**THOROUGH, "the store stopped for 60 s": store_stopped}
 # With a quorum, the drills of the controller replace these.
 OF_EXTERNAL_STORES = {kill_store_leader, store_stopped, store_stopped_shortly, store_restarted}
@@ -304,7 +304,7 @@ def run(t, cluster, only=()):
                 if fault in OF_EXTERNAL_STORES and not cluster.store:
                     continue
                 with t.case(f"{cluster.name}: {name}"):
-                    configs = PATIENT if fault in OF_PATIENT_CLIENTS else CONFIGS
+                    configs = LONG_TIMEOUTS if fault in FAULTS_WITH_LONG_TIMEOUTS else CONFIGS
                     drill = Drill(t, cluster, loads, f"drill{turn}x{number}", configs)
                     drill.begin()
                     topics.append(drill.topic)

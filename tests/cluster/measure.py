@@ -42,7 +42,7 @@ WARM_S = 70
 # Brokers at full speed delete as much as they write, as in xtask/src/compare/produce.rs.
 RETENTION = "--topic-config retention.bytes=134217728 --topic-config segment.bytes=67108864 --topic-config file.delete.delay.ms=100"
 SETTINGS = {"bandwidth": {"log.retention.check.interval.ms": "1000"}}
-IMPATIENT = {"java": {"producer.request.timeout.ms": 500}, "librdkafka": {"producer.socket.timeout.ms": 500}}
+SHORT_TIMEOUTS = {"java": {"producer.request.timeout.ms": 500}, "librdkafka": {"producer.socket.timeout.ms": 500}}
 
 
 class Figures:
@@ -163,7 +163,7 @@ class Fault:
 
 def gaps(session, target, cluster):
     window = 20 if target == "kafka" else 6
-    steps = [gap_of_a_leader, gap_of_the_controller, gap_of_a_pause, gap_of_an_impatient_pause]
+    steps = [gap_of_a_leader, gap_of_the_controller, gap_of_a_pause, gap_of_a_pause_with_short_timeouts]
     if cluster.store:
         steps += [gap_of_the_stores_leader, gap_without_store]
     for number, step in enumerate(steps):
@@ -235,8 +235,8 @@ def gap_of_a_pause(session, target, cluster, topic, window, config=None, how="cl
     cluster.await_in_sync(topic, seconds=120)
 
 
-def gap_of_an_impatient_pause(session, target, cluster, topic, window):
-    gap_of_a_pause(session, target, cluster, topic, window, IMPATIENT, "request timeout 0.5 s")
+def gap_of_a_pause_with_short_timeouts(session, target, cluster, topic, window):
+    gap_of_a_pause(session, target, cluster, topic, window, SHORT_TIMEOUTS, "request timeout 0.5 s")
 
 
 def gap_of_the_stores_leader(session, target, cluster, topic, window):

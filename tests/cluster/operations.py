@@ -15,7 +15,7 @@ from pathlib import Path
 import evidence
 from broker import RINGLOG, ROOT
 from cluster import Metadata
-from suite import PATIENCE_SECONDS, wait_until
+from suite import TIMEOUT_SECONDS, wait_until
 from wire import Closed, Wire
 
 DOCUMENTS = [ROOT / "README.md", *(ROOT / "docs/operate" / name for name in ["cluster.md", "tiered-storage.md", "schema-registry.md"])]
@@ -48,7 +48,7 @@ class Shell:
 
     def finish(self):
         """Waits for the last command. Background processes continue."""
-        code = self.process.wait(PATIENCE_SECONDS)
+        code = self.process.wait(TIMEOUT_SECONDS)
         assert code == 0, f"exit code {code}"
 
     def said(self):

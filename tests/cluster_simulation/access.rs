@@ -62,7 +62,7 @@ impl Leaders {
     }
 }
 
-/// Whose coordinator to ask.
+/// The group or transactional id whose coordinator gets a request.
 #[derive(Clone, Copy, Debug)]
 pub enum Coordinated {
     Group(&'static str),

@@ -38,7 +38,7 @@ const HEARTBEAT_EVERY: Duration = Duration::from_millis(200);
 /// Versions whose clients name their member epoch.
 const WITH_EPOCH: i16 = 9;
 
-/// What the members know together.
+/// The combined knowledge of all members.
 #[derive(Default)]
 struct Truth {
     owners: BTreeMap<i32, String>,

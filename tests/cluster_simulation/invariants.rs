@@ -53,7 +53,7 @@ pub const DEPOSED_WRITER: &str = "a deposed leader changes nothing";
 pub const NO_HOLE: &str = "the list of segments has no hole and no overlap";
 /// An object exists before a manifest names it, never changes, and stays until a manifest has released it.
 pub const NAMED_OBJECTS: &str = "no object that a manifest names is deleted";
-/// Whatever happens to the bucket, no consumer has to reset its position.
+/// No fault of the bucket forces a consumer to reset its position.
 pub const IN_RANGE: &str = "no consumer gets OFFSET_OUT_OF_RANGE inside the log";
 /// After a new leader has swept, the bucket has only what the manifests name. A deleted topic has nothing.
 pub const NO_ORPHAN: &str = "no orphan remains after the sweep";

@@ -83,7 +83,7 @@ fn leader(cluster: &Cluster) -> (usize, i32) {
     latest.expect("a client has written")
 }
 
-/// What the leader was sending is lost with it. Returns after its successor has taken a write and it has started again.
+/// Kills the leader, and so the data that it was sending. Returns after its successor has taken a write and it has started again.
 fn kill_leader(cluster: &mut Cluster) -> Result<(), Violation> {
     let leader = &cluster.brokers[leader(cluster).0];
     cluster.world.kill(leader.process.expect("a started broker"));

@@ -1,4 +1,4 @@
-//! What the members of a share group have received, and the rules that it must obey.
+//! The records that the members of a share group have received, and the rules that these deliveries must obey.
 //!
 //! A member cannot see when the leader locks a record, and when the lock ends. So a record counts as held only while that is certain: since
 //! the answer arrived, and until the earliest moment at which the leader could have released it.

@@ -20,7 +20,7 @@ use crate::shares::GROUP;
 
 const HEARTBEAT_EVERY: Duration = Duration::from_millis(300);
 
-/// What the sessions of a member share.
+/// The state that the sessions of a member share.
 #[derive(Default)]
 pub struct Assignment {
     pub leaders: Leaders,

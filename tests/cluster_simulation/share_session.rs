@@ -35,7 +35,7 @@ pub struct ShareSession {
     open: Option<Open>,
 }
 
-/// What the member and the broker both know until the connection is lost.
+/// The session state that the member and the broker share until the connection is lost.
 struct Open {
     id: SessionId,
     client: Rc<Client>,

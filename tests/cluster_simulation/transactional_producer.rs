@@ -28,7 +28,7 @@ const ID: &str = "copier";
 /// The group whose records the producer copies.
 const GROUP: &str = "copied";
 
-/// What the producer was told about each transaction. `None`: nothing yet.
+/// The outcome of each transaction, as it was reported to the producer. `None`: none yet.
 pub type Outcomes = Rc<RefCell<BTreeMap<u64, Option<bool>>>>;
 
 type Identity = (ProducerId, ProducerEpoch);
@@ -39,7 +39,7 @@ pub struct TransactionalProducer {
     has_own_epochs: bool,
     leaders: Leaders,
     identity: Option<Identity>,
-    /// Of an earlier process with the same transactional id, which does not know yet that it was replaced.
+    /// Identity of an earlier process with the same transactional id, which does not know yet that it was fenced.
     former: Option<Identity>,
     next_sequences: [i32; PARTITIONS],
     outcomes: Outcomes,

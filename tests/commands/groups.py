@@ -25,7 +25,7 @@ class Groups:
         return json.loads(self.text(*words, "--json"))
 
     def refused(self, *words):
-        """What a command says that must fail."""
+        """The error output of a command that must fail."""
         code, out, err = command([RINGLOG, "group", *words, *self.target], check=False)
         assert code != 0 and not out, (words, code, out)
         return err

@@ -11,7 +11,7 @@ import termios
 from pathlib import Path
 
 from broker import RINGLOG
-from suite import PATIENCE_SECONDS, ROOT, TARGET, Skip, closed_pipe, command, wait_until
+from suite import ROOT, TARGET, TIMEOUT_SECONDS, Skip, closed_pipe, command, wait_until
 
 sys.path.append(str(Path(__file__).resolve().parent))
 
@@ -83,7 +83,7 @@ PRINTING = {
 # Commands that run until they are stopped, or need several brokers.
 OTHERS = {"serve", "bench ceiling", "cluster quorum", "cluster unregister", "cluster add-voter", "cluster remove-voter",
           "cluster rebuild-quorum"}
-# Commands that need an open transaction or a login: see tests/inspection.
+# Commands that need an open transaction or authentication: see tests/inspection.
 OTHERS |= {"transaction describe", "transaction abort", "token create", "token list", "token renew", "token expire"}
 # Commands that need a bucket: see tests/tiered.
 OTHERS |= {"topic restore", "cluster restore", "cluster upload"}
@@ -140,14 +140,14 @@ class Runner:
     def run(self, name, stdout):
         self.prepare(name)
         return subprocess.run(self.line(name), input=b"more\n" if name in {"produce", "user create"} else b"", stdout=stdout, stderr=subprocess.PIPE,
-                              timeout=PATIENCE_SECONDS)
+                              timeout=TIMEOUT_SECONDS)
 
 
 def copied(broker, topic):
     """Partition, timestamp, key, value and headers of all records, read by librdkafka. Lengths distinguish null (-1) from empty."""
     form = "%p %T %K %S %k %s %h\\n"
     out = subprocess.run(["kcat", "-C", "-b", broker.bootstrap, "-t", topic, "-e", "-q", "-f", form], stdin=subprocess.DEVNULL,
-                         stdout=subprocess.PIPE, check=True, timeout=PATIENCE_SECONDS).stdout
+                         stdout=subprocess.PIPE, check=True, timeout=TIMEOUT_SECONDS).stdout
     return sorted(out.splitlines())
 
 
@@ -204,7 +204,7 @@ def run(t):
     with t.case("a group member that cannot print leaves the records to the next member"):
         with open("/dev/full", "wb") as full:
             done = subprocess.run([RINGLOG, "consume", "numbers", "--to-end", "--group", "cut-off", *bootstrap], stdout=full,
-                                  stderr=subprocess.PIPE, timeout=PATIENCE_SECONDS)
+                                  stderr=subprocess.PIPE, timeout=TIMEOUT_SECONDS)
         assert done.returncode == 1, done
         printed = command([RINGLOG, "consume", "numbers", "--to-end", "--group", "cut-off", *bootstrap])[1]
         assert "999" in printed.splitlines() and "1" in printed.splitlines(), printed[:100]
@@ -249,7 +249,7 @@ def run(t):
             creating = subprocess.Popen([RINGLOG, "topic", "create", "early", *bootstrap], stdout=subprocess.PIPE, stderr=said)
         wait_until(lambda: b"trying again" in waits.read_bytes(), "the command to report what it waits for")
         broker.start()
-        assert creating.communicate(timeout=PATIENCE_SECONDS)[0] == b"created topic early\n"
+        assert creating.communicate(timeout=TIMEOUT_SECONDS)[0] == b"created topic early\n"
         assert creating.returncode == 0
         code, _, err = command([RINGLOG, "topic", "create", "early", *bootstrap], check=False)
         assert code == 1 and "TOPIC_ALREADY_EXISTS" in err and "trying again" not in err, err

@@ -8,7 +8,7 @@ import subprocess
 import termios
 
 from broker import RINGLOG
-from suite import PATIENCE_SECONDS, command, wait_until
+from suite import TIMEOUT_SECONDS, command, wait_until
 
 NAME, ESCAPED = "named\nINVENTED\x1b[2J\x9b", r"named\nINVENTED\u{1b}[2J\u{9b}"
 
@@ -24,7 +24,7 @@ class Terminal:
 
     def read(self):
         """Returns False when the command has ended."""
-        assert select.select([self.device], [], [], PATIENCE_SECONDS)[0], f"the command waits after {self.shown}"
+        assert select.select([self.device], [], [], TIMEOUT_SECONDS)[0], f"the command waits after {self.shown}"
         try:
             self.shown += os.read(self.device, 4096)
         except OSError:
@@ -46,7 +46,7 @@ class Terminal:
             pass
         assert self.echoes(), "the terminal still hides its input"
         os.close(self.device)
-        return self.process.wait(PATIENCE_SECONDS), self.shown.decode().replace("\r\n", "\n")
+        return self.process.wait(TIMEOUT_SECONDS), self.shown.decode().replace("\r\n", "\n")
 
 
 def names(t, target):

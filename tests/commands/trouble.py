@@ -7,7 +7,7 @@ import subprocess
 
 from broker import RINGLOG
 from proxy import Proxy
-from suite import PATIENCE_SECONDS, closed_pipe, command, wait_until
+from suite import TIMEOUT_SECONDS, closed_pipe, command, wait_until
 from wire import Wire, batch, record
 
 DELETE_RECORDS = 21
@@ -55,7 +55,7 @@ def left_reader(t, proxy):
                 assert set(names) <= listed(what), listed(what)
                 with output() as stdout:
                     done = subprocess.run([RINGLOG, what, "delete", *names, *bootstrap], check=False, stdout=stdout, stderr=subprocess.PIPE,
-                                          timeout=PATIENCE_SECONDS)
+                                          timeout=TIMEOUT_SECONDS)
                 assert done.returncode == code, done
                 assert not set(names) & listed(what), listed(what)
 
@@ -80,7 +80,7 @@ def broken_connections(t, broker, proxy):
             proxy.cut()
             before = end_of(broker, topic)
             wait_until(lambda before=before, arrives=arrives: arrives() > before, "a record through another connection")
-            said = producing.communicate(timeout=PATIENCE_SECONDS)[1]
+            said = producing.communicate(timeout=TIMEOUT_SECONDS)[1]
             assert producing.returncode == 0, said
 
 
@@ -93,7 +93,7 @@ def lost_coordinator(t, broker, proxy):
             assert consuming.stdout.readline() == b"line\n"
             broker.kill()
             consuming.send_signal(signal.SIGTERM)
-            said = consuming.communicate(timeout=PATIENCE_SECONDS)[1]
+            said = consuming.communicate(timeout=TIMEOUT_SECONDS)[1]
             assert consuming.returncode == 1 and b"its coordinator" in said, said
         finally:
             consuming.kill()

@@ -4,14 +4,14 @@ import shutil
 import site
 from contextlib import contextmanager
 
-from broker import CACHE, PATIENCE_SECONDS
+from broker import CACHE, TIMEOUT_SECONDS
 
 for packages in (CACHE / "browser").glob("lib/python*/site-packages"):
     site.addsitedir(packages)
 
 from playwright.sync_api import expect, sync_playwright  # noqa: E402
 
-expect.set_options(timeout=PATIENCE_SECONDS * 1000)
+expect.set_options(timeout=TIMEOUT_SECONDS * 1000)
 
 # Text that becomes an element, ends an attribute or runs a script wherever it is not escaped.
 MARKUP = "\"'><img class=planted src=x onerror=alert(1)></textarea></title><script>alert(2)</script>"
@@ -37,7 +37,7 @@ def tab(browser, address, **options):
     content security policy is violated, or if a page asks another host."""
     origin = "/".join(address.split("/")[:3]) + "/"
     context = browser.new_context(**{"base_url": address, "viewport": WIDE, **options})
-    context.set_default_timeout(PATIENCE_SECONDS * 1000)
+    context.set_default_timeout(TIMEOUT_SECONDS * 1000)
     page, faults = context.new_page(), []
     page.on("pageerror", lambda error: faults.append(f"script: {error}"))
     page.on("dialog", lambda dialog: (faults.append(f"alert: {dialog.message}"), dialog.dismiss()))

@@ -1,4 +1,4 @@
-"""Three brokers with their consoles: open to everybody, or with logins, permissions and an audit topic."""
+"""Three brokers with their consoles: open to everybody, or with authentication, authorization and an audit topic."""
 
 from contextlib import contextmanager
 
@@ -45,7 +45,7 @@ def consoles(t, browser, secured=False, settings=None):
     cluster = Cluster("quorum", settings={**(SECURED if secured else OPEN), **(settings or {})})
     t.keep(*cluster.nodes)
     if secured:
-        # The harness asks for metadata without a login, so it keeps a listener of its own.
+        # The harness asks for metadata without authentication, so it keeps a listener of its own.
         for node in cluster.nodes:
             node.secured = f"127.0.0.1:{free_port()}"
             node.settings["listeners"] = f"PLAINTEXT://{node.bootstrap},CLIENTS://{node.secured}"

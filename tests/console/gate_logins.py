@@ -17,7 +17,7 @@ from web import Web, hold_forms
 from wire import Closed, Wire, int16
 
 MEMBER_PROOF, ACT_AS = 32001, 32016
-PLACES_OF_ADDRESS = 96
+SLOTS_OF_ADDRESS = 96
 SETTINGS = {"ringlog.audit.topic.events": "changes,denied", "ringlog.admin.user": "prometheus", "ringlog.admin.password": "prometheus",
             "ringlog.admin.probes.open": "true"}
 
@@ -63,8 +63,8 @@ def forms(t, browser, secured):
         web.sending(Cookie=f"{cookie['name']}={cookie['value']}").get("topics").says(401)
 
     with t.case("strangers at one address cannot take all places"), ExitStack() as stack:
-        statuses = hold_forms(stack, secured.cluster[1], "login", 2 * PLACES_OF_ADDRESS, "127.0.0.5")
-        assert statuses[:PLACES_OF_ADDRESS] == [100] * PLACES_OF_ADDRESS and 429 in statuses, statuses
+        statuses = hold_forms(stack, secured.cluster[1], "login", 2 * SLOTS_OF_ADDRESS, "127.0.0.5")
+        assert statuses[:SLOTS_OF_ADDRESS] == [100] * SLOTS_OF_ADDRESS and 429 in statuses, statuses
         web.basic("alice").get("topics").says(200)
         web.get("/health").says(200)
 
@@ -174,7 +174,7 @@ def members(t, node):
 
 
 def with_logins(broker):
-    """Adds a listener with logins to the open one."""
+    """Adds a listener with authentication to the open one."""
     broker.settings |= {"listeners": f"PLAINTEXT://{broker.bootstrap},SASL_PLAINTEXT://127.0.0.1:{free_port()}", "sasl.enabled.mechanisms": "PLAIN",
                         "listener.name.sasl_plaintext.plain.sasl.jaas.config": f"{MODULES}.plain.PlainLoginModule required {USERS};"}
     return broker

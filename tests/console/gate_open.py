@@ -1,4 +1,4 @@
-"""Who may open the console of a cluster without logins, and with which rights."""
+"""Access to the console of a cluster without authentication: which browsers get in, and with which rights."""
 
 from broker import free_port
 from shell import MODULES, Shell

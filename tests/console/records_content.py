@@ -5,7 +5,7 @@ import json
 
 from browser import MARKUP, assert_fits, assert_text, expect
 from records_page import Session, column, downloaded, find, go, lines, places, show
-from suite import PATIENCE_SECONDS, wait_until
+from suite import TIMEOUT_SECONDS, wait_until
 
 NUMBERS = '{"id":9007199254740993,"id":0.10000000000000000001,"a":1e400}'
 DEEP = "[" * 10_000 + "]" * 10_000
@@ -84,7 +84,7 @@ def transactions(t, page, cluster, tools):
             show(page, "records?topic=payments")
             go(page, page.get_by_label("Committed only"))
             assert fates() == [(None, "committed")] * 50
-        producer.communicate(b"\n", PATIENCE_SECONDS)
+        producer.communicate(b"\n", TIMEOUT_SECONDS)
 
     with t.case("a topic may end with a marker, which is no record"):
         wait_until(lambda: tools.ends("payments") == [419], "the last marker")

@@ -7,7 +7,7 @@ from contextlib import closing
 from pathlib import Path
 from urllib.parse import urlsplit
 
-from broker import PATIENCE_SECONDS
+from broker import TIMEOUT_SECONDS
 from browser import expect
 from suite import wait_until
 
@@ -88,7 +88,7 @@ class Session:
 
     def open(self, path):
         """The response, whose body is not read yet. Closing it closes the connection."""
-        connection = http.client.HTTPConnection(self.address, timeout=PATIENCE_SECONDS)
+        connection = http.client.HTTPConnection(self.address, timeout=TIMEOUT_SECONDS)
         connection.request("GET", f"/console/{path}", headers={"Cookie": self.cookie})
         response = connection.getresponse()
         # The response keeps the socket open.

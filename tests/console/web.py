@@ -8,7 +8,7 @@ from collections import namedtuple
 from contextlib import closing, contextmanager, suppress
 from urllib.parse import urlencode
 
-from broker import PATIENCE_SECONDS
+from broker import TIMEOUT_SECONDS
 from cluster import Cluster
 
 FORM = {"Content-Type": "application/x-www-form-urlencoded"}
@@ -25,7 +25,7 @@ class FarBroker(Cluster):
 
 def sent(broker, request, source="127.0.0.1"):
     """A connection to the admin port that has sent these bytes."""
-    connection = socket.create_connection((broker.host, broker.admin_port), PATIENCE_SECONDS, (source, 0))
+    connection = socket.create_connection((broker.host, broker.admin_port), TIMEOUT_SECONDS, (source, 0))
     with suppress(ConnectionError):
         connection.sendall(request)
     return connection
@@ -69,7 +69,7 @@ class Web:
         return self.sending(Cookie=answer.headers["Set-Cookie"].split(";")[0])
 
     def connect(self):
-        where = {"host": self.broker.host, "port": self.broker.admin_port, "timeout": PATIENCE_SECONDS,
+        where = {"host": self.broker.host, "port": self.broker.admin_port, "timeout": TIMEOUT_SECONDS,
                  "source_address": self.source and (self.source, 0)}
         return http.client.HTTPSConnection(**where, context=self.tls) if self.tls else http.client.HTTPConnection(**where)
 
@@ -100,7 +100,7 @@ class Web:
 
             def await_end():
                 # The tail says something at least every ten seconds.
-                for _ in range(PATIENCE_SECONDS // 5):
+                for _ in range(TIMEOUT_SECONDS // 5):
                     try:
                         if not response.readline():
                             return

@@ -12,7 +12,7 @@ import subprocess
 import time
 
 import wire
-from suite import CACHE, PATIENCE_SECONDS, command, wait_until
+from suite import CACHE, TIMEOUT_SECONDS, command, wait_until
 
 DATASET = CACHE / "dataset/packages.txt"
 CODECS = ["none", "gzip", "snappy", "lz4", "zstd"]
@@ -141,7 +141,7 @@ def read_as_group(broker, topic, group, halves):
         for member in members:
             member.terminate()
         for member in members:
-            member.wait(PATIENCE_SECONDS)
+            member.wait(TIMEOUT_SECONDS)
     digests, counts = {}, {}
     for path in outputs:
         with open(path, "rb") as lines:

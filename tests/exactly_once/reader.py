@@ -16,7 +16,7 @@ from confluent_kafka.admin import AdminClient, OffsetSpec
 
 BOOTSTRAP, PARTITIONS, RECORDS = sys.argv[1], int(sys.argv[2]), int(sys.argv[3])
 COPIERS = sys.argv[4:]
-PATIENCE_SECONDS = 120
+TIMEOUT_SECONDS = 120
 PROGRESS_SECONDS = 0.2
 # With connections on demand, librdkafka sometimes makes no further attempt after it has lost its last one.
 CONNECTING = {"bootstrap.servers": BOOTSTRAP, "enable.sparse.connections": False}
@@ -67,7 +67,7 @@ class Offsets(threading.Thread):
 
 
 class Copies:
-    """What was read of one partition of copies."""
+    """The records that were read from one partition of copies."""
 
     def __init__(self, topic, partition):
         self.name = f"{topic}-{partition}"
@@ -88,7 +88,7 @@ class Copies:
 
 def ends(partitions):
     """The ends of the partitions, when no transaction is open."""
-    admin, until = AdminClient({"bootstrap.servers": BOOTSTRAP}), time.monotonic() + PATIENCE_SECONDS
+    admin, until = AdminClient({"bootstrap.servers": BOOTSTRAP}), time.monotonic() + TIMEOUT_SECONDS
     while True:
         found = []
         for level in [IsolationLevel.READ_COMMITTED, IsolationLevel.READ_UNCOMMITTED]:
@@ -104,7 +104,7 @@ def ends(partitions):
 def last_offsets(copier):
     """Asks with a new client. One that has seen the kills may never find the coordinator again, and then has only its last answer."""
     client = Consumer({**CONNECTING, "group.id": f"{copier}-copier", "isolation.level": "read_committed"})
-    found = client.committed([TopicPartition("originals", partition) for partition in range(PARTITIONS)], PATIENCE_SECONDS / 4)
+    found = client.committed([TopicPartition("originals", partition) for partition in range(PARTITIONS)], TIMEOUT_SECONDS / 4)
     client.close()
     return [at.error or at.offset for at in found]
 
@@ -123,7 +123,7 @@ def main():
     until, last, printed = None, {}, 0.0
     while True:
         if is_ended.is_set() and until is None:
-            until, last = time.monotonic() + PATIENCE_SECONDS, ends(copies)
+            until, last = time.monotonic() + TIMEOUT_SECONDS, ends(copies)
         if until and all(copies[key].next_offset >= end for key, end in last.items()):
             break
         if until and time.monotonic() > until:

@@ -14,7 +14,7 @@ SECONDS = 10
 
 
 def found(bootstrap, name, topics, partitions):
-    """What stalls, as a text: the group or the transaction with this name, or a partition of these topics. None if all are served."""
+    """Describes the stall: the group or the transaction with this name, or a partition of these topics. None if all are served."""
     addresses = [(host, int(port)) for host, port in (address.split(":") for address in bootstrap.split(","))]
     checks = {"serves the group's offsets": (serves_offsets, name), "has completed the transaction": (has_settled, name)}
     checks |= {f"serves {topic}-{number}": (serves_records, topic, number) for topic in topics for number in range(partitions)}

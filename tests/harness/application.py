@@ -4,7 +4,7 @@ import signal
 import subprocess
 
 from broker import java
-from suite import PATIENCE_SECONDS, wait_until
+from suite import TIMEOUT_SECONDS, wait_until
 
 
 class Client:
@@ -39,7 +39,7 @@ class Client:
         self.await_end(0)
 
     def await_end(self, expected):
-        code = self.process.wait(PATIENCE_SECONDS)
+        code = self.process.wait(TIMEOUT_SECONDS)
         assert code == expected, f"the {self.name} has ended with {code}, expected {expected}: {self.tail()}"
 
     def tail(self):

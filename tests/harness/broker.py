@@ -31,10 +31,10 @@ os.environ |= {"RINGLOG_BOOTSTRAP": "", "RINGLOG_PROFILE": "", "XDG_CONFIG_HOME"
 
 # Limit for events that must happen at some time. It is not an expected duration: a shared machine may be several times slower than ours,
 # and stop for seconds.
-PATIENCE_SECONDS = 150
+TIMEOUT_SECONDS = 150
 READY = "ringlog ready:"  # the whole text, because "ready" is also part of "Address already in use"
-READY_SECONDS = PATIENCE_SECONDS  # for two cores that start JVMs; ringlog itself needs well below a second
-STOP_SECONDS = PATIENCE_SECONDS
+READY_SECONDS = TIMEOUT_SECONDS  # for two cores that start JVMs; ringlog itself needs well below a second
+STOP_SECONDS = TIMEOUT_SECONDS
 
 # A rebalance waits this long for further members. Kafka's default of 3 s would only slow down every group test.
 COMMON_SETTINGS = {"group.initial.rebalance.delay.ms": "300"}
@@ -69,7 +69,7 @@ def free_port():
 def suspend(process):
     """Sends SIGSTOP and waits until every thread has stopped. On a busy machine some threads run for milliseconds more."""
     process.send_signal(signal.SIGSTOP)
-    end = time.monotonic() + PATIENCE_SECONDS
+    end = time.monotonic() + TIMEOUT_SECONDS
     while not is_stopped(process):
         assert time.monotonic() < end, "SIGSTOP has no effect"
         time.sleep(0.001)
@@ -257,7 +257,7 @@ class Broker:
         return len(os.listdir(f"/proc/{self.process.pid}/fd"))
 
     def open_files(self):
-        """What each descriptor is, by its link in /proc. One that closes meanwhile is left out."""
+        """The target of each descriptor, by its link in /proc. One that closes meanwhile is left out."""
         found = {}
         for link in Path(f"/proc/{self.process.pid}/fd").iterdir():
             with suppress(FileNotFoundError):

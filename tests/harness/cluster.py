@@ -17,7 +17,7 @@ from collections import namedtuple
 from concurrent.futures import ThreadPoolExecutor
 
 import store as stores
-from broker import COMMON_SETTINGS, PATIENCE_SECONDS, RINGLOG, TARGET, Broker, free_port, java, suspend
+from broker import COMMON_SETTINGS, RINGLOG, TARGET, TIMEOUT_SECONDS, Broker, free_port, java, suspend
 from network import Network
 from suite import command, wait_until
 from wire import METADATA, Closed, Wire, int8, int16, int32, metadata_body, string
@@ -337,7 +337,7 @@ class Cluster:
                 return False
         return True
 
-    def await_in_sync(self, *topics, seconds=PATIENCE_SECONDS, replicas=None):
+    def await_in_sync(self, *topics, seconds=TIMEOUT_SECONDS, replicas=None):
         """Waits for complete ISRs and returns the time that it took."""
         began = time.monotonic()
         try:

@@ -106,7 +106,7 @@ def _processes(folder):
 
 
 def _thread_states(pid):
-    """What the kernel knows of each thread. It is there also where no debugger may attach."""
+    """The kernel's state of each thread. It is available also where no debugger may attach."""
     states = []
     for task in sorted(Path(f"/proc/{pid}/task").iterdir(), key=lambda task: int(task.name)):
         head, rest = (task / "stat").read_text().rsplit(")", 1)

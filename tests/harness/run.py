@@ -35,7 +35,7 @@ STEADY = ["tiered", "console", "administration", "storage/cleaning", "clients/ka
 GROUPS = {"sensitive": SENSITIVE, "steady": STEADY}
 # Suites mostly wait: for elections, sessions, timers and JVMs.
 BESIDE, BESIDE_STEADY = 3, 4
-# A suite that takes longer hangs. Several of its cases may each have used up their patience before.
+# A suite that takes longer hangs. Several of its cases may each have run into their timeout before.
 SUITE_SECONDS = {"quick": 1500, "thorough": 3 * 3600, "long": 9 * 3600}
 
 said = threading.Lock()

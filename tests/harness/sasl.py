@@ -1,4 +1,4 @@
-"""Logins as raw requests, for what client libraries do not do: other orders, bare tokens, wrong proofs."""
+"""SASL authentication as raw requests, for what client libraries do not do: other orders, bare tokens, wrong proofs."""
 
 import base64
 import hashlib

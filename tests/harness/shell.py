@@ -41,7 +41,7 @@ class Shell:
         return json.loads(self.text(words, *more, "--json"))
 
     def refused(self, words, *more, code=1):
-        """What a command says that must fail."""
+        """The error output of a command that must fail."""
         ended, out, err = self.run(words, *more)
         assert ended == code and not out, (words, ended, out, err)
         return err

@@ -16,10 +16,10 @@ import urllib.request
 from pathlib import Path
 
 import evidence
-from broker import PATIENCE_SECONDS, free_port, suspend
+from broker import TIMEOUT_SECONDS, free_port, suspend
 from suite import wait_until
 
-READY_SECONDS = PATIENCE_SECONDS
+READY_SECONDS = TIMEOUT_SECONDS
 ZOOKEEPER_JAR = "/usr/share/java/zookeeper.jar"  # its manifest names the other jars
 
 

@@ -11,7 +11,7 @@ import traceback
 from contextlib import contextmanager
 
 import evidence
-from broker import CACHE, PATIENCE_SECONDS, ROOT, SEED, TARGET, Broker
+from broker import CACHE, ROOT, SEED, TARGET, TIMEOUT_SECONDS, Broker
 
 
 class Suite:
@@ -116,7 +116,7 @@ class Skip(Exception):
     """Raised by a case that cannot run here. The reason is printed. With `CI=true` the case fails, because nobody reads that."""
 
 
-def wait_until(condition, what, seconds=PATIENCE_SECONDS, every=0.05):
+def wait_until(condition, what, seconds=TIMEOUT_SECONDS, every=0.05):
     """Polls until another process has reached the condition. A failure names `what`."""
     end = time.monotonic() + seconds
     while True:
@@ -129,7 +129,7 @@ def wait_until(condition, what, seconds=PATIENCE_SECONDS, every=0.05):
         time.sleep(every)
 
 
-def command(line, *, input=None, timeout=2 * PATIENCE_SECONDS, check=True):
+def command(line, *, input=None, timeout=2 * TIMEOUT_SECONDS, check=True):
     """Runs a command. Returns exit code, stdout and stderr as text."""
     code, out, err = _finished(line, timeout, input=input)
     if code is None or (check and code != 0):
@@ -160,4 +160,4 @@ def closed_pipe():
     return reader.stdin
 
 
-__all__ = ["CACHE", "PATIENCE_SECONDS", "ROOT", "SEED", "TARGET", "Skip", "Suite", "closed_pipe", "command", "wait_until"]
+__all__ = ["CACHE", "ROOT", "SEED", "TARGET", "TIMEOUT_SECONDS", "Skip", "Suite", "closed_pipe", "command", "wait_until"]

@@ -7,7 +7,7 @@ import subprocess
 import tempfile
 from pathlib import Path
 
-from suite import PATIENCE_SECONDS, wait_until
+from suite import TIMEOUT_SECONDS, wait_until
 
 
 class Terminal:
@@ -24,7 +24,7 @@ class Terminal:
         line = ["tmux", "-S", self.home / "socket", *words]
         environment = {name: value for name, value in os.environ.items() if name != "TMUX"}
         done = subprocess.run(list(map(str, line)), stdin=subprocess.DEVNULL, capture_output=True, check=True, env=environment,
-                              timeout=PATIENCE_SECONDS)
+                              timeout=TIMEOUT_SECONDS)
         return done.stdout.decode(errors="replace")
 
     def start(self, line):
@@ -50,7 +50,7 @@ class Terminal:
         self._tmux("send-keys", key)
 
     def screen(self, colours=False):
-        """What the terminal shows, with the lines that have scrolled away. `colours`: with their escape sequences."""
+        """The text on the terminal, with the lines that have scrolled away. `colours`: with their escape sequences."""
         return self._tmux("capture-pane", "-p", "-J", "-S", "-", *(["-e"] if colours else [])).rstrip()
 
     def record(self):

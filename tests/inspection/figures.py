@@ -5,7 +5,7 @@ import subprocess
 from collections import defaultdict
 
 from shell import rows
-from suite import PATIENCE_SECONDS, closed_pipe, wait_until
+from suite import TIMEOUT_SECONDS, closed_pipe, wait_until
 
 FORGED, ESCAPED = "named\nINVENTED\x1b[2J\x9b", r"named\nINVENTED\u{1b}[2J\u{9b}"
 
@@ -56,7 +56,7 @@ def rates(t, cluster, admin):
 
     with t.case("--watch ends quietly when its reader has gone"):
         line = admin.line("topic list --watch --interval 100ms")
-        done = subprocess.run(line, stdout=closed_pipe(), stderr=subprocess.PIPE, timeout=PATIENCE_SECONDS)
+        done = subprocess.run(line, stdout=closed_pipe(), stderr=subprocess.PIPE, timeout=TIMEOUT_SECONDS)
         assert (done.returncode, done.stderr) == (0, b""), done
         assert "with a unit" in admin.refused("topic list --watch --interval 5", code=2)
 

@@ -1,4 +1,4 @@
-"""The commands with which an operator looks at a cluster, on three brokers with logins and permissions. Kafka's tools must agree."""
+"""The commands with which an operator looks at a cluster, on three brokers with authentication and authorization. Kafka's tools must agree."""
 
 import sys
 from pathlib import Path

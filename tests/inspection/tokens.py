@@ -16,7 +16,7 @@ def run(t, cluster, admin, users):
     job = Shell(alice.bootstrap, file)
 
     with t.case("a refused token leaves no file"):
-        assert "need a login" in admin.refused("token create --output", file)
+        assert "require authentication" in admin.refused("token create --output", file)
         assert "CREATE_TOKENS" in bob.refused("token create --owner User:alice --output", file)
         assert "expected User:NAME" in alice.refused("token create --renewer bob --output", file, code=2)
         assert not file.exists() and alice.json("token list") == []

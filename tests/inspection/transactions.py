@@ -7,7 +7,7 @@ from datetime import datetime
 from pathlib import Path
 
 from shell import Shell, rows
-from suite import CACHE, PATIENCE_SECONDS, command, wait_until
+from suite import CACHE, TIMEOUT_SECONDS, command, wait_until
 from terminal import Terminal
 
 TOOL = "TransactionsCommand"
@@ -20,7 +20,7 @@ def transaction(shell, name, topic):
     with subprocess.Popen(line, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True) as process:
         try:
             assert process.stdout.readline() == "open\n"
-            yield lambda: process.communicate("\n", PATIENCE_SECONDS)[0].strip()
+            yield lambda: process.communicate("\n", TIMEOUT_SECONDS)[0].strip()
         finally:
             process.kill()
 

@@ -5,9 +5,9 @@ from itertools import pairwise
 
 from broker import free_port
 from shell import Shell
-from suite import PATIENCE_SECONDS, wait_until
+from suite import TIMEOUT_SECONDS, wait_until
 
-WAIT = f"cluster health --wait {PATIENCE_SECONDS}s --interval 100ms"
+WAIT = f"cluster health --wait {TIMEOUT_SECONDS}s --interval 100ms"
 
 
 def await_reasons(shell, *codes):
@@ -53,8 +53,8 @@ def run(t, cluster, admin, stranger):
             with admin.started(WAIT) as (waiting, said):
                 wait_until(lambda: "ringlog: waiting: brokers that are down or fenced" in said(), "--wait to tell its reason")
                 cluster[victim].start()
-                assert waiting.wait(2 * PATIENCE_SECONDS) == 0 and "healthy" in said(), said()
-            views = [cluster.metadata("orders", of=node, timeout=PATIENCE_SECONDS).partitions.values() for node in cluster.nodes]
+                assert waiting.wait(2 * TIMEOUT_SECONDS) == 0 and "healthy" in said(), said()
+            views = [cluster.metadata("orders", of=node, timeout=TIMEOUT_SECONDS).partitions.values() for node in cluster.nodes]
             assert any(view and all(victim in partition.isr for partition in view) for view in views), views
             wait_until(lambda: statuses()[-1] == "healthy", "--watch to report the recovery")
             verdicts = [line for line in watched() if line.startswith('{"')]

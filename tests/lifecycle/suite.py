@@ -14,7 +14,7 @@ import evidence
 import exposition
 import probes
 from broker import READY, ROOT, free_port
-from suite import PATIENCE_SECONDS, TARGET, Skip, command, wait_until
+from suite import TARGET, TIMEOUT_SECONDS, Skip, command, wait_until
 from wire import Wire
 
 
@@ -35,7 +35,7 @@ def consume_as_group(broker, topic, group, count):
     member = subprocess.Popen(["kcat", "-b", broker.bootstrap, "-q", "-c", str(count), "-X", "auto.offset.reset=earliest", "-G", group, topic],
                               stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.PIPE)
     try:
-        out, err = member.communicate(timeout=PATIENCE_SECONDS)
+        out, err = member.communicate(timeout=TIMEOUT_SECONDS)
     except subprocess.TimeoutExpired:
         evidence.keep_stacks(f"group {group}")
         member.kill()
@@ -111,7 +111,7 @@ def run(t):
         if TARGET == "kafka":
             raise Skip("Kafka has other messages")
         second = subprocess.run(broker.ringlog_command(port=free_port(), admin_port=free_port()), stdin=subprocess.DEVNULL,
-                                stdout=subprocess.PIPE, stderr=subprocess.STDOUT, timeout=PATIENCE_SECONDS)
+                                stdout=subprocess.PIPE, stderr=subprocess.STDOUT, timeout=TIMEOUT_SECONDS)
         said = second.stdout.decode()
         assert second.returncode != 0, said
         assert str(broker.data_dir) in said and "panicked" not in said, said
@@ -122,7 +122,7 @@ def run(t):
         if TARGET == "kafka":
             raise Skip("Kafka has other messages")
         second = subprocess.run(broker.ringlog_command(data_dir=broker.home / "other", admin_port=free_port()), stdin=subprocess.DEVNULL,
-                                stdout=subprocess.PIPE, stderr=subprocess.STDOUT, timeout=PATIENCE_SECONDS)
+                                stdout=subprocess.PIPE, stderr=subprocess.STDOUT, timeout=TIMEOUT_SECONDS)
         said = second.stdout.decode()
         assert second.returncode != 0 and str(broker.port) in said and "panicked" not in said, said
 
@@ -131,7 +131,7 @@ def run(t):
             raise Skip("Kafka has other messages")
         second = subprocess.run([*broker.ringlog_command(data_dir=broker.home / "other", port=free_port(), admin_port=free_port()),
                                  "--set", "num.partitions=many"], stdin=subprocess.DEVNULL,
-                                stdout=subprocess.PIPE, stderr=subprocess.STDOUT, timeout=PATIENCE_SECONDS)
+                                stdout=subprocess.PIPE, stderr=subprocess.STDOUT, timeout=TIMEOUT_SECONDS)
         said = second.stdout.decode()
         assert second.returncode != 0 and "num.partitions" in said and "panicked" not in said, said
 
@@ -180,7 +180,7 @@ def run(t):
             assert list((broker.home / "configured").glob("made-*")), "log.dirs was not used"
         finally:
             process.terminate()
-            process.wait(PATIENCE_SECONDS)
+            process.wait(TIMEOUT_SECONDS)
 
     with t.case("a listener without a host serves every interface and advertises the machine's name"):
         if TARGET == "kafka":
@@ -195,15 +195,15 @@ def run(t):
             interfaces = Path("/proc/net/if_inet6")
             has_ipv6 = interfaces.exists() and "00000000000000000000000000000001 " in interfaces.read_text()
             for loopback in ["127.0.0.1", "::1"] if has_ipv6 else ["127.0.0.1"]:
-                socket.create_connection((loopback, port), PATIENCE_SECONDS).close()
+                socket.create_connection((loopback, port), TIMEOUT_SECONDS).close()
             told = json.loads(command(["kcat", "-b", f"127.0.0.1:{port}", "-L", "-J"])[1])["brokers"][0]["name"]
             host, _, told_port = told.rpartition(":")
             assert told_port == str(port) and (host == socket.gethostname() or host.startswith(socket.gethostname() + ".")), told
-            assert said.read_text().count("need no login") == 1 and f"PLAINTEXT://:{port}" in said.read_text(), said.read_text()
-            assert "need no login" not in broker.output(), "a warning for a broker that only this machine reaches"
+            assert said.read_text().count("need no authentication") == 1 and f"PLAINTEXT://:{port}" in said.read_text(), said.read_text()
+            assert "need no authentication" not in broker.output(), "a warning for a broker that only this machine reaches"
         finally:
             process.terminate()
-            process.wait(PATIENCE_SECONDS)
+            process.wait(TIMEOUT_SECONDS)
 
     with t.case("the epoll driver: produce, consume, group, restart"):
         epoll = t.broker({"ringlog.io.backend": "epoll"})

@@ -4,7 +4,7 @@ import re
 import urllib.request
 
 from prometheus import program
-from suite import PATIENCE_SECONDS, ROOT, command
+from suite import ROOT, TIMEOUT_SECONDS, command
 
 # A family in the broker's code: its name, and then its help.
 DECLARED = re.compile(r'"([a-z_]+)",\s*"[A-Z0-9][^"]*\."')
@@ -13,7 +13,7 @@ DECLARED = re.compile(r'"([a-z_]+)",\s*"[A-Z0-9][^"]*\."')
 def scrape(broker, accept=None):
     """Content type and text."""
     request = urllib.request.Request(f"http://127.0.0.1:{broker.admin_port}/metrics", headers={"Accept": accept} if accept else {})
-    with urllib.request.urlopen(request, timeout=PATIENCE_SECONDS) as answer:
+    with urllib.request.urlopen(request, timeout=TIMEOUT_SECONDS) as answer:
         return answer.headers["Content-Type"], answer.read().decode()
 
 

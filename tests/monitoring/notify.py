@@ -4,7 +4,7 @@ import socket
 
 from broker import Broker, free_port
 from cluster import STEADY
-from suite import PATIENCE_SECONDS, wait_until
+from suite import TIMEOUT_SECONDS, wait_until
 
 
 class Service(Broker):
@@ -12,7 +12,7 @@ class Service(Broker):
         super().__init__({**STEADY, **(settings or {})}, name="service")
         self.notify_socket = str(self.home / "notify")
         self.manager = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
-        self.manager.settimeout(PATIENCE_SECONDS)
+        self.manager.settimeout(TIMEOUT_SECONDS)
 
     def ringlog_command(self):
         return ["env", f"NOTIFY_SOCKET={self.notify_socket}", *super().ringlog_command()]

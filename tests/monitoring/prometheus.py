@@ -9,7 +9,7 @@ import urllib.request
 
 from application import Client
 from broker import free_port
-from suite import CACHE, PATIENCE_SECONDS, ROOT, wait_until
+from suite import CACHE, ROOT, TIMEOUT_SECONDS, wait_until
 
 SHIPPED = ROOT / "deploy/monitoring"
 RULES = SHIPPED / "alerts.yml"
@@ -39,7 +39,7 @@ class Prometheus(Client):
             self.lines()  # fails if it has ended
             url = f"http://{self.address}/api/v1/{path}?{urllib.parse.urlencode(parameters)}"
             try:
-                with urllib.request.urlopen(url, timeout=PATIENCE_SECONDS) as response:
+                with urllib.request.urlopen(url, timeout=TIMEOUT_SECONDS) as response:
                     return json.load(response)
             except urllib.error.HTTPError as refused:
                 assert refused.code == 503, f"{parameters}: {refused.read().decode()}"

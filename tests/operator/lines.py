@@ -6,7 +6,7 @@ import re
 import struct
 import subprocess
 
-from broker import PATIENCE_SECONDS, RINGLOG, free_port
+from broker import RINGLOG, TIMEOUT_SECONDS, free_port
 from suite import command, wait_until
 from wire import FETCH, Wire, batch, int8, int32, int64, record, request, string
 
@@ -110,7 +110,7 @@ def fatal_errors(t, broker):
         for line, says in [(second, str(broker.data_dir)), (bad, "num.partitions")]:
             for kind in ["text", "json"]:
                 done = subprocess.run(line, check=False, stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE,
-                                      timeout=PATIENCE_SECONDS, env={**os.environ, "RINGLOG_LOG": kind, "RUST_LOG": "net=warn"})
+                                      timeout=TIMEOUT_SECONDS, env={**os.environ, "RINGLOG_LOG": kind, "RUST_LOG": "net=warn"})
                 said = done.stderr.decode().splitlines()
                 assert done.returncode == 1 and said, said
                 if kind == "json":

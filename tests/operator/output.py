@@ -5,7 +5,7 @@ import os
 import signal
 import subprocess
 
-from broker import PATIENCE_SECONDS, free_port
+from broker import TIMEOUT_SECONDS, free_port
 from suite import wait_until
 from wire import Closed, Wire
 
@@ -55,7 +55,7 @@ def goes_on(t, output, store, log):
             wait_until(lambda: serves(broker.address) or process.poll() is not None, "the broker to serve")
             assert process.poll() is None, f"the broker ended with {process.returncode}"
             process.send_signal(signal.SIGTERM)
-            assert process.wait(PATIENCE_SECONDS) == 0, f"the broker ended with {process.returncode}"
+            assert process.wait(TIMEOUT_SECONDS) == 0, f"the broker ended with {process.returncode}"
         finally:
             process.kill()
             process.wait()

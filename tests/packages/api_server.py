@@ -8,7 +8,7 @@ import ssl
 import subprocess
 
 import evidence
-from broker import PATIENCE_SECONDS, free_port
+from broker import TIMEOUT_SECONDS, free_port
 from certificates import Certificates
 from conda_forge import tool
 from suite import command, wait_until
@@ -52,7 +52,7 @@ class ApiServer:
     def _ask(self, method, path, body=None, kind="application/json"):
         trust = ssl.create_default_context(cafile=self.home / "ca.pem")
         trust.verify_flags &= ~ssl.VERIFY_X509_STRICT  # the authority of the tests names no key usage
-        with contextlib.closing(http.client.HTTPSConnection("127.0.0.1", self.port, timeout=PATIENCE_SECONDS, context=trust)) as connection:
+        with contextlib.closing(http.client.HTTPSConnection("127.0.0.1", self.port, timeout=TIMEOUT_SECONDS, context=trust)) as connection:
             connection.request(method, path, body, {"Authorization": f"Bearer {self.token}", "Content-Type": kind})
             answer = connection.getresponse()
             return answer, answer.read()

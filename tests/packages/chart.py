@@ -6,9 +6,9 @@ import http.client
 import json
 import re
 
-from broker import PATIENCE_SECONDS
+from broker import TIMEOUT_SECONDS
 from certificates import PASSWORD, Certificates
-from containers import PATIENT, Containers, info, read, round_trip
+from containers import LONG_TIMEOUTS, Containers, info, read, round_trip
 from suite import ROOT
 
 CHART = ROOT / "deploy/helm/ringlog"
@@ -18,7 +18,7 @@ PATHS = {"ConfigMap": f"{CORE}/configmaps", "Secret": f"{CORE}/secrets", "Servic
 DOMAIN = "ringlog.shop.svc.cluster.local"
 SECURED = {"tls": {"secretName": "tls"}, "login": {"secretName": "first"}, "external": {"domain": "example.org"},
            "config": {"message.max.bytes": 2_000_000, "auto.create.topics.enable": False},
-           "env": [{"name": name, "value": value} for name, value in PATIENT.items()]}
+           "env": [{"name": name, "value": value} for name, value in LONG_TIMEOUTS.items()]}
 OTHER = {"replicas": 4, "voters": 1, "clusterSecretName": "own", "tls": {"secretName": "tls", "combinedKey": "both.pem"},
          "image": {"repository": "registry.example.org/ringlog", "tag": "1", "pullSecrets": ["registry"]}, "storage": {"className": "fast"},
          "external": {"domain": "example.org", "annotations": {"a": "b"}}, "podAnnotations": {"a": "b"}, "nodeSelector": {"a": "b"},
@@ -139,7 +139,7 @@ def await_readiness(pod, spec):
     [port] = [port["containerPort"] for port in container["ports"] if port["name"] == probe["port"]]
 
     def is_ready():
-        with contextlib.suppress(OSError), contextlib.closing(http.client.HTTPConnection(pod.address, port, PATIENCE_SECONDS)) as connection:
+        with contextlib.suppress(OSError), contextlib.closing(http.client.HTTPConnection(pod.address, port, TIMEOUT_SECONDS)) as connection:
             connection.request("GET", probe["path"])
             return connection.getresponse().status == 200
 

@@ -5,7 +5,7 @@ import re
 import shutil
 
 from conda_forge import tool
-from containers import PATIENT, Containers, info, round_trip
+from containers import LONG_TIMEOUTS, Containers, info, round_trip
 from suite import ROOT, command, wait_until
 
 
@@ -23,7 +23,7 @@ def run(t, image, home):
             for service, node in zip(services, nodes, strict=True):
                 assert [service["image"]] == node.image.of_docker["RepoTags"]
                 [profile] = [option.split("=")[1] for option in service["security_opt"] if option.startswith("seccomp=")]
-                node.seccomp, node.env = json.loads((project / profile).read_text()), service["environment"] | PATIENT
+                node.seccomp, node.env = json.loads((project / profile).read_text()), service["environment"] | LONG_TIMEOUTS
                 node.volumes = [volume["target"] for volume in service["volumes"]] if service["read_only"] else None
                 [published] = [port["published"] for port in service["ports"] if port["target"] == 9092]
                 assert node.env["KAFKA_ADVERTISED_LISTENERS"].endswith(f"HOST://localhost:{published}")

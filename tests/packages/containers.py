@@ -22,7 +22,7 @@ NOT_IN_DOCKER = {"io_uring_setup", "pidfd_getfd"}
 # As the default profile of Docker, as far as a broker notices.
 RUNTIME_DEFAULT = {"syscalls": [rule | {"action": "SCMP_ACT_ERRNO"} if NOT_IN_DOCKER & {*rule["names"]} else rule for rule in PROFILE["syscalls"]]}
 # Compilers and simulations run beside this suite.
-PATIENT = {"KAFKA_BROKER_SESSION_TIMEOUT_MS": "9000", "KAFKA_CONTROLLER_QUORUM_FETCH_TIMEOUT_MS": "3000"}
+LONG_TIMEOUTS = {"KAFKA_BROKER_SESSION_TIMEOUT_MS": "9000", "KAFKA_CONTROLLER_QUORUM_FETCH_TIMEOUT_MS": "3000"}
 
 
 def need_root():

@@ -7,7 +7,7 @@ import socket
 import subprocess
 
 import evidence
-from broker import PATIENCE_SECONDS, STOP_SECONDS
+from broker import STOP_SECONDS, TIMEOUT_SECONDS
 from containers import ENTER, need_root, read, round_trip
 from suite import command, wait_until
 
@@ -53,7 +53,7 @@ class Machine:
         return self.run("test", "-e", path, check=False)[0] == 0
 
     def calls(self):
-        """What systemctl was asked since the last time."""
+        """The calls of systemctl since the last time."""
         calls = self.shared / "calls"
         lines = calls.read_text().splitlines()
         calls.write_text("")
@@ -72,7 +72,7 @@ class Machine:
         with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as manager, open(self.home / "broker.txt", "ab") as log:
             manager.bind(str(notify))
             notify.chmod(0o666)
-            manager.settimeout(PATIENCE_SECONDS)
+            manager.settimeout(TIMEOUT_SECONDS)
             self.broker = subprocess.Popen([*self.inside, *ENTER, json.dumps(wanted)], stdin=subprocess.DEVNULL, stdout=log, stderr=log)
             while b"READY=1" not in manager.recv(65536).split(b"\n"):
                 pass

@@ -6,7 +6,7 @@ from pathlib import Path
 from broker import STOP_SECONDS
 from certificates import PASSWORD, Certificates
 from cluster import Metadata
-from containers import PATIENT, Containers, info, read, round_trip
+from containers import LONG_TIMEOUTS, Containers, info, read, round_trip
 from suite import command
 from wire import Wire
 
@@ -83,7 +83,7 @@ def run(t, image):
 
     with t.case("Kafka's example for one node; flags beat variables, which beat the mounted file"), Containers(image(), ["broker"]) as [one]:
         one.write("/mnt/shared/config/server.properties", "node.id=7\nnum.partitions=2\nlog.retention.hours=3\nmessage.max.bytes=4000\n")
-        one.env = SINGLE | PATIENT | {"KAFKA_NUM_PARTITIONS": "5", "KAFKA_MESSAGE_MAX_BYTES": "5000", "KAFKA_PORT": "tcp://10.0.0.1:9092"}
+        one.env = SINGLE | LONG_TIMEOUTS | {"KAFKA_NUM_PARTITIONS": "5", "KAFKA_MESSAGE_MAX_BYTES": "5000", "KAFKA_PORT": "tcp://10.0.0.1:9092"}
         one.start("--set", "message.max.bytes=6000").ready()
         round_trip(one, "-b", "broker:19092")
         assert info(one)["cluster_id"] == CLUSTER_ID
@@ -99,7 +99,7 @@ def run(t, image):
     names = [f"kafka-{node}" for node in [1, 2, 3, 4]]
     with t.case("Kafka's example for three nodes is one cluster, which a fourth joins by its id"), Containers(image(), names) as [*nodes, late]:
         for node, container in enumerate(nodes, 1):
-            container.env = of_three(node) | PATIENT
+            container.env = of_three(node) | LONG_TIMEOUTS
             container.start("--set", "default.replication.factor=3")
         for container in nodes:
             container.healthy(container.image.config["Healthcheck"]["Test"])
@@ -109,7 +109,7 @@ def run(t, image):
         assert info(nodes[0], "-b", "kafka-3:19092")["cluster_id"] == CLUSTER_ID
         assert brokers(nodes[0]) == ["localhost:29092", "localhost:39092", "localhost:49092"]
         nodes[0].stop()
-        late.env = of_three(4) | PATIENT | {"KAFKA_PROCESS_ROLES": "broker", "KAFKA_CONTROLLER_QUORUM_VOTERS": "2@kafka-2:9093,3@kafka-3:9093"}
+        late.env = of_three(4) | LONG_TIMEOUTS | {"KAFKA_PROCESS_ROLES": "broker", "KAFKA_CONTROLLER_QUORUM_VOTERS": "2@kafka-2:9093,3@kafka-3:9093"}
         assert read(late.start().ready(), len(lines), "-b", "kafka-4:19092") == lines
 
     with t.case("Kafka's example with keystores and files of passwords"), Containers(image(), ["broker"]) as [one]:
@@ -128,7 +128,7 @@ def run(t, image):
 
 
 def secured(container, variables, address, *properties):
-    container.env = variables | PATIENT
+    container.env = variables | LONG_TIMEOUTS
     target = ["-b", address, *container.command_config(*properties)]
     container.start().healthy(container.image.config["Healthcheck"]["Test"])
     round_trip(container, *target)

@@ -119,7 +119,7 @@ def causes(t, broker, at):
         ("TLS_NOT_OFFERED", "PLAINTEXT", trust, "", "PLAINTEXT"),
         ("LOGIN_REQUIRED", "SASL_PLAINTEXT", [], "", "SCRAM-SHA-512"),
         ("LOGIN_REQUIRED", "SASL_SSL", trust, "", "--user"),
-        ("LOGIN_NOT_OFFERED", "PLAINTEXT", login, PASSWORD, "no logins"),
+        ("LOGIN_NOT_OFFERED", "PLAINTEXT", login, PASSWORD, "no SASL authentication"),
         ("SASL_AUTHENTICATION_FAILED", "SASL_PLAINTEXT", login, "guessed", "password"),
         ("UNSUPPORTED_SASL_MECHANISM", "SASL_PLAINTEXT", [*login, "--mechanism", "plain"], PASSWORD, "SCRAM-SHA-512"),
         ("UNKNOWN_AUTHORITY", "SSL", ["--ca", broker.home / "foreign-ca.pem"], "", "--ca"),

@@ -1,4 +1,4 @@
-"""`ringlog copy` with three brokers of which one dies, with a login, and with Apache Kafka."""
+"""`ringlog copy` with three brokers of which one dies, with authentication, and with Apache Kafka."""
 
 import signal
 import subprocess
@@ -6,7 +6,7 @@ import subprocess
 from broker import Broker, free_port
 from cluster import STEADY, Cluster
 from copying import assert_equal, fill
-from suite import PATIENCE_SECONDS, wait_until
+from suite import TIMEOUT_SECONDS, wait_until
 from tools import Tools
 
 LOGIN = "org.apache.kafka.common.security.plain.PlainLoginModule required"
@@ -29,7 +29,7 @@ def failover(t, cluster):
                 wait_until(lambda: copying.poll() is not None or sum(tools.ends("busy-2")) >= 9000, "the copy to catch up")
             finally:
                 copying.send_signal(signal.SIGINT)
-            said = copying.communicate(timeout=PATIENCE_SECONDS)
+            said = copying.communicate(timeout=TIMEOUT_SECONDS)
         assert copying.returncode == 0 and b"warning" not in said[1], said
         survivors = Tools(",".join(node.bootstrap for node in cluster.nodes if node.alive))
         assert_equal(survivors.content("busy"), survivors.content("busy-2"))
@@ -71,7 +71,7 @@ def unreplicated(t, here):
             wait_until(lambda: commits() >= before + 2, "the next run to announce the batch again")
         finally:
             follower.resume()
-        assert second.wait(PATIENCE_SECONDS) == 0
+        assert second.wait(TIMEOUT_SECONDS) == 0
         assert_equal(here.content("lagging"), there.content("lagging"))
 
 
@@ -128,7 +128,7 @@ def kafkas_transactions(t, here, kafka):
     with t.case("copy leaves out the aborted transactions of Apache Kafka"):
         there.create("ledger")
         with there.transactions("ledger") as producer:
-            producer.communicate(b"\n", PATIENCE_SECONDS)
+            producer.communicate(b"\n", TIMEOUT_SECONDS)
         wait_until(lambda: there.ends("ledger") == [419], "the markers")
         there.ringlog("copy", "ledger", "kafkas-ledger", "--to-bootstrap", here.bootstrap)
         assert_equal(there.content("ledger"), here.content("kafkas-ledger"))

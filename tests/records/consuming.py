@@ -4,7 +4,7 @@ import json
 import subprocess
 import time
 
-from suite import PATIENCE_SECONDS, wait_until
+from suite import TIMEOUT_SECONDS, wait_until
 from tools import timed
 
 MINUTE = 60_000
@@ -102,13 +102,13 @@ def topics(t, tools):
 
     with t.case("consume waits for a topic with a new name, or with the next number"):
         for topic in ["wxyz", "wxyz-2"]:
-            line = tools.line("consume", topic, "-n", "1", "--timeout-ms", PATIENCE_SECONDS * 1000)
+            line = tools.line("consume", topic, "-n", "1", "--timeout-ms", TIMEOUT_SECONDS * 1000)
             with subprocess.Popen(line, stdout=subprocess.PIPE, stderr=subprocess.PIPE) as early:
                 try:
                     said = early.stderr.readline()
                     assert b"trying again" in said, said
                     tools.ringlog("produce", topic, input=b"first\n")
-                    assert (early.communicate(timeout=PATIENCE_SECONDS)[0], early.returncode) == (b"first\n", 0)
+                    assert (early.communicate(timeout=TIMEOUT_SECONDS)[0], early.returncode) == (b"first\n", 0)
                 finally:
                     early.kill()
 
@@ -132,7 +132,7 @@ def transactions(t, tools):
         with t.case("the last N are records, not markers or aborted ones"):
             assert read("-o", "-7", "--isolation-level", "committed") == committed[-7:]
             assert read("-o", "-7") == everything[-7:]
-        producer.communicate(b"\n", PATIENCE_SECONDS)
+        producer.communicate(b"\n", TIMEOUT_SECONDS)
 
 
 def run(t, tools):

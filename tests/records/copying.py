@@ -8,7 +8,7 @@ import threading
 import time
 
 from proxy import Proxy
-from suite import PATIENCE_SECONDS, SEED, wait_until
+from suite import SEED, TIMEOUT_SECONDS, wait_until
 from tools import Tools, finished, timed
 from wire import PRODUCE, Wire, batches
 
@@ -29,7 +29,7 @@ class Killer(Proxy):
         try:
             self.process = subprocess.Popen(line, stderr=subprocess.DEVNULL)
             self.started.set()
-            assert self.process.wait(PATIENCE_SECONDS) == -signal.SIGKILL
+            assert self.process.wait(TIMEOUT_SECONDS) == -signal.SIGKILL
         finally:
             self.api_key = None
 
@@ -138,7 +138,7 @@ def doubts(t, here):
                 wait_until(lambda: here.ends("followed") == [1, 2], "the new record")
             finally:
                 following.send_signal(signal.SIGINT)
-            assert json.loads(following.communicate(timeout=PATIENCE_SECONDS)[0])["records"] == 3 and following.returncode == 0
+            assert json.loads(following.communicate(timeout=TIMEOUT_SECONDS)[0])["records"] == 3 and following.returncode == 0
 
 
 def transactions(t, here, source_broker):
@@ -148,7 +148,7 @@ def transactions(t, here, source_broker):
             wait_until(lambda: here.ends("ledger") == [418], "the markers")
             assert b"stops before open transactions" in finished(here.line("copy", "ledger", "ledger-2")).stderr
             assert here.ends("ledger-2") == [205]
-            producer.communicate(b"\n", PATIENCE_SECONDS)
+            producer.communicate(b"\n", TIMEOUT_SECONDS)
         wait_until(lambda: here.ends("ledger") == [419], "the last marker")
         here.ringlog("copy", "ledger", "ledger-2")
         assert_equal(here.content("ledger"), here.content("ledger-2"))

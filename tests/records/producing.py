@@ -2,7 +2,7 @@
 
 import subprocess
 
-from suite import PATIENCE_SECONDS
+from suite import TIMEOUT_SECONDS
 
 WITHOUT_TIME = r"%K %S %k %s %h\n"
 
@@ -63,7 +63,7 @@ def refusals(t, tools):
         with subprocess.Popen(tools.line("produce", "keyed"), stdin=subprocess.PIPE, stderr=subprocess.PIPE) as typing:
             typing.stdin.write(b"keyless\n")
             typing.stdin.flush()
-            assert typing.wait(PATIENCE_SECONDS) == 1 and b"0 records written" in typing.stderr.read()
+            assert typing.wait(TIMEOUT_SECONDS) == 1 and b"0 records written" in typing.stderr.read()
 
 
 def large(t, tools):

@@ -1,4 +1,4 @@
-"""What `consume` and long work show on a terminal (tmux)."""
+"""The output of `consume` and of long-running commands on a terminal (tmux)."""
 
 import json
 import re

@@ -5,14 +5,14 @@ import subprocess
 from pathlib import Path
 
 from broker import RINGLOG
-from suite import CACHE, PATIENCE_SECONDS
+from suite import CACHE, TIMEOUT_SECONDS
 
 # Everything of a record that a copy keeps. Lengths distinguish null (-1) from empty.
 KEPT = r"%T %K %S %k %s %h\n"
 
 
 def finished(line, input=b"", code=0):
-    done = subprocess.run(list(map(str, line)), input=input, capture_output=True, timeout=PATIENCE_SECONDS)
+    done = subprocess.run(list(map(str, line)), input=input, capture_output=True, timeout=TIMEOUT_SECONDS)
     assert done.returncode == code, (line, done.returncode, done.stderr[-800:])
     return done
 

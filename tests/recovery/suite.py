@@ -13,7 +13,7 @@ import replicas as returning
 from broker import READY, RINGLOG, TARGET, Broker, free_port
 from cluster import STEADY, Cluster
 from storage import metric
-from suite import PATIENCE_SECONDS, Skip, command, wait_until
+from suite import TIMEOUT_SECONDS, Skip, command, wait_until
 
 TOPIC, RECORDS = "paid", 1000
 
@@ -21,7 +21,7 @@ TOPIC, RECORDS = "paid", 1000
 def stopped(node, how):
     """Interrupts a start. A broker that still waits for its store must end cleanly."""
     node.process.send_signal(how)
-    node.process.wait(PATIENCE_SECONDS)
+    node.process.wait(TIMEOUT_SECONDS)
 
 
 def said(node, text):
@@ -58,7 +58,7 @@ def first_starts(t):
             alone.start()
             assert alone.stop() == 0
             alone.settings["ringlog.store"] = f"etcd://{nobody}"
-            refused = subprocess.run(alone.ringlog_command(), stdin=subprocess.DEVNULL, capture_output=True, timeout=PATIENCE_SECONDS)
+            refused = subprocess.run(alone.ringlog_command(), stdin=subprocess.DEVNULL, capture_output=True, timeout=TIMEOUT_SECONDS)
             assert refused.returncode != 0 and b"embedded" in refused.stderr, refused.stderr
             alone.remove()
     finally:

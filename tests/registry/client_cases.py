@@ -9,7 +9,7 @@ import os
 from concurrent.futures import ThreadPoolExecutor
 
 from registries import one_broker
-from suite import CACHE, PATIENCE_SECONDS
+from suite import CACHE, TIMEOUT_SECONDS
 from wire import Wire
 
 FORMATS = ["avro", "json", "protobuf"]
@@ -31,7 +31,7 @@ def run(t):
 
     def step(client, name, expect=()):
         line = [*PROGRAMS[client], broker.bootstrap, broker.registry.url, name, descriptors]
-        t.program(line, label=f"{client}:", env=ENVIRONMENT, timeout=2 * PATIENCE_SECONDS, expect=expect)
+        t.program(line, label=f"{client}:", env=ENVIRONMENT, timeout=2 * TIMEOUT_SECONDS, expect=expect)
 
     step("go", "compile")
     failures = len(t.failures)

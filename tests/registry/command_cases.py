@@ -9,7 +9,7 @@ from pathlib import Path
 
 from registries import one_broker, record
 from shell import Shell
-from suite import CACHE, PATIENCE_SECONDS, command
+from suite import CACHE, TIMEOUT_SECONDS, command
 
 FORMATS = ["avro", "json", "protobuf"]
 ORDER = {"id": 7, "note": "größe", "price": {"cents": 250}}
@@ -85,7 +85,7 @@ def subjects(t, shell, folder):
         changes = [f"register full {file}", f"check full {file}", "delete full"]
         for words in ["list", "show orders-value", "diff orders-value", "compatibility", *changes]:
             with open("/dev/full", "wb") as full:
-                done = subprocess.run(shell.line(f"schema {words}"), stdout=full, stderr=subprocess.PIPE, timeout=PATIENCE_SECONDS)
+                done = subprocess.run(shell.line(f"schema {words}"), stdout=full, stderr=subprocess.PIPE, timeout=TIMEOUT_SECONDS)
             assert done.returncode == 1 and b"standard output" in done.stderr, done
 
     with t.case("a permanent deletion of the latest version deletes one version"):

@@ -18,7 +18,7 @@ from google.protobuf import descriptor_pb2, descriptor_pool, json_format, messag
 
 ACTION, BOOTSTRAP, URL = sys.argv[1:]
 ORDER = {"id": 7, "note": "größe", "price": {"cents": 250}}
-PATIENCE = 120
+TIMEOUT = 120
 registry = SchemaRegistryClient({"url": URL})
 
 
@@ -57,7 +57,7 @@ def write():
                                          ("protobuf", ProtobufSerializer(Order, registry, settings), Order(**ORDER))]:
             context = SerializationContext(topic, MessageField.VALUE, [])
             producer.produce(topic, serializer(value, context), headers=context.headers)
-    assert producer.flush(PATIENCE) == 0
+    assert producer.flush(TIMEOUT) == 0
 
 
 def read():
@@ -68,7 +68,7 @@ def read():
     consumer.assign([TopicPartition(topic, 0, 2) for topic in deserializers])
     found = {}
     while len(found) < len(deserializers):
-        record = consumer.poll(PATIENCE)
+        record = consumer.poll(TIMEOUT)
         context = SerializationContext(record.topic(), MessageField.VALUE, record.headers())
         found[record.topic()] = deserializers[record.topic()](record.value(), context)
     print(json.dumps(found))

@@ -1,11 +1,11 @@
-"""The registry's HTTP port on a broker without logins: its address, web pages, limits and metrics."""
+"""The registry's HTTP port on a broker without authentication: its address, web pages, limits and metrics."""
 
 import json
 import socket
 from contextlib import ExitStack, closing, suppress
 from pathlib import Path
 
-from broker import PATIENCE_SECONDS, StartFailed
+from broker import TIMEOUT_SECONDS, StartFailed
 from registries import CONTENT_TYPE, one_broker, record, request
 from shell import Shell
 from suite import wait_until
@@ -77,7 +77,7 @@ def limits(t, broker, schema_id):
 
     with t.case("clients that stop half-way hold up neither other clients nor the probes"), ExitStack() as stack:
         stalled = [stack.enter_context(begun(registry, BODY_BYTES_MAX)) for _ in range(20)]
-        # 300 silent ones take all places, until the port closes them.
+        # 300 silent ones take all connection slots, until the port closes them.
         for _ in range(100 if t.pace == "quick" else 300):
             stack.enter_context(socket.create_connection((registry.host, registry.port)))
         assert registry.post("/subjects/orders-value", request(record("Order", id="long")))["id"] == schema_id
@@ -87,7 +87,7 @@ def limits(t, broker, schema_id):
 
     with t.case("bytes that are no request end only their connection"):
         for nonsense in [b"\x16\x03\x01\x00\x05hello", b"GET /" + b"a" * 100_000 + b" HTTP/1.1\r\n\r\n"]:
-            with socket.create_connection((registry.host, registry.port), PATIENCE_SECONDS) as client, suppress(ConnectionError):
+            with socket.create_connection((registry.host, registry.port), TIMEOUT_SECONDS) as client, suppress(ConnectionError):
                 client.sendall(nonsense)
                 assert client.recv(10) in (b"HTTP/1.1 4", b"")
         assert registry.get("/subjects") == ["orders-value"]
@@ -95,7 +95,7 @@ def limits(t, broker, schema_id):
 
 def begun(registry, length):
     """A connection that has announced a body, and sent one byte of it."""
-    client = socket.create_connection((registry.host, registry.port), PATIENCE_SECONDS)
+    client = socket.create_connection((registry.host, registry.port), TIMEOUT_SECONDS)
     client.sendall(f"POST {REGISTER} HTTP/1.1\r\nHost: localhost\r\nContent-Length: {length}\r\n\r\n{{".encode())
     return client
 
@@ -142,7 +142,7 @@ def addresses(t, broker):
         for host in ["broker:8081", "ringlog.shop.svc:8081", "ringlog.shop.svc.cluster.local"]:
             assert other.registry.with_headers({"Host": host}).get("/subjects") == []
         assert other.registry.with_headers({"Host": "other.example"}).refused("GET", "/subjects") == 40301
-        assert "need no login: ringlog.schema.registry.listen" in other.output()
+        assert "need no authentication: ringlog.schema.registry.listen" in other.output()
         assert other.stop() == 0
 
     with t.case("a broker without the registry has neither its thread nor its metrics"):

@@ -14,7 +14,7 @@ import json
 from collections import namedtuple
 from urllib.parse import quote
 
-from broker import PATIENCE_SECONDS, free_port
+from broker import TIMEOUT_SECONDS, free_port
 from cluster import STEADY, Cluster
 
 CONTENT_TYPE = "application/vnd.schemaregistry.v1+json"
@@ -42,12 +42,12 @@ class Registry:
         pair = f"{name}:{name if password is None else password}"
         return self.with_headers({"Authorization": "Basic " + base64.b64encode(pair.encode()).decode()})
 
-    def connect(self, timeout=PATIENCE_SECONDS):
+    def connect(self, timeout=TIMEOUT_SECONDS):
         if self.tls:
             return http.client.HTTPSConnection(self.host, self.port, timeout=timeout, context=self.tls)
         return http.client.HTTPConnection(self.host, self.port, timeout=timeout)
 
-    def call(self, method, target, body=None, headers=None, timeout=PATIENCE_SECONDS):
+    def call(self, method, target, body=None, headers=None, timeout=TIMEOUT_SECONDS):
         """Returns any Answer. `body` is sent as JSON, unless it is bytes. A broker that is down raises OSError or HTTPException."""
         content = body if body is None or isinstance(body, bytes) else json.dumps(body).encode()
         typed = {} if content is None else {"Content-Type": CONTENT_TYPE}

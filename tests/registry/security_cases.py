@@ -1,4 +1,4 @@
-"""Logins, TLS and permissions at the registry's port. cluster_cases.py follows a user through a forwarded write."""
+"""Authentication, TLS and authorization at the registry's port. cluster_cases.py follows a user through a forwarded write."""
 
 import base64
 import json
@@ -9,7 +9,7 @@ from contextlib import closing
 from http.client import HTTPConnection
 from pathlib import Path
 
-from broker import PATIENCE_SECONDS, free_port
+from broker import TIMEOUT_SECONDS, free_port
 from certificates import Certificates
 from client_cases import ENVIRONMENT, PROGRAMS
 from registries import Registry, one_broker, record, request
@@ -18,7 +18,7 @@ from suite import wait_until
 
 USERS = " ".join(f'user_{user}="{user}"' for user in ["root", "writer", "reader", "stranger"])
 UNSIGNED = f"{MODULES}.oauthbearer.internals.unsecured.OAuthBearerUnsecuredValidatorCallbackHandler"
-# The shell uses the listener without logins, as a super user.
+# The shell uses the listener without authentication, as a super user.
 SETTINGS = {"sasl.enabled.mechanisms": "PLAIN,SCRAM-SHA-256,SCRAM-SHA-512,OAUTHBEARER",
             "listener.name.sasl_ssl.plain.sasl.jaas.config": f"{MODULES}.plain.PlainLoginModule required {USERS};",
             "listener.name.sasl_ssl.oauthbearer.sasl.server.callback.handler.class": UNSIGNED,
@@ -160,7 +160,7 @@ def without_tls(t, folder):
     with t.case("a cluster whose passwords travel in TLS takes none in the clear, except from localhost"):
         registry = secured(t, folder, {}).registry.as_user("root")
         assert registry.get("/subjects") == []
-        with closing(HTTPConnection(registry.host, registry.port, PATIENCE_SECONDS, source_address=("127.0.0.6", 0))) as meshed:
+        with closing(HTTPConnection(registry.host, registry.port, TIMEOUT_SECONDS, source_address=("127.0.0.6", 0))) as meshed:
             meshed.request("GET", "/subjects", headers=registry.headers)
             response = meshed.getresponse()
             assert response.status == 401 and "only in TLS" in response.read().decode()

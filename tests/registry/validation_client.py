@@ -17,7 +17,7 @@ BOOTSTRAP, TOPIC, PARTITIONS = sys.argv[1], sys.argv[2], range(int(sys.argv[3]))
 REGISTRIES = itertools.cycle(sys.argv[4:])
 NUMBERS = itertools.count()
 UNKNOWN = struct.pack(">bi", 0, 999_999)
-PATIENCE = 120
+TIMEOUT = 120
 OPENER = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 
 
@@ -26,7 +26,7 @@ def new_prefix():
     schema = {"type": "record", "name": "R", "doc": f"{TOPIC} {next(NUMBERS)}", "fields": []}
     body = json.dumps({"schema": json.dumps(schema)}).encode()
     request = urllib.request.Request(f"{next(REGISTRIES)}/subjects/{TOPIC}-value/versions", body, {"Content-Type": "application/json"})
-    with OPENER.open(request, timeout=PATIENCE) as answer:
+    with OPENER.open(request, timeout=TIMEOUT) as answer:
         return struct.pack(">bi", 0, json.load(answer)["id"])
 
 
@@ -39,7 +39,7 @@ def send(client, values):
     errors = {}
     for index, value in enumerate(values):
         client.produce(TOPIC, value, partition=0, on_delivery=lambda error, _, index=index: errors.update({index: error}))
-    assert client.flush(PATIENCE) == 0
+    assert client.flush(TIMEOUT) == 0
     return [errors[index] for index in range(len(values))]
 
 
@@ -49,7 +49,7 @@ def committed(mark):
     consumer.assign([TopicPartition(TOPIC, partition, OFFSET_BEGINNING) for partition in PARTITIONS])
     values = {partition: [] for partition in PARTITIONS}
     while not all(found and found[-1] and found[-1].endswith(b"end") for found in values.values()):
-        message = consumer.poll(PATIENCE)
+        message = consumer.poll(TIMEOUT)
         assert message is not None and not message.error(), message and message.error()
         if message.key() == mark:
             values[message.partition()].append(message.value())
@@ -84,14 +84,14 @@ def confluent_codecs():
 def confluent_order():
     client = producer(**{"linger.ms": 0, "batch.num.messages": 1})
     values = with_new_ids(client, b"order", 9)
-    assert client.flush(PATIENCE) == 0
+    assert client.flush(TIMEOUT) == 0
     assert committed(b"order") == dict.fromkeys(PARTITIONS, values)
 
 
 def confluent_transactions():
     def begin():
         client = producer(**{"transactional.id": TOPIC, "linger.ms": 0, "batch.num.messages": 1, "retry.backoff.ms": 10})
-        client.init_transactions(PATIENCE)
+        client.init_transactions(TIMEOUT)
         client.begin_transaction()
         return client
 
@@ -99,15 +99,15 @@ def confluent_transactions():
     client.produce(TOPIC, new_prefix() + b"aborted", b"transaction", 0)
     client.produce(TOPIC, UNKNOWN, b"transaction", 0)
     try:
-        client.commit_transaction(PATIENCE)
+        client.commit_transaction(TIMEOUT)
         raise AssertionError("a transaction with a rejected record was committed")
     except KafkaException as problem:
         assert problem.args[0].txn_requires_abort(), problem
-    client.abort_transaction(PATIENCE)
+    client.abort_transaction(TIMEOUT)
     # After any INVALID_RECORD, librdkafka skips that batch's sequence, and has to abort its next transaction too.
     client = begin()
     values = with_new_ids(client, b"transaction", 3)
-    client.commit_transaction(PATIENCE)
+    client.commit_transaction(TIMEOUT)
     assert committed(b"transaction") == dict.fromkeys(PARTITIONS, values)
 
 

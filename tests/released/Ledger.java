@@ -29,7 +29,7 @@ public class Ledger {
     static final List<TopicPartition> LEDGER = List.of(
         new TopicPartition("ledger", 0), new TopicPartition("ledger", 1), new TopicPartition("ledger", 2));
     static final TopicPartition SLOW = new TopicPartition("slow", 0);
-    static final int PATIENCE_MS = 150_000;
+    static final int TIMEOUT_MS = 150_000;
     static final Properties COMMON = new Properties();
     static volatile boolean isEnded;
     static volatile long committed;
@@ -129,7 +129,7 @@ public class Ledger {
     }
 
     static KafkaProducer<String, String> producer(String id) {
-        var properties = with(Map.of("transactional.id", id, "transaction.timeout.ms", 900_000, "max.block.ms", PATIENCE_MS));
+        var properties = with(Map.of("transactional.id", id, "transaction.timeout.ms", 900_000, "max.block.ms", TIMEOUT_MS));
         var producer = new KafkaProducer<>(properties, new StringSerializer(), new StringSerializer());
         producer.initTransactions();
         return producer;
@@ -141,7 +141,7 @@ public class Ledger {
 
     static KafkaConsumer<String, String> consumer(List<TopicPartition> partitions, String isolation) {
         var properties = with(Map.of("group.id", "ledger", "enable.auto.commit", false, "isolation.level", isolation,
-            "auto.offset.reset", "none", "default.api.timeout.ms", PATIENCE_MS));
+            "auto.offset.reset", "none", "default.api.timeout.ms", TIMEOUT_MS));
         var consumer = new KafkaConsumer<>(properties, new StringDeserializer(), new StringDeserializer());
         consumer.assign(partitions);
         partitions.forEach(at -> consumer.seek(at, 0));

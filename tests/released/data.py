@@ -9,7 +9,7 @@ import urllib.request
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from broker import PATIENCE_SECONDS, RINGLOG, Broker, handed_out
+from broker import RINGLOG, TIMEOUT_SECONDS, Broker, handed_out
 from suite import command, wait_until
 
 PLAIN = ["plain", "z-gzip", "z-snappy", "z-lz4", "z-zstd"]
@@ -85,7 +85,7 @@ def found_tiered(broker: Broker, registry_port: int) -> list[str]:
 def _first_version(port: int, subject: str) -> dict | None:
     """Returns None while the registry answers that it is not available."""
     try:
-        with urllib.request.urlopen(f"http://127.0.0.1:{port}/subjects/{subject}/versions/1", timeout=PATIENCE_SECONDS) as answer:
+        with urllib.request.urlopen(f"http://127.0.0.1:{port}/subjects/{subject}/versions/1", timeout=TIMEOUT_SECONDS) as answer:
             return json.load(answer)
     except urllib.error.HTTPError as error:
         assert error.code >= 500, f"{subject}: {error.code} {error.read().decode()}"

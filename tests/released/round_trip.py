@@ -114,7 +114,7 @@ class Trip:
 
 
 def security(home):
-    """Properties of brokers and of clients: TLS everywhere, logins and permissions, as in docs/operate/secure-cluster.md."""
+    """Properties of brokers and of clients: TLS everywhere, authentication and authorization, as in docs/operate/secure-cluster.md."""
     Certificates(home).issue("broker", "/CN=broker", "IP:127.0.0.1")
     trust = {"ssl.truststore.type": "PEM", "ssl.truststore.location": home / "ca.pem"}
     brokers = {**trust, "ssl.keystore.type": "PEM", "ssl.keystore.location": home / "broker-both.pem", "ringlog.control.tls": "required",

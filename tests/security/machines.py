@@ -8,7 +8,7 @@ import tempfile
 from pathlib import Path
 
 import evidence
-from broker import PATIENCE_SECONDS, READY, RINGLOG
+from broker import READY, RINGLOG, TIMEOUT_SECONDS
 from network import Network
 from suite import command, wait_until
 
@@ -85,4 +85,4 @@ class Program:
 
     def stop(self):
         self.process.terminate()
-        assert self.process.wait(PATIENCE_SECONDS) == 0, self.said()[-800:]
+        assert self.process.wait(TIMEOUT_SECONDS) == 0, self.said()[-800:]

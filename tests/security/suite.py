@@ -101,7 +101,7 @@ def serve_the_shop(machines):
 
 
 def check_protection(machines, ports):
-    """The promises of the recipe: TLS on these ports, no client without a login, no operation without a permission."""
+    """The promises of the recipe: TLS on these ports, no client without authentication, no operation without authorization."""
     machines.paste("\n".join(f"{{ openssl s_client -connect broker-{number}:{port} -CAfile ca.pem -verify_hostname broker-{number} 2>&1 || :; }}"
                              " | grep -c '^Verification: OK'" for number in BROKERS for port in ports))
     assert machines.paste(f"ringlog topic list {OPEN.format(1)} --timeout-ms 100", check=False)[0] != 0, "the old listener is open"
@@ -112,7 +112,7 @@ def check_protection(machines, ports):
     code, _, said = machines.paste(f"ringlog topic delete orders {SHOP}", check=False)
     assert code != 0 and "AUTHORIZATION_FAILED" in said, said
     for broker in machines.brokers.values():
-        doubts = [line for line in broker.said().splitlines() if re.search("no effect|unknown property|no login|docs/operate/", line)]
+        doubts = [line for line in broker.said().splitlines() if re.search("no effect|unknown property|no authentication|docs/operate/", line)]
         assert not doubts, doubts
 
 

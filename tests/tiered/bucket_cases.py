@@ -5,7 +5,7 @@ import re
 import subprocess
 
 import verification
-from broker import PATIENCE_SECONDS, RINGLOG
+from broker import RINGLOG, TIMEOUT_SECONDS
 from certificates import Certificates
 from s3 import ACCESS_KEY, SECRET_KEY
 from shell import Shell
@@ -73,7 +73,7 @@ def refusals(t, store):
         ("a wrong secret", wrong, {"ringlog.remote.secret.key": WRONG_SECRET}, "the secret key is wrong", None),
         ("a missing bucket", missing, {"ringlog.remote.url": "s3://missing/prefix"}, "the bucket does not exist", None),
         ("a missing directory", unmounted, {}, "the bucket does not exist", unmounted.folder.mkdir),
-        ("a store that ignores conditions", ignoring, {}, "the store ignores the condition If-None-Match", ignoring.proxy.heal),
+        ("a store without conditional writes", ignoring, {}, "does not support conditional writes: it ignores If-None-Match", ignoring.proxy.heal),
         ("a store that is away", away, {}, "the store is unavailable", away.proxy.heal),
     ]
     for name, place, settings, message, repair in kinds:
@@ -146,7 +146,7 @@ def flaky(t, place):
 def verify(*words, **variables):
     """Nothing of the developer's own environment reaches the command."""
     done = subprocess.run([RINGLOG, "log", "verify", *map(str, words)], env=variables, capture_output=True, text=True,
-                          timeout=PATIENCE_SECONDS)
+                          timeout=TIMEOUT_SECONDS)
     assert has_no_keys(done.stdout + done.stderr), done
     return done.returncode, done.stderr
 

@@ -28,7 +28,7 @@ def run(t, store):
 
 
 def refusal(broker):
-    """What a broker says that must not start."""
+    """The error output of a broker that must not start."""
     try:
         broker.start()
     except StartFailed as failure:

@@ -16,9 +16,9 @@ from email.utils import formatdate
 from urllib.parse import parse_qsl, unquote, urlsplit
 
 import evidence
-from broker import CACHE, PATIENCE_SECONDS, free_port
+from broker import CACHE, TIMEOUT_SECONDS, free_port
 from bucket_cases import service_account
-from places import Place
+from places import BucketLocation
 from s3 import ACCESS_KEY, S3, SECRET_KEY, S3Error
 from suite import Skip, wait_until
 from web_mock import error, web_mock
@@ -26,7 +26,7 @@ from web_mock import error, web_mock
 BUCKET = "ringlog"
 
 
-class Emulated(Place):
+class Emulated(BucketLocation):
     """A place that only brokers and commands look into."""
 
     def __init__(self, scheme, endpoint, **keys):
@@ -80,7 +80,7 @@ def azurite(home):
         # Shared Key signs the method, eleven standard headers that are empty here, Azure's own headers, and the resource.
         lines = ["PUT", *[""] * 11, *(f"{name}:{value}" for name, value in headers.items()), f"/{account}/{account}/{BUCKET}", "restype:container"]
         signature = base64.b64encode(hmac.digest(SECRET_KEY.encode(), "\n".join(lines).encode(), "sha256")).decode()
-        connection = http.client.HTTPConnection("127.0.0.1", port, timeout=PATIENCE_SECONDS)
+        connection = http.client.HTTPConnection("127.0.0.1", port, timeout=TIMEOUT_SECONDS)
         connection.request("PUT", f"/{account}/{BUCKET}?restype=container", headers=headers | {"Authorization": f"SharedKey {account}:{signature}"})
         answer = connection.getresponse()
         assert answer.status == 201, answer.read()
@@ -93,7 +93,7 @@ def azurite(home):
 
 @contextmanager
 def gcs(_home):
-    """fake-gcs-server and gcp-storage-emulator lack the conditions and the multipart uploads of the XML API, which the driver uses."""
+    """fake-gcs-server and gcp-storage-emulator lack the conditional writes and the multipart uploads of the XML API, which the driver uses."""
     with web_mock(GcsMock().answer) as server:
         yield Emulated("gs", server.endpoint, secret=json.dumps(service_account()))
 

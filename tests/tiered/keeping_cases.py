@@ -1,4 +1,4 @@
-"""What the bucket keeps and what it gives up (invariant 17), and `ringlog cluster upload`."""
+"""Retention and deletion in the bucket (invariant 17), and `ringlog cluster upload`."""
 
 import json
 import shutil
@@ -137,8 +137,8 @@ def releases(t, place):
 
 
 def planned_move(t, place):
-    patience = {"broker.session.timeout.ms": "6000", "controller.quorum.fetch.timeout.ms": "3000"}
-    cluster = Cluster("quorum", settings=place.settings | IDLE | patience, name="tiered-move")
+    long_timeouts = {"broker.session.timeout.ms": "6000", "controller.quorum.fetch.timeout.ms": "3000"}
+    cluster = Cluster("quorum", settings=place.settings | IDLE | long_timeouts, name="tiered-move")
     t.keep(*cluster.nodes)
     with cluster:
         shell = Shell(cluster.bootstrap)

@@ -211,7 +211,7 @@ def late_replica(t, cluster, _):
 
 def switching_off(t, cluster, _):
     topic = Topic(cluster, "off", [1, 2], SMALL_DISK)
-    with t.case("after a switch-off no replica keeps a tiered end, and the log has no hole when tiering is on again"):
+    with t.case("after a switch-off no replica keeps a tiered end, and the log has no hole when tiered storage is on again"):
         topic.write(100)
         topic.await_uploads(1)
         for node in [1, 2]:
@@ -223,7 +223,7 @@ def switching_off(t, cluster, _):
         topic.move(2)
         topic.check_records(start)
         # The controller may refuse until the old objects are deleted.
-        wait_until(lambda: topic.shell.run("config set --topic off remote.storage.enable=true")[0] == 0, "tiering to be on again", every=0.2)
+        wait_until(lambda: topic.shell.run("config set --topic off remote.storage.enable=true")[0] == 0, "tiered storage to be on again", every=0.2)
         topic.write(40)
         topic.await_uploads(2)
         topic.await_small_disk(2)

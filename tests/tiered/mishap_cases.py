@@ -1,4 +1,4 @@
-"""An only replica that loses files, a wrong URL, and topics that change between compaction and tiering."""
+"""An only replica that loses files, a wrong URL, and topics that change between compaction and tiered storage."""
 
 import shutil
 

@@ -1,4 +1,4 @@
-"""What an operator sees of tiered storage: `topic describe`, `cluster health`, `/health`, the metrics and the console."""
+"""Monitoring of tiered storage: `topic describe`, `cluster health`, `/health`, the metrics and the console."""
 
 import json
 import re

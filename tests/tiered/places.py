@@ -67,7 +67,7 @@ class Store:
         self._places.close()
 
 
-class Place:
+class BucketLocation:
     url: str
     access: dict
 
@@ -109,7 +109,7 @@ class Place:
         return command([RINGLOG, "log", "verify", *self.flags, *more], check=check)
 
 
-class Prefix(Place):
+class Prefix(BucketLocation):
     def __init__(self, s3, prefix, proxy):
         self.s3, self.prefix, self.proxy = s3, prefix, proxy
         self.url = f"s3://{BUCKET}/{prefix}"
@@ -133,7 +133,7 @@ class Prefix(Place):
         return self.s3.open_uploads(f"{self.prefix}/")
 
 
-class Folder(Place):
+class Folder(BucketLocation):
     def __init__(self, folder):
         self.folder, self.url, self.access = folder, f"file://{folder}", {}
 

@@ -98,7 +98,7 @@ def special_offsets(t, client):
 
     now = int(time.time() * 1000)
     sent = [stamped(*range(now + base, now + base + 10)) for base in range(0, 50, 10)]
-    with t.case("ListOffsets -1 to -6: without tiering, empty, before and after the uploads, and after DeleteRecords"):
+    with t.case("ListOffsets -1 to -6: without tiered storage, empty, before and after the uploads, and after DeleteRecords"):
         client.create("plain", {})
         client.append("plain", sent)
         check("plain", [50, 0, 49, 0, -1, -1])

@@ -96,7 +96,7 @@ def many_consumers(t, broker, client, proxy):
 
 def damage(t, broker, client, place):
     def key(partition, ending):
-        """Of the first segment."""
+        """The key of an object of the first segment."""
         return place.keys(rf"/damaged-[^/]+/{partition}/.*{ending}$")[0]
 
     def named(*words):

@@ -6,24 +6,24 @@ import sys
 from confluent_kafka import Consumer, Producer, TopicPartition
 
 CONFIG = {"bootstrap.servers": sys.argv[1]}
-PATIENCE = 120
+TIMEOUT = 120
 
 
 def transactions(topic):
     """Two transactions begin, three segments follow, and then come the markers: a commit and an abort."""
     producers = {name: Producer(CONFIG | {"transactional.id": f"{topic}-{name}"}) for name in ["committed", "aborted"]}
     for name, producer in producers.items():
-        producer.init_transactions(PATIENCE)
-        producer.list_topics(topic, PATIENCE)
+        producer.init_transactions(TIMEOUT)
+        producer.list_topics(topic, TIMEOUT)
         producer.begin_transaction()
         producer.produce(topic, name, partition=0)
-        assert producer.flush(PATIENCE) == 0
+        assert producer.flush(TIMEOUT) == 0
     plain = Producer(CONFIG)
     for _ in range(3):
         plain.produce(topic, "x" * 15_000, partition=0)
-        assert plain.flush(PATIENCE) == 0
-    producers["committed"].commit_transaction(PATIENCE)
-    producers["aborted"].abort_transaction(PATIENCE)
+        assert plain.flush(TIMEOUT) == 0
+    producers["committed"].commit_transaction(TIMEOUT)
+    producers["aborted"].abort_transaction(TIMEOUT)
 
 
 def commit(group, topic, *offsets):
@@ -35,14 +35,14 @@ def commit(group, topic, *offsets):
 
 def committed(group, topic, count):
     consumer = Consumer(CONFIG | {"group.id": group})
-    found = consumer.committed([TopicPartition(topic, number) for number in range(int(count))], PATIENCE)
+    found = consumer.committed([TopicPartition(topic, number) for number in range(int(count))], TIMEOUT)
     print(json.dumps([[partition.offset, partition.metadata] for partition in found]))
     consumer.close()
 
 
 def earliest(topic):
     consumer = Consumer(CONFIG | {"group.id": "unused"})
-    print(consumer.get_watermark_offsets(TopicPartition(topic, 0), PATIENCE)[0])
+    print(consumer.get_watermark_offsets(TopicPartition(topic, 0), TIMEOUT)[0])
     consumer.close()
 
 

@@ -7,7 +7,7 @@ import time
 from urllib.parse import quote
 from xml.etree import ElementTree
 
-from broker import PATIENCE_SECONDS
+from broker import TIMEOUT_SECONDS
 
 ACCESS_KEY = "ringlog-test-access"
 SECRET_KEY = "ringlog-test-secret"
@@ -64,7 +64,7 @@ class S3:
         path = quote(f"/{self.bucket}/{key}" if key else f"/{self.bucket}")
         query = "&".join(f"{name}={quote(value, safe='')}" for name, value in sorted((query or {}).items()))
         headers = signature(self.address, method, path, query) | (headers or {})
-        connection = http.client.HTTPConnection(*self.address, timeout=PATIENCE_SECONDS)
+        connection = http.client.HTTPConnection(*self.address, timeout=TIMEOUT_SECONDS)
         try:
             connection.request(method, f"{path}?{query}" if query else path, body, headers)
             answer = connection.getresponse()

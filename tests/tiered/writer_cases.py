@@ -35,7 +35,7 @@ def on_one_broker(t, place, all_cases):
 
 def switches(t, broker, place):
     topic = Topic(broker, place, "switched", TIERED | {"remote.storage.enable": "false"})
-    with t.case("tiering is switched on for a topic with records, and the copy is disabled and enabled: the log has no hole"):
+    with t.case("tiered storage is switched on for a topic with records, and the copy is disabled and enabled: the log has no hole"):
         topic.write(30)
         topic.configure(remote_storage_enable="true", local_retention_ms=1)
         topic.await_small_disk()
@@ -48,7 +48,7 @@ def switches(t, broker, place):
         topic.await_uploads()
         topic.check_records()
 
-    with t.case("a switch-off deletes the objects, also if the broker dies before it reaches the bucket; then tiering begins again"):
+    with t.case("a switch-off deletes the objects, also if the broker dies before it reaches the bucket; then tiered storage begins again"):
         with place.proxy.outage(path="/switched-") as fault:
             topic.configure(remote_storage_enable="false", remote_log_delete_on_disable="true")
             wait_until(lambda: fault.hits, "a request")

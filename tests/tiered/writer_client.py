@@ -10,7 +10,7 @@ import sys
 
 from confluent_kafka import OFFSET_BEGINNING, Consumer, KafkaError, KafkaException, Producer, TopicPartition
 
-PATIENCE_SECONDS = 120
+TIMEOUT_SECONDS = 120
 bootstrap, topic, action, *numbers = sys.argv[1:]
 settings = {"bootstrap.servers": bootstrap, "topic.metadata.refresh.interval.ms": 200, "reconnect.backoff.max.ms": 200, "log_level": 0}
 
@@ -22,7 +22,7 @@ def read(partitions):
     consumer.assign([TopicPartition(topic, partition, OFFSET_BEGINNING) for partition in range(partitions)])
     records, ended = [[] for _ in range(partitions)], set()
     while len(ended) < partitions:
-        message = consumer.poll(PATIENCE_SECONDS)
+        message = consumer.poll(TIMEOUT_SECONDS)
         assert message is not None, "no record and no end"
         if message.error():
             assert message.error().code() == KafkaError._PARTITION_EOF, message.error()
@@ -35,7 +35,7 @@ def read(partitions):
 
 def transactional():
     producer = Producer(settings | {"transactional.id": topic, "transaction.timeout.ms": 600_000, "retry.backoff.ms": 20, "linger.ms": 0})
-    producer.init_transactions(PATIENCE_SECONDS)
+    producer.init_transactions(TIMEOUT_SECONDS)
     return producer
 
 
@@ -44,16 +44,16 @@ def hold():
     producer = transactional()
     producer.begin_transaction()
     producer.produce(topic, "held", partition=0)
-    assert producer.flush(PATIENCE_SECONDS) == 0
+    assert producer.flush(TIMEOUT_SECONDS) == 0
     print("open", flush=True)
     sys.stdin.read()
-    producer.commit_transaction(PATIENCE_SECONDS)
+    producer.commit_transaction(TIMEOUT_SECONDS)
 
 
 def repeated(step):
     while True:
         try:
-            return step(PATIENCE_SECONDS)
+            return step(TIMEOUT_SECONDS)
         except KafkaException as error:
             if not error.args[0].retriable():
                 raise
@@ -70,7 +70,7 @@ def transact(partitions):
         try:
             for value, partition in itertools.product(values, range(partitions)):
                 producer.produce(topic, value.ljust(700), partition=partition)
-            producer.flush(PATIENCE_SECONDS)
+            producer.flush(TIMEOUT_SECONDS)
             if number % 3:
                 repeated(producer.commit_transaction)
                 committed += values

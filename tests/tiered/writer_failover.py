@@ -16,8 +16,8 @@ PARTITIONS = 3
 def run(t, store):
     place = store.fresh("failover")
     # A killed broker is noticed by its closed connections, or replaced by its next process.
-    patience = {"broker.session.timeout.ms": "6000", "controller.quorum.fetch.timeout.ms": "3000"}
-    cluster = Cluster("quorum", settings=place.settings | SETTINGS | patience | {"auto.leader.rebalance.enable": "false"}, name="tiered-writer")
+    long_timeouts = {"broker.session.timeout.ms": "6000", "controller.quorum.fetch.timeout.ms": "3000"}
+    cluster = Cluster("quorum", settings=place.settings | SETTINGS | long_timeouts | {"auto.leader.rebalance.enable": "false"}, name="tiered-writer")
     t.keep(*cluster.nodes)
     with cluster:
         elections(t, cluster, place)

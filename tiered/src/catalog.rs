@@ -8,7 +8,7 @@ use thiserror::Error;
 use types::{Offset, Timestamp};
 
 use crate::bucket::{Bucket, BucketError, Version};
-use crate::format::{Entry, FormatError, Indexes, Manifest, Page, PageEntry, PartitionFolder, Place};
+use crate::format::{Entry, FormatError, Indexes, Manifest, ManifestItem, Page, PageEntry, PartitionFolder};
 
 /// Smaller objects are parsed on the caller's thread. This size takes about 50 us.
 const INLINE_BYTES_MAX: usize = 16 << 10;
@@ -101,10 +101,10 @@ impl Catalog {
 
     /// The segment that covers `offset`, also if that is below the log start. It reads at most one page.
     pub async fn entry_of(&self, manifest: &Manifest, offset: Offset) -> Result<Option<Entry>, CatalogError> {
-        Ok(match manifest.place_of(offset) {
+        Ok(match manifest.item_of(offset) {
             None => None,
-            Some(Place::Entry(entry)) => Some(*entry),
-            Some(Place::Page(page)) => self
+            Some(ManifestItem::Entry(entry)) => Some(*entry),
+            Some(ManifestItem::Page(page)) => self
                 .page(page)
                 .await?
                 .into_iter()

@@ -10,7 +10,7 @@ types::planted_bugs! {
         BothTiersCounted,
         /// A deposed leader takes over the manifest of a later leader.
         LaterWriterIgnored,
-        /// After its take-over, a leader writes the manifest without a condition.
+        /// After its take-over, a leader writes the manifest without a conditional write.
         UnconditionalWrite,
         /// A new leader drops the last segment of the leader before, to upload it again.
         LastSegmentDropped,

@@ -79,7 +79,7 @@ codes! {
 }
 
 codes! {
-    /// What an access control entry does with its operation, by its number on the wire.
+    /// Whether an access control entry allows or denies its operation, by its number on the wire.
     PermissionType {
         Deny = 2 "DENY",
         Allow = 3 "ALLOW",

@@ -22,5 +22,5 @@ pub use error_code::ErrorCode;
 pub use log::{LeaderEpoch, Offset, ProducerEpoch, ProducerId, Sequence, Timestamp};
 pub use partition::{PartitionEpoch, PartitionId, TopicIdPartition, TopicPartition};
 pub use principal::{NoPrincipal, Principal};
-pub use sasl::{Login, SaslMechanism, ScramHash};
+pub use sasl::{SaslCredentials, SaslMechanism, ScramHash};
 pub use uuid_text::UuidText;

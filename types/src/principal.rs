@@ -1,9 +1,9 @@
-//! Who sends a request.
+//! The principal that sends a request.
 
 use std::fmt;
 use std::sync::Arc;
 
-/// The type of all principals that clients can log in as.
+/// The type of all principals that clients can authenticate as.
 const USER: &str = "User";
 /// The type and the name of other brokers.
 const MEMBER: &str = "Member";
@@ -33,7 +33,7 @@ impl Principal {
         Principal::user("ANONYMOUS")
     }
 
-    /// Another broker of this cluster, which has proved it. No login of a client has this type.
+    /// Another broker of this cluster, which has proved it. No principal of a client has this type.
     pub fn member() -> Principal {
         Principal {
             kind: MEMBER.into(),
@@ -45,7 +45,7 @@ impl Principal {
         &*self.kind == MEMBER && &*self.name == MEMBERS_NAME
     }
 
-    /// Whether clients can log in as this principal.
+    /// Whether clients can authenticate as this principal.
     pub fn is_user(&self) -> bool {
         &*self.kind == USER
     }

@@ -1,8 +1,8 @@
-//! Names of SASL mechanisms, and the credentials of a login.
+//! Names of SASL mechanisms, and the credentials of a client.
 
 use std::fmt;
 
-/// A mechanism by which clients log in.
+/// A mechanism by which clients authenticate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum SaslMechanism {
     Plain,
@@ -20,9 +20,9 @@ pub enum ScramHash {
     Sha512,
 }
 
-/// The credentials with which a client, or a broker, logs in.
+/// The credentials with which a client, or a broker, authenticates.
 #[derive(Clone, PartialEq, Eq)]
-pub struct Login {
+pub struct SaslCredentials {
     pub mechanism: SaslMechanism,
     /// Empty for [`SaslMechanism::OAuthBearer`]: the token names the user.
     pub user: String,
@@ -81,7 +81,7 @@ impl fmt::Display for SaslMechanism {
 }
 
 /// Omits the password.
-impl fmt::Debug for Login {
+impl fmt::Debug for SaslCredentials {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} as {:?}", self.mechanism, self.user)
     }

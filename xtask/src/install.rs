@@ -239,7 +239,7 @@ fn virtual_environment(name: &str, requirements: &[PathBuf]) -> Done<PathBuf> {
     Ok(programs)
 }
 
-/// A KDC, the commands for its tickets, and the part of librdkafka's login that uses them. From conda-forge if possible: that
+/// A KDC, the commands for its tickets, and the part of librdkafka's authentication that uses them. From conda-forge if possible: that
 /// needs no root.
 fn kerberos() -> Done {
     let home = shell::cache().join("kerberos");

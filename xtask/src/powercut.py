@@ -20,7 +20,7 @@ from typing import Any
 from confluent_kafka import Consumer, KafkaError, KafkaException, Message, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, NewTopic
 
-Place = tuple[str, int]  # topic, partition
+PartitionKey = tuple[str, int]  # topic, partition
 
 BOOTSTRAP, ACK_LOG = sys.argv[1:3]
 QUIET: dict[str, Any] = {"bootstrap.servers": BOOTSTRAP, "log_level": 0}
@@ -45,7 +45,7 @@ NO_DELIVERY_GIVEN_UP = 3_600_000
 FLUSH_S = 120
 READ_S = 120
 
-acked: dict[Place, dict[int, int]] = defaultdict(dict)  # offset -> checksum of the value
+acked: dict[PartitionKey, dict[int, int]] = defaultdict(dict)  # offset -> checksum of the value
 failed: Counter[str] = Counter()
 twice: list[tuple[str, int, int]] = []  # (topic, partition, offset) acknowledged for two records: the first one is lost
 identities = itertools.count()
@@ -133,11 +133,11 @@ class Check:
     """The records read so far in each partition, and the order of each producer's records."""
 
     def __init__(self) -> None:
-        self.next: Counter[Place] = Counter()  # offsets
+        self.next: Counter[PartitionKey] = Counter()  # offsets
         self.last: dict[tuple[str, int, int], int] = {}  # (topic, partition, producer) -> sequence
-        self.skipped: set[Place] = set()
+        self.skipped: set[PartitionKey] = set()
 
-    def skip_to(self, place: Place, start: int) -> None:
+    def skip_to(self, place: PartitionKey, start: int) -> None:
         """Retention has deleted records that were not read, so each producer may continue with any sequence."""
         self.next[place] = start
         self.last = {mine: sequence for mine, sequence in self.last.items() if mine[:2] != place}

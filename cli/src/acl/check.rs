@@ -16,7 +16,7 @@ use crate::{CliError, output};
 
 #[derive(Debug, Args)]
 pub struct Check {
-    /// Who asks, such as User:alice.
+    /// The principal to check, such as User:alice.
     #[arg(long, value_name = "PRINCIPAL", value_parser = parse_principal)]
     principal: Principal,
     /// An operation, such as read or describe-configs.

@@ -14,10 +14,10 @@ pub struct Rights {
     /// How the names of resources are meant.
     #[arg(long, value_enum, default_value_t = Pattern::Literal)]
     pub resource_pattern_type: Pattern,
-    /// Who is allowed, such as User:alice; "User:*" for everybody. Can be repeated.
+    /// A principal to allow, such as User:alice; "User:*" for everybody. Can be repeated.
     #[arg(long, value_name = "PRINCIPAL")]
     pub allow_principal: Vec<String>,
-    /// Who is denied, whatever other entries allow.
+    /// A principal to deny, whatever other entries allow.
     #[arg(long, value_name = "PRINCIPAL", conflicts_with_all = ["producer", "consumer"])]
     pub deny_principal: Vec<String>,
     /// The address or network, such as 10.0.0.0/8, from which clients are allowed (default: all).
@@ -29,13 +29,13 @@ pub struct Rights {
     /// An operation, such as read or describe-configs (default: all). Can be repeated.
     #[arg(long, value_parser = parse_operation, conflicts_with_all = ["producer", "consumer"])]
     pub operation: Vec<AclOperation>,
-    /// What a producer needs: WRITE, DESCRIBE and CREATE on topics, WRITE and DESCRIBE on transactional ids.
+    /// The ACLs of a producer: WRITE, DESCRIBE and CREATE on topics, WRITE and DESCRIBE on transactional ids.
     #[arg(long, requires = "topic")]
     pub producer: bool,
     /// With --producer: also allow idempotence on all topics.
     #[arg(long, requires = "producer")]
     pub idempotent: bool,
-    /// What a consumer needs: READ and DESCRIBE on topics, READ on groups.
+    /// The ACLs of a consumer: READ and DESCRIBE on topics, READ on groups.
     #[arg(long, requires_all = ["topic", "group"])]
     pub consumer: bool,
 }

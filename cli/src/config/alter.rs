@@ -45,7 +45,7 @@ pub struct Unset {
     target: Target,
 }
 
-/// What either command asks of the cluster.
+/// The config changes that either command sends to the cluster.
 struct Alteration {
     resource: Resource,
     changes: Vec<AlterableConfig>,

@@ -14,7 +14,7 @@ use regex::Regex;
 use self::printer::{Form, Printer};
 use crate::format::{Format, Unescaped, parse_escaped};
 use crate::matcher::Matcher;
-use crate::place::{Filter, Place, parse_place};
+use crate::offset_target::{Filter, OffsetTarget, parse_offset_target};
 use crate::ranges::Ranges;
 use crate::schema::{Decoder, Parts, Registry};
 use crate::source_topic::IfMissing;
@@ -31,11 +31,11 @@ pub struct Consume {
     regex: bool,
     /// Where to start in each partition: earliest, latest, an offset, the last N records (-10), an age (-90s, -15m, -1h, -7d), or a
     /// time (2026-01-31T12:00:00Z, or @ms since the epoch). With --group, this applies only to partitions without a committed offset.
-    #[arg(long, short = 'o', value_name = "WHERE", default_value = "earliest", allow_hyphen_values = true, value_parser = parse_place)]
-    from: Place,
-    /// Stop before this place, or at the current end if that comes first. It is written as for --from.
-    #[arg(long, value_name = "WHERE", allow_hyphen_values = true, value_parser = parse_place)]
-    until: Option<Place>,
+    #[arg(long, short = 'o', value_name = "WHERE", default_value = "earliest", allow_hyphen_values = true, value_parser = parse_offset_target)]
+    from: OffsetTarget,
+    /// Stop before this position, or at the current end if that comes first. It is written as for --from.
+    #[arg(long, value_name = "WHERE", allow_hyphen_values = true, value_parser = parse_offset_target)]
+    until: Option<OffsetTarget>,
     /// Only these partitions.
     #[arg(long = "partition", short, value_name = "N", conflicts_with = "group")]
     partitions: Vec<i32>,
@@ -139,8 +139,8 @@ impl Consume {
     }
 
     /// `None`: the command waits for new records for ever.
-    fn end(&self) -> Option<Place> {
-        self.until.or(self.to_end.then_some(Place::Latest))
+    fn end(&self) -> Option<OffsetTarget> {
+        self.until.or(self.to_end.then_some(OffsetTarget::Latest))
     }
 
     /// Each topic once, however many arguments name it.

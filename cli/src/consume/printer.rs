@@ -10,9 +10,9 @@ use super::decoding::Failures;
 use crate::CliError;
 use crate::format::{Field, Format, Piece};
 use crate::json_line::decoded_json_line;
+use crate::offset_target::Filter;
 use crate::output::progress::Throughput;
 use crate::output::time;
-use crate::place::Filter;
 use crate::schema::DecodedRecord;
 
 /// Prints and counts records.

@@ -20,8 +20,8 @@ use serde_json::json;
 
 use self::link::{Link, Side};
 use self::transfer::{Copied, Transfer};
+use crate::offset_target::{Filter, OffsetTarget, parse_offset_target};
 use crate::output::{self, number, progress};
-use crate::place::{Filter, Place, parse_place};
 use crate::shutdown::{self, Countdown};
 use crate::source_topic::IfMissing;
 use crate::target::Target;
@@ -52,11 +52,11 @@ pub struct CopyTopic {
     to_command_config: Option<PathBuf>,
     /// Where the first run starts in each partition: earliest (the default), latest, an offset, the last N records (-10), an age
     /// (-1h), or a time (2026-01-31T12:00:00Z).
-    #[arg(long, short = 'o', value_name = "WHERE", allow_hyphen_values = true, value_parser = parse_place)]
-    from: Option<Place>,
-    /// Stop before this place, or at the current end if that comes first. It is written as for --from.
-    #[arg(long, value_name = "WHERE", default_value = "latest", allow_hyphen_values = true, value_parser = parse_place)]
-    until: Place,
+    #[arg(long, short = 'o', value_name = "WHERE", allow_hyphen_values = true, value_parser = parse_offset_target)]
+    from: Option<OffsetTarget>,
+    /// Stop before this position, or at the current end if that comes first. It is written as for --from.
+    #[arg(long, value_name = "WHERE", default_value = "latest", allow_hyphen_values = true, value_parser = parse_offset_target)]
+    until: OffsetTarget,
     /// Copy new records as they arrive, until Ctrl-C.
     #[arg(long, conflicts_with = "until")]
     follow: bool,

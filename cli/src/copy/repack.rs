@@ -21,7 +21,7 @@ pub const BATCH_BYTES_DEFAULT: usize = 1 << 20;
 const RECORD_OVERHEAD_MAX: usize = 36;
 const HEADER_OVERHEAD_MAX: usize = 10;
 
-/// What one fetch has brought for each partition.
+/// The batches that one fetch has returned, by partition.
 pub type Round = BTreeMap<i32, Load>;
 
 #[derive(Default)]

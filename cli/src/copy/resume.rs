@@ -7,7 +7,7 @@ use client::{AskError, FetchConfig, Isolation, OffsetSpec, Producer, Reader, lis
 use super::checkpoint::{Checkpoint, Recovery};
 use super::link::{Link, Side};
 use super::{COMMITTED, CopyTopic};
-use crate::place::Place;
+use crate::offset_target::OffsetTarget;
 use crate::{CliError, output};
 
 type Offsets = BTreeMap<i32, i64>;
@@ -52,7 +52,7 @@ pub async fn start(link: &Link<'_>, producer: &Producer, command: &CopyTopic) ->
             destination.topic.name
         ));
     }
-    let from = command.from.unwrap_or(Place::Earliest);
+    let from = command.from.unwrap_or(OffsetTarget::Earliest);
     for (partition, source_offset) in from
         .offsets(source.cluster, &source.topic, &new, COMMITTED)
         .await?
@@ -151,7 +151,7 @@ async fn fit_to_source(
 }
 
 /// Where the run ends in the source. Warns if an open transaction holds records back.
-pub async fn ends(source: &Side<'_>, until: Place) -> Result<Offsets, AskError> {
+pub async fn ends(source: &Side<'_>, until: OffsetTarget) -> Result<Offsets, AskError> {
     let Side { cluster, topic, .. } = source;
     let partitions = topic.indexes();
     // first, so that records which arrive in between do not look like held back
@@ -161,7 +161,7 @@ pub async fn ends(source: &Side<'_>, until: Place) -> Result<Offsets, AskError> 
         .iter()
         .filter(|(partition, end)| written.get(partition) > Some(end));
     let held: Vec<String> = held.map(|(partition, _)| partition.to_string()).collect();
-    if until == Place::Latest && !held.is_empty() {
+    if until == OffsetTarget::Latest && !held.is_empty() {
         output::warn(&format!(
             "this run stops before open transactions in partitions {} of {}; a later run copies the rest",
             held.join(", "),

@@ -42,11 +42,11 @@ pub struct Transfer<'a> {
     began: Instant,
 }
 
-/// What the destination has acknowledged in this run.
+/// Totals of the records that the destination has acknowledged in this run.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Copied {
     pub records: u64,
-    /// Of the batches, compressed if they are.
+    /// Size of the batches, after any compression.
     pub bytes: u64,
 }
 

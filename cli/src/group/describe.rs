@@ -26,7 +26,7 @@ pub struct Describe {
     target: Target,
 }
 
-/// What to show of a group. By default, everything.
+/// The sections to show for a group. By default, all.
 #[derive(Debug, Clone, Copy, Args)]
 struct Sections {
     /// Only the state: assignor, coordinator and number of members.

@@ -38,7 +38,7 @@ pub fn to_text(page: &Explanation) -> String {
     }
 }
 
-/// What a running rebalance waits for at this step. A colon at its end announces the members.
+/// Describes the event that a running rebalance waits for at this step. A colon at its end announces the members.
 pub fn rebalance_step(step: &str) -> String {
     let text = match step {
         "initial_delay" => "waits for more members, up to group.initial.rebalance.delay.ms",

@@ -21,7 +21,7 @@ pub struct Lag {
     /// Only the lag in this topic, and only the groups that have offsets of it.
     #[arg(long, value_name = "TOPIC")]
     topic: Option<String>,
-    /// What a row sums up. By default a partition if groups are named, and otherwise a group.
+    /// The unit that a row sums up. By default a partition if groups are named, and otherwise a group.
     #[arg(long, value_name = "ROW")]
     by: Option<By>,
     /// The order of the rows: the largest lag first, or by name.

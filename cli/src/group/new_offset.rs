@@ -1,6 +1,6 @@
 //! The new offset of one partition.
 
-/// What an operator wants.
+/// The target of an offset reset.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum To {
     Earliest,

@@ -20,10 +20,10 @@ pub struct Create {
     /// Take the properties from a file of Kafka's tools or of kcat.
     #[arg(long, value_name = "FILE", conflicts_with_all = ["tls", "ca", "certificate", "user"])]
     from: Option<PathBuf>,
-    /// Connect with TLS, and trust the system's authorities.
+    /// Connect with TLS, and trust the system's certificate authorities.
     #[arg(long)]
     tls: bool,
-    /// Connect with TLS, and trust the authorities in this PEM file.
+    /// Connect with TLS, and trust the certificate authorities in this PEM file.
     #[arg(long, value_name = "FILE")]
     ca: Option<PathBuf>,
     /// Connect with TLS, and show the certificate in this PEM file.
@@ -32,10 +32,10 @@ pub struct Create {
     /// The PEM file with the certificate's private key.
     #[arg(long, value_name = "FILE", requires = "certificate")]
     key: Option<PathBuf>,
-    /// Log in as this user.
+    /// Authenticate as this user.
     #[arg(long, value_name = "USER")]
     user: Option<String>,
-    /// How the user logs in.
+    /// The SASL mechanism with which the user authenticates.
     #[arg(long, value_name = "NAME", requires = "user", ignore_case = true, default_value = "SCRAM-SHA-512",
         value_parser = ["PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512"])]
     mechanism: String,
@@ -100,14 +100,14 @@ impl Create {
         }
         if let Some(user) = &self.user {
             let password = password::read(self.password_file.as_deref(), user)?;
-            text += &login(&self.mechanism.to_ascii_uppercase(), "", user, &password);
+            text += &sasl_properties(&self.mechanism.to_ascii_uppercase(), "", user, &password);
         }
         Ok(text)
     }
 }
 
-/// The lines of a login with a password. `options` go to Kafka's login module, each after a blank.
-pub fn login(mechanism: &str, options: &str, user: &str, password: &str) -> String {
+/// The properties for authentication with a password. `options` go to Kafka's login module, each after a blank.
+pub fn sasl_properties(mechanism: &str, options: &str, user: &str, password: &str) -> String {
     let module = match mechanism {
         "PLAIN" => "plain.PlainLoginModule",
         _ => "scram.ScramLoginModule",
@@ -155,7 +155,7 @@ fn unreadable(path: &Path, source: std::io::Error) -> CliError {
 
 #[cfg(test)]
 mod tests {
-    use config::{ClientLogin, Environment};
+    use config::{CredentialSource, Environment};
 
     use super::*;
 
@@ -164,11 +164,12 @@ mod tests {
         for password in [r#" a"b\c; "#, r"ends\", "grüß 🔑\t", "${f:x}", r"\u12"] {
             let file = format!(
                 "security.protocol=SASL_SSL\n{}",
-                login("PLAIN", "", "DOMAIN\\ann", password)
+                sasl_properties("PLAIN", "", "DOMAIN\\ann", password)
             );
             let values =
                 config::client_properties(file.as_bytes(), &Environment::of_process(reactor::disk::read));
-            let Ok(Some(ClientLogin::Password(read))) = config::client_login(&values.unwrap()) else {
+            let Ok(Some(CredentialSource::Password(read))) = config::credential_source(&values.unwrap())
+            else {
                 panic!("{file}")
             };
             assert_eq!(

@@ -70,7 +70,8 @@ impl RestoreCluster {
         self.restore.run(self.scope())
     }
 
-    /// Restores on the caller's reactor and without a login. It neither prints the plan nor asks. The simulation of clusters calls this.
+    /// Restores on the caller's reactor and without authentication. It neither prints the plan nor asks. The simulation of clusters calls
+    /// this.
     pub async fn run_unattended(
         &self,
         bootstrap: String,
@@ -80,7 +81,7 @@ impl RestoreCluster {
         let config = ClientConfig {
             bootstrap,
             timeout,
-            patience: timeout,
+            retry_timeout: timeout,
             security: Security::default(),
         };
         let cluster = Cluster::connect(config).await?;

@@ -1,4 +1,4 @@
-//! What the bucket has of one partition.
+//! The state of one partition in the bucket.
 
 use futures_util::{StreamExt, TryStreamExt, stream};
 use tiered::bucket::Bucket;

@@ -1,4 +1,4 @@
-//! What a restore will do. Making the plan changes nothing, and finds the refusals of the new cluster.
+//! The plan of a restore. Making it changes nothing, and finds the changes that the new cluster would reject.
 
 use std::collections::BTreeSet;
 
@@ -21,7 +21,7 @@ use crate::confirm::listed;
 /// By default, a cluster whose groups commit offsets writes a backup every ten minutes.
 const RECENT_MS: i64 = 15 * 60 * 1000;
 
-/// What the operator has asked for.
+/// The options of a restore, as the operator gave them.
 pub struct Order<'a> {
     pub scope: Scope<'a>,
     pub mode: Mode,

@@ -201,7 +201,7 @@ fn faults(plan: &Plan) -> Vec<String> {
     lines
 }
 
-/// What the damage in the bucket costs.
+/// Describes the data loss that the damage in the bucket causes.
 fn losses_of_damage(plan: &Plan) -> Vec<String> {
     let mut losses = Vec::new();
     for (

@@ -16,7 +16,7 @@ use crate::CliError;
 
 /// A guess: more than the versions in the topics of one command.
 const SCHEMAS_MAX: usize = 1024;
-/// Of the texts. A parsed schema takes some times as much.
+/// Limit for the total size of the cached schema texts. A parsed schema takes several times as much.
 const BYTES_MAX: usize = 4 << 20;
 /// Direct and indirect references of one schema, and their bytes.
 const REFERENCES_MAX: usize = 1000;

@@ -7,7 +7,7 @@ use serde_json::Value;
 use super::entry::{items, text};
 use crate::CliError;
 
-/// The schema registry of a cluster. Requests use the Kafka connection, and so its login.
+/// The schema registry of a cluster. Requests use the Kafka connection, and so its principal.
 #[derive(Clone, Copy)]
 pub struct Registry<'a>(pub &'a Cluster);
 

@@ -13,13 +13,13 @@ use super::list::{parse_user, table};
 use crate::CliError;
 use crate::duration::parse_interval;
 use crate::output::{self, View};
-use crate::profile::create::{login, property};
+use crate::profile::create::{property, sasl_properties};
 use crate::target::Target;
 use crate::user::Mechanism;
 
 #[derive(Debug, Args)]
 pub struct Create {
-    /// A new file for the login, which only its owner can read. Kafka's clients and --profile take it.
+    /// A new file for the credentials, which only its owner can read. Kafka's clients and --profile take it.
     #[arg(long, short = 'o', value_name = "FILE")]
     output: PathBuf,
     /// The user for whom the token acts. By default the one who creates it.
@@ -82,7 +82,7 @@ impl Create {
         let mechanism = crate::group::names(&[self.mechanism]).concat();
         let properties = property("bootstrap.servers", cluster.bootstrap())
             + &property("security.protocol", protocol)
-            + &login(&mechanism, " tokenauth=\"true\"", &token.id, &token.password());
+            + &sasl_properties(&mechanism, " tokenauth=\"true\"", &token.id, &token.password());
         file.write_all(properties.as_bytes())?;
         file.sync_all()
     }

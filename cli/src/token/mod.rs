@@ -8,7 +8,7 @@ use clap::{Args, Subcommand};
 
 use super::CliError;
 
-/// Create, list, renew and expire delegation tokens, with which programs log in as their user.
+/// Create, list, renew and expire delegation tokens, with which programs authenticate as their user.
 #[derive(Debug, Args)]
 pub struct Token {
     #[command(subcommand)]
@@ -17,7 +17,7 @@ pub struct Token {
 
 #[derive(Debug, Subcommand)]
 enum Action {
-    /// Create a token, and write its login to a file.
+    /// Create a token, and write its credentials to a file.
     Create(create::Create),
     /// List the tokens that this user may see.
     List(list::List),

@@ -13,8 +13,8 @@ use crate::CliError;
 use crate::arguments::{TopicPartitions, parse_topic_partitions};
 use crate::confirm::Confirm;
 use crate::invocation::Answer;
+use crate::offset_target::{Filter, OffsetTarget};
 use crate::output::{self, Table, time};
-use crate::place::{Filter, Place};
 use crate::target::Target;
 
 #[derive(Debug, Args)]
@@ -70,17 +70,19 @@ impl DeleteRecords {
         let topic = cluster.topic(&self.topic.topic).await?;
         let all = || topic.partitions.iter().map(|partition| partition.index).collect();
         let partitions: Vec<i32> = self.topic.partitions.clone().unwrap_or_else(all);
-        let place = match (self.before_time, self.before) {
-            (Some(ms), _) => Place::Time(ms),
-            (None, Some(offset @ 0..)) => Place::Offset(offset),
-            (None, _) => Place::Latest,
+        let offset_target = match (self.before_time, self.before) {
+            (Some(ms), _) => OffsetTarget::Time(ms),
+            (None, Some(offset @ 0..)) => OffsetTarget::Offset(offset),
+            (None, _) => OffsetTarget::Latest,
         };
         let all_records = Filter {
             isolation: Isolation::ReadUncommitted,
             matcher: None,
             decoder: None,
         };
-        place.offsets(cluster, &topic, &partitions, all_records).await
+        offset_target
+            .offsets(cluster, &topic, &partitions, all_records)
+            .await
     }
 }
 

@@ -26,7 +26,7 @@ pub struct Create {
     /// The file with the password, in its first line [default: standard input; a terminal asks for it and does not show it].
     #[arg(long, value_name = "FILE")]
     password_file: Option<PathBuf>,
-    /// The mechanisms with which the user can log in [default: all].
+    /// The mechanisms with which the user can authenticate [default: all].
     #[arg(
         long = "mechanism",
         value_name = "NAME",

@@ -12,7 +12,7 @@ use types::ScramHash;
 use crate::CliError;
 use crate::invocation::{Answer, Input, needs_terminal};
 
-/// Create, delete and list the users who log in with SCRAM.
+/// Create, delete and list the users who authenticate with SCRAM.
 #[derive(Debug, Args)]
 pub struct User {
     #[command(subcommand)]
@@ -25,7 +25,7 @@ pub struct User {
 enum Action {
     /// Create a user, or change the password.
     Create(alter::Create),
-    /// Delete users. They cannot log in any more, and their connections are closed.
+    /// Delete users. They cannot authenticate any more, and their connections are closed.
     Delete(alter::Delete),
     /// List users and their mechanisms.
     List(list::List),

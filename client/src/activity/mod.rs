@@ -1,4 +1,4 @@
-//! What the brokers are doing: traffic, latency, the load of their cores, and throttled clients. Only ringlog tells it.
+//! Broker activity: traffic, latency, the load of the cores, and throttled clients. Only ringlog brokers report it.
 
 mod ask;
 mod flow;

@@ -70,7 +70,7 @@ pub struct Member {
 #[derive(Debug, Clone)]
 pub struct TargetAssignment {
     pub member_epoch: i32,
-    /// What the member will have when the group is stable.
+    /// The partitions that the member will own when the group is stable.
     pub partitions: TopicPartitions,
     /// Whether the client still uses the classic protocol.
     pub is_classic: bool,

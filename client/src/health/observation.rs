@@ -42,7 +42,7 @@ pub struct Observation {
     /// Voters of the metadata quorum that do not fetch from its leader.
     pub silent_voters: Vec<i32>,
     pub directories: Vec<Directory>,
-    /// Of the brokers that have tiered storage.
+    /// Bucket status of each broker that has tiered storage.
     pub buckets: Vec<(i32, Bucket)>,
     /// By broker.
     pub missing_offsets: Vec<(i32, MissingOffsets)>,

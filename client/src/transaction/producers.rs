@@ -13,7 +13,7 @@ pub struct ProducerState {
     pub partition: i32,
     pub producer_id: i64,
     pub producer_epoch: i32,
-    /// Of the producer's last marker; -1 without one.
+    /// Coordinator epoch of the producer's last marker; -1 without one.
     pub coordinator_epoch: i32,
     pub last_sequence: i32,
     /// The timestamp of its last record, which the producer may have chosen.

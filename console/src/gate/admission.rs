@@ -19,10 +19,10 @@ use crate::respond::{self, Body, Response};
 use crate::visit::{Rights, Visit};
 use crate::{assets, route};
 
-/// Requests and streams of one user at a time: an eighth of the server's places.
+/// Requests and streams of one user at a time: an eighth of the server's connection slots.
 const REQUESTS_PER_OWNER_MAX: usize = 32;
 /// Until a handler has its result. A stream may then run as long as its login.
-const HANDLER_PATIENCE: Duration = Duration::from_secs(60);
+const HANDLER_TIMEOUT: Duration = Duration::from_secs(60);
 const TIDY_EVERY: Duration = Duration::from_secs(10);
 
 /// The console of a running broker.
@@ -66,12 +66,15 @@ impl Gate {
         if let Err(failure) = origin::check(&request, &*self.broker) {
             return refusal::of(&request, &failure);
         }
-        let (is_post, needs_login) = (request.head.method == Method::POST, self.broker.needs_login());
+        let (is_post, requires_authentication) = (
+            request.head.method == Method::POST,
+            self.broker.requires_authentication(),
+        );
         let (pass, rights) = match request.path.as_str() {
-            "login" if is_post && needs_login => return self.log_in(request).await,
-            "logout" if is_post && needs_login => return self.log_out(&request),
+            "login" if is_post && requires_authentication => return self.log_in(request).await,
+            "logout" if is_post && requires_authentication => return self.log_out(&request),
             "login" | "logout" => return respond::redirect(&login::asked_page(&request).to_string()),
-            _ if needs_login => match self.identify(&request).await {
+            _ if requires_authentication => match self.identify(&request).await {
                 Ok(pass) => (pass, self.full_rights()),
                 Err(attempt) => return self.ask_for_login(&request, attempt),
             },
@@ -97,12 +100,12 @@ impl Gate {
         }
     }
 
-    /// For a cluster without logins.
+    /// For a cluster without authentication.
     fn admit_anonymous(&self, request: &Request) -> Result<(Pass, Rights), Failure> {
         let config = self.broker.config();
         if !config.console.is_open_to_remote && !origin::is_local(request) {
             return Err(Failure::forbidden(
-                "this cluster has no logins, so its console admits only browsers on the broker's machine. \
+                "this cluster has no authentication, so its console admits only browsers on the broker's machine. \
                  ringlog.console.remote.open=true admits everybody who reaches this port",
             ));
         }
@@ -149,7 +152,7 @@ impl Gate {
             wants_json: request.wants_json(),
             is_refresh: request.header("ringlog-refresh").is_some(),
         };
-        let answered = reactor::timeout(HANDLER_PATIENCE, route.answer(&visit)).await;
+        let answered = reactor::timeout(HANDLER_TIMEOUT, route.answer(&visit)).await;
         Ok(answered.unwrap_or_else(|_| {
             let message = "the cluster has not answered in time; a change may still take effect";
             let failure = Failure::new(StatusCode::SERVICE_UNAVAILABLE, "REQUEST_TIMED_OUT", message);

@@ -1,4 +1,4 @@
-//! What the gate needs from the broker in whose process it runs.
+//! The gate's interface to the broker in whose process it runs.
 
 use std::io;
 use std::rc::Rc;
@@ -23,7 +23,7 @@ pub trait Broker: Send + Sync {
     fn address(&self) -> String;
 
     /// Whether the console may show nothing without a login.
-    fn needs_login(&self) -> bool;
+    fn requires_authentication(&self) -> bool;
 
     fn passwords(&self, browser: &Browser) -> Passwords;
 
@@ -35,7 +35,7 @@ pub trait Broker: Send + Sync {
         password: &'a str,
     ) -> LocalBoxFuture<'a, Option<Account>>;
 
-    /// `None`: the browser has no certificate that a client could log in with.
+    /// `None`: the browser has no certificate that a client could authenticate with.
     fn check_certificate(self: Arc<Self>, browser: &Browser) -> Option<Account>;
 
     /// A connection to this broker, which has the actor's permissions and no others.
@@ -57,7 +57,7 @@ pub enum Passwords {
     NeedTls,
     /// Clients need a certificate, alone or with a password.
     NeedCertificate,
-    /// Clients log in with Kerberos or tokens only.
+    /// Clients authenticate with Kerberos or tokens only.
     Unused,
 }
 

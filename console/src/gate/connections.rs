@@ -18,9 +18,9 @@ pub const CLIENT_ID: &str = "ringlog-console";
 
 /// A person waits for the page, and can reload it.
 const TIMEOUT: Duration = Duration::from_secs(5);
-const PATIENCE: Duration = Duration::from_secs(1);
+const RETRY_TIMEOUT: Duration = Duration::from_secs(1);
 /// A page waits no longer for a broker that hangs. It names that broker, and shows the others.
-const BROKER_PATIENCE: Duration = Duration::from_millis(1500);
+const BROKER_TIMEOUT: Duration = Duration::from_millis(1500);
 
 pub async fn connect(broker: Arc<dyn Broker>, actor: Actor) -> Result<Cluster, AskError> {
     let bootstrap = broker.address();
@@ -32,12 +32,12 @@ pub async fn connect(broker: Arc<dyn Broker>, actor: Actor) -> Result<Cluster, A
     let config = ClientConfig {
         bootstrap,
         timeout: TIMEOUT,
-        patience: PATIENCE,
+        retry_timeout: RETRY_TIMEOUT,
         security: Security::of_dialer(Arc::new(dialer)),
     };
     Ok(Cluster::connect(config)
         .await?
-        .with_broker_patience(BROKER_PATIENCE))
+        .with_broker_timeout(BROKER_TIMEOUT))
 }
 
 struct AsUser {

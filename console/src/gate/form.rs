@@ -18,7 +18,7 @@ pub const SMALL_FORM_BYTES_MAX: usize = 16 * 1024;
 pub const ROOM_BYTES: usize = 8 * FORM_BYTES_MAX;
 /// A field of two bytes takes fifty in memory.
 const FIELDS_MAX: usize = 20_000;
-const PATIENCE: Duration = Duration::from_secs(15);
+const TIMEOUT: Duration = Duration::from_secs(15);
 /// A browser reads no response until it has sent all. So a form of up to this many times the limit is read and dropped.
 const DRAINED_FACTOR: usize = 8;
 
@@ -35,7 +35,7 @@ pub async fn read(
             "the form has not arrived in time",
         )
     };
-    let (bytes, taken) = reactor::timeout(PATIENCE, receive(request, bytes_max, room))
+    let (bytes, taken) = reactor::timeout(TIMEOUT, receive(request, bytes_max, room))
         .await
         .map_err(slow)??;
     if memchr::memchr_iter(b'&', &bytes).count() >= FIELDS_MAX {

@@ -1,4 +1,4 @@
-//! Finds the user of a request in a cluster with logins: by a cookie, a password or a certificate.
+//! Finds the user of a request in a cluster with authentication: by a cookie, a password or a certificate.
 
 use std::rc::Rc;
 
@@ -95,10 +95,10 @@ impl Gate {
         if broker.passwords(&browser) != Passwords::Accepted {
             return None;
         }
-        let place = self.checks.place(browser.address.ip()).await;
-        // A task of its own: a guesser who leaves during the delay must not get the place back earlier.
+        let permit = self.checks.permit(browser.address.ip()).await;
+        // A task of its own: a guesser who leaves during the delay must not get the permit back earlier.
         let checking = reactor::spawn(async move {
-            let _place = place;
+            let _permit = permit;
             broker.check_password(&browser, &user, &password).await
         });
         checking.await

@@ -21,7 +21,7 @@ const CHECK_EVERY: Duration = Duration::from_secs(1);
 pub struct Pass {
     pub session: Rc<Session>,
     broker: Arc<dyn Broker>,
-    /// `None`: the cluster has no logins.
+    /// `None`: the cluster has no authentication.
     credential: Option<Rc<dyn Credential>>,
 }
 
@@ -68,7 +68,7 @@ impl Pass {
         while reactor::timeout(CHECK_EVERY, self.session.ended()).await.is_err() {
             let is_valid = match &self.credential {
                 Some(credential) => credential.is_valid().await,
-                None => !self.broker.needs_login(),
+                None => !self.broker.requires_authentication(),
             };
             if !is_valid || self.session.is_over(&self.broker.config().console) {
                 return;

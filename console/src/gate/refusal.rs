@@ -12,7 +12,7 @@ use crate::respond::{self, Response};
 /// The command line's code for a failed login.
 pub const NO_LOGIN: &str = "SASL_AUTHENTICATION_FAILED";
 
-/// What has led to the form.
+/// The event that has led to the login form.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Attempt {
     None,
@@ -103,7 +103,7 @@ fn remark(passwords: Passwords, attempt: Attempt) -> Option<&'static str> {
              ringlog.admin.security.protocol=SSL and listener.name.admin.ssl.client.auth=requested."
         }
         (Passwords::Unused, _) => {
-            "This cluster's clients log in with Kerberos or OAUTHBEARER, which the console does not support. Add SCRAM or PLAIN to \
+            "This cluster's clients authenticate with Kerberos or OAUTHBEARER, which the console does not support. Add SCRAM or PLAIN to \
              sasl.enabled.mechanisms of a listener, or use the command line."
         }
     })

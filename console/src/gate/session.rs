@@ -1,4 +1,4 @@
-//! What lasts between the requests of one user at one address: the connections, and the pages' memory.
+//! The state that lasts between the requests of one user at one address: the connections, and the pages' memory.
 
 use std::cell::{Cell, RefCell};
 use std::net::{IpAddr, SocketAddr};
@@ -20,7 +20,7 @@ use crate::memory::Memory;
 const CONNECTIONS_IDLE_MAX: Duration = Duration::from_secs(60);
 
 pub struct Session {
-    /// `None`: the cluster has no logins.
+    /// `None`: the cluster has no authentication.
     pub user: Option<String>,
     pub address: SocketAddr,
     /// `None`: each request says by itself who the user is.
@@ -41,7 +41,7 @@ pub struct Cookie {
     pub account: Account,
 }
 
-/// Limits apply to a user. Without logins, an address stands for one.
+/// Limits apply to a user. Without authentication, an address stands for one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Owner<'a> {
     User(&'a str),

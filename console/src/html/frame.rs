@@ -1,4 +1,4 @@
-//! What surrounds every page: the navigation, the heading, and the command that does the same.
+//! The frame around every page: the navigation, the heading, and the equivalent command.
 
 use maud::{DOCTYPE, Markup, html};
 

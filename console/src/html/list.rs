@@ -217,7 +217,7 @@ enum Sorted {
     AsNumber,
 }
 
-/// What the user has chosen: the fields `NOUN.q`, `NOUN.sort` and `NOUN.page` of the query.
+/// The user's filter, sort order and page: the fields `NOUN.q`, `NOUN.sort` and `NOUN.page` of the query.
 struct State {
     noun: &'static str,
     prefix: String,

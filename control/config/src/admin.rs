@@ -1,4 +1,4 @@
-//! Who may read the pages of the admin port.
+//! Access control for the pages of the admin port.
 
 use super::error::ConfigError;
 use super::read::Reader;
@@ -105,7 +105,7 @@ mod tests {
         assert_eq!(
             said("ringlog.admin.listener=:9644"),
             [
-                "clients on other machines need no login: ringlog.admin.listener :9644. See docs/operate/secure-cluster.md"
+                "clients on other machines need no authentication: ringlog.admin.listener :9644. See docs/operate/secure-cluster.md"
             ]
         );
         let user = "ringlog.admin.listener=:9644\nringlog.admin.user=prom\nringlog.admin.password=p";

@@ -298,8 +298,8 @@ fn check_broker(resource: Resource, changed: &[(&str, &str)]) -> Result<(), Conf
     // Reject secrets: they would be stored in the metadata log as plain text, for features that are not
     // supported. Those of listeners have a prefix.
     let is_fixed = |row: &Property| {
-        let is_of_logins = row.name.starts_with("sasl.") && row.applies == Applies::Yes;
-        row.update == Update::ReadOnly || is_of_logins || row.name == PROVIDERS
+        let is_sasl = row.name.starts_with("sasl.") && row.applies == Applies::Yes;
+        row.update == Update::ReadOnly || is_sasl || row.name == PROVIDERS
     };
     let tls = |row: &Property| row.name.starts_with("ssl.") && !is_fixed(row);
     let mut fixed = matching(&|row| is_fixed(row) || (row.is_sensitive() && !tls(row)));

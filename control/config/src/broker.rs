@@ -174,7 +174,7 @@ pub struct ClusterTiming {
     /// `None`: leaderships are not moved back.
     pub leader_balance_interval_ms: Option<u64>,
     pub unclean_election_interval_ms: u64,
-    /// Of the removal of expired delegation tokens.
+    /// Interval at which expired delegation tokens are removed.
     pub token_check_interval_ms: u64,
 }
 
@@ -363,7 +363,7 @@ impl BrokerConfig {
             && let Some(endpoint) = registry.listen.as_ref().filter(|at| !at.is_loopback())
         {
             let mut listeners = self.listeners.security.values();
-            if !listeners.any(ListenerSecurity::needs_login) {
+            if !listeners.any(ListenerSecurity::requires_authentication) {
                 open.push(format!("{REGISTRY_LISTEN} {endpoint}"));
             } else if registry.tls.is_none() {
                 warnings.push(Warning::Exposed {
@@ -380,7 +380,7 @@ impl BrokerConfig {
         warnings
     }
 
-    /// Listeners that ask for no certificate, although `ssl.client.auth` does: their clients log in.
+    /// Listeners that ask for no certificate, although `ssl.client.auth` does: their clients use SASL.
     fn listeners_without_certificates(&self) -> Vec<String> {
         let broker = reader(&self.settings);
         if broker.text("ssl.client.auth").is_none_or(|auth| auth == "none") {

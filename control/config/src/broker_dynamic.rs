@@ -48,9 +48,9 @@ pub struct BrokerDynamic {
 /// Events that are written to the audit topic.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct AuditedEvents {
-    /// Of the cluster's metadata.
+    /// Changes of the cluster's metadata.
     pub changes: bool,
-    /// Operations without permission, and failed logins.
+    /// Denied operations, and failed authentications.
     pub denied: bool,
     pub allowed: bool,
 }

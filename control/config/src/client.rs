@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use types::{Login, SaslMechanism};
+use types::{SaslCredentials, SaslMechanism};
 
 use super::environment::Environment;
 use super::error::ConfigError;
@@ -11,7 +11,7 @@ use super::layers::Overrides;
 use super::librdkafka;
 use super::properties::{self, PropertiesError};
 use super::providers::Providers;
-use super::sasl::{login_module_of, login_of};
+use super::sasl::{credentials_of, login_module_of};
 use super::security::SecurityProtocol;
 use super::settings::SettingsError;
 use super::text::decode_text;
@@ -20,8 +20,8 @@ use super::url::{HttpUrl, Url, shown};
 
 /// How a client proves who it is.
 #[derive(Clone, Debug)]
-pub enum ClientLogin {
-    Password(Login),
+pub enum CredentialSource {
+    Password(SaslCredentials),
     /// With OAUTHBEARER. The client reads or asks for a token when it connects.
     Token(TokenSource),
 }
@@ -78,8 +78,8 @@ pub fn client_properties(content: &[u8], environment: &Environment) -> Result<Ov
     Ok(values)
 }
 
-/// The login in a client's properties. `None`: the client does not log in.
-pub fn client_login(values: &Overrides) -> Result<Option<ClientLogin>, SettingsError> {
+/// The credentials in a client's properties. `None`: the client does not authenticate.
+pub fn credential_source(values: &Overrides) -> Result<Option<CredentialSource>, SettingsError> {
     let value = |name: &str| {
         values
             .get(name)
@@ -107,9 +107,9 @@ pub fn client_login(values: &Overrides) -> Result<Option<ClientLogin>, SettingsE
     let module = value("sasl.jaas.config").unwrap_or_default();
     let user = value(librdkafka::USER).filter(|_| module.is_empty());
     Ok(Some(match (mechanism, user) {
-        (SaslMechanism::OAuthBearer, _) => ClientLogin::Token(token_source(&value, module)?),
-        (_, None) => ClientLogin::Password(login_of(mechanism, module)?),
-        (_, Some(user)) => ClientLogin::Password(Login {
+        (SaslMechanism::OAuthBearer, _) => CredentialSource::Token(token_source(&value, module)?),
+        (_, None) => CredentialSource::Password(credentials_of(mechanism, module)?),
+        (_, Some(user)) => CredentialSource::Password(SaslCredentials {
             mechanism,
             user: user.to_owned(),
             password: value(librdkafka::PASSWORD)
@@ -181,8 +181,8 @@ mod tests {
     use super::super::providers::tests::{DECLARED, ENVIRONMENT};
     use super::*;
 
-    fn client_login(file: &[u8]) -> Result<Option<ClientLogin>, SettingsError> {
-        super::client_login(&client_properties(file, &ENVIRONMENT)?)
+    fn credential_source(file: &[u8]) -> Result<Option<CredentialSource>, SettingsError> {
+        super::credential_source(&client_properties(file, &ENVIRONMENT)?)
     }
 
     #[test]
@@ -200,28 +200,28 @@ mod tests {
         let file = b"security.protocol=SASL_PLAINTEXT\nsasl.mechanism=SCRAM-SHA-512\nclient.id=x\n\
                      sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required \\\n  \
                      username=\"alice\" password=\"p;\";";
-        let login = Login {
+        let credentials = SaslCredentials {
             mechanism: SaslMechanism::Scram(ScramHash::Sha512),
             user: "alice".to_owned(),
             password: "p;".to_owned(),
             is_token: false,
         };
-        let read = |text: &str| match client_login(text.as_bytes()) {
-            Ok(Some(ClientLogin::Password(read))) => Some(read),
+        let read = |text: &str| match credential_source(text.as_bytes()) {
+            Ok(Some(CredentialSource::Password(read))) => Some(read),
             _ => None,
         };
         let text = String::from_utf8_lossy(file);
-        assert_eq!(read(&text), Some(login.clone()));
-        let with_token = Login {
+        assert_eq!(read(&text), Some(credentials.clone()));
+        let with_token = SaslCredentials {
             is_token: true,
-            ..login
+            ..credentials
         };
         assert_eq!(
             read(&text.replace(";\";", ";\" tokenauth=\"true\";")),
             Some(with_token)
         );
-        for without_login in ["", "security.protocol=PLAINTEXT\nsasl.mechanism=x"] {
-            assert!(client_login(without_login.as_bytes()).unwrap().is_none());
+        for without_sasl in ["", "security.protocol=PLAINTEXT\nsasl.mechanism=x"] {
+            assert!(credential_source(without_sasl.as_bytes()).unwrap().is_none());
         }
     }
 
@@ -229,10 +229,13 @@ mod tests {
     fn properties_of_kcat_are_read_without_escapes() {
         let file = "\u{feff}security.protocol=sasl_ssl\r\nsasl.password=a\\u\\\r\nsasl.username=ann\r\n\
                     sasl.mechanisms=PLAIN\r\nssl.ca.location=/ca.pem\r\n";
-        let Ok(Some(ClientLogin::Password(login))) = client_login(file.as_bytes()) else {
-            panic!("no login")
+        let Ok(Some(CredentialSource::Password(credentials))) = credential_source(file.as_bytes()) else {
+            panic!("no credentials")
         };
-        assert_eq!((login.user.as_str(), login.password.as_str()), ("ann", "a\\u\\"));
+        assert_eq!(
+            (credentials.user.as_str(), credentials.password.as_str()),
+            ("ann", "a\\u\\")
+        );
         let trust = |file: &str| {
             client_properties(file.as_bytes(), &ENVIRONMENT).unwrap()["ssl.truststore.location"].clone()
         };
@@ -251,8 +254,8 @@ mod tests {
     fn tokens_come_from_a_file_or_from_an_issuer() {
         let read = |rest: &str| {
             let file = format!("security.protocol=SASL_SSL\nsasl.mechanism=OAUTHBEARER\n{rest}");
-            match client_login(file.as_bytes()) {
-                Ok(Some(ClientLogin::Token(source))) => Ok(source),
+            match credential_source(file.as_bytes()) {
+                Ok(Some(CredentialSource::Token(source))) => Ok(source),
                 Ok(other) => panic!("{other:?}"),
                 Err(error) => Err(error.to_string()),
             }
@@ -281,7 +284,7 @@ mod tests {
     fn errors_name_the_property_and_hide_the_password() {
         let refused = |rest: &str, reason: &str| {
             let file = format!("security.protocol=SASL_PLAINTEXT\n{rest}");
-            let error = client_login(file.as_bytes()).unwrap_err().to_string();
+            let error = credential_source(file.as_bytes()).unwrap_err().to_string();
             assert!(error.contains(reason) && !error.contains("geheim"), "{error}");
         };
         refused("", "sasl.mechanism");
@@ -297,6 +300,6 @@ mod tests {
             "sasl.mechanism=OAUTHBEARER\nsasl.oauthbearer.token.endpoint.url=https://me:geheim@issuer/",
             "must not have a user",
         );
-        assert!(client_login(b"security.protocol=TLS").is_err());
+        assert!(credential_source(b"security.protocol=TLS").is_err());
     }
 }

@@ -85,7 +85,7 @@ impl ClientListeners {
     pub(super) fn open(&self) -> impl Iterator<Item = String> {
         let asks = |listener: &Listener| {
             let security = self.security.get(&listener.name);
-            security.is_some_and(ListenerSecurity::needs_login)
+            security.is_some_and(ListenerSecurity::requires_authentication)
         };
         let open = self.remote().filter(move |listener| !asks(listener));
         open.map(ToString::to_string)

@@ -15,7 +15,7 @@ pub enum ConsoleMode {
 #[derive(Clone, Debug)]
 pub struct ConsoleSettings {
     pub mode: ConsoleMode,
-    /// A cluster without logins also admits browsers on other machines.
+    /// A cluster without authentication also admits browsers on other machines.
     pub is_open_to_remote: bool,
     /// Further names in the header `Host`. `*` stands for all.
     pub hosts: Vec<String>,

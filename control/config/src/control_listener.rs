@@ -43,18 +43,18 @@ impl BrokerConfig {
     /// The only hosts beside loopback from which the control listener takes changes. `None`: the address does not count.
     ///
     /// Without a secret and certificates, only its address tells a broker from a stranger. That is enough if the brokers
-    /// replicate through loopback, and all clients of other machines have to log in.
+    /// replicate through loopback, and all clients of other machines have to authenticate.
     pub fn control_hosts(&self) -> Option<Vec<String>> {
         let StoreUrl::Quorum(voters) = &self.store else {
             return None;
         };
         let between = self.between_brokers(&self.listeners.bound)?;
-        let has_logins = self
+        let has_authentication = self
             .listeners
             .security
             .values()
-            .any(ListenerSecurity::needs_login);
-        let is_closed = has_logins && self.listeners.open().next().is_none();
+            .any(ListenerSecurity::requires_authentication);
+        let is_closed = has_authentication && self.listeners.open().next().is_none();
         let voters = voters.iter().map(|(_, endpoint)| endpoint.host.clone());
         let own = [self.control_endpoint().host, self.advertised_control_host()];
         (self.cluster_secret.is_none() && between.endpoint.is_loopback() && is_closed)
@@ -184,9 +184,9 @@ mod tests {
         }
     }
 
-    /// Breaks in production: strangers bypass the logins through the control listener, or brokers are locked out.
+    /// Breaks in production: strangers bypass authentication through the control listener, or brokers are locked out.
     #[test]
-    fn addresses_count_only_if_no_other_machine_gets_in_without_a_login() {
+    fn addresses_count_only_if_all_other_machines_must_authenticate() {
         let hosts = |listeners| {
             start(&format!(
                 "ringlog.store=quorum://1@h:9\n{LOGINS}listeners={listeners}"

@@ -114,7 +114,7 @@ pub(super) fn unmet(broker: &Reader<'_>) -> Option<String> {
     }
     let lacks_secret = matches!(store, StoreUrl::Quorum(_)) && !has_secret(broker);
     (protocol.has_sasl() && lacks_secret).then(|| {
-        format!("{setting}, for which the brokers of a quorum need ringlog.cluster.secret. The control listener asks for no login.")
+        format!("{setting}, for which the brokers of a quorum need ringlog.cluster.secret. The control listener does not use SASL.")
     })
 }
 

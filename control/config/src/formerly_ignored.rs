@@ -67,7 +67,7 @@ pub(super) fn foreign_code(name: &str, value: &str) -> Option<ConfigError> {
         (_, Some(mechanism))
             if mechanism != "oauthbearer" && oauthbearer::is_foreign_handler(row.name, value) =>
         {
-            "it runs in Java only. docs/operate/authentication.md has the built-in ways to check logins"
+            "it runs in Java only. docs/operate/authentication.md has the built-in ways to authenticate clients"
         }
         _ => return None,
     };

@@ -81,11 +81,11 @@ impl Settings {
                 self.add_default("listeners", &on_every_interface.collect::<Vec<_>>().join(","));
             }
         }
-        // The pages name topics and groups, which a broker with logins or permissions hides from strangers.
+        // The pages name topics and groups, which a broker with authentication or authorization hides from strangers.
         if self.is_open_to_all() {
             self.add_default("ringlog.admin.listener", ":9644");
         }
-        // The registry has the logins and permissions of the listeners, so it is as reachable as they are.
+        // The registry has the authentication and authorization of the listeners, so it is as reachable as they are.
         if reader(self).boolean("ringlog.schema.registry") {
             self.add_default(REGISTRY_LISTEN, &format!(":{REGISTRY_PORT}"));
         }

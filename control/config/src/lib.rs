@@ -83,7 +83,9 @@ pub use broker::{
     LogUpkeep, Migration, OffsetsTopic, QuorumTiming, Replication, RequestLimits, StoreAccess, TopicDefaults,
 };
 pub use broker_dynamic::{AuditedEvents, BrokerDynamic, ListenerConnectionLimits};
-pub use client::{ClientLogin, TokenIssuer, TokenSource, client_login, client_properties, has_client_secret};
+pub use client::{
+    CredentialSource, TokenIssuer, TokenSource, client_properties, credential_source, has_client_secret,
+};
 pub use client_listeners::{ClientListeners, changes_listeners};
 pub use console::{ConsoleMode, ConsoleSettings};
 pub use control_tls::{ControlTls, TlsDemand};

@@ -1,4 +1,4 @@
-//! Which tokens a listener accepts from clients that log in with OAUTHBEARER.
+//! Which tokens a listener accepts from clients that authenticate with OAUTHBEARER.
 
 use super::error::ConfigError;
 use super::jaas::LoginModule;
@@ -9,7 +9,7 @@ use super::url::{Url, shown};
 #[derive(Clone, Debug, PartialEq)]
 pub enum TokenSettings {
     Signed(Box<SignedTokenSettings>),
-    /// Everybody can log in as anybody.
+    /// Everybody can authenticate as anybody.
     Unsigned(UnsignedTokenSettings),
 }
 
@@ -61,7 +61,7 @@ const VALIDATORS: [&str; 2] = [
     "org.apache.kafka.common.security.oauthbearer.BrokerJwtValidator",
 ];
 
-/// Whether `value` of this property names a Java class that checks logins and is not built in.
+/// Whether `value` of this property names a Java class that authenticates clients and is not built in.
 pub(super) fn is_foreign_handler(name: &str, value: &str) -> bool {
     let value = value.trim();
     name == HANDLER
@@ -194,7 +194,7 @@ impl UnsignedTokenSettings {
     }
 }
 
-/// Options of the login module. Those for a login of the broker itself are accepted, as in Kafka's examples.
+/// Options of the login module. Those for the broker's own authentication are accepted, as in Kafka's examples.
 pub(super) fn is_option(key: &str) -> bool {
     let prefixes = ["unsecuredLogin", "unsecuredValidator", "extension_", "ssl."];
     matches!(key, "clientId" | "clientSecret" | "scope")
@@ -316,7 +316,7 @@ mod tests {
         assert!(
             warnings
                 .iter()
-                .any(|warning| warning.contains("log in as anybody")),
+                .any(|warning| warning.contains("authenticate as anybody")),
             "{warnings:?}"
         );
     }

@@ -110,7 +110,7 @@ mod tests {
         assert_eq!(
             start(&format!("{ON}{REGISTRY_LISTEN}=:8081")).1,
             [format!(
-                "clients on other machines need no login: {REGISTRY_LISTEN} :8081. See docs/operate/secure-cluster.md"
+                "clients on other machines need no authentication: {REGISTRY_LISTEN} :8081. See docs/operate/secure-cluster.md"
             )]
         );
     }

@@ -1,4 +1,4 @@
-//! Settings of tiered storage that a broker starts with: where the bucket is, how to log in, and the pace of the work.
+//! Settings of tiered storage that a broker starts with: where the bucket is, how to authenticate, and the pace of the work.
 
 use std::fmt;
 

@@ -1,4 +1,4 @@
-//! What a topic keeps in the bucket, and what it keeps on the disks.
+//! Tiered storage settings of a topic: which data it keeps in the bucket, and which on the disks.
 
 use std::fmt;
 
@@ -32,7 +32,7 @@ pub struct RemoteTopic {
 /// Where a restored topic continues: `GENERATION,LEADER_EPOCH,PRODUCER_ID,PREFIX`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Restored {
-    /// Of the topic's manifests. 0 in a drill, which the text has as `drill`: a release without drills must not understand it.
+    /// Generation of the topic's manifests. 0 in a drill, which the text has as `drill`: a release without drills must not understand it.
     pub generation: u64,
     /// First leader epoch of each partition.
     pub leader_epoch: i32,

@@ -218,7 +218,7 @@ fn cluster_id(broker: &Reader<'_>) -> Result<(), ConfigError> {
 
 /// How the brokers of a cluster recognise each other. With etcd and ZooKeeper, they keep a secret in the store.
 fn secret(broker: &Reader<'_>) -> Result<(), ConfigError> {
-    /// Whoever records a connection can try texts, so a short one is no secret.
+    /// An attacker who records a connection can test guesses offline, so a short secret is unsafe.
     const CHARACTERS_MIN: usize = 16;
     let Some(secret) = broker.password("ringlog.cluster.secret") else {
         let is_cluster = matches!(StoreUrl::of(broker), StoreUrl::Quorum(voters) if voters.len() > 1);

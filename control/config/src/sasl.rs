@@ -1,9 +1,9 @@
-//! How clients log in on a listener.
+//! How clients authenticate on a listener.
 
 use std::collections::BTreeMap;
 use std::fmt;
 
-use types::{Login, SaslMechanism};
+use types::{SaslCredentials, SaslMechanism};
 
 use super::error::ConfigError;
 use super::jaas::{self, LoginModule};
@@ -23,11 +23,11 @@ pub struct SaslSettings {
     pub kerberos: Option<KerberosSettings>,
     /// The tokens of OAUTHBEARER.
     pub tokens: Option<TokenSettings>,
-    /// Largest message before the login.
+    /// Largest message before authentication.
     pub receive_bytes_max: u32,
-    /// How long the answer to a failed login is held back.
+    /// How long the answer to a failed authentication is held back.
     pub failure_delay_ms: u32,
-    /// How long a login is valid, for each mechanism that has a limit.
+    /// How long a SASL session is valid, for each mechanism that has a limit.
     pub session_ms: BTreeMap<SaslMechanism, u64>,
 }
 
@@ -184,14 +184,14 @@ fn module_of_file(
     }))
 }
 
-/// The login of a client or broker, from the property `sasl.jaas.config`.
-pub(super) fn login_of(mechanism: SaslMechanism, text: &str) -> Result<Login, ConfigError> {
+/// The credentials of a client or broker, from the property `sasl.jaas.config`.
+pub(super) fn credentials_of(mechanism: SaslMechanism, text: &str) -> Result<SaslCredentials, ConfigError> {
     let mut module = login_module_of(mechanism, text)?;
     let mut option = |name: &str| {
         let value = module.options.remove(name).filter(|value| !value.is_empty());
         value.ok_or_else(|| ConfigError::Conflict(format!("{JAAS}: there is no {name}.")))
     };
-    Ok(Login {
+    Ok(SaslCredentials {
         mechanism,
         user: option("username")?,
         password: option("password")?,
@@ -290,7 +290,7 @@ mod tests {
         assert_eq!(warnings(&file), [said(3), said(4)]);
     }
 
-    /// Breaks in production: the users of one listener can log in on another one.
+    /// Breaks in production: the users of one listener can authenticate on another one.
     #[test]
     fn a_jaas_file_has_the_modules_that_the_properties_lack() {
         const FILE: &str = r#"
@@ -341,9 +341,9 @@ mod tests {
         );
     }
 
-    /// Breaks in production: a password from an example logs in, although a directory should check it.
+    /// Breaks in production: a password from an example is accepted, although a directory should check it.
     #[test]
-    fn java_classes_for_logins_and_principals_are_rejected() {
+    fn java_classes_for_authentication_and_principals_are_rejected() {
         let file = |class: &str| format!("{PLAIN} user_a=b;\nlistener.name.in.plain.{HANDLER}={class}");
         let error = start(&file("com.example.Directory")).unwrap_err();
         assert!(

@@ -21,7 +21,7 @@ pub enum SecurityProtocol {
 #[derive(Clone, Debug, PartialEq)]
 pub struct ListenerSecurity {
     pub protocol: SecurityProtocol,
-    /// `None`: clients do not log in.
+    /// `None`: clients do not use SASL.
     pub sasl: Option<SaslSettings>,
     pub tls: Option<ListenerTls>,
 }
@@ -76,12 +76,12 @@ impl fmt::Display for SecurityProtocol {
 
 impl ListenerSecurity {
     /// Whether clients need a password, a token or a certificate.
-    pub fn needs_login(&self) -> bool {
+    pub fn requires_authentication(&self) -> bool {
         self.sasl.is_some() || self.needs_certificate()
     }
 
     /// Whether clients can prove who they are, also if they need not.
-    pub fn offers_login(&self) -> bool {
+    pub fn offers_authentication(&self) -> bool {
         let asks = |tls: &ListenerTls| tls.client_auth != ClientAuth::None;
         self.sasl.is_some() || self.tls.as_ref().is_some_and(asks)
     }

@@ -99,14 +99,14 @@ pub enum Warning {
     Exposed {
         listener: String,
         protocol: &'static str,
-        /// What it shows.
+        /// The kinds of secrets that the listener exposes.
         secrets: &'static str,
     },
-    /// Other machines reach these listeners, and need no login.
+    /// Other machines reach these listeners, and need no authentication.
     Open {
         listeners: Vec<String>,
     },
-    /// Everybody can log in as anybody.
+    /// Everybody can authenticate as anybody.
     Unsigned {
         listener: String,
     },
@@ -114,7 +114,7 @@ pub enum Warning {
     BetweenBrokers(String),
     /// The settings ask for a protection between brokers that they cannot have. The text says why.
     Unmet(String),
-    /// `ssl.client.auth` has no effect on this listener, because its clients log in.
+    /// `ssl.client.auth` has no effect on this listener, because its clients use SASL.
     NoCertificates {
         listener: String,
     },
@@ -434,7 +434,7 @@ const NEEDS_MECHANISM: &str =
 /// Families of Kafka properties without rows, because their features are not supported.
 const FAMILIES: [(&str, &str); 10] = [
     ("sasl.kerberos.", reason::NO_TICKET),
-    ("sasl.", reason::NO_OWN_LOGIN),
+    ("sasl.", reason::NO_SASL_BETWEEN_BROKERS),
     ("ssl.", reason::JVM),
     ("remote.", reason::REMOTE_TUNING),
     ("rsm.config.", reason::OWN_TIERING),
@@ -534,14 +534,14 @@ impl fmt::Display for Warning {
             Warning::Open { listeners } => {
                 write!(
                     f,
-                    "clients on other machines need no login: {}. See docs/operate/secure-cluster.md",
+                    "clients on other machines need no authentication: {}. See docs/operate/secure-cluster.md",
                     listeners.join(", ")
                 )
             }
             Warning::Unsigned { listener } => {
                 write!(
                     f,
-                    "listener {listener}: it accepts unsigned tokens, so everybody can log in as anybody"
+                    "listener {listener}: it accepts unsigned tokens, so everybody can authenticate as anybody"
                 )
             }
             Warning::BetweenBrokers(text) | Warning::Unmet(text) => f.write_str(text),
@@ -549,7 +549,7 @@ impl fmt::Display for Warning {
                 let prefix = scope::listener_prefix(listener);
                 write!(
                     f,
-                    "listener {listener}: clients log in without a certificate: ssl.client.auth needs the prefix {prefix}"
+                    "listener {listener}: clients authenticate without a certificate: ssl.client.auth needs the prefix {prefix}"
                 )
             }
         }

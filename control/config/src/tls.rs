@@ -47,7 +47,7 @@ pub enum TrustStore {
     Java { path: PathBuf, password: Option<Secret> },
 }
 
-/// What both sides of a connection can configure.
+/// TLS settings that clients and servers have in common.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TlsSettings {
     pub keystore: Option<KeyStore>,
@@ -100,7 +100,7 @@ impl ListenerTls {
                 "A TLS listener needs a private key and a certificate: set ssl.keystore.location",
             );
         }
-        // As in Kafka, clients that log in show a certificate only if their listener's own property says so.
+        // As in Kafka, SASL clients show a certificate only if their listener's own property says so.
         let client_auth = match protocol.has_sasl() {
             true => reader.own_value("ssl.client.auth"),
             false => reader.value("ssl.client.auth"),
@@ -123,7 +123,7 @@ impl ListenerTls {
                 .text("ssl.endpoint.identification.algorithm")
                 .is_some_and(|algorithm| !algorithm.is_empty()),
             principal_rules: match protocol.has_sasl() {
-                true => "DEFAULT".to_owned(), // the login names the principal
+                true => "DEFAULT".to_owned(), // SASL names the principal
                 false => rules,
             },
         })
@@ -322,7 +322,7 @@ mod tests {
         assert_eq!(
             tls.client_auth,
             ClientAuth::None,
-            "those who log in need no certificate"
+            "SASL clients need no certificate"
         );
         let cluster = format!("{key}ringlog.store=etcd://a:1\n");
         assert!(start(&cluster).is_ok(), "brokers use the first listener");

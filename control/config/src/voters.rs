@@ -16,7 +16,7 @@ const BOOTSTRAP: &str = "controller.quorum.bootstrap.servers";
 const STORE: &str = "ringlog.store";
 const CONTROL_LISTENER: &str = "ringlog.control.listener";
 
-/// What has happened to the first of `log.dirs` so far.
+/// The previous use of the first of `log.dirs`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum DirectoryUse {
     New,
@@ -101,10 +101,10 @@ impl BrokerConfig {
         Ok((config, warnings))
     }
 
-    /// Whether some clients have to log in, or need permissions.
+    /// Whether some clients have to authenticate, or need authorization.
     fn checks_clients(&self) -> bool {
         let mut listeners = self.listeners.security.values();
-        self.authorization.is_some() || listeners.any(|security| security.needs_login())
+        self.authorization.is_some() || listeners.any(|security| security.requires_authentication())
     }
 }
 
@@ -274,7 +274,7 @@ mod tests {
     }
 
     #[test]
-    fn a_single_voter_opens_no_port_that_bypasses_its_logins() {
+    fn a_single_voter_opens_no_port_that_bypasses_authentication() {
         let store = |file: &str, used| {
             let (config, said) = start(file, used).unwrap();
             (config.store.scheme(), said.is_empty())

@@ -1,7 +1,7 @@
 //! Error codes of the REST API. Clients branch on the numbers.
 
+use crate::authorization::Denial;
 use crate::http::Response;
-use crate::permissions::Denial;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(u32)]

@@ -9,6 +9,7 @@
 //! 4. If [`Outcome::may_be_stale`], catch up with the leader and ask once more.
 
 mod answer;
+mod authorization;
 mod content;
 mod error;
 mod http;
@@ -16,7 +17,6 @@ mod known_id;
 mod limits;
 mod outcome;
 mod parsed;
-mod permissions;
 pub mod planted;
 mod record;
 mod route;
@@ -26,12 +26,12 @@ mod subject;
 #[cfg(test)]
 mod tests;
 
+pub use authorization::{AllowAll, Authorizer, Denial, Resource};
 pub use error::Code;
 pub use http::{CONTENT_TYPE, Request, Response};
 pub use known_id::{IdChanges, KnownId};
 pub use limits::{MAX_ANSWER_BYTES, MAX_BATCH_BYTES, MAX_BODY_BYTES};
 pub use outcome::{Action, Change, Outcome, Server};
-pub use permissions::{AllowAll, Denial, Permissions, Resource};
 pub use record::{Record, TOPIC, Unreadable};
 pub use route::Route;
 pub use state::{Counts, State};

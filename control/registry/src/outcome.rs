@@ -1,7 +1,7 @@
 //! The decision on one request.
 
+use crate::authorization::Denial;
 use crate::http::Response;
-use crate::permissions::Denial;
 use crate::record::Record;
 
 /// Facts about the host that `/v1/metadata` reports.

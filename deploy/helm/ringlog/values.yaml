@@ -36,10 +36,10 @@ tls:
   combinedKey: ""
 
 login:
-  # A Secret with `username` and `password` of the first user, a super user. It switches on SCRAM-SHA-512 and permissions.
+  # A Secret with `username` and `password` of the first user, a super user. It switches on SCRAM-SHA-512 and authorization.
   secretName: ""
 
-# Serve a schema registry at NAME-registry:8081, with the TLS and the logins above. The certificate needs the name of that service.
+# Serve a schema registry at NAME-registry:8081, with the TLS and the authentication above. The certificate needs the name of that service.
 schemaRegistry: false
 
 # Clients outside of Kubernetes need an address for each broker. With a domain, each gets a load balancer, and is

@@ -135,7 +135,7 @@ pub struct RecordError {
     pub what: RecordFault,
 }
 
-/// What is wrong with one record.
+/// The defect of an invalid record.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum RecordFault {
     #[error("ends inside a field")]

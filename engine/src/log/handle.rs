@@ -508,7 +508,7 @@ impl Log {
         self.inner.state.borrow().config.clone()
     }
 
-    /// Applies a new configuration from the next append on. Without tiering, the log start rises to the local log start.
+    /// Applies a new configuration from the next append on. Without tiered storage, the log start rises to the local log start.
     pub fn set_config(&self, config: Rc<LogConfig>) {
         let mut state = self.inner.state.borrow_mut();
         state.config = config;

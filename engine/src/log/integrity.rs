@@ -1,4 +1,4 @@
-//! What a log knows about its own damage, for the replica that repairs it from the leader.
+//! A log's knowledge of its own damage, for the replica that repairs it from the leader.
 //!
 //! A log that another replica can repair has two further checks. Each can misjudge a log from Kafka or from an earlier release, and
 //! only another replica can tell:

@@ -80,7 +80,7 @@ pub enum ReadError {
         found: Offset,
     },
     /// The offset is in the log, but only the bucket has it.
-    #[error("{partition}: offset {found} is in the remote tier; the local log starts at {local_start}")]
+    #[error("{partition}: offset {found} is in tiered storage; the local log starts at {local_start}")]
     Remote {
         partition: Arc<str>,
         local_start: Offset,
@@ -106,7 +106,7 @@ pub enum ReadError {
 
 /// The start of a batch.
 #[derive(Copy, Clone, Debug)]
-pub(crate) struct Place {
+pub(crate) struct BatchLocation {
     pub(crate) base_offset: Offset,
     pub(crate) segment_id: u64,
     pub(crate) position: u64,
@@ -116,7 +116,7 @@ pub(crate) struct Place {
 #[derive(Copy, Clone, Debug)]
 struct Memo {
     offset: Offset,
-    place: Place,
+    location: BatchLocation,
 }
 
 /// Readers remembered per log. Each read of a further consumer costs an index search.
@@ -134,22 +134,22 @@ pub(crate) struct ReadMemos {
 #[derive(Copy, Clone, Debug)]
 struct Bound {
     below: Offset,
-    place: Place,
+    location: BatchLocation,
     /// Offset at which a reader that stopped here continues. Less than `below` if `below` is inside a batch.
     next_offset: Offset,
 }
 
 impl ReadMemos {
-    fn take(&mut self, from: Offset) -> Option<Place> {
+    fn take(&mut self, from: Offset) -> Option<BatchLocation> {
         self.ends
             .iter_mut()
             .find(|memo| memo.is_some_and(|memo| memo.offset == from))
             .and_then(Option::take)
-            .map(|memo| memo.place)
+            .map(|memo| memo.location)
     }
 
-    fn put(&mut self, offset: Offset, place: Place) {
-        let memo = Some(Memo { offset, place });
+    fn put(&mut self, offset: Offset, location: BatchLocation) {
+        let memo = Some(Memo { offset, location });
         let free = self.ends.iter().position(Option::is_none).unwrap_or(self.next);
         if let Some(slot) = self.ends.get_mut(free) {
             *slot = memo;
@@ -285,7 +285,12 @@ impl State {
         slice.map(Some)
     }
 
-    fn slice_from(&mut self, start: Place, span: &Span, read_from: ReadFrom) -> Result<ReadSlice, ScanError> {
+    fn slice_from(
+        &mut self,
+        start: BatchLocation,
+        span: &Span,
+        read_from: ReadFrom,
+    ) -> Result<ReadSlice, ScanError> {
         let from = span.from;
         let (limit, limit_offset) = self.limit(start.base_offset, span.below, read_from)?;
         let available = limit.saturating_sub(start.position);
@@ -303,7 +308,7 @@ impl State {
         };
         self.memos.put(
             next_offset,
-            Place {
+            BatchLocation {
                 position: end,
                 ..start
             },
@@ -348,17 +353,21 @@ impl State {
     }
 
     /// The start of the first batch that ends at or after `from`. `None` if there is none.
-    pub(crate) fn locate(&mut self, from: Offset, read_from: ReadFrom) -> Result<Option<Place>, ScanError> {
-        if let Some(place) = self.memos.take(from)
-            && self.segment_id(place.base_offset) == Some(place.segment_id)
-            && place.position < self.readable_bytes(place.base_offset)
+    pub(crate) fn locate(
+        &mut self,
+        from: Offset,
+        read_from: ReadFrom,
+    ) -> Result<Option<BatchLocation>, ScanError> {
+        if let Some(location) = self.memos.take(from)
+            && self.segment_id(location.base_offset) == Some(location.segment_id)
+            && location.position < self.readable_bytes(location.base_offset)
         {
-            return Ok(Some(place));
+            return Ok(Some(location));
         }
         let mut base_offset = self.floor_segment(from);
         loop {
-            if let Some(place) = self.locate_in(base_offset, from, read_from)? {
-                return Ok(Some(place));
+            if let Some(location) = self.locate_in(base_offset, from, read_from)? {
+                return Ok(Some(location));
             }
             if base_offset == self.active.segment.base_offset {
                 return Ok(None);
@@ -387,7 +396,7 @@ impl State {
         base_offset: Offset,
         from: Offset,
         read_from: ReadFrom,
-    ) -> Result<Option<Place>, ScanError> {
+    ) -> Result<Option<BatchLocation>, ScanError> {
         let interval_bytes = self.config.index_interval_bytes;
         let (segment_id, batch) = if base_offset == self.active.segment.base_offset {
             let floor =
@@ -407,7 +416,7 @@ impl State {
                 segment.find(&self.dir, interval_bytes, from, read_from)?,
             )
         };
-        Ok(batch.map(|batch| Place {
+        Ok(batch.map(|batch| BatchLocation {
             base_offset,
             segment_id,
             position: batch.position,
@@ -436,19 +445,21 @@ impl State {
             return Ok((size_bytes, segment_end));
         }
         let known = self.memos.bound.filter(|bound| {
-            bound.place.segment_id == segment_id && bound.below <= below && bound.place.position <= size_bytes
+            bound.location.segment_id == segment_id
+                && bound.below <= below
+                && bound.location.position <= size_bytes
         });
         if let Some(bound) = known
             && bound.below == below
         {
-            return Ok((bound.place.position, bound.next_offset));
+            return Ok((bound.location.position, bound.next_offset));
         }
         // The bound advances with every commit, so the new one is only a few headers further.
         let from = match known {
-            Some(bound) => bound.place.position,
+            Some(bound) => bound.location.position,
             None => self
                 .locate_in(base_offset, below, read_from)?
-                .map_or(size_bytes, |place| place.position),
+                .map_or(size_bytes, |location| location.position),
         };
         let Some((segment, dir)) = self.segment_mut(base_offset) else {
             return Ok((0, base_offset));
@@ -457,14 +468,14 @@ impl State {
         let found = segment.find_from(dir, from, size_bytes, read_from, wanted)?;
         let position = found.map_or(size_bytes, |batch| batch.position);
         let next_offset = found.map_or(below, |batch| batch.header.base_offset().min(below));
-        let place = Place {
+        let location = BatchLocation {
             base_offset,
             segment_id,
             position,
         };
         self.memos.bound = Some(Bound {
             below,
-            place,
+            location,
             next_offset,
         });
         Ok((position, next_offset))
@@ -474,7 +485,7 @@ impl State {
     /// fit and the reader does not require one.
     fn cut(
         &mut self,
-        start: Place,
+        start: BatchLocation,
         limit: u64,
         span: &Span,
         read_from: ReadFrom,

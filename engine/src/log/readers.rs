@@ -73,7 +73,7 @@ struct Reader {
     is_following: bool,
 }
 
-/// What the log had received at three times: `earlier` <= `later` <= `last`.
+/// The log's intake at three times: `earlier` <= `later` <= `last`.
 #[derive(Debug)]
 struct Intake {
     earlier: Mark,

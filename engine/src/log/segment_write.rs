@@ -50,7 +50,7 @@ pub(crate) struct SegmentWrite {
     /// End of the batches after the write.
     end: u64,
     cached: Vec<CachedPiece>,
-    /// Of the batches, if a receipt needs it.
+    /// Hashes the batches, if a receipt needs it.
     hasher: Option<Box<XxHash3_64>>,
     keeps_length: bool,
     /// Zeros that must follow the last batch.

@@ -83,7 +83,7 @@ impl std::fmt::Debug for JournalPort {
 ///
 /// Invariants, checked by [`State::assert_invariants`]:
 /// - log start <= last stable offset <= high watermark <= end offset; recovery point <= end offset.
-/// - log start <= local log start <= high watermark. The two starts differ only with tiering.
+/// - log start <= local log start <= high watermark. The two starts differ only with tiered storage.
 /// - base offsets of segments grow; the active segment's is the greatest; every base offset <= end offset.
 /// - epochs and their start offsets grow; all lie within the log.
 #[derive(Debug)]
@@ -94,7 +94,7 @@ pub(crate) struct State {
     pub(crate) config: Rc<LogConfig>,
     pub(crate) closed: BTreeMap<Offset, Segment>,
     pub(crate) active: ActiveSegment,
-    /// Start of the whole log, the remote tier included.
+    /// Start of the whole log, the remote log included.
     pub(crate) log_start: Offset,
     pub(crate) durable_start: DurableStart,
     pub(crate) local_start: Offset,

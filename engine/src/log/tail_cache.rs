@@ -285,7 +285,7 @@ impl TailCache {
         self.backlog_bytes = waiting.unwrap_or(0);
     }
 
-    /// What producers had in flight at the last write. 0 unless the log is written directly.
+    /// Bytes that producers had in flight at the last write. 0 unless the log is written directly.
     pub(crate) fn backlog_bytes(&self) -> u64 {
         if self.is_past_page_cache() {
             self.backlog_bytes

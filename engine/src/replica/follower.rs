@@ -134,7 +134,7 @@ pub struct FetchedPartition {
     pub tiered: Option<Tiered>,
 }
 
-/// The remote tier of the leader's log.
+/// The state of the leader's log in tiered storage.
 #[derive(Copy, Clone, Debug, PartialEq, Eq)]
 pub struct Tiered {
     pub end: Offset,

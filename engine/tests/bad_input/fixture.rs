@@ -280,7 +280,7 @@ pub struct Copy {
     pub dir: PathBuf,
 }
 
-/// What a consumer got that reads from the start to the end, or to the first error.
+/// The batches that a consumer got when it read from the start to the end, or to the first error.
 #[derive(Debug, Default)]
 pub struct Served {
     /// Base offsets of batches that are as they were sent.

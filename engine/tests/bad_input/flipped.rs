@@ -4,7 +4,7 @@ use engine::log::OpenError;
 
 use crate::fixture::*;
 
-/// What a bit of a file decides.
+/// Whether the file can be rebuilt from the segments.
 fn is_derived(name: &str) -> bool {
     [".index", ".timeindex", ".snapshot"]
         .iter()

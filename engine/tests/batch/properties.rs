@@ -1,4 +1,4 @@
-//! What holds for any batch, and for any damage to one.
+//! Properties that hold for any batch, and for any damage to one.
 
 use engine::batch::codec::Codec;
 use engine::batch::{Batch, BatchBuilder, BatchError, Batches, HEADER_BYTES, Limits, validate};

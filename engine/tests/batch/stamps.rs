@@ -1,4 +1,4 @@
-//! What the broker writes into a batch it stores.
+//! The fields that the broker writes into a batch when it stores it.
 
 use engine::batch::codec::Codec;
 use engine::batch::{Batch, TimestampType, assign, set_log_append_time, set_max_timestamp, validate};

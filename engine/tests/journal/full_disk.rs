@@ -18,12 +18,12 @@ const LOG_DIR: &str = "/data";
 const TOPICS: [&str; 3] = ["a", "b", "c"];
 
 /// On the simulated clock. Longer than any step of these tests, unless it hangs.
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Runs one process to its end. Its seed differs from that of [`crash`], because journal ids must not repeat.
 fn boot<T>(machine: &SimDisk, process: impl Future<Output = T>) -> T {
-    let patient = reactor::timeout(PATIENCE, process);
-    match reactor::sim::run(machine, SimConfig::new(4), patient).unwrap() {
+    let limited = reactor::timeout(TIMEOUT, process);
+    match reactor::sim::run(machine, SimConfig::new(4), limited).unwrap() {
         Outcome::Done(ended) => ended.expect("the process hangs"),
         other => panic!("{:?}", other.map_done(drop)),
     }
@@ -32,7 +32,7 @@ fn boot<T>(machine: &SimDisk, process: impl Future<Output = T>) -> T {
 /// Runs one process, and cuts the power at its end.
 fn crash(machine: &SimDisk, process: impl Future<Output = ()>) {
     let outcome = reactor::sim::run(machine, SimConfig::new(3), async {
-        let ended = reactor::timeout(PATIENCE, process).await;
+        let ended = reactor::timeout(TIMEOUT, process).await;
         ended.expect("the process hangs");
         machine.halt(Halt::PowerCut);
         std::future::pending::<()>().await;

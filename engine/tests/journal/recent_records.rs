@@ -413,8 +413,8 @@ fn deleted_records_leave_the_memory_before_older_ones() {
                 reactor::sleep(Duration::from_millis(10)).await;
             }
         };
-        let patience = Duration::from_secs(150);
-        reactor::timeout(patience, shrunk)
+        let timeout = Duration::from_secs(150);
+        reactor::timeout(timeout, shrunk)
             .await
             .expect("the deleted records leave");
         assert_eq!(offsets(&bytes(&older)), (0..10).collect::<Vec<_>>());

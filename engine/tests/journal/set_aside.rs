@@ -19,7 +19,7 @@ const BAD: &str = "bad";
 const GOOD: &str = "good";
 
 /// On the simulated clock. Longer than any step of these tests, unless it hangs.
-const PATIENCE: Duration = Duration::from_secs(600);
+const TIMEOUT: Duration = Duration::from_secs(600);
 
 fn dir(topic: &str) -> PathBuf {
     Path::new(LOG_DIR).join(format!("{topic}-0"))
@@ -82,7 +82,7 @@ async fn take(log: &Log, records: usize, bytes: usize, acknowledged: &Cell<i64>)
     };
     let appended = unless_halted(log.append(batch, &info, &context)).await;
     let commit = log.commit(appended.commit_offset());
-    let committed = reactor::timeout(PATIENCE, commit).await.expect("the shard hangs");
+    let committed = reactor::timeout(TIMEOUT, commit).await.expect("the shard hangs");
     unless_halted(committed).await;
     log.set_high_watermark(log.committed_offset());
     acknowledged.set(log.end_offset().0);

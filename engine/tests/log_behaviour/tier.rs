@@ -1,4 +1,4 @@
-//! A log with a remote tier: its two starts, its uploads, and its start at the tiered end.
+//! A log with tiered storage: its two starts, its uploads, and its start at the tiered end.
 
 use std::path::Path;
 use std::rc::Rc;

@@ -22,7 +22,7 @@ use crate::world::World;
 pub const DATA: &str = "/data";
 const TOPIC_ID: Uuid = Uuid::from_u128(7);
 
-/// What one life is to be.
+/// The plan for one run of the process.
 #[derive(Clone, Copy, Debug)]
 pub struct BootPlan {
     /// From when on the disk fails: before the logs are opened, or after they were checked.
@@ -240,7 +240,7 @@ async fn open_directory(world: &Rc<World>) -> Result<(DataDirectory, Option<Jour
     Ok((directory, Some(journal), replayed))
 }
 
-/// What the log is told of itself: what was replayed is synced.
+/// The state with which the log is opened. Replayed records count as synced.
 fn start_of(directory: &DataDirectory, replayed: &Replayed, partition: &TopicPartition) -> OpenState {
     let mut state = directory.open_state(partition);
     if let Some(end) = replayed

@@ -1,4 +1,4 @@
-//! What goes wrong in a seed: every kind in some of them, none in others, so that rare combinations come up (swarm).
+//! The faults of a seed. Each kind occurs in some seeds and not in others, so that rare combinations come up (swarm testing).
 
 use std::sync::Arc;
 use std::time::Duration;

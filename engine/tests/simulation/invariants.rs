@@ -1,4 +1,4 @@
-//! What must hold, by name. Checked after every start and by readers at any time.
+//! The invariants, by name. They are checked after every start, and by readers at any time.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -299,7 +299,7 @@ fn check_batches(world: &World, model: &LogModel, dump: &Dump) -> Vec<Entry> {
     chosen
 }
 
-/// What compaction removed altogether in between: nothing that was never acknowledged.
+/// The batches in this range that compaction may have removed entirely. Batches that were never acknowledged do not count.
 fn hidden(model: &LogModel, from: Offset, to: Offset) -> Vec<Entry> {
     let promised = model.acked.max(model.flushed).max(model.acked_cached);
     let hidden = model

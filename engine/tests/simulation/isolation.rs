@@ -1,4 +1,4 @@
-//! What must hold of transactions: what is stable, what the log tells of aborted ones, and what a reader of committed records gets.
+//! Invariants of transactions: the last stable offset, the aborted transactions that the log reports, and `read_committed` reads.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -105,7 +105,8 @@ pub fn check_stable(world: &World, model: &LogModel, log: &Log) {
     });
 }
 
-/// What the log tells of a range: all that touch it, no others. Compaction and the log start may have taken all records of one.
+/// Checks that the log reports exactly the aborted transactions that touch a range. Compaction and the log start may have removed all
+/// records of one.
 pub fn check_aborted(
     world: &World,
     model: &LogModel,
@@ -180,7 +181,7 @@ fn is_abort(marker: &Batch<'_>) -> bool {
     key.and_then(|key| ControlRecordType::parse(&key).ok()) == Some(ControlRecordType::Abort)
 }
 
-/// What an answer shows to a reader of committed records, with what the log tells beside it.
+/// Checks the records that a `read_committed` consumer sees in an answer, given the aborted transactions that the log reports.
 pub fn check_answer(world: &World, model: &LogModel, batches: &[Batch<'_>], told: &[AbortedTransaction]) {
     if !model.tells_transactions() {
         return;

@@ -1,4 +1,4 @@
-//! What a log must be: everything that was appended to it, and how much of that was promised.
+//! The model of a log: everything that was appended to it, and how much of that was promised.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
@@ -47,7 +47,7 @@ pub struct Sequenced {
     pub last: Sequence,
 }
 
-/// Who sends a batch of records.
+/// The kind of producer that sends a batch.
 #[derive(Copy, Clone, Debug, PartialEq, Eq)]
 pub enum Sender {
     Unknown,
@@ -118,11 +118,11 @@ pub struct LogModel {
     pub entries: Vec<Entry>,
     /// Appends that failed: refused, but perhaps on the disk.
     pub ghosts: Vec<Entry>,
-    /// What was acknowledged as durable ends here.
+    /// End of the records that were acknowledged as durable.
     pub acked: Offset,
     /// Greatest recovery point the log has told.
     pub flushed: Offset,
-    /// What was acknowledged by a log that promises the page cache only.
+    /// End of the records that were acknowledged by a log that promises only the page cache.
     pub acked_cached: Offset,
     /// The power was cut since the log was last checked.
     pub power_lost: bool,
@@ -136,10 +136,10 @@ pub struct LogModel {
     /// The greatest there ever was.
     pub start_max: Offset,
     pub epoch: LeaderEpoch,
-    /// What the log must know of the producers: their epochs and last sequences.
+    /// The producer state that the log must have: epochs and last sequences.
     pub producers: BTreeMap<ProducerId, Sequenced>,
     pub transactions: Transactions,
-    /// What was there before the log start: some of it belongs to transactions that go on behind it.
+    /// Batches before the log start. Some belong to transactions that continue after it.
     pub before_start: Vec<Entry>,
     /// The greatest log start that a load began at: transactions from before may be known, or not.
     pub loaded_from: Offset,
@@ -208,7 +208,7 @@ impl LogModel {
             .chain(self.ghosts.iter().filter(move |ghost| ghost.base == base))
     }
 
-    /// What is known of every producer by its batches: where the last one is, and what its epoch and sequence are then.
+    /// The state of each producer according to its batches: the offset of the last one, and the epoch and sequence after it.
     pub fn last_of_producers(&self) -> BTreeMap<ProducerId, (Offset, Sequenced)> {
         let mut last: BTreeMap<ProducerId, (Offset, Sequenced)> = BTreeMap::new();
         for entry in &self.entries {
@@ -382,7 +382,7 @@ fn decides_to_abort(id: ProducerId, first: Offset) -> bool {
     Chance::new(id.0 as u64 ^ (first.0 as u64) << 8).coin()
 }
 
-/// What a log shows of itself.
+/// The observable state of a log.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Dump {
     pub start: Offset,
@@ -420,7 +420,7 @@ impl Dump {
         self.start > Offset(0) && self.stable == self.start
     }
 
-    /// Of whose records something is there: by producer and marker.
+    /// Aborted transactions that still have records in the log, by producer and marker.
     fn aborted_with_records(&self) -> BTreeSet<(ProducerId, Offset)> {
         let has_records = |row: &&AbortedTransaction| {
             let mut batches = self.batches.iter().filter_map(|bytes| Batch::only(bytes).ok());
@@ -437,8 +437,8 @@ impl Dump {
         rows.map(|row| (row.producer_id, row.last_offset)).collect()
     }
 
-    /// Whose records are all deleted may be forgotten: only a snapshot tells of those, and not every start can use the newest. Of whom
-    /// only markers are left the sequence may be.
+    /// The producers that still have batches. The log may forget the others: only a snapshot has them, and not every start can use the
+    /// newest. If only markers of a producer are left, the log may forget its sequence.
     fn producers_with_records(&self) -> Vec<(ProducerId, ProducerEpoch, Sequence)> {
         let batches: Vec<Batch<'_>> = self
             .batches

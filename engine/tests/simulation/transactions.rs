@@ -7,7 +7,7 @@ use types::{Offset, ProducerId};
 
 use crate::model::Entry;
 
-/// What a batch is to transactions.
+/// The role of a batch in a transaction.
 #[derive(Copy, Clone, Debug, PartialEq, Eq)]
 pub enum Role {
     /// Its records count as soon as they are there.
@@ -18,7 +18,7 @@ pub enum Role {
     Marker(ControlRecordType),
 }
 
-/// What became of a batch of records.
+/// The transactional outcome of a batch of records.
 #[derive(Copy, Clone, Debug, PartialEq, Eq)]
 pub enum Fate {
     Plain,

@@ -1,4 +1,4 @@
-//! What a process does with its logs: producers, readers, upkeep, all at once.
+//! The workload of a process on its logs: producers, readers and upkeep, all at once.
 
 use std::rc::Rc;
 use std::time::Duration;
@@ -118,12 +118,12 @@ pub fn now() -> Timestamp {
     Timestamp(reactor::wall_ms())
 }
 
-/// What a producer waits for.
+/// The acknowledgement that a producer waits for.
 #[derive(Clone, Copy)]
 pub struct Promise {
-    /// What the log says is to be committed.
+    /// The offset that must be committed, according to the log.
     commit: Offset,
-    /// What the producer then believes durable.
+    /// The offset up to which the producer then believes the log durable.
     promised: Offset,
     /// How often the log had been cut.
     cuts: u32,
@@ -242,7 +242,7 @@ pub fn send(
     }
 }
 
-/// What the trace says of a batch beside its offsets.
+/// Describes a batch's role and producer for the trace.
 fn told(entry: &Entry) -> String {
     match (entry.role, entry.producer) {
         (Role::Plain, _) | (_, None) => String::new(),
@@ -405,7 +405,7 @@ async fn read_steps(boot: Rc<Boot>) {
 /// Pages fetched for a reader before it gives up.
 const ABSENT_MAX: usize = 8;
 
-/// Whose records a reader gets.
+/// The isolation level of a reader.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Isolation {
     ReadUncommitted,

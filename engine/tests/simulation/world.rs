@@ -19,7 +19,7 @@ pub struct World {
     violation: RefCell<Option<Violation>>,
     /// Whether this run's disk may fail operations, or is full.
     pub may_fail: Cell<bool>,
-    /// What the disk does wrong now.
+    /// The disk faults that are active now.
     pub faults: Cell<Faults>,
     pub may_be_full: Cell<bool>,
     /// Within a run.
@@ -27,7 +27,7 @@ pub struct World {
     pub figures: RefCell<Figures>,
 }
 
-/// What the seeds have tried, to prove that they try anything.
+/// Counters of the situations that the seeds have reached, to prove their coverage.
 macro_rules! figures {
     ($($name:ident,)*) => {
         #[derive(Clone, Copy, Debug, Default)]
@@ -129,7 +129,7 @@ impl World {
     }
 
     /// The first violation is the one that is told.
-    /// What a process sees while its machine ends says nothing about the machine.
+    /// A violation that a process sees while its machine halts does not count.
     pub fn violate(&self, invariant: &'static str, text: impl FnOnce() -> String) {
         if self.is_running.get() && self.disk.is_halted() {
             return;

@@ -2,7 +2,7 @@
 //! content, and its searches stay inside it.
 
 use engine::batch::crc;
-use tiered::format::{Indexes, Manifest, Page, PageEntry, PartitionFolder, Place};
+use tiered::format::{Indexes, Manifest, ManifestItem, Page, PageEntry, PartitionFolder};
 
 pub fn run(bytes: &[u8]) {
     check_indexes(bytes);
@@ -35,12 +35,15 @@ fn check_manifest(bytes: &[u8]) {
     assert_eq!(Manifest::parse(&manifest.encode()).as_ref(), Ok(&manifest));
     assert!(manifest.first_bytes().unwrap_or(0) <= manifest.size_bytes());
     assert_eq!(manifest.segment_count() == 0, manifest.is_empty());
-    assert_eq!(manifest.place_of(manifest.end), None);
+    assert_eq!(manifest.item_of(manifest.end), None);
     for page in &manifest.pages {
-        assert_eq!(manifest.place_of(page.base_offset), Some(Place::Page(page)));
+        assert_eq!(manifest.item_of(page.base_offset), Some(ManifestItem::Page(page)));
     }
     for entry in &manifest.entries {
-        assert_eq!(manifest.place_of(entry.base_offset), Some(Place::Entry(entry)));
+        assert_eq!(
+            manifest.item_of(entry.base_offset),
+            Some(ManifestItem::Entry(entry))
+        );
     }
     // A leader deletes these keys.
     let folder = PartitionFolder::at("topic/0");

@@ -1,4 +1,4 @@
-//! What a client sends to log in: the first byte chooses the mechanism, and a newline ends each token.
+//! The SASL tokens of a client: the first byte chooses the mechanism, and a newline ends each token.
 //! Accepted or refused; nobody becomes a user whose secret is not in the tokens.
 
 use std::num::NonZeroU32;
@@ -10,7 +10,7 @@ use std::time::Duration;
 use net::jwt::{UnsignedTokens, VerificationKeys};
 use net::sasl::{
     Credentials, Handshake, Identity, InvalidToken, KerberosService, Progress, ScramCredential, ScramKeys,
-    ServerLogin, TokenCredential, salted_password,
+    ServerAuthenticator, TokenCredential, salted_password,
 };
 use types::{SaslMechanism, ScramHash};
 
@@ -80,10 +80,13 @@ pub fn run(bytes: &[u8]) {
         .filter(|mechanism| *mechanism != SaslMechanism::Gssapi) // its tokens go to a library
         .collect();
     let mechanism = mechanisms[usize::from(*choice) % mechanisms.len()];
-    let mut login = ServerLogin::new(&mechanisms, "nonce".to_owned());
-    assert_eq!(login.handle_handshake(1, mechanism.name()), Handshake::Accepted);
+    let mut authenticator = ServerAuthenticator::new(&mechanisms, "nonce".to_owned());
+    assert_eq!(
+        authenticator.handle_handshake(1, mechanism.name()),
+        Handshake::Accepted
+    );
     for token in rest.split(|byte| *byte == b'\n') {
-        let answer = pin!(login.answer_token(token, &OneUser));
+        let answer = pin!(authenticator.answer_token(token, &OneUser));
         let Poll::Ready(answer) = Future::poll(answer, &mut Context::from_waker(Waker::noop())) else {
             panic!("a mechanism without a library does not wait");
         };

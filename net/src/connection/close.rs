@@ -25,9 +25,9 @@ pub enum CloseReason {
         "it was idle for the longest time when a connection of another broker came, and max.connections was reached"
     )]
     Displaced,
-    /// The client has not logged in.
+    /// The client has not authenticated.
     #[error("{0}")]
-    Login(String),
+    Authentication(String),
     /// With the handler's reason.
     #[error("{0}")]
     Handler(Cow<'static, str>),
@@ -58,7 +58,7 @@ impl CloseReason {
             | CloseReason::Header(_)
             | CloseReason::NoMemory
             | CloseReason::Displaced
-            | CloseReason::Login(_)
+            | CloseReason::Authentication(_)
             | CloseReason::Handler(_)
             | CloseReason::HandlerFailed => true,
             CloseReason::PeerClosed
@@ -83,7 +83,7 @@ impl CloseReason {
             CloseReason::Idle => "idle",
             CloseReason::NoMemory => "no_memory",
             CloseReason::Displaced => "displaced",
-            CloseReason::Login(_) => "login",
+            CloseReason::Authentication(_) => "login",
             CloseReason::Handler(_) => "handler",
             CloseReason::HandlerFailed => "handler_failed",
             CloseReason::Shutdown => "shutdown",

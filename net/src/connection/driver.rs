@@ -35,7 +35,7 @@ pub trait Service: 'static {
     fn conduct(api_key: i16) -> Conduct;
 
     /// Called before the first request. Returns when the client may send requests.
-    fn log_in(
+    fn authenticate(
         &self,
         _transport: Transport,
         _connection: Rc<ConnectionContext>,
@@ -53,7 +53,7 @@ const RECEIVE_BYTES: usize = 256 * 1024;
 const RATIONED_RECEIVE_BYTES: usize = 64 * 1024;
 /// Room that a long request gets at once.
 const ROOM_BYTES: usize = 1024 * 1024;
-/// Of the length before each request.
+/// Size of the length prefix of each request.
 const LENGTH_BYTES: usize = 4;
 /// A shorter rest of a request comes with the ordinary receive (one buffer of the kernel's ring holds it).
 const EXACT_RECEIVE_BYTES_MIN: usize = 16 * 1024;
@@ -100,10 +100,10 @@ pub(super) async fn serve<S: Service>(connection: Rc<Connection<S>>) {
         connection: &connection,
         helpers,
     };
-    let login = connection
+    let authentication = connection
         .service
-        .log_in(connection.transport.clone(), connection.context.clone());
-    match login.await {
+        .authenticate(connection.transport.clone(), connection.context.clone());
+    match authentication.await {
         Ok(()) => connection.receive_requests().await,
         Err(reason) => connection.fail(reason),
     }
@@ -288,7 +288,7 @@ impl<S: Service> Connection<S> {
             return false;
         };
         let mut room = pin!(held_back.take(arrival));
-        let mut patience_ends = now() + self.limits.memory_wait_max;
+        let mut deadline = now() + self.limits.memory_wait_max;
         loop {
             let mut changed = pin!(self.changed.notified());
             if self.closed.borrow().is_some() {
@@ -298,7 +298,7 @@ impl<S: Service> Connection<S> {
                 Poll::Ready(()) => Poll::Ready(true),
                 Poll::Pending => changed.as_mut().poll(cx).map(|()| false),
             });
-            match reactor::timeout(patience_ends.saturating_since(now()), room_or_change).await {
+            match reactor::timeout(deadline.saturating_since(now()), room_or_change).await {
                 Ok(true) => {
                     self.admitted.set(now());
                     return true;
@@ -308,7 +308,7 @@ impl<S: Service> Connection<S> {
                     if let Some(neighbours) = self.neighbours.upgrade() {
                         neighbours.relieve();
                     }
-                    patience_ends = now() + self.limits.memory_wait_max;
+                    deadline = now() + self.limits.memory_wait_max;
                 }
             }
         }
@@ -448,7 +448,7 @@ impl<S: Service> Connection<S> {
     /// Begins the next request when the shard's answers and decoded entries leave room for it.
     async fn wait_for_work_memory(self: Rc<Self>) {
         let memory = self.context.memory.shard();
-        let mut patience_ends = now() + self.limits.memory_wait_max;
+        let mut deadline = now() + self.limits.memory_wait_max;
         loop {
             self.pump();
             let Some(order) = self.peer.borrow().lacks_room() else {
@@ -460,12 +460,12 @@ impl<S: Service> Connection<S> {
                 Poll::Ready(()) => Poll::Ready(()),
                 Poll::Pending => changed.as_mut().poll(cx),
             });
-            let patience = patience_ends.saturating_since(now());
-            if reactor::timeout(patience, room_or_change).await.is_err() {
+            let timeout = deadline.saturating_since(now());
+            if reactor::timeout(timeout, room_or_change).await.is_err() {
                 if let Some(neighbours) = self.neighbours.upgrade() {
                     neighbours.relieve();
                 }
-                patience_ends = now() + self.limits.memory_wait_max;
+                deadline = now() + self.limits.memory_wait_max;
             }
         }
         self.is_parked.set(false);

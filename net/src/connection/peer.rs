@@ -44,7 +44,7 @@ pub struct Frame {
     pub bytes: usize,
 }
 
-/// What the driver must do.
+/// The next action for the driver.
 #[derive(Debug)]
 pub enum Action {
     /// Begin handling it.
@@ -55,7 +55,7 @@ pub enum Action {
     Close(CloseReason),
 }
 
-/// What to read next.
+/// The kind of read that the driver does next.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Reading {
     /// Any bytes that arrive.
@@ -166,7 +166,7 @@ impl Peer {
         (self.unsent_bytes, self.unsent_memory_bytes)
     }
 
-    /// What to read next.
+    /// The kind of read that the driver must do next.
     pub fn reading(&self) -> Reading {
         match self.phase {
             Phase::Draining(_) | Phase::Closed => Reading::Ended,

@@ -9,7 +9,7 @@ use super::request_memory::Queue;
 /// connections, a larger one lets the others wait for fewer rounds. A guess.
 const SHARE: usize = 8;
 
-/// What a connection does with its memory.
+/// A connection's use of memory.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Holder {
     /// Memory for requests that its end would free.

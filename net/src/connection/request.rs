@@ -101,19 +101,19 @@ pub struct ConnectionContext {
     /// The console has made it the connection of a user.
     pub has_actor: Cell<bool>,
     /// Its share of the limits on connections, until it ends.
-    pub place: RefCell<Option<Box<dyn Any>>>,
+    pub slot: RefCell<Option<Box<dyn Any>>>,
     /// Dropped with the connection. A weak reference tells other threads whether the client is still there.
     pub presence: Arc<()>,
-    /// Who is logged in. Changes when the client authenticates.
+    /// The authenticated principal. It changes when the client authenticates.
     pub principal: RefCell<Principal>,
-    /// Of the latest request.
+    /// Client id of the latest request.
     pub client_id: RefCell<StrBytes>,
     /// Name and version of the client's software, if it has sent them with ApiVersions.
     pub client_software: RefCell<Option<(StrBytes, StrBytes)>>,
     pub throttle: Throttle,
     /// The memory that its requests cause beyond their own bytes.
     pub memory: Account,
-    /// The login, if the listener has logins.
+    /// The SASL session, if the listener has SASL.
     pub session: RefCell<Option<Session>>,
     /// Another broker may prove that it belongs to the cluster.
     pub member_proof: ProofServer,
@@ -128,7 +128,7 @@ impl ConnectionContext {
         self.peer.set(actor.peer);
         self.memory.limit_as_client();
         // The console has limits of its own. Its users must not use up the connections that its broker needs to replicate.
-        self.place.take();
+        self.slot.take();
     }
 }
 

@@ -17,8 +17,8 @@ use crate::actor::Actor;
 use crate::sasl::Session;
 use crate::transport::Transport;
 
-/// How long a connection stays open after its login was revoked. A user who deletes itself still gets the answer.
-const REVOKED_PATIENCE: Duration = Duration::from_millis(500);
+/// How long a connection stays open after its session was revoked. A user who deletes itself still gets the answer.
+const REVOKED_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// All connections of a shard. They share a service, limits and memory.
 pub struct Connections<S: Service>(Rc<Shared<S>>);
@@ -93,10 +93,10 @@ impl<S: Service> Connections<S> {
         self.len() == 0
     }
 
-    /// Starts a task that serves a connection until it ends, and then drops `place`. While draining, new connections
+    /// Starts a task that serves a connection until it ends, and then drops `slot`. While draining, new connections
     /// are closed at once.
-    pub fn serve(&self, transport: Transport, listener: &Rc<str>, place: impl Sized + 'static) {
-        self.start(transport, listener, None, place);
+    pub fn serve(&self, transport: Transport, listener: &Rc<str>, slot: impl Sized + 'static) {
+        self.start(transport, listener, None, slot);
     }
 
     /// Like [`Connections::serve`], for a connection from this process on behalf of a user.
@@ -109,7 +109,7 @@ impl<S: Service> Connections<S> {
         transport: Transport,
         listener: &Rc<str>,
         actor: Option<&Actor>,
-        place: impl Sized + 'static,
+        slot: impl Sized + 'static,
     ) {
         let shared = &self.0;
         if shared.draining.get() {
@@ -122,7 +122,7 @@ impl<S: Service> Connections<S> {
             listener: listener.clone(),
             peer: Cell::new(transport.peer_addr()),
             has_actor: Cell::new(false),
-            place: RefCell::new(Some(Box::new(place))),
+            slot: RefCell::new(Some(Box::new(slot))),
             presence: Default::default(),
             principal: RefCell::new(transport.principal()),
             client_id: RefCell::default(),
@@ -157,24 +157,24 @@ impl<S: Service> Connections<S> {
         .detach();
     }
 
-    /// Stops reading, answers the requests that were read, and closes. After `patience` the other connections are
+    /// Stops reading, answers the requests that were read, and closes. After `timeout` the other connections are
     /// closed, too.
-    pub async fn drain(&self, patience: Duration) -> Drained {
+    pub async fn drain(&self, timeout: Duration) -> Drained {
         self.0.draining.set(true);
-        let cut_off = self.close(&self.all(), patience).await;
+        let cut_off = self.close(&self.all(), timeout).await;
         self.wait_until(BTreeMap::is_empty).await;
         Drained { cut_off }
     }
 
     /// Closes the connections of a listener in the same way.
-    pub async fn close_listener(&self, listener: &str, patience: Duration) {
+    pub async fn close_listener(&self, listener: &str, timeout: Duration) {
         let mut open = self.all();
         open.retain(|connection| &*connection.context.listener == listener);
-        self.close(&open, patience).await;
+        self.close(&open, timeout).await;
     }
 
-    /// Ends the selected logins: their connections serve no further request, and are closed a moment later.
-    pub fn revoke_logins(&self, why: &'static str, is_revoked: impl Fn(&Session) -> bool) {
+    /// Ends the selected sessions: their connections serve no further request, and are closed a moment later.
+    pub fn revoke_sessions(&self, why: &'static str, is_revoked: impl Fn(&Session) -> bool) {
         let mut revoked = Vec::new();
         for (id, connection) in self.0.open.borrow().iter() {
             if let Some(session) = connection.context.session.borrow_mut().as_mut()
@@ -189,11 +189,11 @@ impl<S: Service> Connections<S> {
         }
         let shared = self.0.clone();
         reactor::spawn(async move {
-            reactor::sleep(REVOKED_PATIENCE).await;
+            reactor::sleep(REVOKED_TIMEOUT).await;
             for id in revoked {
                 let connection = shared.open.borrow().get(&id).cloned();
                 if let Some(connection) = connection {
-                    connection.fail(CloseReason::Login(why.to_owned()));
+                    connection.fail(CloseReason::Authentication(why.to_owned()));
                 }
             }
         })
@@ -201,7 +201,7 @@ impl<S: Service> Connections<S> {
     }
 
     /// Returns how many had to be cut off.
-    async fn close(&self, connections: &[Rc<Connection<S>>], patience: Duration) -> usize {
+    async fn close(&self, connections: &[Rc<Connection<S>>], timeout: Duration) -> usize {
         for connection in connections {
             connection.drain();
         }
@@ -211,7 +211,7 @@ impl<S: Service> Connections<S> {
             let mut ids = connections.iter().map(|connection| connection.context.id);
             !ids.any(|id| open.contains_key(&id))
         });
-        let _some_may_be_late = reactor::timeout(patience, ended).await;
+        let _some_may_be_late = reactor::timeout(timeout, ended).await;
         let late: Vec<_> = connections.iter().filter(is_open).collect();
         for connection in &late {
             connection.fail(CloseReason::Shutdown);
@@ -302,7 +302,7 @@ impl<S: Service> Drop for Listed<S> {
     fn drop(&mut self) {
         let ended = self.shared.open.borrow_mut().remove(&self.id);
         // Handlers may keep the context for longer.
-        drop(ended.map(|connection| connection.context.place.take()));
+        drop(ended.map(|connection| connection.context.slot.take()));
         self.shared.ended.notify_waiters();
     }
 }

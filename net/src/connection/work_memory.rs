@@ -18,7 +18,7 @@ const IDLE_SHARE: usize = 4;
 /// A request that keeps no more than this may always wait for data. It counts as a part of its connection.
 const UNCOUNTED_IDLE_BYTES_MAX: usize = 4096;
 /// How long a request that has its data waits for room. It has begun, so it must end, whatever other clients do.
-const WAKE_PATIENCE: Duration = Duration::from_millis(500);
+const WAKE_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// The requests that may begin.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -43,10 +43,10 @@ impl Room {
 pub(super) struct WorkMemory {
     bytes_max: usize,
     answer_bytes: Cell<usize>,
-    /// Of requests that run alone, and of pipelined ones.
+    /// Memory for the entries of requests that run alone. `pipelined_bytes` has that of pipelined requests.
     entry_bytes: Cell<usize>,
     pipelined_bytes: Cell<usize>,
-    /// What requests keep while they wait for data, and their part of `entry_bytes`, which they do not use meanwhile.
+    /// Memory that requests keep while they wait for data. `unused_bytes` is their part of `entry_bytes`, which they do not use meanwhile.
     idle_bytes: Cell<usize>,
     unused_bytes: Cell<usize>,
     room_for_alone: Notify,
@@ -241,7 +241,7 @@ impl Idle {
                 memory.room_for_alone.notified().await;
             }
         };
-        let _room_or_late = reactor::timeout(WAKE_PATIENCE, room).await;
+        let _room_or_late = reactor::timeout(WAKE_TIMEOUT, room).await;
     }
 }
 

@@ -18,7 +18,7 @@ const FETCH: i16 = 1;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ReplicaFetch {
     pub replica_id: i32,
-    /// Of the follower's registration (KIP-903).
+    /// Broker epoch of the follower's registration (KIP-903).
     pub broker_epoch: i64,
     pub max_wait_ms: i32,
     pub min_bytes: i32,

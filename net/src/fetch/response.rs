@@ -21,7 +21,7 @@ pub(super) const REMOTE_TIER_TAG: u32 = 10_200;
 #[derive(Debug, Clone)]
 pub struct FetchResponse {
     pub throttle_time_ms: i32,
-    /// Of the whole request (since v7).
+    /// Error of the whole request (since v7).
     pub error: ErrorCode,
     /// 0 = no session.
     pub session_id: i32,

@@ -29,7 +29,7 @@ pub(super) struct ResponseReader {
     body_bytes_max: usize,
 }
 
-/// What comes next.
+/// The part of the response that the parser expects next.
 #[derive(Clone, Copy)]
 enum Stage {
     Head,

@@ -10,13 +10,13 @@ use ureq::{Agent, Proxy, ProxyProtocol};
 use super::tls_connector::TlsConnector;
 
 /// For the whole answer. A guess: an issuer answers in much less than a second.
-const PATIENCE: Duration = Duration::from_secs(10);
+const TIMEOUT: Duration = Duration::from_secs(10);
 /// As in Kafka. A set of keys has some kilobytes.
 const BODY_BYTES_MAX: u64 = 512 * 1024;
 /// More than any issuer needs.
 const REDIRECTIONS_MAX: u32 = 5;
 
-/// What a client sends with POST. It has a secret, and so follows no redirection.
+/// The form that a client sends with POST. It has a secret, so the client follows no redirection.
 pub struct Form {
     /// The header `Authorization`.
     pub authorization: String,
@@ -35,7 +35,7 @@ pub enum WebError {
     Moved(String),
     #[error("the server redirects to a URL without TLS")]
     Unencrypted,
-    #[error("no answer within {} s", PATIENCE.as_secs())]
+    #[error("no answer within {} s", TIMEOUT.as_secs())]
     Late,
     #[error("through the proxy {proxy}: {proxied}; without it: {direct}")]
     Proxy {
@@ -99,7 +99,7 @@ fn ask(
         .https_only(url.has_tls)
         .max_redirects(if form.is_some() { 0 } else { REDIRECTIONS_MAX })
         .http_status_as_error(false)
-        .timeout_global(Some(PATIENCE))
+        .timeout_global(Some(TIMEOUT))
         .user_agent("ringlog")
         .build();
     let connector = ().chain(ConnectProxyConnector::default()).chain(TcpConnector::default());

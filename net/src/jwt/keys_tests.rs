@@ -88,7 +88,7 @@ fn signatures_of_all_kinds_are_verified() {
     assert!(accepts(&keys, &signed));
 }
 
-/// Breaks in production: somebody writes a token and logs in as another user.
+/// Breaks in production: somebody writes a token and authenticates as another user.
 #[test]
 fn forged_tokens_are_refused() {
     let (ours, theirs) = (P256::new(), P256::new());
@@ -170,7 +170,7 @@ fn only_public_keys_for_signatures_are_used() {
     }
 }
 
-/// Breaks in production: nobody logs in, because an editor on Windows has saved the keys.
+/// Breaks in production: nobody authenticates, because an editor on Windows has saved the keys.
 #[test]
 fn keys_may_begin_with_a_byte_order_mark() {
     let set = json!({"keys": [{"kty": "RSA", "kid": "r", "n": RSA_MODULUS, "e": "AQAB"}]});
@@ -178,7 +178,7 @@ fn keys_may_begin_with_a_byte_order_mark() {
     assert!(accepts(&keys, RS256_TOKEN));
 }
 
-/// Breaks in production: nobody logs in with the tokens of such an issuer.
+/// Breaks in production: nobody authenticates with the tokens of such an issuer.
 #[test]
 fn numbers_may_have_padding_and_either_alphabet() {
     let ordinary = |number: &str| base64::encode(&base64::decode_url(number).unwrap());

@@ -6,7 +6,7 @@ use super::claims::{Claims, in_ms, lifetime};
 use super::error::{TokenError, shortened};
 use crate::sasl::Bearer;
 
-/// What the claims of a token must say.
+/// Requirements for the claims of a signed token.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SignedTokens {
     /// The token must be for one of these. Empty: for anybody.
@@ -130,7 +130,7 @@ mod tests {
         rules().check(&claims(changes), NOW_MS)
     }
 
-    /// Breaks in production: a token logs in that its issuer made for somebody else, or that has expired.
+    /// Breaks in production: a token is accepted that its issuer made for somebody else, or that has expired.
     #[test]
     fn each_claim_is_checked() {
         let invalid = |name: &str| TokenError::Invalid(name.to_owned());

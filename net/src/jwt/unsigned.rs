@@ -9,7 +9,7 @@ use super::claims::{Claims, in_ms, lifetime};
 use super::error::{TokenError, shortened};
 use crate::sasl::Bearer;
 
-/// What the claims of an unsigned token must say. Everybody can write one.
+/// Requirements for the claims of an unsigned token. Everybody can write such a token.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct UnsignedTokens {
     pub clock_skew: Duration,

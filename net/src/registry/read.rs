@@ -21,9 +21,9 @@ use crate::wire::{Encoding, Reader, Writer};
 pub struct Position {
     /// The copy has all records below it.
     pub next: LogMark,
-    /// Of the batch that ends at `next`. `NONE` if compaction has removed that batch.
+    /// Leader epoch of the batch that ends at `next`. `NONE` if compaction has removed that batch.
     pub batch_epoch: LeaderEpoch,
-    /// Of the leader that has served the position. Within one epoch, a log is never truncated.
+    /// Epoch of the leader that has served the position. Within one epoch, a log is never truncated.
     pub leader_epoch: LeaderEpoch,
 }
 

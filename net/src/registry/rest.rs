@@ -89,7 +89,7 @@ impl<'a> RestRequest<'a> {
 }
 
 impl Forwarded<'_> {
-    /// `None` for a text that no login yields.
+    /// `None` for a text that is no principal of an authenticated client.
     pub fn user(&self) -> Option<Principal> {
         Principal::parse(self.principal).ok().filter(Principal::is_user)
     }
@@ -146,7 +146,7 @@ mod tests {
     use super::super::received;
     use super::*;
 
-    /// Breaks in production: the writer checks the permissions of another client than the one that asked.
+    /// Breaks in production: the writer authorizes another client than the one that asked.
     #[test]
     fn a_forwarded_request_arrives_as_it_was_sent() {
         let request = RestRequest {

@@ -19,7 +19,7 @@ pub struct Checks {
 }
 
 /// The right to check one password.
-pub struct Place {
+pub struct CheckPermit {
     _machine: Rc<Budget>,
     _shares: [Reservation; 2],
 }
@@ -34,10 +34,10 @@ impl Default for Checks {
 }
 
 impl Checks {
-    pub async fn place(&self, address: IpAddr) -> Place {
+    pub async fn permit(&self, address: IpAddr) -> CheckPermit {
         let machine = self.of(machine_of(address));
         let shares = [machine.reserve(1).await, self.all.reserve(1).await];
-        Place {
+        CheckPermit {
             _machine: machine,
             _shares: shares,
         }
@@ -45,11 +45,11 @@ impl Checks {
 
     fn of(&self, machine: IpAddr) -> Rc<Budget> {
         let mut all = self.by_machine.borrow_mut();
-        all.retain(|_, places| places.strong_count() > 0);
+        all.retain(|_, permits| permits.strong_count() > 0);
         all.get(&machine).and_then(Weak::upgrade).unwrap_or_else(|| {
-            let places = Rc::new(Budget::new(CHECKS_PER_MACHINE_MAX));
-            all.insert(machine, Rc::downgrade(&places));
-            places
+            let permits = Rc::new(Budget::new(CHECKS_PER_MACHINE_MAX));
+            all.insert(machine, Rc::downgrade(&permits));
+            permits
         })
     }
 }

@@ -1,4 +1,4 @@
-//! The client's side of a login, on a connection that nobody else uses yet.
+//! The client's side of SASL authentication, on a connection that nobody else uses yet.
 
 use std::io;
 
@@ -8,7 +8,7 @@ use kafka_protocol::messages::{
 };
 use kafka_protocol::protocol::{Decodable, Request};
 use reactor::SendChunk;
-use types::{ErrorCode, Login, SaslMechanism};
+use types::{ErrorCode, SaslCredentials, SaslMechanism};
 
 use super::new_nonce;
 use super::oauthbearer::first_message;
@@ -26,7 +26,7 @@ const VERSION: i16 = 1;
 const ANSWER_BYTES_MAX: usize = 1024 * 1024;
 
 #[derive(Debug, Clone, thiserror::Error)]
-pub enum LoginError {
+pub enum AuthenticationError {
     #[error("{0}")]
     Refused(String),
     #[error("the broker does not accept {mechanism}, only {enabled}")]
@@ -34,64 +34,67 @@ pub enum LoginError {
         mechanism: SaslMechanism,
         enabled: String,
     },
-    #[error("{0} needs no password, and ringlog cannot log in with it")]
+    #[error("{0} needs no password, and ringlog cannot authenticate with it")]
     NoPassword(SaslMechanism),
-    #[error("the broker accepts no logins on this listener")]
+    #[error("the broker offers no SASL authentication on this listener")]
     NotExpected,
     #[error(transparent)]
     Scram(#[from] ScramError),
     #[error(transparent)]
     Lost(#[from] LostConnection),
-    #[error("the login cannot be sent or its answer not be read: {0}")]
+    #[error("the authentication request cannot be sent, or its answer cannot be read: {0}")]
     Message(String),
 }
 
-impl From<LoginError> for io::Error {
-    fn from(error: LoginError) -> io::Error {
+impl From<AuthenticationError> for io::Error {
+    fn from(error: AuthenticationError) -> io::Error {
         match error {
-            LoginError::Lost(LostConnection::Io(kind)) => kind.into(),
+            AuthenticationError::Lost(LostConnection::Io(kind)) => kind.into(),
             error => io::Error::new(io::ErrorKind::PermissionDenied, error),
         }
     }
 }
 
-/// Logs in. Returns when the broker accepts requests.
-pub async fn log_in(transport: &Transport, login: &Login) -> Result<(), LoginError> {
-    let handshake = SaslHandshakeRequest::default().with_mechanism(text(login.mechanism.name()));
+/// Authenticates the connection. Returns when the broker accepts requests.
+pub async fn authenticate(
+    transport: &Transport,
+    credentials: &SaslCredentials,
+) -> Result<(), AuthenticationError> {
+    let handshake = SaslHandshakeRequest::default().with_mechanism(text(credentials.mechanism.name()));
     let answer: SaslHandshakeResponse = ask(transport, &handshake).await?;
     match ErrorCode::from_code(answer.error_code) {
         ErrorCode::None => {}
         ErrorCode::UnsupportedSaslMechanism => {
             let enabled: Vec<&str> = answer.mechanisms.iter().map(|name| &**name).collect();
-            return Err(LoginError::Mechanism {
-                mechanism: login.mechanism,
+            return Err(AuthenticationError::Mechanism {
+                mechanism: credentials.mechanism,
                 enabled: enabled.join(", "),
             });
         }
-        ErrorCode::IllegalSaslState => return Err(LoginError::NotExpected),
-        error => return Err(LoginError::Refused(error.to_string())),
+        ErrorCode::IllegalSaslState => return Err(AuthenticationError::NotExpected),
+        error => return Err(AuthenticationError::Refused(error.to_string())),
     }
-    match login.mechanism {
+    match credentials.mechanism {
         SaslMechanism::Plain => {
-            let token = format!("\0{}\0{}", login.user, login.password);
+            let token = format!("\0{}\0{}", credentials.user, credentials.password);
             send_token(transport, token).await?;
         }
         SaslMechanism::Scram(hash) => {
-            let mut scram = ScramClient::new(hash, &login.user, &login.password, new_nonce());
-            if login.is_token {
+            let mut scram = ScramClient::new(hash, &credentials.user, &credentials.password, new_nonce());
+            if credentials.is_token {
                 scram = scram.with_token();
             }
             let challenge = send_token(transport, scram.first()).await?;
             let signature = send_token(transport, scram.prove(&challenge)?).await?;
             scram.verify(&signature)?;
         }
-        SaslMechanism::Gssapi => return Err(LoginError::NoPassword(login.mechanism)),
+        SaslMechanism::Gssapi => return Err(AuthenticationError::NoPassword(credentials.mechanism)),
         SaslMechanism::OAuthBearer => {
-            let refusal = send_token(transport, first_message(&login.password)).await?;
+            let refusal = send_token(transport, first_message(&credentials.password)).await?;
             if !refusal.is_empty() {
                 // The broker has refused the token, and waits for this to say so.
                 send_token(transport, "\u{1}".to_owned()).await?;
-                return Err(LoginError::Refused(
+                return Err(AuthenticationError::Refused(
                     String::from_utf8_lossy(&refusal).into_owned(),
                 ));
             }
@@ -100,12 +103,12 @@ pub async fn log_in(transport: &Transport, login: &Login) -> Result<(), LoginErr
     Ok(())
 }
 
-async fn send_token(transport: &Transport, token: String) -> Result<Bytes, LoginError> {
+async fn send_token(transport: &Transport, token: String) -> Result<Bytes, AuthenticationError> {
     let request = SaslAuthenticateRequest::default().with_auth_bytes(token.into());
     let answer: SaslAuthenticateResponse = ask(transport, &request).await?;
     match ErrorCode::from_code(answer.error_code) {
         ErrorCode::None => Ok(answer.auth_bytes),
-        error => Err(LoginError::Refused(
+        error => Err(AuthenticationError::Refused(
             answer
                 .error_message
                 .map_or_else(|| error.to_string(), |message| message.to_string()),
@@ -113,21 +116,23 @@ async fn send_token(transport: &Transport, token: String) -> Result<Bytes, Login
     }
 }
 
-async fn ask<R: Request>(transport: &Transport, request: &R) -> Result<R::Response, LoginError> {
+async fn ask<R: Request>(transport: &Transport, request: &R) -> Result<R::Response, AuthenticationError> {
     let header = RequestHeader {
         api_key: R::KEY,
         api_version: VERSION,
         correlation_id: 0,
         client_id: "ringlog".into(),
     };
-    let frame = encode_request(&header, request).map_err(|error| LoginError::Message(error.to_string()))?;
+    let frame =
+        encode_request(&header, request).map_err(|error| AuthenticationError::Message(error.to_string()))?;
     let sent = transport.send(vec![SendChunk::Bytes(frame)]).await;
     sent.map_err(LostConnection::from)?;
     let (answer, _) = receive_single(transport, ANSWER_BYTES_MAX, None).await?;
     let mut answer = answer.freeze();
     if answer.len() < 4 {
-        return Err(LoginError::Message("it is too short".to_owned()));
+        return Err(AuthenticationError::Message("it is too short".to_owned()));
     }
     answer.advance(4); // the correlation id
-    R::Response::decode(&mut answer, VERSION).map_err(|error| LoginError::Message(format!("{error:#}")))
+    R::Response::decode(&mut answer, VERSION)
+        .map_err(|error| AuthenticationError::Message(format!("{error:#}")))
 }

@@ -32,7 +32,7 @@ pub trait Credentials {
     fn kerberos(&self) -> Option<&KerberosService>;
 }
 
-/// What a server stores of a SCRAM password.
+/// The stored form of a SCRAM password.
 #[derive(Clone)]
 pub struct ScramCredential {
     pub salt: Bytes,
@@ -40,22 +40,22 @@ pub struct ScramCredential {
     pub keys: ScramKeys,
 }
 
-/// What a server knows of a delegation token (KIP-48).
+/// The server's credential for a delegation token (KIP-48).
 #[derive(Clone)]
 pub struct TokenCredential {
-    /// Who the client becomes.
+    /// The user that the client authenticates as.
     pub owner: String,
     pub ends: Instant,
     pub scram: ScramCredential,
 }
 
-/// Who has logged in.
+/// The identity of an authenticated client.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Identity {
     pub user: String,
     /// When the credential ends. `None`: it does not end by itself.
     pub ends: Option<Instant>,
-    /// The id of the user's delegation token, if the client has logged in with one.
+    /// The id of the user's delegation token, if the client has authenticated with one.
     pub token_id: Option<String>,
 }
 
@@ -70,7 +70,7 @@ impl Identity {
     }
 }
 
-/// Whom a token of OAUTHBEARER names, and for how long.
+/// The user that an OAUTHBEARER token names, and the token's lifetime.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Bearer {
     pub user: String,
@@ -87,7 +87,7 @@ pub struct InvalidToken {
 }
 
 impl InvalidToken {
-    /// What the client learns, in the form of RFC 7628.
+    /// The error response for the client, in the form of RFC 7628.
     pub(super) fn answer(&self) -> String {
         match &self.required_scope {
             None => r#"{"status":"invalid_token"}"#.to_owned(),
@@ -99,16 +99,16 @@ impl InvalidToken {
     }
 }
 
-/// What a token leads to.
+/// The state of the exchange after a token.
 #[derive(Debug, PartialEq, Eq)]
 pub enum Progress {
     /// The client answers this token with another one.
     Challenge(Bytes),
-    /// The client is logged in.
+    /// The client is authenticated.
     Done { identity: Identity, token: Bytes },
 }
 
-/// What follows from a token.
+/// The mechanism's reaction to a token.
 #[derive(Debug)]
 pub(super) enum Next {
     Answer(Progress),
@@ -116,7 +116,7 @@ pub(super) enum Next {
     Work(Work),
 }
 
-/// Why a login fails. Its text is for the broker's log; the client learns less.
+/// Why authentication fails. Its text is for the broker's log; the client learns less.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Denied {
     Malformed(&'static str),
@@ -247,7 +247,7 @@ impl Exchange {
     pub fn take_token(&mut self, token: &[u8], credentials: &dyn Credentials) -> Result<Next, Denied> {
         match self {
             Exchange::Plain => Ok(Next::Answer(Progress::Done {
-                identity: Identity::of_user(plain::log_in(token, credentials)?),
+                identity: Identity::of_user(plain::authenticate(token, credentials)?),
                 token: Bytes::new(),
             })),
             Exchange::Scram(scram) => scram.take_token(token, credentials).map(Next::Answer),

@@ -1,7 +1,7 @@
-//! Logins with SASL.
+//! Authentication with SASL.
 //!
-//! [`ServerLogin`] has the rules of a connection before its client is logged in. It passes the tokens to the exchange of
-//! the mechanism, which asks [`Credentials`] for the secrets of a user. [`log_in`] is the client's side, for tools and
+//! [`ServerAuthenticator`] has the rules of a connection before its client is authenticated. It passes the tokens to the exchange of
+//! the mechanism, which asks [`Credentials`] for the secrets of a user. [`authenticate`] is the client's side, for tools and
 //! for connections between brokers.
 
 mod checks;
@@ -17,8 +17,8 @@ mod secret;
 mod server;
 mod session;
 
-pub use checks::{Checks, Place};
-pub use client::{LoginError, log_in};
+pub use checks::{CheckPermit, Checks};
+pub use client::{AuthenticationError, authenticate};
 pub use exchange::{
     Bearer, Credentials, Denied, Identity, InvalidToken, Progress, ScramCredential, TokenCredential,
 };
@@ -29,7 +29,7 @@ pub use scram::{
     ITERATIONS_MAX, ITERATIONS_MIN, ScramError, ScramKeys, disguised_salt, new_salt, salted_password,
 };
 pub use secret::{Fingerprints, is_equal as is_equal_secret};
-pub use server::{Framing, Handshake, ServerLogin, Unexpected};
+pub use server::{Framing, Handshake, ServerAuthenticator, Unexpected};
 pub use session::{IllegalState, Session};
 
 /// A number that nobody can guess, as text.

@@ -4,7 +4,7 @@ use super::exchange::{Credentials, Denied};
 use super::secret;
 
 /// Checks the only token of the exchange, and returns the user.
-pub(super) fn log_in(token: &[u8], credentials: &dyn Credentials) -> Result<String, Denied> {
+pub(super) fn authenticate(token: &[u8], credentials: &dyn Credentials) -> Result<String, Denied> {
     let text = std::str::from_utf8(token).map_err(|_| Denied::malformed("the token is not UTF-8"))?;
     let parts: Vec<&str> = text.split('\0').collect();
     let [authorization_id, user, password] = parts[..] else {
@@ -31,13 +31,13 @@ mod tests {
     use super::super::exchange::tests::OneUser;
     use super::*;
 
-    /// Breaks in production: somebody logs in with a wrong password, or as somebody else.
+    /// Breaks in production: somebody authenticates with a wrong password, or as somebody else.
     #[test]
-    fn only_the_right_password_logs_in() {
+    fn only_the_right_password_authenticates() {
         let users = OneUser::new("alice", "päss");
-        let log_in = |token: &str| log_in(token.as_bytes(), &users).ok();
-        assert_eq!(log_in("\0alice\0päss").as_deref(), Some("alice"));
-        assert_eq!(log_in("alice\0alice\0päss").as_deref(), Some("alice"));
+        let authenticate = |token: &str| authenticate(token.as_bytes(), &users).ok();
+        assert_eq!(authenticate("\0alice\0päss").as_deref(), Some("alice"));
+        assert_eq!(authenticate("alice\0alice\0päss").as_deref(), Some("alice"));
         for token in [
             "",
             "\0alice\0pass",
@@ -49,7 +49,7 @@ mod tests {
             "\0alice\0päss\0",
             "alice\0päss",
         ] {
-            assert_eq!(log_in(token), None, "{token:?}");
+            assert_eq!(authenticate(token), None, "{token:?}");
         }
     }
 }

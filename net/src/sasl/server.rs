@@ -1,11 +1,11 @@
-//! The rules of a connection until its client is logged in, as in Kafka's `SaslServerAuthenticator`.
+//! The rules of a connection until its client is authenticated, as in Kafka's `SaslServerAuthenticator`.
 //!
 //! ```text
 //! state          accepts                  then
 //! start          ApiVersions              versions known, if the answer has no error
 //! start,         SaslHandshake v0         tokens without headers
 //!   versions..   SaslHandshake v1         tokens in SaslAuthenticate
-//! tokens         a token                  logged in, or another token
+//! tokens         a token                  authenticated, or another token
 //! ```
 //! Everything else ends the connection.
 
@@ -40,9 +40,9 @@ pub enum Handshake {
     UnsupportedMechanism,
 }
 
-/// The login of one connection.
+/// Authenticates one connection.
 #[derive(Debug)]
-pub struct ServerLogin {
+pub struct ServerAuthenticator {
     /// The enabled mechanisms.
     mechanisms: Vec<SaslMechanism>,
     nonce: String,
@@ -61,10 +61,10 @@ enum Stage {
     Ended,
 }
 
-impl ServerLogin {
+impl ServerAuthenticator {
     /// `nonce` must be new, see [`new_nonce`](super::new_nonce).
-    pub fn new(mechanisms: &[SaslMechanism], nonce: String) -> ServerLogin {
-        ServerLogin {
+    pub fn new(mechanisms: &[SaslMechanism], nonce: String) -> ServerAuthenticator {
+        ServerAuthenticator {
             mechanisms: mechanisms.to_vec(),
             nonce,
             stage: Stage::Start,
@@ -163,62 +163,65 @@ mod tests {
     use super::*;
 
     /// Mechanisms with passwords never wait.
-    fn answer(login: &mut ServerLogin, token: &[u8]) -> Result<Progress, Denied> {
+    fn answer(authenticator: &mut ServerAuthenticator, token: &[u8]) -> Result<Progress, Denied> {
         let alice = OneUser::new("alice", "secret");
-        login
+        authenticator
             .answer_token(token, &alice)
             .now_or_never()
             .expect("an answer")
     }
 
-    fn begin() -> ServerLogin {
-        ServerLogin::new(&[SaslMechanism::Plain], "nonce".to_owned())
+    fn begin() -> ServerAuthenticator {
+        ServerAuthenticator::new(&[SaslMechanism::Plain], "nonce".to_owned())
     }
 
     const METADATA: i16 = 3;
     const ALL: [i16; 4] = [METADATA, SASL_HANDSHAKE, API_VERSIONS, SASL_AUTHENTICATE];
 
     #[track_caller]
-    fn accepts(login: &ServerLogin, expected: &[i16]) {
-        let accepted = ALL.into_iter().filter(|key| login.admit(*key).is_ok());
+    fn accepts(authenticator: &ServerAuthenticator, expected: &[i16]) {
+        let accepted = ALL.into_iter().filter(|key| authenticator.admit(*key).is_ok());
         assert_eq!(accepted.collect::<Vec<_>>(), expected);
     }
 
-    /// Breaks in production: a client reads or writes before its login, or cannot log in.
+    /// Breaks in production: a client reads or writes before authentication, or cannot authenticate.
     #[test]
     fn each_state_accepts_only_its_requests() {
-        let mut login = begin();
-        accepts(&login, &[SASL_HANDSHAKE, API_VERSIONS]);
-        login.handle_versions_answered();
-        accepts(&login, &[SASL_HANDSHAKE]);
-        assert_eq!(login.handle_handshake(1, "PLAIN"), Handshake::Accepted);
-        accepts(&login, &[SASL_AUTHENTICATE]);
-        assert_eq!(login.framing(), Framing::Request);
-        let done = answer(&mut login, b"\0alice\0secret");
+        let mut authenticator = begin();
+        accepts(&authenticator, &[SASL_HANDSHAKE, API_VERSIONS]);
+        authenticator.handle_versions_answered();
+        accepts(&authenticator, &[SASL_HANDSHAKE]);
+        assert_eq!(authenticator.handle_handshake(1, "PLAIN"), Handshake::Accepted);
+        accepts(&authenticator, &[SASL_AUTHENTICATE]);
+        assert_eq!(authenticator.framing(), Framing::Request);
+        let done = answer(&mut authenticator, b"\0alice\0secret");
         assert!(matches!(done, Ok(Progress::Done { identity, .. }) if identity.user == "alice"));
-        accepts(&login, &[]);
+        accepts(&authenticator, &[]);
     }
 
     #[test]
     fn old_clients_send_bare_tokens() {
-        let mut login = begin();
-        assert_eq!(login.handle_handshake(0, "PLAIN"), Handshake::Accepted);
-        assert_eq!(login.framing(), Framing::Token);
+        let mut authenticator = begin();
+        assert_eq!(authenticator.handle_handshake(0, "PLAIN"), Handshake::Accepted);
+        assert_eq!(authenticator.framing(), Framing::Token);
     }
 
     /// Breaks in production: a client tries passwords on one connection without the delay.
     #[test]
-    fn a_failure_ends_the_login() {
-        let mut login = begin();
-        assert!(answer(&mut login, b"\0alice\0secret").is_err());
-        login.handle_handshake(1, "PLAIN");
-        assert!(answer(&mut login, b"\0alice\0wrong").is_err());
-        accepts(&login, &[]);
-        assert!(answer(&mut login, b"\0alice\0secret").is_err());
+    fn a_failure_ends_the_authentication() {
+        let mut authenticator = begin();
+        assert!(answer(&mut authenticator, b"\0alice\0secret").is_err());
+        authenticator.handle_handshake(1, "PLAIN");
+        assert!(answer(&mut authenticator, b"\0alice\0wrong").is_err());
+        accepts(&authenticator, &[]);
+        assert!(answer(&mut authenticator, b"\0alice\0secret").is_err());
         for name in ["FOO", "plain", ""] {
-            let mut login = begin();
-            assert_eq!(login.handle_handshake(1, name), Handshake::UnsupportedMechanism);
-            accepts(&login, &[]);
+            let mut authenticator = begin();
+            assert_eq!(
+                authenticator.handle_handshake(1, name),
+                Handshake::UnsupportedMechanism
+            );
+            accepts(&authenticator, &[]);
         }
     }
 }

@@ -1,4 +1,4 @@
-//! How long a login is valid, and its renewal on the open connection (KIP-368).
+//! How long a SASL session is valid, and its renewal on the open connection (KIP-368).
 
 use std::time::Duration;
 
@@ -6,12 +6,12 @@ use reactor::Instant;
 use types::SaslMechanism;
 
 use super::exchange::Identity;
-use super::server::{Handshake, ServerLogin};
+use super::server::{Handshake, ServerAuthenticator};
 
 /// Clients that renew more often would do little else. Kafka refuses them, too.
 const RENEW_AFTER: Duration = Duration::from_secs(1);
 
-/// The login of an open connection.
+/// The SASL session of an open connection.
 #[derive(Debug)]
 pub struct Session {
     mechanism: SaslMechanism,
@@ -19,7 +19,7 @@ pub struct Session {
     since: Instant,
     /// `None`: it lasts as long as the connection.
     ends: Option<Instant>,
-    renewal: Option<ServerLogin>,
+    renewal: Option<ServerAuthenticator>,
 }
 
 /// Why a renewal may not begin now.
@@ -47,7 +47,7 @@ impl Session {
         &self.identity
     }
 
-    /// How long the login was valid when the client logged in. `None`: as long as its connection.
+    /// How long the session was valid when the client authenticated. `None`: as long as its connection.
     pub fn lifetime(&self) -> Option<Duration> {
         self.ends.map(|ends| ends.saturating_since(self.since))
     }
@@ -61,7 +61,7 @@ impl Session {
         self.ends.is_some_and(|ends| now >= ends)
     }
 
-    /// The client wants to log in again. It must use the same mechanism.
+    /// The client wants to authenticate again. It must use the same mechanism.
     pub fn handle_handshake(
         &mut self,
         now: Instant,
@@ -74,23 +74,23 @@ impl Session {
         if self.ends.is_none() || is_early || version == 0 {
             return Err(IllegalState);
         }
-        let mut login = ServerLogin::new(&[self.mechanism], nonce);
-        let handshake = login.handle_handshake(version, mechanism);
-        self.renewal = (handshake == Handshake::Accepted).then_some(login);
+        let mut authenticator = ServerAuthenticator::new(&[self.mechanism], nonce);
+        let handshake = authenticator.handle_handshake(version, mechanism);
+        self.renewal = (handshake == Handshake::Accepted).then_some(authenticator);
         Ok(handshake)
     }
 
     /// Takes the renewal that has begun, to answer a token. [`Session::continue_renewal`] gives it back.
-    pub fn take_renewal(&mut self) -> Option<ServerLogin> {
+    pub fn take_renewal(&mut self) -> Option<ServerAuthenticator> {
         self.renewal.take()
     }
 
     /// The client has another token to send.
-    pub fn continue_renewal(&mut self, login: ServerLogin) {
-        self.renewal = Some(login);
+    pub fn continue_renewal(&mut self, authenticator: ServerAuthenticator) {
+        self.renewal = Some(authenticator);
     }
 
-    /// The client has logged in again. Returns false if it is another user, and then ends the session.
+    /// The client has authenticated again. Returns false if it is another user, and then ends the session.
     pub fn renew(&mut self, identity: Identity, now: Instant, lifetime: Option<Duration>) -> bool {
         if identity.user != self.identity.user {
             self.end(now);

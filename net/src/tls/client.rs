@@ -1,4 +1,4 @@
-//! What a client demands from a server, and presents to it.
+//! TLS settings of a client: its requirements for the server, and its own certificate.
 
 use std::sync::Arc;
 

@@ -11,7 +11,7 @@ use super::stream::TlsStream;
 
 /// How long this side waits for the other one during a handshake, in total. A guess: enough for a few lost packets on a
 /// slow line. Time in the line for the processor does not count, so a crowd of clients gets in one after the other.
-pub(super) const PATIENCE: Duration = Duration::from_secs(10);
+pub(super) const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// How long a peer may take to read why it was refused, and to close.
 const LAST_WORDS: Duration = Duration::from_secs(1);
@@ -51,7 +51,7 @@ impl HandshakeError {
     }
 
     /// Whether the client showed no certificate, or one that the listener does not accept.
-    pub fn is_failed_login(&self) -> bool {
+    pub fn is_failed_authentication(&self) -> bool {
         match self {
             HandshakeError::NoName(_) | HandshakeError::NoPrincipal { .. } => true,
             HandshakeError::Tls(error) => matches!(
@@ -89,7 +89,7 @@ impl From<HandshakeError> for io::Error {
 
 /// Returns when both sides have what they need to send requests.
 pub(super) async fn shake_hands(stream: &TlsStream) -> Result<(), HandshakeError> {
-    let mut patience = PATIENCE;
+    let mut time_left = HANDSHAKE_TIMEOUT;
     let mut is_first = true;
     loop {
         let began = now();
@@ -103,13 +103,13 @@ pub(super) async fn shake_hands(stream: &TlsStream) -> Result<(), HandshakeError
             }
             Ok(false)
         };
-        let is_done = timeout(patience, exchange)
+        let is_done = timeout(time_left, exchange)
             .await
             .map_err(|_| HandshakeError::TooSlow)??;
         if is_done {
             return Ok(());
         }
-        patience = patience.saturating_sub(now().saturating_since(began));
+        time_left = time_left.saturating_sub(now().saturating_since(began));
         if std::mem::take(&mut is_first) && !stream.arrived_is_tls() {
             return Err(HandshakeError::NotTls);
         }

@@ -86,7 +86,7 @@ impl Offer {
     }
 }
 
-/// What `find` finds of these names, at least one. The error is a name that cannot be left out.
+/// Looks up `names` with `find`; at least one must be found. The error is a name that cannot be left out.
 fn supported<T>(
     names: &[String],
     find: impl Fn(&str) -> Option<T>,

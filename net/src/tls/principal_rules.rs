@@ -54,7 +54,7 @@ impl PrincipalRules {
         Ok(PrincipalRules(rules))
     }
 
-    /// `None`: the client may not log in.
+    /// `None`: the client may not authenticate.
     pub fn apply(&self, subject: &str) -> Option<String> {
         self.0.iter().find_map(|rule| rule.apply(subject))
     }

@@ -1,4 +1,4 @@
-//! What both sides of a connection have in common.
+//! The parts of the TLS configuration that clients and servers share.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -21,7 +21,7 @@ pub struct Identity {
 }
 
 impl Identity {
-    /// What a side presents in its handshakes.
+    /// The certificate chain and key that this side presents in its handshakes.
     pub(super) fn presented(self) -> Result<Arc<SingleCertAndKey>, TlsConfigError> {
         let key = signing_key(&self).map_err(|error| TlsConfigError::Invalid(error.to_string()))?;
         CertifiedKey::new(self.chain.iter().map(as_version_3).collect(), key.clone()).keys_match()?;

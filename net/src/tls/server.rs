@@ -1,4 +1,4 @@
-//! What a listener presents to its clients, and demands from them.
+//! TLS settings of a listener: its certificate, and its requirements for clients.
 
 use std::sync::{Arc, Mutex, PoisonError};
 
@@ -11,7 +11,7 @@ use rustls::time_provider::TimeProvider;
 use rustls::{RootCertStore, ServerConfig, ServerConnection};
 use types::Principal;
 
-use super::handshake::{HandshakeError, PATIENCE, is_tls, shake_hands};
+use super::handshake::{HANDSHAKE_TIMEOUT, HandshakeError, is_tls, shake_hands};
 use super::offer::Offer;
 use super::principal_rules::PrincipalRules;
 use super::provider::{Identity, ReactorClock, TlsConfigError, provider};
@@ -35,7 +35,7 @@ pub enum ClientAuth {
 #[derive(Clone, Debug)]
 pub struct TlsServer(Arc<Mutex<Arc<Acceptor>>>);
 
-/// What new connections get.
+/// The TLS configuration for new connections.
 #[derive(Debug)]
 pub(crate) struct Acceptor {
     config: Arc<ServerConfig>,
@@ -104,7 +104,7 @@ impl Acceptor {
         let session = ServerConnection::new(self.config.clone())?;
         let mut first = BytesMut::new();
         if accepts_others {
-            let received = timeout(PATIENCE, socket.recv(&mut first)).await;
+            let received = timeout(HANDSHAKE_TIMEOUT, socket.recv(&mut first)).await;
             received.map_err(|_| HandshakeError::TooSlow)??;
             if !is_tls(&first) {
                 return Ok(Accepted::Other { socket, first });

@@ -1,4 +1,4 @@
-//! What the broker reads in a certificate: the name of its owner, when it expires, and whether it may issue others.
+//! The fields that the broker reads from a certificate: its subject, its expiry, and whether it may issue others.
 
 use std::fmt::Write;
 

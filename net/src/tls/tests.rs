@@ -374,7 +374,7 @@ fn certificates_of_version_1_are_checked_like_others() {
     }
 }
 
-/// Breaks in production: a client whose own certificate is in the truststore logs in under any name.
+/// Breaks in production: a client whose own certificate is in the truststore authenticates under any name.
 #[test]
 fn a_trusted_client_is_no_authority() {
     simulated(async {

@@ -72,12 +72,12 @@ impl Broker {
 }
 
 pub async fn until(condition: impl Fn() -> bool) {
-    let patience = async {
+    let polling = async {
         while !condition() {
             reactor::sleep(Duration::from_millis(1)).await;
         }
     };
-    reactor::timeout(Duration::from_secs(60), patience)
+    reactor::timeout(Duration::from_secs(60), polling)
         .await
         .expect("does not happen");
 }

@@ -256,8 +256,8 @@ fn answers_that_nobody_reads_have_a_common_limit() {
 }
 
 #[test]
-fn a_login_reserves_only_bytes_that_have_arrived_and_never_waits_for_memory() {
-    // Forty clients that had sent four bytes each kept all others from logging in.
+fn authentication_reserves_only_bytes_that_have_arrived_and_never_waits_for_memory() {
+    // Forty clients that had sent four bytes each kept all others from authenticating.
     on_each_backend(async || {
         let listening = Listener::bind(SocketAddr::from(([127, 0, 0, 1], 0))).unwrap();
         let room = Budget::keeping(256 << 10, 128 << 10);

@@ -177,13 +177,13 @@ impl DiskQueue {
         Ok(())
     }
 
-    fn take_some(&self, patience: Duration) -> io::Result<usize> {
+    fn take_some(&self, timeout: Duration) -> io::Result<usize> {
         let mut state = self.state.borrow_mut();
         let (Kernel::Ready(context), 1..) = (&state.kernel, state.running) else {
             return Ok(0);
         };
         let mut events = [aio::Event::default(); EVENTS_MAX];
-        let count = match context.take_events(&mut events, patience) {
+        let count = match context.take_events(&mut events, timeout) {
             // The kernel reports a signal only if it has no event.
             Err(e) if e.kind() == io::ErrorKind::Interrupted => 0,
             other => other?,

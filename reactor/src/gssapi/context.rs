@@ -12,7 +12,7 @@ use crate::background::{abandon_to_foreign, background_foreign};
 /// `GSS_S_CONTINUE_NEEDED`: the client must send another token.
 const CONTINUE_NEEDED: u32 = 1;
 
-/// What the library does next.
+/// The next call into the library.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Step {
     /// Check a token of the client, until the context is complete.

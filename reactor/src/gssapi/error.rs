@@ -1,4 +1,4 @@
-//! What the Kerberos library reports.
+//! Errors of the Kerberos library.
 
 use std::error::Error;
 use std::fmt;
@@ -24,7 +24,7 @@ const TICKET_NOT_YET_VALID: i32 = 33;
 const REPEATED: i32 = 34;
 
 impl GssapiError {
-    /// Whether the same client may succeed a moment later: clocks differ a little, and two logins of one client at the
+    /// Whether the same client may succeed a moment later: clocks differ a little, and two authentications of one client at the
     /// same moment look like a repeated one. A keytab may be replaced at this moment.
     pub fn is_transient(&self) -> bool {
         let of_protocol = (self.of_mechanism as i32).wrapping_sub(STATUS_BASE);

@@ -137,7 +137,7 @@ impl Library {
     /// Loads the library on the first call. It stays loaded.
     pub fn get() -> Result<&'static Library, Unavailable> {
         static LOADED: OnceLock<Result<Library, Unavailable>> = OnceLock::new();
-        if sim::current_place().is_some() {
+        if sim::current_context().is_some() {
             return Err(Unavailable("a simulated machine has no Kerberos".to_owned()));
         }
         LOADED.get_or_init(Library::load).as_ref().map_err(Clone::clone)

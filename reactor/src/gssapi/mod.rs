@@ -1,4 +1,4 @@
-//! Logins with Kerberos, by the system's library: it has the cryptography, and reads `/etc/krb5.conf` and the keytab.
+//! Authentication with Kerberos, by the system's library: it has the cryptography, and reads `/etc/krb5.conf` and the keytab.
 //!
 //! The library is loaded when a [`ServiceKey`] is needed, so the program also starts on machines without it. Its calls may
 //! wait for files and name servers. They run on helper threads of their own: syncs of the disk never wait behind them.

@@ -1,6 +1,6 @@
 //! Where the library remembers the tokens that it has accepted, so that a recorded one cannot be used again.
 //!
-//! It uses a file in `/var/tmp`, and fails every login if it cannot write there. It then gets a file in memory, which ends
+//! It uses a file in `/var/tmp`, and fails every authentication if it cannot write there. It then gets a file in memory, which ends
 //! with the process, like the cache of Kafka. The library reuses the entries of old tokens, so the file stays small.
 
 use std::env::var_os;

@@ -15,7 +15,7 @@ use crate::background::background_foreign;
 /// `GSS_C_ACCEPT`: the key is for accepting clients. So no ticket is needed, and no KDC.
 const ACCEPT: c_int = 2;
 
-/// A key in a keytab. The file is read for each login, so changed keys are in use at once.
+/// A key in a keytab. The file is read for each authentication, so changed keys are in use at once.
 #[derive(Clone)]
 pub struct ServiceKey {
     pub(super) library: &'static Library,

@@ -9,7 +9,7 @@ use super::chance::Chance;
 use super::config::Halt;
 use super::disk::SimDisk;
 use super::net::{Net, ProcessId};
-use super::world::Place;
+use super::world::ProcessContext;
 use crate::clock::Instant;
 use crate::core;
 use crate::slab::Key;
@@ -19,7 +19,7 @@ pub(crate) struct Driver {
     /// Random numbers for the program and for the order of its tasks. The disk has its own.
     chance: RefCell<Chance>,
     /// Set in a [`World`](super::World). Without it the machine has no network.
-    place: Option<Place>,
+    context: Option<ProcessContext>,
 }
 
 /// The disk of this thread's simulated machine, if there is one.
@@ -27,28 +27,28 @@ pub(crate) fn current_disk() -> Option<SimDisk> {
     core::with(|core| core.driver.sim().map(|driver| driver.disk.clone())).flatten()
 }
 
-/// This thread's place in a world, if it is in one.
-pub(crate) fn current_place() -> Option<Place> {
-    core::with(|core| core.driver.sim()?.place.clone()).flatten()
+/// The context of this thread's process, if it runs in a world.
+pub(crate) fn current_context() -> Option<ProcessContext> {
+    core::with(|core| core.driver.sim()?.context.clone()).flatten()
 }
 
 pub(crate) fn current_net() -> Option<Rc<Net>> {
-    current_place().map(|place| place.net)
+    current_context().map(|context| context.net)
 }
 
 pub(crate) fn current_host_name() -> Option<String> {
-    current_place().map(|place| place.net.name_of(place.host))
+    current_context().map(|context| context.net.name_of(context.host))
 }
 
 pub(crate) fn current_process() -> Option<ProcessId> {
-    current_place().map(|place| place.process)
+    current_context().map(|context| context.process)
 }
 
 /// Writes a line with the thread's name into the trace of this thread's world. For logs.
 pub fn trace_line(line: &str) {
     let named = core::with(|core| {
-        let place = core.driver.sim()?.place()?.clone();
-        Some((place.net, core.name.clone()))
+        let context = core.driver.sim()?.context()?.clone();
+        Some((context.net, core.name.clone()))
     });
     if let Some((net, name)) = named.flatten() {
         net.line(|| format!("{name}: {line}"));
@@ -66,13 +66,13 @@ impl Driver {
         Driver {
             disk,
             chance: RefCell::new(Chance::new(!seed)),
-            place: None,
+            context: None,
         }
     }
 
-    pub(super) fn in_world(disk: SimDisk, seed: u64, place: Place) -> Driver {
+    pub(super) fn in_world(disk: SimDisk, seed: u64, context: ProcessContext) -> Driver {
         Driver {
-            place: Some(place),
+            context: Some(context),
             ..Driver::new(disk, seed)
         }
     }
@@ -81,8 +81,8 @@ impl Driver {
         &self.disk
     }
 
-    pub(crate) fn place(&self) -> Option<&Place> {
-        self.place.as_ref()
+    pub(crate) fn context(&self) -> Option<&ProcessContext> {
+        self.context.as_ref()
     }
 
     pub(crate) fn now(&self) -> Instant {

@@ -70,7 +70,7 @@ pub use run::{Outcome, run};
 pub use world::{Ended, Stuck, World, WorldConfig};
 
 pub(crate) use driver::{
-    Driver, current_disk, current_host_name, current_net, current_place, current_process, helper_delay,
+    Driver, current_context, current_disk, current_host_name, current_net, current_process, helper_delay,
 };
 pub(crate) use file::SimFile;
 pub(crate) use namespace::SimLock;

@@ -67,7 +67,7 @@ impl Machine {
         Ok(())
     }
 
-    /// What a synced write that begins now makes durable beside its own bytes.
+    /// The earlier writes that a synced write also makes durable if it begins now.
     pub(super) fn in_device(&self) -> BTreeMap<NodeId, u64> {
         let in_place = self.in_place.as_ref();
         in_place.map(|disk| disk.in_device.clone()).unwrap_or_default()

@@ -64,11 +64,11 @@ impl Budget {
     /// a too large request does not wait for ever.
     pub async fn reserve(&self, bytes: usize) -> Reservation {
         let bytes = bytes.min(self.reservable());
-        let mut place = Place {
+        let mut waiter = QueuedWaiter {
             budget: &self.0,
             ticket: None,
         };
-        poll_fn(|cx| place.poll(bytes, cx)).await;
+        poll_fn(|cx| waiter.poll(bytes, cx)).await;
         Reservation {
             budget: self.0.clone(),
             bytes,
@@ -116,12 +116,12 @@ impl Shared {
 }
 
 /// A waiter's place in the line, given up when dropped.
-struct Place<'a> {
+struct QueuedWaiter<'a> {
     budget: &'a Shared,
     ticket: Option<u64>,
 }
 
-impl Place<'_> {
+impl QueuedWaiter<'_> {
     fn poll(&mut self, bytes: usize, cx: &mut Context<'_>) -> Poll<()> {
         let is_first = {
             let waiters = self.budget.waiters.borrow();
@@ -157,7 +157,7 @@ impl Place<'_> {
     }
 }
 
-impl Drop for Place<'_> {
+impl Drop for QueuedWaiter<'_> {
     fn drop(&mut self) {
         self.leave();
     }

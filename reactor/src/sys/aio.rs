@@ -120,12 +120,12 @@ impl Context {
         )
     }
 
-    /// Fills `events` from the start, and returns their number. Waits up to `patience` for the first one.
-    pub(crate) fn take_events(&self, events: &mut [Event], patience: Duration) -> io::Result<usize> {
-        let least = usize::from(!patience.is_zero());
+    /// Fills `events` from the start, and returns their number. Waits up to `timeout` for the first one.
+    pub(crate) fn take_events(&self, events: &mut [Event], timeout: Duration) -> io::Result<usize> {
+        let least = usize::from(!timeout.is_zero());
         let time = libc::timespec {
-            tv_sec: patience.as_secs().try_into().unwrap_or(1),
-            tv_nsec: patience.subsec_nanos().into(),
+            tv_sec: timeout.as_secs().try_into().unwrap_or(1),
+            tv_nsec: timeout.subsec_nanos().into(),
         };
         let (max, room) = (events.len(), events.as_mut_ptr());
         // SAFETY: writes at most `max` events to `room`; `time` outlives the call.

@@ -1,4 +1,4 @@
-//! Who may use the control listener: it takes changes of the cluster's metadata.
+//! Access control for the control listener, which accepts changes of the cluster's metadata.
 
 use std::cell::Cell;
 use std::net::IpAddr;
@@ -20,16 +20,16 @@ use crate::cluster::transition::Transition;
 const IDLE_MAX: Duration = Duration::from_secs(600);
 /// A proof, and every request that is open to all, is shorter.
 const STRANGER_BYTES_MAX: usize = 4096;
-const STRANGER_PATIENCE: Duration = Duration::from_secs(10);
+const STRANGER_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// What everybody may ask: these answers name brokers and offsets only.
+/// APIs that every client may call. Their responses name only brokers and offsets.
 const OPEN_TO_ALL: [i16; 3] = [
     ApiVersionsRequest::KEY,
     DescribeQuorumRequest::KEY,
     DescribeClusterRequest::KEY,
 ];
 
-/// What the listener demands of all connections.
+/// The listener's requirements for all connections.
 #[derive(Default)]
 pub(super) struct Demands {
     pub(super) secret: ClusterSecret,
@@ -83,7 +83,7 @@ impl Gate {
     pub(super) fn limits(&self) -> (usize, Duration) {
         match self.is_trusted() && !self.lacks_tls() {
             true => (FRAME_BYTES_MAX, IDLE_MAX),
-            false => (STRANGER_BYTES_MAX, STRANGER_PATIENCE),
+            false => (STRANGER_BYTES_MAX, STRANGER_TIMEOUT),
         }
     }
 
@@ -175,7 +175,7 @@ mod tests {
         ));
     }
 
-    /// Breaks in production: a stranger removes a voter, although clients of other machines have to log in.
+    /// Breaks in production: a stranger removes a voter, although clients of other machines have to authenticate.
     #[test]
     fn other_machines_change_nothing_if_addresses_count() {
         let demands = Rc::new(Demands {

@@ -145,9 +145,9 @@ async fn receive<A: ControllerApis>(
 ) -> Result<(), Ended> {
     let mut frames = FrameReceiver::new(answers.transport.clone(), FRAME_BYTES_MAX);
     loop {
-        let (bytes_max, patience) = gate.limits();
+        let (bytes_max, timeout) = gate.limits();
         frames.accept_up_to(bytes_max);
-        let frame = match reactor::timeout(patience, frames.receive()).await {
+        let frame = match reactor::timeout(timeout, frames.receive()).await {
             Ok(Ok(frame)) => frame,
             Ok(Err(LostConnection::Io(io::ErrorKind::UnexpectedEof))) => return Ok(()),
             Ok(Err(lost)) => return Err(Ended::Fault(lost.to_string())),

@@ -15,15 +15,15 @@ pub const ROOM_BYTES: usize = 8 * MAX_BODY_BYTES;
 const FREE_BYTES: usize = 16 * 1024;
 /// Most clients read no answer until they have sent all. So a rejected body of up to this size is read and dropped.
 const DISCARDED_BYTES_MAX: u64 = 8 * MAX_BODY_BYTES as u64;
-const PATIENCE: Duration = Duration::from_secs(15);
+const TIMEOUT: Duration = Duration::from_secs(15);
 
 /// The bytes, and their part of the room. It is taken as they arrive, so an announced length costs nothing.
 pub async fn read(body: &mut Incoming, room: &Budget) -> Result<(Vec<u8>, Vec<Reservation>), Response> {
     if body.is_end_stream() {
         return Ok((Vec::new(), Vec::new()));
     }
-    let Ok(received) = reactor::timeout(PATIENCE, receive(body, room)).await else {
-        let message = format!("The body has not arrived within {} s", PATIENCE.as_secs());
+    let Ok(received) = reactor::timeout(TIMEOUT, receive(body, room)).await else {
+        let message = format!("The body has not arrived within {} s", TIMEOUT.as_secs());
         return Err(Response::error(Code::BadRequest, &message));
     };
     if received.is_err() {
@@ -42,7 +42,7 @@ pub async fn discard(body: &mut Incoming) {
             length += chunk.len() as u64;
         }
     };
-    let _a_slow_client_may_lose_its_answer = reactor::timeout(PATIENCE, discarding).await;
+    let _a_slow_client_may_lose_its_answer = reactor::timeout(TIMEOUT, discarding).await;
 }
 
 async fn receive(body: &mut Incoming, room: &Budget) -> Result<(Vec<u8>, Vec<Reservation>), Response> {

@@ -1,4 +1,4 @@
-//! The names under which a registry without logins answers. A foreign web page can point its own name at any address.
+//! The names under which a registry without authentication answers. A foreign web page can point its own name at any address.
 
 use std::net::SocketAddr;
 

@@ -18,7 +18,7 @@ use crate::tls::{self, ListenerTlsError};
 const CONNECTIONS: Limits = Limits {
     short: 256,
     // Applications start together, and the first TLS handshake of a JVM is slow.
-    crowded_patience: Duration::from_secs(2),
+    crowded_timeout: Duration::from_secs(2),
     kept: 768,
     kept_per_address: 384,
 };

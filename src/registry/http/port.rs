@@ -45,8 +45,8 @@ impl Port {
         request: http::Request,
         connection: &Connection,
     ) -> impl Future<Output = http::Response> + use<> {
-        // When many applications start at once, those without a place still get one answer for each connection.
-        let _has_place = connection.keep();
+        // When many applications start at once, those without a connection slot still get one answer for each connection.
+        let _has_slot = connection.keep();
         let visitor = Visitor {
             address: connection.peer,
             is_encrypted: connection.is_encrypted(),
@@ -101,8 +101,8 @@ impl Port {
                 "Another web page has sent this request",
             ));
         }
-        // Under a foreign name, a browser sends no password, and TLS fails. So with logins, any name may lead here.
-        if self.host.node.listeners.entrances().need_login {
+        // Under a foreign name, a browser sends no password, and TLS fails. So with authentication, any name may lead here.
+        if self.host.node.listeners.entrances().requires_authentication {
             return self.users.identify(visitor).await;
         }
         match self.names.foreign(&origin, &self.host.node) {
@@ -138,7 +138,7 @@ fn converted(answer: Response, unsent: &Unsent) -> http::Response {
     response
 }
 
-/// The connection closes: strangers keep no place, and the rest of a body is no request.
+/// The connection closes: strangers keep no connection slot, and the rest of a body is no request.
 fn refused(refusal: Response, unsent: &Unsent) -> http::Response {
     let mut response = converted(refusal, unsent);
     if response.status() == StatusCode::UNAUTHORIZED {

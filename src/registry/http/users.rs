@@ -1,4 +1,5 @@
-//! Finds the user of a request in a cluster with logins: one that a client listener of this broker would accept, with the same proof.
+//! Finds the user of a request in a cluster with authentication: one that a client listener of this broker would accept, with the same
+//! proof.
 
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::rc::Rc;
@@ -12,16 +13,16 @@ use net::tls::CertificateDer;
 use registry::{Code, Response};
 use types::{Principal, SaslMechanism};
 
-use super::remembered::{Fingerprint, Login, Remembered};
+use super::remembered::{AuthenticatedUser, Fingerprint, Remembered};
 use crate::admission::Rejected;
-use crate::listeners::{Entrances, Logins, Secrets};
+use crate::listeners::{Entrances, ListenerAuthentication, Secrets};
 use crate::registry::host::Host;
 use crate::shard::{RegistryUnavailable, Shard, ShardId};
 
 /// Authorities and keys of token issuers change without notice. So certificates and tokens are checked again after this time.
 const CHECK_AGAIN_AFTER: Duration = Duration::from_secs(5);
 /// How long a request waits for the checks before it.
-const QUEUE_PATIENCE: Duration = Duration::from_secs(15);
+const QUEUE_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// The client's end of a connection, and what it presents.
 pub struct Visitor {
@@ -59,21 +60,21 @@ impl Users {
         if let Some(principal) = self.recognize(&fingerprint) {
             return Ok(principal);
         }
-        let waiting = reactor::timeout(QUEUE_PATIENCE, self.checks.place(visitor.address.ip()));
-        let place = waiting
+        let waiting = reactor::timeout(QUEUE_TIMEOUT, self.checks.permit(visitor.address.ip()));
+        let permit = waiting
             .await
             .map_err(|_| RegistryUnavailable::busy().response())?;
         let users = self.clone();
-        // A task of its own: a guesser who leaves during the delay must not get the place back earlier.
+        // A task of its own: a guesser who leaves during the delay must not get the permit back earlier.
         let checking = reactor::spawn(async move {
-            let _place = place;
+            let _permit = permit;
             // The instances of an application start together, with one password.
             if let Some(principal) = users.recognize(&fingerprint) {
                 return Ok(principal);
             }
-            let login = users.check(&visitor).await?;
-            let principal = login.principal.clone();
-            users.remembered.add(fingerprint, login);
+            let authenticated = users.check(&visitor).await?;
+            let principal = authenticated.principal.clone();
+            users.remembered.add(fingerprint, authenticated);
             Ok(principal)
         });
         checking.await
@@ -95,7 +96,7 @@ impl Users {
         self.remembered.find(fingerprint, &entrances, &image)
     }
 
-    async fn check(&self, visitor: &Visitor) -> Result<Login, Response> {
+    async fn check(&self, visitor: &Visitor) -> Result<AuthenticatedUser, Response> {
         let entrances = self.host.node.listeners.entrances();
         match visitor.authorization.as_ref().map(Proof::of) {
             Some(Some(Proof::Password { user, password })) => {
@@ -107,9 +108,8 @@ impl Users {
             )),
             None => {
                 let owner = entrances.owner_of(&visitor.certificates);
-                let missing =
-                    "The schema registry needs a login of the cluster: a password, a token or a certificate";
-                Ok(Login {
+                let missing = "The schema registry requires authentication as a user of the cluster: a password, a token or a certificate";
+                Ok(AuthenticatedUser {
                     principal: owner.ok_or_else(|| unauthorized(missing))?,
                     entrances,
                     scram: None,
@@ -125,31 +125,37 @@ impl Users {
         visitor: &Visitor,
         user: &str,
         password: &str,
-    ) -> Result<Login, Response> {
-        if visitor.is_overheard() && entrances.encrypt(Logins::take_passwords) {
+    ) -> Result<AuthenticatedUser, Response> {
+        if visitor.is_overheard() && entrances.encrypt(ListenerAuthentication::take_passwords) {
             return Err(needs_tls("passwords"));
         }
         let mut denied = None;
-        for (logins, mechanism) in entrances.password_ways(&visitor.certificates) {
+        for (authentication, mechanism) in entrances.password_ways(&visitor.certificates) {
             let image = self.host.handle.image();
-            let secrets = Secrets::read(&image, &self.host.node.secret, logins.clone(), mechanism, user);
+            let secrets = Secrets::read(
+                &image,
+                &self.host.node.secret,
+                authentication.clone(),
+                mechanism,
+                user,
+            );
             if let Err(why) = reactor::compute(|| check_password(mechanism, user, password, &secrets)).await {
-                denied = Some((why.to_string(), logins));
+                denied = Some((why.to_string(), authentication));
                 continue;
             }
             let hash = match mechanism {
                 SaslMechanism::Scram(hash) => Some(hash),
                 SaslMechanism::Plain | SaslMechanism::Gssapi | SaslMechanism::OAuthBearer => None,
             };
-            return Ok(Login {
+            return Ok(AuthenticatedUser {
                 principal: Principal::user(user),
                 entrances: entrances.clone(),
                 scram: hash.zip(secrets.stored_key().cloned()),
                 ends: (!visitor.certificates.is_empty()).then(|| reactor::now() + CHECK_AGAIN_AFTER),
             });
         }
-        let (cause, logins) = denied.ok_or_else(|| not_accepted("password"))?;
-        self.fail(visitor, cause, logins).await;
+        let (cause, authentication) = denied.ok_or_else(|| not_accepted("password"))?;
+        self.fail(visitor, cause, authentication).await;
         Err(unauthorized("Wrong user or password"))
     }
 
@@ -158,21 +164,23 @@ impl Users {
         entrances: &Arc<Entrances>,
         visitor: &Visitor,
         token: &str,
-    ) -> Result<Login, Response> {
-        if visitor.is_overheard() && entrances.encrypt(|logins| logins.tokens.is_some()) {
+    ) -> Result<AuthenticatedUser, Response> {
+        if visitor.is_overheard() && entrances.encrypt(|authentication| authentication.tokens.is_some()) {
             return Err(needs_tls("tokens"));
         }
         let (mut denied, mut lacks_keys) = (None, false);
-        for logins in entrances.logins_for(&visitor.certificates) {
-            let Some(tokens) = &logins.tokens else { continue };
+        for authentication in entrances.authentication_for(&visitor.certificates) {
+            let Some(tokens) = &authentication.tokens else {
+                continue;
+            };
             if tokens.prepare(token).await.is_err() {
                 lacks_keys = true;
                 continue;
             }
             match reactor::compute(|| tokens.check(token)).await {
-                Err(refused) => denied = Some((refused.reason, logins)),
+                Err(refused) => denied = Some((refused.reason, authentication)),
                 Ok(bearer) => {
-                    return Ok(Login {
+                    return Ok(AuthenticatedUser {
                         principal: Principal::user(&bearer.user),
                         entrances: entrances.clone(),
                         scram: None,
@@ -185,12 +193,12 @@ impl Users {
             let message = "The broker has no keys of the token issuer: try again";
             return Err(Response::error(Code::Unavailable, message));
         }
-        let (cause, logins) = denied.ok_or_else(|| not_accepted("token"))?;
-        self.fail(visitor, cause, logins).await;
+        let (cause, authentication) = denied.ok_or_else(|| not_accepted("token"))?;
+        self.fail(visitor, cause, authentication).await;
         Err(unauthorized("Invalid token: the broker's log has the reason"))
     }
 
-    async fn fail(&self, visitor: &Visitor, cause: String, logins: &Logins) {
+    async fn fail(&self, visitor: &Visitor, cause: String, authentication: &ListenerAuthentication) {
         let peer = visitor.address;
         self.host.node.rejection_log.log(&Rejected {
             peer,
@@ -199,10 +207,10 @@ impl Users {
             cause: &cause,
         });
         drop(self.host.shards.run(ShardId(0), async move |shard: Rc<Shard>| {
-            let audit = &shard.permissions.audit;
-            audit.login_failed(peer, "", REGISTRY_LISTENER, &cause);
+            let audit = &shard.authorization.audit;
+            audit.authentication_failed(peer, "", REGISTRY_LISTENER, &cause);
         }));
-        reactor::sleep(Duration::from_millis(logins.sasl.failure_delay_ms.into())).await;
+        reactor::sleep(Duration::from_millis(authentication.sasl.failure_delay_ms.into())).await;
     }
 }
 

@@ -102,7 +102,7 @@ impl Recovery<'_> {
             Err(error) => return Err(error.into()),
         };
         if is_downloaded && restored.is_none() && manifest.compacted_to.is_none() {
-            // There is no backup yet. Any segments are those of a tier that the user has switched off.
+            // There is no backup yet. Any segments are those of tiered storage that the user has switched off.
             return Ok(());
         }
         let local = LocalLog {

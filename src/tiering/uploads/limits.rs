@@ -22,7 +22,7 @@ const PIECE_BYTES_MIN: u64 = 16 << 10;
 /// A wait for the quota looks this often whether the quota has changed.
 const QUOTA_CHECK_EVERY: Duration = Duration::from_secs(1);
 
-/// What the jobs of a shard share. All waits are in order of arrival, so a partition with a backlog holds up no other for long.
+/// Limits that the upload jobs of a shard share. All waits are in order of arrival, so a partition with a backlog delays no other for long.
 pub(super) struct Limits {
     pub(super) shard: Rc<Shard>,
     pub(super) remote: Arc<RemoteStorage>,

@@ -111,7 +111,7 @@ impl Roster {
     }
 }
 
-/// Whether the topic has objects in the bucket, or may have had some. After tiering or the backup is switched off, these properties
+/// Whether the topic has objects in the bucket, or may have had some. After tiered storage or the backup is switched off, these properties
 /// tell a new leader that it has to look for objects to delete. [`folders`] finds the topics that are no longer compacted.
 fn uses_bucket(shard: &Shard, image: &ClusterImage, topic: &TopicImage) -> bool {
     let overrides = topic_config::overrides(image, &ConfigResource::topic(&topic.name));

@@ -1,4 +1,4 @@
-"""Logs in with librdkafka, over TLS. usage: program.py HOST:PORT CA_FILE USER PASSWORD MECHANISM..."""
+"""Authenticates with librdkafka, over TLS. usage: program.py HOST:PORT CA_FILE USER PASSWORD MECHANISM..."""
 
 import sys
 import time

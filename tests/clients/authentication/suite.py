@@ -1,4 +1,4 @@
-"""Clients log in: librdkafka, Java, kafkajs and franz-go over TLS with each mechanism, the commands, and raw requests in the wrong order."""
+"""Clients authenticate: librdkafka, Java, kafkajs and franz-go over TLS with each mechanism, the commands, and raw requests in the wrong order."""
 
 import json
 import os
@@ -25,7 +25,7 @@ MECHANISMS = ["PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512"]
 USER, PASSWORD = "alice", "pass,wörd=1"
 CASES = [f"{mechanism}: {case}" for mechanism in MECHANISMS for case in ["produce and consume", "wrong password"]]
 RENEWED = "logins are renewed while records flow"
-RENEWED_COUNT = 70  # one every 100 ms, so that the login of PLAIN ends meanwhile
+RENEWED_COUNT = 70  # one every 100 ms, so that the session of PLAIN ends meanwhile
 MODULE = "org.apache.kafka.common.security.plain.PlainLoginModule"
 
 
@@ -53,7 +53,7 @@ def run(t):
     clients(t, broker, f"127.0.0.1:{tls_port}", broker.home / "ca.pem")
     failed_logins(t, broker, port)
     first_user(t)
-    patience(t)
+    authentication_timeout(t)
     renewal(t)
     secrets(t, broker)
 
@@ -90,7 +90,7 @@ def failed_logins(t, broker, port):
 
 
 def first_user(t):
-    """The commands log in with Kafka's client properties, and a new cluster has a user for them."""
+    """The commands authenticate with Kafka's client properties, and a new cluster has a user for them."""
     broker = t.broker(start=False)
     broker.settings |= {"listeners": f"CLIENTS://{broker.bootstrap}", "listener.security.protocol.map": "CLIENTS:SASL_PLAINTEXT",
                         "sasl.enabled.mechanisms": "SCRAM-SHA-512", "ringlog.first.user": "admin",
@@ -159,7 +159,7 @@ def scram(t, port):
 
 def deleted_users(t, broker, port):
     def begun(user):
-        """A connection in the middle of its login, and the token that completes it."""
+        """A connection in the middle of its authentication, and the token that completes it."""
         wire, client = Wire(("127.0.0.1", port)), Scram(user, PASSWORD)
         wire.call(SASL_HANDSHAKE, 1, string("SCRAM-SHA-256"))
         return wire, client.proof(wire.call(SASL_AUTHENTICATE, 0, client.first())[8:])
@@ -177,7 +177,7 @@ def deleted_users(t, broker, port):
             assert late.is_closed()
             assert other.call(METADATA, 1, metadata_body())
         # not in the log, which omits refused connections when there are many
-        wait_until(lambda: "of the login was deleted" in ringlog("consume __ringlog_audit --to-end", broker.bootstrap, check=False)[1],
+        wait_until(lambda: "of the session was deleted" in ringlog("consume __ringlog_audit --to-end", broker.bootstrap, check=False)[1],
                    "the reason for the late login")
 
 
@@ -211,10 +211,10 @@ def clients(t, broker, bootstrap, authority):
         for name in programs:
             values = command(["kcat", "-b", broker.bootstrap, "-C", "-t", f"renewed-{name}", "-e", "-q"])[1].split()
             assert values == [str(number) for number in range(RENEWED_COUNT)], (name, values)
-        assert "the login has ended" not in broker.output()
+        assert "the session has expired" not in broker.output()
 
     with t.case("clients learn the addresses of the listener that they use"):
-        # also a login of kcat's librdkafka, which repeats its nonce before 2.6.1
+        # also authenticates kcat's librdkafka, which repeats its nonce before 2.6.1
         login = {"security.protocol": "SASL_SSL", "ssl.ca.location": authority, "sasl.mechanism": "SCRAM-SHA-512",
                  "sasl.username": USER, "sasl.password": PASSWORD}
         login = [word for name, value in login.items() for word in ["-X", f"{name}={value}"]]
@@ -227,7 +227,7 @@ def exchange(t, broker, port):
     """Each case is a row of the state table of Kafka's SaslServerAuthenticator."""
     address = ("127.0.0.1", port)
 
-    with t.case("ApiVersions is answered once before the login"), Wire(address) as wire:
+    with t.case("ApiVersions is answered once before authentication"), Wire(address) as wire:
         answer = wire.call(API_VERSIONS, 99, b"\0")
         assert code(answer) == UNSUPPORTED_VERSION and int16(API_VERSIONS) + int16(0) in answer, "no versions to choose from"
         assert code(wire.call(API_VERSIONS, 0, b"")) == 0
@@ -249,8 +249,8 @@ def exchange(t, broker, port):
         except Closed:
             pass
         else:
-            raise AssertionError("Metadata was answered before the login")
-        wait_until(lambda: "Metadata before the login" in broker.output(), "the log line")
+            raise AssertionError("Metadata was answered before authentication")
+        wait_until(lambda: "Metadata before authentication" in broker.output(), "the log line")
 
     with t.case("an unknown mechanism gets the list of the enabled ones"), Wire(address) as wire:
         answer = wire.call(SASL_HANDSHAKE, 1, string("FOO"))
@@ -293,7 +293,7 @@ def exchange(t, broker, port):
         assert int16(0) in wire.call(METADATA, 1, metadata_body())
 
 
-def patience(t):
+def authentication_timeout(t):
     with t.case("a login that does not go on is ended"):
         broker, port = t.broker(start=False), free_port()
         broker.settings.update(settings(broker.port, port))
@@ -307,7 +307,7 @@ def patience(t):
 
 
 def renewal(t):
-    """Logins end after two seconds, so clients log in again on the open connection."""
+    """Sessions end after two seconds, so clients authenticate again on the open connection."""
     lifetime_ms = 2000
     broker, port = t.broker(start=False), free_port()
     broker.settings.update(settings(broker.port, port))
@@ -315,7 +315,7 @@ def renewal(t):
     broker.start()
 
     def log_in(wire, password=PASSWORD):
-        # a client may renew its login after a second
+        # a client may re-authenticate after a second
         wait_until(lambda: code(wire.call(SASL_HANDSHAKE, 1, string("PLAIN"))) == 0, "the broker to accept the login")
         return wire.call(SASL_AUTHENTICATE, 1, plain(USER, password))
 
@@ -331,7 +331,7 @@ def renewal(t):
             assert code(answer) == 0 and answer.endswith(lifetime_ms.to_bytes(8, "big")), answer
             assert not is_closed(wire)
         wait_until(lambda: is_closed(wire), "the login to end")
-        wait_until(lambda: "the login has ended" in broker.output(), "the log line")
+        wait_until(lambda: "the session has expired" in broker.output(), "the log line")
         assert 'connections_closed_total{reason="login"} 1' in broker.http("/metrics")[1], "not counted"
 
     with t.case("a failed renewal ends the login"), Wire(("127.0.0.1", port)) as wire:

@@ -11,13 +11,13 @@ from confluent_kafka.admin import AdminClient, NewTopic
 from report import case, check, equal, finish
 
 BOOTSTRAP = sys.argv[1]
-PATIENCE = 120
+TIMEOUT = 120
 admin = AdminClient({"bootstrap.servers": BOOTSTRAP})
 
 
 def create(name, partitions):
     for future in admin.create_topics([NewTopic(name, num_partitions=partitions, replication_factor=1)]).values():
-        future.result(PATIENCE)
+        future.result(TIMEOUT)
 
 
 def fill(topic, partitions, count):
@@ -25,7 +25,7 @@ def fill(topic, partitions, count):
     for number in range(count):
         for partition in range(partitions):
             producer.produce(topic, f"{partition}-{number}", partition=partition)
-    equal(producer.flush(PATIENCE), 0, "records not sent")
+    equal(producer.flush(TIMEOUT), 0, "records not sent")
 
 
 def joined(group, *topics):
@@ -37,7 +37,7 @@ def joined(group, *topics):
 
 def poll_until(condition, what, *consumers):
     """Polls the consumers in turns. Returns the values that they read."""
-    values, end = [], time.monotonic() + PATIENCE
+    values, end = [], time.monotonic() + TIMEOUT
     while not condition(values):
         check(time.monotonic() < end, what)
         for consumer in consumers:
@@ -71,7 +71,7 @@ with case("two members share the partitions"):
     equal(len(set(values)), 40, "different records")
     second = joined("rd-sharing", "rd-shared")
     poll_until(lambda _: have(2, 2)([first, second]), "two partitions each", first, second)
-    group = admin.describe_consumer_groups(["rd-sharing"])["rd-sharing"].result(PATIENCE)
+    group = admin.describe_consumer_groups(["rd-sharing"])["rd-sharing"].result(TIMEOUT)
     equal(group.type, ConsumerGroupType.CONSUMER, "type")
     equal(len(group.members), 2, "members")
     second.close()

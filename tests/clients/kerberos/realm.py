@@ -5,7 +5,7 @@ import socket
 import subprocess
 
 from broker import CACHE, free_port
-from suite import PATIENCE_SECONDS, command, wait_until
+from suite import TIMEOUT_SECONDS, command, wait_until
 
 REALM = "RINGLOG.TEST"
 INSTALLED = CACHE / "kerberos"  # missing if the system has the programs
@@ -61,7 +61,7 @@ class Realm:
 
     def __exit__(self, *_):
         self.process.terminate()
-        self.process.wait(PATIENCE_SECONDS)
+        self.process.wait(TIMEOUT_SECONDS)
 
     def answers(self):
         assert self.process.poll() is None, (self.home / "output.txt").read_text()

@@ -1,4 +1,4 @@
-"""Logins with Kerberos: Java's client and librdkafka with tickets of a real KDC, and tokens that are none."""
+"""Authentication with Kerberos: Java's client and librdkafka with tickets of a real KDC, and tokens that are none."""
 
 import ctypes.util
 import os

@@ -1,4 +1,4 @@
-"""Listeners that Kafka's tools and ringlog's add, change and remove while the broker runs, and clients that log in there."""
+"""Listeners that Kafka's tools and ringlog's add, change and remove while the broker runs, and clients that authenticate there."""
 
 import json
 import socket
@@ -25,7 +25,7 @@ def run(t):
         return command([RINGLOG, "config", action, "--broker", "1", "--bootstrap", broker.bootstrap, *changes], check=check)
 
     def brokers():
-        """What librdkafka learns at the new listener."""
+        """The metadata that librdkafka gets at the new listener."""
         options = {"security.protocol": "sasl_ssl", "ssl.ca.location": broker.home / "ca.pem", "sasl.mechanism": "SCRAM-SHA-256",
                    "sasl.username": "alice", "sasl.password": PASSWORD}
         options = [word for name, value in options.items() for word in ["-X", f"{name}={value}"]]

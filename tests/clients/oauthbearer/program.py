@@ -1,4 +1,4 @@
-"""Logs in with librdkafka. usage: program.py HOST:PORT FOLDER, which has a file for each token"""
+"""Authenticates with librdkafka. usage: program.py HOST:PORT FOLDER, which has a file for each token"""
 
 import sys
 import time

@@ -1,4 +1,4 @@
-"""Clients log in with tokens of an issuer: librdkafka, Java, the commands, and raw requests."""
+"""Clients authenticate with tokens of an issuer: librdkafka, Java, the commands, and raw requests."""
 
 import os
 import sys
@@ -143,7 +143,7 @@ def sessions(t, broker, issuer, port):
 
     with t.case("a session ends with its token, unless the client shows a new one"), Wire(("127.0.0.1", port)) as wire:
         def renew(seconds):
-            # a client may renew its login after a second
+            # a client may re-authenticate after a second
             wait_until(lambda: code(wire.call(SASL_HANDSHAKE, 1, string("OAUTHBEARER"))) == 0, "the broker to accept the login")
             # Issued only now: that second would use up a short token, whose expiry is rounded down to whole seconds.
             answer = wire.call(SASL_AUTHENTICATE, 1, first(issuer.token(seconds=seconds)))
@@ -176,7 +176,7 @@ def is_accepted(port, token):
 
 
 def log_in(port, token):
-    """Returns what the broker says: nothing if the client is logged in. Otherwise it says the same again, as an error."""
+    """Returns what the broker says: nothing if the client is authenticated. Otherwise it says the same again, as an error."""
     with Wire(("127.0.0.1", port)) as wire:
         assert code(wire.call(SASL_HANDSHAKE, 1, string("OAUTHBEARER"))) == 0
         answer = wire.call(SASL_AUTHENTICATE, 0, first(token))

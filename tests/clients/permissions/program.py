@@ -1,4 +1,4 @@
-"""What librdkafka's producers, consumers and administrators notice of permissions. usage: program.py HOST:PORT ADMIN_HOST:PORT"""
+"""Authorization as librdkafka's producers, consumers and administrators see it. usage: program.py HOST:PORT ADMIN_HOST:PORT"""
 
 import sys
 import time
@@ -24,14 +24,14 @@ from confluent_kafka.admin import (
 from report import case, check, equal, finish
 
 BOOTSTRAP, ADMIN = sys.argv[1:3]
-PATIENCE_SECONDS = 120
+TIMEOUT_SECONDS = 120
 admin = AdminClient({"bootstrap.servers": BOOTSTRAP})
 ALLOW, DENY = AclPermissionType.ALLOW, AclPermissionType.DENY
 PREFIXED = ResourcePatternType.PREFIXED
 
 
 def done(futures):
-    return {name: future.result(PATIENCE_SECONDS) for name, future in futures.items()}
+    return {name: future.result(TIMEOUT_SECONDS) for name, future in futures.items()}
 
 
 def create(*names):
@@ -63,8 +63,8 @@ def entries(*bindings):
 
 def await_count(filters, count):
     """Kafka answers before its brokers know the change."""
-    end = time.monotonic() + PATIENCE_SECONDS
-    while any(len(admin.describe_acls(one).result(PATIENCE_SECONDS)) != count for one in filters):
+    end = time.monotonic() + TIMEOUT_SECONDS
+    while any(len(admin.describe_acls(one).result(TIMEOUT_SECONDS)) != count for one in filters):
         check(time.monotonic() < end, "the entries do not change")
 
 
@@ -76,7 +76,7 @@ def produce(topic):
         producer.produce(topic, b"x", on_delivery=lambda error, _: errors.append(error and error.code()))
     except KafkaException as refused:  # the topic's metadata has come before the record was queued
         return refused.args[0].code()
-    equal(producer.flush(PATIENCE_SECONDS), 0, "messages left after flush")
+    equal(producer.flush(TIMEOUT_SECONDS), 0, "messages left after flush")
     return errors[0]
 
 
@@ -89,7 +89,7 @@ def reader(topic):
 
 def read(consumer):
     """The next error or value."""
-    end = time.monotonic() + PATIENCE_SECONDS
+    end = time.monotonic() + TIMEOUT_SECONDS
     while time.monotonic() < end:
         message = consumer.poll(1)
         if message is not None:
@@ -129,10 +129,10 @@ with case("lists leave out hidden topics"):
     create("hidden")
     with entries(entry(DENY, AclOperation.DESCRIBE, "hidden", pattern=PREFIXED)):
         fresh = AdminClient({"bootstrap.servers": BOOTSTRAP})  # the other one remembers topics
-        names = fresh.list_topics(timeout=PATIENCE_SECONDS).topics
+        names = fresh.list_topics(timeout=TIMEOUT_SECONDS).topics
         check("u" in names and "hidden" not in names, f"{sorted(names)}")
         for name in ["hidden", "hidden-and-missing"]:
-            error = fresh.list_topics(name, timeout=PATIENCE_SECONDS).topics[name].error
+            error = fresh.list_topics(name, timeout=TIMEOUT_SECONDS).topics[name].error
             equal(error.code(), KafkaError.TOPIC_AUTHORIZATION_FAILED, name)
 
 with case("a closed group"), entries(entry(DENY, AclOperation.READ, "closed", kind=ResourceType.GROUP)):
@@ -162,7 +162,7 @@ with case("authorized operations"), entries(entry(ALLOW, AclOperation.READ, "t")
 
 
 def fetches_waiting():
-    with urllib.request.urlopen(f"http://{ADMIN}/metrics", timeout=PATIENCE_SECONDS) as answer:
+    with urllib.request.urlopen(f"http://{ADMIN}/metrics", timeout=TIMEOUT_SECONDS) as answer:
         lines = answer.read().decode().splitlines()
     return sum(float(line.split()[-1]) for line in lines if line.startswith("ringlog_fetches_waiting"))
 
@@ -171,7 +171,7 @@ if ADMIN != "-":
     with case("a permission is revoked while a fetch waits"):
         consumer = reader("t")
         equal(read(consumer), b"x", "before")
-        end = time.monotonic() + PATIENCE_SECONDS
+        end = time.monotonic() + TIMEOUT_SECONDS
         while not fetches_waiting():
             check(time.monotonic() < end, "no fetch waits")
             consumer.poll(0.05)
@@ -186,6 +186,6 @@ if ADMIN != "-":
         for futures, code in [(admin.delete_records([TopicPartition(audit, 0, 0)]), KafkaError.TOPIC_EXCEPTION),
                               (admin.delete_topics([audit]), KafkaError.TOPIC_DELETION_DISABLED)]:
             for future in futures.values():
-                error = future.exception(PATIENCE_SECONDS)
+                error = future.exception(TIMEOUT_SECONDS)
                 equal(error and error.args[0].code(), code, "error")
 finish()

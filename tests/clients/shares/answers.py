@@ -1,4 +1,4 @@
-"""What the broker answers to single requests of groups."""
+"""The broker's answers to single requests of groups."""
 
 from client import END, NULL, Client, Member, array, numbers, text
 from suite import wait_until

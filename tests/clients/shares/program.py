@@ -11,21 +11,21 @@ from confluent_kafka.admin import AdminClient, AlterConfigOpType, ConfigEntry, C
 from report import case, check, equal, finish
 
 BOOTSTRAP = sys.argv[1]
-PATIENCE = 120
+TIMEOUT = 120
 admin = AdminClient({"bootstrap.servers": BOOTSTRAP})
 
 
 def prepare(name, count, partitions=1, replicas=1, **settings):
     """A topic with records, and a group that starts at the first of them."""
-    admin.create_topics([NewTopic(name, num_partitions=partitions, replication_factor=replicas)])[name].result(PATIENCE)
+    admin.create_topics([NewTopic(name, num_partitions=partitions, replication_factor=replicas)])[name].result(TIMEOUT)
     settings = {"share.auto.offset.reset": "earliest", **settings}
     configs = [ConfigEntry(key, value, incremental_operation=AlterConfigOpType.SET) for key, value in settings.items()]
     group = ConfigResource(ResourceType.GROUP, name, incremental_configs=configs)
-    admin.incremental_alter_configs([group])[group].result(PATIENCE)
+    admin.incremental_alter_configs([group])[group].result(TIMEOUT)
     producer = Producer({"bootstrap.servers": BOOTSTRAP, "batch.num.messages": 10})
     for number in range(count):
         producer.produce(name, str(number))
-    equal(producer.flush(PATIENCE), 0, "records not sent")
+    equal(producer.flush(TIMEOUT), 0, "records not sent")
 
 
 def joined(name, mode):
@@ -40,7 +40,7 @@ def polled(consumer):
 
 def accepted(name, count):
     """The numbers of so many records that a member has worked on. It gives back the others that it gets."""
-    member, numbers, end = joined(name, "explicit"), [], time.monotonic() + PATIENCE
+    member, numbers, end = joined(name, "explicit"), [], time.monotonic() + TIMEOUT
     while len(numbers) < count:
         check(time.monotonic() < end, f"{count} records, got {len(numbers)}")
         for message in polled(member):
@@ -48,7 +48,7 @@ def accepted(name, count):
             member.acknowledge(message, AcknowledgeType.ACCEPT if is_wanted else AcknowledgeType.RELEASE)
             if is_wanted:
                 numbers.append(int(message.value()))
-        for partition, error in member.commit_sync(PATIENCE).items():
+        for partition, error in member.commit_sync(TIMEOUT).items():
             check(error is None, f"{partition}: {error}")
     member.close()
     return numbers
@@ -69,7 +69,7 @@ if sys.argv[2:3] == ["rest"]:
 with case("members share one partition"):
     prepare("rd-queue", 1000)
     members = [joined("rd-queue", "implicit") for _ in range(2)]
-    values, end = [], time.monotonic() + PATIENCE
+    values, end = [], time.monotonic() + TIMEOUT
     while len(values) < 1000:
         check(time.monotonic() < end, "all records")
         for member in members:
@@ -80,7 +80,7 @@ with case("members share one partition"):
 
 with case("released records come again, rejected ones do not"):
     prepare("rd-judged", 10)
-    member, deliveries, end = joined("rd-judged", "explicit"), {}, time.monotonic() + PATIENCE
+    member, deliveries, end = joined("rd-judged", "explicit"), {}, time.monotonic() + TIMEOUT
     while deliveries.get(9, 0) < 3:
         check(time.monotonic() < end, "the third delivery")
         for message in polled(member):
@@ -89,22 +89,22 @@ with case("released records come again, rejected ones do not"):
             equal(message.delivery_count(), deliveries[number], "delivery count")
             again = number == 9 and deliveries[number] < 3
             member.acknowledge(message, AcknowledgeType.RELEASE if again else AcknowledgeType.REJECT)
-        member.commit_sync(PATIENCE)
+        member.commit_sync(TIMEOUT)
     equal(deliveries, {**dict.fromkeys(range(9), 1), 9: 3}, "deliveries")
     member.close()
 
 # The Java program has set share.version=2.
 with case("the dead-letter queue is created, and names the records"):
     prepare("rd-given-up", 5, **{"errors.deadletterqueue.topic.name": "dlq.rd"})
-    member, rejected, end = joined("rd-given-up", "explicit"), 0, time.monotonic() + PATIENCE
+    member, rejected, end = joined("rd-given-up", "explicit"), 0, time.monotonic() + TIMEOUT
     while rejected < 5:
         check(time.monotonic() < end, "all records")
         for message in polled(member):
             member.acknowledge(message, AcknowledgeType.REJECT)
             rejected += 1
-        member.commit_sync(PATIENCE)
+        member.commit_sync(TIMEOUT)
     member.close()
-    while "dlq.rd" not in admin.list_topics(timeout=PATIENCE).topics:
+    while "dlq.rd" not in admin.list_topics(timeout=TIMEOUT).topics:
         check(time.monotonic() < end, "the topic of the queue")
     reader, headers = Consumer({"bootstrap.servers": BOOTSTRAP, "group.id": "rd-reader"}), []
     reader.assign([TopicPartition("dlq.rd", 0, OFFSET_BEGINNING)])

@@ -6,7 +6,7 @@ import ssl
 from broker import READY, RINGLOG, Broker, free_port
 from certificates import Certificates
 from cluster import STEADY
-from suite import PATIENCE_SECONDS, command, wait_until
+from suite import TIMEOUT_SECONDS, command, wait_until
 from wire import API_VERSIONS, Closed, Wire, request
 
 MEMBER_PROOF = 32001
@@ -82,7 +82,7 @@ def connections(ports):
 
 def first_answer(tls, port, version):
     """The answer to the beginning of a proof. Empty if the broker closes the connection."""
-    with socket.create_connection(("127.0.0.1", port), PATIENCE_SECONDS) as raw, tls.wrap_socket(raw, server_hostname="127.0.0.1") as stream:
+    with socket.create_connection(("127.0.0.1", port), TIMEOUT_SECONDS) as raw, tls.wrap_socket(raw, server_hostname="127.0.0.1") as stream:
         stream.sendall(request(MEMBER_PROOF, version, 1, NONCE))
         try:
             with stream.makefile("rb") as answer:

@@ -6,7 +6,7 @@ from contextlib import contextmanager
 
 from broker import StartFailed, free_port
 from certificates import PASSWORD
-from suite import PATIENCE_SECONDS, command, wait_until
+from suite import TIMEOUT_SECONDS, command, wait_until
 from wire import API_VERSIONS, request
 
 
@@ -42,7 +42,7 @@ def is_served(port, key=None, version=ssl.TLSVersion.TLSv1_3):
     if key:
         context.load_cert_chain(key)
     try:
-        with context.wrap_socket(socket.create_connection(("127.0.0.1", port), PATIENCE_SECONDS)) as connection:
+        with context.wrap_socket(socket.create_connection(("127.0.0.1", port), TIMEOUT_SECONDS)) as connection:
             connection.sendall(request(API_VERSIONS, 0, 1, b""))
             return bool(connection.recv(4))
     except (ssl.SSLError, ConnectionError):

@@ -15,7 +15,7 @@ from certificates import PASSWORD, Certificates
 from cluster import STEADY, Cluster
 from kafka_files import kafka_files
 from recipes import recipes
-from suite import CACHE, PATIENCE_SECONDS, TARGET, command, wait_until
+from suite import CACHE, TARGET, TIMEOUT_SECONDS, command, wait_until
 from wire import API_VERSIONS, Wire, batch, record, request
 
 LOGIN = f'org.apache.kafka.common.security.plain.PlainLoginModule required user_alice="{PASSWORD}";'
@@ -39,7 +39,7 @@ def admin_port(t, home):
         if password:
             request.add_header("Authorization", f"Basic {base64.b64encode(f'prometheus:{password}'.encode()).decode()}")
         try:
-            with urllib.request.urlopen(request, timeout=PATIENCE_SECONDS, context=context) as answer:
+            with urllib.request.urlopen(request, timeout=TIMEOUT_SECONDS, context=context) as answer:
                 return answer.status
         except urllib.error.HTTPError as refused:
             return refused.code
@@ -129,7 +129,7 @@ def run(t):
     with t.case("a changed certificate is served without a restart, and open connections continue"):
         first = ssl.get_server_certificate(("127.0.0.1", ports["modern"]))
         trust = ssl.create_default_context(cafile=broker.home / "ca.pem")
-        opened = trust.wrap_socket(socket.create_connection(("127.0.0.1", ports["modern"]), PATIENCE_SECONDS), server_hostname="127.0.0.1")
+        opened = trust.wrap_socket(socket.create_connection(("127.0.0.1", ports["modern"]), TIMEOUT_SECONDS), server_hostname="127.0.0.1")
         # a tool that writes the certificate before the key
         made.issue("next", "/CN=next", "IP:127.0.0.1")
         torn = (broker.home / "broker.key").read_text() + (broker.home / "next.pem").read_text()

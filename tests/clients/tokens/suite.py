@@ -13,7 +13,7 @@ CASES = ["a token acts for its owner", "tokens for other users need a permission
          "a removed token logs in nowhere", "a login ends with its token", "clients without a login have no tokens"]
 
 
-# Kafka accepts the login of an expired token until it has removed the token, and then closes the connection at once.
+# Kafka accepts an expired token until it has removed the token, and then closes the connection at once.
 CHECK = {"delegation.token.expiry.check.interval.ms": "500"} if TARGET == "kafka" else {}
 
 

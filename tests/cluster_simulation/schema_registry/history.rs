@@ -1,4 +1,4 @@
-//! What the clients of the registry were told.
+//! The responses that the clients of the registry have received.
 //!
 //! The verdict waits for the audit at the end. A 404 can mean a lost schema or a broker that lags, and only the audit tells which.
 

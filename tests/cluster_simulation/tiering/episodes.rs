@@ -217,11 +217,13 @@ impl Episodes<'_, '_> {
     fn switch_off(&mut self) -> Result<(), Violation> {
         self.stage.history.begin_switch();
         for is_tiered in [false, true] {
-            self.stage.ask("tiering is switched", async move |access| {
-                while !operator::set_config(&access, "remote.storage.enable", is_tiered.to_string()).await {
-                    pause().await;
-                }
-            })?;
+            self.stage
+                .ask("tiered storage is switched", async move |access| {
+                    while !operator::set_config(&access, "remote.storage.enable", is_tiered.to_string()).await
+                    {
+                        pause().await;
+                    }
+                })?;
             if !is_tiered {
                 self.stage.run_for(self.chance.duration_below(FAILOVER / 2))?;
             }

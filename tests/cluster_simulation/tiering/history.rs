@@ -1,4 +1,4 @@
-//! What the logs of the tiered topic must contain, and which of their records may be deleted.
+//! The records that the logs of the tiered topic must contain, and which of them may be deleted.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -33,7 +33,7 @@ struct Log {
     /// The operator has allowed the deletion of all records below.
     deleted_to: i64,
     tiered_end: i64,
-    /// Tiering is being switched off and on. Each uploaded record may be deleted.
+    /// Tiered storage is being switched off and on. Each uploaded record may be deleted.
     is_switching: bool,
     /// The transactions that a consumer of committed records got (true) or skipped.
     transactions: BTreeMap<u64, bool>,

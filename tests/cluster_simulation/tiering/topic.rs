@@ -24,7 +24,7 @@ pub struct Topic {
     pub retention: Retention,
     /// Unclean elections may lose committed records, but no uploaded ones.
     pub is_unclean: bool,
-    /// Tiering is switched off at times, which deletes the remote records.
+    /// Tiered storage is switched off at times, which deletes the remote records.
     pub is_switched_off: bool,
 }
 

@@ -15,7 +15,7 @@ from contextlib import contextmanager
 
 import wire
 from broker import MemoryWatch
-from suite import PATIENCE_SECONDS, SEED, TARGET, Skip, wait_until
+from suite import SEED, TARGET, TIMEOUT_SECONDS, Skip, wait_until
 from wire import Closed, Wire, batch, batches, int8, int16, int32, record, request, string, uncompressed_values
 
 # Limit for the growth of resident memory in one test, from our reliability targets. A JVM's heap does not show the cost of a request, so
@@ -63,7 +63,7 @@ class Bystander(threading.Thread):
 
     def finish(self):
         self._stop_asked.set()
-        self.join(PATIENCE_SECONDS)
+        self.join(TIMEOUT_SECONDS)
         if self.is_alive():
             raise AssertionError("the bystander hangs")
         if self.problem:
@@ -88,7 +88,7 @@ class Hostile:
             bystander = Bystander(self.broker.address, topic)
             with MemoryWatch(self.broker) as memory:
                 bystander.start()
-                bystander.started.wait(PATIENCE_SECONDS)  # finish() reports the bystander's own problems
+                bystander.started.wait(TIMEOUT_SECONDS)  # finish() reports the bystander's own problems
                 try:
                     yield
                     before = len(bystander.acked)
@@ -414,7 +414,7 @@ def bombs(h):
         for thread in threads:
             thread.start()
         for thread in threads:
-            thread.join(PATIENCE_SECONDS)
+            thread.join(TIMEOUT_SECONDS)
 
     with h.case("snappy that announces 4 GiB"):
         for announced in [2**32 - 1, 2**31, 2**31 - 1, 500_000_000]:
@@ -431,7 +431,7 @@ def connections(h, limit, wanted):
             began = time.monotonic()
             for number in range(wanted):
                 one = socket.socket()
-                one.settimeout(PATIENCE_SECONDS)
+                one.settimeout(TIMEOUT_SECONDS)
                 one.connect(h.broker.address)
                 idle.append(one)
                 if number % 4 == 0:  # some connections have already sent a request
@@ -482,11 +482,11 @@ def slowness(h):
                 reader.socket.recv(100)
             time.sleep(0.05)
         # one client continues to read and must receive its data complete and in order; its first bytes are lost, so it asks again
-        with h.connect() as patient:
+        with h.connect() as waiting:
             for number in range(3):
-                patient.send(request(wire.FETCH, 4, number, fetch))
+                waiting.send(request(wire.FETCH, 4, number, fetch))
             for number in range(3):
-                correlation, rest = patient.answer()
+                correlation, rest = waiting.answer()
                 assert correlation == number and len(rest) > 18_000_000, (correlation, len(rest))
         for reader in readers:
             reader.close()
@@ -515,7 +515,7 @@ def slowness(h):
         except (TimeoutError, Closed):
             pass  # backpressure: the broker stopped reading, or closed the connection
         h.t.note(f"{sent} requests of {len(one)} bytes were accepted before the broker stopped reading")
-        connection.socket.settimeout(PATIENCE_SECONDS)
+        connection.socket.settimeout(TIMEOUT_SECONDS)
         for expected in range(min(sent, 2000)):
             correlation, _ = connection.answer()
             assert correlation == expected, f"got answer {correlation}, expected {expected}"

@@ -7,7 +7,7 @@ from itertools import pairwise
 
 import history
 import wire
-from suite import PATIENCE_SECONDS, wait_until
+from suite import TIMEOUT_SECONDS, wait_until
 from wire import Closed, Wire
 
 BATCH_HEADER_BYTES = 61
@@ -48,7 +48,7 @@ def copy(replica, to):
 def stop_together(cluster):
     for node in cluster.nodes:
         node.process.terminate()
-    codes = [node.process.wait(PATIENCE_SECONDS) for node in cluster.nodes]
+    codes = [node.process.wait(TIMEOUT_SECONDS) for node in cluster.nodes]
     assert codes == [0] * len(codes), f"exit codes {codes}"
 
 

@@ -10,7 +10,7 @@ import replicas
 import wire
 from broker import RINGLOG
 from storage import metric
-from suite import PATIENCE_SECONDS, command, wait_until
+from suite import TIMEOUT_SECONDS, command, wait_until
 
 # A broker assigns the fields of a batch before this position.
 CRC_AT = 17
@@ -139,7 +139,7 @@ def run(t, cluster):
         voter.stop()
         folder = voter.data_dir / "__cluster_metadata-0"
         replicas.flip(min(folder.glob("*.log")), METADATA_BYTE)
-        assert voter.spawn().process.wait(PATIENCE_SECONDS) == 1
+        assert voter.spawn().process.wait(TIMEOUT_SECONDS) == 1
         assert f"move all files out of the folder {folder}" in voter.tail(), voter.tail()
         for path in folder.iterdir():
             path.unlink()

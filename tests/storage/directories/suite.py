@@ -9,7 +9,7 @@ from functools import partial
 from broker import TARGET, StartFailed
 from storage import admin, consume, describe, metric, produce
 from store import Etcd
-from suite import PATIENCE_SECONDS, Skip, wait_until
+from suite import TIMEOUT_SECONDS, Skip, wait_until
 
 COUNT = 6
 
@@ -134,7 +134,7 @@ def run(t):
         finally:
             stop.set()
             sender.join()
-            _, err = producer.communicate(timeout=PATIENCE_SECONDS)
+            _, err = producer.communicate(timeout=TIMEOUT_SECONDS)
         assert producer.returncode == 0, err.decode()
         assert consume(broker, "spread", 0) == content(0) + sent
         _, replicas = describe(broker)

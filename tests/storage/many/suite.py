@@ -5,7 +5,7 @@ import time
 
 from broker import TARGET
 from storage import admin, consume, metric, produce
-from suite import PATIENCE_SECONDS, Skip, command, wait_until
+from suite import TIMEOUT_SECONDS, Skip, command, wait_until
 
 COUNT = 10_000
 # The target is 4 KiB in a release build. This limit allows for any build and any allocator.
@@ -78,7 +78,7 @@ def run(t):
                 # wait for the line before it, because kcat holds back the last one. An open log is no proof: it may be closed again by now.
                 wait_until(lambda appended=before + number: metric(broker, "topic_messages_in_total") >= appended, "the records to be appended")
                 wait_until(lambda: metric(broker, "partitions_open") == 0, "the log to be closed")
-            _, err = producer.communicate(timeout=PATIENCE_SECONDS)
+            _, err = producer.communicate(timeout=TIMEOUT_SECONDS)
         finally:
             producer.kill()
             producer.wait()

@@ -6,7 +6,7 @@
 mod bucket;
 #[cfg(feature = "object-store")]
 mod cloud;
-mod conditions;
+mod conditional_writes;
 mod driver;
 mod error;
 mod folder;
@@ -18,7 +18,7 @@ pub mod simulated;
 mod upload;
 
 pub use bucket::Bucket;
-pub use conditions::ProbeError;
+pub use conditional_writes::ProbeError;
 pub use driver::{Answer, Driver, Parts, Target};
 pub use error::BucketError;
 pub use object::{Condition, Listed, Object, Version};

@@ -87,9 +87,9 @@ pub struct Garbage {
     pub released_at: Timestamp,
 }
 
-/// The place in a manifest that a search has found.
+/// The item of a manifest that a search has found.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Place<'a> {
+pub enum ManifestItem<'a> {
     Entry(&'a Entry),
     /// The search continues in this page.
     Page(&'a PageEntry),
@@ -223,7 +223,7 @@ impl Manifest {
     }
 
     /// The segment or page that covers `offset`. The log start is not considered.
-    pub fn place_of(&self, offset: Offset) -> Option<Place<'_>> {
+    pub fn item_of(&self, offset: Offset) -> Option<ManifestItem<'_>> {
         if offset < self.list_start() {
             return None;
         }
@@ -233,7 +233,7 @@ impl Manifest {
         let entry = self
             .entries
             .get(self.entries.partition_point(|entry| entry.end <= offset));
-        page.map(Place::Page).or(entry.map(Place::Entry))
+        page.map(ManifestItem::Page).or(entry.map(ManifestItem::Entry))
     }
 
     /// Whether the manifest itself has the object in its list. It does not know the segments in its pages.
@@ -241,7 +241,7 @@ impl Manifest {
         match object {
             Object::Page(name) => self.pages.iter().any(|page| page.name == name),
             Object::Segment(name) => {
-                matches!(self.place_of(name.base_offset), Some(Place::Entry(entry)) if entry.name == name)
+                matches!(self.item_of(name.base_offset), Some(ManifestItem::Entry(entry)) if entry.name == name)
             }
         }
     }

@@ -28,5 +28,5 @@ pub use entry::Entry;
 pub use error::FormatError;
 pub use indexes::{CHUNK_BYTES, Chunk, ChunkTable, INDEXES_BYTES_MAX, Indexes};
 pub use keys::{Object, ObjectName, PartitionFolder, RandomId, TopicFolder, Writer};
-pub use manifest::{EPOCHS_MAX, EpochStart, GARBAGE_MAX, Garbage, Manifest, Place};
+pub use manifest::{EPOCHS_MAX, EpochStart, GARBAGE_MAX, Garbage, Manifest, ManifestItem};
 pub use page::{PAGE_ENTRIES, Page, PageEntry};

@@ -170,10 +170,10 @@ fn a_manifest_that_breaks_the_invariant_is_rejected() {
 #[test]
 fn offsets_lead_to_their_page_segment_and_chunk() {
     let manifest = manifest();
-    let places = [9, 10, 29, 30, 39, 40].map(|offset| manifest.place_of(Offset(offset)));
+    let places = [9, 10, 29, 30, 39, 40].map(|offset| manifest.item_of(Offset(offset)));
     let (paged, listed) = (
-        Some(Place::Page(&manifest.pages[0])),
-        Some(Place::Entry(&manifest.entries[0])),
+        Some(ManifestItem::Page(&manifest.pages[0])),
+        Some(ManifestItem::Entry(&manifest.entries[0])),
     );
     assert_eq!(places, [None, paged, paged, listed, listed, None]);
 

@@ -66,7 +66,7 @@ pub(super) struct Slot {
     pub used_at: Option<Instant>,
 }
 
-/// Who asks for memory.
+/// The kind of read that needs memory.
 #[derive(Clone, Copy)]
 pub(super) enum Need<'a> {
     ReadAhead,

@@ -10,7 +10,7 @@ use reactor::Instant;
 
 use super::RemoteReadError;
 
-/// What an item costs beside its value: the key, the future and the place in the map. Generous, so that the search for the oldest item
+/// Memory that an item needs beside its value: the key, the future and the map entry. Generous, so that the search for the oldest item
 /// stays short.
 const ITEM_BYTES: usize = 4096;
 

@@ -1,4 +1,4 @@
-//! What the readers of all shards have downloaded.
+//! Download counters of the readers of all shards.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 

@@ -26,7 +26,7 @@ const IDLE_MAX: Duration = Duration::from_secs(10);
 /// Only the members of a share group wait together. Fetches beyond this number wait until their deadline.
 const WAKERS_MAX: usize = 64;
 /// A consumer gets empty answers for this time, and then an error that it retries.
-const OUTAGE_PATIENCE: Duration = Duration::from_secs(10);
+const OUTAGE_TIMEOUT: Duration = Duration::from_secs(10);
 /// The pause after a failure is as long as the failures have lasted, within this range.
 const RETRY_PAUSE: Range<Duration> = Duration::from_millis(100)..Duration::from_secs(2);
 
@@ -136,7 +136,7 @@ impl Cursor {
         }
         let since = self.failure.as_ref().map_or(now, |failure| failure.since);
         let lasted = now.saturating_since(since);
-        let is_due = lasted >= OUTAGE_PATIENCE || !error.is_temporary();
+        let is_due = lasted >= OUTAGE_TIMEOUT || !error.is_temporary();
         self.failure = Some(Failure {
             error: error.clone(),
             since,
@@ -225,7 +225,7 @@ mod tests {
         cursor.handle_failure(start, &offsets, &error);
         assert_eq!(cursor.handle_miss(None), Ok(()));
         assert!(!cursor.may_try(start) && cursor.may_try(start + RETRY_PAUSE.start));
-        cursor.handle_failure(start + OUTAGE_PATIENCE, &offsets, &error);
+        cursor.handle_failure(start + OUTAGE_TIMEOUT, &offsets, &error);
         assert_eq!(cursor.handle_miss(None), Err(error));
         assert_eq!(cursor.handle_miss(None), Ok(()));
     }

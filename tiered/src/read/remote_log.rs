@@ -23,7 +23,7 @@ pub struct RemoteLog {
     pub offsets: Range<Offset>,
 }
 
-/// What a consumer asks for.
+/// A consumer's request for remote records.
 #[derive(Clone, Debug)]
 pub struct Wanted<'a> {
     pub reader: &'a ReaderId,

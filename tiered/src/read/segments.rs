@@ -13,7 +13,7 @@ use types::Offset;
 use super::RemoteReadError;
 use super::cache::{Cache, Loading};
 use crate::catalog::Catalog;
-use crate::format::{Entry, Indexes, Manifest, Object, PageEntry, Place};
+use crate::format::{Entry, Indexes, Manifest, ManifestItem, Object, PageEntry};
 
 /// Requests of one shard for manifests, pages and indexes at a time. Each takes a connection. A guess.
 const REQUESTS_MAX: usize = 32;
@@ -58,9 +58,9 @@ impl Segments {
 
     pub async fn entry_of(&self, catalog: &Catalog, offset: Offset) -> Result<Entry, RemoteReadError> {
         let manifest = self.manifest_with(catalog, offset).await?;
-        let found = match manifest.place_of(offset) {
-            Some(Place::Entry(entry)) => Some(*entry),
-            Some(Place::Page(page)) => {
+        let found = match manifest.item_of(offset) {
+            Some(ManifestItem::Entry(entry)) => Some(*entry),
+            Some(ManifestItem::Page(page)) => {
                 let entries = self.page(catalog, page).await?;
                 let covers = |entry: &Entry| (entry.base_offset..entry.end).contains(&offset);
                 entries.iter().copied().find(covers)

@@ -14,7 +14,7 @@ pub(super) struct SoundBatches<'a> {
     catalog: &'a Catalog,
     key: String,
     size_bytes: u64,
-    /// Of the buffer's first byte in the object.
+    /// Position of the buffer's first byte in the object.
     position: u64,
     buffer: BytesMut,
 }

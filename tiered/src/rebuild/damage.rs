@@ -1,4 +1,4 @@
-//! What is wrong with the objects of a partition, and what that costs.
+//! Damage in the objects of a partition, and the data loss that it causes.
 
 use std::ops::Range;
 

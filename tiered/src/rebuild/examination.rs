@@ -24,7 +24,7 @@ pub struct Examined {
     /// If a repair is needed, it has no pages yet.
     pub manifest: Manifest,
     pub damage: Damage,
-    /// Of the manifest in the bucket, also if that is damaged.
+    /// Version of the manifest in the bucket, also if that is damaged.
     pub(super) version: Option<Version>,
     pub(super) rebuilt: Vec<Rebuilt>,
 }

@@ -10,7 +10,7 @@ pub enum Mode {
     Tiered,
     /// The bucket has a copy of a compacted log, which stays whole on the disks.
     Backup,
-    /// Tiering or the backup was switched off. The leader deletes what the bucket still has.
+    /// Tiered storage or the backup was switched off. The leader deletes what the bucket still has.
     Off,
 }
 

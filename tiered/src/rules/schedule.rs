@@ -9,7 +9,7 @@ use super::policy::after;
 use super::{LogFacts, Mode, Policy};
 use crate::format::Manifest;
 
-/// What a leader remembers of a manifest.
+/// The summary of a manifest that a leader keeps in memory.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Summary {
     pub(super) part: RemotePart,
@@ -236,10 +236,10 @@ impl Schedule {
 /// A time that has always come.
 pub(super) const AT_ONCE: Timestamp = Timestamp(0);
 
-/// Where a list begins again. Without tiering, a manifest must not keep a log start that the log may fall below.
+/// Where a list begins again. Without tiered storage, a manifest must not keep a log start that the log may fall below.
 ///
-/// Timeline of the loss otherwise: an unclean election picks a shorter log, which gives out offsets below that start again. Tiering is
-/// switched on, and the leader deletes the new records, because it follows the manifest's log start.
+/// Timeline of the loss otherwise: an unclean election picks a shorter log, which gives out offsets below that start again. Tiered storage
+/// is switched on, and the leader deletes the new records, because it follows the manifest's log start.
 pub(super) fn restart_offset(facts: &LogFacts<'_>, policy: &Policy) -> Offset {
     match policy.mode {
         Mode::Off => Offset::ZERO,

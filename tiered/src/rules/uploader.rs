@@ -27,7 +27,7 @@ const REST_MS: u64 = 60_000;
 pub struct Uploader {
     writer: Writer,
     state: State,
-    /// Of the last manifest that was read or written.
+    /// Summary of the last manifest that was read or written.
     summary: Option<Summary>,
     schedule: Schedule,
     worked_at: Timestamp,

@@ -1,5 +1,5 @@
-//! What the build script of etcd-client calls to generate its gRPC client. The real tonic-prost-build runs protoc; this one reads the
-//! `.proto` files with protox.
+//! The functions that etcd-client's build script calls to generate its gRPC client. The real tonic-prost-build runs protoc; this one reads
+//! the `.proto` files with protox.
 //!
 //! It cannot wrap the real crate, because cargo allows only one 0.14 of that name in a build. So it calls the same two generators:
 //! prost-build for messages, and tonic-build for services.

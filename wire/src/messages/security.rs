@@ -1,4 +1,4 @@
-//! Requests about logins, permissions and quotas.
+//! Requests about authentication, authorization and quotas.
 
 use super::row::apis;
 

@@ -194,7 +194,7 @@ impl Value<DescribedOrNull> for Vec<Subtopology> {
     }
 }
 
-/// What a client should know about its application. The number is Kafka's code.
+/// A status of the application that the coordinator reports to a client. The number is Kafka's code.
 #[derive(Copy, Clone, Debug, PartialEq, Eq)]
 pub enum StreamsStatus {
     StaleTopology = 0,

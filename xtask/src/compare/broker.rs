@@ -13,7 +13,7 @@ use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant, SystemTime};
 
 /// The longest time for a broker to start or to stop.
-const PATIENCE: Duration = Duration::from_secs(300);
+const TIMEOUT: Duration = Duration::from_secs(300);
 const POLL: Duration = Duration::from_millis(20);
 /// The core of the broker, and the core of the load.
 pub const BROKER_CORE: &str = "0";
@@ -227,7 +227,7 @@ impl<'home> Broker<'home> {
         let began = Instant::now();
         while !fs::read_to_string(self.home.said()).is_ok_and(|text| text.contains(marker)) {
             let ended = self.child.try_wait().map_err(|why| why.to_string())?;
-            if ended.is_some() || began.elapsed() > PATIENCE {
+            if ended.is_some() || began.elapsed() > TIMEOUT {
                 return Err(format!(
                     "{} did not become ready:\n{}",
                     self.home.contender.name(),
@@ -254,7 +254,7 @@ impl<'home> Broker<'home> {
         shell::output(shell::program("kill").arg(self.pid().to_string()))?;
         let began = Instant::now();
         while self.child.try_wait().map_err(|why| why.to_string())?.is_none() {
-            if began.elapsed() > PATIENCE {
+            if began.elapsed() > TIMEOUT {
                 return Err(format!("{} did not stop in time", self.home.contender.name()));
             }
             std::thread::sleep(POLL);

@@ -57,7 +57,7 @@ pub fn add_tls(home: &Path, tls: &TlsListener, port: u16, controller: u16) -> Do
     add_properties(home, &lines)
 }
 
-/// Of two lines for one property, the last one counts.
+/// Appends lines to Kafka's properties. If two lines set one property, the last one counts.
 pub fn add_properties(home: &Path, lines: &str) -> Done {
     let path = home.join("server.properties");
     let text = format!("{}{lines}\n", shell::read(&path)?);

@@ -76,7 +76,7 @@ pub struct Scale {
     /// A turn has a part that is not measured, and then the measured one.
     pub turn_warm: Duration,
     pub turn: Duration,
-    /// What a topic of spread batches keeps.
+    /// Bytes that a topic of spread batches retains.
     pub kept_bytes: u64,
     /// Amount of data in the row `consume`.
     pub recent_bytes: u64,

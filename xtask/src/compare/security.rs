@@ -1,4 +1,4 @@
-//! What security costs: encrypted connections, their handshakes, and permissions.
+//! The cost of security: encrypted connections, their handshakes, and authorization.
 
 use super::broker::{Broker, LOAD_CORE, pinned};
 use super::load::{Length, Load, Report, Running, start};
@@ -10,7 +10,7 @@ use std::time::Duration;
 
 /// The stream runs alone for this time before the handshakes begin.
 const LEAD: Duration = Duration::from_secs(2);
-/// Each measurement with and without permissions runs this many times on one broker.
+/// Each measurement with and without authorization runs this many times on one broker.
 const TURNS: u32 = 3;
 /// The entries are for the product of these: prefixes of topics, and users.
 const PREFIXES: u32 = 1_000;

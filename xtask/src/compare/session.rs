@@ -28,7 +28,7 @@ pub struct Session {
     pub jars: Option<PathBuf>,
     pub figures: Figures,
     pub notes: Vec<String>,
-    /// What this machine or user did not allow. The figures are still valid, but less comparable.
+    /// Preparations that this machine or user did not allow. The figures are still valid, but less comparable.
     pub not_done: BTreeSet<String>,
     /// Data directories, each with a suffix for the names of its lines.
     places: Vec<(PathBuf, &'static str)>,

@@ -16,7 +16,7 @@ const RECORD_BYTES: u64 = 1034;
 const BATCH_RECORDS_MAX: u64 = 1000;
 /// Number of groups of partitions whose segments roll at different times.
 const PHASES: u32 = 6;
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 const POLL: Duration = Duration::from_millis(100);
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -144,8 +144,8 @@ fn topic_command(session: &Session, broker: &Broker<'_>, words: &[&str]) -> Done
 fn wait_until(otherwise: &str, is_reached: impl Fn() -> bool) -> Done {
     let began = Instant::now();
     while !is_reached() {
-        if began.elapsed() > PATIENCE {
-            return Err(format!("{otherwise} after {} s", PATIENCE.as_secs()));
+        if began.elapsed() > TIMEOUT {
+            return Err(format!("{otherwise} after {} s", TIMEOUT.as_secs()));
         }
         std::thread::sleep(POLL);
     }

@@ -1,4 +1,4 @@
-//! What the packages have in common: the program, and what it tells about itself.
+//! The contents that all packages share: the program, and the files that it generates, such as shell completions.
 
 use std::path::{Path, PathBuf};
 

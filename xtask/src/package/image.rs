@@ -79,7 +79,7 @@ pub fn build(contents: &Contents, tree: &Tree, out: &Path) -> Done<PathBuf> {
     Ok(file)
 }
 
-/// The broker opens this library at the first login with Kerberos, so `ldd` does not list it.
+/// The broker opens this library at the first authentication with Kerberos, so `ldd` does not list it.
 pub fn kerberos_library() -> PathBuf {
     format!(
         "/usr/lib/{}-linux-gnu/libgssapi_krb5.so.2",
@@ -133,7 +133,7 @@ fn add_files(contents: &Contents, files: &Tree) -> Done {
     for folder in OWNED.into_iter().chain([DATA]) {
         files.folder(folder, 0o775)?;
     }
-    // Kafka's examples keep their data in /tmp, and Kerberos its recent logins in /var/tmp.
+    // Kafka's examples keep their data in /tmp, and Kerberos its replay cache in /var/tmp.
     files.folder("tmp", 0o1777)?;
     files.folder("var/tmp", 0o1777)
 }

@@ -48,7 +48,7 @@ fn switch_on() -> Invocation {
 
 fn off(visit: &Visit) -> Markup {
     let advice = html! {
-        p { "The brokers can record who changes topics, configs, users and permissions, and whom they refuse. It needs no restart." }
+        p { "The brokers can record who changes topics, configs, users and ACLs, and whom they refuse. It needs no restart." }
         (Action::new("Switch auditing on", Link::to("start-audit")).inline(visit, html! {}))
         (html::command_line(&switch_on().to_string()))
     };

@@ -94,7 +94,7 @@ pub fn with_resource(command: Invocation, fields: &Fields) -> Result<Invocation,
 
 pub fn no_authorizer() -> Markup {
     let advice = html! {
-        p { "Every client may do everything. To check permissions, restart all brokers with these properties. \"Securing a running cluster\" in docs/operate/secure-cluster.md has an order that locks nobody out." }
+        p { "Every client may do everything. To enable authorization, restart all brokers with these properties. \"Securing a running cluster\" in docs/operate/secure-cluster.md has an order that locks nobody out." }
         pre.properties { "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer\nsuper.users=User:admin" }
     };
     html::empty("This cluster has no authorizer", advice)

@@ -1,4 +1,4 @@
-//! The section Access: users, permissions, quotas, and the audit trail.
+//! The section Access: users, ACLs, quotas, and the audit trail.
 
 mod acl_changes;
 mod acls;

@@ -1,4 +1,4 @@
-//! What all pages of the section share: the tabs, and the notice after a change.
+//! The parts that all pages of the section share: the tabs, and the notice after a change.
 
 use cli::Invocation;
 use maud::Markup;

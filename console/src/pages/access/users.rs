@@ -1,4 +1,4 @@
-//! The users who log in with SCRAM. A password goes from the form to the command's input, and nowhere else.
+//! The users who authenticate with SCRAM. A password goes from the form to the command's input, and nowhere else.
 
 use cli::Invocation;
 use cli::output::number;
@@ -51,7 +51,7 @@ pub async fn show(visit: &Visit) -> Outcome {
     };
     let users = User::all(&json);
     let advice = html! {
-        p { "These users log in with SCRAM, on listeners with SASL. Users of PLAIN, certificates and tokens are not listed: the brokers do not store them." }
+        p { "These users authenticate with SCRAM, on listeners with SASL. Users of PLAIN, certificates and tokens are not listed: the brokers do not store them." }
         (html::command_line("ringlog user create alice"))
     };
     let body = List::new("users", &users)
@@ -86,7 +86,7 @@ fn password_fields() -> Markup {
 fn buttons(visit: &Visit, user: &str) -> Markup {
     let change = Action::new("Change password", Link::to("change-password").with("user", user));
     let delete = Action::new("Delete", Link::to("delete-user").with("user", user)).destructive();
-    let warning = html! { p { "The user cannot log in any more, and open connections are closed. ACLs and quotas stay." } };
+    let warning = html! { p { "The user cannot authenticate any more, and open connections are closed. ACLs and quotas stay." } };
     html! {
         a.button href=(Link::to("acls").with("principal", format!("User:{user}"))) { "ACLs" }
         (change.dialog(visit, &format!("Change the password of {user}"), password_fields()))

@@ -90,7 +90,7 @@ impl Plan {
         })
     }
 
-    /// What `ringlog reassign --json` has answered.
+    /// The output of `ringlog reassign --json`.
     pub fn json(&self) -> Value {
         serde_json::from_str(&self.json).unwrap_or_default()
     }

@@ -22,7 +22,7 @@ use crate::reply::{Outcome, Page};
 use crate::visit::Visit;
 
 /// For each step. The page then says what it lacks, and its next update asks again.
-const PATIENCE: Duration = Duration::from_secs(2);
+const TIMEOUT: Duration = Duration::from_secs(2);
 
 pub async fn show(visit: &Visit) -> Outcome {
     let id = id_of(visit)?;
@@ -30,7 +30,7 @@ pub async fn show(visit: &Visit) -> Outcome {
     if visit.wants_json {
         return visit.json_of(command).await;
     }
-    let (summary, content) = match reactor::timeout(PATIENCE, visit.cluster.group(id)).await {
+    let (summary, content) = match reactor::timeout(TIMEOUT, visit.cluster.group(id)).await {
         Ok(group) => {
             let group = group?;
             (cells::state(&group.state), content(visit, &group).await)
@@ -54,11 +54,8 @@ fn unanswered() -> Markup {
 async fn content(visit: &Visit, group: &Group) -> Markup {
     let cluster = &visit.cluster;
     let (partitions, explanation) = join(
-        reactor::timeout(PATIENCE, cluster.known_lag(group)),
-        reactor::timeout(
-            PATIENCE,
-            Explanation::fetch(cluster, group.coordinator, &group.id),
-        ),
+        reactor::timeout(TIMEOUT, cluster.known_lag(group)),
+        reactor::timeout(TIMEOUT, Explanation::fetch(cluster, group.coordinator, &group.id)),
     )
     .await;
     let explanation = explanation.ok().flatten();

@@ -9,7 +9,7 @@ use maud::{Markup, html};
 
 use super::lags::Lag;
 
-/// Of all groups together: about a megabyte.
+/// Limit for the points of all groups together: about a megabyte.
 const POINTS_MAX: usize = 64_000;
 /// Enough for the width of a chart.
 const POINTS_OF_GROUP_MAX: usize = 300;

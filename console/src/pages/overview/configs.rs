@@ -18,7 +18,7 @@ pub async fn show(visit: &Visit) -> Outcome {
         .option("broker", id)
         .flag_if(with_defaults, "all");
     // The command would wait for a broker that is down to come back.
-    let json = reactor::timeout(2 * visit.cluster.broker_patience(), visit.run(&command)).await;
+    let json = reactor::timeout(2 * visit.cluster.broker_timeout(), visit.run(&command)).await;
     let json = json.map_err(|_| {
         let message = format!("broker {id} does not answer, and only it knows its configs");
         Failure::new(StatusCode::SERVICE_UNAVAILABLE, "UNREACHABLE", message)

@@ -103,7 +103,7 @@ fn first_steps(survey: &Survey, brokers: &[Surveyed<'_>]) -> Markup {
     html::empty("No topics yet", advice)
 }
 
-/// What a reader of the charts must know.
+/// Notes below the charts: brokers without data, and throttled clients.
 fn remarks(activity: &Activity, brokers: &[Surveyed<'_>]) -> Markup {
     let missing = brokers.iter().filter(|one| one.activity.is_none());
     let missing: Vec<i32> = missing.map(|one| one.broker.id).collect();

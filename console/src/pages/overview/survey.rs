@@ -1,4 +1,4 @@
-//! One look at the cluster. All brokers are asked at once, so one that hangs costs its patience only once.
+//! One look at the cluster. All brokers are asked at once, so one that hangs costs only one timeout.
 
 use client::{Activity, AskError, Broker, BrokerActivity, Cluster, Directory, Observation};
 use futures_util::future::join;

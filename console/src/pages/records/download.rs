@@ -31,7 +31,7 @@ pub async fn lines(visit: &Visit) -> Outcome {
         }
         None => {
             let starts = extent
-                .locate(&visit.cluster, query.from.unwrap_or(cli::Place::Earliest))
+                .locate(&visit.cluster, query.from.unwrap_or(cli::OffsetTarget::Earliest))
                 .await?;
             extent.require(|_| true)?;
             extent.beyond(&starts, Direction::Forward)

@@ -33,7 +33,7 @@ impl Listing {
             (None, cursor) => (Direction::Forward, cursor),
         };
         let mut begin = match query.from {
-            Some(place) => extent.locate(&visit.cluster, place).await?,
+            Some(target) => extent.locate(&visit.cluster, target).await?,
             None => extent.ends(),
         };
         let total = match direction {

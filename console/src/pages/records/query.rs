@@ -1,8 +1,8 @@
-//! What a user asks for: the fields of the address, and the command that means the same.
+//! A user's query for records: the fields of the address, and the equivalent command.
 
 use std::rc::Rc;
 
-use cli::{Invocation, Matcher, Place};
+use cli::{Invocation, Matcher, OffsetTarget};
 use client::Isolation;
 
 use super::decode::Decoder;
@@ -35,7 +35,7 @@ pub struct Query {
     pub partition: Option<i32>,
     pub matcher: Matcher,
     /// `None`: the newest records come first.
-    pub from: Option<Place>,
+    pub from: Option<OffsetTarget>,
     pub isolation: Isolation,
     /// Records on one page.
     pub count: usize,
@@ -49,17 +49,17 @@ pub struct Query {
 impl Query {
     pub fn of(visit: &Visit) -> Result<Query, Failure> {
         let fields = &visit.query;
-        let place = |text: &str| {
-            cli::parse_place(text.trim()).map_err(|_| {
+        let parse_target = |text: &str| {
+            cli::parse_offset_target(text.trim()).map_err(|_| {
                 Failure::usage(format!(
                     "invalid start \"{text}\": expected earliest, an offset, an age like -1h, or a time like 2026-01-31 12:00"
                 ))
             })
         };
         let count = fields.number("count")?.unwrap_or(COUNT_DEFAULT);
-        let (from, count) = match fields.get("from").map(place).transpose()? {
-            Some(Place::Last(count)) => (None, usize::try_from(count).unwrap_or(COUNT_MAX)),
-            Some(Place::Latest) => (None, count),
+        let (from, count) = match fields.get("from").map(parse_target).transpose()? {
+            Some(OffsetTarget::Last(count)) => (None, usize::try_from(count).unwrap_or(COUNT_MAX)),
+            Some(OffsetTarget::Latest) => (None, count),
             from => (from, count),
         };
         let decoder = |name| fields.get(name).map(Decoder::named).transpose();
@@ -110,7 +110,7 @@ impl Query {
         given.fold(Link::to(path), |link, (name, value)| link.with(name, value))
     }
 
-    /// The command with the filters, and without the places.
+    /// The command with the filters, and without `--from` and `--until`.
     pub fn command(&self) -> Invocation {
         let is_committed = self.isolation == Isolation::ReadCommitted;
         Invocation::new("consume")

@@ -25,7 +25,7 @@ pub struct Row {
     /// The first of `header_count`.
     pub headers: Vec<(Excerpt, Option<Excerpt>)>,
     pub header_count: usize,
-    /// Of key, value and headers.
+    /// Total size of key, value and headers.
     pub size_bytes: usize,
     pub hit: Option<Hit>,
     pub fate: Fate,

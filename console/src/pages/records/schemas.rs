@@ -11,7 +11,7 @@ use super::read::ANSWER_BYTES_MAX;
 use crate::visit::Visit;
 
 /// A registry without a leader delays a page by about this much. Its records then show as bytes.
-const PATIENCE: Duration = Duration::from_secs(4);
+const TIMEOUT: Duration = Duration::from_secs(4);
 /// Random bytes name another unknown schema in each record. After this many, no more are looked up.
 const FAILURES_MAX: usize = 32;
 /// A larger key or value is not decoded: that would hold up the console's other requests.
@@ -36,7 +36,7 @@ impl Schemas {
     /// `None` if the registry is off.
     pub fn of(visit: &Visit) -> Option<Schemas> {
         visit.has_registry.then(|| Schemas {
-            cluster: visit.cluster.beside(PATIENCE, ANSWER_BYTES_MAX),
+            cluster: visit.cluster.beside(TIMEOUT, ANSWER_BYTES_MAX),
             decoder: Decoder::new(Parts::All),
             waited: Cell::default(),
             subjects: Cell::default(),
@@ -68,7 +68,7 @@ impl Schemas {
 
     pub async fn load(&self, record: &Record<'_>) {
         if self.decoder.is_ready(record)
-            || self.waited.get() >= PATIENCE
+            || self.waited.get() >= TIMEOUT
             || self.decoder.failure_count() >= FAILURES_MAX
         {
             return;

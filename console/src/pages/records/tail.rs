@@ -29,7 +29,7 @@ const SILENCE_MAX: Duration = Duration::from_secs(10);
 struct Tail {
     visit: Visit,
     query: Query,
-    /// Of the last round.
+    /// The partitions' offsets in the last round.
     extent: Extent,
     positions: Positions,
 }

@@ -19,16 +19,16 @@ const BYTES_PER_SECOND: f64 = 300e6;
 /// The pace makes up for a pause of this length, because timers are late.
 const PACE_SLACK: Duration = Duration::from_millis(10);
 
-struct Turns {
+struct ReadLimits {
     searches: Budget,
     tails: Budget,
     downloads: Budget,
 }
 
-/// Of one session. Without logins, all browsers at one address share it.
-impl Default for Turns {
-    fn default() -> Turns {
-        Turns {
+/// The limits of one session. Without authentication, all browsers at one address share a session.
+impl Default for ReadLimits {
+    fn default() -> ReadLimits {
+        ReadLimits {
             searches: Budget::new(3),
             tails: Budget::new(12),
             downloads: Budget::new(2),
@@ -37,7 +37,7 @@ impl Default for Turns {
 }
 
 thread_local! {
-    static OF_ALL: Turns = Turns {
+    static OF_ALL: ReadLimits = ReadLimits {
         searches: Budget::new(8),
         tails: Budget::new(48),
         downloads: Budget::new(6),
@@ -48,7 +48,7 @@ thread_local! {
 }
 
 /// The right to read, until it is dropped.
-pub struct Turn {
+pub struct ReadPermit {
     _held: [Reservation; 2],
 }
 
@@ -59,18 +59,18 @@ pub enum Purpose {
     Download,
 }
 
-pub async fn search(visit: &Visit) -> Result<Turn, Failure> {
+pub async fn search(visit: &Visit) -> Result<ReadPermit, Failure> {
     let of_all = OF_ALL.with(|turns| turns.searches.clone());
-    let own = wait(&visit.memory.of::<Turns>().searches, "your other searches").await?;
+    let own = wait(&visit.memory.of::<ReadLimits>().searches, "your other searches").await?;
     let _held = [own, wait(&of_all, "the searches of other users").await?];
-    Ok(Turn { _held })
+    Ok(ReadPermit { _held })
 }
 
-pub fn tail(visit: &Visit) -> Result<Turn, Failure> {
+pub fn tail(visit: &Visit) -> Result<ReadPermit, Failure> {
     at_once(visit, "live tails", |turns| &turns.tails)
 }
 
-pub fn download(visit: &Visit) -> Result<Turn, Failure> {
+pub fn download(visit: &Visit) -> Result<ReadPermit, Failure> {
     at_once(visit, "downloads", |turns| &turns.downloads)
 }
 
@@ -87,8 +87,8 @@ async fn wait(turns: &Budget, whom: &str) -> Result<Reservation, Failure> {
     turn.map_err(|_| Failure::busy(format!("this request has waited too long for {whom}: try again")))
 }
 
-fn at_once(visit: &Visit, what: &str, budget: fn(&Turns) -> &Budget) -> Result<Turn, Failure> {
-    let take = |turns: &Turns, who: &str| {
+fn at_once(visit: &Visit, what: &str, budget: fn(&ReadLimits) -> &Budget) -> Result<ReadPermit, Failure> {
+    let take = |turns: &ReadLimits, who: &str| {
         let refusal = || {
             format!(
                 "{who} runs {} {what} already: try again later",
@@ -99,9 +99,9 @@ fn at_once(visit: &Visit, what: &str, budget: fn(&Turns) -> &Budget) -> Result<T
             .try_reserve(1)
             .ok_or_else(|| Failure::busy(refusal()))
     };
-    let own = take(&visit.memory.of::<Turns>(), "your session")?;
+    let own = take(&visit.memory.of::<ReadLimits>(), "your session")?;
     let _held = [own, OF_ALL.with(|turns| take(turns, "this console"))?];
-    Ok(Turn { _held })
+    Ok(ReadPermit { _held })
 }
 
 /// Waits until the next fetch keeps to [`BYTES_PER_SECOND`].

@@ -1,4 +1,4 @@
-//! What the pages of one topic have in common: the tabs, the state and the buttons.
+//! The parts that the pages of one topic share: the tabs, the state and the buttons.
 
 use cli::Invocation;
 use client::Topic;

@@ -52,7 +52,7 @@ fn an_open_broker_says_so_once() {
     assert_eq!(
         said(&all),
         [
-            "clients on other machines need no login: A://:1, B://10.0.0.1:2. See docs/operate/secure-cluster.md"
+            "clients on other machines need no authentication: A://:1, B://10.0.0.1:2. See docs/operate/secure-cluster.md"
         ]
     );
     for quiet in [
@@ -66,7 +66,7 @@ fn an_open_broker_says_so_once() {
 
 /// Breaks in production: the operator believes that clients need a certificate, but a password is enough.
 #[test]
-fn clients_that_log_in_need_a_certificate_only_if_their_listener_says_so() {
+fn sasl_clients_need_a_certificate_only_if_their_listener_says_so() {
     let said = |client_auth: &str| {
         let (_, warnings) = start(&format!(
             "listeners=A://127.0.0.1:1\nlistener.security.protocol.map=A:SASL_SSL\nsasl.enabled.mechanisms=SCRAM-SHA-512\n\
@@ -78,7 +78,7 @@ fn clients_that_log_in_need_a_certificate_only_if_their_listener_says_so() {
     assert_eq!(
         said("ssl.client.auth=required"),
         [
-            "listener A: clients log in without a certificate: ssl.client.auth needs the prefix listener.name.a."
+            "listener A: clients authenticate without a certificate: ssl.client.auth needs the prefix listener.name.a."
         ]
     );
     let own = "ssl.client.auth=required\nlistener.name.a.ssl.client.auth=none";

@@ -86,7 +86,7 @@ pub(super) const SECTION: Section = Section {
             .ms()
             .per_mechanism()
             .doc(
-                "How long a login is valid. Clients log in again on the open connection before it ends, or are disconnected; \
+                "How long a SASL session is valid. Clients re-authenticate on the open connection before it ends, or are disconnected; \
                  0: as long as the connection.",
             ),
         int("connection.failed.authentication.delay.ms")
@@ -94,7 +94,7 @@ pub(super) const SECTION: Section = Section {
             .at_least(0)
             .ms()
             .low()
-            .doc("How long the answer to a failed login is held back. A longer delay slows down guessing."),
+            .doc("How long the answer to a failed authentication is held back. A longer delay slows down guessing."),
         int("request.timeout.ms")
             .default("30000")
             .ms()

@@ -13,7 +13,7 @@ pub(super) const SECTION: Section = Section {
             .high()
             .kafka_default(
                 "PLAINTEXT://:9092",
-                "by default clients need no login, so only this machine reaches the broker",
+                "by default clients need no authentication, so only this machine reaches the broker",
             )
             .per_broker()
             .flag("--listen")

@@ -36,7 +36,7 @@ pub(super) const SECTION: Section = Section {
         int("initial.broker.registration.timeout.ms")
             .default("60000")
             .ms()
-            .no_effect(reason::PATIENT_START)
+            .no_effect(reason::NO_START_TIMEOUT)
             .doc("How long a starting broker waits for the controller to accept its registration."),
         int("broker.heartbeat.interval.ms")
             .default("100")

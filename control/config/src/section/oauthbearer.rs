@@ -1,11 +1,11 @@
-//! Logins with tokens of an issuer (OAUTHBEARER).
+//! Authentication with tokens of an issuer (OAUTHBEARER).
 
 use super::reason;
 use crate::property::{Owner, Section, boolean, class, int, list, long, password, string};
 
 pub(super) const SECTION: Section = Section {
-    title: "Logins with tokens",
-    intro: "Which tokens the mechanism OAUTHBEARER accepts: [authentication.md](../operate/authentication.md#tokens-of-an-issuer).",
+    title: "Authentication with tokens",
+    intro: "Which tokens the mechanism OAUTHBEARER accepts: [authentication.md](../operate/authentication.md#oauth).",
     owner: Owner::Broker,
     rows: &[
         string("sasl.oauthbearer.jwks.endpoint.url")

@@ -6,7 +6,8 @@ pub(crate) const OWN_BOUNDS: &str =
     "calls between brokers have their own timeouts of a few seconds, and are retried";
 pub(crate) const DIRECTORY_FAILURES: &str = "every heartbeat reports directories that cannot be used";
 pub(crate) const NO_IDLE_RECORDS: &str = "the metadata log needs no no-op records";
-pub(crate) const PATIENT_START: &str = "a broker waits for its store and its controller without a time limit";
+pub(crate) const NO_START_TIMEOUT: &str =
+    "a broker waits for its store and its controller without a time limit";
 pub(crate) const ALWAYS_CONTROLLED: &str = "a stopping broker always moves its leaderships first";
 pub(crate) const VOTERS_IN_STORE: &str = "controller.quorum.voters or ringlog.store names the voters";
 pub(crate) const ZOOKEEPER_IN_STORE: &str = "ringlog.store=zookeeper://HOST:PORT,... names the servers";
@@ -37,10 +38,11 @@ pub(crate) const REMOTE_TUNING: &str = "tiered storage needs no threads, caches 
 pub(crate) const TIERED_END: &str = "an empty follower always starts at the end of the remote log";
 pub(crate) const TLS_VERSIONS: &str = "ssl.enabled.protocols names the versions";
 pub(crate) const ANY_CERTIFICATE: &str = "a changed certificate may have any names";
-pub(crate) const NO_OWN_LOGIN: &str = "brokers recognise each other by the cluster's secret, without a login";
+pub(crate) const NO_SASL_BETWEEN_BROKERS: &str =
+    "brokers recognise each other by the cluster's secret, without SASL";
 pub(crate) const NO_TICKET: &str = "a broker needs its keytab only, and no ticket";
 pub(crate) const NO_OWN_TOKEN: &str = "brokers recognise each other without tokens";
-pub(crate) const METADATA_FIRST: &str = "a broker reads all permissions before it accepts clients";
+pub(crate) const METADATA_FIRST: &str = "a broker reads all ACLs before it accepts clients";
 pub(crate) const JAVA_RULES: &str = "Java classes cannot run here, so the rules would not be enforced";
 pub(crate) const JAVA_PRINCIPALS: &str = "Java classes cannot run here; ssl.principal.mapping.rules and sasl.kerberos.principal.to.local.rules make principals";
 pub(crate) const JAVA_CRYPTOGRAPHY: &str =

@@ -4,7 +4,7 @@ use crate::property::{Owner, Section, boolean, list, string};
 
 pub(super) const SECTION: Section = Section {
     title: "Schema registry",
-    intro: "The broker can serve the REST API of Confluent's Schema Registry, with the logins and ACLs of the cluster. Switch \
+    intro: "The broker can serve the REST API of Confluent's Schema Registry, with the authentication and ACLs of the cluster. Switch \
             it on for all brokers, or for none.",
     owner: Owner::Broker,
     rows: &[
@@ -23,7 +23,7 @@ pub(super) const SECTION: Section = Section {
                  prefix listener.name.registry. Unset: the registry has the TLS of the admin port.",
             ),
         list("ringlog.schema.registry.hosts").default("").doc(
-            "Host names under which clients reach a registry without logins, besides IP addresses, the names of this broker's \
+            "Host names under which clients reach a registry without authentication, besides IP addresses, the names of this broker's \
              listeners and names of private networks; *: all. A foreign web page can point its own name at this broker.",
         ),
     ],

@@ -89,7 +89,7 @@ pub(super) const SECTION: Section = Section {
             .default("false")
             .cluster_wide()
             .no_effect(reason::TIERED_END)
-            .doc("Let an empty follower start at the last offset in remote storage."),
+            .doc("Let an empty follower start at the last offset in tiered storage."),
         int("controller.socket.timeout.ms")
             .default("30000")
             .ms()

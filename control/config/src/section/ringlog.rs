@@ -42,7 +42,7 @@ pub(super) const SECTION: Section = Section {
             .one_of(&["on", "read-only", "off"])
             .doc("The console in the browser, at /console/ of the admin port. read-only: nobody changes anything through it."),
         boolean("ringlog.console.remote.open").default("false").doc(
-            "Whether a cluster without logins shows its console to browsers on other machines. They can then read all records \
+            "Whether a cluster without authentication shows its console to browsers on other machines. They can then read all records \
              and make all changes that an anonymous client can.",
         ),
         list("ringlog.console.hosts").default("").doc(
@@ -87,12 +87,12 @@ pub(super) const SECTION: Section = Section {
              cluster chooses one.",
         ),
         string("ringlog.first.user").doc(
-            "A user for SCRAM that a new cluster begins with, so that somebody can log in; needs \
+            "A user for SCRAM that a new cluster begins with, so that somebody can authenticate; needs \
              ringlog.first.user.password. Later starts ignore both.",
         ),
         password("ringlog.first.user.password").doc("Password of ringlog.first.user."),
         string("ringlog.etcd.ca.file").doc(
-            "Certificates (PEM) of the authorities that may sign etcd's certificate. If set, etcd is \
+            "Certificates (PEM) of the certificate authorities that may sign etcd's certificate. If set, etcd is \
              reached only over TLS. The content of this file and the next two may change while the broker \
              runs.",
         ),
@@ -158,7 +158,7 @@ pub(super) const SECTION: Section = Section {
                  must fit. If it is not set, a broker with little memory takes less, and accepts only requests \
                  that fit.",
             ),
-        // Guess to be measured: clients pipeline 5 by default; 64 leaves room for impatient ones.
+        // Guess to be measured: clients pipeline 5 by default; 64 leaves room for those that send more.
         int("ringlog.connection.max.inflight")
             .default("64")
             .between(1, 100_000)
@@ -211,8 +211,8 @@ pub(super) const SECTION: Section = Section {
             .each_of(&["changes", "denied", "allowed"])
             .cluster_wide()
             .doc(
-                "Events that the broker writes to the topic __ringlog_audit. changes: of topics, configs, users, permissions, \
-                 quotas, groups and brokers; denied: operations without permission, and failed logins; allowed: all other \
+                "Events that the broker writes to the topic __ringlog_audit. changes: of topics, configs, users, ACLs, \
+                 quotas, groups and brokers; denied: unauthorized operations, and failed authentications; allowed: all other \
                  operations. Empty: none.",
             ),
         boolean("ringlog.delete.protection")

@@ -6,7 +6,7 @@ use crate::property::{Owner, Section, boolean, class, int, list, long, password,
 
 pub(super) const SECTION: Section = Section {
     title: "Security",
-    intro: "How clients log in, what they may do, and how connections are encrypted: [security.md](../operate/security.md). \
+    intro: "Authentication, authorization and encryption: [security.md](../operate/security.md). \
      While the broker runs, an open listener takes \
      another keystore and truststore, with its prefix. All other properties of listeners can be changed together with a new one.",
     owner: Owner::Broker,
@@ -15,7 +15,7 @@ pub(super) const SECTION: Section = Section {
             .default("")
             .low()
             .one_of(&["", STANDARD_AUTHORIZER])
-            .doc("Authorizer that checks the permissions of clients. Empty: every client may do everything."),
+            .doc("Authorizer that checks the requests of clients against the ACLs. Empty: every client may do everything."),
         string("super.users").default("").doc(
             "Principals that may do everything, separated by semicolons: `User:admin;User:CN=ops,O=Example`.",
         ),
@@ -40,11 +40,11 @@ pub(super) const SECTION: Section = Section {
             .default("GSSAPI")
             .per_broker()
             .per_listener()
-            .doc("Mechanisms with which clients log in on SASL listeners. Supported: PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, GSSAPI, OAUTHBEARER."),
+            .doc("Mechanisms with which clients authenticate on SASL listeners. Supported: PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, GSSAPI, OAUTHBEARER."),
         password("sasl.jaas.config")
             .per_broker()
             .only_per_mechanism()
-            .doc("Login settings in Java's form, with the users of PLAIN and the key for GSSAPI: see [authentication.md](../operate/authentication.md)."),
+            .doc("JAAS configuration in Java's form, with the users of PLAIN and the key for GSSAPI: see [authentication.md](../operate/authentication.md)."),
         string("ringlog.jaas.file").doc("A JAAS file, as Kafka takes it from `-Djava.security.auth.login.config`. Mechanisms without `sasl.jaas.config` take their login module from its section `<listener>.KafkaServer`, or else `KafkaServer`."),
         password("ringlog.jaas.text").low().doc("The text of such a file, in place of ringlog.jaas.file."),
         string("sasl.kerberos.service.name")
@@ -59,12 +59,12 @@ pub(super) const SECTION: Section = Section {
         string("sasl.mechanism.inter.broker.protocol")
             .default("GSSAPI")
             .per_broker()
-            .no_effect(reason::NO_OWN_LOGIN)
+            .no_effect(reason::NO_SASL_BETWEEN_BROKERS)
             .doc("SASL mechanism between brokers."),
         string("sasl.mechanism.controller.protocol")
             .default("GSSAPI")
             .high()
-            .no_effect(reason::NO_OWN_LOGIN)
+            .no_effect(reason::NO_SASL_BETWEEN_BROKERS)
             .doc("SASL mechanism for connections to controllers."),
         class("sasl.server.callback.handler.class")
             .per_mechanism()
@@ -73,7 +73,7 @@ pub(super) const SECTION: Section = Section {
             .default("524288")
             .bytes()
             .per_listener()
-            .doc("Largest message before a client is logged in. A connection that announces more is closed."),
+            .doc("Largest message before a client is authenticated. A connection that announces more is closed."),
         string("ssl.client.auth")
             .default("none")
             .one_of(&["required", "requested", "none"])

@@ -219,7 +219,7 @@ pub(super) const SECTION: Section = Section {
             .ms()
             .synonyms(&[same("log.remote.copy.lag.ms")])
             .doc(
-                "Age at which a closed segment may be copied to remote storage; 0: at once; -1: \
+                "Age at which a closed segment may be copied to tiered storage; 0: at once; -1: \
                  local.retention.ms. New in Kafka 4.4.",
             ),
         long("remote.copy.lag.bytes")
@@ -228,7 +228,7 @@ pub(super) const SECTION: Section = Section {
             .bytes()
             .synonyms(&[same("log.remote.copy.lag.bytes")])
             .doc(
-                "Bytes after a closed segment at which it may be copied to remote storage; 0: at \
+                "Bytes after a closed segment at which it may be copied to tiered storage; 0: at \
                  once; -1: local.retention.bytes. New in Kafka 4.4.",
             ),
         string("ringlog.durability")

@@ -8,7 +8,7 @@ const REASONS: [(&str, &str); 21] = [
     ),
     (
         "Listeners",
-        "No listener opens before the permissions are known, which is the strictest that Kafka offers.",
+        "No listener opens before the ACLs are known, which is the strictest that Kafka offers.",
     ),
     (
         "Log",
@@ -20,7 +20,7 @@ const REASONS: [(&str, &str); 21] = [
     ("Committed offsets", SIZES),
     (
         "Consumer groups",
-        "These size threads and buffers. A group needs the same permissions with every protocol.",
+        "These size threads and buffers. A group needs the same ACLs with every protocol.",
     ),
     (
         "Metadata log",
@@ -40,11 +40,11 @@ const REASONS: [(&str, &str); 21] = [
     ),
     (
         "Security",
-        "None of these admits a client or weakens a connection. Brokers prove a secret instead of a login, so a new certificate \
+        "None of these admits a client or weakens a connection. Brokers prove a secret instead of using SASL, so a new certificate \
          does not change who they are. TLS has at least version 1.2.",
     ),
     (
-        "Logins with tokens",
+        "Authentication with tokens",
         "These describe how a broker would get a token for itself. The checks of clients' tokens all take effect.",
     ),
     (

@@ -6,7 +6,7 @@ use metadata::image::{ClusterImage, Delta};
 
 pub(super) struct Cluster {
     pub(super) image: Arc<ClusterImage>,
-    /// Offset of the metadata in which topics were last created or deleted, or permissions changed.
+    /// Offset of the metadata in which topics were last created or deleted, or ACLs changed.
     pub(super) names_version: i64,
 }
 

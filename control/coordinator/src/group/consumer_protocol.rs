@@ -15,7 +15,7 @@ pub(super) struct Subscription {
     pub(super) version: i16,
     pub(super) topics: BTreeSet<String>,
     pub(super) has_user_data: bool,
-    /// What the member has while it rejoins. Members that give up everything first have none.
+    /// Partitions that the member keeps while it rejoins. Members that revoke everything first have none.
     pub(super) owned: NamedPartitions,
     /// Exists since version 2, and is read only to reach the rack.
     generation: i32,

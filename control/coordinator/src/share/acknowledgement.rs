@@ -1,4 +1,4 @@
-//! What a member says about the records that it got.
+//! A member's acknowledgements of the records that it has acquired.
 
 #[derive(Copy, Clone, Debug, PartialEq, Eq)]
 pub enum Acknowledgement {

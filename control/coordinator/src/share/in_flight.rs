@@ -385,7 +385,7 @@ impl InFlight {
         self.records.get_mut(at).filter(|record| record.offset == offset)
     }
 
-    /// What to store for a change. Records that members have count as available, without the attempt under way.
+    /// The state to store for a change. Acquired records count as available, without the delivery attempt under way.
     pub fn write(&self, change: ChangeId, epochs: (i32, i32)) -> StateWrite {
         let of_change = self.changes.get(&change).map_or(&[][..], Vec::as_slice);
         let mut batches: Vec<StateBatch> = Vec::new();

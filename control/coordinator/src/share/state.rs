@@ -1,4 +1,4 @@
-//! What is stored of a share group's progress on one partition.
+//! The stored progress of a share group on one partition.
 
 use std::collections::BTreeMap;
 use std::fmt;

@@ -9,7 +9,7 @@ use super::message::Response;
 use super::state::Transaction;
 use crate::{Ticket, Token};
 
-/// What an append does to one transactional id.
+/// The effect of an append on one transactional id.
 pub(super) struct Change {
     pub(super) transactional_id: Arc<str>,
     /// `None`: the id has expired.

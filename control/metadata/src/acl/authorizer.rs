@@ -30,7 +30,7 @@ impl Authorizer {
             || match entries.judge(client, operation, resource) {
                 Verdict::Allowed => true,
                 Verdict::Denied | Verdict::NotMentioned => false,
-                // A delegation token is the login of its owner.
+                // A delegation token authenticates as its owner.
                 Verdict::NoEntries => {
                     self.is_open_without_entries
                         && !matches!(resource.0, ResourceType::User | ResourceType::DelegationToken)

@@ -11,7 +11,7 @@ use crate::record::AccessControlEntryRecord;
 /// Longest text that fits into a string of Kafka's protocol.
 const TEXT_BYTES_MAX: usize = i16::MAX as usize;
 
-/// What an entry says, in the numbers and texts of Kafka's requests.
+/// An ACL entry, in the numbers and texts of Kafka's requests.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AclBinding {
     pub resource_type: i8,

@@ -56,7 +56,7 @@ impl AclEntries {
             .is_some_and(|(resources, entry)| resources.has(&entry))
     }
 
-    /// What the entries say about an operation on a resource.
+    /// Evaluates the entries for an operation on a resource.
     pub fn judge(
         &self,
         client: Client<'_>,

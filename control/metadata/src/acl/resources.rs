@@ -9,14 +9,14 @@ use super::host::Host;
 use super::patterns::{IsEmpty, Patterns};
 use crate::record::AccessControlEntryRecord;
 
-/// Who asks: entries name both.
+/// The principal and host of a request. Entries name both.
 #[derive(Clone, Copy, Debug)]
 pub struct Client<'a> {
     pub principal: &'a Principal,
     pub host: IpAddr,
 }
 
-/// What the entries say about an operation of a client on a resource.
+/// The result of evaluating the entries for a client's operation on a resource.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Verdict {
     /// An entry denies it, whatever others allow.
@@ -38,7 +38,7 @@ struct Rule {
 }
 
 impl Rule {
-    /// Who may read, write, delete or alter something may also see it. The right to hide it is not implied.
+    /// A principal that may read, write, delete or alter a resource may also describe it. A denial implies nothing.
     fn concerns(self, asked: AclOperation) -> bool {
         use AclOperation::{All, Alter, AlterConfigs, Delete, Describe, DescribeConfigs, Read, Write};
         let implies = match (self.permission, asked) {

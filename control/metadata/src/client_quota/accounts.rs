@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use reactor::Instant;
 
-/// What an entity has used.
+/// The quota usage of an entity.
 pub trait Usage {
     /// How much would be forgotten with it. Zero: nothing.
     fn weight(&self, now: Instant) -> f64;

@@ -58,7 +58,7 @@ pub struct Context<'a> {
     /// Liveness of the brokers. Decisions update it before their records are in the log; if an append fails,
     /// later ticks correct it.
     pub liveness: &'a mut Liveness,
-    /// What clients with a quota have used of it.
+    /// The usage of the clients that have a mutation quota.
     pub mutation_quota: &'a mut MutationQuota,
     pub token_index: &'a mut TokenIndex,
 }

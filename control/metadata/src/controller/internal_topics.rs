@@ -21,7 +21,7 @@ pub struct InternalTopic {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ShortTopic {
     pub name: &'static str,
-    /// Of the partition with the fewest.
+    /// Replica count of the partition with the fewest replicas.
     pub replica_count: usize,
     pub wanted_count: usize,
 }

@@ -26,7 +26,7 @@ pub struct Payer {
     pub is_strict: bool,
 }
 
-/// What the clients have used, as long as this controller leads.
+/// The clients' usage of their mutation quotas, kept as long as this controller leads.
 #[derive(Debug)]
 pub struct MutationQuota {
     used: Accounts<ClientEntity, TokenBucket>,

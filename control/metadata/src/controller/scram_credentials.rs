@@ -12,10 +12,10 @@ use super::response::{NamedResult, Response};
 use crate::image::ClusterImage;
 use crate::record::{Record, RemoveUserScramCredentialRecord, UserScramCredentialRecord};
 
-/// Kafka's range. Fewer iterations are too easy to guess, and with more a login takes long.
+/// Kafka's range. Fewer iterations are too easy to guess, and with more authentication takes long.
 const ITERATIONS: std::ops::RangeInclusive<i32> = 4096..=16384;
 
-/// The salt is sent at each login. Those of Kafka's tools have 26 bytes.
+/// The salt is sent at each authentication. Those of Kafka's tools have 26 bytes.
 const SALT_BYTES_MAX: usize = 1024;
 
 impl Controller {
@@ -148,7 +148,7 @@ mod tests {
             .collect()
     }
 
-    /// Breaks in production: a tool reports success for a user who cannot log in, or a deleted user still can.
+    /// Breaks in production: a tool reports success for a user who cannot authenticate, or a deleted user still can.
     #[test]
     fn credentials_are_set_and_deleted() {
         let empty = ClusterImage::empty("c");

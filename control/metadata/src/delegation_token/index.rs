@@ -11,7 +11,7 @@ use crate::record::DelegationTokenRecord;
 #[derive(Debug, Default)]
 pub struct TokenIndex {
     seen: Arc<DelegationTokens>,
-    /// Of all tokens in `seen`.
+    /// Token ids by digest, for all tokens in `seen`.
     ids: BTreeMap<TokenDigest, String>,
 }
 

@@ -17,7 +17,7 @@ impl TokenKey {
         Some(TokenKey(hmac::Key::new(hmac::HMAC_SHA512, key.as_bytes())))
     }
 
-    /// The HMAC by which clients log in. It belongs in no log, and in no message between brokers.
+    /// The HMAC by which clients authenticate. It belongs in no log, and in no message between brokers.
     pub fn hmac(&self, token_id: &str) -> Vec<u8> {
         hmac::sign(&self.0, token_id.as_bytes()).as_ref().to_vec()
     }
@@ -34,7 +34,7 @@ impl fmt::Debug for TokenKey {
     }
 }
 
-/// Proves to the controller that a client knows a token's HMAC. Nobody can log in with it.
+/// Proves to the controller that a client knows a token's HMAC. Nobody can authenticate with it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct TokenDigest([u8; digest::SHA256_OUTPUT_LEN]);
 

@@ -1,6 +1,6 @@
-//! Delegation tokens (KIP-48): logins that a user hands to programs, and that expire.
+//! Delegation tokens (KIP-48): credentials that a user hands to programs, and that expire.
 //!
-//! The metadata log has no secrets of them. A client logs in with a token's HMAC, which every broker computes from the
+//! The metadata log has no secrets of them. A client authenticates with a token's HMAC, which every broker computes from the
 //! token's id and `delegation.token.secret.key`.
 
 mod index;

@@ -56,7 +56,7 @@ impl Core {
 
     pub(super) fn tick_follower(&mut self, now: Instant) {
         let may_lead = self.may_lead();
-        let patience = self.timers.fetch_wait + self.timers.request;
+        let timeout = self.timers.fetch_wait + self.timers.request;
         let Role::Follower(following) = &mut self.role else {
             return;
         };
@@ -70,8 +70,8 @@ impl Core {
                 }
                 return;
             }
-            Fetching::Asked(since) if now >= since + patience => following.fetching = Fetching::Due(now),
-            Fetching::SnapshotAsked(id, position, since) if now >= since + patience => {
+            Fetching::Asked(since) if now >= since + timeout => following.fetching = Fetching::Due(now),
+            Fetching::SnapshotAsked(id, position, since) if now >= since + timeout => {
                 following.fetching = Fetching::SnapshotDue(id, position, now);
             }
             _ => {}

@@ -1,4 +1,4 @@
-//! What the rules need to know of the log: its start and end, the epochs, and how far it is durable.
+//! The view of the log that the rules need: its start and end, the epochs, and how far it is durable.
 
 use std::collections::VecDeque;
 

@@ -3,7 +3,7 @@
 //!
 //! A log that ringlog wrote is always accepted. A log that Kafka wrote may name other brokers and
 //! controllers. A cluster of one broker would serve their partitions as empty, or continue from a copy of the
-//! log that is behind theirs. Such a log may also have topics with records in remote storage.
+//! log that is behind theirs. Such a log may also have topics with records in tiered storage.
 
 use std::path::Path;
 
@@ -51,7 +51,7 @@ pub enum AdmissionError {
     )]
     Level(UnsupportedLevel),
     #[error(
-        "topic {topic} has {REMOTE_STORAGE_ENABLE}=true (tiered topics: {count}), but ringlog cannot read Kafka's remote storage. In Kafka, copy the \
+        "topic {topic} has {REMOTE_STORAGE_ENABLE}=true (tiered topics: {count}), but ringlog cannot read Kafka's tiered storage. In Kafka, copy the \
          records that you need, then delete these topics or switch their remote storage off"
     )]
     Tiered { topic: String, count: usize },
@@ -74,7 +74,7 @@ pub(super) fn check_levels(image: &ClusterImage, formatted: &[Record]) -> Result
     }
 }
 
-/// Rejects a broker without a bucket in a cluster that tiers, before it opens a log.
+/// Rejects a broker without a bucket in a cluster with tiered storage, before it opens a log.
 pub(super) fn check_bucket(image: &ClusterImage, has_bucket: bool) -> Result<(), AdmissionError> {
     match has_bucket || !serves_tiering(image) {
         true => Ok(()),

@@ -142,9 +142,9 @@ impl Membership {
     }
 
     /// Asks the controller to move this broker's leaderships elsewhere. Waits until they are moved,
-    /// `patience` ends, or no controller answers: if all brokers stop together, the last ones have no
+    /// `timeout` expires, or no controller answers: if all brokers stop together, the last ones have no
     /// controller.
-    pub(super) async fn leave(&self, patience: Duration) {
+    pub(super) async fn leave(&self, timeout: Duration) {
         self.leaving.set(true);
         self.changed.notify_waiters();
         let left = async {
@@ -158,7 +158,7 @@ impl Membership {
                 let _changed_or_late = reactor::timeout(self.session_timeout / 4, changed).await;
             }
         };
-        if self.registration.borrow().is_some() && reactor::timeout(patience, left).await.is_err() {
+        if self.registration.borrow().is_some() && reactor::timeout(timeout, left).await.is_err() {
             tracing::warn!("stopping, although no controller has moved this broker's leaderships");
         }
     }

@@ -52,7 +52,7 @@ pub(super) struct Runner {
     pub(super) has_shards: bool,
     /// As the controller: the store rejected a write, and the next one waits until then.
     pub(super) refused_until: Option<Instant>,
-    /// What a new cluster begins with, beside the controller's own first records.
+    /// Initial records of a new cluster, in addition to the controller's own.
     pub(super) first_records: Vec<Record>,
 }
 
@@ -121,10 +121,10 @@ impl CampaignBackoff {
 impl Runner {
     /// Runs until the member is stopped, or the log fails.
     pub(super) async fn run(mut self) -> Result<(), ServiceFault> {
-        let mut patience = CampaignBackoff::default();
+        let mut backoff = CampaignBackoff::default();
         loop {
             if self.state.leading().is_none() {
-                match self.follow(&mut patience).await? {
+                match self.follow(&mut backoff).await? {
                     Some((epoch, predecessor)) => self.take_over(epoch, predecessor).await?,
                     None => break,
                 }
@@ -140,7 +140,7 @@ impl Runner {
                 }
                 Ended::Deposed => {
                     tracing::info!(epoch = epoch.0, "another member is the controller");
-                    patience.led(reactor::now().saturating_since(began));
+                    backoff.led(reactor::now().saturating_since(began));
                     self.state.set_leading(None);
                     for call in self.queue.take_all() {
                         self.router.submit(call);
@@ -156,7 +156,7 @@ impl Runner {
     /// replaced), or is to stop (`None`).
     async fn follow(
         &mut self,
-        patience: &mut CampaignBackoff,
+        backoff: &mut CampaignBackoff,
     ) -> Result<Option<(ControllerEpoch, Option<Predecessor>)>, ServiceFault> {
         let mut campaign: Option<Campaign> = None;
         let mut dead = None;
@@ -169,17 +169,17 @@ impl Runner {
                 return Ok(None);
             }
             if campaign.is_none()
-                && patience.left().is_zero()
+                && backoff.left().is_zero()
                 && let Some(predecessor) = self.reason_to_lead()
             {
-                patience.tried();
+                backoff.tried();
                 dead = state
                     .suspicion()
                     .and_then(|known| Some((state.controller()?.controller, known)));
                 campaign = Some(self.campaign(predecessor));
             }
             let grown = state.log.wait_past(self.seen.next);
-            let left = patience.left();
+            let left = backoff.left();
             let wait = async {
                 match left {
                     left if left.is_zero() => std::future::pending().await,
@@ -201,7 +201,7 @@ impl Runner {
                         Err(LeadError::Append(error)) => return Err(error.into()),
                         Err(error) => {
                             if matches!(error, LeadError::Unavailable(_)) && !state.log.is_local() {
-                                patience.refused();
+                                backoff.refused();
                             }
                             // a store that takes no writes gives the same reason at each try
                             let why = error.to_string();

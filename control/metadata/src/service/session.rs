@@ -32,7 +32,7 @@ impl Default for Session {
 }
 
 impl Session {
-    /// Of the current registration; `None` before the first.
+    /// Broker epoch of the current registration; `None` before the first.
     pub fn broker_epoch(&self) -> Option<BrokerEpoch> {
         let epoch = self.epoch.load(Ordering::Acquire);
         (epoch >= 0).then_some(BrokerEpoch(epoch))

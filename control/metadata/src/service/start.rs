@@ -46,7 +46,7 @@ pub struct ServiceConfig {
     pub network: Option<OpenNetwork>,
     pub session: Arc<Session>,
     pub metrics: Arc<ControlMetrics>,
-    /// What a new cluster begins with, beside the controller's own first records.
+    /// Initial records of a new cluster, in addition to the controller's own.
     pub first_records: Vec<Record>,
     /// An earlier release made or adopted the log directories.
     pub is_of_earlier_release: bool,
@@ -280,8 +280,8 @@ pub(super) async fn serve(
                         let registered = membership.advertise(endpoints).await;
                         let _asker_may_be_gone = answer.send(registered);
                     }
-                    Command::Leave(patience, answer) => {
-                        membership.leave(patience).await;
+                    Command::Leave(timeout, answer) => {
+                        membership.leave(timeout).await;
                         let _asker_may_be_gone = answer.send(());
                     }
                 }
@@ -369,10 +369,10 @@ impl ControllerService {
         Registrar(self.commands.clone())
     }
 
-    /// Controlled shutdown: returns when other brokers lead this broker's partitions, or after `patience`.
-    pub async fn leave(&mut self, patience: Duration) {
+    /// Controlled shutdown: returns when other brokers lead this broker's partitions, or after `timeout`.
+    pub async fn leave(&mut self, timeout: Duration) {
         let (answer, left) = reactor::oneshot();
-        let leave = Command::Leave(patience, answer);
+        let leave = Command::Leave(timeout, answer);
         let sent = self.commands.borrow_mut().try_send(leave);
         if sent.is_ok() {
             let _thread_may_be_gone = left.await;

@@ -16,7 +16,7 @@ pub struct ClusterSecret(Arc<Shared>);
 struct Shared {
     bytes: OnceLock<[u8; SECRET_BYTES]>,
     is_required: AtomicBool,
-    /// Of a secret that the operator has configured, who also decides whether it is required.
+    /// The secret before key stretching, if the operator has configured it. The operator then also decides whether it is required.
     unstretched: Option<[u8; SECRET_BYTES]>,
 }
 

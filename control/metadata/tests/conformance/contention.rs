@@ -10,7 +10,7 @@ use metadata::record::Record;
 use metadata::store::{AppendError, LeadError, LogBatch, MetaLog};
 use types::{ControllerEpoch, Offset};
 
-use crate::place::{Place, batches, image, topic};
+use crate::test_store::{TestStore, batches, image, topic};
 
 /// The number of the judge's record.
 const JUDGES: u64 = 0;
@@ -38,11 +38,11 @@ impl Told {
 
 /// Each of `members` leads and appends for at least `rounds` rounds, and until enough was appended. Then
 /// every answer is compared with the log.
-pub async fn duel(place: &Place, members: i32, rounds: usize, with_snapshots: bool) {
+pub async fn duel(test_store: &TestStore, members: i32, rounds: usize, with_snapshots: bool) {
     let told = Rc::new(RefCell::new(Told::default()));
     let mut logs = Vec::new();
     for id in 1..=members {
-        logs.push(place.open(id).await);
+        logs.push(test_store.open(id).await);
     }
     let tasks: Vec<_> = logs
         .iter()
@@ -51,32 +51,32 @@ pub async fn duel(place: &Place, members: i32, rounds: usize, with_snapshots: bo
             let fighter = Fighter {
                 log: log.clone(),
                 member,
-                is_elected: place.is_elected(),
+                is_elected: test_store.is_elected(),
                 told: Rc::clone(&told),
             };
             reactor::spawn(fighter.fight(rounds, with_snapshots))
         })
         .collect();
-    while place.is_elected() && !tasks.iter().all(reactor::Task::is_finished) {
-        depose_somebody(place, &logs[0]).await;
+    while test_store.is_elected() && !tasks.iter().all(reactor::Task::is_finished) {
+        depose_somebody(test_store, &logs[0]).await;
     }
     for task in tasks {
         task.await;
     }
-    let (judge, id) = if place.is_elected() {
+    let (judge, id) = if test_store.is_elected() {
         (logs[0].clone(), 1)
     } else {
-        (place.open(members + 1).await, members + 1)
+        (test_store.open(members + 1).await, members + 1)
     };
     // its own epoch: no record of earlier epochs can follow
-    let mut epoch = place.lead(&judge, id).await;
+    let mut epoch = test_store.lead(&judge, id).await;
     // A member that was isolated for a while may believe that it still leads. An append shows it.
-    while place.is_elected() && judge.append(epoch, &[topic(JUDGES)]).await.is_err() {
-        epoch = place.lead(&judge, id).await;
+    while test_store.is_elected() && judge.append(epoch, &[topic(JUDGES)]).await.is_err() {
+        epoch = test_store.lead(&judge, id).await;
     }
     let told = told.take();
     let all = batches(&judge).await;
-    if place.is_elected() {
+    if test_store.is_elected() {
         each_has_the_same(&logs, &all).await;
     }
     let start = judge.start_offset();
@@ -94,11 +94,11 @@ pub async fn duel(place: &Place, members: i32, rounds: usize, with_snapshots: bo
             assert_eq!(twice, None, "appended twice");
         }
     }
-    for (number, place) in &told.appended {
-        if place.0 >= start {
+    for (number, test_store) in &told.appended {
+        if test_store.0 >= start {
             assert_eq!(
                 found.get(number),
-                Some(place),
+                Some(test_store),
                 "record {number} was acknowledged; the log begins at {start}, with {:?}, and ends at {next}",
                 all.first()
             );
@@ -110,12 +110,12 @@ pub async fn duel(place: &Place, members: i32, rounds: usize, with_snapshots: bo
 }
 
 /// Isolates the controller for a while: sometimes too shortly to be noticed, sometimes longer.
-async fn depose_somebody(place: &Place, log: &MetaLog) {
+async fn depose_somebody(test_store: &TestStore, log: &MetaLog) {
     let ms = |below: u64| Duration::from_millis(reactor::random_u64() % below);
     reactor::sleep(ms(60)).await;
-    place.silence(log.controller().map(|known| known.controller.0));
+    test_store.silence(log.controller().map(|known| known.controller.0));
     reactor::sleep(ms(300)).await;
-    place.silence(None);
+    test_store.silence(None);
 }
 
 /// If each member has its own log, compares the common part of the logs.

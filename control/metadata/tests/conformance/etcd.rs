@@ -12,9 +12,9 @@ use metadata::store::shared::SharedConfig;
 use metadata::store::{AppendError, LeadError, MetaLog, OpenError, StoreConfig};
 
 use crate::contention::duel;
-use crate::place::{Place, batches, lead, records, run, see_controller, topic};
 use crate::server::{Server, free_port, wanted};
 use crate::suite;
+use crate::test_store::{TestStore, batches, lead, records, run, see_controller, topic};
 
 const PROGRAM: &str = "RINGLOG_TEST_ETCD";
 
@@ -108,8 +108,8 @@ impl Etcd {
     }
 
     /// A test cluster that uses this etcd.
-    fn place(&self, prefix: &str) -> Place {
-        place(self.config(), prefix)
+    fn test_store(&self, prefix: &str) -> TestStore {
+        test_store(self.config(), prefix)
     }
 
     /// `etcdctl`, which is installed beside etcd.
@@ -159,9 +159,9 @@ impl Etcd {
     }
 }
 
-fn place(config: EtcdConfig, prefix: &str) -> Place {
+fn test_store(config: EtcdConfig, prefix: &str) -> TestStore {
     let prefix = prefix.to_owned();
-    Place::new(5, move |_| StoreConfig::Etcd {
+    TestStore::new(5, move |_| StoreConfig::Etcd {
         etcd: config.clone(),
         shared: SharedConfig {
             prefix: prefix.clone(),
@@ -179,17 +179,17 @@ fn etcd_keeps_the_contract() {
     };
     for members in [1, 3, 5] {
         let etcd = Etcd::start(&program, members);
-        run(suite::one_member(&etcd.place("/one")));
-        run(suite::two_members(&etcd.place("/two")));
-        run(duel(&etcd.place("/duel"), 3, 30, true));
-        measure(&etcd.place("/figures"), members);
+        run(suite::one_member(&etcd.test_store("/one")));
+        run(suite::two_members(&etcd.test_store("/two")));
+        run(duel(&etcd.test_store("/duel"), 3, 30, true));
+        measure(&etcd.test_store("/figures"), members);
     }
 }
 
 /// Prints figures without checking them, since the machine has only two shared cores.
-fn measure(place: &Place, members: usize) {
+fn measure(test_store: &TestStore, members: usize) {
     run(async {
-        let (log, follower) = (place.open(1).await, place.open(2).await);
+        let (log, follower) = (test_store.open(1).await, test_store.open(2).await);
         let epoch = lead(&log).await;
         let mut latencies = Vec::new();
         let mut seen = Vec::new();
@@ -251,9 +251,9 @@ fn leader_fails(fail: impl FnOnce(&mut Etcd, usize), heal: impl FnOnce(&mut Etcd
     };
     let more = ["--heartbeat-interval=50", "--election-timeout=500"].map(str::to_owned);
     let mut etcd = Etcd::start_with(&program, 3, "http", &more);
-    let place = etcd.place("/ringlog");
+    let test_store = etcd.test_store("/ringlog");
     run(async {
-        let (log, follower) = (place.open(1).await, place.open(2).await);
+        let (log, follower) = (test_store.open(1).await, test_store.open(2).await);
         let (stop, count) = (Rc::new(Cell::new(false)), Rc::new(Cell::new(0)));
         let appending = reactor::spawn(append_until(log.clone(), Rc::clone(&stop), Rc::clone(&count)));
         goes_on(&count, 10).await;
@@ -308,9 +308,9 @@ fn lease_revoked_by_etcd_deposes_no_controller() {
         return;
     };
     let etcd = Etcd::start(&program, 1);
-    let place = etcd.place("/ringlog");
+    let test_store = etcd.test_store("/ringlog");
     run(async {
-        let (leader, other) = (place.open(1).await, place.open(2).await);
+        let (leader, other) = (test_store.open(1).await, test_store.open(2).await);
         let epoch = lead(&leader).await;
         see_controller(&other, 1).await;
         for lease in etcd.etcdctl(&["lease", "list"]).lines().skip(1) {
@@ -331,9 +331,9 @@ fn a_watch_outlives_etcds_compaction() {
         return;
     };
     let mut etcd = Etcd::start(&program, 1);
-    let place = etcd.place("/ringlog");
+    let test_store = etcd.test_store("/ringlog");
     run(async {
-        let (leader, other) = (place.open(1).await, place.open(2).await);
+        let (leader, other) = (test_store.open(1).await, test_store.open(2).await);
         let epoch = lead(&leader).await;
         for number in 0..50 {
             leader.append(epoch, &[topic(number)]).await.expect("appends");
@@ -359,9 +359,9 @@ fn a_deposed_controller_is_fenced_by_etcd() {
         return;
     };
     let etcd = Etcd::start(&program, 1);
-    let place = etcd.place("/ringlog");
+    let test_store = etcd.test_store("/ringlog");
     run(async {
-        let (old, new) = (place.open(1).await, place.open(2).await);
+        let (old, new) = (test_store.open(1).await, test_store.open(2).await);
         let first = lead(&old).await;
         // at the same time: an append sent before the takeover may succeed or be rejected
         for number in 0..50 {
@@ -396,12 +396,12 @@ fn users_of_etcd_need_their_password() {
         user: Some(("root".to_owned(), password.to_owned())),
         ..etcd.config()
     };
-    let right = place(config("secret"), "/ringlog");
+    let right = test_store(config("secret"), "/ringlog");
     run(suite::one_member(&right));
     for wrong in [Some("guess"), None] {
         let wrong = match wrong {
-            Some(password) => place(config(password), "/ringlog"),
-            None => place(etcd.config(), "/ringlog"),
+            Some(password) => test_store(config(password), "/ringlog"),
+            None => test_store(etcd.config(), "/ringlog"),
         };
         let opened = run(async { wrong.try_open(&wrong.member(3)).await.map(|_| ()) });
         assert!(matches!(opened, Err(OpenError::Store(_))), "{opened:?}");
@@ -419,10 +419,10 @@ fn authentication_in_etcd_can_be_switched_without_an_outage() {
         user: Some(("root".to_owned(), "secret".to_owned())),
         ..etcd.config()
     };
-    let place = place(config, "/ringlog");
+    let test_store = test_store(config, "/ringlog");
     run(async {
         // a user is configured before etcd has users
-        let (leader, other) = (place.open(1).await, place.open(2).await);
+        let (leader, other) = (test_store.open(1).await, test_store.open(2).await);
         let epoch = lead(&leader).await;
         leader.append(epoch, &[topic(1)]).await.expect("appends");
         etcd.etcdctl(&["user", "add", "root:secret"]);
@@ -438,7 +438,7 @@ fn authentication_in_etcd_can_be_switched_without_an_outage() {
             etcd.server(0).kill();
             etcd.start_existing(0);
             leader.append(epoch, &[topic(number + 1)]).await.expect("goes on");
-            drop(place.open(3).await);
+            drop(test_store.open(3).await);
         }
         while other.end_offset() < leader.end_offset() {
             other.wait_past(other.end_offset()).await.expect("no fault");
@@ -456,9 +456,9 @@ fn etcd_without_space_rejects_changes_until_it_has_some() {
     let more = ["--quota-backend-bytes=4000000".to_owned()];
     let etcd = Etcd::start_with(&program, 1, "http", &more);
     etcd.leader();
-    let place = etcd.place("/ringlog");
+    let test_store = etcd.test_store("/ringlog");
     run(async {
-        let (leader, other) = (place.open(1).await, place.open(2).await);
+        let (leader, other) = (test_store.open(1).await, test_store.open(2).await);
         let epoch = lead(&leader).await;
         leader.append(epoch, &[topic(0)]).await.expect("appends");
         see_controller(&other, 1).await;
@@ -508,9 +508,9 @@ fn an_etcd_restored_from_a_members_file_is_the_same_store() {
         return;
     };
     let mut etcd = Etcd::start(&program, 1);
-    let place = etcd.place("/ringlog");
+    let test_store = etcd.test_store("/ringlog");
     run(async {
-        let log = place.open(1).await;
+        let log = test_store.open(1).await;
         let epoch = lead(&log).await;
         for number in 0..10 {
             log.append(epoch, &[topic(number)]).await.expect("appends");
@@ -543,7 +543,7 @@ fn an_etcd_restored_from_a_members_file_is_the_same_store() {
             String::from_utf8_lossy(&output.stderr)
         );
         etcd.start_existing(0);
-        let log = place.open(1).await;
+        let log = test_store.open(1).await;
         let epoch = lead(&log).await;
         log.append(epoch, &[topic(10)]).await.expect("goes on");
         assert_eq!(records(&log).await, (0..11).map(topic).collect::<Vec<_>>());
@@ -573,7 +573,7 @@ fn etcd_over_tls_knows_its_clients_by_their_certificates() {
         }),
         ..etcd.config()
     };
-    let known = place(config.clone(), "/ringlog");
+    let known = test_store(config.clone(), "/ringlog");
     run(suite::one_member(&known));
     // a client without a certificate is rejected: it waits as for an unavailable store
     let stranger = EtcdConfig {
@@ -583,7 +583,7 @@ fn etcd_over_tls_knows_its_clients_by_their_certificates() {
         }),
         ..config
     };
-    let stranger = place(stranger, "/ringlog");
+    let stranger = test_store(stranger, "/ringlog");
     run(async {
         let member = stranger.member(3);
         let opening = stranger.try_open(&member);

@@ -5,16 +5,16 @@
 //! ZooKeeper's server (Debian: /usr/share/java/zookeeper.jar). `cargo xtask test` sets both. Without them the
 //! tests that need them are skipped, which fails with `CI=true`.
 //!
-//! A new backend needs a [`place::Place`], and a file beside these with one line per test.
+//! A new backend needs a [`test_store::TestStore`], and a file beside these with one line per test.
 
 mod contention;
 mod embedded;
 #[cfg(feature = "etcd")]
 mod etcd;
 mod memory;
-mod place;
 mod quorum;
 mod server;
 mod suite;
+mod test_store;
 #[cfg(feature = "zookeeper")]
 mod zookeeper;

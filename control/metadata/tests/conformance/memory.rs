@@ -9,12 +9,12 @@ use types::{BrokerId, DirectoryId};
 use uuid::Uuid;
 
 use crate::contention::duel;
-use crate::place::{Place, batches, lead, records, run, see_controller, topic};
 use crate::suite;
+use crate::test_store::{TestStore, batches, lead, records, run, see_controller, topic};
 
-fn place(cluster: &MemoryCluster, lease: Duration) -> Place {
+fn test_store(cluster: &MemoryCluster, lease: Duration) -> TestStore {
     let cluster = cluster.clone();
-    Place::new(5, move |_| StoreConfig::Memory {
+    TestStore::new(5, move |_| StoreConfig::Memory {
         cluster: cluster.clone(),
         shared: SharedConfig {
             prefix: "/ringlog".to_owned(),
@@ -30,19 +30,19 @@ const LASTING: Duration = Duration::from_secs(6);
 
 #[test]
 fn a_good_store_keeps_the_contract() {
-    run(suite::one_member(&place(
+    run(suite::one_member(&test_store(
         &MemoryCluster::new(Faults::none()),
         LEASE,
     )));
     // only an undisputed controller leads, and the suite tests a deposed one
-    run(suite::two_members(&place(
+    run(suite::two_members(&test_store(
         &MemoryCluster::new(Faults::none()),
         LASTING,
     )));
 }
 
 /// All faults except rejected writes: the suite expects each append to succeed.
-fn patient(seed: u64) -> Faults {
+fn faults_without_rejections(seed: u64) -> Faults {
     Faults {
         full_per_mille: 0,
         ..Faults::many(seed)
@@ -52,8 +52,8 @@ fn patient(seed: u64) -> Faults {
 #[test]
 fn a_bad_store_keeps_the_contract() {
     for seed in 0..seeds(6) {
-        run(suite::one_member(&place(
-            &MemoryCluster::new(patient(seed)),
+        run(suite::one_member(&test_store(
+            &MemoryCluster::new(faults_without_rejections(seed)),
             LEASE,
         )));
     }
@@ -67,9 +67,9 @@ fn two_members_of_a_bad_store_keep_the_contract() {
         let cluster = MemoryCluster::new(Faults {
             lease_loss_per_mille: 0,
             all_leases_per_mille: 0,
-            ..patient(seed)
+            ..faults_without_rejections(seed)
         });
-        run(suite::two_members(&place(&cluster, LASTING)));
+        run(suite::two_members(&test_store(&cluster, LASTING)));
     }
 }
 
@@ -78,7 +78,7 @@ fn late_and_lost_answers_are_resolved() {
     // Each acknowledged append is in the log once, and no rejected one is, whatever messages were lost.
     for seed in 0..seeds(20) {
         let cluster = MemoryCluster::new(Faults::many(seed));
-        run(duel(&place(&cluster, LEASE), 3, 12, seed % 2 == 0));
+        run(duel(&test_store(&cluster, LEASE), 3, 12, seed % 2 == 0));
     }
 }
 
@@ -93,8 +93,8 @@ fn the_duel_finds_a_store_without_a_fence() {
         });
         // it may also never end, because no history is consistent any more
         let fight = async {
-            let place = place(&cluster, LEASE);
-            reactor::timeout(Duration::from_secs(10), duel(&place, 3, 12, false))
+            let test_store = test_store(&cluster, LEASE);
+            reactor::timeout(Duration::from_secs(10), duel(&test_store, 3, 12, false))
                 .await
                 .is_err()
         };
@@ -112,7 +112,7 @@ fn existing_entry_keys_are_a_second_fence() {
             fence: Fence::Creation,
             ..Faults::many(seed)
         });
-        run(duel(&place(&cluster, LEASE), 3, 12, false));
+        run(duel(&test_store(&cluster, LEASE), 3, 12, false));
     }
 }
 
@@ -132,9 +132,9 @@ fn store_without_space_ends_no_member() {
             seed,
             ..Faults::none()
         });
-        let place = place(&cluster, LEASE);
+        let test_store = test_store(&cluster, LEASE);
         run(async {
-            let (leader, other) = (place.open(1).await, place.open(2).await);
+            let (leader, other) = (test_store.open(1).await, test_store.open(2).await);
             let epoch = lead(&leader).await;
             let mut written = Vec::new();
             cluster.set_full(true);
@@ -178,9 +178,9 @@ fn store_without_space_ends_no_member() {
 fn loss_of_all_leases_deposes_no_controller() {
     // etcd-io/etcd#15247: the failure of a store must not cause elections in the cluster.
     let cluster = MemoryCluster::new(Faults::none());
-    let place = place(&cluster, LASTING);
+    let test_store = test_store(&cluster, LASTING);
     run(async {
-        let (leader, other) = (place.open(1).await, place.open(2).await);
+        let (leader, other) = (test_store.open(1).await, test_store.open(2).await);
         let epoch = lead(&leader).await;
         see_controller(&other, 1).await;
         cluster.revoke_all_leases();
@@ -189,10 +189,10 @@ fn loss_of_all_leases_deposes_no_controller() {
         assert_eq!(see_controller(&other, 1).await.epoch, epoch);
         // by now each member has checked its lease, and is registered again
         reactor::sleep(LASTING).await;
-        let mut duplicate = place.member(2);
+        let mut duplicate = test_store.member(2);
         duplicate.log_dirs = vec![DirectoryId(Uuid::from_u128(77))];
         assert!(matches!(
-            place.try_open(&duplicate).await,
+            test_store.try_open(&duplicate).await,
             Err(OpenError::DuplicateBroker { .. })
         ));
     });
@@ -202,9 +202,9 @@ fn loss_of_all_leases_deposes_no_controller() {
 fn an_append_waits_for_a_store_without_a_majority() {
     // An error would mean that the batch is never written, which is not certain.
     let cluster = MemoryCluster::new(Faults::none());
-    let place = place(&cluster, LEASE);
+    let test_store = test_store(&cluster, LEASE);
     run(async {
-        let log = place.open(1).await;
+        let log = test_store.open(1).await;
         let epoch = lead(&log).await;
         cluster.set_available(false);
         let append = reactor::spawn({
@@ -222,9 +222,9 @@ fn an_append_waits_for_a_store_without_a_majority() {
 fn isolated_member_is_replaced_and_fenced() {
     // Its lease ends. Its pending appends are rejected when the connection returns.
     let cluster = MemoryCluster::new(Faults::none());
-    let place = place(&cluster, LEASE);
+    let test_store = test_store(&cluster, LEASE);
     run(async {
-        let (old, new) = (place.open(1).await, place.open(2).await);
+        let (old, new) = (test_store.open(1).await, test_store.open(2).await);
         let first = lead(&old).await;
         let seen = see_controller(&new, 1).await;
         cluster.set_partitioned(1, true);
@@ -248,13 +248,13 @@ fn isolated_member_is_replaced_and_fenced() {
 #[test]
 fn second_broker_with_an_id_is_rejected_but_a_successor_is_not() {
     let cluster = MemoryCluster::new(Faults::none());
-    let place = place(&cluster, LASTING);
+    let test_store = test_store(&cluster, LASTING);
     run(async {
-        let first = place.open(1).await;
+        let first = test_store.open(1).await;
         let epoch = lead(&first).await;
-        let mut other = place.member(1);
+        let mut other = test_store.member(1);
         other.log_dirs = vec![DirectoryId(Uuid::from_u128(77))];
-        match place.try_open(&other).await.map(|_| ()) {
+        match test_store.try_open(&other).await.map(|_| ()) {
             Err(OpenError::DuplicateBroker { id, endpoint, .. }) => {
                 assert_eq!((id, endpoint.port), (BrokerId(1), 9001));
             }
@@ -262,7 +262,7 @@ fn second_broker_with_an_id_is_rejected_but_a_successor_is_not() {
         }
         // The same directories prove that the registered process is dead, since only one process can lock
         // them. If it was the controller, there is none now.
-        let successor = place.open(1).await;
+        let successor = test_store.open(1).await;
         assert_eq!(successor.controller(), None);
         assert!(successor.lead(None).await.expect("leads") > epoch);
     });
@@ -271,28 +271,28 @@ fn second_broker_with_an_id_is_rejected_but_a_successor_is_not() {
 #[test]
 fn another_clusters_store_and_foreign_keys_are_refused() {
     let cluster = MemoryCluster::new(Faults::none());
-    let place = place(&cluster, LEASE);
+    let test_store = test_store(&cluster, LEASE);
     run(async {
-        drop(place.open(1).await);
-        let mut stranger = place.member(2);
+        drop(test_store.open(1).await);
+        let mut stranger = test_store.member(2);
         stranger.cluster_id = Some("another".to_owned());
-        match place.try_open(&stranger).await.map(|_| ()) {
+        match test_store.try_open(&stranger).await.map(|_| ()) {
             Err(OpenError::OtherCluster { own, .. }) => assert_eq!(own, "another"),
             other => panic!("{other:?}"),
         }
         // a broker without data takes the cluster id of the store
         stranger.cluster_id = None;
         assert_eq!(
-            place.try_open(&stranger).await.expect("opens").cluster_id,
-            crate::place::CLUSTER_ID
+            test_store.try_open(&stranger).await.expect("opens").cluster_id,
+            crate::test_store::CLUSTER_ID
         );
         cluster.restore(&[("/ringlog/something".to_owned(), b"else".to_vec())]);
-        match place.try_open(&place.member(3)).await.map(|_| ()) {
+        match test_store.try_open(&test_store.member(3)).await.map(|_| ()) {
             Err(OpenError::ForeignKeys { key }) => assert_eq!(key, "/ringlog/something"),
             other => panic!("{other:?}"),
         }
         cluster.restore(&[("/ringlog/cluster_id".to_owned(), b"ringlog 2\nid=x\n".to_vec())]);
-        match place.try_open(&place.member(3)).await.map(|_| ()) {
+        match test_store.try_open(&test_store.member(3)).await.map(|_| ()) {
             Err(OpenError::Value { key, what }) => {
                 assert!(what.to_string().contains("ringlog 2"), "{key} {what}")
             }
@@ -307,9 +307,9 @@ fn a_store_restored_from_an_old_backup_is_refused() {
     let cluster = MemoryCluster::new(Faults::none());
     let dir = tempfile::tempdir().expect("dir");
     let path = dir.path().to_owned();
-    let place = {
+    let test_store = {
         let cluster = cluster.clone();
-        Place::new(2, move |_| StoreConfig::Memory {
+        TestStore::new(2, move |_| StoreConfig::Memory {
             cluster: cluster.clone(),
             shared: SharedConfig {
                 prefix: "/ringlog".to_owned(),
@@ -320,7 +320,7 @@ fn a_store_restored_from_an_old_backup_is_refused() {
     };
     let noted = async || {
         // the position is stored when the log is opened
-        let log = place.open(1).await;
+        let log = test_store.open(1).await;
         while !dir.path().join("metadata.store").exists() {
             reactor::sleep(Duration::from_millis(5)).await;
         }
@@ -341,28 +341,28 @@ fn a_store_restored_from_an_old_backup_is_refused() {
         let end = running.end_offset();
         assert!(running.wait_past(end).await.is_err());
         drop(running);
-        match place.try_open(&place.member(1)).await.map(|_| ()) {
+        match test_store.try_open(&test_store.member(1)).await.map(|_| ()) {
             Err(OpenError::WentBack { own, found }) => assert!(found < own),
             other => panic!("{other:?}"),
         }
         // the same offsets, but other records
         std::fs::rename(dir.path().join("metadata.store"), dir.path().join("kept")).expect("renames");
-        let other = place.open(1).await;
+        let other = test_store.open(1).await;
         let epoch = lead(&other).await;
         for number in 10..20 {
             other.append(epoch, &[topic(number)]).await.expect("appends");
         }
         drop(other);
         std::fs::rename(dir.path().join("kept"), dir.path().join("metadata.store")).expect("renames");
-        let opened = place.try_open(&place.member(1)).await.map(|_| ());
+        let opened = test_store.try_open(&test_store.member(1)).await.map(|_| ());
         assert!(matches!(opened, Err(OpenError::OtherLog { .. })), "{opened:?}");
         // an empty store
         cluster.restore(&[]);
-        let opened = place.try_open(&place.member(1)).await.map(|_| ());
+        let opened = test_store.try_open(&test_store.member(1)).await.map(|_| ());
         assert!(matches!(opened, Err(OpenError::WentBack { .. })), "{opened:?}");
         cluster.restore(&now);
-        place
-            .try_open(&place.member(1))
+        test_store
+            .try_open(&test_store.member(1))
             .await
             .expect("the right one opens");
     });
@@ -370,6 +370,6 @@ fn a_store_restored_from_an_old_backup_is_refused() {
     let embedded = StoreConfig::Embedded {
         dir: dir.path().to_owned(),
     };
-    let opened = run(metadata::store::MetaLog::open(&embedded, &place.member(1))).map(|_| ());
+    let opened = run(metadata::store::MetaLog::open(&embedded, &test_store.member(1))).map(|_| ());
     assert!(matches!(opened, Err(OpenError::OtherStore { .. })), "{opened:?}");
 }

@@ -12,8 +12,8 @@ use metadata::store::kraft::{Cut, LocalNetwork, QuorumConfig, QuorumMetaLog};
 use tempfile::TempDir;
 
 use crate::contention::duel;
-use crate::place::{Election, Place, member, run};
 use crate::suite;
+use crate::test_store::{Election, TestStore, member, run};
 
 fn port(id: i32) -> u16 {
     9000 + u16::try_from(id).expect("an id")
@@ -47,7 +47,7 @@ impl Voters {
 
     /// The leader stays although the machine hangs for a while. A test that needs a new leader waits that
     /// much longer.
-    fn patient(mut self) -> Voters {
+    fn with_long_fetch_timeout(mut self) -> Voters {
         self.timers.fetch = Duration::from_secs(3);
         self
     }
@@ -62,14 +62,14 @@ impl Voters {
         }
     }
 
-    fn place(self) -> Place {
+    fn test_store(self) -> TestStore {
         let own = Rc::new(self);
         let voters = Rc::clone(&own);
-        let place = Place::new(own.dirs.len(), move |id| StoreConfig::Quorum(voters.config(id)));
+        let test_store = TestStore::new(own.dirs.len(), move |id| StoreConfig::Quorum(voters.config(id)));
         if own.dirs.len() > 1 {
-            place.elected(own)
+            test_store.elected(own)
         } else {
-            place
+            test_store
         }
     }
 }
@@ -93,7 +93,7 @@ impl Election for Voters {
 
 #[test]
 fn a_quorum_of_one_keeps_the_contract() {
-    run(suite::one_member(&Voters::new(1, Cut::Refused).place()));
+    run(suite::one_member(&Voters::new(1, Cut::Refused).test_store()));
 }
 
 #[test]
@@ -101,7 +101,9 @@ fn a_quorum_of_three_keeps_the_contract() {
     // A refused connection proves that a member is dead. A silent member may return at any moment, and
     // believe that it leads.
     for cut in [Cut::Refused, Cut::Silent] {
-        run(suite::two_members(&Voters::new(3, cut).patient().place()));
+        run(suite::two_members(
+            &Voters::new(3, cut).with_long_fetch_timeout().test_store(),
+        ));
     }
 }
 
@@ -110,6 +112,6 @@ fn answers_of_contending_quorum_leaders_are_true() {
     // An isolated leader appends to its own log for a while. None of these records may be acknowledged, or
     // appear later.
     for (cut, with_snapshots) in [(Cut::Refused, false), (Cut::Silent, true)] {
-        run(duel(&Voters::new(3, cut).place(), 3, 60, with_snapshots));
+        run(duel(&Voters::new(3, cut).test_store(), 3, 60, with_snapshots));
     }
 }

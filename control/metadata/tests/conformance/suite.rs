@@ -7,7 +7,7 @@ use metadata::record::Record;
 use metadata::store::{AppendError, LeadError, LogBatch, MetaLog, ReadError};
 use types::{BrokerId, ControllerEpoch, Offset};
 
-use crate::place::{Place, batches, image, lead, records, replayed, see_controller, topic};
+use crate::test_store::{TestStore, batches, image, lead, records, replayed, see_controller, topic};
 
 /// Long enough for several elections of a real store on a slow machine that sometimes hangs.
 const SOON: Duration = Duration::from_secs(120);
@@ -17,25 +17,25 @@ async fn soon<F: Future>(future: F) -> F::Output {
 }
 
 /// The tests that need one member.
-pub async fn one_member(place: &Place) {
-    appends_are_read_in_order(place).await;
-    a_start_finds_what_was_there(place).await;
-    what_does_not_fit_is_refused(place).await;
-    a_snapshot_stands_for_what_is_behind_it(place).await;
+pub async fn one_member(test_store: &TestStore) {
+    appends_are_read_in_order(test_store).await;
+    a_start_finds_what_was_there(test_store).await;
+    what_does_not_fit_is_refused(test_store).await;
+    a_snapshot_stands_for_what_is_behind_it(test_store).await;
 }
 
 /// The tests that need two members.
-pub async fn two_members(place: &Place) {
-    assert!(place.members_max >= 2);
-    a_member_sees_what_another_appends(place).await;
-    a_deposed_controller_writes_nothing(place).await;
-    one_of_many_leads(place).await;
-    a_controller_that_resigns_makes_room(place).await;
+pub async fn two_members(test_store: &TestStore) {
+    assert!(test_store.members_max >= 2);
+    a_member_sees_what_another_appends(test_store).await;
+    a_deposed_controller_writes_nothing(test_store).await;
+    one_of_many_leads(test_store).await;
+    a_controller_that_resigns_makes_room(test_store).await;
 }
 
-async fn appends_are_read_in_order(place: &Place) {
+async fn appends_are_read_in_order(test_store: &TestStore) {
     // Every broker builds its image from these reads. With another order it would see another cluster.
-    let log = place.open(1).await;
+    let log = test_store.open(1).await;
     assert_eq!(log.end_offset(), Offset(0));
     let epoch = soon(log.lead(None)).await.expect("leads");
     assert!(epoch >= ControllerEpoch(1));
@@ -76,16 +76,16 @@ async fn appends_are_read_in_order(place: &Place) {
     ));
 }
 
-async fn a_start_finds_what_was_there(place: &Place) {
+async fn a_start_finds_what_was_there(test_store: &TestStore) {
     // A restart that lost an acknowledged append would lose topics. If it continued in the old epoch, the old
     // process could still write.
-    let log = place.open(1).await;
+    let log = test_store.open(1).await;
     let before = records(&log).await;
     assert!(!before.is_empty());
     let first = lead(&log).await;
     soon(log.append(first, &[topic(500)])).await.expect("appends");
     drop(log);
-    let log = place.open(1).await;
+    let log = test_store.open(1).await;
     let mut expected = before;
     expected.push(topic(500));
     assert_eq!(records(&log).await, expected);
@@ -99,9 +99,9 @@ async fn a_start_finds_what_was_there(place: &Place) {
     assert_eq!(records(&log).await, expected);
 }
 
-async fn what_does_not_fit_is_refused(place: &Place) {
+async fn what_does_not_fit_is_refused(test_store: &TestStore) {
     // The result must be certain, so that the controller can continue with the next decision.
-    let log = place.open(1).await;
+    let log = test_store.open(1).await;
     let epoch = lead(&log).await;
     let end = log.end_offset();
     assert_eq!(soon(log.append(epoch, &[])).await, Err(AppendError::Empty));
@@ -126,9 +126,9 @@ async fn what_does_not_fit_is_refused(place: &Place) {
     assert_eq!(found[0].records[..1], most);
 }
 
-async fn a_snapshot_stands_for_what_is_behind_it(place: &Place) {
+async fn a_snapshot_stands_for_what_is_behind_it(test_store: &TestStore) {
     // Otherwise a start would replay every record since the cluster was created.
-    let log = place.open(1).await;
+    let log = test_store.open(1).await;
     let epoch = lead(&log).await;
     for round in 0..3u64 {
         let appended = soon(log.append(epoch, &[topic(2000 + round)]))
@@ -162,7 +162,7 @@ async fn a_snapshot_stands_for_what_is_behind_it(place: &Place) {
     );
     let before = replayed(&log).await;
     drop(log);
-    let log = place.open(1).await;
+    let log = test_store.open(1).await;
     assert_eq!(replayed(&log).await, before);
     assert_eq!(before.last(), Some(&topic(3002)));
     let past = MetadataPosition {
@@ -172,10 +172,10 @@ async fn a_snapshot_stands_for_what_is_behind_it(place: &Place) {
     assert!(log.write_snapshot(image(&[], past)).await.is_err());
 }
 
-async fn a_member_sees_what_another_appends(place: &Place) {
+async fn a_member_sees_what_another_appends(test_store: &TestStore) {
     // A broker that misses a change would serve old metadata until the next one.
-    let (leader, follower) = (place.open(1).await, place.open(2).await);
-    let epoch = soon(place.lead(&leader, 1)).await;
+    let (leader, follower) = (test_store.open(1).await, test_store.open(2).await);
+    let epoch = soon(test_store.lead(&leader, 1)).await;
     let seen = soon(see_controller(&follower, 1)).await;
     assert_eq!(seen.epoch, epoch);
     assert_eq!(seen.endpoint.port, 9001);
@@ -194,10 +194,10 @@ async fn a_member_sees_what_another_appends(place: &Place) {
     assert_eq!(batches(&follower).await, batches(&leader).await);
 }
 
-async fn a_deposed_controller_writes_nothing(place: &Place) {
+async fn a_deposed_controller_writes_nothing(test_store: &TestStore) {
     // Two controllers that both write would split the cluster.
-    let (old, new) = (place.open(1).await, place.open(2).await);
-    let first = soon(place.lead(&old, 1)).await;
+    let (old, new) = (test_store.open(1).await, test_store.open(2).await);
+    let first = soon(test_store.lead(&old, 1)).await;
     soon(old.append(first, &[topic(1)])).await.expect("appends");
     // a live controller is not replaced without a reason
     soon(see_controller(&new, 1)).await;
@@ -210,8 +210,8 @@ async fn a_deposed_controller_writes_nothing(place: &Place) {
         soon(new.lead(Some(stale))).await,
         Err(LeadError::Taken(_))
     ));
-    let second = if place.is_elected() {
-        soon(place.lead(&new, 2)).await
+    let second = if test_store.is_elected() {
+        soon(test_store.lead(&new, 2)).await
     } else {
         soon(new.lead(Some(first))).await.expect("takes over")
     };
@@ -220,7 +220,7 @@ async fn a_deposed_controller_writes_nothing(place: &Place) {
     let late = soon(old.append(first, &[topic(2)])).await;
     match late {
         // a controller that was silent for long has resigned, and may not know its successor yet
-        Err(AppendError::Fenced { own, current }) if place.is_elected() => {
+        Err(AppendError::Fenced { own, current }) if test_store.is_elected() => {
             assert!(own == first && (first..=second).contains(&current));
         }
         Err(AppendError::Fenced { own, current }) => assert_eq!((own, current), (first, second)),
@@ -234,11 +234,11 @@ async fn a_deposed_controller_writes_nothing(place: &Place) {
     assert_eq!(records(&new).await.last(), Some(&topic(3)));
 }
 
-async fn one_of_many_leads(place: &Place) {
+async fn one_of_many_leads(test_store: &TestStore) {
     // All standbys suspect a dead controller at the same moment.
     let mut logs = Vec::new();
-    for id in 1..=place.members_max.min(5) {
-        logs.push(place.open(id as i32).await);
+    for id in 1..=test_store.members_max.min(5) {
+        logs.push(test_store.open(id as i32).await);
     }
     for round in 0..5u64 {
         let predecessor = loop {
@@ -253,11 +253,11 @@ async fn one_of_many_leads(place: &Place) {
             }
         };
         let mut standbys: Vec<MetaLog> = logs.clone();
-        if place.is_elected()
+        if test_store.is_elected()
             && let Some(dead) = logs[0].controller().map(|known| known.controller.0)
         {
             standbys.remove(dead as usize - 1);
-            place.silence(Some(dead));
+            test_store.silence(Some(dead));
             // let the messages that it sent before arrive
             reactor::sleep(Duration::from_millis(5)).await;
         }
@@ -276,7 +276,7 @@ async fn one_of_many_leads(place: &Place) {
                 Err(LeadError::Append(error)) => panic!("{error}"),
             }
         }
-        place.silence(None);
+        test_store.silence(None);
         // A winner may have begun another epoch after somebody else's. Only the one with the highest epoch
         // leads.
         let (log, epoch) = winners
@@ -295,10 +295,10 @@ async fn one_of_many_leads(place: &Place) {
     assert!(!records(&logs[0]).await.contains(&topic(999)));
 }
 
-async fn a_controller_that_resigns_makes_room(place: &Place) {
+async fn a_controller_that_resigns_makes_room(test_store: &TestStore) {
     // A controlled shutdown must not cost the time that it takes to detect a dead controller.
-    let (leaving, other) = (place.open(1).await, place.open(2).await);
-    let epoch = soon(place.lead(&leaving, 1)).await;
+    let (leaving, other) = (test_store.open(1).await, test_store.open(2).await);
+    let epoch = soon(test_store.lead(&leaving, 1)).await;
     soon(see_controller(&other, 1)).await;
     soon(leaving.resign(epoch)).await;
     assert!(matches!(
@@ -312,7 +312,7 @@ async fn a_controller_that_resigns_makes_room(place: &Place) {
         let seen = other.controller();
         soon(other.controller_changed(seen.as_ref())).await;
     }
-    let next = soon(place.lead(&other, 2)).await;
+    let next = soon(test_store.lead(&other, 2)).await;
     assert!(next > epoch);
     soon(other.append(next, &[topic(10)])).await.expect("appends");
 }

@@ -14,9 +14,9 @@ use types::{ControllerEpoch, DirectoryId, Offset};
 use uuid::Uuid;
 
 use crate::contention::duel;
-use crate::place::{Place, batches, lead, records, run, see_controller, topic};
 use crate::server::{Server, Wire, free_port, wanted};
 use crate::suite;
+use crate::test_store::{TestStore, batches, lead, records, run, see_controller, topic};
 
 const JAR: &str = "RINGLOG_TEST_ZOOKEEPER";
 
@@ -57,9 +57,9 @@ impl ZooKeeper {
         self.server = Some(Server::start(&mut command, &dir.join("log")));
     }
 
-    fn place(&self, prefix: &str, user: Option<(&str, &str)>) -> Place {
+    fn test_store(&self, prefix: &str, user: Option<(&str, &str)>) -> TestStore {
         let port = self.port;
-        place(prefix, user, move |_| port)
+        test_store(prefix, user, move |_| port)
     }
 }
 
@@ -68,10 +68,10 @@ impl ZooKeeper {
 const SESSION: Duration = Duration::from_secs(4);
 
 /// Each member reaches its server on its own port.
-fn place(prefix: &str, user: Option<(&str, &str)>, port: impl Fn(i32) -> u16 + 'static) -> Place {
+fn test_store(prefix: &str, user: Option<(&str, &str)>, port: impl Fn(i32) -> u16 + 'static) -> TestStore {
     let prefix = prefix.to_owned();
     let user = user.map(|(name, password)| (name.to_owned(), password.to_owned()));
-    Place::new(5, move |id| StoreConfig::ZooKeeper {
+    TestStore::new(5, move |id| StoreConfig::ZooKeeper {
         zookeeper: ZooKeeperConfig {
             endpoints: vec![Endpoint {
                 host: "127.0.0.1".to_owned(),
@@ -93,12 +93,12 @@ fn zookeeper_keeps_the_contract() {
         return;
     };
     let zookeeper = ZooKeeper::start(&jar);
-    run(suite::one_member(&zookeeper.place("/one", None)));
-    run(suite::two_members(&zookeeper.place("/two", None)));
+    run(suite::one_member(&zookeeper.test_store("/one", None)));
+    run(suite::two_members(&zookeeper.test_store("/two", None)));
     run(suite::one_member(
-        &zookeeper.place("/three", Some(("ringlog", "secret"))),
+        &zookeeper.test_store("/three", Some(("ringlog", "secret"))),
     ));
-    run(duel(&zookeeper.place("/duel", None), 3, 30, true));
+    run(duel(&zookeeper.test_store("/duel", None), 3, 30, true));
 }
 
 /// The session survives the server's crash, and acknowledged appends are still there.
@@ -108,9 +108,9 @@ fn zookeeper_survives_a_crash() {
         return;
     };
     let mut zookeeper = ZooKeeper::start(&jar);
-    let place = zookeeper.place("/deep/down", None);
+    let test_store = zookeeper.test_store("/deep/down", None);
     run(async {
-        let (leader, follower) = (place.open(1).await, place.open(2).await);
+        let (leader, follower) = (test_store.open(1).await, test_store.open(2).await);
         let epoch = lead(&leader).await;
         let appending = reactor::spawn({
             let leader = leader.clone();
@@ -164,18 +164,18 @@ fn zookeeper_survives_a_crash() {
 
 /// Checks that members are registered again after their sessions have ended: another broker with the same id must be
 /// rejected.
-async fn are_registered_again(place: &Place, ids: [i32; 2]) {
+async fn are_registered_again(test_store: &TestStore, ids: [i32; 2]) {
     // A member notices the end of its session with its next keep-alive, which may come after everything else works again.
     reactor::sleep(SESSION).await;
     for id in ids {
-        soon(is_registered(place, id)).await;
+        soon(is_registered(test_store, id)).await;
     }
 }
 
-async fn is_registered(place: &Place, id: i32) {
-    let mut duplicate = place.member(id);
+async fn is_registered(test_store: &TestStore, id: i32) {
+    let mut duplicate = test_store.member(id);
     duplicate.log_dirs = vec![DirectoryId(Uuid::from_u128(77))];
-    let opened = place.try_open(&duplicate).await.map(|_| ());
+    let opened = test_store.try_open(&duplicate).await.map(|_| ());
     assert!(
         matches!(opened, Err(OpenError::DuplicateBroker { .. })),
         "{opened:?}"
@@ -209,10 +209,10 @@ fn members_continue_after_their_sessions_expire() {
     let zookeeper = ZooKeeper::start(&jar);
     let wire = Wire::to(zookeeper.port);
     let (direct, wired) = (zookeeper.port, wire.port);
-    let place = place("/ringlog", None, move |id| if id == 3 { direct } else { wired });
+    let test_store = test_store("/ringlog", None, move |id| if id == 3 { direct } else { wired });
     run(async {
-        let (leader, follower) = (place.open(1).await, place.open(2).await);
-        let witness = place.open(3).await;
+        let (leader, follower) = (test_store.open(1).await, test_store.open(2).await);
+        let witness = test_store.open(3).await;
         let first = lead(&leader).await;
         leader.append(first, &[topic(1)]).await.expect("appends");
         soon(see_controller(&follower, 1)).await;
@@ -234,7 +234,7 @@ fn members_continue_after_their_sessions_expire() {
         assert_eq!(soon(see_controller(&witness, 1)).await.epoch, first);
         soon(until(&follower, leader.end_offset())).await;
         assert_eq!(soon(see_controller(&follower, 1)).await.epoch, first);
-        are_registered_again(&place, [1, 2]).await;
+        are_registered_again(&test_store, [1, 2]).await;
 
         // Another member replaces the leader. It is fenced, and the follower reads the changes that its watch
         // missed.
@@ -260,7 +260,7 @@ fn members_continue_after_their_sessions_expire() {
             assert_eq!(soon(see_controller(log, 3)).await.epoch, second);
             assert_eq!(records(log).await, (1..50).map(topic).collect::<Vec<_>>());
         }
-        are_registered_again(&place, [1, 2]).await;
+        are_registered_again(&test_store, [1, 2]).await;
 
         // the new session's watch must work: with only the check every three seconds, each change would wait
         // for the next check
@@ -284,9 +284,9 @@ fn zookeeper_is_stopped_for_longer_than_a_session() {
         return;
     };
     let zookeeper = ZooKeeper::start(&jar);
-    let place = zookeeper.place("/ringlog", None);
+    let test_store = zookeeper.test_store("/ringlog", None);
     run(async {
-        let (leader, follower) = (place.open(1).await, place.open(2).await);
+        let (leader, follower) = (test_store.open(1).await, test_store.open(2).await);
         let epoch = lead(&leader).await;
         soon(see_controller(&follower, 1)).await;
         for number in 0..3 {
@@ -301,7 +301,7 @@ fn zookeeper_is_stopped_for_longer_than_a_session() {
             assert_eq!(soon(see_controller(&follower, 1)).await.epoch, epoch);
         }
         assert_eq!(records(&follower).await, (0..3).map(topic).collect::<Vec<_>>());
-        are_registered_again(&place, [1, 2]).await;
+        are_registered_again(&test_store, [1, 2]).await;
     });
 }
 

@@ -1,4 +1,4 @@
-//! The permissions that requests need.
+//! Authorization of requests.
 //!
 //! | act | `T-key`, `T-value`: on topic T | other subjects and global settings: on the cluster |
 //! |---|---|---|
@@ -15,8 +15,8 @@ use std::collections::BTreeSet;
 use types::AclOperation;
 
 use super::call::Call;
+use crate::authorization::{Denial, Resource};
 use crate::error::{Code, Refusal};
-use crate::permissions::{Denial, Resource};
 use crate::state::{SchemaId, Version};
 use crate::subject;
 
@@ -31,7 +31,7 @@ pub(super) enum Act {
 impl Call<'_> {
     pub fn may(&self, act: Act, subject: &str) -> bool {
         let (operation, topic) = needed(act, subject);
-        self.permissions
+        self.authorizer
             .allows(operation, topic.map_or(Resource::Cluster, Resource::Topic))
     }
 

@@ -5,11 +5,11 @@ use std::borrow::Cow;
 use serde::Serialize;
 use serde_json::json;
 
+use crate::authorization::Authorizer;
 use crate::error::{Code, Refusal};
 use crate::http::Response;
 use crate::outcome::{Change, Outcome, Server};
 use crate::parsed::Parser;
-use crate::permissions::Permissions;
 use crate::record::Record;
 use crate::record::value::to_json;
 use crate::route::{OnSubject, Operation, Options, Route};
@@ -19,7 +19,7 @@ use crate::subject;
 
 pub(super) struct Call<'a> {
     pub state: &'a State,
-    pub permissions: &'a dyn Permissions,
+    pub authorizer: &'a dyn Authorizer,
     pub options: Options,
     pub parser: Parser<'a>,
 }
@@ -53,10 +53,10 @@ impl Reply {
 
 impl State {
     /// Decides one request. The state changes only when the records of the outcome are replayed.
-    pub fn answer(&self, route: &Route, permissions: &dyn Permissions, server: &Server<'_>) -> Outcome {
+    pub fn answer(&self, route: &Route, authorizer: &dyn Authorizer, server: &Server<'_>) -> Outcome {
         let call = Call {
             state: self,
-            permissions,
+            authorizer,
             options: route.options,
             parser: Parser::new(self),
         };

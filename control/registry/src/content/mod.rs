@@ -1,4 +1,4 @@
-//! What an id stands for: a text, its references, its metadata and its rules.
+//! The content behind a schema id: a text, its references, its metadata and its rules.
 
 mod metadata;
 mod rule_set;

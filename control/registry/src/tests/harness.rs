@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
 
-use crate::{AllowAll, KnownId, Outcome, Permissions, Record, Request, Route, Server, State};
+use crate::{AllowAll, Authorizer, KnownId, Outcome, Record, Request, Route, Server, State};
 
 #[derive(Default)]
 pub struct Registry {
@@ -34,7 +34,7 @@ impl Registry {
         });
     }
 
-    pub fn outcome(&mut self, permissions: &dyn Permissions, line: &str, body: &Value) -> Outcome {
+    pub fn outcome(&mut self, authorizer: &dyn Authorizer, line: &str, body: &Value) -> Outcome {
         let (method, target) = line.split_once(' ').unwrap();
         let route = match Route::parse(&Request::new(method, target, body.to_string().as_bytes())) {
             Ok(route) => route,
@@ -48,7 +48,7 @@ impl Registry {
                 };
             }
         };
-        let outcome = self.state.answer(&route, permissions, &Server::default());
+        let outcome = self.state.answer(&route, authorizer, &Server::default());
         assert!(route.is_write() || outcome.records.is_empty());
         assert_eq!(outcome.change.is_some(), !outcome.records.is_empty());
         outcome
@@ -59,8 +59,8 @@ impl Registry {
     }
 
     /// The body of the answer, or only the code of an error.
-    pub fn send_as(&mut self, permissions: &dyn Permissions, line: &str, body: &Value) -> Value {
-        let response = self.outcome(permissions, line, body).response;
+    pub fn send_as(&mut self, authorizer: &dyn Authorizer, line: &str, body: &Value) -> Value {
+        let response = self.outcome(authorizer, line, body).response;
         let body: Value = serde_json::from_slice(&response.body).unwrap_or_default();
         if response.status < 300 {
             body

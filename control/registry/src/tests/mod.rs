@@ -1,8 +1,8 @@
 //! The rules as a client sees them. Every test ends with a check that its log, once compacted, gives the same registry.
 
+mod authorization;
 mod evolution;
 mod harness;
 mod log;
-mod permissions;
 mod references;
 mod scopes;

@@ -46,7 +46,7 @@ pub(super) fn check(
     comparison.findings
 }
 
-/// What is known about a pair of records.
+/// The state of the compatibility check for a pair of records.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Verdict {
     InProgress,

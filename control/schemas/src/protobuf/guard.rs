@@ -68,7 +68,7 @@ pub(super) fn position(text: &str, offset: usize) -> String {
     format!("line {}, column {column}", before.matches('\n').count() + 1)
 }
 
-/// What the tokens so far say about the next one.
+/// The state after the tokens so far, which the checks of the next token need.
 #[derive(Default)]
 struct Shape {
     depth: usize,

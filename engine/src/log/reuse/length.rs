@@ -10,7 +10,7 @@
 //! ```
 //! A file without a valid copy was never completed, and its segment is an ordinary one.
 //!
-//! The size of the spare follows, as a u64 at position 72. It is written once, and the files of bf762b75 lack it.
+//! The size of the spare follows, as a u64 at position 72. It is written once, and the files of 0.3.0 lack it.
 
 use std::io;
 use std::path::Path;

@@ -41,7 +41,7 @@ pub(super) fn end_mark_bytes() -> usize {
     if planted::is(Bug::EndNotMarked) { 0 } else { 12 }
 }
 
-/// What the log knows of its active segment while that has the bytes of a former one.
+/// State of an active segment while its file still has the bytes of a former segment.
 #[derive(Debug)]
 pub(crate) struct Reused {
     /// Random. Tells this use of the file from all others, and is the seed of its hashes.

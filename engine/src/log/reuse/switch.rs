@@ -124,10 +124,10 @@ impl Inner {
     }
 
     async fn begin_reuse(&self) {
-        let Some((spare, places, length)) = self.state.borrow_mut().take_spare() else {
+        let Some((spare, paths, length)) = self.state.borrow_mut().take_spare() else {
             return;
         };
-        let begun = reactor::background(move || places.begin(length)).await;
+        let begun = reactor::background(move || paths.begin(length)).await;
         let state = &mut *self.state.borrow_mut();
         state.active.tail.end_direct_write(None);
         let failure = match begun {
@@ -147,7 +147,7 @@ impl Inner {
 
 impl State {
     /// Rolls if that was put off. If the active segment is empty then, holds its file for a spare.
-    fn take_spare(&mut self) -> Option<(Spare, Places, Length)> {
+    fn take_spare(&mut self) -> Option<(Spare, SwitchPaths, Length)> {
         if let Err(error) = self.roll_if_put_off() {
             self.fail("roll", error);
             return None;
@@ -158,7 +158,7 @@ impl State {
         let journal_dir = self.journal.as_ref()?.journal.dir();
         let spare = self.spares.take()?;
         self.active.tail.hold_file();
-        let places = Places {
+        let paths = SwitchPaths {
             dir: self.dir.clone(),
             journal_dir,
             spare: spare.path.clone(),
@@ -169,7 +169,7 @@ impl State {
             life: reactor::random_u64(),
             bytes: 0,
         };
-        Some((spare, places, length))
+        Some((spare, paths, length))
     }
 
     /// After a failure the segment counts as reused, too, until the file of the length is gone. Returns the failure.
@@ -200,14 +200,14 @@ impl State {
     }
 }
 
-struct Places {
+struct SwitchPaths {
     dir: PathBuf,
     journal_dir: PathBuf,
     spare: PathBuf,
     segment: PathBuf,
 }
 
-impl Places {
+impl SwitchPaths {
     /// `None` or an error: nothing has changed. Blocking.
     fn begin(&self, length: Length) -> io::Result<Option<Begun>> {
         // Asked again, because a program may have opened the file while it waited.

@@ -21,7 +21,7 @@ pub struct UploadBatches {
     file: File,
     /// Positions of whole batches, without quarantined ranges. None is empty.
     stretches: VecDeque<Range<u64>>,
-    /// What the next batch must continue.
+    /// The state that the next batch must continue from.
     check: CheckStart,
 }
 

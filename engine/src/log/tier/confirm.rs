@@ -1,4 +1,4 @@
-//! How a log learns what the bucket has, and forgets it when tiering is switched off.
+//! How a log learns what the bucket has, and forgets it when tiered storage is switched off.
 
 use std::io;
 use std::path::Path;
@@ -14,7 +14,7 @@ use crate::log::segment::write_whole;
 use crate::log::state::State;
 use types::{Offset, Timestamp};
 
-/// What a log knows of its remote tier.
+/// A log's state in tiered storage.
 #[derive(Copy, Clone, Debug, Default)]
 pub(crate) struct Tier {
     pub(crate) part: Option<RemotePart>,
@@ -35,7 +35,7 @@ impl Log {
     }
 
     /// Records durably what a manifest or the leader has confirmed. Local retention may then delete segments below `part.end`.
-    /// Never moves the log start. Does nothing if the log has no tiering, or if a later call overtakes this one.
+    /// Never moves the log start. Does nothing if the log has no tiered storage, or if a later call overtakes this one.
     ///
     /// On a full disk only memory has the part. Only the deletion of uploaded segments can make room there, and recovery keeps
     /// the log start with an older file, too.
@@ -113,7 +113,7 @@ fn finish(dir: &Path, staged: &Path, renamed: io::Result<()>) -> io::Result<()> 
 }
 
 impl State {
-    /// If tiering is off, gives up the remote records: the log starts where the disk does. A crash repeats this.
+    /// If tiered storage is off, gives up the remote records: the log starts where the disk does. A crash repeats this.
     pub(crate) fn end_tiering_if_off(&mut self) {
         if self.config.tiering.is_some() {
             return;

@@ -6,12 +6,12 @@
 //! ```
 //!
 //! The leader deletes remote records below the log start. So only retention of the whole log, DeleteRecords, the leader's
-//! log start, and the end of tiering raise it. Recovery and local retention raise only the local log start.
+//! log start, and the end of tiered storage raise it. Recovery and local retention raise only the local log start.
 //!
 //! | file | content |
 //! |---|---|
 //! | `remote_part` | what the bucket has, and the file that remembers it |
-//! | `confirm` | how the log learns that, and forgets it when tiering is switched off |
+//! | `confirm` | how the log learns that, and forgets it when tiered storage is switched off |
 //! | `expiry` | which segments the local limits remove, and which the whole log's limits remove |
 //! | `upload`, `batches` | the next segment to upload |
 //! | `bootstrap` | a log that starts at the tiered end |

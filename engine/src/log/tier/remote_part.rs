@@ -29,7 +29,7 @@ use types::{Offset, Timestamp};
 
 const MAGIC: &[u8; 8] = b"RNGLOGT1";
 
-/// What a manifest has confirmed: the bucket has all records from the log start up to `end`.
+/// The part of a log that a manifest has confirmed: the bucket has all records from the log start up to `end`.
 #[derive(Copy, Clone, Debug, PartialEq, Eq)]
 pub struct RemotePart {
     /// The tiered end: the offset after the last uploaded record.

@@ -84,7 +84,7 @@ impl Log {
     }
 
     /// The first closed segment that has batches at or after `from`, if it ends at or below the last stable offset. Syncs the
-    /// segment if it is above the recovery point. Also serves logs without tiering, for their backup.
+    /// segment if it is above the recovery point. Also serves logs without tiered storage, for their backup.
     ///
     /// The caller must ask [`Log::still_has`] after it has read the batches.
     ///

@@ -1,4 +1,4 @@
-//! GSSAPI: logins with Kerberos.
+//! GSSAPI: authentication with Kerberos.
 //!
 //! [`Negotiation`](negotiation::Negotiation) has the rules of the exchange. The cryptography is the work of the system's
 //! library, which may wait for other machines: [`Work`] does it while the connection serves nobody else.

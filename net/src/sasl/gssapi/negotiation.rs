@@ -43,7 +43,7 @@ enum Stage {
     Ended,
 }
 
-/// What follows from a result.
+/// The negotiation's reaction to a result of the library.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Reaction {
     Challenge(Bytes),
@@ -126,7 +126,7 @@ mod tests {
         }
     }
 
-    /// Breaks in production: nobody logs in with Kerberos.
+    /// Breaks in production: nobody authenticates with Kerberos.
     #[test]
     fn the_messages_have_the_order_of_rfc_4752() {
         let mut negotiation = Negotiation::default();
@@ -156,7 +156,7 @@ mod tests {
         assert!(negotiation.handle_done(Done::Wrapped(bytes(b"c"))).is_ok());
     }
 
-    /// Breaks in production: a client is logged in before it has proved who it is, or it waits for encrypted answers.
+    /// Breaks in production: a client is authenticated before it has proved who it is, or it waits for encrypted answers.
     #[test]
     fn messages_out_of_order_and_other_protections_are_refused() {
         let known = || {

@@ -76,7 +76,7 @@ impl PrincipalToLocal {
         })
     }
 
-    /// `None`: the client may not log in.
+    /// `None`: the client may not authenticate.
     pub fn apply(&self, principal: &str) -> Option<String> {
         let (name, realm) = principal.split_once('@')?;
         let mut parts = vec![realm];

@@ -2,8 +2,8 @@
 //!
 //! ```text
 //! client   n,[a=user],^Aauth=Bearer TOKEN^A[KEY=VALUE^A]...^A
-//! server   nothing, and the client is logged in; or {"status":"invalid_token"}
-//! client   ^A, after which the login fails
+//! server   nothing, and the client is authenticated; or {"status":"invalid_token"}
+//! client   ^A, after which authentication fails
 //! ```
 
 mod message;

@@ -7,7 +7,7 @@ use crate::sasl::exchange::{Credentials, Denied, InvalidToken, Progress};
 
 #[derive(Debug, Default)]
 pub struct OAuthBearerServer {
-    /// The client has been told so, and must confirm it before the login fails.
+    /// The client has been told so, and must confirm it before authentication fails.
     refused: Option<InvalidToken>,
 }
 
@@ -44,7 +44,7 @@ mod tests {
     use crate::sasl::exchange::tests::{OneUser, TOKEN_ENDS};
 
     #[test]
-    fn a_good_token_logs_in_at_once() {
+    fn a_good_token_authenticates_at_once() {
         let alice = OneUser::new("alice", "good");
         let take = |message: &str| OAuthBearerServer::default().take_token(message.as_bytes(), &alice);
         let done = Progress::Done {

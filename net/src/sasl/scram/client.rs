@@ -145,8 +145,8 @@ mod tests {
         assert_eq!(client.verify(b"e=other-error"), Err(ScramError::Malformed));
     }
 
-    /// Logs in with a message that `change` has changed. Returns the server's first message, and the result.
-    fn log_in(user: &str, password: &str, change: impl Fn(String) -> String) -> (String, bool) {
+    /// Authenticates with a message that `change` has changed. Returns the server's first message, and the result.
+    fn authenticate(user: &str, password: &str, change: impl Fn(String) -> String) -> (String, bool) {
         let users = OneUser::new("a,b=c", "pässwörd");
         let mut client = ScramClient::new(ScramHash::Sha512, user, password, "abc".to_owned());
         let mut server = ScramServer::new(ScramHash::Sha512, "def".to_owned());
@@ -160,11 +160,11 @@ mod tests {
         (server_first, is_in)
     }
 
-    /// Breaks in production: a user cannot log in, or somebody else can.
+    /// Breaks in production: a user cannot authenticate, or somebody else can.
     #[test]
-    fn only_the_right_password_logs_in() {
-        assert!(log_in("a,b=c", "pässwörd", |last| last).1);
-        assert!(!log_in("a,b=c", "passwörd", |last| last).1);
+    fn only_the_right_password_authenticates() {
+        assert!(authenticate("a,b=c", "pässwörd", |last| last).1);
+        assert!(!authenticate("a,b=c", "passwörd", |last| last).1);
         let changes: [(&str, &str); 4] = [
             ("r=abc", "r=abd"),
             ("c=biws", "c=eSws"),
@@ -173,7 +173,7 @@ mod tests {
         ];
         for (from, to) in changes {
             assert!(
-                !log_in("a,b=c", "pässwörd", |last| last.replace(from, to)).1,
+                !authenticate("a,b=c", "pässwörd", |last| last.replace(from, to)).1,
                 "{to}"
             );
         }
@@ -182,22 +182,22 @@ mod tests {
     /// Breaks in production: anybody finds out which users exist.
     #[test]
     fn unknown_users_look_like_wrong_passwords() {
-        let (first, is_in) = log_in("nobody", "pässwörd", |last| last);
+        let (first, is_in) = authenticate("nobody", "pässwörd", |last| last);
         assert!(!is_in);
         assert_eq!(
             first,
-            log_in("nobody", "x", |last| last).0,
+            authenticate("nobody", "x", |last| last).0,
             "the salt must not change"
         );
         let salt = |first: &str| first.split(',').nth(1).map(str::to_owned);
-        assert_ne!(salt(&first), salt(&log_in("somebody", "x", |last| last).0));
+        assert_ne!(salt(&first), salt(&authenticate("somebody", "x", |last| last).0));
     }
 
-    /// Breaks in production: a token logs in as another user, or for ever, or its id works like a user's name.
+    /// Breaks in production: a token authenticates as another user, or for ever, or its id works like a user's name.
     #[test]
-    fn a_token_logs_in_as_its_owner() {
+    fn a_token_authenticates_as_its_owner() {
         let users = OneUser::new("alice", "hmac");
-        let log_in = |mut client: ScramClient| {
+        let authenticate = |mut client: ScramClient| {
             let mut server = ScramServer::new(ScramHash::Sha256, "def".to_owned());
             let server_first = challenge(&mut server, &client.first(), &users);
             let last = client.prove(server_first.as_bytes()).unwrap();
@@ -212,9 +212,9 @@ mod tests {
             ends: Some(TOKEN_ENDS),
             token_id: Some(TOKEN.to_owned()),
         };
-        assert_eq!(log_in(client(TOKEN).with_token()), Some(owner));
-        assert_eq!(log_in(client("alice").with_token()), None);
-        assert_eq!(log_in(client(TOKEN)), None);
+        assert_eq!(authenticate(client(TOKEN).with_token()), Some(owner));
+        assert_eq!(authenticate(client("alice").with_token()), None);
+        assert_eq!(authenticate(client(TOKEN)), None);
     }
 
     /// librdkafka before 2.6.1 repeats its part of the nonce. Distributions still ship it.

@@ -11,7 +11,7 @@ pub const ITERATIONS_MIN: u32 = 4096;
 /// The most that Kafka stores.
 pub const ITERATIONS_MAX: u32 = 16384;
 
-/// What a server knows of a password.
+/// The keys that a server derives from a password.
 #[derive(Clone, PartialEq, Eq)]
 pub struct ScramKeys {
     /// The hash of the key with which the client signs.

@@ -26,7 +26,7 @@ struct Challenged {
     client_first: String,
     server_first: String,
     credential: ScramCredential,
-    /// Who the client becomes. `None`: the credential is invented.
+    /// The identity that the client authenticates as. `None`: the credential is invented.
     identity: Option<Identity>,
 }
 

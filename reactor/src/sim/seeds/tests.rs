@@ -13,7 +13,7 @@ const ENDLESS: u64 = 51;
 
 /// Its bug is the first seed that fails with it. That seed is slow, so that later ones fail earlier.
 struct Toy<const SEED_MAX_MS: u64>;
-type Patient = Toy<600_000>;
+type LongTimeout = Toy<600_000>;
 
 impl<const SEED_MAX_MS: u64> Simulation for Toy<SEED_MAX_MS> {
     type Figures = ();
@@ -58,14 +58,17 @@ fn lost() -> Violation {
 
 #[test]
 fn a_hunt_names_the_lowest_seed() {
-    assert_eq!(find::<Patient>(7, 30), Hunted::Found(7, lost()));
-    assert_eq!(find::<Patient>(30, 30), Hunted::Missed);
+    assert_eq!(find::<LongTimeout>(7, 30), Hunted::Found(7, lost()));
+    assert_eq!(find::<LongTimeout>(30, 30), Hunted::Missed);
 }
 
 /// Otherwise a real bug that only a hunt meets would stay unknown.
 #[test]
 fn a_hunt_reports_a_seed_that_fails_without_the_bug() {
-    assert_eq!(find::<Patient>(45, 49), Hunted::FailsWithoutBug(BROKEN, lost()));
+    assert_eq!(
+        find::<LongTimeout>(45, 49),
+        Hunted::FailsWithoutBug(BROKEN, lost())
+    );
 }
 
 #[test]
@@ -74,7 +77,7 @@ fn panics_differing_runs_and_endless_seeds_are_failures() {
         let failed = failed.into_iter();
         failed.map(|(seed, found)| (seed, found.invariant)).collect()
     };
-    let failed = run_many::<Patient>(PANICS..=DIFFERS, None, 10).failed;
+    let failed = run_many::<LongTimeout>(PANICS..=DIFFERS, None, 10).failed;
     assert_eq!(failed[0].1.text, "out of bounds");
     assert_eq!(invariants(failed), [(PANICS, NO_PANIC), (DIFFERS, DETERMINISM)]);
     let failed = run_many::<Toy<10>>(ENDLESS..=ENDLESS, None, 10).failed;

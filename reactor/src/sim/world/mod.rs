@@ -10,8 +10,8 @@
 //! are for clients.
 
 mod config;
+mod context;
 mod faults;
-mod place;
 mod process;
 mod schedule;
 mod thread;
@@ -29,7 +29,7 @@ use process::Process;
 use thread::Thread;
 
 pub use config::WorldConfig;
-pub(crate) use place::Place;
+pub(crate) use context::ProcessContext;
 pub use process::Ended;
 pub use schedule::Stuck;
 pub(crate) use thread::{SimThread, start_thread};

@@ -5,7 +5,7 @@ use std::future::Future;
 use std::rc::Rc;
 
 use super::World;
-use super::place::{Place, SignalBell};
+use super::context::{ProcessContext, SignalBell};
 use super::thread::Thread;
 use crate::signal::Signal;
 use crate::sim::config::{Halt, SimConfig};
@@ -41,7 +41,7 @@ impl World {
         self.net.power_back(host);
         let process = ProcessId(self.next_process.get());
         self.next_process.set(process.0 + 1);
-        let place = Place {
+        let context = ProcessContext {
             net: self.net.clone(),
             host,
             process,
@@ -50,17 +50,17 @@ impl World {
             bell: Rc::default(),
         };
         let (seed, boot) = (self.random_u64(), self.begin(host));
-        let thread = Thread::new(self.disk(host), seed, place.clone(), "main", main, None);
+        let thread = Thread::new(self.disk(host), seed, context.clone(), "main", main, None);
         let thread = thread.expect("the real machine has a descriptor for every simulated thread");
         self.threads.borrow_mut().push(Rc::new(thread));
         let entry = Process {
-            name: place.name,
+            name: context.name,
             host,
             boot,
             is_paused: false,
             ended: None,
-            started_threads: place.started_threads,
-            bell: place.bell,
+            started_threads: context.started_threads,
+            bell: context.bell,
         };
         self.processes.borrow_mut().insert(process, entry);
         self.note(&format!("process {} starts: {name}", process.0));
@@ -178,7 +178,7 @@ impl World {
             let mut threads = self.threads.borrow_mut();
             let (threads_of_process, others) = threads
                 .drain(..)
-                .partition(|thread| thread.place.process == process);
+                .partition(|thread| thread.context.process == process);
             *threads = others;
             threads_of_process
         };

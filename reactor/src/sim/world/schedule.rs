@@ -94,9 +94,9 @@ impl World {
         let hosts = self.hosts.borrow();
         let processes = self.processes.borrow();
         for (index, thread) in self.threads.borrow().iter().enumerate() {
-            let place = &thread.place;
+            let context = &thread.context;
             if processes
-                .get(&place.process)
+                .get(&context.process)
                 .is_none_or(|process| process.is_paused)
             {
                 continue;
@@ -109,7 +109,7 @@ impl World {
                     None => continue,
                 }
             };
-            let possible_ns = wanted_ns.max(hosts[place.host.0].busy_until_ns);
+            let possible_ns = wanted_ns.max(hosts[context.host.0].busy_until_ns);
             if possible_ns <= now_ns {
                 look.runnable.push(index);
             } else {
@@ -120,7 +120,7 @@ impl World {
 
     fn run_thread(&self, index: usize) -> Result<(), Stuck> {
         let thread = self.threads.borrow()[index].clone();
-        let (process, host) = (thread.place.process, thread.place.host);
+        let (process, host) = (thread.context.process, thread.context.host);
         let boot = self.processes.borrow()[&process].boot;
         let disk = self.disk(host);
         disk.machine().enter(boot, self.now_ns.get());
@@ -132,7 +132,7 @@ impl World {
             machine.halted
         };
         self.polls.set(self.polls.get() + polls);
-        self.adopt(&thread.place.started_threads);
+        self.adopt(&thread.context.started_threads);
         match halted {
             Some(halt) => self.halt(host, process, halt),
             None if is_done && thread.is_first => {

@@ -9,7 +9,7 @@ use std::rc::Rc;
 use std::sync::{Arc, Mutex};
 use std::task::{Context, Poll, Waker};
 
-use super::place::Place;
+use super::context::ProcessContext;
 use crate::core::{self, Core};
 use crate::driver::Driver as AnyDriver;
 use crate::oneshot;
@@ -23,7 +23,7 @@ use crate::task::Header;
 type Main = Pin<Box<dyn Future<Output = ()>>>;
 
 pub(crate) struct Thread {
-    pub(super) place: Place,
+    pub(super) context: ProcessContext,
     pub(super) core: Rc<Core>,
     /// The first thread of its process. The process ends with it.
     pub(super) is_first: bool,
@@ -56,7 +56,7 @@ pub(crate) fn start_thread(
     name: &str,
     main: impl Future<Output = ()> + 'static,
 ) -> io::Result<(SimThread, oneshot::Receiver<()>)> {
-    let Some(place) = driver.place() else {
+    let Some(context) = driver.context() else {
         return Err(crate::driver::sim_only(
             "threads are simulated in a sim::World only",
         ));
@@ -65,13 +65,13 @@ pub(crate) fn start_thread(
     let thread = Thread::new(
         driver.disk().clone(),
         driver.random_u64(),
-        place.clone(),
+        context.clone(),
         name,
         main,
         Some(end_sender),
     )?;
     let handle = SimThread(thread.outcome.clone());
-    place.started_threads.borrow_mut().push(Rc::new(thread));
+    context.started_threads.borrow_mut().push(Rc::new(thread));
     Ok((handle, end))
 }
 
@@ -79,7 +79,7 @@ impl Thread {
     pub(super) fn new(
         disk: SimDisk,
         seed: u64,
-        place: Place,
+        context: ProcessContext,
         name: &str,
         main: impl Future<Output = ()> + 'static,
         end_sender: Option<oneshot::Sender<()>>,
@@ -87,16 +87,16 @@ impl Thread {
         let remote = Arc::new(Remote::new()?);
         let is_first = end_sender.is_none();
         let core = Core::new(
-            format!("{}/{name}", place.name),
+            format!("{}/{name}", context.name),
             remote.clone(),
-            AnyDriver::Sim(Rc::new(Driver::in_world(disk, seed, place.clone()))),
+            AnyDriver::Sim(Rc::new(Driver::in_world(disk, seed, context.clone()))),
             Budget::new(0),
         );
         let header = Header::new(Key::NONE, remote);
         let waker = Waker::from(header.clone());
         waker.wake_by_ref();
         Ok(Thread {
-            place,
+            context,
             core,
             is_first,
             main: RefCell::new(Some(Box::pin(main))),

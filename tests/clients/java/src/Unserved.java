@@ -22,7 +22,7 @@ import org.apache.kafka.common.resource.PatternType;
 import org.apache.kafka.common.resource.ResourcePattern;
 import org.apache.kafka.common.resource.ResourceType;
 
-/** What Java's clients are told when they ask for what the broker does not have. usage: Unserved HOST:PORT */
+/** The errors that Java's clients get for features that the broker lacks. usage: Unserved HOST:PORT */
 public final class Unserved {
     private static Admin admin;
 

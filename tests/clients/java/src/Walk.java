@@ -167,7 +167,7 @@ public final class Walk {
             new AccessControlEntry("User:*", "*", AclOperation.ALL, AclPermissionType.DENY));
     }
 
-    /** What a client without permissions has got, or null if it was only refused. */
+    /** The data that an unauthorized client has got, or null if it was only refused. */
     private String obtained(ApiMessageType type, ByteBuffer body) {
         Set<Short> errors = new TreeSet<>();
         collectErrors(type.responseSchemas()[version].read(body), errors);

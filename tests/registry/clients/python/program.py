@@ -22,7 +22,7 @@ BOOTSTRAP, URL, STEP, PATH = sys.argv[1:]
 SCHEMAS = Path(__file__).resolve().parents[1] / "schemas"
 RECORDS = json.loads((SCHEMAS / "records.json").read_text(encoding="utf-8"))
 FORMATS, WRITERS = ["avro", "json", "protobuf"], ["python", "go", "node"]
-PATIENCE_SECONDS = 150
+TIMEOUT_SECONDS = 150
 
 
 @contextmanager
@@ -37,7 +37,7 @@ def case(name):
 
 def new_client(**settings):
     """It has nothing in its cache."""
-    return SchemaRegistryClient({"url": URL, "timeout": PATIENCE_SECONDS, **settings})
+    return SchemaRegistryClient({"url": URL, "timeout": TIMEOUT_SECONDS, **settings})
 
 
 def refusal(action):
@@ -84,7 +84,7 @@ def write(kind):
         assert new_client().get_versions(subject) == [1, 2]
         for value in values:
             producer.produce(topic, value, partition=0)
-        assert producer.flush(PATIENCE_SECONDS) == 0
+        assert producer.flush(TIMEOUT_SECONDS) == 0
 
     with case(f"{kind}: an incompatible schema is refused"):
         error = refusal(lambda: serialize(kind, "refused", context))
@@ -105,7 +105,7 @@ def read():
     consumer = Consumer({"bootstrap.servers": BOOTSTRAP, "group.id": "python", "enable.auto.commit": False})
     topics = {f"{writer}-{kind}": [] for kind in FORMATS for writer in WRITERS}
     consumer.assign([TopicPartition(topic, 0, 0) for topic in topics])
-    for record in consumer.consume(2 * len(topics), PATIENCE_SECONDS):
+    for record in consumer.consume(2 * len(topics), TIMEOUT_SECONDS):
         topics[record.topic()].append(record.value())
     consumer.close()
     for topic, values in topics.items():

@@ -13,7 +13,7 @@ use super::checksums::Client;
 use crate::bucket::{BucketError, OpenError};
 
 /// How long a request waits for one of the others to end.
-const TURN_PATIENCE: Duration = Duration::from_secs(60);
+const QUEUE_TIMEOUT: Duration = Duration::from_secs(60);
 /// They only resolve host names.
 const BLOCKING_THREADS_MAX: usize = 2;
 
@@ -101,7 +101,7 @@ impl Worker {
         &self,
         request: impl Future<Output = Result<T, BucketError>> + Send + 'static,
     ) -> Result<Running<T>, BucketError> {
-        let Ok(Ok(turn)) = reactor::timeout(TURN_PATIENCE, self.turns.clone().acquire_owned()).await else {
+        let Ok(Ok(turn)) = reactor::timeout(QUEUE_TIMEOUT, self.turns.clone().acquire_owned()).await else {
             return Err(BucketError::Unavailable(
                 "too many earlier requests have not ended".to_owned(),
             ));

@@ -16,7 +16,7 @@ fn with_bucket(root: &Path, story: impl AsyncFnOnce(Bucket)) {
 fn a_directory_passes_the_probe_and_keeps_nothing_of_it() {
     let root = tempfile::tempdir().unwrap();
     with_bucket(root.path(), async |bucket| {
-        assert_eq!(bucket.probe_conditions("c/probes/1").await, Ok(()));
+        assert_eq!(bucket.probe_conditional_writes("c/probes/1").await, Ok(()));
         assert_eq!(bucket.list_folders("").await, Ok(vec![]));
     });
 }

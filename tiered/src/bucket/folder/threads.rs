@@ -12,7 +12,7 @@ const THREAD_COUNT: usize = 4;
 /// When the queue is full, callers wait.
 const QUEUE_MAX: usize = 256;
 const FULL_RETRY: Duration = Duration::from_millis(5);
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 type Job = Box<dyn FnOnce() + Send>;
 
@@ -55,7 +55,7 @@ impl Threads {
             }
             answered.await
         };
-        match reactor::timeout(PATIENCE, done).await {
+        match reactor::timeout(TIMEOUT, done).await {
             Ok(Ok(result)) => result,
             Ok(Err(_)) | Err(_) => Err(BucketError::Unavailable(
                 "the file system does not answer".to_owned(),

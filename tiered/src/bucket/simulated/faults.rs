@@ -23,7 +23,7 @@ pub struct Faults {
     pub late_max: Duration,
 }
 
-/// What happens to one request.
+/// The simulated outcome of one request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Fate {
     Answered,

@@ -16,7 +16,7 @@ fn run(test: impl AsyncFnOnce(SimulatedBucket)) {
 
 /// Breaks in production: the simulation passes with a store that is kinder than S3.
 #[test]
-fn conditions_and_folders_behave_as_in_s3() {
+fn conditional_writes_and_folders_behave_as_in_s3() {
     run(async |store| {
         let bucket = store.connect(0);
         let first = bucket.put_if("a/1/x", VALUE, Condition::Absent).await.unwrap();

@@ -75,7 +75,7 @@ fn the_sweep_deletes_what_the_garbage_cannot_hold() {
     assert_eq!(world.objects.len(), 1);
 }
 
-/// Breaks in production: the objects stay after tiering is switched off, or the log has a hole when it is on again.
+/// Breaks in production: the objects stay after tiered storage is switched off, or the log has a hole when it is on again.
 #[test]
 fn switching_off_empties_the_list_and_a_new_one_can_begin() {
     let mut world = uploaded(300);
@@ -93,7 +93,7 @@ fn switching_off_empties_the_list_and_a_new_one_can_begin() {
     );
 }
 
-/// Breaks in production: offsets that an unclean leader has given out again are deleted when tiering is switched on.
+/// Breaks in production: offsets that an unclean leader has given out again are deleted when tiered storage is switched on.
 #[test]
 fn the_log_start_of_an_earlier_history_deletes_nothing() {
     // With the higher start, the list is empty before the switch.

@@ -14,7 +14,7 @@ use crate::visit::Visit;
 pub const ANSWER_BYTES_MAX: usize = 4 << 20;
 /// A broker reads the next request of a throttled user late, and a download should outlast that.
 const TIMEOUT: Duration = Duration::from_secs(60);
-/// Long enough for the next request of a search or the next click, which then need no new login.
+/// Long enough for the next request of a search or the next click, which then need not authenticate again.
 const SPARE_TIME: Duration = Duration::from_secs(20);
 
 #[derive(Clone)]

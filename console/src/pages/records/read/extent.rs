@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::time::Duration;
 
-use cli::{Place, Ranges};
+use cli::{OffsetTarget, Ranges};
 use client::{AskError, Cluster, Isolation, OffsetSpec, Topic};
 use futures_util::future::{join_all, try_join};
 
@@ -19,7 +19,7 @@ pub struct Extent {
     pub topic: Topic,
     /// All that the query names.
     pub partitions: Vec<i32>,
-    /// Of the partitions that have answered.
+    /// Offset ranges of the partitions that have answered.
     pub logs: BTreeMap<i32, Log>,
 }
 
@@ -36,12 +36,12 @@ pub struct Log {
 impl Extent {
     /// For a page, which shows what the other leaders have rather than wait for one that hangs.
     pub async fn at_a_glance(cluster: &Cluster, query: &Query) -> Result<Extent, AskError> {
-        Extent::ask(cluster, query, cluster.broker_patience(), &BTreeMap::new()).await
+        Extent::ask(cluster, query, cluster.broker_timeout(), &BTreeMap::new()).await
     }
 
     /// Like [`Extent::at_a_glance`], but a log whose end has not moved keeps its start.
     pub async fn again(&self, cluster: &Cluster, query: &Query) -> Result<Extent, AskError> {
-        Extent::ask(cluster, query, cluster.broker_patience(), &self.logs).await
+        Extent::ask(cluster, query, cluster.broker_timeout(), &self.logs).await
     }
 
     /// For a result that needs each of its partitions.
@@ -52,7 +52,7 @@ impl Extent {
     async fn ask(
         cluster: &Cluster,
         query: &Query,
-        patience: Duration,
+        timeout: Duration,
         known: &BTreeMap<i32, Log>,
     ) -> Result<Extent, AskError> {
         let mut pauses = PAUSES_MS.into_iter();
@@ -62,7 +62,7 @@ impl Extent {
                 Some(partition) => vec![topic.partition(partition)?.index],
                 None => topic.indexes(),
             };
-            let ends = offsets(cluster, &topic, &partitions, OffsetSpec::Latest, patience).await?;
+            let ends = offsets(cluster, &topic, &partitions, OffsetSpec::Latest, timeout).await?;
             // A broker tells the end of an idle log without opening it, but not its other offsets.
             let unmoved = |partition: &i32| {
                 let end = *ends.offsets.get(partition)?;
@@ -73,7 +73,7 @@ impl Extent {
                 .keys()
                 .filter(|partition| unmoved(partition).is_none());
             let moved: Vec<i32> = moved.copied().collect();
-            let ask = |spec| offsets(cluster, &topic, &moved, spec, patience);
+            let ask = |spec| offsets(cluster, &topic, &moved, spec, timeout);
             let (starts, stables) = try_join(ask(OffsetSpec::Earliest), ask(OffsetSpec::LastStable)).await?;
             if (starts.is_changing || stables.is_changing || ends.is_changing)
                 && let Some(ms) = pauses.next()
@@ -107,14 +107,14 @@ impl Extent {
             .collect()
     }
 
-    /// The offsets of a place. A partition whose leader does not tell its offset counts as unavailable from now on.
-    pub async fn locate(&mut self, cluster: &Cluster, place: Place) -> Result<Positions, AskError> {
+    /// The offsets of a target. A partition whose leader does not tell its offset counts as unavailable from now on.
+    pub async fn locate(&mut self, cluster: &Cluster, target: OffsetTarget) -> Result<Positions, AskError> {
         let all_at = |offset| self.logs.keys().map(|partition| (*partition, offset)).collect();
-        let found: Positions = match place {
-            Place::Earliest => all_at(0),
-            Place::Offset(offset) => all_at(offset),
-            Place::Latest | Place::Last(_) => self.ends(),
-            Place::Time(ms) => {
+        let found: Positions = match target {
+            OffsetTarget::Earliest => all_at(0),
+            OffsetTarget::Offset(offset) => all_at(offset),
+            OffsetTarget::Latest | OffsetTarget::Last(_) => self.ends(),
+            OffsetTarget::Time(ms) => {
                 let partitions: Vec<i32> = self.logs.keys().copied().collect();
                 // negative times have other meanings in the protocol
                 let spec = OffsetSpec::AtTimestamp(ms.max(0));
@@ -188,13 +188,13 @@ async fn offsets(
     topic: &Topic,
     partitions: &[i32],
     spec: OffsetSpec,
-    patience: Duration,
+    timeout: Duration,
 ) -> Result<Listed, AskError> {
     let leader_of = |partition: i32| topic.leader(partition).ok();
     let leaders: BTreeSet<i32> = partitions.iter().copied().filter_map(leader_of).collect();
     // Without its only leader a page has nothing to show.
-    let patience = if leaders.len() > 1 {
-        patience
+    let timeout = if leaders.len() > 1 {
+        timeout
     } else {
         cluster.timeout()
     };
@@ -203,7 +203,7 @@ async fn offsets(
             leader_of(partition) == Some(leader) && partitions.binary_search(&partition).is_ok()
         };
         let asking = cluster.offsets_now(std::slice::from_ref(topic), is_wanted, spec);
-        reactor::timeout(patience, asking).await
+        reactor::timeout(timeout, asking).await
     };
     let mut listed = Listed::default();
     for answer in join_all(leaders.into_iter().map(ask)).await.into_iter().flatten() {

@@ -22,7 +22,7 @@ use crate::failure::Failure;
 use crate::pages::records::turns::{self, Purpose};
 
 /// How long a page waits for a leader that is gone, or for the user's quota. A download waits longer.
-const VIEW_PATIENCE: Duration = Duration::from_secs(10);
+const VIEW_TIMEOUT: Duration = Duration::from_secs(10);
 const RETRY_PAUSE: Duration = Duration::from_millis(100);
 const FIRST_FETCH_BYTES: Range<usize> = 16 << 10..256 << 10;
 
@@ -102,9 +102,9 @@ impl Scan {
         let Some(mut fetching) = self.ahead.take() else {
             return Ok(Vec::new());
         };
-        let patience = self.patience();
-        let answer = reactor::timeout(patience, &mut fetching.task).await;
-        let mut answer = answer.unwrap_or(Err(ClientError::Timeout(patience).into()));
+        let timeout = self.fetch_timeout();
+        let answer = reactor::timeout(timeout, &mut fetching.task).await;
+        let mut answer = answer.unwrap_or(Err(ClientError::Timeout(timeout).into()));
         let mut turn = None;
         if let Err(AskError::Connection(ClientError::Lost(LostConnection::Frame(_)))) = answer {
             turn = Some(Rc::new(turns::large_batch(self.purpose).await?));
@@ -151,9 +151,9 @@ impl Scan {
         Ok(pieces)
     }
 
-    fn patience(&self) -> Duration {
+    fn fetch_timeout(&self) -> Duration {
         match self.purpose {
-            Purpose::View => VIEW_PATIENCE,
+            Purpose::View => VIEW_TIMEOUT,
             Purpose::Download => self.connections.0.timeout(),
         }
     }
@@ -193,8 +193,8 @@ impl Scan {
             .as_ref()
             .is_some_and(|error| !error.is_retriable() && !is_deleted);
         let is_timeout = matches!(trouble, Some(AskError::Connection(ClientError::Timeout(_))));
-        if is_final || is_timeout || reactor::now().saturating_since(since) > self.patience() {
-            return Err(trouble.unwrap_or(ClientError::Timeout(self.patience()).into()));
+        if is_final || is_timeout || reactor::now().saturating_since(since) > self.fetch_timeout() {
+            return Err(trouble.unwrap_or(ClientError::Timeout(self.fetch_timeout()).into()));
         }
         reactor::sleep(RETRY_PAUSE).await;
         let cluster = &self.connections.0;

@@ -32,7 +32,7 @@ pub(in crate::group) struct ConsumerGroup {
     targets: BTreeMap<Arc<str>, TopicPartitions>,
     patterns: BTreeMap<Arc<str>, ResolvedPattern>,
     static_members: BTreeMap<String, Arc<str>>,
-    /// Of consumer groups only: members of other groups can have the same partition or task.
+    /// The owner of each partition, in consumer groups only: members of other groups can have the same partition or task.
     owners: HashMap<(Uuid, i32), Arc<str>>,
     share_partitions: SharePartitions,
     topology: Option<Topology>,

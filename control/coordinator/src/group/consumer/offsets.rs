@@ -39,7 +39,7 @@ impl MayCommit {
     }
 }
 
-/// Who commits, according to the request.
+/// The member that commits, according to the request.
 pub(in crate::group) struct Committer<'a> {
     pub(in crate::group) member_id: &'a str,
     pub(in crate::group) instance_id: Option<&'a str>,

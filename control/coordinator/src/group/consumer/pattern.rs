@@ -34,7 +34,7 @@ pub(super) fn forget_unused(group: &mut ModernGroup) -> bool {
     has_some
 }
 
-/// Finds the topics of all patterns of the group, if one is new, or topics or permissions have changed. Returns whether
+/// Finds the topics of all patterns of the group, if one is new, or topics or ACLs have changed. Returns whether
 /// the subscriptions have changed.
 ///
 /// As in Kafka, a pattern matches the topics that the asking member may describe, also for other members with this

@@ -99,7 +99,7 @@ pub(in crate::group) fn set(group: &mut ModernGroup, now: Now, mut targets: Targ
     })));
 }
 
-/// What a member subscribes to: topic names and a pattern.
+/// The subscription of a member: topic names and a pattern.
 type Subscription<'a> = (&'a BTreeSet<String>, Option<&'a Arc<str>>);
 
 fn subscribers(

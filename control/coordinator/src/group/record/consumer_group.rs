@@ -29,9 +29,9 @@ pub enum ConsumerGroupRecord {
     /// The epoch of a member, and the partitions that it may have now.
     Current(Arc<str>, Option<CurrentAssignment>),
     Pattern(Arc<str>, Option<ResolvedPattern>),
-    /// Of share groups only.
+    /// Only share groups have this record.
     SharePartitions(Option<SharePartitions>),
-    /// Of streams groups only.
+    /// Only streams groups have this record.
     Topology(Option<Topology>),
 }
 
@@ -40,7 +40,7 @@ pub struct GroupEpoch {
     pub epoch: i32,
     /// Changes with the subscribed topics and their partitions. 0: unknown.
     pub metadata_hash: i64,
-    /// Of streams groups only: the settings that the assignment depends on.
+    /// The settings that the assignment depends on. Only streams groups have them.
     pub assignment_configs: Vec<(String, String)>,
 }
 

@@ -7,7 +7,7 @@ use super::consumer_group::{ConsumerMember, CurrentAssignment, GroupEpoch, Membe
 use super::partitions::{self, AssignedPartitions, AssignedTopic, TopicPartitions};
 use crate::group::streams::task::{self, Role};
 
-/// What a member of a streams group has more than a consumer.
+/// The fields that a member of a streams group has in addition to those of a consumer.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
 pub struct StreamsMember {
     pub topology_epoch: i32,

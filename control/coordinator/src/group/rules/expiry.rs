@@ -121,7 +121,7 @@ fn expire(coordinator: &mut GroupCoordinator, id: &Arc<str>) {
     }
 }
 
-/// What a sweep has to know of a group.
+/// The facts about a group that an expiry sweep needs.
 struct Upkeep<'a> {
     expires: Expires,
     is_subscribed_to: Box<dyn Fn(&str) -> bool + 'a>,

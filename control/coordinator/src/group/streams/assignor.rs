@@ -22,7 +22,7 @@ pub(in crate::group) struct Worker {
 type Task<'a> = (&'a str, i32);
 
 /// The positions of a process, and of a member in it.
-type Place = (usize, usize);
+type MemberIndex = (usize, usize);
 
 /// `subtopologies`: id, number of tasks, and whether they have a state. `standby_count`: copies of each state.
 pub(in crate::group) fn assign(
@@ -51,19 +51,19 @@ pub(in crate::group) fn assign(
     assignment.targets(workers)
 }
 
-/// Who had a task.
+/// The previous owners of each task.
 struct Former<'a> {
-    active: BTreeMap<Task<'a>, Place>,
+    active: BTreeMap<Task<'a>, MemberIndex>,
     /// Members with a copy of the state, the best first.
-    copies: BTreeMap<Task<'a>, Vec<Place>>,
+    copies: BTreeMap<Task<'a>, Vec<MemberIndex>>,
 }
 
 impl<'a> Former<'a> {
-    fn new(workers: &'a [Worker], places: &[Place], tasks: &[Task<'a>]) -> Former<'a> {
+    fn new(workers: &'a [Worker], places: &[MemberIndex], tasks: &[Task<'a>]) -> Former<'a> {
         let names: BTreeSet<&'a str> = tasks.iter().map(|(subtopology, _)| *subtopology).collect();
         let mut active = BTreeMap::new();
         // The members of standby tasks come first, then those that have most of the state.
-        let mut copies: BTreeMap<Task<'a>, Vec<(bool, i64, Place)>> = BTreeMap::new();
+        let mut copies: BTreeMap<Task<'a>, Vec<(bool, i64, MemberIndex)>> = BTreeMap::new();
         for (worker, place) in workers.iter().zip(places) {
             let mut standbys = BTreeSet::new();
             for (key, partitions) in &worker.assigned {
@@ -96,7 +96,7 @@ impl<'a> Former<'a> {
         }
     }
 
-    fn copies(&self, task: Task<'a>) -> &[Place] {
+    fn copies(&self, task: Task<'a>) -> &[MemberIndex] {
         self.copies.get(&task).map_or(&[], Vec::as_slice)
     }
 }
@@ -158,7 +158,7 @@ impl Process<'_> {
 struct Assignment<'a> {
     processes: Vec<Process<'a>>,
     /// Where each worker is.
-    places: Vec<Place>,
+    places: Vec<MemberIndex>,
     active: Quota,
     all: Quota,
 }
@@ -183,11 +183,11 @@ impl<'a> Assignment<'a> {
         }
     }
 
-    fn member(&self, (process, member): Place) -> &Member<'a> {
+    fn member(&self, (process, member): MemberIndex) -> &Member<'a> {
         &self.processes[process].members[member]
     }
 
-    fn add(&mut self, task: Task<'a>, role: Role, (process, member): Place) {
+    fn add(&mut self, task: Task<'a>, role: Role, (process, member): MemberIndex) {
         let process = &mut self.processes[process];
         process.tasks.insert(task);
         let member = &mut process.members[member];
@@ -215,7 +215,7 @@ impl<'a> Assignment<'a> {
     }
 
     /// Gives the task to this member, if it has less to do than others.
-    fn activate(&mut self, task: Task<'a>, place: Option<Place>) -> bool {
+    fn activate(&mut self, task: Task<'a>, place: Option<MemberIndex>) -> bool {
         let place = place.filter(|place| self.member(*place).count() < self.active.per_member);
         if let Some(place) = place {
             self.add(task, Role::Active, place);
@@ -249,7 +249,7 @@ impl<'a> Assignment<'a> {
     fn keep_copy(&mut self, task: Task<'a>, former: &Former<'a>) -> bool {
         let was_active = former.active.get(&task).copied();
         let was_active = was_active.filter(|(process, _)| !self.processes[*process].tasks.contains(&task));
-        let has_room = |place: &Place| self.member(*place).count() < self.all.per_member;
+        let has_room = |place: &MemberIndex| self.member(*place).count() < self.all.per_member;
         let found = was_active.filter(has_room).or_else(|| {
             let copy = self.least_loaded_of(former.copies(task), Some(task));
             copy.filter(has_room)
@@ -261,7 +261,7 @@ impl<'a> Assignment<'a> {
     }
 
     /// The first of these members, unless a later one has less to do, as its process has.
-    fn least_loaded_of(&self, places: &[Place], without: Option<Task<'a>>) -> Option<Place> {
+    fn least_loaded_of(&self, places: &[MemberIndex], without: Option<Task<'a>>) -> Option<MemberIndex> {
         let mut places = places.iter().copied().filter(|(process, _)| {
             let tasks = &self.processes[*process].tasks;
             without.is_none_or(|task| !tasks.contains(&task))
@@ -275,7 +275,7 @@ impl<'a> Assignment<'a> {
     }
 
     /// The member with the fewest tasks, in the process with the fewest tasks per member.
-    fn least_loaded(&self, without: Option<Task<'a>>) -> Option<Place> {
+    fn least_loaded(&self, without: Option<Task<'a>>) -> Option<MemberIndex> {
         let processes = self.processes.iter().enumerate();
         let (at, process) = processes
             .filter(|(_, process)| without.is_none_or(|task| !process.tasks.contains(&task)))

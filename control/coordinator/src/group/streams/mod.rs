@@ -25,7 +25,7 @@ pub use wire::messages::{
 pub(super) use describe::{describe, state_name};
 pub(super) use heartbeat::heartbeat;
 
-/// What a coordinator remembers of a group without storing it.
+/// State of a streams group that the coordinator keeps in memory only.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Memory {
     /// The first assignment waits for more members.

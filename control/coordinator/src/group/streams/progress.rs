@@ -48,7 +48,7 @@ struct Reported {
     end_offsets: TaskOffsets,
 }
 
-/// What the members have reported.
+/// The task offsets that the members have reported.
 #[derive(Clone, Debug, Default)]
 pub(in crate::group) struct Progress(BTreeMap<Arc<str>, Reported>);
 

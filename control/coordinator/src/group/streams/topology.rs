@@ -62,9 +62,9 @@ pub(in crate::group) fn plan(topology: &Topology, image: &ClusterImage) -> Plan 
 
 /// Number of partitions by topic, as it has to be.
 struct Counts<'a> {
-    /// Of topics that exist, and of those for which the application wants a number.
+    /// Partition counts of topics that exist, and of those for which the application requests a count.
     given: BTreeMap<&'a str, i32>,
-    /// Of topics that the application writes and reads again: they follow the others.
+    /// Partition counts of topics that the application writes and reads again. They follow from the others.
     derived: BTreeMap<&'a str, i32>,
 }
 

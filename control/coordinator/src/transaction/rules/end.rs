@@ -11,7 +11,7 @@ use crate::transaction::message::{EndTransaction, Request, Response};
 use crate::transaction::state::{LAST_CLIENT_EPOCH, Transaction, TransactionState, TransactionVersion};
 use crate::{Token, TransactionResult};
 
-/// What a request to end a transaction does.
+/// The effect of a request to end a transaction.
 #[derive(Copy, Clone, Debug, PartialEq, Eq)]
 enum Step {
     /// The transaction has ended so before.

@@ -93,7 +93,7 @@ fn the_names_in_a_token_are_limited() {
     }
 }
 
-/// Breaks in production: a program loses its login earlier than its framework expects, or keeps it for ever.
+/// Breaks in production: a program loses its token earlier than its framework expects, or keeps it for ever.
 #[test]
 fn the_life_of_a_token_is_limited() {
     let mut cluster = Cluster::with_tokens(PROPERTIES);
@@ -130,7 +130,7 @@ fn the_life_of_a_token_is_limited() {
     );
 }
 
-/// Breaks in production: anybody who sees a token's id can keep it alive, or end a program's login.
+/// Breaks in production: anybody who sees a token's id can keep it alive, or end a program's sessions.
 #[test]
 fn only_owner_and_renewers_change_a_token() {
     let mut cluster = Cluster::with_tokens(PROPERTIES);

@@ -433,11 +433,11 @@ impl EmbeddedMetaLog {
     }
 
     /// Waits until no write is in progress, and blocks other writes until the result is dropped.
-    async fn turn(&self) -> Turn {
+    async fn turn(&self) -> WritePermit {
         loop {
             let written = self.0.written.notified();
             if !self.0.writing.replace(true) {
-                return Turn(self.0.clone());
+                return WritePermit(self.0.clone());
             }
             written.await;
         }
@@ -454,10 +454,10 @@ impl EmbeddedMetaLog {
     }
 }
 
-/// Permission to write; see [`EmbeddedMetaLog::turn`].
-struct Turn(Rc<Shared>);
+/// The exclusive right to write; see [`EmbeddedMetaLog::turn`].
+struct WritePermit(Rc<Shared>);
 
-impl Drop for Turn {
+impl Drop for WritePermit {
     fn drop(&mut self) {
         self.0.writing.set(false);
         self.0.written.notify_waiters();

@@ -14,7 +14,7 @@ use crate::store::error::{DecodeBatchError, ReadError};
 /// Interval of remembered read positions. A read walks over the batches after the nearest one.
 const MARK_BYTES: u64 = 64 << 10;
 
-/// Of a new log file until it has its reserve.
+/// Suffix of a new log file until it has its reserve.
 const UNFINISHED_SUFFIX: &str = ".tmp";
 
 /// A log file. Invariants: `marks` ascend, and the first is the start of the file. The bytes below

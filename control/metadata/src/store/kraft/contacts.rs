@@ -18,7 +18,7 @@ pub(super) struct Contacts {
     /// Start of the silence of a voter that was never heard.
     began: Instant,
     /// A live voter is heard several times within this time.
-    patience: Duration,
+    silence_timeout: Duration,
     known: RefCell<BTreeMap<BrokerId, Contact>>,
 }
 
@@ -52,7 +52,7 @@ impl Contacts {
     pub(super) fn new(fetch_timeout: Duration) -> Contacts {
         Contacts {
             began: reactor::now(),
-            patience: fetch_timeout * 2,
+            silence_timeout: fetch_timeout * 2,
             known: RefCell::default(),
         }
     }
@@ -82,7 +82,7 @@ impl Contacts {
     }
 
     fn is_silent(&self, now: Instant, id: BrokerId) -> bool {
-        now.saturating_since(self.heard_at(id).unwrap_or(self.began)) > self.patience
+        now.saturating_since(self.heard_at(id).unwrap_or(self.began)) > self.silence_timeout
     }
 
     /// Voters that do not answer. A dead process counts at once, a silent one after a while.
@@ -210,7 +210,7 @@ mod tests {
         }));
         let contacts = Contacts {
             began: at(0),
-            patience: Duration::from_secs(1),
+            silence_timeout: Duration::from_secs(1),
             known: RefCell::default(),
         };
         let request = || {

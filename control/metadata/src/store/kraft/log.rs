@@ -208,8 +208,8 @@ impl QuorumMetaLog {
                 changed.await;
             }
         };
-        let patience = self.0.election * ELECTIONS_WAITED;
-        reactor::timeout(patience, decided).await.unwrap_or_else(|_| {
+        let timeout = self.0.election * ELECTIONS_WAITED;
+        reactor::timeout(timeout, decided).await.unwrap_or_else(|_| {
             Err(LeadError::Unavailable(
                 "the voters of the quorum have not elected a leader".to_owned(),
             ))

@@ -440,21 +440,21 @@ impl Shared {
     }
 
     /// Waits until no write is in progress, and blocks other writes until the result is dropped.
-    pub(super) async fn turn(self: &Rc<Self>) -> Turn {
+    pub(super) async fn turn(self: &Rc<Self>) -> WritePermit {
         loop {
             let written = self.written.notified();
             if !self.writing.replace(true) {
-                return Turn(Rc::clone(self));
+                return WritePermit(Rc::clone(self));
             }
             written.await;
         }
     }
 }
 
-/// Permission to write; see [`Shared::turn`].
-pub(super) struct Turn(Rc<Shared>);
+/// The exclusive right to write; see [`Shared::turn`].
+pub(super) struct WritePermit(Rc<Shared>);
 
-impl Drop for Turn {
+impl Drop for WritePermit {
     fn drop(&mut self) {
         self.0.writing.set(false);
         self.0.written.notify_waiters();

@@ -1,4 +1,4 @@
-//! What `consume` prints must show the record, and `produce` must make the same record from it.
+//! The output of `consume` must show the record, and `produce` must make the same record from it.
 
 use super::{LIST, json, record, schema};
 

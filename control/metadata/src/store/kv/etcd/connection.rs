@@ -50,7 +50,7 @@ struct State {
 pub(super) enum Failure {
     Etcd(Error),
     /// etcd does not know this connection's user, and has done nothing: users were enabled or changed. The
-    /// next connection logs in again.
+    /// next connection authenticates again.
     Unknown(Error),
     Timeout(Duration),
 }
@@ -69,7 +69,7 @@ impl Failure {
         matches!(self, Failure::Timeout(_)) || self.causes().iter().any(is_of_tcp)
     }
 
-    /// Whether etcd requires a new login.
+    /// Whether etcd requires the client to authenticate again.
     fn is_of_user(&self) -> bool {
         let Failure::Etcd(Error::GRpcStatus(status)) = self else {
             return false;
@@ -286,7 +286,7 @@ impl Connection {
         }
     }
 
-    /// Creates a client for the current member. It connects on first use, but a user is logged in here.
+    /// Creates a client for the current member. It connects on first use, but a user is authenticated here.
     async fn connect(&self, turn: usize, pem: Option<&Pem>) -> Result<Client, Failure> {
         let endpoints = &self.config.endpoints;
         let Some(endpoint) = endpoints.get(turn % endpoints.len().max(1)) else {
@@ -301,7 +301,7 @@ impl Connection {
                 .with_user(name, password)
                 .with_auto_token_refresh(true);
             match Client::connect([&url], Some(known)).await {
-                // Users are disabled. Once they are enabled, a call fails, and the next connection logs in
+                // Users are disabled. Once they are enabled, a call fails, and the next connection authenticates
                 // here.
                 Err(Error::GRpcStatus(status))
                     if status.message().contains("authentication is not enabled") => {}

@@ -40,7 +40,7 @@ pub struct Faults {
     /// anyway, but all get the answer "no space", as with etcd.
     pub full_per_mille: u64,
     pub full_max: Duration,
-    /// What a transaction's expected versions are compared with.
+    /// The property of a key that a transaction's expected versions are compared with.
     pub fence: Fence,
 }
 

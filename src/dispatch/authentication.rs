@@ -1,4 +1,4 @@
-//! Logs a client in, before its connection serves requests. The rules are those of [`ServerLogin`].
+//! Authenticates a client, before its connection serves requests. The rules are those of [`ServerAuthenticator`].
 
 use std::rc::Rc;
 use std::time::Duration;
@@ -13,7 +13,7 @@ use net::member_proof::is_member_proof;
 use net::message::{self, DecodeError, EncodeError};
 use net::messages::{ApiVersionsRequest, ApiVersionsResponse};
 use net::sasl::{
-    Denied, Framing, Handshake, Identity, Progress, ServerLogin, Session, Unexpected, new_nonce,
+    Denied, Framing, Handshake, Identity, Progress, ServerAuthenticator, Session, Unexpected, new_nonce,
 };
 use net::transport::Transport;
 use reactor::SendChunk;
@@ -26,29 +26,29 @@ use crate::api::{api_versions, find, sasl_authenticate, sasl_handshake};
 use crate::handling::known_users::KnownUsers;
 use crate::handling::reply::text;
 use crate::handling::sasl_token::{accepted, failed, lifetime, prepare};
-use crate::listeners::{ClosedListener, Logins};
+use crate::listeners::{ClosedListener, ListenerAuthentication};
 use crate::shard::Shard;
 
 /// How long a client may take. Kafka waits for `connections.max.idle.ms`, ten minutes, and each waiting connection
 /// has a descriptor.
-const PATIENCE: Duration = Duration::from_secs(30);
+const AUTHENTICATION_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Returns when the client may send requests: at once, if the listener has no logins.
+/// Returns when the client may send requests: at once, if the listener has no SASL.
 ///
 /// # Errors
 /// The reason to close the connection.
-pub async fn log_in(
+pub async fn authenticate(
     shard: Rc<Shard>,
     room: Budget,
     transport: Transport,
     connection: Rc<ConnectionContext>,
 ) -> Result<(), CloseReason> {
-    // The console of this broker has checked the login.
+    // The console of this broker has authenticated the user.
     if connection.has_actor.get() {
         return Ok(());
     }
-    let logins = match shard.node.listeners.logins(&connection.listener) {
-        Ok(Some(logins)) => logins,
+    let authentication = match shard.node.listeners.authentication(&connection.listener) {
+        Ok(Some(authentication)) => authentication,
         Ok(None) => return Ok(()),
         Err(ClosedListener) => return Err(CloseReason::Shutdown),
     };
@@ -58,22 +58,24 @@ pub async fn log_in(
         .requests
         .connection_idle_ms
         .map(Duration::from_millis);
-    let patience = idle_max.map_or(PATIENCE, |idle_max| idle_max.min(PATIENCE));
-    let login = Login {
+    let timeout = idle_max.map_or(AUTHENTICATION_TIMEOUT, |idle_max| {
+        idle_max.min(AUTHENTICATION_TIMEOUT)
+    });
+    let exchange = Authentication {
         shard: &shard,
-        logins: &logins,
+        authentication: &authentication,
         room,
         transport: &transport,
         connection: &connection,
     };
-    match reactor::timeout(patience, login.run()).await {
+    match reactor::timeout(timeout, exchange.run()).await {
         // The exchange has checked the credential that existed at its first message.
         Ok(Ok(Some(session))) if is_revoked(&session, &shard.image()) => {
-            Err(CloseReason::Login(REVOKED.to_owned()))
+            Err(CloseReason::Authentication(REVOKED.to_owned()))
         }
         Ok(Ok(Some(session))) => {
             let user = &session.identity().user;
-            tracing::debug!(connection = %connection.id, user, "client logged in");
+            tracing::debug!(connection = %connection.id, user, "client authenticated");
             connection.principal.replace(Principal::user(user));
             connection.session.replace(Some(session));
             Ok(())
@@ -82,22 +84,22 @@ pub async fn log_in(
         Ok(Err(Failure::Lost(reason))) => Err(reason),
         Ok(Err(Failure::Rejected { answer, reason })) => {
             // The delay limits how many passwords a client can try.
-            reactor::sleep(Duration::from_millis(logins.sasl.failure_delay_ms.into())).await;
+            reactor::sleep(Duration::from_millis(authentication.sasl.failure_delay_ms.into())).await;
             if let Some(answer) = answer {
-                let _client_may_have_gone = reactor::timeout(patience, transport.send(answer)).await;
+                let _client_may_have_gone = reactor::timeout(timeout, transport.send(answer)).await;
             }
-            Err(CloseReason::Login(reason))
+            Err(CloseReason::Authentication(reason))
         }
-        Err(_) => Err(CloseReason::Login(format!(
-            "no login within {} s",
-            patience.as_secs_f32()
+        Err(_) => Err(CloseReason::Authentication(format!(
+            "no authentication within {} s",
+            timeout.as_secs_f32()
         ))),
     }
 }
 
-struct Login<'a> {
+struct Authentication<'a> {
     shard: &'a Shard,
-    logins: &'a Logins,
+    authentication: &'a ListenerAuthentication,
     room: Budget,
     transport: &'a Transport,
     connection: &'a Rc<ConnectionContext>,
@@ -112,34 +114,34 @@ enum Failure {
     },
 }
 
-/// An answer, and the login that begins with it.
+/// An answer, and the session that begins with it.
 struct Answer {
     chunks: Vec<SendChunk>,
     session: Option<Session>,
 }
 
-impl Login<'_> {
-    /// `None`: another broker of this cluster, which needs no login.
+impl Authentication<'_> {
+    /// `None`: another broker of this cluster, which needs no SASL authentication.
     async fn run(&self) -> Result<Option<Session>, Failure> {
-        let mut login = ServerLogin::new(&self.logins.sasl.mechanisms, new_nonce());
+        let mut authenticator = ServerAuthenticator::new(&self.authentication.sasl.mechanisms, new_nonce());
         loop {
             // While a library checks the token, it takes memory as on its way here.
             let (frame, _room) = receive_single(
                 self.transport,
-                self.logins.sasl.receive_bytes_max as usize,
+                self.authentication.sasl.receive_bytes_max as usize,
                 Some(&self.room),
             )
             .await?;
-            if login.framing() == Framing::Request && is_member_proof(&frame) {
+            if authenticator.framing() == Framing::Request && is_member_proof(&frame) {
                 self.answer_member(frame).await?;
                 if self.connection.principal.borrow().is_member() {
                     return Ok(None);
                 }
                 continue;
             }
-            let answer = match login.framing() {
-                Framing::Token => self.answer_token(&mut login, &frame).await?,
-                Framing::Request => self.answer_request(&mut login, frame).await?,
+            let answer = match authenticator.framing() {
+                Framing::Token => self.answer_token(&mut authenticator, &frame).await?,
+                Framing::Request => self.answer_request(&mut authenticator, frame).await?,
             };
             let sent = self.transport.send(answer.chunks).await;
             sent.map_err(|error| CloseReason::Io(error.kind()))?;
@@ -166,11 +168,15 @@ impl Login<'_> {
         }
     }
 
-    /// A failed login gets no answer here, as in Kafka: old clients could not read it.
-    async fn answer_token(&self, login: &mut ServerLogin, token: &[u8]) -> Result<Answer, Failure> {
-        let mechanism = login.mechanism();
-        prepare(self.logins, mechanism, token).await?;
-        let (token, session) = match login.answer_token(token, &self.users()).await? {
+    /// A failed authentication gets no answer here, as in Kafka: old clients could not read it.
+    async fn answer_token(
+        &self,
+        authenticator: &mut ServerAuthenticator,
+        token: &[u8],
+    ) -> Result<Answer, Failure> {
+        let mechanism = authenticator.mechanism();
+        prepare(self.authentication, mechanism, token).await?;
+        let (token, session) = match authenticator.answer_token(token, &self.users()).await? {
             Progress::Challenge(token) => (token, None),
             Progress::Done { identity, token } => (token, self.begin(mechanism, identity)),
         };
@@ -184,32 +190,40 @@ impl Login<'_> {
 
     fn begin(&self, mechanism: Option<SaslMechanism>, identity: Identity) -> Option<Session> {
         let mechanism = mechanism?;
-        let lifetime = lifetime(&self.logins.sasl, mechanism);
+        let lifetime = lifetime(&self.authentication.sasl, mechanism);
         Some(Session::begin(mechanism, identity, reactor::now(), lifetime))
     }
 
-    async fn answer_request(&self, login: &mut ServerLogin, mut frame: BytesMut) -> Result<Answer, Failure> {
+    async fn answer_request(
+        &self,
+        authenticator: &mut ServerAuthenticator,
+        mut frame: BytesMut,
+    ) -> Result<Answer, Failure> {
         let header = RequestHeader::split_from(&mut frame).map_err(CloseReason::from)?;
         self.connection.client_id.replace(header.client_id.clone());
         let is_served = find(header.api_key).is_some_and(|api| api.serves(header.api_version));
-        if header.api_key == api_versions::API.key && is_served && login.mechanism().is_some() {
+        if header.api_key == api_versions::API.key && is_served && authenticator.mechanism().is_some() {
             let mut response = ApiVersionsResponse::default();
             response.0.error_code = ErrorCode::IllegalSaslState.code();
             return Err(Failure::Rejected {
                 answer: Some(encode(&header, &response)?),
-                reason: "ApiVersions between SaslHandshake and the end of the login".to_owned(),
+                reason: "ApiVersions between SaslHandshake and the end of authentication".to_owned(),
             });
         }
-        login.admit(header.api_key)?;
+        authenticator.admit(header.api_key)?;
         let body = frame.freeze();
         match header.api_key {
-            key if key == api_versions::API.key => self.answer_versions(login, header, body, is_served),
+            key if key == api_versions::API.key => {
+                self.answer_versions(authenticator, header, body, is_served)
+            }
             key if !is_served => Err(Failure::rejected(format!(
                 "API {key} version {} is not supported",
                 header.api_version
             ))),
-            key if key == sasl_handshake::API.key => self.answer_handshake(login, &header, body),
-            key if key == sasl_authenticate::API.key => self.answer_authenticate(login, &header, body).await,
+            key if key == sasl_handshake::API.key => self.answer_handshake(authenticator, &header, body),
+            key if key == sasl_authenticate::API.key => {
+                self.answer_authenticate(authenticator, &header, body).await
+            }
             api_key => Err(Unexpected { api_key }.into()),
         }
     }
@@ -217,7 +231,7 @@ impl Login<'_> {
     /// A client that gets an error may ask again in another version.
     fn answer_versions(
         &self,
-        login: &mut ServerLogin,
+        authenticator: &mut ServerAuthenticator,
         header: RequestHeader,
         body: Bytes,
         is_served: bool,
@@ -241,7 +255,7 @@ impl Login<'_> {
         let request: ApiVersionsRequest = message::decode_request(header.api_version, body)?;
         let response = api_versions::respond(self.shard, &request, header.api_version);
         if response.error_code == 0 {
-            login.handle_versions_answered();
+            authenticator.handle_versions_answered();
         }
         Ok(Answer {
             chunks: encode(&header, &response)?,
@@ -251,19 +265,19 @@ impl Login<'_> {
 
     fn answer_handshake(
         &self,
-        login: &mut ServerLogin,
+        authenticator: &mut ServerAuthenticator,
         header: &RequestHeader,
         body: Bytes,
     ) -> Result<Answer, Failure> {
         let request: SaslHandshakeRequest = message::decode_request(header.api_version, body)?;
         let enabled = self
-            .logins
+            .authentication
             .sasl
             .mechanisms
             .iter()
             .map(|mechanism| text(mechanism.name()));
         let response = SaslHandshakeResponse::default().with_mechanisms(enabled.collect());
-        match login.handle_handshake(header.api_version, &request.mechanism) {
+        match authenticator.handle_handshake(header.api_version, &request.mechanism) {
             Handshake::Accepted => Ok(Answer {
                 chunks: encode(header, &response)?,
                 session: None,
@@ -280,15 +294,15 @@ impl Login<'_> {
 
     async fn answer_authenticate(
         &self,
-        login: &mut ServerLogin,
+        authenticator: &mut ServerAuthenticator,
         header: &RequestHeader,
         body: Bytes,
     ) -> Result<Answer, Failure> {
         let request: SaslAuthenticateRequest = message::decode_request(header.api_version, body)?;
-        let mechanism = login.mechanism();
+        let mechanism = authenticator.mechanism();
         let token = &request.auth_bytes;
-        prepare(self.logins, mechanism, token).await?;
-        let (token, session) = match login.answer_token(token, &self.users()).await {
+        prepare(self.authentication, mechanism, token).await?;
+        let (token, session) = match authenticator.answer_token(token, &self.users()).await {
             Ok(Progress::Challenge(token)) => (token, None),
             Ok(Progress::Done { identity, token }) => (token, self.begin(mechanism, identity)),
             Err(denied @ Denied::Transient(_)) => return Err(denied.into()),
@@ -310,7 +324,7 @@ impl Login<'_> {
     fn users(&self) -> KnownUsers<'_> {
         KnownUsers {
             shard: self.shard,
-            logins: self.logins,
+            authentication: self.authentication,
         }
     }
 }
@@ -341,7 +355,7 @@ impl From<LostConnection> for Failure {
             LostConnection::Io(std::io::ErrorKind::UnexpectedEof) => Failure::Lost(CloseReason::PeerClosed),
             LostConnection::Io(std::io::ErrorKind::OutOfMemory) => Failure::Lost(CloseReason::NoMemory),
             LostConnection::Io(kind) => Failure::Lost(CloseReason::Io(kind)),
-            other => Failure::rejected(format!("before the login: {other}")),
+            other => Failure::rejected(format!("before authentication: {other}")),
         }
     }
 }
@@ -350,7 +364,7 @@ impl From<Unexpected> for Failure {
     fn from(unexpected: Unexpected) -> Failure {
         let name = net::shape::api(unexpected.api_key).map_or("an unknown API", |api| api.name);
         Failure::rejected(format!(
-            "{name} before the login: this listener needs a client with SASL"
+            "{name} before authentication: this listener needs a client with SASL"
         ))
     }
 }

@@ -15,7 +15,7 @@ use uuid::Uuid;
 pub const CLUSTER_ID: &str = "4L6g3nShT-eMCtK--X86sw";
 
 /// A new store without any content.
-pub struct Place {
+pub struct TestStore {
     pub config: Box<dyn Fn(i32) -> StoreConfig>,
     /// Maximum number of members.
     pub members_max: usize,
@@ -32,9 +32,9 @@ pub trait Election {
     fn silence(&self, id: Option<i32>);
 }
 
-impl Place {
-    pub fn new(members_max: usize, config: impl Fn(i32) -> StoreConfig + 'static) -> Place {
-        Place {
+impl TestStore {
+    pub fn new(members_max: usize, config: impl Fn(i32) -> StoreConfig + 'static) -> TestStore {
+        TestStore {
             config: Box::new(config),
             members_max,
             incarnations: Cell::new(0),
@@ -42,7 +42,7 @@ impl Place {
         }
     }
 
-    pub fn elected(mut self, election: Rc<dyn Election>) -> Place {
+    pub fn elected(mut self, election: Rc<dyn Election>) -> TestStore {
         self.election = Some(election);
         self
     }

@@ -14,32 +14,32 @@ use reactor::sync::{Budget, Reservation};
 pub struct Limits {
     /// Connections that wait for their first request, or get one short answer.
     pub short: usize,
-    /// While short places are scarce, a client must send its first request in this time.
-    pub crowded_patience: Duration,
+    /// While slots for short connections are scarce, a client must send its first request in this time.
+    pub crowded_timeout: Duration,
     pub kept: usize,
     /// All clients behind one proxy share these.
     pub kept_per_address: usize,
 }
 
-pub(super) struct Places {
+pub(super) struct ConnectionSlots {
     short: Budget,
-    /// When all short places were last taken.
+    /// When all slots for short connections were last taken.
     crowded_at: Cell<Option<Instant>>,
     pub limits: Limits,
     kept: Budget,
     kept_by_address: RefCell<BTreeMap<IpAddr, usize>>,
 }
 
-/// The place of a kept connection.
+/// The slot of a kept connection.
 pub(super) struct Kept {
-    places: Rc<Places>,
+    slots: Rc<ConnectionSlots>,
     address: IpAddr,
-    _place: Reservation,
+    _slot: Reservation,
 }
 
-impl Places {
-    pub fn new(limits: Limits) -> Rc<Places> {
-        Rc::new(Places {
+impl ConnectionSlots {
+    pub fn new(limits: Limits) -> Rc<ConnectionSlots> {
+        Rc::new(ConnectionSlots {
             short: Budget::new(limits.short),
             crowded_at: Cell::new(None),
             limits,
@@ -59,18 +59,18 @@ impl Places {
         self.crowded_at.get().is_some_and(|at| at >= since)
     }
 
-    /// `None`: all places are taken, or all of this address.
-    pub fn kept(self: &Rc<Places>, address: IpAddr) -> Option<Kept> {
+    /// `None`: all slots are taken, or all of this address.
+    pub fn kept(self: &Rc<ConnectionSlots>, address: IpAddr) -> Option<Kept> {
         let address = machine_of(address);
         if self.kept_by(address) >= self.limits.kept_per_address {
             return None;
         }
-        let place = self.kept.try_reserve(1)?;
+        let slot = self.kept.try_reserve(1)?;
         *self.kept_by_address.borrow_mut().entry(address).or_default() += 1;
         Some(Kept {
-            places: self.clone(),
+            slots: self.clone(),
             address,
-            _place: place,
+            _slot: slot,
         })
     }
 
@@ -83,18 +83,18 @@ impl Places {
 }
 
 impl Kept {
-    /// Whether the connection may wait for another request. Idle connections must never fill the places.
+    /// Whether the connection may wait for another request. Idle connections must never fill the slots.
     pub fn may_idle(&self) -> bool {
-        let limits = self.places.limits;
-        limits.kept - self.places.kept.available() <= limits.kept / 2
-            && self.places.kept_by(self.address) <= limits.kept_per_address / 3
+        let limits = self.slots.limits;
+        limits.kept - self.slots.kept.available() <= limits.kept / 2
+            && self.slots.kept_by(self.address) <= limits.kept_per_address / 3
     }
 }
 
 impl Drop for Kept {
     fn drop(&mut self) {
-        let left = self.places.kept_by(self.address).saturating_sub(1);
-        let mut counts = self.places.kept_by_address.borrow_mut();
+        let left = self.slots.kept_by(self.address).saturating_sub(1);
+        let mut counts = self.slots.kept_by_address.borrow_mut();
         match left {
             0 => counts.remove(&self.address),
             left => counts.insert(self.address, left),

@@ -1,4 +1,4 @@
-//! The permissions of clients, as one shard knows them.
+//! Authorization of clients, by the ACLs that one shard knows.
 
 use std::cell::RefCell;
 use std::net::IpAddr;
@@ -11,22 +11,26 @@ use types::{AclOperation, Principal, ResourceType};
 use crate::audit::Audit;
 
 /// Follows the cluster's entries, so a change reaches connections that are open.
-pub struct Permissions {
+pub struct ShardAuthorizer {
     /// `None`: `authorizer.class.name` is not set, and every client may do everything.
     authorizer: Option<Arc<Authorizer>>,
     entries: RefCell<Arc<AclEntries>>,
     pub audit: Audit,
 }
 
-impl Default for Permissions {
-    fn default() -> Permissions {
-        Permissions::new(0, None, &Arc::default())
+impl Default for ShardAuthorizer {
+    fn default() -> ShardAuthorizer {
+        ShardAuthorizer::new(0, None, &Arc::default())
     }
 }
 
-impl Permissions {
-    pub fn new(broker: i32, authorizer: Option<Arc<Authorizer>>, entries: &Arc<AclEntries>) -> Permissions {
-        Permissions {
+impl ShardAuthorizer {
+    pub fn new(
+        broker: i32,
+        authorizer: Option<Arc<Authorizer>>,
+        entries: &Arc<AclEntries>,
+    ) -> ShardAuthorizer {
+        ShardAuthorizer {
             authorizer,
             entries: RefCell::new(entries.clone()),
             audit: Audit::new(broker),

@@ -1,9 +1,9 @@
-//! Permissions on subjects. Kafka has no resource type for them: `T-key` and `T-value` follow topic T, and all else follows the cluster.
+//! Authorization for subjects. Kafka has no resource type for them: `T-key` and `T-value` follow topic T, and all else follows the cluster.
 
 use types::AclOperation;
 
 /// The access control entries that apply to one client.
-pub trait Permissions {
+pub trait Authorizer {
     /// Lists ask for every subject, so a refusal here is no event: [`Outcome::denial`](crate::Outcome::denial) is.
     fn allows(&self, operation: AclOperation, resource: Resource<'_>) -> bool;
 }
@@ -14,16 +14,16 @@ pub enum Resource<'a> {
     Cluster,
 }
 
-/// The permissions of a cluster without an authorizer.
+/// Allows everything, as a cluster without an authorizer does.
 pub struct AllowAll;
 
-impl Permissions for AllowAll {
+impl Authorizer for AllowAll {
     fn allows(&self, _: AclOperation, _: Resource<'_>) -> bool {
         true
     }
 }
 
-impl<F: Fn(AclOperation, Resource<'_>) -> bool> Permissions for F {
+impl<F: Fn(AclOperation, Resource<'_>) -> bool> Authorizer for F {
     fn allows(&self, operation: AclOperation, resource: Resource<'_>) -> bool {
         self(operation, resource)
     }

@@ -10,7 +10,7 @@ use crate::signal::Signal;
 use crate::sim::net::{HostId, Net, ProcessId};
 
 #[derive(Clone)]
-pub(crate) struct Place {
+pub(crate) struct ProcessContext {
     pub(crate) net: Rc<Net>,
     pub(crate) host: HostId,
     pub(crate) process: ProcessId,

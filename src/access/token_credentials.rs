@@ -1,4 +1,4 @@
-//! Credentials by which clients log in with delegation tokens.
+//! Credentials by which clients authenticate with delegation tokens.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -10,13 +10,13 @@ use types::{ScramHash, base64};
 /// Credentials that a core keeps, with less than 400 bytes each. If there are more, it forgets all of them.
 const KEPT_MAX: usize = 10_000;
 
-/// Derives the credential of a token at its first login, because that takes milliseconds.
+/// Derives the credential of a token at its first use, because that takes milliseconds.
 #[derive(Default)]
-pub struct TokenLogins {
+pub struct TokenCredentialCache {
     known: RefCell<BTreeMap<(ScramHash, String), ScramCredential>>,
 }
 
-impl TokenLogins {
+impl TokenCredentialCache {
     /// `secret` makes the salt, see [`disguised_salt`].
     pub fn credential(&self, hash: ScramHash, token_id: &str, hmac: &[u8], secret: &[u8]) -> ScramCredential {
         let mut known = self.known.borrow_mut();

@@ -4,10 +4,10 @@ use serde_json::{Value, json};
 use types::AclOperation::{self, Alter, AlterConfigs, Delete, Describe, Write};
 
 use super::harness::{Registry, record, referring};
-use crate::{Denial, Permissions, Resource};
+use crate::{Authorizer, Denial, Resource};
 
 /// A client that may describe the topic `orders`, and do one more thing there.
-fn on_orders(allowed: AclOperation) -> impl Permissions {
+fn on_orders(allowed: AclOperation) -> impl Authorizer {
     move |operation, resource: Resource<'_>| {
         resource == Resource::Topic("orders") && [Describe, allowed].contains(&operation)
     }

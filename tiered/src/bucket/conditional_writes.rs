@@ -11,18 +11,18 @@ const MATCHES: &str = "If-Match";
 pub enum ProbeError {
     #[error("{0}")]
     Bucket(#[from] BucketError),
-    #[error("the store ignores the condition {0}")]
+    #[error("the store does not support conditional writes: it ignores {0}")]
     Ignores(&'static str),
-    #[error("the store rejects a write whose condition {0} holds")]
+    #[error("the store rejects a conditional write although its {0} holds")]
     Rejects(&'static str),
 }
 
 impl Bucket {
-    /// Tries both conditions on an object in `folder`, and then empties that folder.
-    pub async fn probe_conditions(&self, folder: &str) -> Result<(), ProbeError> {
+    /// Tries both kinds of conditional write on an object in `folder`, and then empties that folder.
+    pub async fn probe_conditional_writes(&self, folder: &str) -> Result<(), ProbeError> {
         // A new key each time: a late request of an earlier probe must not change the object.
         let key = format!("{folder}/{:016x}", reactor::random_u64());
-        let probed = self.try_conditions(&key).await;
+        let probed = self.try_conditional_writes(&key).await;
         if matches!(probed, Err(ProbeError::Bucket(_))) {
             return probed;
         }
@@ -37,7 +37,7 @@ impl Bucket {
         }
     }
 
-    async fn try_conditions(&self, key: &str) -> Result<(), ProbeError> {
+    async fn try_conditional_writes(&self, key: &str) -> Result<(), ProbeError> {
         let first = self.must_write(key, "first", Condition::Absent, ABSENT).await?;
         self.must_refuse(key, Condition::Absent, ABSENT).await?;
         self.must_write(key, "second", first.clone(), MATCHES).await?;

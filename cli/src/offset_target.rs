@@ -1,4 +1,4 @@
-//! `--from` and `--until`: a place in each partition of a topic.
+//! `--from` and `--until`: a position in each partition of a topic.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -18,7 +18,7 @@ use crate::schema::{DecodedRecord, Decoder};
 const SEARCHES_MAX: usize = 16;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Place {
+pub enum OffsetTarget {
     Earliest,
     Latest,
     Offset(i64),
@@ -38,30 +38,34 @@ pub struct Filter<'a> {
     pub decoder: Option<&'a Decoder>,
 }
 
-pub fn parse_place(text: &str) -> Result<Place, String> {
+pub fn parse_offset_target(text: &str) -> Result<OffsetTarget, String> {
     let number = |text: &str| text.parse::<i64>().ok().filter(|number| *number >= 0);
-    let place = match text {
-        "earliest" | "beginning" | "start" => Some(Place::Earliest),
-        "latest" | "end" => Some(Place::Latest),
+    let target = match text {
+        "earliest" | "beginning" | "start" => Some(OffsetTarget::Earliest),
+        "latest" | "end" => Some(OffsetTarget::Latest),
         _ => match text.strip_prefix('@') {
-            Some(time) => number(time).or_else(|| parse_ago(time)).map(Place::Time),
+            Some(time) => number(time).or_else(|| parse_ago(time)).map(OffsetTarget::Time),
             None => (text
                 .strip_prefix('-')
                 .and_then(|count| count.parse().ok())
-                .map(Place::Last))
-            .or_else(|| number(text).map(Place::Offset))
-            .or_else(|| parse_ago(text).or_else(|| time::parse(text)).map(Place::Time)),
+                .map(OffsetTarget::Last))
+            .or_else(|| number(text).map(OffsetTarget::Offset))
+            .or_else(|| {
+                parse_ago(text)
+                    .or_else(|| time::parse(text))
+                    .map(OffsetTarget::Time)
+            }),
         },
     };
-    place.ok_or_else(|| {
+    target.ok_or_else(|| {
         "expected earliest, latest, an offset, -N for the last N records, an age like -1h, or a time like 2026-01-31T12:00:00Z or @MS; \
          a range is --from A --until B"
             .to_owned()
     })
 }
 
-impl Place {
-    /// The offset of this place in each partition.
+impl OffsetTarget {
+    /// The offset of this target in each partition.
     pub(crate) async fn offsets(
         self,
         cluster: &Cluster,
@@ -74,10 +78,12 @@ impl Place {
         }
         let list = async |spec| list_offsets(cluster, &topic.name, partitions, spec).await;
         match self {
-            Place::Offset(offset) => Ok(partitions.iter().map(|partition| (*partition, offset)).collect()),
-            Place::Earliest => list(OffsetSpec::Earliest).await,
-            Place::Latest => list(filter.isolation.end()).await,
-            Place::Time(ms) => {
+            OffsetTarget::Offset(offset) => {
+                Ok(partitions.iter().map(|partition| (*partition, offset)).collect())
+            }
+            OffsetTarget::Earliest => list(OffsetSpec::Earliest).await,
+            OffsetTarget::Latest => list(filter.isolation.end()).await,
+            OffsetTarget::Time(ms) => {
                 // The ends first: a record that arrives between the two questions must not be skipped.
                 let mut offsets = list(filter.isolation.end()).await?;
                 // negative times have other meanings in the protocol
@@ -85,7 +91,7 @@ impl Place {
                 offsets.extend(found.into_iter().filter(|(_, offset)| *offset >= 0));
                 Ok(offsets)
             }
-            Place::Last(count) => {
+            OffsetTarget::Last(count) => {
                 let starts = list(OffsetSpec::Earliest).await?;
                 let ends = list(filter.isolation.end()).await?;
                 let searches =
@@ -109,7 +115,7 @@ impl Place {
         }
     }
 
-    /// Like [`Place::offsets`], but never behind the current end.
+    /// Like [`OffsetTarget::offsets`], but never behind the current end.
     pub(crate) async fn ends(
         self,
         cluster: &Cluster,
@@ -117,8 +123,10 @@ impl Place {
         partitions: &[i32],
         filter: Filter<'_>,
     ) -> Result<BTreeMap<i32, i64>, AskError> {
-        let mut ends = Place::Latest.offsets(cluster, topic, partitions, filter).await?;
-        if self != Place::Latest {
+        let mut ends = OffsetTarget::Latest
+            .offsets(cluster, topic, partitions, filter)
+            .await?;
+        if self != OffsetTarget::Latest {
             for (partition, offset) in self.offsets(cluster, topic, partitions, filter).await? {
                 ends.entry(partition).and_modify(|end| *end = offset.min(*end));
             }
@@ -203,21 +211,29 @@ mod tests {
 
     #[test]
     fn offsets_and_times_are_distinguished() {
-        assert_eq!(parse_place("earliest"), Ok(Place::Earliest));
-        assert_eq!(parse_place("end"), Ok(Place::Latest));
-        assert_eq!(parse_place("1700000000000"), Ok(Place::Offset(1_700_000_000_000)));
-        assert_eq!(parse_place("@1700000000000"), Ok(Place::Time(1_700_000_000_000)));
+        assert_eq!(parse_offset_target("earliest"), Ok(OffsetTarget::Earliest));
+        assert_eq!(parse_offset_target("end"), Ok(OffsetTarget::Latest));
         assert_eq!(
-            parse_place("2023-11-14T22:13:20Z"),
-            Ok(Place::Time(1_700_000_000_000))
+            parse_offset_target("1700000000000"),
+            Ok(OffsetTarget::Offset(1_700_000_000_000))
         );
-        assert_eq!(parse_place("-1"), Ok(Place::Last(1)));
+        assert_eq!(
+            parse_offset_target("@1700000000000"),
+            Ok(OffsetTarget::Time(1_700_000_000_000))
+        );
+        assert_eq!(
+            parse_offset_target("2023-11-14T22:13:20Z"),
+            Ok(OffsetTarget::Time(1_700_000_000_000))
+        );
+        assert_eq!(parse_offset_target("-1"), Ok(OffsetTarget::Last(1)));
         for age in ["-1h", "@-60m"] {
-            let (before, place, after) = (reactor::wall_ms(), parse_place(age), reactor::wall_ms());
-            assert!(matches!(place, Ok(Place::Time(ms)) if (before..=after).contains(&(ms + 3_600_000))));
+            let (before, target, after) = (reactor::wall_ms(), parse_offset_target(age), reactor::wall_ms());
+            assert!(
+                matches!(target, Ok(OffsetTarget::Time(ms)) if (before..=after).contains(&(ms + 3_600_000)))
+            );
         }
         for wrong in ["", "-", "--1", "@", "@-1", "@x", "first", "1h", "-1y", "5:9"] {
-            assert!(parse_place(wrong).is_err(), "{wrong}");
+            assert!(parse_offset_target(wrong).is_err(), "{wrong}");
         }
     }
 }
