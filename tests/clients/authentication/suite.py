@@ -290,7 +290,10 @@ def exchange(t, broker, port):
     with t.case("a listener without logins keeps the connection"), Wire(broker.address) as wire:
         assert code(wire.call(SASL_HANDSHAKE, 1, string("PLAIN"))) == ILLEGAL_SASL_STATE
         assert code(wire.call(SASL_AUTHENTICATE, 0, int32(0))) == ILLEGAL_SASL_STATE
-        assert int16(0) in wire.call(METADATA, 1, metadata_body())
+        # one broker (id 1, without a rack), the controller, no topics
+        brokers = int32(1) + int32(1) + string(broker.host) + int32(broker.port) + int16(-1)
+        answer = wire.call(METADATA, 1, metadata_body())
+        assert answer == brokers + int32(1) + int32(0), answer
 
 
 def authentication_timeout(t):

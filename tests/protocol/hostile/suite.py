@@ -348,9 +348,11 @@ def record_batches(h):
                     raise
 
     with h.t.case("batch: zstd in a produce version without zstd"):
-        frame = wire.zstd_bomb(record(b"value"), 0)
-        found = h.answer_to(batch([], count=1, attributes=4, payload=frame), version=3)
-        assert found in {wire.UNSUPPORTED_COMPRESSION, wire.INVALID_RECORD, wire.CORRUPT_MESSAGE}, found
+        unfinished = wire.zstd_bomb(record(b"value"), 0)
+        whole = unfinished[:6] + bytes([unfinished[6] | 1]) + unfinished[7:]  # marks its only block as the last one
+        found = [h.answer_to(batch([], count=1, attributes=4, payload=frame), version=3) for frame in [unfinished, whole]]
+        # Kafka rejects zstd before version 7. ringlog accepts it in every version, and rejects only the broken frame.
+        assert found == ([wire.UNSUPPORTED_COMPRESSION] * 2 if TARGET == "kafka" else [wire.INVALID_RECORD, 0]), found
 
     with h.t.case("batch: too large for the topic"):
         before = h.end_offset()
