@@ -16,10 +16,10 @@ import urllib.request
 from pathlib import Path
 
 import evidence
-from broker import PATIENCE_SECONDS, free_port, suspend
+from broker import TIMEOUT_SECONDS, free_port, suspend
 from suite import wait_until
 
-READY_SECONDS = PATIENCE_SECONDS
+READY_SECONDS = TIMEOUT_SECONDS
 ZOOKEEPER_JAR = "/usr/share/java/zookeeper.jar"  # its manifest names the other jars
 
 
@@ -144,7 +144,7 @@ class Etcd(Store):
                 "--listen-peer-urls", urls(member.peer_port), "--initial-advertise-peer-urls", urls(member.peer_port),
                 "--initial-cluster", ",".join(f"m{one.number}={urls(one.peer_port)}" for one in self.members),
                 "--initial-cluster-token", self.home.name,
-                # recommended by docs/OPERATIONS.md for members in one location
+                # recommended by docs/operate/cluster.md for members in one location
                 "--heartbeat-interval", "50", "--election-timeout", "500", "--log-level", "warn"]
 
     def _status(self, member):

@@ -1,4 +1,4 @@
-//! `cargo xtask tiered` and `cargo xtask registry`: the figures of docs/TIERED.md and docs/SCHEMAS.md, from a release build.
+//! `cargo xtask tiered` and `cargo xtask registry`: their figures in docs/reference/performance.md, from a release build.
 
 use crate::shell::{self, Done};
 use crate::{build, install};

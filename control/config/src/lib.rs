@@ -10,7 +10,7 @@
 //!  view      ->  TopicConfig, GroupConfig, ElectionConfig, BrokerDynamic, ClientListeners    static settings under dynamic overrides, once per change
 //!    |
 //! describe, alter                   DescribeConfigs rows; checks of AlterConfigs and IncrementalAlterConfigs
-//! markdown, help                    docs/CONFIG.md and the command line's help
+//! markdown, help                    docs/reference/configuration.md and the command line's help
 //! ```
 //!
 //! Names, units and defaults are Kafka's (4.4). A test compares them with the `ConfigDef`s of 4.3.1. Kafka
@@ -83,7 +83,9 @@ pub use broker::{
     LogUpkeep, Migration, OffsetsTopic, QuorumTiming, Replication, RequestLimits, StoreAccess, TopicDefaults,
 };
 pub use broker_dynamic::{AuditedEvents, BrokerDynamic, ListenerConnectionLimits};
-pub use client::{ClientLogin, TokenIssuer, TokenSource, client_login, client_properties, has_client_secret};
+pub use client::{
+    CredentialSource, TokenIssuer, TokenSource, client_properties, credential_source, has_client_secret,
+};
 pub use client_listeners::{ClientListeners, changes_listeners};
 pub use console::{ConsoleMode, ConsoleSettings};
 pub use control_tls::{ControlTls, TlsDemand};

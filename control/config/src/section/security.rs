@@ -6,7 +6,7 @@ use crate::property::{Owner, Section, boolean, class, int, list, long, password,
 
 pub(super) const SECTION: Section = Section {
     title: "Security",
-    intro: "How clients log in, what they may do, and how connections are encrypted: [SECURITY.md](SECURITY.md). \
+    intro: "Authentication, authorization and encryption: [security.md](../operate/security.md). \
      While the broker runs, an open listener takes \
      another keystore and truststore, with its prefix. All other properties of listeners can be changed together with a new one.",
     owner: Owner::Broker,
@@ -15,7 +15,7 @@ pub(super) const SECTION: Section = Section {
             .default("")
             .low()
             .one_of(&["", STANDARD_AUTHORIZER])
-            .doc("Authorizer that checks the permissions of clients. Empty: every client may do everything."),
+            .doc("Authorizer that checks the requests of clients against the ACLs. Empty: every client may do everything."),
         string("super.users").default("").doc(
             "Principals that may do everything, separated by semicolons: `User:admin;User:CN=ops,O=Example`.",
         ),
@@ -35,16 +35,16 @@ pub(super) const SECTION: Section = Section {
             .default("")
             .low()
             .cluster_wide()
-            .doc("Names of providers that replace `${NAME:PATH:KEY}` in other values by secrets from files and variables: see [SECURITY.md](SECURITY.md#secrets-outside-the-configuration). Only the start uses them, and a change while the broker runs is rejected."),
+            .doc("Names of providers that replace `${NAME:PATH:KEY}` in other values by secrets from files and variables: see [security.md](../operate/security.md#secrets-outside-the-configuration). Only the start uses them, and a change while the broker runs is rejected."),
         list("sasl.enabled.mechanisms")
             .default("GSSAPI")
             .per_broker()
             .per_listener()
-            .doc("Mechanisms with which clients log in on SASL listeners. Supported: PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, GSSAPI, OAUTHBEARER."),
+            .doc("Mechanisms with which clients authenticate on SASL listeners. Supported: PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, GSSAPI, OAUTHBEARER."),
         password("sasl.jaas.config")
             .per_broker()
             .only_per_mechanism()
-            .doc("Login settings in Java's form, with the users of PLAIN and the key for GSSAPI: see [SECURITY.md](SECURITY.md)."),
+            .doc("JAAS configuration in Java's form, with the users of PLAIN and the key for GSSAPI: see [authentication.md](../operate/authentication.md)."),
         string("ringlog.jaas.file").doc("A JAAS file, as Kafka takes it from `-Djava.security.auth.login.config`. Mechanisms without `sasl.jaas.config` take their login module from its section `<listener>.KafkaServer`, or else `KafkaServer`."),
         password("ringlog.jaas.text").low().doc("The text of such a file, in place of ringlog.jaas.file."),
         string("sasl.kerberos.service.name")
@@ -55,16 +55,16 @@ pub(super) const SECTION: Section = Section {
             .default("DEFAULT")
             .per_broker()
             .per_listener()
-            .doc("Rules that make a user's name of a Kerberos principal: DEFAULT, or those of Hadoop's `auth_to_local`. The first that matches decides. If none matches, the client is refused. See [SECURITY.md](SECURITY.md#kerberos)."),
+            .doc("Rules that make a user's name of a Kerberos principal: DEFAULT, or those of Hadoop's `auth_to_local`. The first that matches decides. If none matches, the client is refused. See [authentication.md](../operate/authentication.md#kerberos)."),
         string("sasl.mechanism.inter.broker.protocol")
             .default("GSSAPI")
             .per_broker()
-            .no_effect(reason::NO_OWN_LOGIN)
+            .no_effect(reason::NO_SASL_BETWEEN_BROKERS)
             .doc("SASL mechanism between brokers."),
         string("sasl.mechanism.controller.protocol")
             .default("GSSAPI")
             .high()
-            .no_effect(reason::NO_OWN_LOGIN)
+            .no_effect(reason::NO_SASL_BETWEEN_BROKERS)
             .doc("SASL mechanism for connections to controllers."),
         class("sasl.server.callback.handler.class")
             .per_mechanism()
@@ -73,7 +73,7 @@ pub(super) const SECTION: Section = Section {
             .default("524288")
             .bytes()
             .per_listener()
-            .doc("Largest message before a client is logged in. A connection that announces more is closed."),
+            .doc("Largest message before a client is authenticated. A connection that announces more is closed."),
         string("ssl.client.auth")
             .default("none")
             .one_of(&["required", "requested", "none"])
