@@ -14,7 +14,7 @@
 //! frame       0  magic        "RJF1"
 //!             4  crc          u32   CRC-32C of bytes 8..48 + payload bytes
 //!             8  journal id   [16]
-//!            24  sequence     u64   grows by 1 with each frame, over all files of the journal
+//!            24  sequence     u64   grows by 1 with each frame, over all files; the empty frame that rewinds the only file repeats it
 //!            32  replay from  u64   synced segments have all frames below this sequence
 //!            40  payload      u32   bytes of the entries
 //!            44  entries      u32   number of entries

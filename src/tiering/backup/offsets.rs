@@ -1,6 +1,6 @@
 //! Backups of the offsets that the coordinators of one shard have.
 //!
-//! Each coordinator has a folder of its own. No broker asks another one, so logins and ACLs play no part. A coordinator that
+//! Each coordinator has a folder of its own. No broker asks another one, so authentication and ACLs play no part. A coordinator that
 //! is unavailable leaves its last backup in place.
 
 use std::collections::{BTreeMap, BTreeSet};
