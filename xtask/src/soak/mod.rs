@@ -14,7 +14,7 @@ use crate::{build, fuzz, install};
 const USAGE: &str = "\
 usage: cargo xtask soak MINUTES [OPTION]...
 
-The minutes begin after the builds. A hunt or a suite that has begun runs to its end.
+The minutes are those of the last three parts. The builds and the other parts come on top. A suite that has begun runs to its end.
 
   --only PART   run only this part, and give it all the time; may be repeated
                   hunts        the simulations must find each planted bug
@@ -37,9 +37,8 @@ enum Part {
     Simulations,
 }
 
-/// The parts in their order, with names and shares of the time. Those that cannot stop in the middle come first, so that the others can
-/// make up for them. The hunts have no share: they take as long as the bugs hide. The upgrades, the
-/// rounds of damage and the stores run once.
+/// The parts in their order, with names and shares of the time. Those without a share run once. The suites cannot stop in the middle, so
+/// they come before the parts that can make up for them.
 const PARTS: [(Part, &str, u32); 7] = [
     (Part::Hunts, "hunts", 0),
     (Part::Upgrade, "upgrade", 0),
@@ -70,10 +69,11 @@ pub fn run(arguments: &[String]) -> Done {
     shell::step(&format!("soak with --seed {seed}"));
     let mut stages = Stages::default();
     if stages.run("builds", || options.prepare()).is_some() {
-        let end = Instant::now() + *time;
+        let mut end = Instant::now() + *time;
         for (at, &(part, name, share)) in parts.iter().enumerate() {
             let shares_left: u32 = parts[at..].iter().map(|(_, _, share)| share).sum();
-            let time = end.saturating_duration_since(Instant::now()) * share / shares_left.max(1);
+            let began = Instant::now();
+            let time = end.saturating_duration_since(began) * share / shares_left.max(1);
             stages.run(name, || match part {
                 Part::Hunts => simulations::hunt(),
                 Part::Upgrade => upgrade(&build::release_broker()?),
@@ -83,6 +83,10 @@ pub fn run(arguments: &[String]) -> Done {
                 Part::Fuzz => shell::all_of([properties(*seed), fuzz::search_for(time, *seed)]),
                 Part::Simulations => simulations::search(time, *seed),
             });
+            // The parts that run once take longer than most soaks, and would leave no time for the search.
+            if share == 0 {
+                end += began.elapsed();
+            }
         }
     }
     stages.finish()
