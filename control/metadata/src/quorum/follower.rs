@@ -41,6 +41,7 @@ impl Core {
         self.role = Role::Follower(Following {
             deadline: now + self.timers.fetch + self.chance.duration_below(self.timers.fetch / 4),
             heard: None,
+            leader_high_watermark: None,
             suspected: false,
             fetching,
         });
@@ -50,6 +51,14 @@ impl Core {
     pub fn has_heard_leader_since(&self, then: Instant) -> bool {
         match &self.role {
             Role::Follower(following) => following.heard.is_some_and(|heard| heard >= then),
+            _ => false,
+        }
+    }
+
+    /// Whether the current leader has accepted this log, and has reported no committed record from `end` on.
+    pub fn is_leader_committed_below(&self, end: Offset) -> bool {
+        match &self.role {
+            Role::Follower(following) => following.leader_high_watermark.is_some_and(|known| known <= end),
             _ => false,
         }
     }
@@ -197,7 +206,10 @@ impl Core {
         following.deadline = now + self.timers.fetch + self.chance.duration_below(self.timers.fetch / 4);
         following.fetching = Fetching::Due(now);
         match response.outcome {
-            FetchOutcome::Records(entries) => self.take_records(entries, response.high_watermark),
+            FetchOutcome::Records(entries) => {
+                following.leader_high_watermark = Some(response.high_watermark);
+                self.take_records(entries, response.high_watermark);
+            }
             FetchOutcome::Diverging { epoch, end_offset } => self.take_divergence(epoch, end_offset),
             FetchOutcome::Snapshot(id) if id.end_offset >= self.high_watermark => {
                 following.fetching = Fetching::SnapshotDue(id, 0, now);

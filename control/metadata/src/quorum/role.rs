@@ -18,7 +18,7 @@ use reactor::Instant;
 
 use super::leader::Leading;
 use crate::store::SnapshotId;
-use types::BrokerId;
+use types::{BrokerId, Offset};
 
 #[derive(Clone, Debug)]
 pub(super) enum Role {
@@ -46,6 +46,8 @@ pub(super) struct Following {
     pub(super) deadline: Instant,
     /// Time of the leader's last answer.
     pub(super) heard: Option<Instant>,
+    /// The leader's high watermark, from its last answer that accepted this log.
+    pub(super) leader_high_watermark: Option<Offset>,
     /// Its process is reported dead.
     pub(super) suspected: bool,
     pub(super) fetching: Fetching,

@@ -117,8 +117,12 @@ impl QuorumMetaLog {
             {
                 let committed = host.committed();
                 let core = host.core.borrow();
+                // A snapshot counts as committed without a word from the leader. If it ends at the end of an idle log, no
+                // record follows that could show the contact.
+                let is_confirmed =
+                    committed > core.log().start_offset() || core.is_leader_committed_below(committed);
                 if core.leader().is_some()
-                    && committed > core.log().start_offset()
+                    && is_confirmed
                     && core.log().epoch_before(committed) == core.epoch()
                 {
                     return Ok(());

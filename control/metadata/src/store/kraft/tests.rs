@@ -257,6 +257,34 @@ fn replica_that_is_far_behind_installs_the_snapshot() {
     });
 }
 
+/// Breaks in production: a broker that wrote a snapshot at its shutdown, or a new one that installs the leader's, never finishes its
+/// start in a cluster whose metadata does not change.
+#[test]
+fn a_replica_whose_snapshot_ends_at_the_end_of_an_idle_log_catches_up() {
+    let cluster = Cluster::new(3, 4);
+    run(async {
+        let mut logs: Vec<_> = (1..=3).map(|id| cluster.open(id)).collect();
+        let (first, epoch) = leader(&logs).await;
+        let appended = logs[first].append(epoch, &[topic(1)]).await.expect("appends");
+        let (offset, end) = (appended.last_offset, appended.last_offset.next());
+        let (image, _) = ClusterImage::empty("c").apply(&[topic(1)]).expect("fits");
+        let image = image.at(MetadataPosition { offset, epoch });
+        for log in &logs {
+            until(log, end).await;
+            log.write_snapshot(image.clone()).await.expect("snapshot");
+        }
+        let stopped = (first + 1) % 3;
+        logs.remove(stopped);
+        for id in [stopped as u16 + 1, 4] {
+            let started = cluster.open(id);
+            let caught_up = reactor::timeout(SOON, started.caught_up()).await;
+            caught_up.expect("the start ends").expect("no fault");
+            assert_eq!(started.start_offset(), end);
+            logs.push(started);
+        }
+    });
+}
+
 #[test]
 fn voters_are_added_and_removed() {
     let cluster = Cluster::new(3, 4);
