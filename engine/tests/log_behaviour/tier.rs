@@ -159,6 +159,38 @@ fn an_upload_has_checked_batches_and_the_state_at_its_end() {
     });
 }
 
+/// Breaks in production: after a crash has lost some snapshots, uploads fail and pause whenever local retention runs beside them.
+#[test]
+fn an_upload_that_rebuilds_its_snapshot_survives_local_retention() {
+    let dir = Path::new("/data/t-0");
+    for seed in 0..100 {
+        let race = async {
+            let opened = Log::open(dir, Rc::new(tiered()), OpenState::default(), None).await;
+            let log = opened.unwrap().0;
+            fill(&log).await;
+            let first = upload(&log, Offset(0)).await.end;
+            let second = upload(&log, first).await.end;
+            for offset in [first, second] {
+                let name = FileName::new(offset, FileKind::ProducerSnapshot, Suffix::Live);
+                reactor::disk::remove_file(&name.in_dir(dir)).unwrap();
+            }
+            log.confirm_remote(part(first)).await.unwrap();
+            let uploading = reactor::spawn({
+                let log = log.clone();
+                async move { upload(&log, first).await.end }
+            });
+            reactor::yield_now().await;
+            assert_eq!(retain(&log, NOW.0).await, 1);
+            assert_eq!(uploading.await, second);
+        };
+        let outcome = reactor::sim::run(&SimDisk::new(), SimConfig::new(seed), race);
+        assert!(
+            matches!(outcome, Ok(Outcome::Done(()))),
+            "seed {seed}: {outcome:?}"
+        );
+    }
+}
+
 /// Breaks in production: a replica that was killed in its bootstrap claims the tiered end without its producers and epochs.
 #[test]
 fn a_crash_leaves_a_start_at_the_tiered_end_undone_or_complete() {

@@ -105,9 +105,15 @@ impl Log {
                 return Ok(None);
             }
             let job = self.inner.state.borrow_mut().upload_job(from, segment)?;
+            let local_start = self.local_start_offset();
             let prepared = reactor::background_low_priority(move || job.run(damaged)).await;
             if !self.still_has(&segment) {
                 return Ok(None);
+            }
+            // A missing snapshot is rebuilt from earlier segments, which retention may have deleted meanwhile.
+            if prepared.is_err() && self.local_start_offset() != local_start {
+                (damaged, next) = (Vec::new(), from);
+                continue;
             }
             match prepared.map_err(|error| self.inner.state.borrow_mut().read_error(from, error))? {
                 Prepared::Source(source) => return Ok(Some(*source)),
