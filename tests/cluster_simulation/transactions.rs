@@ -37,7 +37,11 @@ impl Scenario for Transactions {
     const NAME: &'static str = "transactions";
 
     fn plan(_: u64) -> Plan {
-        Plan::quiet(3, PARTITIONS)
+        Plan {
+            // Otherwise the first kills leave all leaders on one broker, and no marker travels any more.
+            properties: &["leader.imbalance.check.interval.seconds=1"],
+            ..Plan::quiet(3, PARTITIONS)
+        }
     }
 
     fn live(seed: u64, cluster: &mut Cluster) -> Result<(), Violation> {
