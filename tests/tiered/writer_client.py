@@ -63,7 +63,7 @@ def transact(partitions):
     """Commits two of three transactions until the input ends. Returns the committed values, which each partition has."""
     producer, committed = transactional(), []
     for number in itertools.count():
-        if select.select([sys.stdin], [], [], 0.02)[0]:
+        if select.select([sys.stdin], [], [], 0.1)[0]:
             return committed
         values = [f"{number}.{index}" for index in range(3)]
         producer.begin_transaction()

@@ -98,6 +98,14 @@ def stable_end(cluster, topic, partition):
         return found if found == end(1) else None
 
 
+def await_backlog(cluster, topic, partition):
+    """Waits as long as uploads advance. Each transaction fills a segment, so on a busy machine the producer leaves hundreds behind."""
+    end = wait_until(lambda: stable_end(cluster, topic, partition), "the end of the last transaction")
+    while (uploaded := topic.manifest(partition).get("end", 0)) != end:
+        topic.await_manifest("more uploads", lambda manifest, before=uploaded: manifest["end"] > before, partition)
+        end = wait_until(lambda: stable_end(cluster, topic, partition), "the end of the log")
+
+
 def kills(t, cluster, place):
     topic = create(cluster, place, "transacted", PARTITIONS)
     with t.case("kill -9 of leaders during uploads, with transactions: every committed record is read once, and no orphan stays"):
@@ -113,7 +121,7 @@ def kills(t, cluster, place):
                 cluster.await_in_sync(topic.name)
             committed = json.loads(producer.communicate()[0])
         for partition in range(PARTITIONS):
-            topic.await_manifest("all records", lambda manifest, at=partition: manifest["end"] == stable_end(cluster, topic, at), partition)
+            await_backlog(cluster, topic, partition)
             assert topic.await_clean(partition)[0]["base_offset"] == 0
         assert committed and all([value for _, value in records] == committed for records in topic.read())
         assert place.proxy.count("GET", r"/transacted-.*\.log"), "no record was read from the bucket"
