@@ -265,14 +265,19 @@ fn a_replica_whose_snapshot_ends_at_the_end_of_an_idle_log_catches_up() {
     run(async {
         let mut logs: Vec<_> = (1..=3).map(|id| cluster.open(id)).collect();
         let (first, epoch) = leader(&logs).await;
-        let appended = logs[first].append(epoch, &[topic(1)]).await.expect("appends");
-        let (offset, end) = (appended.last_offset, appended.last_offset.next());
-        let (image, _) = ClusterImage::empty("c").apply(&[topic(1)]).expect("fits");
-        let image = image.at(MetadataPosition { offset, epoch });
-        for log in &logs {
-            until(log, end).await;
-            log.write_snapshot(image.clone()).await.expect("snapshot");
+        // The first snapshot leaves the whole log on the disk.
+        let topics = [topic(1), topic(2)];
+        for count in 1..=topics.len() {
+            let appended = logs[first].append(epoch, &topics[count - 1..count]).await;
+            let offset = appended.expect("appends").last_offset;
+            let (image, _) = ClusterImage::empty("c").apply(&topics[..count]).expect("fits");
+            let image = image.at(MetadataPosition { offset, epoch });
+            for log in &logs {
+                until(log, offset.next()).await;
+                log.write_snapshot(image.clone()).await.expect("snapshot");
+            }
         }
+        let end = logs[first].end_offset();
         let stopped = (first + 1) % 3;
         logs.remove(stopped);
         for id in [stopped as u16 + 1, 4] {
