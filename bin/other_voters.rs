@@ -9,8 +9,8 @@ use cli::target::on_reactor;
 use config::Endpoint;
 use futures_util::future::{join, join_all};
 use metadata::quorum::{FetchRequest, Holding, LeaderView, ReplicaKey, Request, VoterSet};
+use node::cluster::connector::Connector;
 use reactor::Socket;
-use ringlog::Connector;
 use types::{BrokerId, ControllerEpoch, Offset};
 
 /// TCP repeats a lost request for a connection after one and after three seconds.
@@ -59,7 +59,7 @@ pub(super) fn objections(
         is_newcomer: false,
     });
     on_reactor(async {
-        let peers = ringlog::quorum_peers(connector);
+        let peers = node::cluster::quorum_wire::peers(connector);
         let asked = others.into_iter().map(|(voter, endpoint)| {
             let answer = peers.ask(&endpoint, request.clone());
             async move {

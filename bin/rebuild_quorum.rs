@@ -11,8 +11,9 @@ use config::{BrokerConfig, Settings};
 use metadata::image::{ClusterImage, PartitionImage};
 use metadata::quorum::{ReplicaKey, Voter, VoterSet};
 use metadata::store::kraft::{Survivor, derived_cluster_id};
+use node::cluster::connector::Connector;
+use node::log_dirs::{self, Locked};
 use ringlog::serve::ServeError;
-use ringlog::{Connector, Locked};
 use serde_json::{Value, json};
 use types::{BrokerId, UuidText};
 
@@ -57,14 +58,14 @@ pub struct RebuildQuorum {
 
 impl RebuildQuorum {
     pub fn run(self) -> Result<(), CommandError> {
-        let config = ringlog::adopt_node_id(self.broker_config()?).map_err(ServeError::from)?;
+        let config = log_dirs::adopt_node_id(self.broker_config()?).map_err(ServeError::from)?;
         let StoreUrl::Quorum(listed) = &config.store else {
             let text =
                 "this command needs a quorum of brokers: pass the broker's --store quorum://ID@HOST:PORT,...";
             return Err(CliError::Usage(text.to_owned()).into());
         };
         let dir = config.log_dirs.first().cloned().unwrap_or_default();
-        let has_metadata = ringlog::has_metadata(&dir).map_err(|source| CliError::File {
+        let has_metadata = log_dirs::has_metadata(&dir).map_err(|source| CliError::File {
             path: dir.clone(),
             source,
         })?;
@@ -198,8 +199,8 @@ impl RebuildQuorum {
             }
         }
         settings.resolve(&config::Environment::of_process(reactor::disk::read))?;
-        ringlog::excuse_earlier_release(&mut settings);
-        Ok(BrokerConfig::for_directory(settings, &ringlog::directory_use)?.0)
+        log_dirs::excuse_earlier_release(&mut settings);
+        Ok(BrokerConfig::for_directory(settings, &log_dirs::directory_use)?.0)
     }
 }
 
@@ -209,8 +210,8 @@ fn check_other_voters(
     node: BrokerId,
     known: [&VoterSet; 2],
 ) -> Result<(), CommandError> {
-    let connector =
-        Connector::to_control_threads(config, ringlog::cluster_secret(config)).map_err(ServeError::from)?;
+    let connector = Connector::to_control_threads(config, node::cluster::store::cluster_secret(config))
+        .map_err(ServeError::from)?;
     let objections = objections(node, &connector, known)?;
     if objections.is_empty() {
         return Ok(());

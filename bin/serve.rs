@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use clap::Args;
 use cli::CliError;
 use config::{BrokerConfig, Environment, MOUNTED_PROPERTIES, Settings};
-use ringlog::logging::{Console, Log, Stream};
+use node::logging::{Console, Log, Stream};
 
 use crate::error::CommandError;
 
@@ -106,8 +106,8 @@ impl Serve {
         if self.kafka_environment {
             settings.add_image_defaults();
         }
-        ringlog::excuse_earlier_release(&mut settings);
-        let (config, warnings) = BrokerConfig::for_directory(settings, &ringlog::directory_use)?;
+        node::log_dirs::excuse_earlier_release(&mut settings);
+        let (config, warnings) = BrokerConfig::for_directory(settings, &node::log_dirs::directory_use)?;
         for warning in warnings {
             match warning.is_error() {
                 true => tracing::error!("{warning}"),

@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use clap::Args;
-use ringlog::logging::Log;
+use node::logging::Log;
 
 use crate::error::CommandError;
 

@@ -3,11 +3,11 @@
 use metadata::controller::InternalTopic;
 use metadata::image::ClusterImage;
 use metadata::service::Elections;
+use node::metrics::Snapshot;
+use shard::Shard;
 use types::BrokerId;
 
 use super::Life;
-use crate::metrics::Snapshot;
-use crate::shard::Shard;
 
 /// Metrics of the control thread. Available as soon as the process runs.
 pub fn control(life: &Life, out: &mut Snapshot) {

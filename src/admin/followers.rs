@@ -3,10 +3,9 @@
 
 use std::collections::BTreeMap;
 
+use node::metrics::Snapshot;
 use reactor::Instant;
-
-use crate::metrics::Snapshot;
-use crate::partition::Partition;
+use shard::partition::Partition;
 
 /// The largest lag of one follower over all partitions.
 #[derive(Clone, Copy, Debug, Default)]

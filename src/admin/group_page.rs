@@ -2,17 +2,17 @@
 
 use std::rc::Rc;
 
+use api::group_explanation;
 use coordinator::group::GroupCoordinator;
 use coordinator::{Coordinator, partition_for};
+use shard::{Shard, ShardGone, ShardId};
 use types::PartitionId;
 
 use super::Running;
 use super::question::Answer;
-use crate::handling::group_explanation;
-use crate::shard::{Shard, ShardGone, ShardId};
 
 /// Only the coordinator of a group knows its rebalances. Other brokers name the coordinator.
-pub async fn answer(Running { node, main }: &Running, group_id: &str) -> Result<Answer, ShardGone> {
+pub async fn answer(Running { node, main, .. }: &Running, group_id: &str) -> Result<Answer, ShardGone> {
     let asked = group_id.to_owned();
     let explain = move |shard: Rc<Shard>| async move { group_explanation::page(&shard, &asked) };
     for found in main.everywhere(explain).await {

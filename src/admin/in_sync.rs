@@ -6,11 +6,11 @@
 use std::rc::Rc;
 
 use metadata::image::PartitionImage;
+use shard::{Shard, ShardGone, ShardId};
 use types::BrokerId;
 
 use super::Life;
 use super::life::Readiness;
-use crate::shard::{Shard, ShardGone, ShardId};
 
 pub async fn check(life: &Life) -> Result<Readiness, ShardGone> {
     let readiness = life.readiness();

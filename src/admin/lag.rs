@@ -10,11 +10,10 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use coordinator::share::Progress;
+use node::metrics::{GROUPS_MAX, IDLE_SHARE_GROUPS_MAX, Snapshot};
+use shard::shares;
+use shard::{Router, Shard, ShardGone, ShardId, join_all};
 use types::{BrokerId, PartitionId};
-
-use crate::metrics::{GROUPS_MAX, IDLE_SHARE_GROUPS_MAX, Snapshot};
-use crate::shard::{Router, Shard, ShardGone, ShardId, join_all};
-use crate::shares;
 
 /// How long a scrape waits for other brokers. Prometheus waits for ten seconds by default.
 const LEADERS_TIMEOUT: Duration = Duration::from_secs(2);

@@ -6,9 +6,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use metadata::service::{ControlMetrics, Session};
-
-use crate::log_dirs::ReplayProgress;
-use crate::shard::{Node, Router};
+use node::Node;
+use node::log_dirs::ReplayProgress;
+use services::Services;
+use shard::Router;
 
 /// The current stage, as `serve` reports it. Used on the main thread only.
 #[derive(Clone)]
@@ -33,6 +34,7 @@ pub enum Stage {
 pub struct Running {
     pub node: Arc<Node>,
     pub main: Rc<Router>,
+    pub services: Services,
 }
 
 /// The broker's state, updated by `serve` and read by the admin port.

@@ -10,8 +10,6 @@ mod lag;
 mod life;
 mod process;
 mod question;
-mod registry;
-mod remote;
 mod scrape;
 mod share_groups;
 #[cfg(feature = "console")]
@@ -23,18 +21,17 @@ use std::time::Duration;
 
 use config::{ADMIN_LISTENER, BrokerConfig};
 use futures_util::future::LocalBoxFuture;
-use net::listener::Listener;
-use reactor::BackendChoice;
-
-pub use life::{Life, Running, Stage};
-
-use crate::admission::{Rejected, RejectionLog};
-use crate::http::{self, Connection, Limits, Request, Response};
-use crate::metrics::Format;
-use crate::shard::{Shard, ShardId};
 use guard::Verdict;
 use life::Readiness;
+pub use life::{Life, Running, Stage};
+use net::listener::Listener;
+use node::admission::{Rejected, RejectionLog};
+use node::http::{self, Connection, Limits, Request, Response};
+use node::metrics::Format;
 use question::{Answer, Question};
+use reactor::BackendChoice;
+use services::Service;
+use shard::{Shard, ShardId};
 
 const CONNECTIONS: Limits = Limits {
     short: 64,
@@ -170,10 +167,12 @@ fn probed(readiness: Readiness) -> Answer {
 }
 
 /// Healthy if every shard answers and no partition is offline.
-async fn health(Running { node, main }: &Running) -> Answer {
+async fn health(Running { main, services, .. }: &Running) -> Answer {
     match scrape::offline_partitions(main).await {
-        // A restart does not help against a bucket that is away.
-        Ok(0) => Answer::text(200, format!("ok\n{}", remote::warning(node))),
+        Ok(0) => {
+            let warnings: String = services.iter().map(Service::warnings).collect();
+            Answer::text(200, format!("ok\n{warnings}"))
+        }
         Ok(offline) => Answer::text(503, format!("{offline} partitions are offline\n")),
         Err(error) => Answer::text(503, format!("{error}\n")),
     }

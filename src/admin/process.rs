@@ -2,9 +2,8 @@
 
 use std::time::Duration;
 
+use node::metrics::Snapshot;
 use reactor::ProcessUsage;
-
-use crate::metrics::Snapshot;
 
 /// Reading the values may block on a disk that hangs. The other metrics are most needed then, and must not
 /// wait.

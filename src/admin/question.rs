@@ -4,9 +4,8 @@ use std::net::SocketAddr;
 
 use hyper::header::{self, HeaderValue};
 use hyper::{Method, StatusCode};
+use node::http::{self, Connection, Request, Response};
 use types::Principal;
-
-use crate::http::{self, Connection, Request, Response};
 
 const HEAD_BYTES_MAX: usize = 8 * 1024;
 

@@ -7,13 +7,13 @@ use std::sync::atomic::Ordering;
 
 use engine::journal::JournalMetrics;
 use metadata::image::PartitionImage;
+use node::log_dirs::LogDirs;
+use node::metrics::{Format, Snapshot, render};
+use shard::partition::Partition;
+use shard::{Router, Shard, ShardGone, ShardId};
 use types::{PartitionId, TopicIdPartition};
 
-use super::{Life, Running, cluster, followers, lag, process, registry, remote, share_groups};
-use crate::log_dirs::LogDirs;
-use crate::metrics::{Format, Snapshot, render};
-use crate::partition::Partition;
-use crate::shard::{Router, Shard, ShardGone, ShardId};
+use super::{Life, Running, cluster, followers, lag, process, share_groups};
 
 /// Why a scrape failed.
 #[derive(Debug, thiserror::Error)]
@@ -47,7 +47,7 @@ pub async fn scrape(life: &Life, format: Format) -> Result<String, ScrapeError> 
     Ok(render(all, process::collect().await, format)?)
 }
 
-async fn broker(Running { node, main }: &Running, all: &mut Snapshot) -> Result<(), ShardGone> {
+async fn broker(Running { node, main, services }: &Running, all: &mut Snapshot) -> Result<(), ShardGone> {
     let backend = node.backend.to_string();
     all.gauge(
         "io_backend",
@@ -64,8 +64,7 @@ async fn broker(Running { node, main }: &Running, all: &mut Snapshot) -> Result<
     directories(&node.log_dirs, all);
     node.certificates.collect(all);
     node.listeners.collect(all);
-    remote::collect(node, all);
-    registry::collect(node, all);
+    services.iter().for_each(|service| service.collect(all));
     all.gauge("shards", "Shards of this broker.", &[], main.shard_count() as f64);
     // metrics that are equal on all shards, from one of them
     let asked = main.send(
@@ -143,7 +142,7 @@ async fn collect(shard: Rc<Shard>) -> Snapshot {
         "fetch_sessions",
         "Incremental fetch sessions.",
         &label,
-        shard.fetch_sessions.borrow().len() as f64,
+        shard.fetch_sessions.borrow().count() as f64,
     );
     let reactor = reactor::metrics();
     out.counter(

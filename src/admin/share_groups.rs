@@ -5,9 +5,9 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::metrics::{GROUPS_MAX, IDLE_SHARE_GROUPS_MAX, Snapshot};
-use crate::shard::{Router, Shard, ShardGone};
-use crate::shares::GroupUsage;
+use node::metrics::{GROUPS_MAX, IDLE_SHARE_GROUPS_MAX, Snapshot};
+use shard::shares::GroupUsage;
+use shard::{Router, Shard, ShardGone};
 
 /// How long a group keeps its metrics after its work. Several scrapes must see the last values.
 const SHOWN_UNUSED_FOR: Duration = Duration::from_secs(15 * 60);

@@ -7,12 +7,12 @@ use config::ConsoleMode;
 use futures_util::future::LocalBoxFuture;
 use hyper::header::{HeaderValue, LOCATION, RETRY_AFTER};
 use hyper::{Method, StatusCode};
+use node::http::{self, Connection, Request, Response};
 
 use super::guard::{self, Verdict};
 use super::question::Question;
 use super::{Port, Stage};
 use crate::console::{self, Readiness};
-use crate::http::{self, Connection, Request, Response};
 
 impl Port {
     pub(super) fn is_for_console(&self, request: &Request) -> bool {

@@ -8,13 +8,13 @@ use config::ADMIN_LISTENER;
 use futures_util::future::LocalBoxFuture;
 use net::sasl::check_password;
 use net::tls::CertificateDer;
+use node::admission::Rejected;
+use node::listeners::{Entrance, Entrances, ListenerAuthentication, Secrets};
 use ringlog_console::{Account, Browser, CLIENT_ID, Credential, Passwords};
+use shard::Shard;
 use types::{Principal, SaslMechanism};
 
 use super::broker::LocalBroker;
-use crate::admission::Rejected;
-use crate::listeners::{Entrance, Entrances, ListenerAuthentication, Secrets};
-use crate::shard::Shard;
 
 /// Whether this browser may send a password.
 pub fn passwords(entrances: &Entrances, browser: &Browser) -> Passwords {

@@ -7,11 +7,11 @@ use config::{BrokerConfig, Endpoint};
 use futures_util::future::LocalBoxFuture;
 use net::actor::Actor;
 use net::transport::Transport;
+use node::Node;
 use ringlog_console::{Account, Broker, Browser, Passwords};
 
 use super::shards::Shards;
 use super::{accounts, dial};
-use crate::shard::Node;
 
 pub struct LocalBroker {
     pub node: Arc<Node>,

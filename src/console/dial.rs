@@ -8,11 +8,12 @@ use net::actor::{Actor, Verdict};
 use net::listener::connect_to_self;
 use net::sasl::AuthenticationError;
 use net::transport::Transport;
+use node::Node;
+use node::cluster::connector::is_closed;
+use shard::Shard;
 use types::Principal;
 
 use super::broker::LocalBroker;
-use crate::cluster::connector::is_closed;
-use crate::shard::{Node, Shard};
 
 const NO_SECRET: &str = "the console acts for its users only on brokers that recognise this one: set ringlog.cluster.secret on all brokers";
 const CLOSED: &str = "that broker does not let the console act for a user: it needs this release of ringlog, and the same \

@@ -8,14 +8,15 @@ use std::sync::Arc;
 use futures_util::stream::{self, StreamExt};
 use hyper::StatusCode;
 use hyper::body::Body as _;
+use node::Node;
+use node::http::{self, Body, Connection, Request, Response};
 use reactor::{BackendChoice, mailbox, oneshot};
 use ringlog_console::Browser;
+use shard::Router;
 
 use super::broker::LocalBroker;
 use super::shards::Shards;
 use super::thread::{self, Content, Job, Target, Wish};
-use crate::http::{self, Body, Connection, Request, Response};
-use crate::shard::{Node, Router};
 
 /// All paths of the console begin with it.
 pub const ROOT: &str = "/console/";

@@ -5,8 +5,7 @@ use std::sync::{Mutex, PoisonError};
 
 use futures_util::future::LocalBoxFuture;
 use reactor::mailbox;
-
-use crate::shard::{Router, Shard, ShardGone, ShardId};
+use shard::{Router, Shard, ShardGone, ShardId};
 
 /// A guess: four for each request that the console can have.
 const TASKS_MAX: usize = 1024;

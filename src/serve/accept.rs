@@ -5,10 +5,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use net::listener::Listener;
+use node::Node;
+use node::admission::{Admissions, Rejected};
 use reactor::Instant;
-
-use crate::admission::{Admissions, Rejected};
-use crate::shard::{self, Node, Router, Shard, ShardId, join_all};
+use shard::{Router, Shard, ShardId, join_all};
 
 /// Interval of the log lines while `max.connections` is reached.
 const LOG_LIMIT_EVERY: Duration = Duration::from_secs(60);

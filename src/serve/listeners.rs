@@ -12,13 +12,14 @@ use config::{
 use metadata::image::{ClusterImage, ConfigResource, ResourceKind};
 use metadata::service::Registrar;
 use net::listener::Listener;
+use node::Node;
+use node::listeners::{Entrance, Entrances, ListenerAuthentication, OpenError, advertised, open};
+use node::machine::address;
+use node::tls::{BrokerTls, Certificates, OfferedTls};
 use reactor::Task;
+use shard::{Router, Shard, ShardId, topic_config};
 
 use super::{accept, registration};
-use crate::listeners::{Entrance, Entrances, ListenerAuthentication, OpenError, advertised, open};
-use crate::machine::address;
-use crate::shard::{Node, Router, Shard, ShardId, topic_config};
-use crate::tls::{BrokerTls, Certificates, OfferedTls};
 
 /// Pause before another attempt to open a listener, or to register its address.
 const RETRY_AFTER: Duration = Duration::from_secs(5);

@@ -1,7 +1,6 @@
 //! The life of the broker's process, from start to stop, and the tasks of its main thread.
 
 mod accept;
-mod addresses;
 mod listeners;
 mod offline_directories;
 mod publish;

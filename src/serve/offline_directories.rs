@@ -6,9 +6,9 @@ use std::time::Duration;
 
 use metadata::controller::{AssignDirectories, Request};
 use metadata::service::ControllerHandle;
-
-use crate::log_dirs::{DirectoryError, LogDirs, metadata_lost};
-use crate::shard::{self, Node, Router, ShardId, join_all};
+use node::Node;
+use node::log_dirs::{DirectoryError, LogDirs, metadata_lost};
+use shard::{Router, ShardId, join_all};
 
 /// How often the main thread checks. The shards notice a failure at once.
 const CHECK_EVERY: Duration = Duration::from_millis(200);

@@ -1,21 +1,23 @@
-//! Sends new cluster images to the shards.
+//! Sends new cluster images to the shards and the services.
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use futures_util::future::LocalBoxFuture;
 use metadata::image::{ClusterImage, Delta};
 use metadata::service::Publish;
-
-use crate::shard::{self, Router, ShardId, join_all};
+use services::Services;
+use shard::{Router, ShardId, join_all};
 
 /// Sends the control thread's images to all shards.
 pub struct ShardPublisher {
     router: Router,
+    /// Set before the shards start.
+    services: Arc<OnceLock<Services>>,
 }
 
 impl ShardPublisher {
-    pub fn new(router: Router) -> ShardPublisher {
-        ShardPublisher { router }
+    pub fn new(router: Router, services: Arc<OnceLock<Services>>) -> ShardPublisher {
+        ShardPublisher { router, services }
     }
 }
 
@@ -24,10 +26,14 @@ impl Publish for ShardPublisher {
     fn publish(&mut self, image: Arc<ClusterImage>, delta: Arc<Delta>) -> LocalBoxFuture<'_, ()> {
         let applied = (0..self.router.shard_count()).map(|index| {
             let (image, delta) = (image.clone(), delta.clone());
+            let services = (index == 0).then(|| self.services.clone());
             self.router.send(ShardId(index), move |shard| {
                 // All threads share the connectors' state, so one shard updates it.
                 if index == 0 && !delta.brokers.is_empty() {
                     shard.node.connector.follow(&image, shard.node.id);
+                }
+                if let Some(services) = services.as_deref().and_then(OnceLock::get) {
+                    services.iter().for_each(|service| service.follow(&image));
                 }
                 shard::apply(shard, image, delta)
             })

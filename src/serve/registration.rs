@@ -3,11 +3,10 @@
 use metadata::controller::{FEATURE_RANGES, PreviousShutdown, REMOTE_VERSION_FEATURE};
 use metadata::record::{BrokerEndpoint, FeatureRange};
 use metadata::service::{CONTROL_LISTENER, Registration};
-
-use crate::cluster::transition;
-use crate::listeners::Advertised;
-use crate::log_dirs::Directories;
-use crate::shard::Node;
+use node::Node;
+use node::cluster::transition;
+use node::listeners::Advertised;
+use node::log_dirs::Directories;
 
 /// The addresses for clients. The first is that of the listener between brokers, so that the others accept this broker there.
 pub fn endpoints(node: &Node) -> Vec<BrokerEndpoint> {

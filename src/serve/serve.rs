@@ -4,10 +4,11 @@
 use std::net::SocketAddr;
 use std::pin::pin;
 use std::rc::Rc;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use config::{ADMIN_LISTENER, BrokerConfig, Endpoint, IoBackend, StoreUrl};
+use api::dispatch;
+use config::{ADMIN_LISTENER, BrokerConfig, ConsoleMode, Endpoint, IoBackend, StoreUrl};
 use futures_util::future::{Either, LocalBoxFuture, select, select_all};
 use metadata::acl::Authorizer;
 use metadata::controller::first_producer_ids;
@@ -19,7 +20,33 @@ use metadata::service::{
 use metadata::store::{ClusterSecret, Member, StoreConfig};
 use net::listener::Listener;
 use net::tls::ClientTlsError;
+use node::access::first_user;
+use node::admission;
+use node::admission::RejectionLog;
+use node::audit;
+use node::client_metrics::ClientMetrics;
+use node::cluster::connector::Connector;
+use node::cluster::control_channel::{self, Protection};
+use node::cluster::quorum_wire::{Meeting, QuorumApis};
+use node::cluster::reachability::Reachability;
+use node::cluster::store::{self, StoreConfigError};
+use node::cluster::transition::Transition;
+use node::listeners::{Listeners, OpenError};
+use node::log_dirs::{self, Checkpoint, Directories, FoundPartitions, Locked, ReplayProgress};
+use node::machine::address::{self, ListenError, PREDECESSOR_TIMEOUT};
+use node::machine::cores::Cores;
+use node::machine::descriptors;
+use node::machine::kernel;
+use node::machine::memory::CacheLimit;
+use node::machine::memory_plan::MemoryPlan;
+use node::machine::withheld_cpu::WithheldCpu;
+use node::metrics::History;
+use node::remote::RemoteStorage;
+use node::tls::{self, Certificates, ListenerTlsError};
+use node::{Node, RegistryHandle};
 use reactor::{BackendChoice, Task, oneshot};
+use services::{Broker, Service, Services};
+use shard::{Mesh, Router, Setup, topic_config};
 use tiered::bucket::{Bucket, OpenError as BucketOpenError};
 use types::{BrokerEpoch, BrokerId, Principal, UuidText};
 
@@ -28,35 +55,8 @@ use super::listeners::OpenListeners;
 use super::publish::ShardPublisher;
 use super::service_manager::ServiceManager;
 use super::shards::Shards;
-use super::{addresses, offline_directories, registration};
-use crate::access::first_user;
+use super::{offline_directories, registration};
 use crate::admin::{self, Life, Running, Stage};
-use crate::admission;
-use crate::admission::RejectionLog;
-use crate::audit;
-use crate::client_metrics::ClientMetrics;
-use crate::cluster::connector::Connector;
-use crate::cluster::control_channel::{self, Protection};
-use crate::cluster::quorum_wire::{Meeting, QuorumApis};
-use crate::cluster::reachability::Reachability;
-use crate::cluster::store::{self, StoreConfigError};
-use crate::cluster::transition::Transition;
-use crate::dispatch;
-use crate::handling::activity;
-use crate::listeners::{Listeners, OpenError};
-use crate::log_dirs::{self, Checkpoint, Directories, FoundPartitions, Locked, ReplayProgress};
-use crate::machine::address::{self, ListenError, PREDECESSOR_TIMEOUT};
-use crate::machine::cores::Cores;
-use crate::machine::descriptors;
-use crate::machine::kernel;
-use crate::machine::memory::CacheLimit;
-use crate::machine::memory_plan::MemoryPlan;
-use crate::machine::withheld_cpu::WithheldCpu;
-use crate::metrics::History;
-use crate::remote::RemoteStorage;
-use crate::shard::{self, Mesh, Node, RegistryHandle, Router, Setup, topic_config};
-use crate::tiering;
-use crate::tls::{self, Certificates, ListenerTlsError};
 use crate::watchdog::Guard;
 
 /// Why the broker did not start, or did not stop cleanly. Each message says what to check.
@@ -79,7 +79,7 @@ pub enum ServeError {
     #[error("the admin port could not be opened: see the log above")]
     AdminPort,
     #[error("{0}")]
-    RegistryPort(#[from] crate::registry::PortError),
+    Service(#[from] services::StartError),
     #[error("the listener between brokers: {0}")]
     BrokerTls(#[from] ClientTlsError),
     #[error("{0}")]
@@ -195,7 +195,7 @@ async fn run_under<G>(
     let config = Arc::new(config);
     let bucket = open_bucket(&config, bucket)?;
     let locked = Locked::open_after_predecessor(&config, config.store.scheme(), PREDECESSOR_TIMEOUT).await?;
-    let meeting = Meeting::new();
+    let meeting = Meeting::unique();
     let secret = store::cluster_secret(&config);
     let transition = Transition::resume(&config, locked.first(), log_dirs::was_member(locked.first()));
     let reachability = Reachability::new(Duration::from_millis(config.cluster.session_timeout_ms));
@@ -247,7 +247,9 @@ async fn run_under<G>(
         first_records,
         is_of_earlier_release: log_dirs::is_of_earlier_release(locked.first()),
     };
-    let starting = service::start(control, Box::new(ShardPublisher::new(mesh.control)));
+    let services = Arc::new(OnceLock::new());
+    let publisher = ShardPublisher::new(mesh.control, services.clone());
+    let starting = service::start(control, Box::new(publisher));
     let started = match select(&mut signal, Box::pin(starting)).await {
         // The partitions are unchanged: the next start finds them as they were.
         Either::Left(_) => {
@@ -263,7 +265,7 @@ async fn run_under<G>(
 
     // Start the shards.
     life.enter(Stage::Opening);
-    let memory = plan_memory(&config, cores.len(), directories.set().iter().count());
+    let memory = plan_memory(&config, cores.len(), directories.set().count());
     let remote = bucket.zip(config.remote.clone());
     let remote = remote.map(|(bucket, config)| RemoteStorage::new(bucket, config, directories.cluster_id()));
     let registry = config.registry.as_ref();
@@ -287,11 +289,12 @@ async fn run_under<G>(
         client_metrics: ClientMetrics::default(),
         history: History::default(),
         remote: remote.map(Arc::new),
-        registry: registry.as_ref().map(|(handle, _)| handle.clone()),
+        registry,
         memory,
         cache_limit: CacheLimit::new(memory.cache_bytes, cores.len()),
         config: config.clone(),
     });
+    let services = services.get_or_init(|| Services::new(&node));
     admission::apply_config(
         &node.admissions,
         &memory,
@@ -316,30 +319,26 @@ async fn run_under<G>(
     let mut shards = Shards::start(setups, &cores, backend, last_run).await?;
     let checkpoints = start_upkeep(&node, &directories, &main);
     main.everywhere(audit::start).await;
-    if let Some(remote) = node.remote.clone() {
-        reactor::spawn(remote.watch(node.id)).detach();
-        main.everywhere(|shard| async move { tiering::start(&shard) })
-            .await;
-    }
-    // The thread outlives the last request of the shards, which may need it.
-    let start =
-        |(handle, jobs)| crate::registry::start(node.clone(), commit, handle, jobs, main.clone(), backend);
-    let mut registry = registry.map(start).transpose().map_err(ServeError::Thread)?;
+    let services_ready = services.start(&Broker {
+        node: &node,
+        main: &main,
+        backend,
+        commit,
+    });
 
     // Serve clients until the signal or a failure.
     let running = Running {
         node: node.clone(),
         main: main.clone(),
+        services: services.clone(),
     };
     life.enter(Stage::Joining(running.clone()));
     let (registered, is_registered) = reactor::oneshot();
     let joining = controller.join(registration::of(&node, &directories), registered);
     let registrar = controller.registrar();
     let serving = async {
-        let registry_address = match &mut registry {
-            Some(registry) => registry.port().await?,
-            None => None,
-        };
+        let mut ports = services_ready.await?;
+        ports.extend(console_port(&config, admin_address));
         let bound = listeners.bound().into_values().collect();
         join(joining, is_registered, is_cluster, || {
             accept_clients(listeners, registrar, &node, &main)
@@ -349,9 +348,9 @@ async fn run_under<G>(
         life.enter(Stage::Open(running));
         let took = reactor::now().saturating_since(began);
         let _served = ready(&Serving {
-            announcement: announcement(&node, &probe, cores.len(), took)
-                + &addresses::of_registry(&config, registry_address)
-                + &addresses::of_console(&config, admin_address),
+            announcement: [vec![announcement(&node, &probe, cores.len(), took)], ports]
+                .concat()
+                .join(", "),
             listeners: bound,
         });
         std::future::pending::<Result<(), ServeError>>().await
@@ -390,6 +389,7 @@ async fn run_under<G>(
     checkpoints.abort();
     let epoch = session.broker_epoch().unwrap_or(BrokerEpoch(-1));
     let stopped = stop(&main, shards, &directories, epoch).await;
+    services.iter().for_each(Service::stop);
     ended?;
     stopped?;
     Ok(controller.stop().await?)
@@ -466,7 +466,7 @@ async fn recover(
     directories.adopt_checkpoints(image, own)?;
     let retention_check_ms = i64::try_from(config.log.retention_check_interval_ms).unwrap_or(i64::MAX);
     let mut last_run = directories.find_partitions(image, own, retention_check_ms, |topic| {
-        crate::shard::topic_config::is_in_bucket(config, image, topic)
+        shard::topic_config::is_in_bucket(config, image, topic)
     })?;
     let progress = Arc::new(ReplayProgress::default());
     life.enter(Stage::Recovering(progress.clone()));
@@ -492,7 +492,7 @@ fn start_upkeep(node: &Arc<Node>, directories: &Directories, main: &Rc<Router>) 
         move |is_short| dirs.set_short_of_descriptors(is_short)
     }))
     .detach();
-    reactor::spawn(activity::keep_history(node.clone(), main.clone())).detach();
+    reactor::spawn(api::keep_history(node.clone(), main.clone())).detach();
     let measuring = node.clone();
     reactor::spawn(async move { measuring.withheld_cpu.watch().await }).detach();
     let limiting = node.clone();
@@ -600,6 +600,14 @@ fn member(config: &BrokerConfig, locked: &Locked, secret: &ClusterSecret) -> Mem
             .map(str::to_owned),
         secret: secret.clone(),
     }
+}
+
+/// The console's part of the ready line.
+fn console_port(config: &BrokerConfig, bound: Option<SocketAddr>) -> Option<String> {
+    let tls = config.admin_security.tls.as_ref();
+    let url = node::http::url(config.admin_listener.as_ref()?, bound?, tls);
+    let has_console = cfg!(feature = "console") && config.console.mode != ConsoleMode::Off;
+    has_console.then(|| format!("console at {url}/console/"))
 }
 
 fn announcement(node: &Node, probe: &reactor::Probe, shard_count: usize, took: Duration) -> String {

@@ -3,11 +3,11 @@
 use std::pin::Pin;
 
 use futures_util::future::select_all;
+use node::log_dirs::LastRun;
 use reactor::{BackendChoice, ThreadHandle, oneshot};
+use shard::Setup;
 
 use super::serve::{ServeError, reactor_config};
-use crate::log_dirs::LastRun;
-use crate::shard::{self, Setup};
 
 pub(super) struct Shards {
     threads: Vec<ThreadHandle>,

@@ -23,7 +23,8 @@ def types(text):
 
 def declared():
     """Also the families that only some brokers have: those with share groups, or with an issuer of tokens."""
-    sources = [path.read_text().split("#[cfg(test)]")[0] for path in (ROOT / "src").rglob("*.rs")]
+    paths = [path for folder in ("src", "broker") for path in (ROOT / folder).rglob("*.rs")]
+    sources = [path.read_text().split("#[cfg(test)]")[0] for path in paths]
     names = {name for source in sources if "Snapshot" in source for name in DECLARED.findall(source)}
     return {name if name.startswith("process_") else f"ringlog_{name}" for name in names}
 

@@ -1,76 +1,18 @@
 //! Checks that the crates depend on each other only as drawn in `docs/internals/architecture.md`. The source is `cargo metadata`.
 
-use crate::shell::{self, Done};
-use crate::{broker_folders, shard_circle};
+use std::collections::BTreeMap;
+
 use serde_json::Value;
 
-/// Packages of the workspace, and the project's crates that each may use. Benches may use more: nobody ships them.
-const ARROWS: [(&str, &[&str]); 20] = [
-    ("types", &[]),
-    ("wire", &["types"]),
-    ("reactor", &[]),
-    ("engine", &["reactor", "types"]),
-    ("tiered", &["config", "engine", "net", "reactor", "types"]),
-    ("net", &["config", "reactor", "types", "wire"]),
-    ("config", &["types"]),
-    ("coordinator", &["metadata", "types", "wire"]),
-    ("metadata", &["config", "engine", "reactor", "types", "wire"]),
-    ("schemas", &[]),
-    ("registry", &["schemas", "types"]),
-    ("client", &["config", "engine", "net", "reactor", "types"]),
-    (
-        "cli",
-        &[
-            "client",
-            "config",
-            "coordinator",
-            "engine",
-            "metadata",
-            "net",
-            "reactor",
-            "schemas",
-            "tiered",
-            "types",
-        ],
-    ),
-    (
-        "ringlog-console",
-        &["cli", "client", "config", "engine", "net", "reactor", "types"],
-    ),
-    ("load", &["cli", "client", "engine", "net", "reactor", "types"]),
-    ("ringlog", ALL),
-    ("ringlog-benches", ALL),
-    ("ringlog-fuzz", ALL),
-    ("xtask", &[]),
-    ("commit", &[]),
-];
+use crate::shell::{self, Done};
 
-/// The program uses all crates, and benches measure them. Only the commands and the console use `client`.
-const ALL: &[&str] = &[
-    "types",
-    "wire",
-    "reactor",
-    "engine",
-    "tiered",
-    "net",
-    "config",
-    "coordinator",
-    "metadata",
-    "schemas",
-    "registry",
-    "cli",
-    "ringlog-console",
-    "load",
-    "commit",
-];
+const PAGE: &str = "docs/internals/architecture.md";
 
 pub fn check() -> Done {
     let text =
         shell::output(shell::cargo().args(["metadata", "--format-version", "1", "--no-deps", "--offline"]))?;
     let metadata: Value = serde_json::from_str(&text).map_err(|why| format!("cargo metadata: {why}"))?;
-    broker_folders::check()?;
-    shard_circle::check()?;
-    let wrong = violations(&metadata);
+    let wrong = violations(&shell::read(&shell::root().join(PAGE))?, &metadata);
     if wrong.is_empty() {
         Ok(())
     } else {
@@ -78,23 +20,31 @@ pub fn check() -> Done {
     }
 }
 
-fn violations(metadata: &Value) -> Vec<String> {
-    let ours: Vec<&str> = ARROWS.iter().map(|(name, _)| *name).collect();
+/// The page has lines such as `engine  ->  reactor, types`. It omits the prefix `ringlog-` of packages.
+fn violations(page: &str, metadata: &Value) -> Vec<String> {
+    let lines = page.lines().filter_map(|line| line.split_once("  ->  "));
+    let arrows: BTreeMap<&str, &str> = lines
+        .flat_map(|(users, allowed)| users.split(',').map(move |user| (user.trim(), allowed)))
+        .collect();
+    let short_name = |package| text(package, "name").trim_start_matches("ringlog-");
     let mut wrong = Vec::new();
     for package in list(metadata, "packages") {
-        let name = text(package, "name");
-        let Some((_, allowed)) = ARROWS.iter().find(|(known, _)| *known == name) else {
+        let name = short_name(package);
+        let Some(allowed) = arrows.get(name) else {
             wrong.push(format!(
-                "{name} has no entry in xtask/src/arrows.rs: a new crate is a design change"
+                "{name} has no arrow in {PAGE}: a new crate is a design change"
             ));
             continue;
         };
-        for dependency in list(package, "dependencies") {
-            let target = text(dependency, "name");
-            if ours.contains(&target) && !allowed.contains(&target) {
-                wrong.push(format!(
-                    "{name} uses {target}, but docs/internals/architecture.md does not allow it"
-                ));
+        let ours = list(package, "dependencies")
+            .iter()
+            .filter(|used| used.get("path").is_some());
+        for used in ours.map(short_name) {
+            if !allowed
+                .split(", ")
+                .any(|allowed| [used, "all"].contains(&allowed))
+            {
+                wrong.push(format!("{name} uses {used}, but {PAGE} does not allow it"));
             }
         }
     }
@@ -120,15 +70,17 @@ mod tests {
     /// Without this check, nobody would notice early that the engine opens sockets.
     #[test]
     fn dependencies_that_are_not_drawn_are_reported() {
-        let package = |name: &str, uses: &[&str]| json!({ "name": name, "dependencies": uses.iter().map(|name| json!({ "name": name })).collect::<Vec<_>>() });
-        let good =
-            json!({ "packages": [package("engine", &["reactor", "bytes"]), package("reactor", &["libc"])] });
-        assert_eq!(violations(&good), Vec::<String>::new());
-
-        let bad = json!({ "packages": [package("reactor", &["engine"]), package("surprise", &[])] });
-        let found = violations(&bad);
-        assert_eq!(found.len(), 2);
-        assert!(found[0].starts_with("reactor uses engine"), "{found:?}");
-        assert!(found[1].starts_with("surprise has no entry"), "{found:?}");
+        let page = "fuzz, benches  ->  all\nengine  ->  reactor, types\nreactor  ->  none";
+        let check = |name: &str, used: &str| {
+            let dependencies = json!([{ "name": used, "path": "." }, { "name": "bytes" }]);
+            violations(
+                page,
+                &json!({ "packages": [{ "name": name, "dependencies": dependencies }] }),
+            )
+            .concat()
+        };
+        assert_eq!(check("engine", "types") + &check("ringlog-benches", "engine"), "");
+        assert!(check("reactor", "engine").starts_with("reactor uses engine"));
+        assert!(check("surprise", "types").starts_with("surprise has no arrow"));
     }
 }

@@ -2,7 +2,6 @@
 
 mod arrows;
 mod background;
-mod broker_folders;
 mod build;
 mod cluster;
 mod compare;
@@ -17,7 +16,6 @@ mod installation;
 mod package;
 mod powercut;
 mod python;
-mod shard_circle;
 mod shell;
 mod soak;
 mod stages;

@@ -1,4 +1,4 @@
-//! Requests to the group coordinator. Field names are Kafka's. The files in `src/api` translate from the
+//! Requests to the group coordinator. Field names are Kafka's. The files in `broker/api/src/api` translate from the
 //! wire.
 //!
 //! The rules handle differences in meaning between versions, by

@@ -1,0 +1,136 @@
+//! ApiVersions: the APIs that this broker serves, computed from the table.
+
+use std::rc::Rc;
+
+use bytes::Bytes;
+use kafka_protocol::messages::api_versions_response::{ApiVersion, FinalizedFeatureKey, SupportedFeatureKey};
+use metadata::controller::{FEATURE_RANGES, REMOTE_VERSION_FEATURE, SERVED_FEATURES, serves_tiering};
+use metadata::image::ClusterImage;
+use net::connection::{Reply, Request};
+use net::message;
+use net::messages::{ApiVersionsRequest, ApiVersionsResponse};
+use net::registry::{CLIENT_SOFTWARE, REGISTRY_READ, REGISTRY_REST, VERSION};
+use shard::Shard;
+use types::ErrorCode;
+
+use super::{Api, TABLE};
+use crate::handling::reply::text;
+use crate::request::{Call, Outcome};
+
+pub static API: Api = Api::new(18, "ApiVersions", (0, 5), |shard, call| {
+    Box::pin(answer(shard, call))
+});
+
+const FEATURES_SINCE: i16 = 3;
+
+async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
+    let request: ApiVersionsRequest = call.decode()?;
+    call.reply(&respond(&shard, &request, call.version()))
+}
+
+pub fn respond(shard: &Shard, request: &ApiVersionsRequest, version: i16) -> ApiVersionsResponse {
+    let mut response = ApiVersionsResponse::default();
+    let code = check(shard, request, version);
+    response.error_code = code.code();
+    if code.is_ok() {
+        let served_here = TABLE.iter().filter(|api| api.is_served_with(&shard.node.config));
+        response.api_keys = served_here.map(|api| served(api)).collect();
+        if *request.client_software_name == *CLIENT_SOFTWARE {
+            let own = [REGISTRY_REST, REGISTRY_READ].map(|key| {
+                let api = ApiVersion::default().with_api_key(key);
+                api.with_min_version(VERSION).with_max_version(VERSION)
+            });
+            response.api_keys.extend(own);
+        }
+        if version >= FEATURES_SINCE {
+            add_features(&shard.image(), &mut response);
+        }
+    }
+    response
+}
+
+fn add_features(image: &ClusterImage, response: &mut ApiVersionsResponse) {
+    // `group.version` and the like would advertise APIs that this broker lacks, and clients would use them.
+    let supported = FEATURE_RANGES.iter().filter(|(name, ..)| {
+        SERVED_FEATURES.contains(name) || *name == REMOTE_VERSION_FEATURE && serves_tiering(image)
+    });
+    let supported = supported.map(|(name, min, max)| {
+        SupportedFeatureKey::default()
+            .with_name(text(*name))
+            .with_min_version(*min)
+            .with_max_version(*max)
+    });
+    response.supported_features = supported.collect();
+    let finalized = image.features().iter().map(|(name, level)| {
+        FinalizedFeatureKey::default()
+            .with_name(text(name.as_str()))
+            .with_max_version_level(*level)
+            .with_min_version_level(*level)
+    });
+    response.finalized_features = finalized.collect();
+    response.finalized_features_epoch = image.position().offset.0;
+}
+
+/// As in Kafka: rejects client names that cannot be a metric label. From version 5 on, also rejects clients
+/// that expect another broker (KIP-1242).
+fn check(shard: &Shard, request: &ApiVersionsRequest, version: i16) -> ErrorCode {
+    if version >= 3
+        && !(is_label(&request.client_software_name) && is_label(&request.client_software_version))
+    {
+        return ErrorCode::InvalidRequest;
+    }
+    let other_cluster = request
+        .cluster_id
+        .as_deref()
+        .is_some_and(|cluster| cluster != shard.node.cluster_id);
+    let other_node = request.node_id >= 0 && request.node_id != shard.node.id.0;
+    if other_cluster || other_node {
+        ErrorCode::RebootstrapRequired
+    } else {
+        ErrorCode::None
+    }
+}
+
+/// `[a-zA-Z0-9](?:[a-zA-Z0-9\-.]*[a-zA-Z0-9])?`
+fn is_label(name: &str) -> bool {
+    let edge = |c: Option<char>| c.is_some_and(|c| c.is_ascii_alphanumeric());
+    edge(name.chars().next())
+        && edge(name.chars().next_back())
+        && name
+            .chars()
+            .all(|c| c.is_ascii_alphanumeric() || c == '-' || c == '.')
+}
+
+fn served(api: &Api) -> ApiVersion {
+    ApiVersion::default()
+        .with_api_key(api.key)
+        .with_min_version(api.min_version)
+        .with_max_version(api.max_version)
+}
+
+/// The response to an unknown version of ApiVersions. It has version 0 and one entry, from which the client
+/// learns a version to ask with.
+pub fn unsupported(request: &Request) -> Reply {
+    let response = kafka_protocol::messages::ApiVersionsResponse::default()
+        .with_error_code(ErrorCode::UnsupportedVersion.code())
+        .with_api_keys(vec![served(&API)]);
+    let response = ApiVersionsResponse(response);
+    let frame: Result<Bytes, _> = message::encode_response(0, request.header.correlation_id, &response);
+    frame.map_or_else(|error| Reply::refuse(error.to_string()), Reply::from)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::is_label;
+
+    /// Breaks in production: a client with an ordinary name cannot connect.
+    #[test]
+    fn client_names_are_valid_as_in_kafka() {
+        for good in ["librdkafka", "apache-kafka-java", "2.16.0", "a", "kgo"] {
+            assert!(is_label(good), "{good}");
+        }
+        for bad in ["", "-a", "a-", "a b", "ä", "a_b"] {
+            assert!(!is_label(bad), "{bad}");
+        }
+    }
+}

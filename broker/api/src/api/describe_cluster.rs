@@ -1,0 +1,114 @@
+//! DescribeCluster: the cluster's id, controller and brokers (KIP-700). ringlog's own tools ask for more in tagged fields.
+
+use std::rc::Rc;
+
+use kafka_protocol::messages::describe_cluster_response::DescribeClusterBroker;
+use kafka_protocol::messages::{BrokerId, DescribeClusterRequest, DescribeClusterResponse};
+use metadata::service::ControlMetrics;
+use net::control_state::{self, ControlState};
+use shard::{Endpoint, Shard};
+use types::ErrorCode;
+
+use super::Api;
+use crate::handling::activity;
+use crate::handling::reply::text;
+use crate::request::{Call, Outcome};
+
+pub static API: Api = Api::new(60, "DescribeCluster", (0, 2), |shard, call| {
+    Box::pin(answer(shard, call))
+});
+
+const ENDPOINT_BROKERS: i8 = 1;
+const ENDPOINT_CONTROLLERS: i8 = 2;
+const NO_CONTROLLER: BrokerId = BrokerId(-1);
+/// The client did not ask for the authorized operations. The lowest i32, as in Metadata.
+pub const OPERATIONS_NOT_ASKED: i32 = i32::MIN;
+
+async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
+    let request: DescribeClusterRequest = call.decode()?;
+    // Version 0 lacks this field and means brokers.
+    if let Some((code, message)) = refusal(request.endpoint_type) {
+        return call.reply(
+            &DescribeClusterResponse::default()
+                .with_error_code(code.code())
+                .with_error_message(Some(text(message)))
+                .with_controller_id(NO_CONTROLLER),
+        );
+    }
+    if let Some(question) = request.unknown_tagged_fields.get(&net::activity::TAG) {
+        let response = DescribeClusterResponse::default().with_controller_id(NO_CONTROLLER);
+        return call.reply(&match activity::answer(&shard, &call.context, question).await? {
+            Ok(answer) => response.with_unknown_tagged_field(net::activity::TAG, answer),
+            Err(code) => response.with_error_code(code.code()),
+        });
+    }
+    let live = shard.cluster.endpoints(call.listener());
+    let controller = controller(&live, shard.node.id);
+    let brokers = if request.include_fenced_brokers {
+        shard.cluster.registered_endpoints(call.listener())
+    } else {
+        live
+    };
+    let brokers = brokers.into_iter().map(|broker| {
+        DescribeClusterBroker::default()
+            .with_broker_id(BrokerId(broker.id))
+            .with_host(text(broker.host))
+            .with_port(i32::from(broker.port))
+            .with_rack(broker.rack.map(text))
+            .with_is_fenced(request.include_fenced_brokers && broker.is_fenced)
+    });
+    let operations = if request.include_cluster_authorized_operations {
+        call.context.authorized_cluster_operations()
+    } else {
+        OPERATIONS_NOT_ASKED
+    };
+    let mut response = DescribeClusterResponse::default();
+    if request.unknown_tagged_fields.contains_key(&control_state::TAG) {
+        let state = known_state(&shard.node.control).encode();
+        response = response.with_unknown_tagged_field(control_state::TAG, state);
+    }
+    call.reply(
+        &response
+            .with_cluster_id(text(shard.node.cluster_id.as_str()))
+            .with_endpoint_type(ENDPOINT_BROKERS)
+            .with_controller_id(controller)
+            .with_brokers(brokers.collect())
+            .with_cluster_authorized_operations(operations),
+    )
+}
+
+/// The error for an endpoint type other than brokers (KIP-919).
+fn refusal(endpoint_type: i8) -> Option<(ErrorCode, String)> {
+    match endpoint_type {
+        ENDPOINT_BROKERS => None,
+        ENDPOINT_CONTROLLERS => Some((
+            ErrorCode::MismatchedEndpointType,
+            "The request was sent to an endpoint of type BROKER, but we wanted an endpoint of type CONTROLLER"
+                .to_owned(),
+        )),
+        other => Some((
+            ErrorCode::UnsupportedEndpointType,
+            format!("Unsupported endpoint type {other}"),
+        )),
+    }
+}
+
+/// The broker that clients see as the controller. As in Kafka, any live broker will do, because all forward
+/// requests to the controller. Prefers this broker: the client can reach it.
+pub fn controller(live: &[Endpoint], own: types::BrokerId) -> BrokerId {
+    let own = live.iter().find(|broker| broker.id == own.0);
+    own.or(live.first())
+        .map_or(NO_CONTROLLER, |broker| BrokerId(broker.id))
+}
+
+/// The controller and the state of the metadata log, as far as this broker knows them.
+fn known_state(metrics: &ControlMetrics) -> ControlState {
+    let now = reactor::now();
+    ControlState {
+        controller: metrics.controller().map(|id| id.0),
+        refusal: metrics
+            .log_writes()
+            .refusal()
+            .map(|refusal| (refusal.reason, now.saturating_since(refusal.since))),
+    }
+}

@@ -1,0 +1,65 @@
+//! DescribeTransactions: the transactions of transactional ids that this broker coordinates (KIP-664).
+
+use std::rc::Rc;
+
+use coordinator::transaction::{Request, Response, Transaction};
+use kafka_protocol::messages::describe_transactions_response::{TopicData, TransactionState};
+use kafka_protocol::messages::{DescribeTransactionsRequest, DescribeTransactionsResponse, TransactionalId};
+use node::access::RequestContext;
+use shard::Shard;
+use shard::coordinators::transactions;
+use types::{AclOperation, ErrorCode, ResourceType};
+
+use super::Api;
+use crate::handling::reply::{text, topic_name};
+use crate::request::{Call, Hangup, Outcome};
+
+pub static API: Api = Api::new(65, "DescribeTransactions", (0, 0), |shard, call| {
+    Box::pin(answer(shard, call))
+})
+.needs(&[
+    (AclOperation::Describe, ResourceType::TransactionalId),
+    (AclOperation::Describe, ResourceType::Topic),
+]);
+
+async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
+    let request: DescribeTransactionsRequest = call.decode()?;
+    let mut states = Vec::with_capacity(request.transactional_ids.len());
+    for transactional_id in request.transactional_ids {
+        let id = transactional_id.to_string();
+        let ask = Request::Describe {
+            transactional_id: id.clone(),
+        };
+        let found = match transactions::ask(&shard, &call.context, &id, ask).await {
+            Ok(Response::Transactions(found)) => found.and_then(|found| {
+                let first = found.into_iter().next();
+                first.ok_or(ErrorCode::TransactionalIdNotFound)
+            }),
+            Ok(other) => return Err(Hangup::unexpected_response(&other)),
+            Err(code) => Err(code),
+        };
+        let state = match found {
+            Ok((_, transaction)) => state(&call.context, transaction),
+            Err(code) => TransactionState::default().with_error_code(code.code()),
+        };
+        states.push(state.with_transactional_id(TransactionalId(text(id))));
+    }
+    call.reply(&DescribeTransactionsResponse::default().with_transaction_states(states))
+}
+
+fn state(context: &RequestContext, transaction: Transaction) -> TransactionState {
+    let topics = transaction.partitions.into_iter();
+    let visible = topics.filter(|(topic, _)| context.may_see(ResourceType::Topic, topic));
+    let topics = visible.map(|(topic, partitions)| {
+        TopicData::default()
+            .with_topic(topic_name(&topic))
+            .with_partitions(partitions.into_iter().collect())
+    });
+    TransactionState::default()
+        .with_transaction_state(text(transaction.state.name()))
+        .with_transaction_timeout_ms(transaction.timeout_ms)
+        .with_transaction_start_time_ms(transaction.start.0)
+        .with_producer_id(transaction.producer_id.0.into())
+        .with_producer_epoch(transaction.producer_epoch.0)
+        .with_topics(topics.collect())
+}

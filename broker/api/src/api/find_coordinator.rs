@@ -1,0 +1,121 @@
+//! FindCoordinator: the broker that coordinates a group or a transactional id. Creates their internal topics at the
+//! first request.
+
+use std::rc::Rc;
+
+use coordinator::partition_for;
+use kafka_protocol::messages::find_coordinator_response::Coordinator;
+use kafka_protocol::messages::{BrokerId, FindCoordinatorRequest, FindCoordinatorResponse};
+use metadata::controller::{InternalTopic, all_serve_transactions};
+use shard::{Endpoint, Shard};
+use types::{AclOperation, CLUSTER_NAME, ErrorCode, ResourceType};
+
+use super::Api;
+use crate::handling::reply::text;
+use crate::handling::{auto_create, locate};
+use crate::request::{Call, Outcome};
+
+pub static API: Api = Api::new(10, "FindCoordinator", (0, 6), |shard, call| {
+    Box::pin(answer(shard, call))
+})
+.needs(&[
+    (AclOperation::Describe, ResourceType::Group),
+    (AclOperation::Describe, ResourceType::TransactionalId),
+    (AclOperation::ClusterAction, ResourceType::Cluster),
+]);
+
+const KEY_GROUP: i8 = 0;
+const KEY_TRANSACTION: i8 = 1;
+/// `group:topic id:partition`, from version 6. Asked by brokers.
+const KEY_SHARE: i8 = 2;
+
+async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
+    let request: FindCoordinatorRequest = call.decode()?;
+    let batched = call.version() >= 4;
+    let keys = if batched {
+        request.coordinator_keys
+    } else {
+        vec![request.key]
+    };
+    let mut coordinators = Vec::with_capacity(keys.len());
+    for key in keys {
+        let found = match request.key_type {
+            KEY_GROUP => {
+                coordinator(&shard, &call, (ResourceType::Group, InternalTopic::OFFSETS), &key).await
+            }
+            KEY_TRANSACTION => {
+                let kind = (ResourceType::TransactionalId, InternalTopic::TRANSACTIONS);
+                coordinator(&shard, &call, kind, &key).await
+            }
+            KEY_SHARE => {
+                let kind = (ResourceType::Cluster, InternalTopic::SHARE_STATE);
+                coordinator(&shard, &call, kind, &key).await
+            }
+            _ => Err((
+                ErrorCode::InvalidRequest,
+                "this broker coordinates groups and transactions only",
+            )),
+        };
+        let answer = Coordinator::default().with_key(key);
+        coordinators.push(match found {
+            Ok(broker) => answer
+                .with_node_id(BrokerId(broker.id))
+                .with_host(text(broker.host))
+                .with_port(i32::from(broker.port)),
+            Err((code, message)) => answer
+                .with_node_id(BrokerId(-1))
+                .with_port(-1)
+                .with_error_code(code.code())
+                .with_error_message(Some(text(message))),
+        });
+    }
+    let response = match coordinators.pop() {
+        Some(one) if !batched => FindCoordinatorResponse::default()
+            .with_error_code(one.error_code)
+            .with_error_message(one.error_message)
+            .with_node_id(one.node_id)
+            .with_host(one.host)
+            .with_port(one.port),
+        last => {
+            coordinators.extend(last);
+            FindCoordinatorResponse::default().with_coordinators(coordinators)
+        }
+    };
+    call.reply(&response)
+}
+
+async fn coordinator(
+    shard: &Rc<Shard>,
+    call: &Call,
+    (resource, topic): (ResourceType, &str),
+    key: &str,
+) -> Result<Endpoint, (ErrorCode, &'static str)> {
+    let denied = |code| (code, "the client may not use it");
+    let name = match resource {
+        ResourceType::Cluster => CLUSTER_NAME,
+        _ => key,
+    };
+    call.context.authorize(resource, name).map_err(denied)?;
+    if topic == InternalTopic::TRANSACTIONS && !all_serve_transactions(&shard.image()) {
+        let why = "transactions begin when all brokers have the version that supports them";
+        return Err((ErrorCode::CoordinatorNotAvailable, why));
+    }
+    if shard.image().topic_by_name(topic).is_none() {
+        auto_create::create(shard, call, vec![topic.to_owned()]).await;
+    }
+    let unavailable = (
+        ErrorCode::CoordinatorNotAvailable,
+        "the coordinators' topic is not ready",
+    );
+    partition_leader(shard, call, topic, key).ok_or(unavailable)
+}
+
+/// The leader of the partition of an internal topic to which `key` belongs.
+fn partition_leader(shard: &Shard, call: &Call, topic: &str, key: &str) -> Option<Endpoint> {
+    let image = shard.image();
+    let topic = image.topic_by_name(topic)?;
+    let index = partition_for(key, topic.partition_count() as i32);
+    let leader = locate::partition(topic, index)?.leader?;
+    let mut brokers = shard.cluster.endpoints(call.listener()).into_iter();
+    brokers.find(|broker| broker.id == leader.0)
+}

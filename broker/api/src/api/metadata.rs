@@ -1,0 +1,249 @@
+//! Metadata: brokers, topics, partitions and their leaders. Creates missing topics if this is allowed.
+
+use std::collections::{HashMap, HashSet};
+use std::rc::Rc;
+
+use kafka_protocol::messages::metadata_response::{
+    MetadataResponseBroker, MetadataResponsePartition, MetadataResponseTopic,
+};
+use kafka_protocol::messages::{BrokerId, MetadataRequest, MetadataResponse, TopicName};
+use metadata::image::{ClusterImage, PartitionImage, TopicImage};
+use shard::{Shard, TimeSlice};
+use types::PartitionId;
+use types::{AclOperation, ErrorCode, ResourceType};
+use uuid::Uuid;
+
+use super::Api;
+use super::describe_cluster::{OPERATIONS_NOT_ASKED, controller};
+use crate::handling::auto_create;
+use crate::handling::reachable_brokers::ReachableBrokers;
+use crate::handling::reply::{broker_ids, text, topic_name};
+use crate::request::{Call, EncodedList, Outcome};
+
+pub static API: Api = Api::new(3, "Metadata", (0, 13), |shard, call| {
+    Box::pin(answer(shard, call))
+})
+.needs(&[(AclOperation::Describe, ResourceType::Topic)]);
+
+/// Leader id of a partition without a leader.
+pub const NO_LEADER: i32 = -1;
+
+async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
+    let request: MetadataRequest = call.decode()?;
+    let version = call.version();
+    let asked = match &request.topics {
+        // Version 0 has no null list: an empty list means all topics.
+        None => Asked::All,
+        Some(topics) if topics.is_empty() && version == 0 => Asked::All,
+        Some(topics) => {
+            // Each topic once, as in Kafka. A short request could otherwise repeat a large topic until the memory is full.
+            let mut seen = HashSet::new();
+            let named = topics.iter().map(|topic| (topic.name.clone(), topic.topic_id));
+            Asked::Some(named.filter(|topic| seen.insert(topic.clone())).collect())
+        }
+    };
+    let may_create = version < 4 || request.allow_auto_topic_creation;
+    let mut topics = EncodedList::new(version);
+    let mut add = |mut topic: MetadataResponseTopic| {
+        if request.include_topic_authorized_operations && topic.error_code == 0 {
+            let name: &str = topic.name.as_ref().map_or("", |name| &***name);
+            topic.topic_authorized_operations = call.context.authorized_operations(ResourceType::Topic, name);
+        }
+        topics.push(&topic)
+    };
+    let mut slice = TimeSlice::begin();
+    match asked {
+        Asked::All => {
+            let image = shard.image();
+            let view = View::new(&shard, &image, &call);
+            for topic in image.topics() {
+                slice.pause_if_over().await;
+                if call.context.may_see(ResourceType::Topic, &topic.name) {
+                    add(view.describe(topic))?;
+                }
+            }
+        }
+        Asked::Some(asked) => {
+            let mut refused = denied(&shard.image(), &call, &asked);
+            if may_create {
+                let mut missing = missing_names(&shard.image(), &asked);
+                missing.retain(|name| !refused.contains_key(name));
+                refused.extend(auto_create::create(&shard, &call, missing).await);
+            }
+            let image = shard.image();
+            let view = View::new(&shard, &image, &call);
+            for (name, id) in asked {
+                slice.pause_if_over().await;
+                add(describe_asked(&view, name, id, &refused))?;
+            }
+        }
+    }
+    let controller = controller(&shard.cluster.endpoints(call.listener()), shard.node.id);
+    let brokers = shard.cluster.live_and_recent_endpoints(call.listener());
+    let brokers = brokers.into_iter().map(|broker| {
+        MetadataResponseBroker::default()
+            .with_node_id(BrokerId(broker.id))
+            .with_host(text(broker.host))
+            .with_port(i32::from(broker.port))
+            .with_rack(broker.rack.map(text))
+    });
+    let operations = if request.include_cluster_authorized_operations {
+        call.context.authorized_cluster_operations()
+    } else {
+        OPERATIONS_NOT_ASKED
+    };
+    let response = MetadataResponse::default()
+        .with_brokers(brokers.collect())
+        .with_cluster_id(Some(text(shard.node.cluster_id.as_str())))
+        .with_controller_id(controller)
+        .with_cluster_authorized_operations(operations);
+    call.reply_with_list(&topics, |topics| response.clone().with_topics(topics))
+}
+
+enum Asked {
+    All,
+    Some(Vec<(Option<TopicName>, Uuid)>),
+}
+
+/// The requested topic names that do not exist, each once.
+fn missing_names(image: &ClusterImage, asked: &[(Option<TopicName>, Uuid)]) -> Vec<String> {
+    let names = asked
+        .iter()
+        .filter(|(_, id)| id.is_nil())
+        .filter_map(|(name, _)| name.as_ref());
+    let missing: HashSet<&str> = names
+        .map(|name| &***name)
+        .filter(|name| image.topic_by_name(name).is_none())
+        .collect();
+    missing.into_iter().map(str::to_owned).collect()
+}
+
+/// The requested names that the client may not describe, whether they exist or not.
+fn denied(
+    image: &ClusterImage,
+    call: &Call,
+    asked: &[(Option<TopicName>, Uuid)],
+) -> HashMap<String, ErrorCode> {
+    let names = asked.iter().filter_map(|(name, id)| match id.is_nil() {
+        true => name.as_ref().map(|name| &***name),
+        false => image.topic(*id).map(|topic| &*topic.name),
+    });
+    let denied = names.filter_map(|name| {
+        let code = call.context.authorize(ResourceType::Topic, name).err()?;
+        Some((name.to_owned(), code))
+    });
+    denied.collect()
+}
+
+fn describe_asked(
+    view: &View<'_>,
+    name: Option<TopicName>,
+    id: Uuid,
+    refused: &HashMap<String, ErrorCode>,
+) -> MetadataResponseTopic {
+    if !id.is_nil() {
+        return match view.image.topic(id) {
+            // The name stays hidden.
+            Some(topic) if refused.contains_key(&*topic.name) => {
+                unknown(None, id, ErrorCode::TopicAuthorizationFailed)
+                    .with_name((view.version < NULL_NAME_SINCE).then(TopicName::default))
+            }
+            Some(topic) => view.describe(topic),
+            None => unknown(None, id, ErrorCode::UnknownTopicId),
+        };
+    }
+    let Some(name) = name else {
+        return unknown(None, id, ErrorCode::InvalidTopicException);
+    };
+    let refused = refused.get(&**name);
+    match view.image.topic_by_name(&name) {
+        Some(topic) if refused != Some(&ErrorCode::TopicAuthorizationFailed) => view.describe(topic),
+        _ => {
+            let code = match refused {
+                Some(code) => *code,
+                None if metadata::controller::validate_topic_name(&name).is_err() => {
+                    ErrorCode::InvalidTopicException
+                }
+                None => ErrorCode::UnknownTopicOrPartition,
+            };
+            unknown(Some(name), id, code)
+        }
+    }
+}
+
+fn unknown(name: Option<TopicName>, id: Uuid, code: ErrorCode) -> MetadataResponseTopic {
+    // Before version 12 the name cannot be null.
+    let name = Some(name.unwrap_or_default());
+    MetadataResponseTopic::default()
+        .with_error_code(code.code())
+        .with_name(name)
+        .with_topic_id(id)
+        .with_topic_authorized_operations(OPERATIONS_NOT_ASKED)
+}
+
+/// The cluster image as one client's listener and API version show it.
+struct View<'a> {
+    image: &'a ClusterImage,
+    reach: ReachableBrokers<'a>,
+    version: i16,
+}
+
+const NULL_NAME_SINCE: i16 = 12;
+/// Version 0 omits replicas that are gone, and reports an error instead.
+const ALL_REPLICAS_SINCE: i16 = 1;
+/// Earlier versions report a leader without an endpoint for the client's listener as LEADER_NOT_AVAILABLE.
+const LISTENER_NOT_FOUND_SINCE: i16 = 6;
+
+impl<'a> View<'a> {
+    fn new(shard: &Shard, image: &'a ClusterImage, call: &Call) -> View<'a> {
+        View {
+            image,
+            reach: ReachableBrokers::new(shard, image, call.listener()),
+            version: call.version(),
+        }
+    }
+
+    fn describe(&self, topic: &TopicImage) -> MetadataResponseTopic {
+        let partitions = topic.partitions.iter();
+        MetadataResponseTopic::default()
+            .with_name(Some(topic_name(&topic.name)))
+            .with_topic_id(topic.id)
+            .with_is_internal(topic.is_internal())
+            .with_partitions(
+                partitions
+                    .map(|(index, partition)| self.partition(*index, partition))
+                    .collect(),
+            )
+            .with_topic_authorized_operations(OPERATIONS_NOT_ASKED)
+    }
+
+    fn partition(&self, index: PartitionId, partition: &PartitionImage) -> MetadataResponsePartition {
+        let (replicas, isr) = if self.version < ALL_REPLICAS_SINCE {
+            (self.live(&partition.replicas), self.live(&partition.isr))
+        } else {
+            (broker_ids(&partition.replicas), broker_ids(&partition.isr))
+        };
+        let are_missing = replicas.len() < partition.replicas.len() || isr.len() < partition.isr.len();
+        let (leader, code) = match self.reach.leader(partition) {
+            Ok(leader) if are_missing => (leader.0, ErrorCode::ReplicaNotAvailable),
+            Ok(leader) => (leader.0, ErrorCode::None),
+            Err(ErrorCode::ListenerNotFound) if self.version < LISTENER_NOT_FOUND_SINCE => {
+                (NO_LEADER, ErrorCode::LeaderNotAvailable)
+            }
+            Err(code) => (NO_LEADER, code),
+        };
+        MetadataResponsePartition::default()
+            .with_error_code(code.code())
+            .with_partition_index(index.0)
+            .with_leader_id(BrokerId(leader))
+            .with_leader_epoch(partition.leader_epoch.0)
+            .with_replica_nodes(replicas)
+            .with_isr_nodes(isr)
+            .with_offline_replicas(broker_ids(&self.reach.offline(partition)))
+    }
+
+    fn live(&self, replicas: &[types::BrokerId]) -> Vec<BrokerId> {
+        let live = replicas.iter().filter(|replica| self.reach.is_live(**replica));
+        live.map(|replica| BrokerId(replica.0)).collect()
+    }
+}

@@ -1,0 +1,71 @@
+//! StreamsGroupDescribe: topology, members and tasks of Kafka Streams applications (KIP-1071).
+
+use std::rc::Rc;
+
+use coordinator::group::{Request, Response};
+use net::messages::{
+    DescribedStreamsGroup, StreamsGroupDescribeRequest, StreamsGroupDescribeResponse, Topology,
+};
+use shard::Shard;
+use shard::coordinators::groups;
+use types::{AclOperation, ErrorCode, ResourceType};
+
+use super::Api;
+use super::describe_groups::authorized_operations;
+use crate::request::{Call, Hangup, Outcome};
+
+pub static API: Api = Api::new(89, "StreamsGroupDescribe", (0, 1), |shard, call| {
+    Box::pin(answer(shard, call))
+})
+.needs(&[
+    (AclOperation::Describe, ResourceType::Group),
+    (AclOperation::Describe, ResourceType::Topic),
+]);
+
+const ASSIGNOR: &str = "sticky";
+
+async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
+    let request: StreamsGroupDescribeRequest = call.decode()?;
+    let mut groups = Vec::with_capacity(request.group_ids.len());
+    for group_id in request.group_ids {
+        let describe = Request::StreamsGroupDescribe {
+            group_id: group_id.clone(),
+        };
+        let group = match groups::ask(&shard, &call.context, &group_id, describe).await {
+            Ok(Response::StreamsGroupDescribe(group)) => visible(&call, *group),
+            Ok(other) => return Err(Hangup::unexpected_response(&other)),
+            Err(error_code) => refused(group_id, error_code, None),
+        };
+        let is_asked = request.include_authorized_operations && group.error_code.is_ok();
+        groups.push(DescribedStreamsGroup {
+            authorized_operations: authorized_operations(&call, is_asked, &group.group_id),
+            assignor_name: Some(ASSIGNOR.to_owned()),
+            ..group
+        });
+    }
+    call.reply(&StreamsGroupDescribeResponse {
+        throttle_time_ms: 0,
+        groups,
+    })
+}
+
+/// A client that may not describe one of the topics gets neither topology nor members, as in Kafka.
+fn visible(call: &Call, group: DescribedStreamsGroup) -> DescribedStreamsGroup {
+    let topics = group.topology.iter().flat_map(Topology::topics);
+    match call.context.authorize_topics(topics) {
+        Ok(()) => group,
+        Err(code) => {
+            let message = "The described group uses topics that the client is not authorized to describe.";
+            refused(group.group_id, code, Some(message.to_owned()))
+        }
+    }
+}
+
+fn refused(group_id: String, error_code: ErrorCode, error_message: Option<String>) -> DescribedStreamsGroup {
+    DescribedStreamsGroup {
+        error_code,
+        error_message,
+        group_id,
+        ..DescribedStreamsGroup::default()
+    }
+}

@@ -1,0 +1,144 @@
+//! Samples the counters of the shards, and answers the questions of [`net::activity`].
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+use std::rc::Rc;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use net::activity::{self, INTERVAL_MS, Question, Report, Store, Throttled};
+use node::Node;
+use node::access::RequestContext;
+use node::metrics::{Histogram, Sample, ShardSample};
+use node::quotas::{Account, Delays};
+use shard::{Router, Shard, ShardGone};
+use types::{AclOperation, ErrorCode, ResourceType};
+
+use super::{damage, group_explanation, tiers};
+
+const PRODUCE: i16 = 0;
+/// Bounds of a report. Clients choose their ids, and how many there are.
+const THROTTLED_MAX: usize = 200;
+const NAME_CHARS_MAX: usize = 255;
+
+/// Keeps the broker's history until a shard ends. Runs on the main thread.
+pub async fn keep_history(node: Arc<Node>, main: Rc<Router>) {
+    loop {
+        let answers = main.everywhere(async |shard: Rc<Shard>| sample(&shard)).await;
+        let Ok(shards) = answers.into_iter().collect::<Result<Vec<_>, _>>() else {
+            return;
+        };
+        let now_ms = reactor::wall_ms();
+        node.history.add(Sample::of(reactor::now(), now_ms, &shards));
+        // The wall clock may be a little behind the timer. That must not end an interval twice.
+        let end_ms = (now_ms + INTERVAL_MS / 10).div_euclid(INTERVAL_MS) * INTERVAL_MS + INTERVAL_MS;
+        reactor::sleep(Duration::from_millis(end_ms.abs_diff(now_ms))).await;
+    }
+}
+
+fn sample(shard: &Shard) -> ShardSample {
+    ShardSample {
+        traffic: shard.partitions.traffic(),
+        produce_latency: shard.metrics.latency(PRODUCE),
+        cpu: reactor::thread_cpu(),
+    }
+}
+
+/// The answer to an encoded question, or why the client gets none.
+pub async fn answer(
+    shard: &Rc<Shard>,
+    context: &RequestContext,
+    question: &[u8],
+) -> Result<Result<Bytes, ErrorCode>, ShardGone> {
+    Ok(match Question::decode(question) {
+        None => Err(ErrorCode::InvalidRequest),
+        Some(Question::Broker { with_history }) => match context.require_on_cluster(AclOperation::Describe) {
+            Err(code) => Err(code),
+            Ok(()) => {
+                let mut report = report(shard).await?;
+                if with_history {
+                    report.history = shard.node.history.intervals();
+                }
+                Ok(activity::encode(&report))
+            }
+        },
+        Some(Question::Bucket) => context
+            .require_on_cluster(AclOperation::Describe)
+            .map(|()| activity::encode(&tiers::bucket(&shard.node, context))),
+        Some(Question::Upload { is_first }) => context
+            .require_on_cluster(AclOperation::Alter)
+            .map(|()| activity::encode(&tiers::upload(shard, context, is_first))),
+        Some(Question::Damage) => match context.require_on_cluster(AclOperation::Describe) {
+            Err(code) => Err(code),
+            Ok(()) => Ok(activity::encode(&damage::missing_offsets(shard, context).await?)),
+        },
+        Some(Question::Tiers { topics }) => Ok(activity::encode(
+            &tiers::partitions(shard, context, topics).await?,
+        )),
+        Some(Question::Group { group }) => {
+            match context.require(AclOperation::Describe, ResourceType::Group, &group) {
+                Err(code) => Err(code),
+                Ok(()) => {
+                    let group: Arc<str> = group.into();
+                    let explain = async move |shard: Rc<Shard>| group_explanation::page(&shard, &group);
+                    let page = shard.everywhere(explain).await?.into_iter().flatten().next();
+                    Ok(activity::encode(&page))
+                }
+            }
+        }
+    })
+}
+
+async fn report(shard: &Rc<Shard>) -> Result<Report, ShardGone> {
+    let parts = shard.everywhere(async |shard: Rc<Shard>| {
+        let connection_count = shard.clients().map(|all| all.counters().connections_open.get());
+        let delays = shard.quotas.throttled.recent(reactor::now());
+        (sample(&shard), (connection_count.unwrap_or(0), delays))
+    });
+    let (samples, (connection_counts, delays)): (Vec<_>, (Vec<_>, Vec<_>)) = parts.await?.into_iter().unzip();
+    let (node, now) = (&shard.node, reactor::now());
+    let fresh = Sample::of(now, reactor::wall_ms(), &samples);
+    let (recent, core_loads) = node.history.recent(&fresh);
+    let position = shard.image().position();
+    let last_write = node.control.log_writes().last_append();
+    Ok(Report {
+        version: env!("CARGO_PKG_VERSION").to_owned(),
+        io_backend: node.backend.to_string(),
+        uptime_ms: node.history.age(now).as_millis() as u64,
+        connection_count: connection_counts.into_iter().sum(),
+        store: Store {
+            kind: node.config.store.scheme().to_owned(),
+            offset: position.offset.0,
+            controller_epoch: position.epoch.0,
+            last_write_age_ms: last_write.map(|at| now.saturating_since(at).as_millis() as u64),
+        },
+        recent,
+        core_loads,
+        history: Vec::new(),
+        latency_bounds_us: Histogram::default().bounds_us().to_vec(),
+        throttled: throttled(delays.into_iter().flatten()),
+    })
+}
+
+/// Clients of one account may be connected to several shards.
+fn throttled(of_shards: impl Iterator<Item = (Account, Delays)>) -> Vec<Throttled> {
+    let mut accounts: BTreeMap<Account, (Duration, Duration)> = BTreeMap::new();
+    for (account, delays) in of_shards {
+        let (last, total) = accounts.entry(account).or_default();
+        *last = delays.last.max(*last);
+        *total += delays.total;
+    }
+    let mut accounts = Vec::from_iter(accounts);
+    accounts.sort_by_key(|(_, (last, _))| Reverse(*last));
+    let shortened = |name: Arc<str>| name.chars().take(NAME_CHARS_MAX).collect();
+    let listed = accounts.into_iter().take(THROTTLED_MAX);
+    let listed = listed.map(|((key, entity), (last, total))| Throttled {
+        user: entity.user.map(shortened),
+        client_id: entity.client_id.map(shortened),
+        quota: key.name().to_owned(),
+        delay_ms: last.as_millis() as u64,
+        total_ms: total.as_millis() as u64,
+    });
+    listed.collect()
+}

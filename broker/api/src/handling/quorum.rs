@@ -1,0 +1,55 @@
+//! Forwards clients' requests to the metadata quorum.
+
+use std::rc::Rc;
+use std::time::Duration;
+
+use config::StoreUrl;
+use kafka_protocol::protocol::{Encodable, HeaderVersion};
+use net::messages::Throttled;
+use node::cluster::connection_pool::ask_voter;
+use node::cluster::quorum_wire::RaftVoterRequest;
+use shard::Shard;
+use types::ErrorCode;
+
+use crate::request::{Call, Outcome};
+
+/// The answer of the quorum's leader, through the first voter that responds. `None` if none does.
+pub async fn ask<T: kafka_protocol::protocol::Request>(
+    shard: &Shard,
+    timeout: Duration,
+    request: &T,
+) -> Option<T::Response> {
+    let StoreUrl::Quorum(voters) = &shard.node.config.store else {
+        return None;
+    };
+    // Ask this broker's own replica first: it responds at once, even if the leader does not.
+    let own = shard.node.id.0;
+    let (own, others): (Vec<_>, Vec<_>) = voters.iter().partition(|(id, _)| *id == own);
+    for (id, endpoint) in own.into_iter().chain(others) {
+        match ask_voter(endpoint, &shard.node.control_connector, timeout, request).await {
+            Ok(answer) => return Some(answer),
+            Err(error) => tracing::debug!(voter = *id, %error, "a quorum voter does not respond"),
+        }
+    }
+    None
+}
+
+/// Longer than the own replica waits for the leader, see `quorum_wire::apis`.
+const CHANGE_TIMEOUT: Duration = Duration::from_secs(8);
+
+/// Forwards a change of the voters.
+pub async fn change<T: RaftVoterRequest>(shard: Rc<Shard>, mut call: Call) -> Outcome
+where
+    T::Response: Encodable + HeaderVersion + Throttled,
+{
+    let request: T = call.decode()?;
+    if let Err(code) = call.context.authorize_for_cluster() {
+        return call.reply(&T::response(code, None));
+    }
+    let answer = ask(&shard, CHANGE_TIMEOUT, &request).await;
+    let unreachable = || {
+        let message = "no voter of the quorum answers".to_owned();
+        T::response(ErrorCode::RequestTimedOut, Some(message))
+    };
+    call.reply(&answer.unwrap_or_else(unreachable))
+}

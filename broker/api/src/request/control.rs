@@ -1,0 +1,34 @@
+//! Passes a client's request to the controller. The broker that handles the request reports its changes to the audit trail.
+
+use metadata::controller::{ApiError, Request, Response};
+use node::audit::{Asked, Change};
+use shard::Shard;
+use types::ErrorCode;
+
+use super::Call;
+
+impl Call {
+    /// Sends a client's request to the controller, and logs the changes.
+    pub async fn control(&self, shard: &Shard, request: Request) -> Result<Response, ApiError> {
+        self.context.authorize_for_cluster().map_err(ApiError::of)?;
+        let asked = Asked::of(&request, &shard.image());
+        let response = match self.ask_controller(shard, request).await {
+            Err(error) if error.code == ErrorCode::RequestTimedOut && !matches!(asked, Asked::Nothing) => {
+                self.context.requester().may_have_changed();
+                return Err(error);
+            }
+            answered => answered?,
+        };
+        for change in asked.changes(&response) {
+            self.log(&change);
+        }
+        Ok(response)
+    }
+
+    /// Logs a change that this client made, and records it in the audit topic.
+    pub fn log(&self, change: &Change) {
+        self.context
+            .requester()
+            .changed(change, &self.request.header.client_id);
+    }
+}

@@ -1,0 +1,186 @@
+//! Counts what requests use of their client's quotas, and throttles the client.
+
+use std::cell::Cell;
+use std::rc::Rc;
+use std::time::Duration;
+
+use metadata::client_quota::{QuotaKey, Rate, WINDOW};
+use metadata::controller::{ApiError, Payer, Request, Response};
+use node::access::{RequestContext, WorkQuota};
+use node::quotas::Work;
+use node::quotas::delivery::{self, Delivery};
+use shard::{Quota, Shard};
+
+use super::Call;
+
+/// Kafka's limit for a single delay because of `request_percentage`.
+const WORK_DELAY_MAX: Duration = Duration::from_secs(1);
+/// CreateTopics, DeleteTopics and CreatePartitions.
+const TOPIC_APIS: [i16; 3] = [19, 20, 37];
+/// Bytes of a request's header, without the client id.
+const HEADER_BYTES: usize = 11;
+
+impl Call {
+    /// The client's quota for `key`. Other brokers have none.
+    pub fn quota(&self, shard: &Shard, key: QuotaKey) -> Option<Quota> {
+        let quotas = &shard.quotas;
+        if !quotas.limits(key) {
+            return None;
+        }
+        quota_of(shard, &self.context, &self.request.header.client_id, key)
+    }
+
+    /// The size of the request, as long as nobody has taken its body.
+    pub fn request_bytes(&self) -> usize {
+        HEADER_BYTES + self.request.header.client_id.len() + self.request.body.len()
+    }
+
+    /// Counts bytes that the client has sent, or that it gets in any case.
+    pub async fn transferred(&self, shard: &Rc<Shard>, quota: &Quota, bytes: usize) {
+        let used = shard.use_quota(quota, |used| used.record(reactor::now(), bytes as f64));
+        let delay = used.await.delay(reactor::now(), quota.limit);
+        self.throttle(shard, quota, delay);
+    }
+
+    /// Counts the records of a fetch, and decides whether the client gets them.
+    pub async fn fetched(&self, shard: &Rc<Shard>, quota: &Quota, bytes: u64) -> Delivery {
+        let (now, amount) = (reactor::now(), bytes as f64);
+        let used = shard.use_quota(quota, |used| used.record(now, amount)).await;
+        let (delivery, delay) = delivery::decide(&used, now, bytes, quota.limit);
+        match delivery {
+            Delivery::Records => {}
+            Delivery::Advance => {
+                shard
+                    .use_quota(quota, |used| used.settle_at(now + delay, quota.limit))
+                    .await;
+            }
+            Delivery::Nothing => {
+                shard.use_quota(quota, |used| used.record(now, -amount)).await;
+            }
+        }
+        self.throttle(shard, quota, delay);
+        delivery
+    }
+
+    /// Sends a request to the controller, which may charge the client for changes of topics.
+    pub(super) async fn ask_controller(&self, shard: &Shard, request: Request) -> Result<Response, ApiError> {
+        let quota = self.quota(shard, QuotaKey::ControllerMutationRate);
+        let Some((quota, is_strict)) = quota.zip(self.is_strict(&request)) else {
+            return shard.call_controller(request).await;
+        };
+        let payer = Payer {
+            user: self.context.principal.name().to_owned(),
+            client_id: self.request.header.client_id.to_string(),
+            is_strict,
+        };
+        match shard
+            .call_controller(Request::Charged(payer, Box::new(request)))
+            .await?
+        {
+            Response::Charged {
+                throttle_ms,
+                response,
+            } => {
+                // Other requests create topics only by the way. Muted, a member of a group could send no heartbeat.
+                if self.is_of_topic_api() {
+                    self.throttle(shard, &quota, Duration::from_millis(throttle_ms));
+                }
+                Ok(*response)
+            }
+            other => Ok(other),
+        }
+    }
+
+    fn is_of_topic_api(&self) -> bool {
+        TOPIC_APIS.contains(&self.request.header.api_key)
+    }
+
+    /// Whether the quota rejects the request's topics. Older clients do not know the error: their changes are made.
+    /// `None`: the request is free.
+    fn is_strict(&self, request: &Request) -> Option<bool> {
+        match request {
+            Request::CreateTopics(_) => Some(self.version() >= 6 || !self.is_of_topic_api()),
+            Request::DeleteTopics(_) => Some(self.version() >= 5),
+            Request::CreatePartitions(_) => Some(self.version() >= 3),
+            Request::AutoCreateTopics(_) => Some(false),
+            _ => None,
+        }
+    }
+
+    fn throttle(&self, shard: &Shard, quota: &Quota, delay: Duration) {
+        if !delay.is_zero() {
+            self.context.throttle(delay);
+            shard.quotas.throttled.add(reactor::now(), &quota.account, delay);
+        }
+    }
+}
+
+/// The most bytes that a client may read at once: what its quota allows within a window.
+pub fn bytes_at_once(quota: &Quota) -> u32 {
+    (quota.limit * WINDOW.as_secs_f64()) as u32 // saturates
+}
+
+fn quota_of(shard: &Shard, context: &RequestContext, client_id: &str, key: QuotaKey) -> Option<Quota> {
+    if context.principal.is_member() {
+        return None;
+    }
+    let image = shard.image();
+    let applied = image
+        .client_quotas()
+        .find(key, context.principal.name(), client_id)?;
+    Some(Quota::new(key, applied))
+}
+
+/// Charges a client for the work of one request.
+pub struct ChargedWork {
+    shard: Rc<Shard>,
+    quota: Quota,
+    charged: Cell<Duration>,
+}
+
+impl ChargedWork {
+    /// `None` without a quota for this client.
+    pub fn of(shard: &Rc<Shard>, context: &RequestContext, client_id: &str) -> Option<Rc<ChargedWork>> {
+        let quota = quota_of(shard, context, client_id, QuotaKey::RequestPercentage)?;
+        Some(Rc::new(ChargedWork {
+            shard: shard.clone(),
+            quota,
+            charged: Cell::default(),
+        }))
+    }
+
+    /// Measures the work of `handler`. Charges for the rest of it once the request is answered, unless nothing was
+    /// charged before: then the request is exempt.
+    pub async fn measure<F: Future>(self: Rc<Self>, handler: F) -> F::Output {
+        let work = Work::default();
+        let output = work.clone().measure(self.shard.quotas.clone(), handler).await;
+        if !self.charged.get().is_zero() {
+            self.charge_up_to(work.done());
+        }
+        output
+    }
+
+    fn charge_up_to(&self, work: Duration) -> Rate {
+        let new = work.saturating_sub(self.charged.replace(work));
+        let percent_seconds = new.as_secs_f64() * 100.0;
+        self.shard
+            .use_quota_now(&self.quota, |used| used.record(reactor::now(), percent_seconds))
+    }
+}
+
+impl WorkQuota for ChargedWork {
+    fn charge(&self) -> Duration {
+        let Some(work) = self.shard.quotas.working() else {
+            return Duration::ZERO;
+        };
+        let used = self.charge_up_to(work.so_far());
+        let delay = used.delay(reactor::now(), self.quota.limit).min(WORK_DELAY_MAX);
+        if !delay.is_zero() {
+            self.shard
+                .quotas
+                .throttled
+                .add(reactor::now(), &self.quota.account, delay);
+        }
+        delay
+    }
+}

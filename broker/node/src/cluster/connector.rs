@@ -1,0 +1,156 @@
+//! Connections to other members of the cluster.
+
+use std::io;
+use std::net::SocketAddr;
+
+use config::{BrokerConfig, Endpoint};
+use metadata::image::ClusterImage;
+use metadata::store::ClusterSecret;
+use net::member_proof::{self, Keys};
+use net::tls::ClientTlsError;
+use net::transport::Transport;
+use types::BrokerId;
+
+use crate::cluster::reachability::Reachability;
+use crate::cluster::transition::Transition;
+use crate::machine::address;
+use crate::tls::BrokerTls;
+
+const CLOSED: &str = "it closes the connection: has it the same settings of TLS and ringlog.cluster.secret?";
+
+/// How this broker connects to other members of its cluster. All connections between brokers and between control threads
+/// begin here.
+#[derive(Clone, Debug, Default)]
+pub struct Connector {
+    secret: ClusterSecret,
+    tls: Option<BrokerTls>,
+    transition: Transition,
+    reachability: Reachability,
+}
+
+impl Connector {
+    /// To other brokers' listeners for brokers.
+    pub fn to_brokers(config: &BrokerConfig, secret: ClusterSecret) -> Result<Connector, ClientTlsError> {
+        let tls = BrokerTls::of_brokers(config)?;
+        Ok(Connector {
+            secret,
+            tls,
+            ..Connector::default()
+        })
+    }
+
+    /// To other brokers' control listeners.
+    pub fn to_control_threads(
+        config: &BrokerConfig,
+        secret: ClusterSecret,
+    ) -> Result<Connector, ClientTlsError> {
+        let tls = config
+            .control_tls
+            .as_ref()
+            .map(BrokerTls::of_control)
+            .transpose()?;
+        Ok(Connector {
+            secret,
+            tls,
+            ..Connector::default()
+        })
+    }
+
+    /// For a running broker. Its connectors share this state.
+    pub fn sharing(self, transition: &Transition, reachability: &Reachability) -> Connector {
+        Connector {
+            transition: transition.clone(),
+            reachability: reachability.clone(),
+            ..self
+        }
+    }
+
+    pub fn reachability(&self) -> &Reachability {
+        &self.reachability
+    }
+
+    pub fn transition(&self) -> &Transition {
+        &self.transition
+    }
+
+    /// Takes the registrations of the first image, or of one in which they have changed.
+    pub fn follow(&self, image: &ClusterImage, own: BrokerId) {
+        self.transition.follow(image, own);
+        self.reachability.follow(reactor::now(), image, own);
+    }
+
+    pub fn secret(&self) -> &ClusterSecret {
+        &self.secret
+    }
+
+    pub fn tls(&self) -> Option<&BrokerTls> {
+        self.tls.as_ref()
+    }
+
+    /// Both sides prove that they belong to the cluster.
+    pub async fn connect(&self, endpoint: &Endpoint) -> io::Result<Transport> {
+        self.reachability.attempting(reactor::now(), endpoint);
+        let connected = self
+            .open_and_prove(endpoint)
+            .await
+            .map_err(|error| match is_closed(&error) {
+                true => io::Error::new(io::ErrorKind::ConnectionAborted, CLOSED),
+                false => error,
+            });
+        match &connected {
+            Ok(_) => self.reachability.connected(endpoint),
+            Err(error) => self.reachability.failed(reactor::now(), endpoint, error),
+        }
+        connected
+    }
+
+    /// Like [`Connector::connect`], for the console and the schema registry: the attempts do not count for the broker's readiness.
+    pub async fn connect_aside(&self, endpoint: &Endpoint) -> io::Result<Transport> {
+        self.open_and_prove(endpoint).await
+    }
+
+    /// Connects as any client does, without the proof.
+    pub async fn connect_unproven(&self, endpoint: &Endpoint) -> io::Result<Transport> {
+        let addresses = address::resolve(endpoint).await?;
+        reactor::connect_to_any(&addresses, |address| self.open(address, endpoint)).await
+    }
+
+    async fn open_and_prove(&self, endpoint: &Endpoint) -> io::Result<Transport> {
+        let (addresses, secret) = (address::resolve(endpoint).await?, &self.secret);
+        let transport = reactor::connect_to_any(&addresses, |address| self.open(address, endpoint)).await?;
+        let address = transport.peer_addr();
+        let Some(current) = secret.bytes() else {
+            return Ok(transport);
+        };
+        let earlier = secret.unstretched();
+        match member_proof::prove(&transport, Keys { current, earlier }).await {
+            Ok(()) => Ok(transport),
+            // A broker of an earlier version has closed the connection.
+            Err(error) if is_closed(&error) && !secret.is_required() => self.open(address, endpoint).await,
+            Err(error) => Err(error),
+        }
+    }
+
+    async fn open(&self, address: SocketAddr, endpoint: &Endpoint) -> io::Result<Transport> {
+        match &self.tls {
+            Some(tls) => match Transport::connect_tls(address, &endpoint.host, &tls.client()).await {
+                // The other broker takes the handshake for a request that is too long.
+                Err(error) if is_closed(&error) && !self.transition.needs_tls(tls.demand) => {
+                    Transport::connect(address).await
+                }
+                connected => connected,
+            },
+            None => Transport::connect(address).await,
+        }
+    }
+}
+
+pub fn is_closed(error: &io::Error) -> bool {
+    matches!(
+        error.kind(),
+        io::ErrorKind::UnexpectedEof
+            | io::ErrorKind::ConnectionReset
+            | io::ErrorKind::ConnectionAborted
+            | io::ErrorKind::BrokenPipe
+    )
+}

@@ -1,0 +1,385 @@
+//! The directories of `log.dirs`, shared by all shards.
+
+use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
+use std::sync::{Arc, Mutex, OnceLock};
+
+use engine::directory::PartitionCheckpoint;
+use reactor::disk::Space;
+use types::DirectoryId;
+use uuid::Uuid;
+
+use super::claims::Claims;
+use super::directories::{Directory, lock};
+use super::error::DirectoryError;
+use super::pending_replay::PendingReplay;
+
+/// Free space that producers and followers must leave for the metadata log, group offsets, checkpoints and deletions.
+/// `engine::log` has the same limit, but checks it only after a log has grown by some amount. This one also
+/// sees many logs that grow a little.
+pub const RESERVED_BYTES: u64 = 16 << 20;
+
+/// Additional free space per shard, for records that are acknowledged but not in segments yet. A guess:
+/// segments are written at the speed of the disk.
+const RESERVED_PER_SHARD_BYTES: u64 = 8 << 20;
+
+/// The free space below which a directory is full.
+pub fn reserved_bytes(shard_count: usize) -> u64 {
+    RESERVED_BYTES + shard_count as u64 * RESERVED_PER_SHARD_BYTES
+}
+
+/// A directory's position in `log.dirs`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
+pub struct DirIndex(u16);
+
+impl DirIndex {
+    /// The directory with the metadata log.
+    pub const FIRST: DirIndex = DirIndex(0);
+
+    pub fn index(self) -> usize {
+        usize::from(self.0)
+    }
+}
+
+/// One log directory. After any failure it stays offline, because more of it may be damaged.
+#[derive(Debug)]
+pub struct LogDir {
+    path: PathBuf,
+    /// `None`: it failed before its id was read.
+    id: Option<DirectoryId>,
+    failure: OnceLock<String>,
+    /// Its lock and checkpoint files. `None`: never opened.
+    files: Option<Arc<Mutex<Directory>>>,
+    /// Free space is too low for producers. Reads, deletions and the broker's own writes continue.
+    is_full: AtomicBool,
+    /// Size of the file system as last measured. 0: not measured yet.
+    total_bytes: AtomicU64,
+    free_bytes: AtomicU64,
+    claims: Claims,
+    reusable_bytes: Arc<AtomicU64>,
+    replay: PendingReplay,
+    /// Partitions assigned to the directory, with or without files.
+    partition_count: AtomicUsize,
+    truncation_count: AtomicU64,
+}
+
+impl LogDir {
+    pub fn online(path: PathBuf, id: DirectoryId, files: Option<Directory>) -> LogDir {
+        LogDir {
+            path,
+            id: Some(id),
+            failure: OnceLock::new(),
+            files: files.map(|files| Arc::new(Mutex::new(files))),
+            is_full: AtomicBool::new(false),
+            total_bytes: AtomicU64::new(0),
+            free_bytes: AtomicU64::new(0),
+            reusable_bytes: Arc::default(),
+            claims: Claims::default(),
+            replay: PendingReplay::default(),
+            partition_count: AtomicUsize::new(0),
+            truncation_count: AtomicU64::new(0),
+        }
+    }
+
+    pub fn failed(path: PathBuf, why: String) -> LogDir {
+        LogDir {
+            path,
+            id: None,
+            failure: OnceLock::from(why),
+            files: None,
+            is_full: AtomicBool::new(false),
+            total_bytes: AtomicU64::new(0),
+            free_bytes: AtomicU64::new(0),
+            reusable_bytes: Arc::default(),
+            claims: Claims::default(),
+            replay: PendingReplay::default(),
+            partition_count: AtomicUsize::new(0),
+            truncation_count: AtomicU64::new(0),
+        }
+    }
+
+    pub fn path(&self) -> &Path {
+        &self.path
+    }
+
+    pub fn id(&self) -> Option<DirectoryId> {
+        self.id
+    }
+
+    pub(super) fn files(&self) -> Option<Arc<Mutex<Directory>>> {
+        self.files.clone()
+    }
+
+    /// Writes a partition's checkpoint at once. Blocking.
+    pub fn add_checkpoint(
+        &self,
+        checkpoint: &PartitionCheckpoint,
+        topic_id: Uuid,
+    ) -> Result<(), DirectoryError> {
+        match &self.files {
+            Some(files) => lock(files).add(checkpoint, topic_id),
+            None => Ok(()),
+        }
+    }
+
+    /// Writes the checkpoint of a truncated log at once. Checkpoints that were collected before are
+    /// discarded: they may name truncated offsets. Blocking.
+    pub fn replace_checkpoint(
+        &self,
+        checkpoint: &PartitionCheckpoint,
+        topic_id: Uuid,
+    ) -> Result<(), DirectoryError> {
+        let Some(files) = &self.files else { return Ok(()) };
+        let mut files = lock(files);
+        self.truncation_count.fetch_add(1, Ordering::AcqRel);
+        files.add(checkpoint, topic_id)
+    }
+
+    /// Number of truncated logs. Compare it while holding the lock on the files.
+    pub(super) fn truncation_count(&self) -> u64 {
+        self.truncation_count.load(Ordering::Acquire)
+    }
+
+    pub fn replay(&self) -> &PendingReplay {
+        &self.replay
+    }
+
+    pub fn is_online(&self) -> bool {
+        self.failure.get().is_none()
+    }
+
+    /// Why the directory is offline.
+    pub fn failure(&self) -> Option<&str> {
+        self.failure.get().map(String::as_str)
+    }
+
+    /// Takes the directory offline. Only the first reason is kept.
+    pub fn fail(&self, why: &dyn std::fmt::Display) {
+        if self.failure.set(why.to_string()).is_ok() {
+            tracing::error!(dir = %self.path.display(), %why, "log directory failed: all its partitions are offline");
+        }
+    }
+
+    pub fn is_full(&self) -> bool {
+        self.is_full.load(Ordering::Relaxed)
+    }
+
+    /// Whether `reserved_bytes` stay free after `bytes` more are written. Also true before the first measurement.
+    pub fn has_room(&self, bytes: u64, reserved_bytes: u64) -> bool {
+        self.space()
+            .is_none_or(|space| space.free.saturating_sub(self.claims.bytes()) >= bytes + reserved_bytes)
+    }
+
+    /// The blocks of deleted segments that wait for reuse, of all shards.
+    pub fn reusable_bytes(&self) -> &Arc<AtomicU64> {
+        &self.reusable_bytes
+    }
+
+    /// Like [`LogDir::has_room`], and counts the bytes as used if there is room.
+    pub fn claim(&self, bytes: u64, reserved_bytes: u64) -> bool {
+        let has_room = self.has_room(bytes, reserved_bytes);
+        if has_room {
+            self.claims.add(bytes);
+        }
+        has_room
+    }
+
+    /// Total and free bytes of the file system, a few seconds old at most. `None`: offline, or not measured
+    /// yet.
+    pub fn space(&self) -> Option<Space> {
+        let total = self.total_bytes.load(Ordering::Relaxed);
+        let free = self.free_bytes.load(Ordering::Relaxed);
+        (total > 0 && self.is_online()).then_some(Space { total, free })
+    }
+
+    /// Stores a measurement, and whether producers may write.
+    pub fn set_space(&self, space: Space, shard_count: usize) {
+        let free_bytes = space.free;
+        self.free_bytes.store(free_bytes, Ordering::Relaxed);
+        self.total_bytes.store(space.total, Ordering::Relaxed);
+        self.claims.measured();
+        let is_full = free_bytes < reserved_bytes(shard_count);
+        if self.is_full.swap(is_full, Ordering::Relaxed) != is_full {
+            let dir = self.path.display();
+            match is_full {
+                true => tracing::warn!(%dir, free_bytes, "disk full: rejecting producers"),
+                false => tracing::info!(%dir, free_bytes, "disk has free space again: accepting producers"),
+            }
+        }
+    }
+
+    pub fn partition_added(&self) {
+        self.partition_count.fetch_add(1, Ordering::Relaxed);
+    }
+
+    pub fn partition_removed(&self) {
+        self.partition_count.fetch_sub(1, Ordering::Relaxed);
+    }
+
+    pub fn partition_count(&self) -> usize {
+        self.partition_count.load(Ordering::Relaxed)
+    }
+}
+
+/// A partition's assigned directory, as found among the present ones.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Assigned {
+    To(DirIndex),
+    /// A directory that failed before its id was read, or is no longer in `log.dirs`.
+    Unknown,
+    /// None: the partition may be in any directory. If it is in none, it is new.
+    Unassigned,
+}
+
+/// All directories, in the order of `log.dirs`. Never empty.
+#[derive(Debug)]
+pub struct LogDirs {
+    dirs: Vec<LogDir>,
+    checkpoints_done: Arc<AtomicU64>,
+    is_short_of_descriptors: AtomicBool,
+}
+
+impl LogDirs {
+    pub fn new(dirs: Vec<LogDir>) -> LogDirs {
+        assert!(
+            !dirs.is_empty() && u16::try_from(dirs.len()).is_ok(),
+            "log.dirs has between 1 and 65,535 entries"
+        );
+        LogDirs {
+            dirs,
+            checkpoints_done: Arc::default(),
+            is_short_of_descriptors: AtomicBool::new(false),
+        }
+    }
+
+    /// The process has few descriptors left, so logs close files that they can open again.
+    pub fn is_short_of_descriptors(&self) -> bool {
+        self.is_short_of_descriptors.load(Ordering::Relaxed)
+    }
+
+    pub fn set_short_of_descriptors(&self, is_short: bool) {
+        self.is_short_of_descriptors.store(is_short, Ordering::Relaxed);
+    }
+
+    /// Number of journal checkpoints that advanced recovery points.
+    pub fn checkpoints_done(&self) -> u64 {
+        self.checkpoints_done.load(Ordering::Relaxed)
+    }
+
+    /// The counter for the journals in these directories.
+    pub fn checkpoint_counter(&self) -> Arc<AtomicU64> {
+        self.checkpoints_done.clone()
+    }
+
+    pub fn get(&self, dir: DirIndex) -> &LogDir {
+        &self.dirs[dir.index()]
+    }
+
+    pub fn count(&self) -> usize {
+        self.dirs.len()
+    }
+
+    pub fn iter(&self) -> impl Iterator<Item = (DirIndex, &LogDir)> {
+        (0..).map(DirIndex).zip(&self.dirs)
+    }
+
+    pub fn online(&self) -> impl Iterator<Item = (DirIndex, &LogDir)> {
+        self.iter().filter(|(_, dir)| dir.is_online())
+    }
+
+    pub fn offline_count(&self) -> usize {
+        self.dirs.iter().filter(|dir| !dir.is_online()).count()
+    }
+
+    pub fn by_path(&self, path: &Path) -> Option<DirIndex> {
+        self.iter()
+            .find(|(_, dir)| dir.path == path)
+            .map(|(index, _)| index)
+    }
+
+    pub fn assigned(&self, id: DirectoryId) -> Assigned {
+        if id == DirectoryId::UNASSIGNED || id == DirectoryId::MIGRATING {
+            return Assigned::Unassigned;
+        }
+        self.iter()
+            .find(|(_, dir)| dir.id == Some(id))
+            .map_or(Assigned::Unknown, |(index, _)| Assigned::To(index))
+    }
+
+    /// The directory for a new partition. As in Kafka, the one with the fewest partitions.
+    pub fn least_loaded(&self) -> Option<DirIndex> {
+        self.online()
+            .min_by_key(|(index, dir)| (dir.partition_count(), *index))
+            .map(|(index, _)| index)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn id(number: u128) -> DirectoryId {
+        DirectoryId(Uuid::from_u128(number))
+    }
+
+    /// Breaks in production: monitoring shows an unmeasured disk as empty, or free space on a failed one.
+    #[test]
+    fn space_is_known_only_if_online_and_measured() {
+        let dir = LogDir::online("/a".into(), id(1000), None);
+        assert_eq!(dir.space(), None);
+        let space = Space {
+            total: 100 << 30,
+            free: 1 << 20,
+        };
+        dir.set_space(space, 1);
+        assert_eq!(dir.space(), Some(space));
+        assert!(dir.is_full());
+        dir.set_space(
+            Space {
+                free: 50 << 30,
+                ..space
+            },
+            1,
+        );
+        assert!(!dir.is_full());
+        dir.fail(&"input/output error");
+        assert_eq!(dir.space(), None);
+    }
+
+    /// Breaks in production: followers use the last byte of a disk between two measurements, or never continue.
+    #[test]
+    fn claims_count_until_a_measurement_includes_them() {
+        let dir = LogDir::online("/a".into(), id(1000), None);
+        let measure = |free| dir.set_space(Space { total: 1000, free }, 1);
+        measure(100);
+        assert!(dir.claim(40, 30) && dir.claim(30, 30));
+        assert!(!dir.claim(1, 30));
+        assert!(dir.has_room(20, 10), "with a smaller reserve");
+        measure(100);
+        assert!(!dir.claim(1, 30), "the segments may still lack the records");
+        measure(100);
+        assert!(dir.claim(70, 30));
+    }
+
+    /// Breaks in production: one disk fills up while others are idle, or a partition starts empty because its
+    /// disk is offline.
+    #[test]
+    fn a_new_partition_gets_the_least_loaded_online_directory() {
+        let dirs = LogDirs::new(vec![
+            LogDir::online("/a".into(), id(1000), None),
+            LogDir::online("/b".into(), id(1001), None),
+            LogDir::failed("/c".into(), "gone".to_owned()),
+        ]);
+        assert_eq!(dirs.least_loaded(), Some(DirIndex(0)));
+        dirs.get(DirIndex(0)).partition_added();
+        assert_eq!(dirs.least_loaded(), Some(DirIndex(1)));
+        dirs.get(DirIndex(1)).fail(&"input/output error");
+        dirs.get(DirIndex(1)).fail(&"something that follows from it");
+        assert_eq!(dirs.get(DirIndex(1)).failure(), Some("input/output error"));
+        assert_eq!(dirs.least_loaded(), Some(DirIndex(0)));
+        assert_eq!(dirs.offline_count(), 2);
+        assert_eq!(dirs.assigned(id(1001)), Assigned::To(DirIndex(1)));
+        assert_eq!(dirs.assigned(id(7000)), Assigned::Unknown);
+        assert_eq!(dirs.assigned(DirectoryId::UNASSIGNED), Assigned::Unassigned);
+    }
+}

@@ -1,0 +1,56 @@
+//! Facts about the broker that all its shards share.
+
+use std::sync::Arc;
+
+use config::BrokerConfig;
+use metadata::acl::Authorizer;
+use metadata::service::{ControlMetrics, Session};
+use metadata::store::ClusterSecret;
+use types::BrokerId;
+
+use crate::RegistryHandle;
+use crate::admission::{Admissions, RejectionLog};
+use crate::client_metrics::ClientMetrics;
+use crate::cluster::connector::Connector;
+use crate::listeners::Listeners;
+use crate::log_dirs::LogDirs;
+use crate::machine::memory::CacheLimit;
+use crate::machine::memory_plan::MemoryPlan;
+use crate::machine::withheld_cpu::WithheldCpu;
+use crate::metrics::History;
+use crate::remote::RemoteStorage;
+use crate::tls::Certificates;
+
+/// Only the listeners and what is measured or counted change while the broker runs.
+#[derive(Debug)]
+pub struct Node {
+    pub id: BrokerId,
+    pub cluster_id: String,
+    pub config: Arc<BrokerConfig>,
+    pub log_dirs: Arc<LogDirs>,
+    pub session: Arc<Session>,
+    pub control: Arc<ControlMetrics>,
+    pub listeners: Listeners,
+    pub backend: reactor::Backend,
+    /// Limits on client connections.
+    pub admissions: Arc<Admissions>,
+    pub rejection_log: RejectionLog,
+    pub certificates: Arc<Certificates>,
+    /// `None`: every client may do everything.
+    pub authorizer: Option<Arc<Authorizer>>,
+    /// By which other brokers recognise this one.
+    pub secret: ClusterSecret,
+    /// To the other brokers' listeners for brokers.
+    pub connector: Connector,
+    /// To the other brokers' control listeners.
+    pub control_connector: Connector,
+    pub withheld_cpu: WithheldCpu,
+    pub memory: MemoryPlan,
+    pub cache_limit: CacheLimit,
+    pub client_metrics: ClientMetrics,
+    pub history: History,
+    /// `None` without `ringlog.remote.url`.
+    pub remote: Option<Arc<RemoteStorage>>,
+    /// `None` while the schema registry is off.
+    pub registry: Option<RegistryHandle>,
+}

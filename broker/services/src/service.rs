@@ -1,0 +1,84 @@
+//! The interface between a broker and its services.
+
+use std::rc::Rc;
+use std::sync::Arc;
+
+use futures_util::future::LocalBoxFuture;
+use metadata::image::ClusterImage;
+use node::Node;
+use node::metrics::Snapshot;
+use reactor::BackendChoice;
+use shard::Router;
+
+use crate::registry::{PortError, SchemaRegistry};
+use crate::tiering::TieredStorage;
+
+/// What a service may use of the broker.
+pub struct Broker<'a> {
+    pub node: &'a Arc<Node>,
+    /// The main thread's mailboxes to the shards.
+    pub main: &'a Rc<Router>,
+    /// For a thread of the service.
+    pub backend: BackendChoice,
+    /// The commit of the build; empty if it is unknown.
+    pub commit: &'static str,
+}
+
+/// Why a service cannot run. The broker then stops.
+#[derive(Debug, thiserror::Error)]
+pub enum StartError {
+    #[error("{0}")]
+    RegistryPort(#[from] PortError),
+    #[error("cannot start a thread: {0}")]
+    Thread(std::io::Error),
+}
+
+/// Resolves when the service accepts clients, with its part of the ready line.
+pub type Ready = LocalBoxFuture<'static, Result<Option<String>, StartError>>;
+
+pub trait Service: Send + Sync {
+    /// Called once on the main thread, when the shards run and before the broker registers. The work begins at once.
+    fn start(&self, broker: &Broker<'_>) -> Ready;
+
+    /// Called on a shard for each new image, possibly before `start`. It must not block.
+    fn follow(&self, _image: &Arc<ClusterImage>) {}
+
+    /// Adds the service's metrics to a scrape.
+    fn collect(&self, out: &mut Snapshot);
+
+    /// Lines for `/health`. They do not fail the probe, because a restart would not help.
+    fn warnings(&self) -> String {
+        String::new()
+    }
+
+    /// Called after the shards have ended, because their last requests may need the service.
+    fn stop(&self) {}
+}
+
+/// The services that the configuration enables.
+#[derive(Clone)]
+pub struct Services(Arc<[Box<dyn Service>]>);
+
+impl Services {
+    pub fn new(node: &Node) -> Services {
+        let tiering = node.remote.clone().map(TieredStorage::boxed);
+        let registry = node.registry.clone().map(SchemaRegistry::boxed);
+        Services([tiering, registry].into_iter().flatten().collect())
+    }
+
+    pub fn iter(&self) -> impl Iterator<Item = &dyn Service> {
+        self.0.iter().map(Box::as_ref)
+    }
+
+    /// Starts all services. The result resolves when all accept clients, with their parts of the ready line.
+    pub fn start(&self, broker: &Broker<'_>) -> LocalBoxFuture<'static, Result<Vec<String>, StartError>> {
+        let starting: Vec<Ready> = self.iter().map(|service| service.start(broker)).collect();
+        Box::pin(async move {
+            let mut parts = Vec::new();
+            for ready in starting {
+                parts.extend(ready.await?);
+            }
+            Ok(parts)
+        })
+    }
+}

@@ -1,0 +1,162 @@
+//! Transaction coordinators: authorization, settings, and their work outside the partition.
+
+use std::rc::Rc;
+use std::time::Duration;
+
+use coordinator::transaction::{
+    AddMode, AddPartitions, Call, Partitions, Reply, Request, Response, Transaction, TransactionConfig,
+    TransactionCoordinator, TransactionVersion,
+};
+use futures_util::future::LocalBoxFuture;
+use node::access::RequestContext;
+use types::{ErrorCode, ResourceType};
+
+use super::ask;
+use super::host::Loaded;
+use super::hosts::{Hosted, Hosts};
+use super::{Coordinators, markers};
+use crate::shard::{Shard, ShardGone};
+
+/// A marker needs one write to the disk. Later pauses are longer.
+const FIRST_PAUSE: Duration = Duration::from_micros(250);
+
+impl Hosted for TransactionCoordinator {
+    const RESOURCE: ResourceType = ResourceType::TransactionalId;
+
+    fn new(shard: &Shard) -> TransactionCoordinator {
+        TransactionCoordinator::new(config(shard))
+    }
+
+    fn hosts(coordinators: &Coordinators) -> &Hosts<TransactionCoordinator> {
+        &coordinators.transactions
+    }
+
+    fn is_read(request: &Request) -> bool {
+        matches!(request, Request::Describe { .. } | Request::List)
+    }
+
+    fn perform(shard: Rc<Shard>, loaded: Loaded, call: Call) -> LocalBoxFuture<'static, Reply> {
+        Box::pin(async move {
+            match call {
+                Call::AllocateProducerId => Reply::ProducerId(shard.producer_ids.next(&shard).await),
+                Call::WriteMarkers(markers) => {
+                    loaded.is_replicated().await;
+                    markers::write(&shard, &markers).await;
+                    Reply::MarkersWritten {
+                        transactional_id: markers.transactional_id,
+                        producer_id: markers.producer_id,
+                        producer_epoch: markers.producer_epoch,
+                    }
+                }
+            }
+        })
+    }
+}
+
+fn config(shard: &Shard) -> TransactionConfig {
+    let transactions = &shard.node.config.transactions;
+    TransactionConfig {
+        max_timeout_ms: i32::try_from(transactions.timeout_max_ms).unwrap_or(i32::MAX),
+        timeout_check_interval_ms: transactions.timeout_check_interval_ms.into(),
+        id_expiration_ms: transactions.id_expiration_ms.into(),
+        expiration_check_interval_ms: transactions.id_expiration_check_interval_ms.into(),
+    }
+}
+
+/// Asks the coordinator of a transactional id.
+///
+/// # Errors
+/// The code for the client, if this broker does not coordinate the id or the client may not use it.
+pub async fn ask(
+    shard: &Rc<Shard>,
+    context: &RequestContext,
+    transactional_id: &str,
+    request: Request,
+) -> Result<Response, ErrorCode> {
+    ask::ask::<TransactionCoordinator>(shard, context, transactional_id, request).await
+}
+
+/// Adds partitions to a transaction, or asks whether they belong to it. Returns those that do not. The caller has checked
+/// permissions.
+///
+/// # Errors
+/// The code for the client, if this broker does not coordinate the id.
+pub async fn add_partitions(
+    shard: &Rc<Shard>,
+    context: &RequestContext,
+    add: AddPartitions,
+) -> Result<Partitions, ErrorCode> {
+    let ask = async || add_partitions_as_broker(shard, context.for_coordinator(), add.clone()).await;
+    match add.mode {
+        AddMode::Add(TransactionVersion::V1) => after_markers(shard, ask).await,
+        // From another broker, over one connection for many producers. That broker waits itself.
+        AddMode::Add(TransactionVersion::V2) | AddMode::Verify => ask().await,
+    }
+}
+
+/// Like [`add_partitions`], for the broker itself. Does not wait.
+pub async fn add_partitions_as_broker(
+    shard: &Rc<Shard>,
+    context: coordinator::RequestContext,
+    add: AddPartitions,
+) -> Result<Partitions, ErrorCode> {
+    let id = add.transactional_id.clone();
+    let request = Request::AddPartitions(add);
+    match ask::ask_as_broker::<TransactionCoordinator>(shard, context, &id, request).await? {
+        Response::Missing(answer) => answer,
+        other => {
+            tracing::error!(?other, "unexpected answer of a transaction coordinator");
+            Err(ErrorCode::UnknownServerError)
+        }
+    }
+}
+
+/// Asks the coordinator again while it ends the transaction before.
+///
+/// The first partition of a transaction often comes while the markers of the one before are written. That takes less time
+/// than the producer waits after an error.
+pub async fn after_markers(
+    shard: &Shard,
+    ask: impl AsyncFn() -> Result<Partitions, ErrorCode>,
+) -> Result<Partitions, ErrorCode> {
+    let config = &shard.node.config.transactions;
+    let until = reactor::now() + Duration::from_millis(config.add_retry_max_ms.into());
+    let longest_pause = Duration::from_millis(config.add_retry_ms.into());
+    let mut pause = FIRST_PAUSE.min(longest_pause);
+    loop {
+        let answer = ask().await;
+        if answer != Err(ErrorCode::ConcurrentTransactions) || reactor::now() >= until {
+            return answer;
+        }
+        reactor::sleep(pause).await;
+        pause = (pause * 2).min(longest_pause);
+    }
+}
+
+/// The transactions of every coordinator on this broker.
+///
+/// # Errors
+/// One of them is loading.
+pub async fn list(
+    shard: &Rc<Shard>,
+    context: &RequestContext,
+) -> Result<Result<Vec<(String, Transaction)>, ErrorCode>, ShardGone> {
+    let mut all = Vec::new();
+    for answer in ask::ask_all::<TransactionCoordinator>(shard, context, Request::List).await? {
+        match answer {
+            Ok(Response::Transactions(Ok(found))) => {
+                all.extend(
+                    found
+                        .into_iter()
+                        .map(|(id, transaction)| (id.to_string(), transaction)),
+                );
+            }
+            Ok(Response::Transactions(Err(code))) | Err(code) => return Ok(Err(code)),
+            Ok(other) => {
+                tracing::error!(?other, "unexpected answer to a list of transactions");
+                return Ok(Err(ErrorCode::UnknownServerError));
+            }
+        }
+    }
+    Ok(Ok(all))
+}

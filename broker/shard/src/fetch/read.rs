@@ -1,0 +1,284 @@
+//! Reads one partition for a fetch.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use engine::log::{AbortedTransaction, Absent, Prefer, ReadError, ReadFrom, ReadSlice, ReaderId};
+use engine::planted::{self, Bug};
+use node::remote::counters::TopicCounters;
+use reactor::SendChunk;
+use types::{ErrorCode, LeaderEpoch, Offset};
+
+use crate::fetch::remote::{self, RemoteRead, RemoteTier};
+use crate::fetch::session::FetchSpec;
+use crate::partition::{FetchWaiter, Partition, check_leader_epoch};
+
+/// The limits of a whole fetch.
+#[derive(Clone, Debug)]
+pub struct FetchBounds {
+    pub min_bytes: i32,
+    pub max_bytes: u32,
+    pub max_wait: Duration,
+    pub read_committed: bool,
+    pub reader: ReaderId,
+    pub prefer: Prefer,
+    /// The client's rack, if consumers may read from a replica in their rack (KIP-392).
+    pub rack: Option<Arc<str>>,
+}
+
+impl FetchBounds {
+    /// Bytes to wait for: `min_bytes`, but no more than the response may have. 0: answer at once.
+    pub fn wanted_bytes(&self) -> i64 {
+        i64::from(self.min_bytes).clamp(0, i64::from(self.max_bytes))
+    }
+}
+
+/// The result for one partition.
+#[derive(Debug)]
+pub struct PartitionRead {
+    pub code: ErrorCode,
+    pub high_watermark: i64,
+    pub last_stable_offset: i64,
+    pub log_start_offset: i64,
+    pub records: Vec<SendChunk>,
+    pub bytes: u32,
+    /// For read_committed: aborted transactions that may have records in `records`.
+    pub aborted: Vec<AbortedTransaction>,
+    /// The replica from which the client should read instead (KIP-392).
+    pub preferred_replica: Option<i32>,
+    /// Where the client's log diverges from ours (KIP-595): our epoch and its end offset.
+    pub diverging: Option<(i32, i64)>,
+    /// See [`is_unsettled`].
+    pub is_withheld: bool,
+    /// `None` if the offset is in the local log.
+    pub remote: Option<RemoteState>,
+}
+
+/// How far the read of an offset in the bucket has come.
+#[derive(Debug)]
+pub enum RemoteState {
+    Loading,
+    Read {
+        counters: Arc<TopicCounters>,
+        needs_copy: bool,
+    },
+}
+
+impl PartitionRead {
+    pub fn refused(code: ErrorCode) -> PartitionRead {
+        PartitionRead {
+            code,
+            high_watermark: -1,
+            last_stable_offset: -1,
+            log_start_offset: -1,
+            records: Vec::new(),
+            bytes: 0,
+            aborted: Vec::new(),
+            preferred_replica: None,
+            diverging: None,
+            is_withheld: false,
+            remote: None,
+        }
+    }
+
+    /// Replaces the result by an error, because this leader's high watermark may be lower than the previous
+    /// leader's.
+    pub fn withhold(&mut self) {
+        let refused = PartitionRead::refused(ErrorCode::OffsetNotAvailable);
+        *self = PartitionRead {
+            is_withheld: true,
+            ..refused
+        };
+    }
+
+    /// The client gets the partition's offsets, and its records later.
+    pub fn remove_records(&mut self) {
+        self.records.clear();
+        self.aborted.clear();
+        self.bytes = 0;
+    }
+
+    /// The client gets the first chunks of the records, and the others later.
+    pub fn keep_chunks(&mut self, count: usize) {
+        if count == 0 {
+            return self.remove_records();
+        }
+        self.records.truncate(count);
+        self.bytes = self.records.iter().map(SendChunk::len).sum::<usize>() as u32; // less than before
+    }
+
+    /// Whether the client should get the result now instead of after `max_wait`. As in Kafka, remote records do not wait for `min_bytes`.
+    pub fn is_urgent(&self) -> bool {
+        self.code != ErrorCode::None
+            || self.diverging.is_some()
+            || self.preferred_replica.is_some()
+            || (self.remote.is_some() && self.bytes > 0)
+    }
+
+    pub fn is_loading(&self) -> bool {
+        matches!(self.remote, Some(RemoteState::Loading))
+    }
+
+    /// Counts remote records as sent, and prepares them for that. Call it when no more records are removed.
+    pub fn hand_out(&mut self) {
+        if let Some(RemoteState::Read { counters, needs_copy }) = &self.remote
+            && self.bytes > 0
+        {
+            remote::count_sent(counters, self.bytes);
+            if *needs_copy {
+                remote::copy(&mut self.records);
+            }
+        }
+    }
+}
+
+/// Reads, and registers the waiter in the same step, so that no append is missed between the two. `tier` is the remote part of the log,
+/// if the offset is in it.
+pub fn read_here(
+    partition: &Partition,
+    spec: &FetchSpec,
+    bounds: &FetchBounds,
+    waiter: Option<Arc<FetchWaiter>>,
+    closer: Option<i32>,
+    read_from: ReadFrom,
+    tier: Option<RemoteTier>,
+) -> Result<PartitionRead, Absent> {
+    let ours = partition.leader_epoch();
+    if let Err(code) = check_leader_epoch(spec.current_leader_epoch, ours) {
+        return Ok(PartitionRead::refused(code));
+    }
+    let log = &partition.log;
+    let mut read = PartitionRead {
+        high_watermark: log.high_watermark().0,
+        last_stable_offset: log.last_stable_offset().0,
+        log_start_offset: log.start_offset().0,
+        ..PartitionRead::refused(ErrorCode::None)
+    };
+    let last_epoch = LeaderEpoch(spec.last_fetched_epoch);
+    match diverging_from(partition, last_epoch, Offset(spec.fetch_offset)) {
+        Ok(None) => {}
+        Ok(diverging) => return Ok(PartitionRead { diverging, ..read }),
+        Err(code) => return Ok(PartitionRead { code, ..read }),
+    }
+    if closer.is_some() {
+        read.preferred_replica = closer;
+        return Ok(read);
+    }
+    let below = if bounds.read_committed {
+        log.last_stable_offset()
+    } else if planted::is(Bug::ReadPastHighWatermark) {
+        log.end_offset()
+    } else {
+        log.high_watermark()
+    };
+    let max_bytes = bounds.max_bytes.min(u32::try_from(spec.max_bytes).unwrap_or(0));
+    let mut from = Offset(spec.fetch_offset);
+    if is_unsettled(partition, from) {
+        read.is_withheld = true;
+        match waiter {
+            Some(waiter) => partition.watch(waiter),
+            None => read.withhold(),
+        }
+        return Ok(read);
+    }
+    if let Some(tier) = tier {
+        match tier.read(&bounds.reader, from..below, max_bytes, waiter.as_ref()) {
+            Ok(RemoteRead::Local(offset)) => from = offset,
+            Ok(RemoteRead::Loading) => {
+                if let Some(waiter) = waiter {
+                    partition.watch_during_download(waiter);
+                }
+                read.remote = Some(RemoteState::Loading);
+                return Ok(read);
+            }
+            Ok(RemoteRead::Records(records)) => {
+                partition.count_sent(from, &records.slice);
+                (read.records, read.bytes) = (records.slice.pieces, records.slice.bytes);
+                read.remote = Some(RemoteState::Read {
+                    counters: tier.counters,
+                    needs_copy: records.needs_copy,
+                });
+                if bounds.read_committed {
+                    read.aborted = records.aborted;
+                }
+                if let Some(waiter) = waiter.filter(|_| read.bytes == 0) {
+                    partition.watch(waiter);
+                }
+                return Ok(read);
+            }
+            // The reader has logged it.
+            Err(error) => {
+                return Ok(PartitionRead {
+                    code: error.code(),
+                    ..read
+                });
+            }
+        }
+    }
+    let slice = partition
+        .read(bounds.prefer, read_from, from, max_bytes, below)
+        .and_then(|slice| {
+            log.note_read(&bounds.reader, from..slice.next_offset);
+            let aborted = if bounds.read_committed && slice.bytes > 0 {
+                log.aborted_transactions(from, slice.next_offset)?
+            } else {
+                Vec::new()
+            };
+            Ok((slice, aborted))
+        });
+    match slice {
+        Ok((ReadSlice { pieces, bytes, .. }, aborted)) => {
+            read.records = pieces;
+            read.bytes = bytes;
+            read.aborted = aborted;
+            if let Some(waiter) = waiter {
+                waiter.add(i64::from(bytes));
+                if !waiter.is_satisfied() {
+                    partition.watch(waiter);
+                }
+            }
+        }
+        Err(ReadError::Absent(absent)) => return Err(absent),
+        Err(ReadError::OffsetOutOfRange { .. }) => read.code = ErrorCode::OffsetOutOfRange,
+        Err(error) => {
+            tracing::error!(topic = %partition.topic, partition = partition.id.partition.0, %error, "cannot read records");
+            read.code = match error {
+                // Consumers stop with an error that names the offset, and can seek past it. They would retry
+                // a storage error forever, so they get that only while another replica may take over.
+                ReadError::Damaged { .. } if !partition.expects_repair() => ErrorCode::CorruptMessage,
+                _ => ErrorCode::KafkaStorageError,
+            };
+        }
+    }
+    Ok(read)
+}
+
+/// Whether a new leader may still have a lower high watermark than its predecessor. A reader at that offset
+/// waits, because it would take it for the end of the log (KIP-207 does this for ListOffsets).
+fn is_unsettled(partition: &Partition, from: Offset) -> bool {
+    let known = partition.log.high_watermark();
+    let is_settled = partition
+        .leading(|leader| leader.is_alone() || leader.epoch_start() <= known)
+        .unwrap_or(true);
+    !is_settled && from >= known && from <= partition.log.end_offset()
+}
+
+/// The client names the epoch of its last record. If that epoch ended here below the client's offset, the
+/// client has records that our log lacks, and must truncate. If our log does not know the epoch, it cannot
+/// say where to truncate. As in Kafka, the offset is then out of range. The answer (-1, -1) would mean "no
+/// divergence", and the client would ask forever.
+pub fn diverging_from(
+    partition: &Partition,
+    last_epoch: LeaderEpoch,
+    offset: Offset,
+) -> Result<Option<(i32, i64)>, ErrorCode> {
+    if !last_epoch.is_some() {
+        return Ok(None);
+    }
+    match partition.log.offset_for_leader_epoch(last_epoch) {
+        None => Err(ErrorCode::OffsetOutOfRange),
+        Some(_) if offset < partition.log.start_offset() => Err(ErrorCode::OffsetOutOfRange),
+        Some((epoch, end)) if epoch < last_epoch || end < offset => Ok(Some((epoch.0, end.0))),
+        Some(_) => Ok(None),
+    }
+}

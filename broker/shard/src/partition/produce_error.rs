@@ -1,0 +1,122 @@
+//! Errors of an append, and their Kafka error codes. No other place maps storage errors to codes.
+
+use engine::batch::{BatchError, BatchFault, BuildError};
+use engine::log::{AppendError, DiskFault, ProducerError};
+use net::produce::{BatchIndexError, ProducePartitionResponse};
+use node::schema_ids::Refused;
+use types::ErrorCode;
+
+use crate::partition::TooFewInSync;
+use crate::partition::Unacknowledged;
+
+/// Why records were not appended or not acknowledged.
+#[derive(Debug, thiserror::Error)]
+pub enum ProduceError {
+    #[error("{0}")]
+    Batch(#[from] BatchError),
+    #[error("{0}")]
+    Append(#[from] AppendError),
+    #[error("{0}")]
+    Disk(#[from] DiskFault),
+    #[error("{0}")]
+    Build(#[from] BuildError),
+    #[error("the partition is not available here: {0}")]
+    Unavailable(ErrorCode),
+    #[error("in-sync replicas {}, the topic requires {}", .0.in_sync, .0.minimum)]
+    NotEnoughReplicas(TooFewInSync),
+    #[error("appended, but in-sync replicas {}, the topic requires {}", .0.in_sync, .0.minimum)]
+    NotEnoughReplicasAfterAppend(TooFewInSync),
+    #[error("appended, but not replicated to the whole ISR in time")]
+    TimedOut,
+    /// Another broker may lead already. It may keep or truncate the records.
+    #[error("this broker no longer leads the partition, or may have lost it")]
+    Deposed,
+    /// Unlike Kafka, which writes until the disk is completely full, and then takes it offline.
+    #[error("the disk is full; retry when it has free space")]
+    NoRoom,
+    #[error("no records for the partition")]
+    NoRecords,
+    /// No coordinator knows the transaction, so nobody would ever end it.
+    #[error("a transactional batch needs a producer id, and a request with a transactional.id")]
+    NoTransactionalId,
+    #[error("the coordinator does not accept records for this transaction: {0}")]
+    Transaction(ErrorCode),
+    #[error("{0}")]
+    SchemaIds(Refused),
+    #[error("cannot check the schema ids: the schema registry is loading or has no leader; retry")]
+    RegistryUnavailable,
+    #[error("an earlier batch of this producer was rejected, and has to be sent first")]
+    AfterRejected,
+}
+
+impl From<Unacknowledged> for ProduceError {
+    fn from(_: Unacknowledged) -> ProduceError {
+        ProduceError::Deposed
+    }
+}
+
+impl ProduceError {
+    /// The error code for the client.
+    pub fn code(&self) -> ErrorCode {
+        match self {
+            ProduceError::Batch(error) => match error.fault() {
+                BatchFault::Corrupt => ErrorCode::CorruptMessage,
+                BatchFault::InvalidRecord => ErrorCode::InvalidRecord,
+                BatchFault::InvalidTimestamp => ErrorCode::InvalidTimestamp,
+                BatchFault::TooLarge => ErrorCode::MessageTooLarge,
+                BatchFault::UnsupportedCompression => ErrorCode::UnsupportedCompressionType,
+            },
+            ProduceError::Append(error) => match error {
+                AppendError::Offline(_) | AppendError::DiskFull { .. } | AppendError::Refused { .. } => {
+                    ErrorCode::KafkaStorageError
+                }
+                AppendError::LargerThanSegment { .. } => ErrorCode::RecordListTooLarge,
+                AppendError::UnexpectedOffset { .. } => ErrorCode::UnknownServerError,
+                AppendError::StaleEpoch { .. } => ErrorCode::NotLeaderOrFollower,
+                AppendError::Producer { source, .. } => match source {
+                    ProducerError::OutOfOrderSequence { .. } => ErrorCode::OutOfOrderSequenceNumber,
+                    ProducerError::InvalidEpoch { .. } => ErrorCode::InvalidProducerEpoch,
+                    ProducerError::TransactionOpen { .. } => ErrorCode::InvalidTxnState,
+                },
+            },
+            ProduceError::Disk(_) | ProduceError::NoRoom => ErrorCode::KafkaStorageError,
+            ProduceError::Build(_) => ErrorCode::UnknownServerError,
+            ProduceError::Unavailable(code) => *code,
+            ProduceError::NotEnoughReplicas(_) => ErrorCode::NotEnoughReplicas,
+            ProduceError::NotEnoughReplicasAfterAppend(_) => ErrorCode::NotEnoughReplicasAfterAppend,
+            ProduceError::TimedOut => ErrorCode::RequestTimedOut,
+            ProduceError::Deposed => ErrorCode::NotLeaderOrFollower,
+            ProduceError::NoRecords => ErrorCode::InvalidRecord,
+            ProduceError::NoTransactionalId => ErrorCode::TransactionalIdAuthorizationFailed,
+            ProduceError::Transaction(code) => *code,
+            ProduceError::SchemaIds(_) => ErrorCode::InvalidRecord,
+            // All producers retry this code, and know that nothing was stored. Kafka uses it for a coordinator that loads.
+            ProduceError::RegistryUnavailable => ErrorCode::NotEnoughReplicas,
+            ProduceError::AfterRejected => ErrorCode::OutOfOrderSequenceNumber,
+        }
+    }
+
+    /// The response for partition `index`: error code, message, and the invalid records.
+    pub fn to_response(&self, index: i32) -> ProducePartitionResponse {
+        let at = |index: u32, message: String| BatchIndexError {
+            batch_index: i32::try_from(index).unwrap_or(i32::MAX),
+            message: Some(message),
+        };
+        let record_errors = match self {
+            ProduceError::Batch(error) => {
+                let errors = error.record_errors().iter();
+                errors.map(|error| at(error.index, error.to_string())).collect()
+            }
+            ProduceError::SchemaIds(refused) => {
+                let errors = refused.records().iter();
+                errors.map(|error| at(error.index, error.to_string())).collect()
+            }
+            _ => Default::default(),
+        };
+        ProducePartitionResponse {
+            record_errors,
+            error_message: Some(self.to_string()),
+            ..ProducePartitionResponse::refused(index, self.code())
+        }
+    }
+}

@@ -1,0 +1,603 @@
+//! The task that fetches from one leading broker: one connection, one session, one fetch at a time.
+//!
+//! ```text
+//! fetch (changed positions) --> response --> append all --> commit all (one journal write) --> fetch (acknowledges them)
+//! ```
+//! Only one fetch is in flight. The leader handles a connection's requests one after the other. A second
+//! fetch would carry outdated positions when the leader reads it, and would get the same records as the
+//! first.
+
+use std::pin::pin;
+use std::rc::Rc;
+use std::time::Duration;
+
+use bytes::BytesMut;
+use engine::batch::{Batch, BatchHeader};
+use engine::log::{AppendError, DiskFault, FollowerAppendError};
+use engine::replica::{Diverging, FetchedPartition, FollowerAction, Refusal, Tiered};
+use futures_util::future::{Either, select};
+use net::fetch::{ReplicaFetchResponse, ReplicaFetchedPartition};
+use types::TopicIdPartition;
+use types::{ErrorCode, LeaderEpoch, Offset, PartitionId};
+
+use super::bootstrap::Bootstrap;
+use super::fetchers::Fetcher;
+use super::leader_session::{FetchError, LeaderLink, Purpose, registration_of, to_i32};
+use super::log_start::sync_and_report;
+use super::repair::repair;
+use super::room;
+use super::session::is_on_shard;
+use crate::partition::{Partition, RemoteTier};
+use crate::shard::Shard;
+
+/// Pause before the next connection attempt. It doubles up to the maximum, and ends early when partitions are
+/// added or removed.
+const RETRY_AFTER: Duration = Duration::from_millis(20);
+const RETRY_AFTER_MAX: Duration = Duration::from_secs(1);
+
+/// `max.wait.ms` of a fetch while another task truncates or commits a log, because only the next fetch can name that
+/// partition. A guess: fifty fetches a second while the task waits for compaction or for free space.
+const WAIT_WHILE_WORKING_MS: i32 = 20;
+
+/// How often a commit that has not ended checks whether its disk is full.
+const FULL_CHECK_EVERY: Duration = Duration::from_millis(200);
+
+/// Runs as long as the shard.
+pub(super) async fn run(shard: Rc<Shard>, fetcher: Rc<Fetcher>) {
+    let mut pause = RETRY_AFTER;
+    while !fetcher.is_stopped() {
+        if fetcher.is_empty() {
+            fetcher.wake.notified().await;
+            continue;
+        }
+        let began = reactor::now();
+        match follow_leader(&shard, &fetcher).await {
+            Ok(()) => pause = RETRY_AFTER,
+            // The registration will follow soon.
+            Err(FetchError::NotRegistered) => reactor::sleep(RETRY_AFTER).await,
+            Err(error) => {
+                tracing::debug!(leader = %fetcher.leader, %error, "fetching from the leader was interrupted");
+                if reactor::now().saturating_since(began) > RETRY_AFTER_MAX {
+                    pause = RETRY_AFTER; // the session worked for a while
+                }
+                let _woken_or_late = reactor::timeout(pause, fetcher.wake.notified()).await;
+                pause = (pause * 2).min(RETRY_AFTER_MAX);
+            }
+        }
+    }
+}
+
+/// Runs one connection. Returns `Ok` when no partition is left to follow.
+async fn follow_leader(shard: &Rc<Shard>, fetcher: &Rc<Fetcher>) -> Result<(), FetchError> {
+    let mut session = LeaderSession::begin(shard, fetcher).await?;
+    fetcher.begin_session();
+    let own_shard = (shard.id().0, shard.router.shard_count());
+    // The leader's listener assigns connections to its shards in turn. One of the next connections reaches
+    // the shard that owns the partitions followed here.
+    for _ in 1..2 * own_shard.1 {
+        if is_on_shard(session.leader.fetch.session_id, own_shard) {
+            break;
+        }
+        session = LeaderSession::begin(shard, fetcher).await?;
+    }
+    loop {
+        let is_over = fetcher.is_empty() && session.leader.in_flight.is_none();
+        if is_over || fetcher.is_stopped() {
+            return Ok(());
+        }
+        // The leader ties fetches to one broker epoch. A new registration needs a new session.
+        if shard.node.session.broker_epoch().map(|epoch| epoch.0) != Some(session.leader.fetch.broker_epoch) {
+            return Err(FetchError::NotRegistered);
+        }
+        // The leader's previous process answers no more, and may not have closed the connection.
+        if registration_of(shard, fetcher.leader) != Some(session.leader.registration) {
+            return Err(FetchError::LeaderRestarted);
+        }
+        session.send_if_due().await?;
+        match session.next_event().await? {
+            Event::Changed => {}
+            Event::Answer(answer) => handle_response(shard, fetcher, answer).await,
+        }
+    }
+}
+
+enum Event {
+    Answer(ReplicaFetchResponse),
+    Changed,
+}
+
+/// The session of a fetcher with its leader.
+struct LeaderSession<'a> {
+    shard: &'a Rc<Shard>,
+    fetcher: &'a Rc<Fetcher>,
+    leader: LeaderLink,
+}
+
+impl<'a> LeaderSession<'a> {
+    async fn begin(shard: &'a Rc<Shard>, fetcher: &'a Rc<Fetcher>) -> Result<LeaderSession<'a>, FetchError> {
+        let mut leader = LeaderLink::connect(shard, fetcher.leader, Purpose::Replication).await?;
+        leader.open_session().await?;
+        Ok(LeaderSession {
+            shard,
+            fetcher,
+            leader,
+        })
+    }
+
+    /// Sends the next fetch if none is in flight and there is a partition to follow.
+    async fn send_if_due(&mut self) -> Result<(), FetchError> {
+        let is_due = self.fetcher.has_changes() || self.fetcher.has_session_partitions();
+        if self.leader.in_flight.is_some() || !is_due {
+            return Ok(());
+        }
+        let max_bytes = to_i32(self.shard.node.config.replication.fetch_max_bytes);
+        let throttled_until = |key: &TopicIdPartition| self.shard.copying_throttled_until(key);
+        let (named, forgotten) = self.fetcher.changes(reactor::now(), max_bytes, throttled_until);
+        if named.is_empty() && forgotten.is_empty() && !self.fetcher.has_session_partitions() {
+            return Ok(());
+        }
+        let wait = self.leader.fetch.max_wait_ms;
+        if self.fetcher.is_working() {
+            self.leader.fetch.max_wait_ms = wait.min(WAIT_WHILE_WORKING_MS);
+        }
+        let sent = self.leader.send(&named, &forgotten).await;
+        self.leader.fetch.max_wait_ms = wait;
+        sent
+    }
+
+    /// Waits for a response, or for a change to report to the leader.
+    async fn next_event(&mut self) -> Result<Event, FetchError> {
+        let now = reactor::now();
+        let silence_ends = match self.leader.in_flight {
+            Some(_) => self.leader.sent + self.leader.timeout,
+            None => now + self.leader.timeout,
+        };
+        let deadline = self
+            .fetcher
+            .next_deadline(now)
+            .map_or(silence_ends, |at| at.min(silence_ends));
+        let until = deadline.saturating_since(now);
+        let Some(in_flight) = self.leader.in_flight else {
+            let _woken_or_late = reactor::timeout(until, self.fetcher.wake.notified()).await;
+            return Ok(Event::Changed);
+        };
+        let event = {
+            let receive = pin!(self.leader.link.receive());
+            let changed = pin!(reactor::timeout(until, self.fetcher.wake.notified()));
+            match select(receive, changed).await {
+                Either::Left((frame, _)) => Some(frame?),
+                Either::Right((Err(_), _)) if reactor::now() >= silence_ends => {
+                    return Err(FetchError::TimedOut(self.leader.timeout));
+                }
+                Either::Right(_) => None,
+            }
+        };
+        let Some(frame) = event else {
+            return Ok(Event::Changed);
+        };
+        Ok(Event::Answer(self.leader.accept(in_flight, frame)?))
+    }
+}
+
+/// Records of one partition that were appended, and must be on disk before the next fetch.
+struct Appended<C> {
+    key: TopicIdPartition,
+    partition: Rc<Partition>,
+    epoch: LeaderEpoch,
+    high_watermark: Offset,
+    log_start: Offset,
+    bytes: usize,
+    commit: C,
+}
+
+/// Handles a response. When this returns, the appended records are on disk, unless it is full.
+async fn handle_response(shard: &Rc<Shard>, fetcher: &Rc<Fetcher>, answer: ReplicaFetchResponse) {
+    let mut appended = Vec::new();
+    for fetched in answer.partitions {
+        let key = TopicIdPartition::new(fetched.topic_id, PartitionId(fetched.index));
+        let tier = fetched.remote_tier.as_deref().and_then(RemoteTier::parse);
+        let complete_tier = tier.filter(|tier| tier.is_complete(Offset(fetched.log_start_offset)));
+        let Some(partition) = open(shard, fetcher, &key, &fetched, complete_tier).await else {
+            continue;
+        };
+        if let Some(tier) = complete_tier {
+            partition.follow_remote_tier(tier);
+        }
+        let result = to_fetched(&partition, &fetched, tier);
+        let decided = fetcher.with_current(&key, |follower| {
+            follower.handle_fetched(reactor::now(), &result, &partition.log);
+            (follower.poll_action(), follower.leader_epoch())
+        });
+        let Some((action, epoch)) = decided else { continue };
+        match action {
+            None => {
+                tracing::debug!(topic = %partition.topic, partition = key.partition.0, error = fetched.error.name(),
+                    "the leader returned an error");
+                fetcher.mark_changed(&key);
+            }
+            // The follower asks again after each pause, because the leader's log start may free the space that it lacks.
+            Some(
+                FollowerAction::Append {
+                    high_watermark,
+                    log_start,
+                }
+                | FollowerAction::StartOverWith {
+                    high_watermark,
+                    log_start,
+                    ..
+                },
+            ) if !has_room(shard, fetcher, &partition, &fetched.records) => {
+                partition.follow_watermarks(epoch, high_watermark, log_start);
+                sync_and_report(shard, fetcher, &partition);
+                fetcher.with(&key, |follower| {
+                    follower.handle_log(&partition.log);
+                    follower.handle_failed(reactor::now());
+                });
+            }
+            Some(FollowerAction::Append {
+                high_watermark,
+                log_start,
+            }) => {
+                let watermarks = (high_watermark, log_start);
+                appended.extend(append(
+                    shard,
+                    fetcher,
+                    partition,
+                    epoch,
+                    fetched.records,
+                    watermarks,
+                ));
+            }
+            Some(FollowerAction::Commit) => {
+                let commit = partition.log.commit(partition.log.end_offset());
+                await_commit(shard, fetcher, &partition, commit, |_| ()).await;
+            }
+            Some(FollowerAction::StartAtTieredEnd) => {
+                let log_start = result.log_start;
+                if result.refusal == Some(Refusal::OffsetMovedToTieredStorage) {
+                    // The logs do not diverge. DeleteRecords must not wait for the bucket.
+                    partition.follow_watermarks(epoch, result.high_watermark, log_start);
+                    sync_and_report(shard, fetcher, &partition);
+                }
+                if let Some(tier) = tier {
+                    let topic = partition.topic.clone();
+                    let bootstrap = Bootstrap {
+                        key,
+                        topic,
+                        epoch,
+                        log_start,
+                        tier,
+                    };
+                    bootstrap.spawn(shard, fetcher);
+                }
+            }
+            // In its own task: it may wait for compaction or another user of the log, and must not delay the
+            // other partitions.
+            Some(action) => {
+                // Other actions need no records, and must not keep the whole response in memory.
+                let records = match action {
+                    FollowerAction::StartOverWith { .. } => fetched.records,
+                    _ => BytesMut::new(),
+                };
+                spawn_repair(shard, fetcher, partition, epoch, action, records);
+            }
+        }
+    }
+    for done in appended {
+        commit(shard, fetcher, done).await;
+    }
+}
+
+/// Whether the disk has room for the records. Logs when the partition pauses for that reason, and when it continues.
+fn has_room(shard: &Shard, fetcher: &Fetcher, partition: &Partition, records: &[u8]) -> bool {
+    let has_room = room::claim(shard, partition, records);
+    if !records.is_empty() && fetcher.note_room(&partition.id, has_room) {
+        let (topic, partition) = (&partition.topic, partition.id.partition.0);
+        match has_room {
+            true => tracing::info!(%topic, partition, "disk has free space again: replication continues"),
+            false => tracing::warn!(%topic, partition, "disk full: replication pauses"),
+        }
+    }
+    has_room
+}
+
+/// Truncates the log. The partition is fetched again when the task has ended.
+fn spawn_repair(
+    shard: &Rc<Shard>,
+    fetcher: &Rc<Fetcher>,
+    partition: Rc<Partition>,
+    epoch: LeaderEpoch,
+    action: FollowerAction,
+    records: BytesMut,
+) {
+    let (shard, fetcher, key) = (shard.clone(), fetcher.clone(), partition.id);
+    fetcher.work_begins();
+    // The partition leaves the session. Otherwise the leader would answer each fetch at once, with the same response.
+    fetcher.mark_changed(&key);
+    let number = fetcher.number_of(&key);
+    reactor::spawn(async move {
+        let repaired = repair(&shard, &partition, epoch, action).await;
+        if let Err(error) = &repaired {
+            error.report(&shard, &partition);
+        }
+        match (repaired, action) {
+            // A later follower may have a truncation of its own under way, and must not fetch before its end.
+            _ if fetcher.number_of(&key) != number => {}
+            (
+                Ok(()),
+                FollowerAction::StartOverWith {
+                    high_watermark,
+                    log_start,
+                    ..
+                },
+            ) => {
+                let watermarks = (high_watermark, log_start);
+                if let Some(appended) = append(&shard, &fetcher, partition, epoch, records, watermarks) {
+                    // The fetcher's own task goes on meanwhile, so the partition may get a later follower.
+                    let result = appended.commit.await;
+                    if result.is_ok() {
+                        appended
+                            .partition
+                            .follow_watermarks(epoch, high_watermark, log_start);
+                    }
+                    if fetcher.number_of(&key) == number {
+                        committed(&shard, &fetcher, &key, &appended.partition, result);
+                    } else {
+                        appended.partition.advance();
+                    }
+                }
+            }
+            (Ok(()), _) => fetcher.with(&key, |follower| follower.handle_log(&partition.log)),
+            (Err(_), _) => fetcher.with(&key, |follower| follower.handle_failed(reactor::now())),
+        }
+        fetcher.work_ends();
+        fetcher.wake.notify_one();
+    })
+    .detach();
+}
+
+/// The partition of a response item. Opens a closed log only if there are records, or other work on the log.
+async fn open(
+    shard: &Rc<Shard>,
+    fetcher: &Rc<Fetcher>,
+    key: &TopicIdPartition,
+    fetched: &ReplicaFetchedPartition,
+    tier: Option<RemoteTier>,
+) -> Option<Rc<Partition>> {
+    if let Some(partition) = shard.partitions.opened(key) {
+        if !fetched.records.is_empty() {
+            partition.mark_used();
+        }
+        return Some(partition);
+    }
+    let has_watermarks_only =
+        fetched.error.is_ok() && fetched.records.is_empty() && fetched.diverging_epoch.is_none();
+    let has_records_to_delete = fetcher
+        .with_current(key, |follower| {
+            fetched.log_start_offset > follower.position().log_start.0
+        })
+        .unwrap_or(false);
+    let has_new_part = tier.is_some_and(|tier| tier.is_news_to(shard.partitions.known_remote_part(key)));
+    if has_watermarks_only && !has_records_to_delete && !has_new_part {
+        shard
+            .partitions
+            .raise_high_watermark(key, Offset(fetched.high_watermark));
+        return None;
+    }
+    match shard.partition(key).await {
+        Ok(partition) => Some(partition),
+        Err(code) => {
+            tracing::debug!(partition = key.partition.0, ?code, "cannot open a follower's log");
+            fetcher.with(key, |follower| follower.handle_failed(reactor::now()));
+            None
+        }
+    }
+}
+
+fn to_fetched(
+    partition: &Partition,
+    fetched: &ReplicaFetchedPartition,
+    tier: Option<RemoteTier>,
+) -> FetchedPartition {
+    let tiered_end = tier.map(|tier| tier.tiered_end());
+    let tiered = tiered_end
+        .filter(|end| end.0 > fetched.log_start_offset)
+        .map(|end| Tiered {
+            end,
+            is_copy_disabled: partition.config().remote.is_copy_disabled,
+        });
+    FetchedPartition {
+        refusal: match fetched.error {
+            ErrorCode::None => None,
+            ErrorCode::OffsetOutOfRange => Some(Refusal::OffsetOutOfRange),
+            ErrorCode::OffsetMovedToTieredStorage => Some(Refusal::OffsetMovedToTieredStorage),
+            ErrorCode::NotLeaderOrFollower
+            | ErrorCode::FencedLeaderEpoch
+            | ErrorCode::UnknownLeaderEpoch
+            | ErrorCode::UnknownTopicId
+            | ErrorCode::UnknownTopicOrPartition => Some(Refusal::NotLeader),
+            _ => Some(Refusal::Other),
+        },
+        high_watermark: Offset(fetched.high_watermark),
+        log_start: Offset(fetched.log_start_offset),
+        diverging: fetched.diverging_epoch.map(|diverging| Diverging {
+            epoch: LeaderEpoch(diverging.epoch),
+            end_offset: Offset(diverging.end_offset),
+        }),
+        first_offset: BatchHeader::peek(&fetched.records).map(|header| header.base_offset()),
+        tiered,
+    }
+}
+
+/// Appends the records of a response, and starts their commit. `None` after an error, which pauses the follower.
+fn append(
+    shard: &Shard,
+    fetcher: &Fetcher,
+    partition: Rc<Partition>,
+    epoch: LeaderEpoch,
+    records: BytesMut,
+    (high_watermark, log_start): (Offset, Offset),
+) -> Option<Appended<impl Future<Output = Result<(), DiskFault>> + use<>>> {
+    let (key, bytes) = (partition.id, records.len());
+    let appended = append_batches(fetcher, &partition, epoch, records);
+    match &appended {
+        Ok(_) if bytes > 0 => fetcher.set_doubt(&key, false),
+        Ok(_) => {}
+        Err(ReplicateError::Gap { .. } | ReplicateError::Append(FollowerAppendError::Batch(_))) => {
+            fetcher.set_doubt(&key, true)
+        }
+        // A flipped bit has lowered the epoch of the leader's batch, or raised that of an earlier one.
+        Err(ReplicateError::Append(FollowerAppendError::Append(AppendError::StaleEpoch { .. }))) => {
+            if fetcher.has_doubt(&key) {
+                partition.log.doubt_latest_epoch();
+            }
+            fetcher.set_doubt(&key, true);
+        }
+        Err(ReplicateError::Append(FollowerAppendError::Append(_))) => {}
+    }
+    match appended {
+        Ok(end) => Some(Appended {
+            key,
+            bytes,
+            epoch,
+            high_watermark,
+            log_start,
+            commit: partition.log.commit(end),
+            partition,
+        }),
+        Err(error) => {
+            tracing::error!(topic = %partition.topic, partition = key.partition.0, %error, "cannot append replicated records");
+            shard.disk_failed(&partition);
+            fetcher.with(&key, |follower| follower.handle_failed(reactor::now()));
+            None
+        }
+    }
+}
+
+#[derive(Debug, thiserror::Error)]
+enum ReplicateError {
+    #[error(transparent)]
+    Append(#[from] FollowerAppendError),
+    #[error("the leader's batch begins at offset {found}, but the log ends at {end} and is not compacted")]
+    Gap { end: Offset, found: Offset },
+}
+
+/// Appends whole batches. Returns the new end of the log, which must be committed next.
+fn append_batches(
+    fetcher: &Fetcher,
+    partition: &Partition,
+    epoch: LeaderEpoch,
+    mut records: BytesMut,
+) -> Result<Offset, ReplicateError> {
+    while !records.is_empty() {
+        let (batch, _) = Batch::split_first(&records).map_err(FollowerAppendError::from)?;
+        let (size_bytes, found, end) = (
+            batch.size_bytes(),
+            batch.base_offset(),
+            partition.log.end_offset(),
+        );
+        if found > end && partition.log.expects_no_gaps() {
+            // No checksum covers a base offset. If the leader has verified it, the topic was compacted in the past.
+            if !fetcher.has_doubt(&partition.id) {
+                return Err(ReplicateError::Gap { end, found });
+            }
+            partition.log.accept_gaps();
+        }
+        let batch = records.split_to(size_bytes);
+        match partition.append_as_follower(epoch, batch) {
+            Some(appended) => appended?,
+            None => break, // the replica follows another leader now
+        };
+    }
+    Ok(partition.log.end_offset())
+}
+
+async fn commit<C>(shard: &Rc<Shard>, fetcher: &Rc<Fetcher>, done: Appended<C>)
+where
+    C: Future<Output = Result<(), DiskFault>>,
+{
+    let Appended {
+        key,
+        partition,
+        epoch,
+        high_watermark,
+        log_start,
+        bytes,
+        commit,
+    } = done;
+    let follow = move |partition: &Partition| partition.follow_watermarks(epoch, high_watermark, log_start);
+    await_commit(shard, fetcher, &partition, commit, follow).await;
+    if let Some(until) = shard.copies_not_before(&partition, bytes, high_watermark) {
+        fetcher.throttle(&key, until);
+    }
+}
+
+/// Waits for a commit, and calls `on_disk` if it succeeds. On a full disk a task of its own waits instead, and the partition
+/// is not fetched meanwhile. So the partitions in other directories continue. The records that wait are bounded, because a
+/// full directory accepts no more.
+async fn await_commit(
+    shard: &Rc<Shard>,
+    fetcher: &Rc<Fetcher>,
+    partition: &Rc<Partition>,
+    commit: impl Future<Output = Result<(), DiskFault>>,
+    on_disk: impl FnOnce(&Partition) + 'static,
+) {
+    let key = partition.id;
+    let number = fetcher.number_of(&key);
+    let dir = shard.node.log_dirs.get(partition.dir());
+    let mut commit = pin!(commit);
+    loop {
+        let is_full = dir.is_full();
+        let timeout = if is_full { Duration::ZERO } else { FULL_CHECK_EVERY };
+        if let Ok(result) = reactor::timeout(timeout, &mut commit).await {
+            if result.is_ok() {
+                on_disk(partition);
+            }
+            return committed(shard, fetcher, &key, partition, result);
+        }
+        if is_full {
+            break;
+        }
+    }
+    let commit = partition.log.commit(partition.log.end_offset());
+    let (shard, fetcher, partition) = (shard.clone(), fetcher.clone(), partition.clone());
+    fetcher.work_begins();
+    fetcher.mark_changed(&key);
+    reactor::spawn(async move {
+        let result = commit.await;
+        if result.is_ok() {
+            on_disk(&partition);
+        }
+        if fetcher.number_of(&key) == number {
+            committed(&shard, &fetcher, &key, &partition, result);
+        } else {
+            partition.advance();
+        }
+        fetcher.work_ends();
+        fetcher.wake.notify_one();
+    })
+    .detach();
+}
+
+/// Handles the end of a commit: the records are on disk, or the disk has failed.
+fn committed(
+    shard: &Rc<Shard>,
+    fetcher: &Rc<Fetcher>,
+    key: &TopicIdPartition,
+    partition: &Rc<Partition>,
+    result: Result<(), DiskFault>,
+) {
+    match result {
+        Ok(()) => {
+            // the replica may be the leader by now
+            partition.advance();
+            fetcher.with(key, |follower| follower.handle_log(&partition.log));
+            sync_and_report(shard, fetcher, partition);
+        }
+        Err(fault) => {
+            tracing::error!(topic = %partition.topic, partition = key.partition.0, %fault, "cannot commit replicated records");
+            shard.disk_failed(partition);
+            fetcher.with(key, |follower| follower.handle_failed(reactor::now()));
+        }
+    }
+}

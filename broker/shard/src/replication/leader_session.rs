@@ -1,0 +1,207 @@
+//! A follower's fetch session on one connection to a leader.
+
+use std::time::Duration;
+
+use bytes::BytesMut;
+use net::fetch::{
+    REPLICA_FETCH_VERSION, ReplicaFetch, ReplicaFetchPartition, ReplicaFetchResponse, ReplicaFetchedPartition,
+};
+use net::header::RequestHeader;
+use net::shape::ShapeError;
+use node::cluster::connection_pool::BROKER_CLIENT_ID;
+use reactor::Instant;
+use types::{BrokerEpoch, BrokerId, ErrorCode, TopicIdPartition};
+
+use super::link::{Link, LinkError};
+use crate::shard::Shard;
+
+/// Why the session with a leader ended.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum FetchError {
+    #[error("{0}")]
+    Link(#[from] LinkError),
+    #[error("{0}")]
+    Malformed(#[from] ShapeError),
+    #[error("response to request {found}, expected one to {expected}")]
+    OutOfOrder { expected: i32, found: i32 },
+    #[error("refused: {}", .0.name())]
+    Refused(ErrorCode),
+    #[error("no response within {0:?}")]
+    TimedOut(Duration),
+    #[error("the leader's address is unknown")]
+    NoAddress,
+    #[error("this broker is not registered yet")]
+    NotRegistered,
+    #[error("the leader has restarted")]
+    LeaderRestarted,
+}
+
+/// How long the leader may take to answer the first fetch of a session.
+const OPEN_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// Allowed size of a response beyond its records: headers, and one batch larger than the limit.
+const ANSWER_BYTES_EXTRA: usize = 128 << 20;
+
+/// API key of Fetch.
+const FETCH: i16 = 1;
+
+/// Ends the client id of a session for [`Purpose::Repair`].
+pub(super) const REPAIR_SUFFIX: &str = "-repair";
+
+#[derive(Clone, Copy)]
+pub(super) enum Purpose {
+    Replication,
+    /// The fetches acknowledge nothing: they ask for records inside the follower's log.
+    Repair,
+}
+
+pub(super) struct LeaderLink {
+    pub(super) link: Link,
+    /// The leader's broker epoch when the link was opened.
+    pub(super) registration: BrokerEpoch,
+    header: RequestHeader,
+    pub(super) fetch: ReplicaFetch,
+    /// Correlation id of the fetch in flight.
+    pub(super) in_flight: Option<i32>,
+    pub(super) sent: Instant,
+    pub(super) timeout: Duration,
+}
+
+impl LeaderLink {
+    pub(super) async fn connect(
+        shard: &Shard,
+        leader: BrokerId,
+        purpose: Purpose,
+    ) -> Result<LeaderLink, FetchError> {
+        let rules = &shard.node.config.replication;
+        let broker_epoch = shard
+            .node
+            .session
+            .broker_epoch()
+            .ok_or(FetchError::NotRegistered)?;
+        let registration = registration_of(shard, leader).ok_or(FetchError::NoAddress)?;
+        let endpoint = shard
+            .cluster
+            .inter_broker_endpoint(leader)
+            .ok_or(FetchError::NoAddress)?;
+        let answer_bytes_max = rules.fetch_response_max_bytes as usize + ANSWER_BYTES_EXTRA;
+        let link = Link::connect(endpoint, &shard.node.connector, answer_bytes_max).await?;
+        let suffix = match purpose {
+            Purpose::Replication => "",
+            Purpose::Repair => REPAIR_SUFFIX,
+        };
+        let name = format!("{BROKER_CLIENT_ID}-{}-{}{suffix}", shard.node.id, shard.id().0);
+        Ok(LeaderLink {
+            link,
+            registration,
+            header: RequestHeader {
+                api_key: FETCH,
+                api_version: REPLICA_FETCH_VERSION,
+                correlation_id: -1,
+                client_id: kafka_protocol::protocol::StrBytes::from_string(name),
+            },
+            fetch: ReplicaFetch {
+                replica_id: shard.node.id.0,
+                broker_epoch: broker_epoch.0,
+                max_wait_ms: to_i32(rules.fetch_wait_max_ms),
+                min_bytes: to_i32(rules.fetch_min_bytes),
+                max_bytes: to_i32(rules.fetch_response_max_bytes),
+                session_id: 0,
+                session_epoch: 0,
+            },
+            in_flight: None,
+            sent: reactor::now(),
+            timeout: Duration::from_millis(rules.socket_timeout_ms.into())
+                + Duration::from_millis(rules.fetch_wait_max_ms.into()),
+        })
+    }
+
+    /// Sends an empty fetch, which the leader answers at once. So the session has its id before a fetch names
+    /// partitions.
+    pub(super) async fn open_session(&mut self) -> Result<(), FetchError> {
+        let wait = std::mem::take(&mut self.fetch.max_wait_ms);
+        let answer = self.ask(&[], OPEN_TIMEOUT).await;
+        self.fetch.max_wait_ms = wait;
+        answer.map(drop)
+    }
+
+    /// Fetches one partition in a new session. `None` if the leader had nothing to say about it within the fetch's wait.
+    pub(super) async fn fetch_once(
+        &mut self,
+        partition: ReplicaFetchPartition,
+    ) -> Result<Option<ReplicaFetchedPartition>, FetchError> {
+        (self.fetch.session_id, self.fetch.session_epoch) = (0, 0);
+        let timeout = OPEN_TIMEOUT + Duration::from_millis(self.fetch.max_wait_ms.unsigned_abs().into());
+        Ok(self
+            .ask(&[partition], timeout)
+            .await?
+            .partitions
+            .into_iter()
+            .next())
+    }
+
+    async fn ask(
+        &mut self,
+        named: &[ReplicaFetchPartition],
+        timeout: Duration,
+    ) -> Result<ReplicaFetchResponse, FetchError> {
+        let exchange = async {
+            self.send(named, &[]).await?;
+            let frame = self.link.receive().await?;
+            self.accept(self.header.correlation_id, frame)
+        };
+        reactor::timeout(timeout, exchange)
+            .await
+            .unwrap_or(Err(FetchError::TimedOut(timeout)))
+    }
+
+    pub(super) async fn send(
+        &mut self,
+        named: &[ReplicaFetchPartition],
+        forgotten: &[TopicIdPartition],
+    ) -> Result<(), FetchError> {
+        self.header.correlation_id = self.header.correlation_id.wrapping_add(1) & i32::MAX;
+        let id = self.header.correlation_id;
+        let frame = self.fetch.to_frame(&self.header, named, forgotten);
+        self.link.send(frame).await?;
+        self.in_flight = Some(id);
+        self.sent = reactor::now();
+        self.fetch.session_epoch = match self.fetch.session_epoch {
+            i32::MAX => 1,
+            epoch => epoch + 1,
+        };
+        Ok(())
+    }
+
+    /// Parses the response to the fetch in flight.
+    pub(super) fn accept(
+        &mut self,
+        expected: i32,
+        frame: BytesMut,
+    ) -> Result<ReplicaFetchResponse, FetchError> {
+        let answer = ReplicaFetchResponse::parse(frame)?;
+        if answer.correlation_id != expected {
+            return Err(FetchError::OutOfOrder {
+                expected,
+                found: answer.correlation_id,
+            });
+        }
+        self.in_flight = None;
+        if !answer.error.is_ok() {
+            return Err(FetchError::Refused(answer.error));
+        }
+        if answer.session_id == 0 {
+            return Err(FetchError::Refused(ErrorCode::FetchSessionIdNotFound));
+        }
+        self.fetch.session_id = answer.session_id;
+        Ok(answer)
+    }
+}
+
+pub(super) fn registration_of(shard: &Shard, broker: BrokerId) -> Option<BrokerEpoch> {
+    shard.image().broker(broker).map(|broker| broker.epoch)
+}
+
+pub(super) fn to_i32(amount: u32) -> i32 {
+    i32::try_from(amount).unwrap_or(i32::MAX)
+}

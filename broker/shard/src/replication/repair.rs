@@ -1,0 +1,165 @@
+//! Truncates a follower's log where it diverges from the leader's.
+//!
+//! Timeline of the loss that the order prevents: the log is truncated and gets other records, some not yet on
+//! disk. Power fails. The checkpoint still has the recovery point from before the truncation. The start looks
+//! for torn batches only after that point, so torn batches before it are served. Therefore the checkpoint is
+//! written before the next append. It is written under a lock, so that checkpoints collected before the
+//! truncation cannot replace it.
+
+use std::rc::Rc;
+use std::time::Duration;
+
+use engine::directory::PartitionCheckpoint;
+use engine::log::{Log, RemotePart, TruncateError};
+use engine::replica::FollowerAction;
+use node::log_dirs::{DirIndex, DirectoryError};
+use tiered::format::Indexes;
+use types::{LeaderEpoch, Offset, TopicIdPartition, TopicPartition};
+
+use crate::partition::Partition;
+use crate::shard::Shard;
+
+#[derive(Debug, thiserror::Error)]
+pub enum RepairError {
+    #[error("{0}")]
+    Log(#[from] TruncateError),
+    #[error("{0}")]
+    Checkpoint(#[from] DirectoryError),
+}
+
+impl RepairError {
+    /// Logs the error, unless the log was closed or deleted meanwhile. Takes a failing disk offline.
+    pub(super) fn report(&self, shard: &Shard, partition: &Partition) {
+        if !matches!(self, RepairError::Log(TruncateError::Offline(fault)) if fault.is_gone()) {
+            tracing::error!(topic = %partition.topic, partition = partition.id.partition.0, error = %self, "cannot truncate a follower's log");
+            shard.disk_failed(partition);
+        }
+    }
+}
+
+/// The ways in which a log loses records.
+#[derive(Clone, Copy)]
+pub enum Change<'a> {
+    TruncateTo(Offset),
+    StartOverAt(Offset),
+    /// See [`engine::log::Log::start_over_at_tiered_end`]. `indexes` are those of the segment that ends at `part.end`.
+    AtTieredEnd {
+        start: Offset,
+        part: RemotePart,
+        indexes: &'a Indexes,
+    },
+}
+
+/// How often to check whether compaction or a copy still uses the log.
+const BUSY_CHECK_EVERY: Duration = Duration::from_millis(10);
+
+/// How often to check whether a full disk has space again.
+const ROOM_CHECK_EVERY: Duration = Duration::from_millis(500);
+
+/// Truncates the log as the rules of a follower in `epoch` decided, see [`apply`].
+pub async fn repair(
+    shard: &Rc<Shard>,
+    partition: &Rc<Partition>,
+    epoch: LeaderEpoch,
+    action: FollowerAction,
+) -> Result<(), RepairError> {
+    let change = match action {
+        FollowerAction::TruncateTo(to) => Change::TruncateTo(to),
+        FollowerAction::StartOverAt(start) | FollowerAction::StartOverWith { start, .. } => {
+            Change::StartOverAt(start)
+        }
+        FollowerAction::Append { .. } | FollowerAction::Commit | FollowerAction::StartAtTieredEnd => {
+            return Ok(());
+        }
+    };
+    apply(shard, partition, epoch, change).await
+}
+
+/// Changes the log of a replica that does not lead in `epoch`. Waits until no other task uses the log.
+/// Does nothing if the replica's role has changed by then, because the records may be valid for the new
+/// leader. During the truncation the replica takes no new role ([`Partition::truncation_ended`]).
+pub async fn apply(
+    shard: &Rc<Shard>,
+    partition: &Rc<Partition>,
+    epoch: LeaderEpoch,
+    change: Change<'_>,
+) -> Result<(), RepairError> {
+    let key = partition.id;
+    // The journal of the last run would bring the truncated records back after a crash.
+    while shard.node.log_dirs.get(partition.dir()).replay().is_pending() {
+        wait_for_room(partition).await?;
+    }
+    while partition.is_busy() {
+        reactor::sleep(BUSY_CHECK_EVERY).await;
+    }
+    let _busy = partition.mark_busy();
+    let log = &partition.log;
+    // On a full disk this waits for room. New images must be applied meanwhile: one of them may delete the topic that
+    // fills the disk.
+    log.sync().await.map_err(TruncateError::from)?;
+    if partition.leads() || partition.leader_epoch() != epoch.0 {
+        return Ok(());
+    }
+    let _no_new_role = partition.begin_truncation();
+    shard.moves.truncation_begins(&key);
+    let (end, high_watermark) = (log.end_offset(), log.high_watermark());
+    let had_records = log.start_offset() < end;
+    let truncated_to = match change {
+        Change::TruncateTo(to) => log.truncate(to).await?,
+        Change::StartOverAt(start) => log.start_over(start).await?,
+        Change::AtTieredEnd { start, part, indexes } => {
+            let (snapshot, epochs) = (&indexes.producer_snapshot, &indexes.leader_epochs);
+            log.start_over_at_tiered_end(start, part, snapshot, epochs)
+                .await?
+        }
+    };
+    let (topic, index) = (&partition.topic, partition.id.partition);
+    if had_records && truncated_to < high_watermark {
+        tracing::warn!(%topic, partition = index.0, %end, %high_watermark, %truncated_to,
+            "truncated committed records: they are damaged here, or the leader lacks them after an unclean election");
+    } else if let Change::AtTieredEnd { start, .. } = change {
+        tracing::info!(%topic, partition = index.0, %end, log_start = %start, tiered_end = %truncated_to, "started at the tiered end");
+    } else {
+        tracing::info!(%topic, partition = index.0, %end, %truncated_to, "truncated to the leader's log");
+    }
+    partition.after_truncation();
+    write_checkpoint(shard, partition).await
+}
+
+/// Waits for space on a full disk, because the log must take no records before its checkpoint is written.
+pub async fn write_checkpoint(shard: &Shard, partition: &Partition) -> Result<(), RepairError> {
+    loop {
+        match replace_checkpoint(
+            shard,
+            partition.dir(),
+            &partition.topic,
+            partition.id,
+            &partition.log,
+        )
+        .await
+        {
+            Err(error) if error.is_disk_full() && !shard.partitions.is_stopping() => {}
+            written => return Ok(written?),
+        }
+        wait_for_room(partition).await?;
+    }
+}
+
+/// Writes the present offsets of one log into the checkpoint files of its directory.
+pub async fn replace_checkpoint(
+    shard: &Shard,
+    dir: DirIndex,
+    topic: &str,
+    key: TopicIdPartition,
+    log: &Log,
+) -> Result<(), DirectoryError> {
+    let checkpoint = PartitionCheckpoint::of(TopicPartition::new(topic, key.partition), log);
+    let dirs = shard.node.log_dirs.clone();
+    reactor::background(move || dirs.get(dir).replace_checkpoint(&checkpoint, key.topic_id)).await
+}
+
+/// Pauses before the next look at a full disk. Fails if the log was closed or deleted meanwhile.
+async fn wait_for_room(partition: &Partition) -> Result<(), TruncateError> {
+    reactor::sleep(ROOM_CHECK_EVERY).await;
+    partition.log.fault().map_or(Ok(()), |fault| Err(fault.into()))
+}

@@ -1,0 +1,498 @@
+//! Applies cluster images: the only place where the partitions of a running shard change.
+
+use std::collections::BTreeSet;
+use std::path::PathBuf;
+use std::pin::Pin;
+use std::rc::Rc;
+use std::sync::Arc;
+
+use engine::directory::closed_log;
+use futures_util::StreamExt;
+use futures_util::stream;
+use metadata::controller::{InternalTopic, all_report_logs};
+use metadata::image::{ClusterImage, Delta, PartitionImage, TopicImage};
+use node::admission;
+use node::log_dirs::Assigned;
+use node::log_dirs::ClosedPartition;
+use node::log_dirs::LastRun;
+use types::{BrokerId, DirectoryId, PartitionId, ProducerId, TopicIdPartition};
+
+use super::directory_reports;
+use super::empty_replica;
+use super::partitions::{OPENING_AT_ONCE, Slot};
+use super::{Shard, ShardId};
+use crate::partition::Partition;
+use crate::replication::damage;
+use crate::shard::topic_config;
+
+/// Adds every partition of `image` that this shard owns. This needs no I/O: logs open at their first use.
+/// Only coordinators with records are loaded now.
+pub async fn start(shard: &Rc<Shard>, image: &ClusterImage, last_run: &impl LastRun) {
+    apply_quotas(shard, image);
+    warn_of_short_topics(shard, image);
+    let mut coordinators = Vec::new();
+    let mut unreported = Vec::new();
+    for topic in image.topics() {
+        for (index, partition) in &topic.partitions {
+            let key = TopicIdPartition::new(topic.id, *index);
+            if shard.owner(&key) != shard.id() || !is_replica(shard, partition) {
+                continue;
+            }
+            let assigned = assigned(shard, partition);
+            let mut closed = last_run.closed(&topic.name, &key, assigned);
+            let is_missing = |closed: &ClosedPartition| {
+                closed
+                    .last_state
+                    .as_ref()
+                    .is_some_and(|last_state| last_state.is_missing)
+            };
+            if closed.as_ref().is_none_or(is_missing) {
+                match empty_replica::new_place(shard, topic, partition) {
+                    Some(begun) => {
+                        unreported.extend(directory_of(shard, key, &begun));
+                        closed = Some(begun);
+                    }
+                    None if closed.is_some() => unreported.push((key, DirectoryId::LOST)),
+                    None => {}
+                }
+            } else if assigned == DirectoryId::LOST || is_gone(shard, assigned) {
+                unreported.extend(
+                    closed
+                        .as_ref()
+                        .and_then(|closed| directory_of(shard, key, closed)),
+                );
+            }
+            let is_led = partition.leader == Some(shard.node.id);
+            if is_led
+                && shard.coordinators.use_topic(&topic.name)
+                && closed.as_ref().is_some_and(|closed| closed.last_state.is_some())
+            {
+                coordinators.push((topic.name.clone(), key.partition));
+            }
+            add(shard, key, closed);
+            follow_leader(shard, key, partition);
+        }
+    }
+    directory_reports::report(shard, unreported);
+    stream::iter(coordinators)
+        .map(|(topic, index)| async move { shard.coordinators.load(shard, &topic, index).await })
+        .buffer_unordered(OPENING_AT_ONCE)
+        .collect::<Vec<()>>()
+        .await;
+}
+
+/// Whether no log directory has this id any more. The controller elects no replica that it believes to be there.
+fn is_gone(shard: &Shard, directory: DirectoryId) -> bool {
+    let dirs = &shard.node.log_dirs;
+    dirs.offline_count() == 0 && dirs.assigned(directory) == Assigned::Unknown
+}
+
+/// The directory to report to the controller for a replica that this broker serves.
+fn directory_of(
+    shard: &Shard,
+    key: TopicIdPartition,
+    closed: &ClosedPartition,
+) -> Option<(TopicIdPartition, DirectoryId)> {
+    Some((key, shard.node.log_dirs.get(closed.dir).id()?))
+}
+
+/// The log directory that the metadata names for this broker's replica.
+pub(super) fn assigned(shard: &Shard, partition: &PartitionImage) -> DirectoryId {
+    let position = partition
+        .replicas
+        .iter()
+        .position(|replica| *replica == shard.node.id);
+    position
+        .and_then(|position| partition.directories.get(position))
+        .copied()
+        .unwrap_or(DirectoryId::UNASSIGNED)
+}
+
+fn add(shard: &Shard, key: TopicIdPartition, closed: Option<ClosedPartition>) {
+    if let Some(closed) = &closed {
+        shard.node.log_dirs.get(closed.dir).partition_added();
+    }
+    let mut slots = shard.partitions.slots.borrow_mut();
+    slots.insert(key, Slot::found(closed));
+}
+
+/// Applies the changes of a new image. New partitions wait for their first use. Deleted partitions are gone
+/// when this returns.
+pub async fn apply(shard: &Rc<Shard>, image: Arc<ClusterImage>, delta: &Delta) {
+    let before = shard.cluster.set_image(image.clone(), delta);
+    shard.authorization.follow(image.acls());
+    if delta.security
+        && let Some(clients) = shard.clients()
+    {
+        clients.revoke_sessions(&image);
+    }
+    for topic in delta.topics_deleted.values() {
+        delete(shard, topic).await;
+    }
+    shard.coordinators.on_image(&image, delta);
+    for (id, change) in &delta.topics {
+        let Some(topic) = image.topic(*id) else { continue };
+        for index in &change.partitions_added {
+            add_new(shard, topic, *index);
+        }
+        for index in &change.partitions_changed {
+            change_partition(shard, &image, topic, *index).await;
+        }
+    }
+    if !delta.brokers.is_empty() {
+        brokers_changed(shard, &image, delta);
+    }
+    if image.brokers().len() > before.brokers().len() {
+        warn_of_short_topics(shard, &image);
+    }
+    if !delta.configs.is_empty() {
+        topic_config::refresh(shard, &image, &delta.configs);
+        discard_restored_producer_ids(shard, &image, delta);
+    }
+    if delta.security {
+        apply_quotas(shard, &image);
+    }
+    shard.replication.followers.metadata_changed();
+    let followers = new_followers(shard.node.id, &before, &image, delta);
+    shard
+        .replication
+        .sessions
+        .leaderships_gained(reactor::now(), &followers);
+}
+
+/// The controller has skipped the producer ids of a restored topic, but this shard may hold some of them already.
+fn discard_restored_producer_ids(shard: &Shard, image: &ClusterImage, delta: &Delta) {
+    let changed = delta.configs.iter();
+    let values = changed.filter_map(|resource| image.config(resource)?.get(config::RESTORED));
+    for restored in values.filter_map(|value| config::Restored::parse(value).ok()) {
+        shard.producer_ids.discard_below(ProducerId(restored.producer_id));
+    }
+}
+
+/// Internal topics do not grow with the cluster. One shard speaks for the broker.
+fn warn_of_short_topics(shard: &Shard, image: &ClusterImage) {
+    if shard.id() != ShardId(0) {
+        return;
+    }
+    for short in InternalTopic::short_of_replicas(&shard.node.config, image) {
+        tracing::warn!(
+            topic = short.name,
+            replicas = short.replica_count,
+            wanted = short.wanted_count,
+            "an internal topic has too few replicas: add some with `ringlog reassign --from FILE`, then check its min.insync.replicas"
+        );
+    }
+}
+
+/// Applies the quotas of clients and addresses.
+fn apply_quotas(shard: &Shard, image: &ClusterImage) {
+    shard.quotas.apply(image.client_quotas());
+    // The shards share the limits on connections.
+    if shard.id() == ShardId(0) {
+        admission::apply_quotas(&shard.node.admissions, image.client_quotas());
+    }
+}
+
+/// Followers of the partitions that this broker leads from now on. Computed on every shard, because a
+/// follower's connection and the partition may be on different shards.
+fn new_followers(own: BrokerId, before: &ClusterImage, image: &ClusterImage, delta: &Delta) -> BTreeSet<i32> {
+    let mut followers = BTreeSet::new();
+    for (id, change) in &delta.topics {
+        for index in change.partitions_added.iter().chain(&change.partitions_changed) {
+            let Some(partition) = image.partition(*id, *index).filter(|now| now.leader == Some(own)) else {
+                continue;
+            };
+            let epoch_before = before.partition(*id, *index).map(|before| before.leader_epoch);
+            if epoch_before != Some(partition.leader_epoch) {
+                let replicas = partition.replicas.iter().filter(|replica| **replica != own);
+                followers.extend(replicas.map(|replica| replica.0));
+            }
+        }
+    }
+    followers
+}
+
+fn is_replica(shard: &Shard, partition: &PartitionImage) -> bool {
+    partition.replicas.contains(&shard.node.id)
+}
+
+/// Starts to fetch from the partition's leader. Stops if this broker leads, or if there is no leader. A recovering leader
+/// follows the bucket.
+fn follow_leader(shard: &Rc<Shard>, key: TopicIdPartition, partition: &PartitionImage) {
+    if partition.leader == Some(shard.node.id) && shard.is_recovering(partition) {
+        shard.replication.recoveries.want(key, partition.leader_epoch);
+    }
+    if partition.leader.is_none() && partition.replicas.len() > 1 {
+        shard.replication.log_reports.want(key);
+    }
+    let fetchers = &shard.replication.fetchers;
+    match partition.leader.filter(|leader| *leader != shard.node.id) {
+        Some(leader) => fetchers.follow(shard, key, leader, partition.leader_epoch),
+        None => fetchers.unfollow(&key),
+    }
+}
+
+/// Applies a change of the partition's leader, replicas or ISR.
+async fn change_partition(
+    shard: &Rc<Shard>,
+    image: &ClusterImage,
+    topic: &Arc<TopicImage>,
+    index: PartitionId,
+) {
+    let key = TopicIdPartition::new(topic.id, index);
+    let Some(partition) = topic.partitions.get(&index) else {
+        return;
+    };
+    if shard.owner(&key) != shard.id() {
+        return;
+    }
+    if !is_replica(shard, partition) {
+        // A reassignment removed the replica from this broker.
+        shard.replication.fetchers.unfollow(&key);
+        if shard.partitions.has(&key) {
+            delete_partitions(shard, topic, [index].into_iter()).await;
+        }
+        return;
+    }
+    if !shard.partitions.has(&key) {
+        add_new(shard, topic, index);
+        return;
+    }
+    start_empty(shard, key, topic, partition);
+    // A closed log takes its new role when it opens.
+    if let Some(opened) = shard.partitions.opened(&key) {
+        if opened.is_truncating() {
+            return apply_newest_image(shard, opened);
+        }
+        opened.log.set_replicated(damage::can_repair(image, partition));
+        let minimum = opened.config().min_insync_replicas;
+        // Another broker may have led in between, and its coordinator may have written records.
+        if partition.leader_epoch.0 > opened.leader_epoch() + 1 {
+            shard.coordinators.unload(&topic.name, key.partition);
+        }
+        opened.take_role(shard.role_facts(image, partition, minimum));
+    }
+    open_for_returning_follower(shard, image, key, partition);
+    if partition.leader != Some(shard.node.id) {
+        shard.share_partitions.leave(&key);
+    }
+    follow_leader(shard, key, partition);
+    if shard.coordinators.use_topic(&topic.name) {
+        change_coordinator(shard, &topic.name, &key, partition);
+    }
+}
+
+/// Applies the newest image to the partition when its truncation has ended. On a full disk that can take until other logs are
+/// deleted, and it is an image that deletes them. So images do not wait for truncations.
+///
+/// Also for a log that stays open after callers had to wait for its close: images have passed it by meanwhile.
+pub(super) fn apply_newest_image(shard: &Rc<Shard>, opened: Rc<Partition>) {
+    let shard = shard.clone();
+    let change: Pin<Box<dyn Future<Output = ()>>> = Box::pin(async move {
+        opened.truncation_ended().await;
+        let (image, id) = (shard.image(), opened.id);
+        if let Some(topic) = image.topic(id.topic_id) {
+            change_partition(&shard, &image, topic, id.partition).await;
+            // Followers may have asked the new leader meanwhile.
+            shard.replication.followers.metadata_changed();
+        }
+    });
+    reactor::spawn(change).detach();
+}
+
+/// Starts an empty replica if nothing is left of the old one and another broker leads.
+pub(super) fn start_empty(
+    shard: &Rc<Shard>,
+    key: TopicIdPartition,
+    topic: &TopicImage,
+    partition: &PartitionImage,
+) {
+    if let Some(closed) = empty_replica::new_place(shard, topic, partition)
+        && shard.partitions.forget_missing(&key, &shard.node.log_dirs)
+    {
+        tracing::warn!(topic = %topic.name, partition = key.partition.0, "the replica starts empty and copies the records of its leader");
+        directory_reports::report(shard, directory_of(shard, key, &closed));
+        shard.replication.damaged.started_empty(key);
+        add(shard, key, Some(closed));
+        // The fetcher still has the end of the old log.
+        shard.replication.fetchers.unfollow(&key);
+        follow_leader(shard, key, partition);
+    }
+}
+
+/// Loads or unloads the coordinator of a partition when its leader changes.
+fn change_coordinator(
+    shard: &Rc<Shard>,
+    topic: &Arc<str>,
+    key: &TopicIdPartition,
+    partition: &PartitionImage,
+) {
+    if partition.leader != Some(shard.node.id) {
+        shard.coordinators.unload(topic, key.partition);
+        return;
+    }
+    // A loaded coordinator stays loaded: no other broker has led the partition since.
+    if !shard.coordinators.is_loaded(topic, key.partition) && shard.partitions.has_records(key) {
+        let (shard, topic, index) = (shard.clone(), topic.clone(), key.partition);
+        reactor::spawn(async move { shard.coordinators.load(&shard, &topic, index).await }).detach();
+    }
+}
+
+/// Brokers were fenced or unfenced. This changes which replicas may join the ISR.
+fn brokers_changed(shard: &Rc<Shard>, image: &ClusterImage, delta: &Delta) {
+    shard.replication.fetchers.brokers_changed();
+    shard.replication.log_reports.brokers_changed();
+    let reports_logs = all_report_logs(image);
+    for opened in shard.partitions.all_opened() {
+        let key = opened.id;
+        let Some(partition) = image.partition(key.topic_id, key.partition) else {
+            continue;
+        };
+        opened
+            .log
+            .set_replicated(reports_logs && partition.replicas.len() > 1);
+        let is_touched = partition.replicas.iter().any(|id| delta.brokers.contains(id));
+        if is_touched && partition.leader == Some(shard.node.id) && !opened.is_truncating() {
+            let minimum = opened.config().min_insync_replicas;
+            opened.take_role(shard.role_facts(image, partition, minimum));
+        }
+    }
+    for broker in delta.brokers.iter().filter(|id| is_active(image, **id)) {
+        for (topic, index, partition) in image.partitions_of(*broker) {
+            let key = TopicIdPartition::new(topic.id, index);
+            open_for_returning_follower(shard, image, key, partition);
+        }
+    }
+}
+
+fn is_active(image: &ClusterImage, broker: BrokerId) -> bool {
+    image.broker(broker).is_some_and(|broker| broker.is_active())
+}
+
+/// Opens the closed log of a leader if a follower may join its ISR, because only an open log asks the controller for that.
+/// A follower that was fenced without a restart keeps its fetch session, and does not name an idle partition again.
+fn open_for_returning_follower(
+    shard: &Rc<Shard>,
+    image: &ClusterImage,
+    key: TopicIdPartition,
+    partition: &PartitionImage,
+) {
+    let may_join = |replica: &BrokerId| !partition.isr.contains(replica) && is_active(image, *replica);
+    if partition.leader == Some(shard.node.id)
+        && partition.replicas.iter().any(may_join)
+        && shard.partitions.has(&key)
+        && shard.partitions.opened(&key).is_none()
+    {
+        let shard = shard.clone();
+        // A log that does not open is tried again later: see `idle::visit_closed`.
+        reactor::spawn(async move { drop(shard.visit(&key).await) }).detach();
+    }
+}
+
+fn add_new(shard: &Rc<Shard>, topic: &TopicImage, index: PartitionId) {
+    let key = TopicIdPartition::new(topic.id, index);
+    let Some(partition) = topic.partitions.get(&index) else {
+        return;
+    };
+    if shard.owner(&key) != shard.id() || !is_replica(shard, partition) {
+        return;
+    }
+    let dirs = &shard.node.log_dirs;
+    let dir = match dirs.assigned(assigned(shard, partition)) {
+        Assigned::To(dir) => Some(dir),
+        Assigned::Unassigned => dirs.least_loaded(),
+        Assigned::Unknown => None,
+    };
+    add(shard, key, dir.map(ClosedPartition::new));
+    follow_leader(shard, key, partition);
+}
+
+/// Awaited, so that a new topic of the same name does not find the old directories.
+async fn delete(shard: &Rc<Shard>, topic: &TopicImage) {
+    delete_partitions(shard, topic, topic.partitions.keys().copied()).await;
+    shard.partitions.forget_metrics(topic.id);
+}
+
+async fn delete_partitions(
+    shard: &Rc<Shard>,
+    topic: &TopicImage,
+    indexes: impl Iterator<Item = PartitionId>,
+) {
+    let indexes: Vec<PartitionId> = indexes.collect();
+    let mut closed = Vec::new();
+    for &index in &indexes {
+        let key = TopicIdPartition::new(topic.id, index);
+        shard.replication.fetchers.unfollow(&key);
+        shard.replication.damaged.forget(&key);
+        let slot = shard.partitions.slots.borrow_mut().remove(&key);
+        if slot.is_some() {
+            shard.coordinators.unload(&topic.name, index);
+        }
+        closed.extend(delete_slot(shard, topic, index, slot).await);
+        shard.share_partitions.leave(&key);
+    }
+    // Only now: a log that lacks records must not open.
+    forget_replay(shard, topic, &indexes).await;
+    if closed.is_empty() {
+        return;
+    }
+    let log_config = topic_config::log_config(
+        shard,
+        &topic_config::resolve(shard, &shard.image(), &topic.name),
+        &shard.dynamic(),
+    );
+    if let Err(error) = closed_log::delete(closed, log_config.file_delete_delay_ms).await {
+        tracing::warn!(topic = %topic.name, %error, "cannot delete the topic's logs");
+    }
+}
+
+/// Keeps a replay that waits for space away from partitions that are deleted next.
+async fn forget_replay(shard: &Shard, topic: &TopicImage, indexes: &[PartitionId]) {
+    for (index, dir) in shard.node.log_dirs.iter() {
+        let keys = indexes
+            .iter()
+            .map(|index| TopicIdPartition::new(topic.id, *index));
+        let is_waiting = |key: &TopicIdPartition| dir.replay().has(key) && shard.owner(key) == shard.id();
+        let waiting: Vec<TopicIdPartition> = keys.filter(is_waiting).collect();
+        if !waiting.is_empty() {
+            let dirs = shard.node.log_dirs.clone();
+            reactor::background(move || dirs.get(index).replay().forget(&waiting)).await;
+        }
+    }
+}
+
+/// Returns the partition's directory if it still has to be deleted.
+async fn delete_slot(
+    shard: &Shard,
+    topic: &TopicImage,
+    index: PartitionId,
+    slot: Option<Slot>,
+) -> Option<PathBuf> {
+    let (partition, closed) = match slot? {
+        Slot::Open(partition) => (Some(partition), None),
+        Slot::Queued(queue) => {
+            queue.delete();
+            queue.finished().await;
+            let closed = queue
+                .closed
+                .replace_with(|closed| ClosedPartition::new(closed.dir));
+            (queue.opened(), Some(closed))
+        }
+        Slot::Closed(closed) | Slot::Offline { closed, .. } => (None, Some(closed)),
+        Slot::Lost => return None,
+    };
+    let dirs = &shard.node.log_dirs;
+    if let Some(partition) = partition {
+        dirs.get(partition.dir()).partition_removed();
+        partition.retire();
+        if let Err(error) = partition.log.clone().delete().await {
+            tracing::warn!(topic = %topic.name, partition = index.0, %error, "cannot delete a log");
+        }
+        return None;
+    }
+    let closed = closed?;
+    let dir = dirs.get(closed.dir);
+    dir.partition_removed();
+    (closed.last_state.is_some() && dir.is_online())
+        .then(|| shard.partition_path(closed.dir, &topic.name, index))
+}

@@ -1,0 +1,212 @@
+//! Periodic work of a shard: rolling segments, retention, compaction, scrubbing, expiry of idle producers,
+//! and delivery of tasks that found a full mailbox.
+
+use std::rc::Rc;
+use std::time::Duration;
+
+use engine::log::{CompactError, ReadError, ScrubRules};
+use node::log_dirs::DirIndex;
+use types::Timestamp;
+
+use super::{Shard, failed_logs, files, idle, old_journals};
+use crate::partition::Partition;
+use crate::replication::damage;
+
+/// How often segments are rolled by time, synced by `flush.ms`, and idle files closed. Kafka's flush
+/// scheduler runs every `log.flush.scheduler.interval.ms`; Kafka checks `segment.ms` in the append.
+const UPKEEP_EVERY: Duration = Duration::from_secs(1);
+
+/// How often to look for segments that are due for scrubbing. If none is, this costs a look at the segment
+/// list. A shorter `ringlog.scrub.interval.ms` applies instead, down to [`UPKEEP_EVERY`].
+const SCRUB_EVERY: Duration = Duration::from_secs(60);
+
+/// Consecutive retention calls for one partition, so that others get their turn. A guess: each call deletes
+/// 64 segments.
+const RETENTION_CALLS_MAX: usize = 100;
+
+/// Starts the periodic tasks. They end with the shard.
+pub fn start(shard: &Rc<Shard>) {
+    let overflow = shard.clone();
+    reactor::spawn(async move { overflow.router.drain_overflow().await }).detach();
+    reactor::spawn(upkeep(shard.clone())).detach();
+    reactor::spawn(files::release(shard.clone())).detach();
+    reactor::spawn(retain(shard.clone())).detach();
+    reactor::spawn(idle::close_idle(shard.clone())).detach();
+    reactor::spawn(idle::visit_closed(shard.clone())).detach();
+    for directory in shard.directories() {
+        reactor::spawn(old_journals::erase(shard.clone(), directory.index())).detach();
+    }
+    if shard.node.config.log.cleaner_enabled {
+        reactor::spawn(clean(shard.clone())).detach();
+    }
+    if let Some(rules) = scrub_rules(shard) {
+        reactor::spawn(scrub(shard.clone(), rules)).detach();
+    }
+}
+
+async fn upkeep(shard: Rc<Shard>) {
+    let expire_every = Duration::from_millis(shard.node.config.log.producer_expiry_check_interval_ms);
+    let mut expired_at = reactor::now();
+    loop {
+        reactor::sleep(UPKEEP_EVERY).await;
+        let is_expiry_due = reactor::now().saturating_since(expired_at) >= expire_every;
+        if is_expiry_due {
+            expired_at = reactor::now();
+        }
+        for directory in shard.directories() {
+            directory.look();
+            if directory.lacks_journal() {
+                reactor::spawn(open_journal(shard.clone(), directory.index())).detach();
+            }
+        }
+        for key in shard.partitions.opened_keys() {
+            // One at a time: a partition cannot be closed or moved while somebody holds it.
+            let Some(partition) = shard.partitions.opened(&key) else {
+                continue;
+            };
+            shard.directory(partition.dir()).attach(&partition.log);
+            if let Err(error) = partition.log.maintain(Timestamp(reactor::wall_ms())) {
+                shard.disk_failed(&partition);
+                tracing::debug!(topic = %partition.topic, partition = partition.id.partition.0, %error, "cannot maintain a log");
+            }
+            if is_expiry_due {
+                partition.log.expire_producers(Timestamp(reactor::wall_ms()));
+            }
+            damage::check(&shard, &partition);
+            drop(partition);
+            failed_logs::close_if_failed(&shard, &key);
+            reactor::yield_turn().await;
+        }
+    }
+}
+
+/// In a task of its own, because filling a journal's file takes a while.
+async fn open_journal(shard: Rc<Shard>, dir: DirIndex) {
+    if !shard.partitions.is_stopping() {
+        shard.directory(dir).journal().await;
+    }
+}
+
+/// Deletes segments by age and size every `log.retention.check.interval.ms`.
+async fn retain(shard: Rc<Shard>) {
+    let every = Duration::from_millis(shard.node.config.log.retention_check_interval_ms);
+    loop {
+        reactor::sleep(every).await;
+        for key in shard.partitions.opened_keys() {
+            // One at a time: a partition cannot be closed or moved while somebody holds it.
+            let Some(partition) = shard.partitions.opened(&key) else {
+                continue;
+            };
+            let before = partition.log.start_offset();
+            retain_partition(&shard, &partition).await;
+            if partition.log.start_offset() != before {
+                partition.wake_waiters();
+            }
+            reactor::yield_turn().await;
+        }
+    }
+}
+
+/// Repeats until no segment is left to delete. One call deletes few segments, or only rolls the active one.
+/// If the rest waited for the next interval, small segments would be created faster than deleted.
+pub(super) async fn retain_partition(shard: &Shard, partition: &Partition) {
+    for _ in 0..RETENTION_CALLS_MAX {
+        let now = Timestamp(reactor::wall_ms());
+        // Retention must also run on a disk that takes no more writes: it makes room.
+        let _best_effort = partition.log.prepare_retention(now).await;
+        match partition.log.apply_retention(now) {
+            Ok(retained) if retained.is_pending => {
+                // the next call needs the directory synced; it also reports a fault
+                partition.log.next_sync().await;
+                reactor::yield_turn().await;
+            }
+            Ok(_) => return,
+            // the log was closed, moved or deleted meanwhile
+            Err(ReadError::Offline(fault)) if fault.is_gone() => return,
+            Err(error) => {
+                shard.disk_failed(partition);
+                return report(partition, &error, "retention");
+            }
+        }
+    }
+}
+
+/// Compacts logs that are dirty enough, one at a time, every `log.cleaner.backoff.ms`.
+async fn clean(shard: Rc<Shard>) {
+    loop {
+        reactor::sleep(Duration::from_millis(shard.dynamic().cleaner_backoff_ms)).await;
+        for key in shard.partitions.opened_keys() {
+            // One at a time: a partition cannot be closed or moved while somebody holds it.
+            let Some(partition) = shard.partitions.opened(&key) else {
+                continue;
+            };
+            if !partition.config().cleanup_policy.compact
+                || shard.moves.get(&key).is_some()
+                || partition.is_busy()
+            {
+                continue;
+            }
+            let _busy = partition.mark_busy();
+            clean_partition(&shard, &partition).await;
+        }
+    }
+}
+
+pub(super) async fn clean_partition(shard: &Shard, partition: &Partition) {
+    partition.cleaner_due_ms.set(i64::MAX);
+    partition.cleaner_seen.set(partition.log.cleanable_end());
+    match partition.log.compact(Timestamp(reactor::wall_ms())).await {
+        Ok(Some(compacted)) => shard.metrics.upkeep.compacted(&compacted),
+        Ok(None) => {}
+        Err(CompactError::Offline(fault)) if fault.is_gone() => {}
+        Err(error) => report(partition, &error, "compaction"),
+    }
+}
+
+/// Verifies every log once per `ringlog.scrub.interval.ms`, one after the other. Starts at a random log.
+/// Otherwise a broker that restarts often would never reach the last ones.
+async fn scrub(shard: Rc<Shard>, rules: ScrubRules) {
+    let mut skip = reactor::random_u64();
+    let every = Duration::from_millis(rules.interval_ms.unsigned_abs()).clamp(UPKEEP_EVERY, SCRUB_EVERY);
+    loop {
+        reactor::sleep(every).await;
+        let mut keys = shard.partitions.opened_keys();
+        let first = usize::try_from(skip % keys.len().max(1) as u64).unwrap_or(0);
+        skip = 0;
+        keys.rotate_left(first);
+        for key in keys {
+            // One at a time: a partition cannot be closed or moved while somebody holds it.
+            let Some(partition) = shard.partitions.opened(&key) else {
+                continue;
+            };
+            if shard.moves.get(&key).is_none() && !partition.is_busy() {
+                let _busy = partition.mark_busy();
+                scrub_partition(&shard, &partition, rules).await;
+            }
+            reactor::yield_turn().await;
+        }
+    }
+}
+
+/// Interval and rate for scrubbing the logs of one shard. `None`: scrubbing is off.
+pub(super) fn scrub_rules(shard: &Shard) -> Option<ScrubRules> {
+    let log = &shard.node.config.log;
+    let shards = shard.router.shard_count().max(1) as f64;
+    Some(ScrubRules {
+        interval_ms: i64::try_from(log.scrub_interval_ms?).unwrap_or(i64::MAX),
+        bytes_per_second: log.scrub_bytes_per_second as f64 / shards,
+    })
+}
+
+pub(super) async fn scrub_partition(shard: &Shard, partition: &Partition, rules: ScrubRules) {
+    match partition.log.scrub(Timestamp(reactor::wall_ms()), rules).await {
+        Ok(scrubbed) => shard.metrics.upkeep.scrubbed(&scrubbed),
+        Err(error) => {
+            tracing::debug!(topic = %partition.topic, partition = partition.id.partition.0, %error, "cannot verify a log")
+        }
+    }
+}
+
+fn report(partition: &Partition, error: &dyn std::fmt::Display, what: &'static str) {
+    tracing::error!(topic = %partition.topic, partition = partition.id.partition.0, %error, "{what}");
+}

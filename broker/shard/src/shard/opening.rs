@@ -1,0 +1,505 @@
+//! Opens the log of a partition for the first request that needs it.
+
+use std::path::{Path, PathBuf};
+use std::rc::Rc;
+use std::time::Duration;
+
+use engine::directory::{closed_log, stray_dir};
+use engine::journal::Journal;
+use engine::log::file_name::PARTITION_METADATA;
+use engine::log::{DiskFault, Log, LogConfig, OpenError, OpenState, RecoveryReport, partition_metadata};
+use metadata::image::TopicImage;
+use node::log_dirs::{ClosedPartition, DirIndex, DirectoryError, LastState};
+use types::{ErrorCode, LeaderEpoch, Offset, PartitionId, TopicIdPartition};
+use uuid::Uuid;
+
+use super::Shard;
+use super::directory_reports;
+use super::image_changes;
+use super::open_queue::OpenQueue;
+use super::partitions::{Entry, Slot};
+use crate::partition::Partition;
+use crate::replication::{self, Loss, damage};
+use crate::shard::topic_config;
+
+/// How long a log that has lost records waits for its journal and its checkpoint. On a full disk it could be for ever.
+const RESET_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// Why a log could not be opened.
+#[derive(Debug, thiserror::Error)]
+enum OpenFailure {
+    #[error("{0}")]
+    Open(#[from] OpenError),
+    #[error("{0}")]
+    Disk(#[from] DiskFault),
+    #[error("partition.metadata: {0}")]
+    Metadata(#[from] std::io::Error),
+    #[error("{0}")]
+    Checkpoint(#[from] DirectoryError),
+    #[error("the disk is too full for another partition")]
+    NoSpace,
+    #[error("the disk is too full for the records that only the journal has")]
+    NotReplayed,
+    #[error("the log has lost records: it stays closed until the controller knows that")]
+    Unreported,
+    #[error("the log has lost records, and the disk is too full or too slow to note that")]
+    NotReset,
+    #[error("the topic was deleted while its log was opening")]
+    Deleted,
+    #[error(
+        "{} is missing or has no segment: restore it. If the partition has no other replica, it starts empty after a restart of the broker",
+        .0.display()
+    )]
+    Missing(PathBuf),
+    #[error(
+        "{} is missing or has no segment: restore it. To give up the records that were not uploaded, and go on with those in the bucket, \
+         set unclean.leader.election.enable=true for the topic. If the log was open in this run, also restart the broker",
+        .0.display()
+    )]
+    MissingTail(PathBuf),
+    #[error(
+        "the log ends at offset {end}, but the records below {tiered_end} were uploaded: it will recover from the bucket"
+    )]
+    BelowTieredEnd { end: Offset, tiered_end: Offset },
+    #[error(
+        "the log ends at offset {end}, but the records below {synced} were synced: it will recover from the bucket"
+    )]
+    BelowSyncedEnd { end: Offset, synced: Offset },
+    #[error(
+        "the segments with the offsets {from} to {below} are missing: restore them. To give up the records that were not uploaded, and go on \
+         with those in the bucket, stop the broker, remove the partition's directory, and set unclean.leader.election.enable=true for the topic"
+    )]
+    MissingSegments { from: Offset, below: Offset },
+}
+
+impl Shard {
+    /// Returns the partition with its log open. Ready at the first poll if the log is open already. Otherwise
+    /// callers continue in the order of their first polls. The work that a caller does before its next wait
+    /// keeps this order.
+    pub async fn partition(self: &Rc<Shard>, key: &TopicIdPartition) -> Result<Rc<Partition>, ErrorCode> {
+        let partition = self.visit(key).await?;
+        partition.mark_used();
+        Ok(partition)
+    }
+
+    /// Like [`Shard::partition`], for a client's read of a leader or a follower. Every such read gets its partition here,
+    /// and again after each wait.
+    ///
+    /// Fails without a live session (invariant 14). Timeline otherwise: this process is suspended, and another leader
+    /// acknowledges more records. This one resumes, and tells a client an end of the log below those records.
+    pub async fn replica_to_read(
+        self: &Rc<Shard>,
+        key: &TopicIdPartition,
+    ) -> Result<Rc<Partition>, ErrorCode> {
+        let partition = self.partition(key).await?;
+        // Timeline otherwise: a consumer asks a log that lacks uploaded records, gets OFFSET_OUT_OF_RANGE, and resets its position.
+        let is_recovering = || {
+            let image = self.image();
+            let found = image.partition(key.topic_id, key.partition);
+            found.is_some_and(|found| self.is_recovering(found))
+        };
+        match self.node.session.is_live(reactor::now()) && (partition.leads() || !is_recovering()) {
+            true => Ok(partition),
+            false => Err(ErrorCode::NotLeaderOrFollower),
+        }
+    }
+
+    /// Like [`Shard::replica_to_read`], but fails if this broker no longer leads the partition: the caller's image may be
+    /// outdated.
+    pub async fn led_partition(self: &Rc<Shard>, key: &TopicIdPartition) -> Result<Rc<Partition>, ErrorCode> {
+        self.replica_to_read(key).await.and_then(if_led)
+    }
+
+    /// The high watermark and the leader epoch of a partition that this broker leads, while its log stays closed. `None`:
+    /// ask [`Shard::led_partition`], which also has the errors.
+    pub fn led_closed_end(&self, key: &TopicIdPartition) -> Option<(Offset, LeaderEpoch)> {
+        let end = self.partitions.settled_end(key, &self.node.log_dirs)?;
+        let image = self.image();
+        let partition = image.partition(key.topic_id, key.partition)?;
+        let leads = partition.leader == Some(self.node.id) && self.node.session.is_live(reactor::now());
+        (leads && !self.is_recovering(partition)).then_some((end, partition.leader_epoch))
+    }
+
+    /// Like [`Shard::led_partition`], but needs no session. For work that counts only when all in-sync replicas have its
+    /// records, which depends on no clock.
+    pub async fn led_partition_to_write(
+        self: &Rc<Shard>,
+        key: &TopicIdPartition,
+    ) -> Result<Rc<Partition>, ErrorCode> {
+        self.partition(key).await.and_then(if_led)
+    }
+
+    /// Like [`Shard::partition`], but does not count as use. For maintenance, which must not keep an idle log
+    /// open.
+    pub async fn visit(self: &Rc<Shard>, key: &TopicIdPartition) -> Result<Rc<Partition>, ErrorCode> {
+        let place = match self.partitions.enter(key, &self.node.log_dirs)? {
+            Entry::Open(partition) => return Ok(partition),
+            Entry::Wait(place) => place,
+            Entry::Begin(queue, place) => {
+                reactor::spawn(open_for_queue(self.clone(), *key, queue)).detach();
+                place
+            }
+        };
+        place.await
+    }
+
+    /// Like [`Shard::visit`], but does not wait for the end of the pause after a failed open.
+    pub async fn visit_now(self: &Rc<Shard>, key: &TopicIdPartition) -> Result<Rc<Partition>, ErrorCode> {
+        if let Some(Slot::Offline { retry_at, .. }) = self.partitions.slots.borrow_mut().get_mut(key) {
+            *retry_at = reactor::now();
+        }
+        self.visit(key).await
+    }
+
+    /// Waits until all in-sync replicas have the records before `end`, this one included.
+    pub async fn replicated(&self, partition: &Partition, end: Offset) -> Result<(), ErrorCode> {
+        let committed = partition.commit(end).await;
+        committed
+            .inspect_err(|_| self.disk_failed(partition))
+            .map_err(|_| ErrorCode::KafkaStorageError)?;
+        let replicated = partition.replicated(end).await;
+        replicated.map_err(|_| ErrorCode::NotLeaderOrFollower)
+    }
+
+    /// Takes the log directory offline if the partition's log failed because of the disk. Nothing on that
+    /// disk can be trusted. If only a file of this log is missing, only the partition goes offline: see
+    /// `failed_logs`.
+    pub fn disk_failed(&self, partition: &Partition) {
+        let Some(fault) = partition.log.fault().filter(|fault| !fault.is_gone()) else {
+            return;
+        };
+        if fault.is_of_directory() {
+            self.node.log_dirs.get(partition.dir()).fail(&fault);
+        }
+        partition.wake_waiters();
+    }
+
+    /// Path of the partition's directory, whether it exists or not.
+    pub(super) fn partition_path(&self, dir: DirIndex, topic: &str, partition: PartitionId) -> PathBuf {
+        self.node
+            .log_dirs
+            .get(dir)
+            .path()
+            .join(format!("{topic}-{partition}"))
+    }
+}
+
+fn if_led(partition: Rc<Partition>) -> Result<Rc<Partition>, ErrorCode> {
+    match partition.leads() {
+        true => Ok(partition),
+        false => Err(ErrorCode::NotLeaderOrFollower),
+    }
+}
+
+/// Opens the log for the callers in its queue.
+pub(super) async fn open_for_queue(shard: Rc<Shard>, key: TopicIdPartition, queue: Rc<OpenQueue>) {
+    let _turn = shard.partitions.opening.reserve(1).await;
+    let (dir, last_state) = {
+        let closed = queue.closed.borrow();
+        (closed.dir, closed.last_state.clone())
+    };
+    match open(&shard, &key, dir, last_state).await {
+        Ok(partition) => {
+            // The log may close again before the cleaner sees it, as after an upload. That must not postpone its visit.
+            // The time is read only now, because the configuration may have changed while the log was opening.
+            if let Some(last_state) = &queue.closed.borrow().last_state {
+                partition.cleaner_due_ms.set(last_state.visit_ms);
+            }
+            queue.open(partition.clone());
+            shard.coordinators.load_opened(&shard, &partition);
+            directory_reports::report_opened(&shard, key, dir);
+            damage::check(&shard, &partition);
+        }
+        Err(OpenFailure::Unreported) => drop(shard.partitions.opening_failed(&key, &queue)),
+        Err(OpenFailure::Deleted) => queue.refuse(ErrorCode::UnknownTopicOrPartition),
+        Err(error) => {
+            let image = shard.image();
+            let topic = image.topic(key.topic_id).map_or("?", |topic| &*topic.name);
+            tracing::error!(topic, partition = key.partition.0, %error, "cannot open the partition; the next request tries again");
+            let is_gone = matches!(error, OpenFailure::Missing(_) | OpenFailure::MissingTail(_));
+            let has_records = !is_gone
+                && !matches!(
+                    error,
+                    OpenFailure::BelowTieredEnd { .. } | OpenFailure::BelowSyncedEnd { .. }
+                );
+            let partition = image.partition(key.topic_id, key.partition);
+            if is_gone {
+                let has_others = partition.is_some_and(|partition| partition.replicas.len() > 1);
+                queue.closed.borrow_mut().mark_gone(has_others);
+            }
+            let is_repeated = shard.partitions.opening_failed(&key, &queue);
+            if is_repeated || !has_records {
+                directory_reports::report_lost(&shard, key, has_records);
+            }
+            if let (Some(topic), Some(partition)) = (image.topic(key.topic_id), partition) {
+                image_changes::start_empty(&shard, key, topic, partition);
+            }
+        }
+    }
+}
+
+async fn open(
+    shard: &Rc<Shard>,
+    key: &TopicIdPartition,
+    dir: DirIndex,
+    last_state: Option<Box<LastState>>,
+) -> Result<Rc<Partition>, OpenFailure> {
+    let is_new = last_state.is_none();
+    let last = last_state.unwrap_or_default();
+    let (state, high_watermark, had_directory) = (last.state, last.high_watermark, last.had_directory);
+    let topic = topic_of(shard, key)?;
+    if shard.replication.damaged.is_unreported(key) {
+        return Err(OpenFailure::Unreported);
+    }
+    if shard.node.log_dirs.get(dir).replay().has(key) {
+        return Err(OpenFailure::NotReplayed);
+    }
+    let raised = shard.node.log_dirs.get(dir).replay().take_recovery_point(key);
+    let state = OpenState {
+        recovery_point: state.recovery_point.max(raised),
+        ..state
+    };
+    if is_new && shard.node.log_dirs.get(dir).is_full() {
+        return Err(OpenFailure::NoSpace);
+    }
+    let path = shard.partition_path(dir, &topic.name, key.partition);
+    let partition = topic.partitions.get(&key.partition);
+    let is_shared = partition.is_some_and(|partition| partition.replicas.len() > 1);
+    let is_alone_with_bucket =
+        !is_shared && topic_config::is_in_bucket(&shard.node.config, &shard.image(), &topic);
+    if had_directory {
+        // Timeline of the loss otherwise: somebody removes the directory of a leader, or all its files. The
+        // leader starts again with an empty log. The followers truncate their logs to match.
+        let had_records =
+            state.recovery_point.max(high_watermark) > Some(state.log_start.unwrap_or(Offset::ZERO));
+        let seen = path.clone();
+        let is_gone = move || -> std::io::Result<bool> {
+            Ok(
+                is_missing(&seen, (is_shared || is_alone_with_bucket) && had_records)?
+                    || is_shared && closed_log::is_disowned(&seen)?,
+            )
+        };
+        if reactor::background(is_gone).await? {
+            return Err(match is_alone_with_bucket {
+                true => OpenFailure::MissingTail(path),
+                false => OpenFailure::Missing(path),
+            });
+        }
+    }
+    let config = topic_config::resolve(shard, &shard.image(), &topic.name);
+    let log_config = Rc::new(topic_config::log_config(shard, &config, &shard.dynamic()));
+    let journal = shard.directory(dir).journal().await;
+    let (log, report) = open_log(&path, topic.id, log_config, state, journal.as_ref()).await?;
+    if is_alone_with_bucket {
+        let is_recovering = partition.is_some_and(|partition| shard.is_recovering(partition));
+        let failure = match config.remote.is_tiered {
+            true => below_tiered_end(&log).filter(|_| !is_recovering),
+            false => lacks_segments(&report, state)
+                .or(below_synced_end(&log, &report, state).filter(|_| !is_recovering)),
+        };
+        if let Some(failure) = failure {
+            log.close().await?;
+            return Err(failure);
+        }
+    }
+    log.set_active_checked(last.active_checked);
+    check_for_loss(shard, key, dir, &log, &report, &last).await?;
+    let needs_reset = shard.replication.damaged.needs_reset(key);
+    if needs_reset {
+        reset(shard, key, dir, &log, high_watermark).await?;
+    }
+    // The cluster may have changed while the log was opening. Read the image again: from here on the
+    // partition receives all changes.
+    let topic = topic_of(shard, key)?;
+    let config = topic_config::resolve(shard, &shard.image(), &topic.name);
+    log.set_config(Rc::new(topic_config::log_config(
+        shard,
+        &config,
+        &shard.dynamic(),
+    )));
+    let image = shard.image();
+    let facts = topic
+        .partitions
+        .get(&key.partition)
+        .map(|partition| shard.role_facts(&image, partition, config.min_insync_replicas))
+        .ok_or(OpenFailure::Deleted)?;
+    // A new epoch is written when the log is closed.
+    let knew_epoch = !facts.leads || log.latest_epoch() >= Some(facts.state.leader_epoch);
+    let metrics = shard.partitions.metrics(topic.id, &topic.name);
+    let max_decompressed_bytes = shard.node.config.requests.decompressed_batch_bytes as usize;
+    let partition = Partition::without_role(*key, topic.name.clone(), log, config, max_decompressed_bytes)
+        .with_directory(dir)
+        .with_metrics(metrics)
+        .with_high_watermark(high_watermark)
+        .with_isr_changes(shard.replication.isr_changes.clone());
+    partition.take_role(facts);
+    let partition =
+        partition.with_clean_files(state.clean && knew_epoch && !needs_reset && report.segments_checked == 0);
+    shard.replication.followers.attach(&partition);
+    Ok(Rc::new(partition))
+}
+
+/// Fails if the log has lost records that another replica may have. Timeline of the loss otherwise: the shortened log leads, and
+/// the followers truncate theirs to match.
+async fn check_for_loss(
+    shard: &Rc<Shard>,
+    key: &TopicIdPartition,
+    dir: DirIndex,
+    log: &Log,
+    report: &RecoveryReport,
+    last: &LastState,
+) -> Result<(), OpenFailure> {
+    let image = shard.image();
+    let partition = image
+        .partition(key.topic_id, key.partition)
+        .ok_or(OpenFailure::Deleted)?;
+    log.set_replicated(damage::can_repair(&image, partition));
+    // Any log that was open at a crash may have had records in the frames that the journal has lost.
+    let may_lack_frames = !last.state.clean && shard.node.log_dirs.get(dir).replay().has_lost_frames();
+    if log.is_replicated() && (report.truncation.is_some() || last.replay.is_torn || may_lack_frames) {
+        log.set_torn(true);
+    }
+    let loss = Loss::find(log, report, last, partition.leader_epoch);
+    log.set_pending_refetch(loss.as_ref().and_then(Loss::to_refetch))
+        .await;
+    let offsets = loss.as_ref().map(|loss| loss.offsets.clone());
+    if shard
+        .replication
+        .damaged
+        .admit(shard, *key, loss, log.is_replicated())
+    {
+        return Ok(());
+    }
+    tracing::error!(partition = %log.partition(), ?offsets, "the disk has lost records: the replica leaves the ISR, and fetches them again");
+    Err(OpenFailure::Unreported)
+}
+
+/// Makes the journal and the checkpoints forget the records that a log has lost. A start after a crash would replay them in place of
+/// later ones, and trust later ones that were never synced.
+async fn reset(
+    shard: &Shard,
+    key: &TopicIdPartition,
+    dir: DirIndex,
+    log: &Log,
+    high_watermark: Option<Offset>,
+) -> Result<(), OpenFailure> {
+    if shard.node.log_dirs.get(dir).replay().is_pending() {
+        return Err(OpenFailure::NotReset);
+    }
+    if let Some(known) = high_watermark {
+        log.set_high_watermark(known.clamp(log.local_start_offset(), log.end_offset()));
+    }
+    let reset = reactor::timeout(RESET_TIMEOUT, log.reset_journal()).await;
+    reset.map_err(|_| OpenFailure::NotReset)??;
+    let topic = topic_of(shard, key)?;
+    match replication::replace_checkpoint(shard, dir, &topic.name, *key, log).await {
+        // Such a disk takes no records either, and only an open log has retention.
+        Err(error) if error.is_disk_full() => {}
+        written => written?,
+    }
+    shard.replication.damaged.was_reset(key);
+    Ok(())
+}
+
+/// An only replica's log must not serve if it has lost segments. Timeline of the loss otherwise: it gives out the offsets of uploaded
+/// records again, and local retention deletes the new records because they are below the tiered end.
+fn below_tiered_end(log: &Log) -> Option<OpenFailure> {
+    let (end, tiered_end) = (log.end_offset(), log.remote_part()?.end);
+    (end < tiered_end).then_some(OpenFailure::BelowTieredEnd { end, tiered_end })
+}
+
+/// A compacted log does not know where its backup ends. The backup may have any record that was synced.
+fn below_synced_end(log: &Log, report: &RecoveryReport, state: OpenState) -> Option<OpenFailure> {
+    let (end, synced) = (log.end_offset(), report.synced.max(state.recovery_point)?);
+    (end < synced).then_some(OpenFailure::BelowSyncedEnd { end, synced })
+}
+
+/// A compacted log must not serve without its first segments. Timeline of the loss otherwise: its log start rises, and the backup
+/// releases the only copy of their keys. After a crash the remembered log start may be too low, and proves nothing.
+fn lacks_segments(report: &RecoveryReport, state: OpenState) -> Option<OpenFailure> {
+    let missing = report.missing.clone().filter(|_| state.clean)?;
+    Some(OpenFailure::MissingSegments {
+        from: missing.start,
+        below: missing.end,
+    })
+}
+
+/// Whether the partition's directory is missing, or has no segment although it had records.
+fn is_missing(directory: &Path, had_records: bool) -> std::io::Result<bool> {
+    if !reactor::disk::is_there(directory)? {
+        return Ok(true);
+    }
+    let has_segment = || -> std::io::Result<bool> {
+        let entries = reactor::disk::read_dir(directory)?;
+        Ok(entries.iter().any(|entry| entry.name.ends_with(".log")))
+    };
+    Ok(had_records && !has_segment()?)
+}
+
+fn topic_of(shard: &Shard, key: &TopicIdPartition) -> Result<std::sync::Arc<TopicImage>, OpenFailure> {
+    shard
+        .image()
+        .topic(key.topic_id)
+        .cloned()
+        .ok_or(OpenFailure::Deleted)
+}
+
+/// Opens the log of exactly this topic. The directory may belong to a deleted topic of the same name, if the
+/// process ended before deleting it. Those records must not appear in the new topic, so the directory is
+/// renamed first. It is not deleted: if the damage is in the topic id, the records may be the only copy.
+async fn open_log(
+    directory: &Path,
+    topic_id: Uuid,
+    config: Rc<LogConfig>,
+    state: OpenState,
+    journal: Option<&Journal>,
+) -> Result<(Log, RecoveryReport), OpenFailure> {
+    name_topic(directory, topic_id).await?;
+    let (log, report) = Log::open(directory, config, state, journal).await?;
+    if report.truncation.is_some() || report.segments_checked > 0 {
+        tracing::debug!(partition = %log.partition(), ?report, "recovered");
+    }
+    Ok((log, report))
+}
+
+/// Writes the topic id into the directory before the first record. On a helper thread, because it syncs three
+/// times.
+async fn name_topic(directory: &Path, topic_id: Uuid) -> Result<(), OpenFailure> {
+    let directory = directory.to_owned();
+    Ok(reactor::background(move || write_topic_name(&directory, topic_id)).await?)
+}
+
+/// Also syncs the parent directory. Timeline of the loss otherwise: the topic is created, records are synced
+/// and acknowledged, power fails. The log directory has no entry for the partition's directory, and all
+/// records are lost.
+fn write_topic_name(directory: &Path, topic_id: Uuid) -> std::io::Result<()> {
+    let path = directory.join(PARTITION_METADATA);
+    if reactor::disk::exists(&path) {
+        // An unreadable file makes the open fail, and the error names it.
+        let found = partition_metadata::parse(&reactor::disk::read(&path)?);
+        if found.map_or(true, |found| found == topic_id) {
+            return Ok(());
+        }
+        let stray = stray_dir(directory);
+        tracing::warn!(dir = %directory.display(), stray = %stray.display(), "renamed the directory of a deleted topic with the same name");
+        reactor::disk::rename(directory, &stray)?;
+    }
+    if let Some(parent) = directory.parent()
+        && !reactor::disk::exists(parent)
+    {
+        // The disk was unmounted. Do not write into the empty mount point.
+        return Err(std::io::ErrorKind::NotFound.into());
+    }
+    reactor::disk::create_dir_all(directory)?;
+    // Sync before writing the file: its existence means that these steps are done.
+    directory.parent().map_or(Ok(()), reactor::disk::sync_dir)?;
+    // Atomic, because half a file would keep the partition from opening.
+    reactor::disk::write_atomic(&path, partition_metadata::encode(topic_id).as_bytes())
+}
+
+impl Slot {
+    /// The state of a partition at the start; `None`: its directory is missing.
+    pub(super) fn found(closed: Option<ClosedPartition>) -> Slot {
+        closed.map_or(Slot::Lost, Slot::Closed)
+    }
+}

@@ -1,0 +1,279 @@
+//! The state of a shard, as its handlers see it.
+
+use std::cell::{Cell, OnceCell, RefCell};
+use std::rc::Rc;
+use std::sync::Arc;
+use std::time::Duration;
+
+use config::BrokerDynamic;
+use engine::journal::JournalConfig;
+use engine::journal::JournalMetrics;
+use engine::log::{RecordCache, ReuseSpace};
+use futures_util::future::Either;
+use metadata::controller::{ApiError, Request, Response};
+use metadata::image::{ClusterImage, LeaderRecovery, PartitionImage};
+use metadata::service::{CallError, ControllerHandle};
+use node::Node;
+use node::access::{ShardAuthorizer, TokenCredentialCache};
+use node::admission::{self};
+use node::log_dirs::{DirIndex, reserved_bytes};
+use node::metrics::ShardMetrics;
+use node::quotas::Quotas;
+use types::{ErrorCode, TopicIdPartition};
+
+use super::clients::{Clients, ConnectClients};
+use super::cluster_view::ClusterView;
+use super::directory_reports::DirectoryReports;
+use super::flag::Flag;
+use super::join::join_all;
+use super::log_directory::LogDirectory;
+use super::moving::Moves;
+use super::partitions::Partitions;
+use super::router::{Router, ShardGone, ShardId};
+use super::topic_config;
+use crate::coordinators::Coordinators;
+use crate::coordinators::producer_ids::ProducerIds;
+use crate::fetch::session::FetchSessions;
+use crate::partition::RoleFacts;
+use crate::replication::Replication;
+use crate::shares::SharePartitions;
+use crate::shares::sessions::ShareSessions;
+
+/// One core's share of the broker; lives on that core's thread, shared by its tasks.
+pub struct Shard {
+    pub node: Arc<Node>,
+    pub router: Router,
+    pub cluster: ClusterView,
+    /// Those of the clients.
+    pub authorization: Rc<ShardAuthorizer>,
+    pub token_credentials: TokenCredentialCache,
+    pub partitions: Partitions,
+    pub moves: Moves,
+    directories: Vec<LogDirectory>,
+    pub cache: RecordCache,
+    pub coordinators: Coordinators,
+    pub fetch_sessions: RefCell<FetchSessions>,
+    pub share_partitions: SharePartitions,
+    pub share_sessions: RefCell<ShareSessions>,
+    /// A task ends the share sessions of closed connections.
+    pub has_share_watch: Cell<bool>,
+    pub producer_ids: ProducerIds,
+    pub replication: Replication,
+    pub metrics: ShardMetrics,
+    pub ended: Flag,
+    pub quotas: Rc<Quotas>,
+    clients: OnceCell<Box<dyn Clients>>,
+    controller: ControllerHandle,
+    pub(super) directory_reports: DirectoryReports,
+    dynamic: RefCell<BrokerDynamic>,
+}
+
+impl Shard {
+    pub fn new(
+        node: Arc<Node>,
+        router: Router,
+        controller: ControllerHandle,
+        image: Arc<ClusterImage>,
+        connect_clients: ConnectClients,
+    ) -> Rc<Shard> {
+        let shard_count = router.shard_count().max(1);
+        let slots = (node.config.fetch.session_count as usize).div_ceil(shard_count);
+        let share_slots = (node.config.groups.share_session_count as usize).div_ceil(shard_count);
+        let dynamic = topic_config::view(&node, &image).dynamic();
+        let cache = node.cache_limit.cache();
+        let directories = node.log_dirs.iter().map(|(index, _)| {
+            LogDirectory::new(
+                index,
+                node.log_dirs.clone(),
+                router.own().0,
+                journal_config(&node, shard_count, cache.clone()),
+            )
+        });
+        let directories = directories.collect();
+        let authorization = ShardAuthorizer::new(node.id.0, node.authorizer.clone(), image.acls());
+        authorization.audit.select(dynamic.audited);
+        let shard = Rc::new(Shard {
+            router,
+            authorization: Rc::new(authorization),
+            token_credentials: TokenCredentialCache::default(),
+            cluster: ClusterView::new(node.clone(), image),
+            partitions: Partitions::default(),
+            moves: Moves::default(),
+            cache,
+            directories,
+            coordinators: Coordinators::new(&node.connector),
+            fetch_sessions: RefCell::new(FetchSessions::new(slots, node.memory.fetch_session_bytes)),
+            share_partitions: SharePartitions::default(),
+            share_sessions: RefCell::new(ShareSessions::new(share_slots)),
+            has_share_watch: Cell::new(false),
+            producer_ids: ProducerIds::default(),
+            replication: Replication::default(),
+            metrics: ShardMetrics::default(),
+            ended: Flag::default(),
+            quotas: Rc::default(),
+            clients: OnceCell::new(),
+            controller,
+            directory_reports: DirectoryReports::default(),
+            dynamic: RefCell::new(dynamic),
+            node,
+        });
+        let _set_once = shard.clients.set(connect_clients(&shard));
+        shard
+    }
+
+    /// The shard's state for one log directory.
+    pub(super) fn directory(&self, dir: DirIndex) -> &LogDirectory {
+        &self.directories[dir.index()]
+    }
+
+    /// Metrics of every journal of this shard.
+    pub fn journal_metrics(&self) -> Vec<JournalMetrics> {
+        self.directories
+            .iter()
+            .filter_map(LogDirectory::metrics)
+            .collect()
+    }
+
+    pub(super) fn directories(&self) -> &[LogDirectory] {
+        &self.directories
+    }
+
+    /// The client connections; `None` only while the shard is being built.
+    pub fn clients(&self) -> Option<&dyn Clients> {
+        self.clients.get().map(Box::as_ref)
+    }
+
+    /// The dynamic broker configuration in force.
+    pub fn dynamic(&self) -> BrokerDynamic {
+        self.dynamic.borrow().clone()
+    }
+
+    pub fn set_dynamic(&self, dynamic: BrokerDynamic) {
+        admission::apply_config(&self.node.admissions, &self.node.memory, &dynamic);
+        self.authorization.audit.select(dynamic.audited);
+        *self.dynamic.borrow_mut() = dynamic;
+    }
+
+    pub fn id(&self) -> ShardId {
+        self.router.own()
+    }
+
+    /// The newest cluster image that has reached this shard.
+    pub fn image(&self) -> Arc<ClusterImage> {
+        self.cluster.image()
+    }
+
+    /// The role that the image gives to this broker's replica of a partition.
+    pub(super) fn role_facts(
+        &self,
+        image: &ClusterImage,
+        partition: &PartitionImage,
+        min_insync: u32,
+    ) -> RoleFacts {
+        let lag_max = Duration::from_millis(self.node.config.replication.lag_max_ms);
+        let mut facts = RoleFacts::of(self.node.id, image, partition, lag_max, min_insync);
+        facts.leads &= !self.is_recovering(partition);
+        facts
+    }
+
+    /// Whether the partition's leader has yet to compare its log with the bucket, after an unclean election or a restore.
+    /// Until then it has the role of a follower, and no replica serves clients.
+    pub fn is_recovering(&self, partition: &PartitionImage) -> bool {
+        self.node.remote.is_some() && partition.leader_recovery == LeaderRecovery::Recovering
+    }
+
+    /// The shard that owns a partition. Partitions of a topic are spread over the shards. Topics start at
+    /// different shards, so topics with one partition are spread too.
+    pub fn owner(&self, key: &TopicIdPartition) -> ShardId {
+        owner(key, self.router.shard_count())
+    }
+
+    /// Sends a request of this broker to the controller. Resolves when all shards have applied the decision.
+    /// Requests of clients go through `Call::control`.
+    pub async fn call_controller(&self, request: Request) -> Result<Response, ApiError> {
+        match self.controller.call(request).await {
+            Ok(response) => Ok(response),
+            Err(CallError::Refused(error)) => Err(error),
+            Err(unavailable) => {
+                tracing::warn!(%unavailable, "the controller did not decide a request");
+                let code = match unavailable {
+                    CallError::Undecided => ErrorCode::RequestTimedOut,
+                    _ => ErrorCode::NotController,
+                };
+                Err(ApiError::new(code, unavailable.to_string()))
+            }
+        }
+    }
+
+    /// Runs `work` on shard `to`, which may be this one. A task for another shard is sent now, before the
+    /// first poll.
+    pub fn on<T, F, Fut>(
+        self: &Rc<Shard>,
+        to: ShardId,
+        work: F,
+    ) -> impl Future<Output = Result<T, ShardGone>> + use<T, F, Fut>
+    where
+        T: Send + 'static,
+        F: FnOnce(Rc<Shard>) -> Fut + Send + 'static,
+        Fut: Future<Output = T> + 'static,
+    {
+        if to == self.id() {
+            let here = work(self.clone());
+            Either::Left(async move { Ok(here.await) })
+        } else {
+            Either::Right(self.router.send(to, work))
+        }
+    }
+
+    /// Runs `work` on every shard, including this one. Returns the results in shard order.
+    pub async fn everywhere<T, F, Fut>(self: &Rc<Shard>, work: F) -> Result<Vec<T>, ShardGone>
+    where
+        T: Send + 'static,
+        F: FnOnce(Rc<Shard>) -> Fut + Clone + Send + 'static,
+        Fut: Future<Output = T> + 'static,
+    {
+        let asked = (0..self.router.shard_count()).map(|index| self.on(ShardId(index), work.clone()));
+        join_all(asked).await.into_iter().collect()
+    }
+}
+
+fn journal_config(node: &Node, shard_count: usize, cache: RecordCache) -> JournalConfig {
+    let limits = &node.config.journal;
+    JournalConfig {
+        file_bytes: limits.file_bytes,
+        files_max: limits.file_count as usize,
+        reserved_bytes: reserved_bytes(shard_count),
+        writes_in_flight_max: limits.inflight_write_count as usize,
+        write_interval_us: node.withheld_cpu.write_interval_us(),
+        unwritten_bytes_max: node.memory.unwritten_bytes,
+        kept_bytes_max: node.memory.kept_tail_bytes,
+        cache,
+        reuse: ReuseSpace::new(limits.reuse_bytes),
+        ..JournalConfig::default()
+    }
+}
+
+/// See [`Shard::owner`].
+pub fn owner(key: &TopicIdPartition, shard_count: usize) -> ShardId {
+    let topic = key.topic_id.as_u64_pair().1;
+    let index = topic.wrapping_add(u64::from(key.partition.0.unsigned_abs())) % shard_count.max(1) as u64;
+    ShardId(index as usize)
+}
+
+#[cfg(test)]
+mod tests {
+    use types::PartitionId;
+
+    use super::*;
+
+    /// Breaks in production: one core does all the work, or requests go to a shard that does not own the
+    /// partition.
+    #[test]
+    fn partitions_of_a_topic_spread_over_all_shards() {
+        let topic_id = uuid::Uuid::from_u128(0x1234_5678);
+        let owners: std::collections::BTreeSet<usize> = (0..4)
+            .map(|index| owner(&TopicIdPartition::new(topic_id, PartitionId(index)), 4).0)
+            .collect();
+        assert_eq!(owners.len(), 4);
+    }
+}
