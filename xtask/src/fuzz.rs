@@ -125,7 +125,8 @@ fn fuzz(subcommand: &str) -> std::process::Command {
     let mut command = shell::cargo();
     // cargo-fuzz needs unstable compiler flags; this variable makes the stable toolchain accept them
     command.env("RUSTC_BOOTSTRAP", "1");
-    // the profile dev is optimised a little, and compiles several times as quickly as cargo-fuzz's default
+    // a little optimisation compiles several times as quickly as cargo-fuzz's default
+    command.env("CARGO_PROFILE_DEV_OPT_LEVEL", "1");
     command.env("CARGO_INCREMENTAL", "0");
     command.args(["fuzz", subcommand, "--dev", "--codegen-units=16"]);
     // build scripts read RUSTC_BOOTSTRAP: in the folder of the gate, each change of it would compile everything again
