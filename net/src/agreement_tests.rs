@@ -7,8 +7,10 @@ use std::alloc::{GlobalAlloc, Layout, System};
 use std::cell::Cell;
 
 use bytes::{Bytes, BytesMut};
-use kafka_protocol::protocol::Request;
-use wire::messages::{WithRequest, with_request_type};
+use kafka_protocol::messages as theirs;
+use kafka_protocol::protocol::{Decodable, Encodable, HeaderVersion, Message, Request};
+use wire::Value;
+use wire::messages::{self as ours, WithRequest, with_request_type};
 use wire::shape::{Api, Field, Kind, ShapeError, apis, check};
 
 use crate::message::decode_request;
@@ -136,6 +138,78 @@ fn the_decoder_agrees_with_every_table() {
             assert_eq!(again, Some(message), "{name} v{version} seed {seed}");
         }
     });
+}
+
+/// Breaks in production: a declared message has a field in the wrong place, version or encoding, and clients cannot
+/// form a group. kafka-protocol is generated from Kafka's schemas.
+#[test]
+fn declared_group_messages_agree_with_the_library() {
+    macro_rules! compare {
+        ($($key:literal: $($ours:ident $(as $theirs:ident)?),+;)*) => {$($(
+            assert_same_bytes::<ours::$ours, wire::first!($({theirs::$theirs})? {theirs::$ours})>($key);
+        )+)*};
+    }
+    compare! {
+        11: JoinGroupRequest, JoinGroupResponse;
+        12: HeartbeatRequest, HeartbeatResponse;
+        13: LeaveGroupRequest, LeaveGroupResponse;
+        14: SyncGroupRequest, SyncGroupResponse;
+        15: DescribeGroupsRequest, DescribeGroupsResponse;
+        16: ListGroupsRequest, ListGroupsResponse;
+        47: OffsetDeleteRequest, OffsetDeleteResponse;
+        68: ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse;
+        69: ConsumerGroupDescribeRequest, ConsumerGroupDescribeResponse;
+        76: ShareGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse as ShareGroupHeartbeatResponse;
+        77: ShareGroupDescribeRequest, ShareGroupDescribeResponse;
+    }
+}
+
+fn assert_same_bytes<Ours, Theirs>(key: i16)
+where
+    Ours: Value + Decodable + Encodable + HeaderVersion,
+    Theirs: Message + Decodable + Encodable + HeaderVersion,
+{
+    fn again<T: Decodable + Encodable>(mut message: Bytes, version: i16) -> Bytes {
+        let mut again = BytesMut::new();
+        T::decode(&mut message, version)
+            .unwrap()
+            .encode(&mut again, version)
+            .unwrap();
+        again.freeze()
+    }
+
+    let api = Api {
+        fields: Ours::KIND.fields(),
+        ..*wire::shape::api(key).unwrap()
+    };
+    let name = std::any::type_name::<Theirs>();
+    assert_eq!(
+        (api.version_min, api.version_max),
+        (Theirs::VERSIONS.min, Theirs::VERSIONS.max),
+        "{name}"
+    );
+    for version in api.version_min..=api.version_max {
+        assert_eq!(
+            Ours::header_version(version),
+            Theirs::header_version(version),
+            "{name} v{version}"
+        );
+        for seed in 0..40 {
+            let made = Maker::message(&api, version, seed);
+            assert_eq!(
+                again::<Theirs>(made.clone(), version),
+                made,
+                "{name} v{version} seed {seed}"
+            );
+            // Our types replace unknown error codes and sort assignments, so the bytes may differ from `made`.
+            let written = again::<Ours>(made, version);
+            assert_eq!(
+                again::<Theirs>(written.clone(), version),
+                written,
+                "{name} v{version} seed {seed}"
+            );
+        }
+    }
 }
 
 #[test]

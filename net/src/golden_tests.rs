@@ -16,7 +16,7 @@ use crate::header::response_encoding;
 use crate::produce::{
     BatchIndexError, LeaderIdAndEpoch, ProducePartitionResponse, ProduceResponse, ProduceTopicResponse,
 };
-use types::ErrorCode;
+use types::{ErrorCode, LeaderEpoch, Offset, ProducerEpoch, ProducerId};
 use wire::messages::*;
 
 const GOLDEN: &str = include_str!("../testdata/kafka-4.4.0-messages.txt");
@@ -129,25 +129,25 @@ fn list_offsets() {
 #[test]
 fn offset_commit() {
     assert_golden("OffsetCommitRequest", |version| OffsetCommitRequest {
-        group_id: text("g"),
+        group_id: "g".into(),
         generation_id_or_member_epoch: 6,
-        member_id: text("m"),
-        group_instance_id: (version >= 7).then(|| text("i")),
+        member_id: "m".into(),
+        group_instance_id: (version >= 7).then(|| "i".into()),
         retention_time_ms: 4000,
         topics: vec![OffsetCommitTopic {
-            name: text("t"),
+            name: "t".into(),
             topic_id: TOPIC_ID,
             partitions: vec![
                 OffsetCommitPartition {
                     partition_index: 1,
-                    committed_offset: 99,
-                    committed_leader_epoch: 4,
-                    committed_metadata: Some(text("meta")),
+                    committed_offset: Offset(99),
+                    committed_leader_epoch: LeaderEpoch(4),
+                    committed_metadata: Some("meta".into()),
                 },
                 OffsetCommitPartition {
                     partition_index: 2,
-                    committed_offset: 100,
-                    committed_leader_epoch: -1,
+                    committed_offset: Offset(100),
+                    committed_leader_epoch: LeaderEpoch(-1),
                     committed_metadata: None,
                 },
             ],
@@ -156,11 +156,11 @@ fn offset_commit() {
     assert_golden("OffsetCommitResponse", |_| OffsetCommitResponse {
         throttle_time_ms: 5,
         topics: vec![OffsetCommitTopicResponse {
-            name: text("t"),
+            name: "t".into(),
             topic_id: TOPIC_ID,
-            partitions: vec![OffsetCommitPartitionResponse {
+            partitions: vec![PartitionError {
                 partition_index: 1,
-                error_code: 12,
+                error_code: ErrorCode::from_code(12),
             }],
         }],
     });
@@ -169,8 +169,8 @@ fn offset_commit() {
 fn offset_fetch_request(topics: Option<Vec<OffsetFetchTopic>>) -> OffsetFetchRequest {
     OffsetFetchRequest {
         groups: vec![OffsetFetchGroup {
-            group_id: text("g"),
-            member_id: Some(text("m")),
+            group_id: "g".into(),
+            member_id: Some("m".into()),
             member_epoch: 6,
             topics,
         }],
@@ -182,7 +182,7 @@ fn offset_fetch_request(topics: Option<Vec<OffsetFetchTopic>>) -> OffsetFetchReq
 fn offset_fetch() {
     assert_golden("OffsetFetchRequest", |_| {
         offset_fetch_request(Some(vec![OffsetFetchTopic {
-            name: text("t"),
+            name: "t".into(),
             topic_id: TOPIC_ID,
             partition_indexes: vec![1, 2],
         }]))
@@ -191,17 +191,17 @@ fn offset_fetch() {
     assert_golden("OffsetFetchResponse", |_| OffsetFetchResponse {
         throttle_time_ms: 5,
         groups: vec![OffsetFetchGroupResponse {
-            group_id: text("g"),
-            error_code: 14,
+            group_id: "g".into(),
+            error_code: ErrorCode::from_code(14),
             topics: vec![OffsetFetchTopicResponse {
-                name: text("t"),
+                name: "t".into(),
                 topic_id: TOPIC_ID,
                 partitions: vec![OffsetFetchPartitionResponse {
                     partition_index: 1,
-                    committed_offset: 99,
-                    committed_leader_epoch: 4,
-                    metadata: Some(text("meta")),
-                    error_code: 0,
+                    committed_offset: Offset(99),
+                    committed_leader_epoch: LeaderEpoch(4),
+                    metadata: Some("meta".into()),
+                    error_code: ErrorCode::from_code(0),
                 }],
             }],
         }],
@@ -228,32 +228,32 @@ fn write_txn_markers() {
 #[test]
 fn txn_offset_commit() {
     assert_golden("TxnOffsetCommitRequest", |_| TxnOffsetCommitRequest {
-        transactional_id: text("tx"),
-        group_id: text("g"),
-        producer_id: 1000,
-        producer_epoch: 3,
+        transactional_id: "tx".into(),
+        group_id: "g".into(),
+        producer_id: ProducerId(1000),
+        producer_epoch: ProducerEpoch(3),
         generation_id_or_member_epoch: 9,
-        member_id: text("m-1"),
-        group_instance_id: Some(text("i")),
+        member_id: "m-1".into(),
+        group_instance_id: Some("i".into()),
         topics: vec![OffsetCommitTopic {
-            name: text("t"),
+            name: "t".into(),
             topic_id: TOPIC_ID,
             partitions: vec![OffsetCommitPartition {
                 partition_index: 2,
-                committed_offset: 55,
-                committed_leader_epoch: 4,
-                committed_metadata: Some(text("m")),
+                committed_offset: Offset(55),
+                committed_leader_epoch: LeaderEpoch(4),
+                committed_metadata: Some("m".into()),
             }],
         }],
     });
     assert_golden("TxnOffsetCommitResponse", |_| TxnOffsetCommitResponse {
         throttle_time_ms: 5,
         topics: vec![OffsetCommitTopicResponse {
-            name: text("t"),
+            name: "t".into(),
             topic_id: TOPIC_ID,
-            partitions: vec![OffsetCommitPartitionResponse {
+            partitions: vec![PartitionError {
                 partition_index: 2,
-                error_code: 22,
+                error_code: ErrorCode::from_code(22),
             }],
         }],
     });
@@ -282,16 +282,15 @@ fn list_transactions() {
 
 #[test]
 fn delete_groups() {
-    assert_golden("DeleteGroupsRequest", |_| {
-        let groups = vec![text("g").into(), text("h").into()];
-        DeleteGroupsRequest(theirs::DeleteGroupsRequest::default().with_groups_names(groups))
+    assert_golden("DeleteGroupsRequest", |_| DeleteGroupsRequest {
+        groups_names: vec!["g".into(), "h".into()],
     });
     assert_golden("DeleteGroupsResponse", |_| DeleteGroupsResponse {
         throttle_time_ms: 5,
         results: vec![DeletableGroupResult {
-            group_id: text("g"),
-            error_code: 68,
-            error_message: Some(text("not empty")),
+            group_id: "g".into(),
+            error_code: ErrorCode::from_code(68),
+            error_message: Some("not empty".into()),
         }],
     });
 }

@@ -18,7 +18,7 @@ use net::messages::{
     OffsetFetchTopic,
 };
 use reactor::sim::seeds::Violation;
-use types::ErrorCode;
+use types::{ErrorCode, LeaderEpoch, Offset};
 
 use crate::access::{Access, Coordinated, Leaders, TOPIC, pause};
 use crate::cluster::Cluster;
@@ -250,15 +250,15 @@ impl Member {
             return;
         };
         let request = OffsetCommitRequest {
-            group_id: StrBytes::from_static_str(GROUP),
+            group_id: GROUP.into(),
             generation_id_or_member_epoch: self.epoch,
-            member_id: StrBytes::from_string(self.id.clone()),
+            member_id: self.id.clone(),
             topics: vec![OffsetCommitTopic {
-                name: StrBytes::from_static_str(TOPIC),
+                name: TOPIC.into(),
                 partitions: vec![OffsetCommitPartition {
                     partition_index: partition,
-                    committed_offset: offset,
-                    committed_leader_epoch: -1,
+                    committed_offset: Offset(offset),
+                    committed_leader_epoch: LeaderEpoch::NONE,
                     committed_metadata: None,
                 }],
                 ..OffsetCommitTopic::default()
@@ -269,7 +269,7 @@ impl Member {
             return;
         };
         let code = answer.topics.first().and_then(|topic| topic.partitions.first());
-        if code.is_some_and(|partition| partition.error_code == 0) {
+        if code.is_some_and(|partition| partition.error_code.is_ok()) {
             let mut truth = self.truth.borrow_mut();
             truth.committed.insert(partition, offset);
             truth.commits += 1;
@@ -287,9 +287,9 @@ pub async fn committed_offset(
 ) -> Option<i64> {
     let request = OffsetFetchRequest {
         groups: vec![OffsetFetchGroup {
-            group_id: StrBytes::from_static_str(group),
+            group_id: group.into(),
             topics: Some(vec![OffsetFetchTopic {
-                name: StrBytes::from_static_str(TOPIC),
+                name: TOPIC.into(),
                 partition_indexes: vec![partition],
                 ..OffsetFetchTopic::default()
             }]),
@@ -299,7 +299,7 @@ pub async fn committed_offset(
     };
     let of = Coordinated::Group(group);
     let answer = access.ask_coordinator(of, WITH_EPOCH, &request).await?;
-    let group = answer.groups.first().filter(|group| group.error_code == 0)?;
+    let group = answer.groups.first().filter(|group| group.error_code.is_ok())?;
     let found = group.topics.first()?.partitions.first()?;
-    (found.error_code == 0).then_some(found.committed_offset)
+    found.error_code.is_ok().then_some(found.committed_offset.0)
 }

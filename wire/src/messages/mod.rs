@@ -5,7 +5,8 @@
 //! |---|---|
 //! | `library` | kafka-protocol's |
 //! | `extended` | a wrapper of kafka-protocol's, for a newer version with the bytes of the library's newest |
-//! | `declared` | declared in the same file, because the library lacks a version or the whole API |
+//! | `declared` | declared in the same file: the library lacks a version or the whole API, or the group coordinator uses the type |
+//! | `shared` | the declared response of another API, which has the same bytes |
 //!
 //! The library does not publish its schemas, so a row lists the fields of the library's request for [`crate::shape`].
 //! The shape of a declared request follows from its declaration. All types implement kafka-protocol's traits.
@@ -42,7 +43,9 @@ macro_rules! families {
 
 mod cluster;
 mod configs;
+mod consumer_groups;
 mod data;
+mod errors;
 mod groups;
 mod offsets;
 mod quorum;
@@ -53,6 +56,12 @@ mod telemetry;
 mod topics;
 mod transactions;
 
-families! { data, groups, offsets, topics, configs, cluster, quorum, security, share_groups, streams_groups, telemetry, transactions }
+families! {
+    data, groups, consumer_groups, offsets, topics, configs, cluster, quorum, security,
+    share_groups, streams_groups, telemetry, transactions
+}
 
-pub use {cluster::*, data::*, groups::*, offsets::*, share_groups::*, streams_groups::*, transactions::*};
+pub use {
+    cluster::*, consumer_groups::*, data::*, groups::*, offsets::*, share_groups::*, streams_groups::*,
+    transactions::*,
+};

@@ -1,6 +1,6 @@
 //! Requests that commit, read and delete the offsets of groups.
 
-use kafka_protocol::protocol::StrBytes;
+use types::{ErrorCode, LeaderEpoch, Offset, ProducerEpoch, ProducerId};
 use uuid::Uuid;
 
 use super::row::apis;
@@ -11,36 +11,33 @@ apis! {
     28, 0..=6, flexible 3: declared TxnOffsetCommitRequest => declared TxnOffsetCommitResponse;
     8, 2..=10, flexible 8: declared OffsetCommitRequest => declared OffsetCommitResponse;
     9, 1..=10, flexible 6: declared OffsetFetchRequest => declared OffsetFetchResponse;
-    47, 0..=0: library OffsetDeleteRequest {
-        GroupId: String,
-        Topics: [{ Name: String, Partitions: [{ PartitionIndex: I32 }] }],
-    } => library OffsetDeleteResponse;
+    47, 0..=0: declared OffsetDeleteRequest => declared OffsetDeleteResponse;
 }
 
 crate::structures! {
     pub struct OffsetCommitRequest {
-        group_id: StrBytes,
+        group_id: String,
         /// The generation of a classic group, or the member epoch of a consumer group. -1 = the client is no member.
         generation_id_or_member_epoch: i32 = -1,
-        member_id: StrBytes,
-        group_instance_id: Option<StrBytes> [since 7],
+        member_id: String,
+        group_instance_id: Option<String> [since 7],
         /// -1 = the broker's retention.
         retention_time_ms: i64 [until 4] = -1,
         topics: Vec<OffsetCommitTopic>,
     }
 
     pub struct OffsetCommitTopic {
-        name: StrBytes [until 9],
+        name: String [until 9],
         topic_id: Uuid [since 10],
         partitions: Vec<OffsetCommitPartition>,
     }
 
     pub struct OffsetCommitPartition {
         partition_index: i32,
-        committed_offset: i64,
+        committed_offset: Offset = Offset(0),
         /// -1 = unknown.
-        committed_leader_epoch: i32 [since 6] = -1,
-        committed_metadata: Option<StrBytes>,
+        committed_leader_epoch: LeaderEpoch [since 6] = LeaderEpoch::NONE,
+        committed_metadata: Option<String>,
     }
 
     pub struct OffsetCommitResponse {
@@ -49,26 +46,26 @@ crate::structures! {
     }
 
     pub struct OffsetCommitTopicResponse {
-        name: StrBytes [until 9],
+        name: String [until 9],
         topic_id: Uuid [since 10],
-        partitions: Vec<OffsetCommitPartitionResponse>,
+        partitions: Vec<PartitionError>,
     }
 
     #[derive(Copy)]
-    pub struct OffsetCommitPartitionResponse {
+    pub struct PartitionError {
         partition_index: i32,
-        error_code: i16,
+        error_code: ErrorCode,
     }
 
     pub struct TxnOffsetCommitRequest {
-        transactional_id: StrBytes,
-        group_id: StrBytes,
-        producer_id: i64 = -1,
-        producer_epoch: i16 = -1,
+        transactional_id: String,
+        group_id: String,
+        producer_id: ProducerId = ProducerId(-1),
+        producer_epoch: ProducerEpoch = ProducerEpoch(-1),
         /// -1 = the client is no member.
         generation_id_or_member_epoch: i32 [since 3] = -1,
-        member_id: StrBytes [since 3],
-        group_instance_id: Option<StrBytes> [since 3],
+        member_id: String [since 3],
+        group_instance_id: Option<String> [since 3],
         topics: Vec<OffsetCommitTopic> as InTransaction,
     }
 
@@ -78,9 +75,9 @@ crate::structures! {
     }
 
     pub struct OffsetFetchGroup {
-        group_id: StrBytes,
+        group_id: String,
         /// Consumer groups only.
-        member_id: Option<StrBytes> [since 9],
+        member_id: Option<String> [since 9],
         /// -1 = not a member.
         member_epoch: i32 [since 9] = -1,
         /// `None` = all topics the group has offsets for (since v2).
@@ -88,19 +85,19 @@ crate::structures! {
     }
 
     pub struct OffsetFetchTopic {
-        name: StrBytes [until 9],
+        name: String [until 9],
         topic_id: Uuid [since 10],
         partition_indexes: Vec<i32>,
     }
 
     pub struct OffsetFetchGroupResponse {
-        group_id: StrBytes,
+        group_id: String,
         topics: Vec<OffsetFetchTopicResponse>,
-        error_code: i16,
+        error_code: ErrorCode,
     }
 
     pub struct OffsetFetchTopicResponse {
-        name: StrBytes [until 9],
+        name: String [until 9],
         topic_id: Uuid [since 10],
         partitions: Vec<OffsetFetchPartitionResponse>,
     }
@@ -108,11 +105,33 @@ crate::structures! {
     pub struct OffsetFetchPartitionResponse {
         partition_index: i32,
         /// -1 = none.
-        committed_offset: i64 = -1,
+        committed_offset: Offset = Offset::NONE,
         /// -1 = unknown.
-        committed_leader_epoch: i32 [since 5] = -1,
-        metadata: Option<StrBytes>,
-        error_code: i16,
+        committed_leader_epoch: LeaderEpoch [since 5] = LeaderEpoch::NONE,
+        metadata: Option<String> = Some(String::new()),
+        error_code: ErrorCode,
+    }
+
+    pub struct OffsetDeleteRequest {
+        group_id: String,
+        topics: Vec<OffsetDeleteTopic>,
+    }
+
+    pub struct OffsetDeleteTopic {
+        name: String,
+        /// Kafka declares structs with this one field. In the classic encoding they have the same bytes.
+        partition_indexes: Vec<i32>,
+    }
+
+    pub struct OffsetDeleteResponse {
+        error_code: ErrorCode,
+        throttle_time_ms: i32,
+        topics: Vec<OffsetDeleteTopicResponse>,
+    }
+
+    pub struct OffsetDeleteTopicResponse {
+        name: String,
+        partitions: Vec<PartitionError>,
     }
 }
 
@@ -149,7 +168,7 @@ pub struct OffsetFetchResponse {
 
 impl Value for OffsetFetchRequest {
     const KIND: Kind = Kind::Struct(&[
-        Field::of::<Plain, StrBytes>("group_id").until(GROUPS_SINCE - 1),
+        Field::of::<Plain, String>("group_id").until(GROUPS_SINCE - 1),
         Field::of::<Plain, Vec<OffsetFetchTopic>>("topics")
             .until(GROUPS_SINCE - 1)
             .null_since(2),
@@ -211,9 +230,13 @@ impl Value for OffsetFetchResponse {
         let groups = match version {
             GROUPS_SINCE.. => reader.value(version)?,
             _ => vec![OffsetFetchGroupResponse {
-                group_id: StrBytes::new(),
+                group_id: String::new(),
                 topics: reader.value(version)?,
-                error_code: if version >= 2 { reader.i16()? } else { 0 },
+                error_code: if version >= 2 {
+                    reader.value(version)?
+                } else {
+                    ErrorCode::None
+                },
             }],
         };
         reader.end_struct()?;
@@ -234,7 +257,7 @@ impl Value for OffsetFetchResponse {
             let group = self.groups.first().unwrap_or(&none);
             out.value(&group.topics, version);
             if version >= 2 {
-                out.i16(group.error_code);
+                out.value(&group.error_code, version);
             }
         }
         out.end_struct();

@@ -34,13 +34,7 @@ macro_rules! apis {
             super::row::message!($origin $request, $min, $max, 1 $(, $flexible)?);
             super::row::message!($response_origin $response, $min, $max, 0 $(, $flexible)?);
             super::row::message!(@request $origin $request, $key, $response);
-
-            impl super::Throttled for super::row::message!(@type $response_origin $response) {
-                #[inline]
-                fn throttled(&self, throttle_time_ms: i32) -> Self {
-                    super::row::message!(@throttled self, throttle_time_ms $(, $unthrottled)?)
-                }
-            }
+            super::row::message!(@throttle $response_origin $response $(, $unthrottled)?);
         )*
     };
 }
@@ -59,6 +53,7 @@ macro_rules! kind {
 /// The traits of one message. `$header` is the version of its header in classic versions.
 macro_rules! message {
     (library $($rest:tt)*) => {};
+    (shared $($rest:tt)*) => {};
     (extended $name:ident, $min:literal, $max:literal, $($rest:tt)*) => {
         /// The newest version has the bytes of kafka-protocol's newest.
         #[derive(Debug, Clone, Default, PartialEq)]
@@ -173,6 +168,15 @@ macro_rules! message {
         impl kafka_protocol::protocol::Request for $request {
             const KEY: i16 = $key;
             type Response = $response;
+        }
+    };
+    (@throttle shared $response:ident) => {};
+    (@throttle $origin:ident $response:ident $(, $unthrottled:ident)?) => {
+        impl super::Throttled for super::row::message!(@type $origin $response) {
+            #[inline]
+            fn throttled(&self, throttle_time_ms: i32) -> Self {
+                super::row::message!(@throttled self, throttle_time_ms $(, $unthrottled)?)
+            }
         }
     };
     (@throttled $response:ident, $ms:ident, unthrottled) => {{

@@ -3,21 +3,15 @@
 use kafka_protocol::protocol::StrBytes;
 use uuid::Uuid;
 
+use super::consumer_groups::{
+    Assignment, ConsumerGroupHeartbeatResponse, DescribedConsumer, DescribedConsumerGroup,
+};
 use super::data::{LeaderIdAndEpoch, LeaderOrUnknown, NodeEndpoint};
 use super::row::apis;
 
 apis! {
-    76, 1..=1, flexible 0: library ShareGroupHeartbeatRequest {
-        GroupId: String,
-        MemberId: String,
-        MemberEpoch: I32,
-        RackId: String [null],
-        SubscribedTopicNames: [String] [null],
-    } => library ShareGroupHeartbeatResponse;
-    77, 1..=1, flexible 0: library ShareGroupDescribeRequest {
-        GroupIds: [String],
-        IncludeAuthorizedOperations: I8,
-    } => library ShareGroupDescribeResponse;
+    76, 1..=1, flexible 0: declared ShareGroupHeartbeatRequest => shared ConsumerGroupHeartbeatResponse;
+    77, 1..=1, flexible 0: declared ShareGroupDescribeRequest => declared ShareGroupDescribeResponse;
     78, 1..=2, flexible 0: declared ShareFetchRequest => extended ShareFetchResponse;
     79, 1..=2, flexible 0: declared ShareAcknowledgeRequest => declared ShareAcknowledgeResponse;
     83, 0..=0, flexible 0: library InitializeShareGroupStateRequest {
@@ -52,6 +46,26 @@ apis! {
 }
 
 crate::structures! {
+    pub struct ShareGroupHeartbeatRequest {
+        group_id: String,
+        member_id: String,
+        /// 0: the client joins. -1: it leaves.
+        member_epoch: i32,
+        rack_id: Option<String>,
+        /// `None`: unchanged.
+        subscribed_topic_names: Option<Vec<String>>,
+    }
+
+    pub struct ShareGroupDescribeRequest {
+        group_ids: Vec<String>,
+        include_authorized_operations: bool,
+    }
+
+    pub struct ShareGroupDescribeResponse {
+        throttle_time_ms: i32,
+        groups: Vec<DescribedConsumerGroup> as Share,
+    }
+
     pub struct ShareFetchRequest {
         group_id: Option<StrBytes>,
         member_id: Option<StrBytes>,
@@ -197,5 +211,18 @@ crate::structures! {
         lag: i64 [since 1] = -1,
         error_code: i16,
         error_message: Option<StrBytes>,
+    }
+}
+
+/// The layout in ShareGroupDescribe, whose members have fewer fields than those of a consumer group.
+struct Share;
+
+crate::layouts! {
+    impl<Share> for DescribedConsumerGroup {
+        error_code, error_message, group_id, group_state, group_epoch, assignment_epoch, assignor_name,
+        members as Share, authorized_operations
+    }
+    impl<Share> for DescribedConsumer {
+        member_id, rack_id, member_epoch, client_id, client_host, subscribed_topic_names, assignment as Assignment
     }
 }

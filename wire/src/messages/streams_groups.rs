@@ -233,16 +233,6 @@ impl Value for StreamsStatus {
     }
 }
 
-impl StreamsGroupHeartbeatResponse {
-    pub fn refused(error_code: ErrorCode, error_message: Option<String>) -> Self {
-        StreamsGroupHeartbeatResponse {
-            error_code,
-            error_message,
-            ..Default::default()
-        }
-    }
-}
-
 impl Topology {
     /// All topics that the application reads or writes.
     pub fn topics(&self) -> impl Iterator<Item = &str> {

@@ -3,7 +3,7 @@
 use types::ErrorCode;
 
 use super::coordinator::GroupCoordinator;
-use super::request::Request;
+use super::message::Request;
 
 /// Most uncommitted appends. It bounds the memory while the log does not commit; beyond it, clients must
 /// retry. A guess: many times the requests that a coordinator's connections can have outstanding.
@@ -14,64 +14,20 @@ const NAME_BYTES_MAX: usize = i16::MAX as usize - 64;
 
 impl GroupCoordinator {
     pub(super) fn admit(&self, request: &Request) -> Result<(), ErrorCode> {
-        let (group_id, names): (&str, [&str; 2]) = match request {
-            Request::JoinGroup(r) => (
-                &r.group_id,
-                [
-                    &r.protocol_type,
-                    r.group_instance_id.as_deref().unwrap_or_default(),
-                ],
-            ),
-            Request::SyncGroup(r) => (&r.group_id, ["", ""]),
-            Request::Heartbeat(r) => (&r.group_id, ["", ""]),
-            Request::LeaveGroup(r) => (&r.group_id, ["", ""]),
-            Request::OffsetDelete(r) => (&r.group_id, ["", ""]),
-            Request::TxnOffsetCommit(r) => (&r.group_id, ["", ""]),
-            // like Kafka, accept the empty group id of the oldest consumers here
-            Request::OffsetCommit(r) if r.group_id.is_empty() => ("-", ["", ""]),
-            Request::OffsetCommit(r) => (&r.group_id, ["", ""]),
-            Request::ConsumerGroupHeartbeat(r) => (
-                &r.group_id,
-                [&r.member_id, r.instance_id.as_deref().unwrap_or_default()],
-            ),
-            Request::ShareGroupHeartbeat(r) => (&r.group_id, [&r.member_id, ""]),
-            Request::SharePartitions(r) => (&r.group_id, ["", ""]),
-            Request::StreamsGroupHeartbeat(r, _) => (
-                &r.group_id,
-                [&r.member_id, r.instance_id.as_deref().unwrap_or_default()],
-            ),
-            Request::OffsetFetch(_)
-            | Request::ShareGroupDescribe { .. }
-            | Request::StreamsGroupDescribe { .. }
-            | Request::ConsumerGroupDescribe(_)
-            | Request::DescribeGroups(_)
-            | Request::ListGroups(_)
-            | Request::DeleteGroups(_) => ("-", ["", ""]),
-        };
         self.phase.admit()?;
-        if group_id.is_empty() || group_id.len() > NAME_BYTES_MAX {
+        let group_id = request.group_id();
+        let is_valid = match request {
+            // Reads and deletions create no group: they do not find one with an invalid id.
+            _ if request.is_read() => true,
+            Request::DeleteGroup(_) => true,
+            // like Kafka, accept the empty group id of the oldest consumers here
+            Request::OffsetCommit(_) => fits(group_id),
+            _ => !group_id.is_empty() && fits(group_id),
+        };
+        if !is_valid {
             return Err(ErrorCode::InvalidGroupId);
         }
-        let topics = match request {
-            Request::OffsetCommit(r) => &r.topics[..],
-            Request::TxnOffsetCommit(r) => &r.topics[..],
-            _ => &[],
-        };
-        let protocols = match request {
-            Request::JoinGroup(r) => &r.protocols[..],
-            _ => &[],
-        };
-        let other = match request {
-            Request::ConsumerGroupHeartbeat(r) => r.subscribed_topic_regex.as_deref(),
-            Request::JoinGroup(r) => Some(r.member_id.as_str()),
-            _ => None,
-        };
-        let mut all_names = names
-            .into_iter()
-            .chain(topics.iter().map(|t| t.name.as_str()))
-            .chain(protocols.iter().map(|p| p.name.as_str()))
-            .chain(other);
-        if all_names.any(|name| name.len() > NAME_BYTES_MAX) {
+        if !names_fit(request) {
             return Err(ErrorCode::InvalidRequest);
         }
         if self.out.appends.len() >= APPENDS_IN_FLIGHT_MAX {
@@ -79,4 +35,28 @@ impl GroupCoordinator {
         }
         Ok(())
     }
+}
+
+fn names_fit(request: &Request) -> bool {
+    let fits_if_set = |name: &Option<String>| name.as_deref().is_none_or(fits);
+    match request {
+        Request::JoinGroup(r, _) => {
+            fits(&r.member_id)
+                && fits_if_set(&r.group_instance_id)
+                && fits(&r.protocol_type)
+                && r.protocols.iter().all(|protocol| fits(&protocol.name))
+        }
+        Request::OffsetCommit(r) => r.topics.iter().all(|topic| fits(&topic.name)),
+        Request::TxnOffsetCommit(r) => r.topics.iter().all(|topic| fits(&topic.name)),
+        Request::ConsumerGroupHeartbeat(r, ..) => {
+            fits(&r.member_id) && fits_if_set(&r.instance_id) && fits_if_set(&r.subscribed_topic_regex)
+        }
+        Request::ShareGroupHeartbeat(r, _) => fits(&r.member_id),
+        Request::StreamsGroupHeartbeat(r, _) => fits(&r.member_id) && fits_if_set(&r.instance_id),
+        _ => true,
+    }
+}
+
+fn fits(name: &str) -> bool {
+    name.len() <= NAME_BYTES_MAX
 }

@@ -5,12 +5,12 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use types::ProducerId;
+use wire::messages::JoinGroupProtocol;
 
 use super::consumer::conversion::Downgrade;
+use super::message::Response;
 use super::per_partition::PerPartition;
 use super::record::Record;
-use super::request::JoinGroupProtocol;
-use super::response::Response;
 use crate::{Ticket, Token};
 
 /// The next step once the records are committed, or the append has failed.

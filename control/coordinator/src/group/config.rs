@@ -1,7 +1,6 @@
 //! Configuration of the groups.
 
 use super::consumer::assignor::Assignor;
-use super::request::ConsumerGroupSettings;
 
 /// Kafka's group properties. The names add a unit where Kafka's have none.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -62,6 +61,28 @@ impl Default for GroupConfig {
             consumer_assignors: vec![Assignor::Uniform, Assignor::Range],
             migration_policy: MigrationPolicy::Bidirectional,
             consumer_defaults: ConsumerGroupSettings::default(),
+        }
+    }
+}
+
+/// Settings of a consumer group (`ConfigResource` type GROUP).
+#[derive(Copy, Clone, Debug, PartialEq, Eq)]
+pub struct ConsumerGroupSettings {
+    /// `consumer.session.timeout.ms`
+    pub session_timeout_ms: i32,
+    /// `consumer.heartbeat.interval.ms`
+    pub heartbeat_interval_ms: i32,
+    /// `consumer.assignment.interval.ms`
+    pub assignment_interval_ms: i32,
+}
+
+impl Default for ConsumerGroupSettings {
+    /// Kafka's defaults.
+    fn default() -> Self {
+        ConsumerGroupSettings {
+            session_timeout_ms: 45_000,
+            heartbeat_interval_ms: 5_000,
+            assignment_interval_ms: 1_000,
         }
     }
 }

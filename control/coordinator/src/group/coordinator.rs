@@ -8,20 +8,20 @@ use std::sync::Arc;
 use metadata::controller::InternalTopic;
 use metadata::image::{ClusterImage, Delta};
 use types::{ErrorCode, LeaderEpoch, ProducerId};
+use wire::messages::HeartbeatResponse;
 
 use super::appends::NextStep;
 use super::cluster::Cluster;
 use super::config::GroupConfig;
 use super::consumer::{self, classic_member, conversion, describe, upkeep};
 use super::group::{Group, GroupState};
+use super::message::{Request, Response};
 use super::modern::ModernGroup;
 use super::offsets::Offsets;
 use super::outbox::Outbox;
 use super::outcome::Outcome;
 use super::record::{ConsumerGroupRecord, GroupKind, Record};
 use super::refuse;
-use super::request::Request;
-use super::response::{HeartbeatResponse, Response};
 use super::rules::{admin, commit, delete, expiry, fetch, heartbeat, join, leave, rebalance, sync};
 use super::timer::Timer;
 use super::{share, streams};
@@ -263,35 +263,41 @@ impl GroupCoordinator {
         let Some(request) = self.wait_for_append(token, context, request) else {
             return;
         };
-        if matches!(request, Request::JoinGroup(_)) {
-            conversion::close_if_empty(self, request.group_id().unwrap_or_default());
+        if matches!(request, Request::JoinGroup(..)) {
+            conversion::close_if_empty(self, request.group_id());
         }
-        let is_modern = request.group_id().is_some_and(|id| self.modern.contains_key(id));
+        let is_modern = self.modern.contains_key(request.group_id());
         match request {
-            Request::JoinGroup(request) if is_modern => classic_member::join(self, token, context, request),
+            Request::JoinGroup(request, uuid) if is_modern => {
+                classic_member::join(self, token, context, request, uuid)
+            }
             Request::SyncGroup(request) if is_modern => classic_member::sync(self, token, request),
             Request::Heartbeat(request) if is_modern => classic_member::heartbeat(self, token, request),
             Request::LeaveGroup(request) if is_modern => classic_member::leave(self, token, request),
-            Request::JoinGroup(request) => join::join(self, token, context, request),
+            Request::JoinGroup(request, uuid) => join::join(self, token, context, request, uuid),
             Request::SyncGroup(request) => sync::sync(self, token, request),
             Request::Heartbeat(request) => heartbeat::heartbeat(self, token, request),
             Request::LeaveGroup(request) => leave::leave(self, token, request),
             Request::OffsetCommit(request) => commit::commit(self, token, context, request),
             Request::TxnOffsetCommit(request) => commit::commit_in_transaction(self, token, context, request),
-            Request::OffsetFetch(request) => fetch::fetch(self, token, request),
+            Request::OffsetFetch(group, require_stable) => fetch::fetch(self, token, group, require_stable),
             Request::OffsetDelete(request) => delete::offsets(self, token, request),
-            Request::DescribeGroups(request) => admin::describe(self, token, context, request),
+            Request::DescribeGroup(group) => admin::describe(self, token, context, group.0),
             Request::ListGroups(request) => admin::list(self, token, request),
-            Request::DeleteGroups(request) => delete::groups(self, token, request),
-            Request::ConsumerGroupHeartbeat(request) => consumer::heartbeat(self, token, context, request),
-            Request::ConsumerGroupDescribe(request) => describe::describe(self, token, request),
-            Request::ShareGroupHeartbeat(request) => share::heartbeat(self, token, context, request),
-            Request::ShareGroupDescribe { group_id } => share::describe(self, token, group_id),
+            Request::DeleteGroup(group) => delete::group(self, token, group.0),
+            Request::ConsumerGroupHeartbeat(request, settings, uuid) => {
+                consumer::heartbeat(self, token, context, request, &settings, uuid)
+            }
+            Request::ConsumerGroupDescribe(group) => describe::describe(self, token, &group.0),
+            Request::ShareGroupHeartbeat(request, settings) => {
+                share::heartbeat(self, token, context, &request, &settings)
+            }
+            Request::ShareGroupDescribe(group) => share::describe(self, token, &group.0),
             Request::SharePartitions(request) => share::partitions(self, token, request),
             Request::StreamsGroupHeartbeat(request, settings) => {
                 streams::heartbeat(self, token, context, &request, &settings)
             }
-            Request::StreamsGroupDescribe { group_id } => streams::describe(self, token, group_id),
+            Request::StreamsGroupDescribe(group) => streams::describe(self, token, group.0),
         }
     }
 

@@ -9,11 +9,11 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use types::{ErrorCode, Timestamp};
+use wire::messages::JoinGroupProtocol;
 
 use super::member::Member;
 use super::rebalance_history::RebalanceHistory;
 use super::record::GroupMetadataValue;
-use super::request::JoinGroupProtocol;
 use super::subscription::add_subscribed_topics;
 use crate::Token;
 

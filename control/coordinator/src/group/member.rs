@@ -1,9 +1,9 @@
 //! One member of a group.
 
 use bytes::Bytes;
+use wire::messages::JoinGroupProtocol;
 
 use super::record::MemberMetadata;
-use super::request::JoinGroupProtocol;
 use crate::Token;
 
 pub(super) struct Member {

@@ -24,6 +24,7 @@ mod explanation;
 #[allow(clippy::module_inception)] // why: the noun is "group" on both levels
 mod group;
 mod member;
+mod message;
 mod metrics;
 mod modern;
 mod offsets;
@@ -33,8 +34,6 @@ mod per_partition;
 mod rebalance_history;
 pub mod record;
 mod refuse;
-pub mod request;
-pub mod response;
 mod rules;
 mod share;
 mod streams;
@@ -44,14 +43,13 @@ mod timer;
 #[cfg(test)]
 mod tests;
 
-pub use config::{GroupConfig, MigrationPolicy};
+pub use config::{ConsumerGroupSettings, GroupConfig, MigrationPolicy};
 pub use consumer::assignor::Assignor;
 pub use coordinator::GroupCoordinator;
 pub use explanation::{Awaited, Explanation};
 pub use group::GroupState;
+pub use message::*;
 pub use metrics::{Counters, RebalanceCounts};
 pub use rebalance_history::{Cause, MemberName, Rebalance, RebalanceEnd};
 pub use record::Record;
-pub use request::*;
-pub use response::*;
-pub use streams::*;
+pub use streams::StreamsGroupSettings;

@@ -15,12 +15,11 @@ use super::consumer::group::ConsumerGroup;
 use super::consumer::{self, upkeep};
 use super::coordinator::GroupCoordinator;
 use super::group::{Group, GroupState};
+use super::message::{Request, Response};
 use super::outbox::Outbox;
 use super::rebalance_history::{RebalanceEnd, RebalanceHistory, Trigger};
 use super::record::{ConsumerGroupRecord, GroupEpoch, Record};
 use super::refuse;
-use super::request::Request;
-use super::response::Response;
 use super::rules::rebalance;
 use super::streams;
 use crate::{Now, RequestContext, Token};
@@ -172,12 +171,13 @@ impl GroupCoordinator {
         context: &RequestContext,
         request: Request,
     ) -> Option<Request> {
-        let Some(group) = request.group_id().and_then(|id| self.modern.get_mut(id)) else {
+        let Some(group) = self.modern.get_mut(request.group_id()) else {
             return Some(request);
         };
-        // JoinGroup can remove an empty consumer group, but not one whose last member leaves in the same event.
         let has_to_wait = match &request {
-            Request::JoinGroup(_) => group.has_changes(),
+            // JoinGroup can remove an empty consumer group, but not one whose last member leaves in the same event.
+            Request::JoinGroup(..) => group.has_changes(),
+            Request::DescribeGroup(_) | Request::ListGroups(_) | Request::DeleteGroup(_) => false,
             _ => group.is_busy(),
         };
         if !has_to_wait {

@@ -5,12 +5,13 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use types::{ProducerEpoch, ProducerId};
+use wire::messages::{JoinGroupResponse, SyncGroupResponse};
 
 use super::appends::{Appends, NextStep};
 use super::config::GroupConfig;
+use super::message::Response;
 use super::metrics::{Counters, RebalanceCounts};
 use super::record::Record;
-use super::response::{JoinGroupResponse, Response, SyncGroupResponse};
 use super::timer::Timer;
 use crate::timers::Timers;
 use crate::{Action, EncodedRecord, MonotonicMs, Now, Ticket, Token};

@@ -4,8 +4,10 @@ use std::sync::Arc;
 
 use types::{ErrorCode, LeaderEpoch, ProducerEpoch, ProducerId};
 
+use super::TransactionCoordinator;
 use super::state::{Partitions, Transaction, TransactionVersion};
 use crate::TransactionResult;
+use crate::request_of::request_of;
 
 #[derive(Clone, Debug)]
 pub enum Request {
@@ -19,6 +21,23 @@ pub enum Request {
     /// Answered with all transactions of the partition.
     List,
 }
+
+request_of! { TransactionCoordinator:
+    init: InitProducerId => Request::InitProducerId(init), Response::Producer => Producer;
+    end: EndTransaction => Request::EndTransaction(end), Response::Producer => Producer;
+    add: AddPartitions => Request::AddPartitions(add), Response::Missing => Result<Partitions, ErrorCode>;
+    id: DescribeTransaction => Request::Describe { transactional_id: id.0 }, Response::Transactions => Transactions;
+    _: ListTransactions => Request::List, Response::Transactions => Transactions;
+}
+
+type Producer = Result<(ProducerId, ProducerEpoch), ErrorCode>;
+type Transactions = Result<Vec<(Arc<str>, Transaction)>, ErrorCode>;
+
+/// Asks for the transaction of this transactional id.
+pub struct DescribeTransaction(pub String);
+
+/// Asks for all transactions of a coordinator.
+pub struct ListTransactions;
 
 #[derive(Clone, Debug)]
 pub struct InitProducerId {
@@ -56,10 +75,10 @@ pub struct EndTransaction {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Response {
     /// The identity of the producer from now on. Answers InitProducerId and EndTransaction.
-    Producer(Result<(ProducerId, ProducerEpoch), ErrorCode>),
+    Producer(Producer),
     /// Partitions that do not belong to the transaction. Adding leaves none.
     Missing(Result<Partitions, ErrorCode>),
-    Transactions(Result<Vec<(Arc<str>, Transaction)>, ErrorCode>),
+    Transactions(Transactions),
 }
 
 /// Work that the host does for the coordinator.

@@ -8,6 +8,12 @@ use std::sync::Arc;
 
 use metadata::image::ClusterImage;
 use types::ErrorCode;
+use uuid::Uuid;
+use wire::messages::{
+    HeartbeatRequest, HeartbeatResponse, JoinGroupProtocol, JoinGroupRequest, JoinGroupResponse,
+    LeaveGroupRequest, LeaveGroupResponse, LeaveGroupResponseMember, MemberIdentity, SyncGroupRequest,
+    SyncGroupResponse,
+};
 
 use super::heartbeat::{names, reconcile};
 use super::leave;
@@ -18,6 +24,7 @@ use crate::group::config::MigrationPolicy;
 use crate::group::consumer_protocol::{NamedPartitions, Subscription, encode_assignment};
 use crate::group::coordinator::GroupCoordinator;
 use crate::group::group::CONSUMER_PROTOCOL_TYPE;
+use crate::group::message::Response;
 use crate::group::modern::ModernGroup;
 use crate::group::outbox::Outbox;
 use crate::group::rebalance_history::{Cause, Trigger};
@@ -25,15 +32,7 @@ use crate::group::record::{
     ClassicMember, ConsumerGroupRecord, ConsumerMember, CurrentAssignment, GroupKind, MemberState,
     TopicPartitions,
 };
-use crate::group::request::{
-    HeartbeatRequest, JoinGroupProtocol, JoinGroupRequest, LeaveGroupRequest, MemberIdentity,
-    SyncGroupRequest,
-};
-use crate::group::response::{
-    HeartbeatResponse, JoinGroupResponse, LeaveGroupResponse, LeaveGroupResponseMember, Response,
-    SyncGroupResponse,
-};
-use crate::group::rules::join::{MEMBER_ID_REQUIRED_SINCE, keep_protocols, new_member_id};
+use crate::group::rules::join::{MEMBER_ID_REQUIRED_SINCE, new_member_id, normalize};
 use crate::group::timer::Timer;
 use crate::{RequestContext, Token};
 
@@ -42,14 +41,15 @@ pub(in crate::group) fn join(
     token: Token,
     context: &RequestContext,
     mut request: JoinGroupRequest,
+    member_uuid: Uuid,
 ) {
-    if let Err(code) = keep_protocols(&mut request) {
+    if let Err(code) = normalize(context, &mut request) {
         let refused = JoinGroupResponse::refused(&request.member_id, code);
         return coordinator.out.respond(token, Response::JoinGroup(refused));
     }
     let group_id = request.group_id.clone();
     coordinator.with_modern(&group_id, |group, out, cluster| {
-        match admit(group, out, cluster, context, request) {
+        match admit(group, out, cluster, context, request, member_uuid) {
             Ok(joined) => group.answer(token, Response::JoinGroup(joined)),
             Err((member_id, code)) => {
                 let refused = JoinGroupResponse::refused(&member_id, code);
@@ -66,6 +66,7 @@ fn admit(
     cluster: &Cluster,
     context: &RequestContext,
     request: JoinGroupRequest,
+    member_uuid: Uuid,
 ) -> Result<JoinGroupResponse, (String, ErrorCode)> {
     let refused = |code| Err((request.member_id.clone(), code));
     if group.is_dead {
@@ -98,14 +99,19 @@ fn admit(
     let id: Arc<str> = match holder {
         Some(holder) if *holder == *request.member_id => holder,
         Some(_) if !request.member_id.is_empty() => return refused(ErrorCode::FencedInstanceId),
-        Some(holder) => leave::replace(group, out, &holder, &new_member_id(context, &request)),
+        Some(holder) => leave::replace(
+            group,
+            out,
+            &holder,
+            &new_member_id(context, &request, member_uuid),
+        ),
         None if !request.member_id.is_empty() => request.member_id.as_str().into(),
         None if request.group_instance_id.is_none() && context.api_version >= MEMBER_ID_REQUIRED_SINCE => {
             // The client has to join with this id, so that a repeated request adds no second member.
-            let id = new_member_id(context, &request);
+            let id = new_member_id(context, &request, member_uuid);
             return Err((id.to_string(), ErrorCode::MemberIdRequired));
         }
-        None => new_member_id(context, &request),
+        None => new_member_id(context, &request, member_uuid),
     };
     let owned = owned_partitions(&subscription, &cluster.image);
     let protocol_name = request.protocols.first().map(|protocol| protocol.name.clone());
@@ -201,10 +207,10 @@ pub(in crate::group) fn sync(coordinator: &mut GroupCoordinator, token: Token, r
         }
         let version = Subscription::decode(&protocol.metadata).map_or(0, |subscription| subscription.version);
         Ok(SyncGroupResponse {
-            error_code: ErrorCode::None,
             protocol_type: Some(CONSUMER_PROTOCOL_TYPE.to_owned()),
             protocol_name: Some(protocol.name.clone()),
             assignment: encode_assignment(version, &named(&names(&current), &cluster.image)),
+            ..Default::default()
         })
     });
     let answer = synced
@@ -294,7 +300,11 @@ pub(in crate::group) fn heartbeat(
         .err()
         .unwrap_or_default();
     coordinator.with_modern(&request.group_id, |group, _, _| {
-        group.answer(token, Response::Heartbeat(HeartbeatResponse { error_code }));
+        let response = HeartbeatResponse {
+            error_code,
+            ..Default::default()
+        };
+        group.answer(token, Response::Heartbeat(response));
     });
 }
 
@@ -353,8 +363,8 @@ pub(in crate::group) fn leave(coordinator: &mut GroupCoordinator, token: Token, 
             leave::remove(group, out, cluster, &leaving, trigger);
         }
         let answer = LeaveGroupResponse {
-            error_code: ErrorCode::None,
             members,
+            ..Default::default()
         };
         group.answer(token, Response::LeaveGroup(answer));
     });

@@ -10,6 +10,7 @@ use std::sync::Arc;
 
 use metadata::image::ClusterImage;
 use types::ErrorCode;
+use wire::messages::{JoinGroupResponse, SyncGroupResponse};
 
 use super::classic_member::named;
 use super::group::ConsumerGroup;
@@ -22,13 +23,13 @@ use crate::group::consumer_protocol::{Subscription, decode_assignment, encode_as
 use crate::group::coordinator::GroupCoordinator;
 use crate::group::group::{CONSUMER_PROTOCOL_TYPE, Group, GroupState};
 use crate::group::member::Member;
+use crate::group::message::Response;
 use crate::group::modern::ModernGroup;
 use crate::group::rebalance_history::{Cause, Trigger};
 use crate::group::record::{
     ClassicMember, ConsumerGroupRecord, ConsumerMember, CurrentAssignment, GroupEpoch, GroupKind,
     GroupMetadataValue, MemberMetadata, MemberState, Record, TargetEpoch, TopicPartitions,
 };
-use crate::group::response::{JoinGroupResponse, Response, SyncGroupResponse};
 use crate::group::rules::rebalance;
 use crate::group::timer::Timer;
 

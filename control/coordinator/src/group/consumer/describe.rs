@@ -1,45 +1,32 @@
 //! ConsumerGroupDescribe.
 
 use types::ErrorCode;
+use wire::messages::{DescribedConsumer, DescribedConsumerGroup, NamedTopicPartitions};
 
 use super::group::ConsumerGroup;
 use super::heartbeat::names;
 use super::target::preferred_assignor;
 use crate::Token;
 use crate::group::coordinator::GroupCoordinator;
+use crate::group::message::Response;
 use crate::group::record::{GroupKind, TopicPartitions};
-use crate::group::request::ConsumerGroupDescribeRequest;
-use crate::group::response::{
-    ConsumerGroupDescribeResponse, DescribedConsumer, DescribedConsumerGroup, NamedTopicPartitions, Response,
-};
 
-pub(in crate::group) fn describe(
-    coordinator: &mut GroupCoordinator,
-    token: Token,
-    request: ConsumerGroupDescribeRequest,
-) {
-    let described = match coordinator.modern.get(request.group_id.as_str()) {
+pub(in crate::group) fn describe(coordinator: &mut GroupCoordinator, token: Token, id: &str) {
+    let group = match coordinator.modern.get(id) {
         Some(group) if !group.is_dead && group.state.kind == GroupKind::Consumer => {
             described(coordinator, &group.state)
         }
-        _ => {
-            let id = request.group_id.as_str();
-            let is_other = coordinator.groups.contains_key(id) || coordinator.modern.contains_key(id);
-            DescribedConsumerGroup {
-                error_code: ErrorCode::GroupIdNotFound,
-                error_message: Some(match is_other {
-                    true => format!("Group {} is not a consumer group.", request.group_id),
-                    false => format!("Group {} not found.", request.group_id),
-                }),
-                group_id: request.group_id,
-                ..DescribedConsumerGroup::default()
-            }
+        found => {
+            let message = match found.is_some() || coordinator.groups.contains_key(id) {
+                true => format!("Group {id} is not a consumer group."),
+                false => format!("Group {id} not found."),
+            };
+            DescribedConsumerGroup::refused(id, ErrorCode::GroupIdNotFound, Some(message))
         }
     };
-    let answer = ConsumerGroupDescribeResponse { group: described };
     coordinator
         .out
-        .respond(token, Response::ConsumerGroupDescribe(answer));
+        .respond(token, Response::ConsumerGroupDescribe(group));
 }
 
 pub(in crate::group) fn described(
@@ -78,12 +65,10 @@ pub(in crate::group) fn described(
             subscribed_topic_regex: member.subscribed_topic_regex.as_deref().map(str::to_owned),
             assignment: named(owned),
             target_assignment: named(group.target(id).clone()),
-            is_classic: member.classic.is_some(),
+            member_type: i8::from(member.classic.is_none()),
         }
     });
     DescribedConsumerGroup {
-        error_code: ErrorCode::None,
-        error_message: None,
         group_id: group.id().to_string(),
         group_state: group.state().name().to_owned(),
         group_epoch: group.epoch.epoch,
@@ -92,5 +77,6 @@ pub(in crate::group) fn described(
             .name()
             .to_owned(),
         members: members.collect(),
+        ..Default::default()
     }
 }

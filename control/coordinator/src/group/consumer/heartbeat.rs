@@ -3,6 +3,8 @@
 use std::sync::Arc;
 
 use types::ErrorCode;
+use uuid::Uuid;
+use wire::messages::{ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse};
 
 use super::assignor::Assignor;
 use super::group::LEFT_FOR_A_WHILE;
@@ -11,15 +13,15 @@ use super::subscription::topic_ids;
 use super::target;
 use super::{conversion, leave, pattern};
 use crate::group::cluster::Cluster;
+use crate::group::config::ConsumerGroupSettings;
 use crate::group::coordinator::GroupCoordinator;
+use crate::group::message::Response;
 use crate::group::modern::ModernGroup;
 use crate::group::outbox::Outbox;
 use crate::group::rebalance_history::{Cause, Trigger};
 use crate::group::record::{
     ConsumerGroupRecord, ConsumerMember, CurrentAssignment, GroupKind, MemberState, TopicPartitions,
 };
-use crate::group::request::{ConsumerGroupHeartbeatRequest, ConsumerGroupSettings};
-use crate::group::response::{ConsumerGroupHeartbeatResponse, Response};
 use crate::group::timer::Timer;
 use crate::{NamePattern, Now, RequestContext, Token};
 
@@ -51,14 +53,24 @@ pub(in crate::group) fn refuse<T>(code: ErrorCode, message: impl Into<String>) -
     })
 }
 
+/// The fields that the heartbeats of consumer groups and of streams groups have in common.
+pub(in crate::group) struct HeartbeatSender<'a> {
+    pub(in crate::group) member_id: &'a str,
+    pub(in crate::group) member_epoch: i32,
+    pub(in crate::group) instance_id: Option<&'a str>,
+    /// The partitions or tasks that the client has. `None`: unchanged.
+    pub(in crate::group) owned: Option<TopicPartitions>,
+}
+
 pub(in crate::group) fn heartbeat(
     coordinator: &mut GroupCoordinator,
     token: Token,
     context: &RequestContext,
-    request: ConsumerGroupHeartbeatRequest,
+    mut request: ConsumerGroupHeartbeatRequest,
+    settings: &ConsumerGroupSettings,
+    member_uuid: Uuid,
 ) {
-    let group_id = request.group_id.clone();
-    let response = match answer(coordinator, context, request) {
+    let response = match answer(coordinator, context, &mut request, settings, member_uuid) {
         Ok(response) => response,
         Err(refusal) => {
             let refused = ConsumerGroupHeartbeatResponse::refused(refusal.code, Some(refusal.message));
@@ -67,7 +79,7 @@ pub(in crate::group) fn heartbeat(
                 .respond(token, Response::ConsumerGroupHeartbeat(refused));
         }
     };
-    coordinator.with_modern(&group_id, |group, _, _| {
+    coordinator.with_modern(&request.group_id, |group, _, _| {
         group.answer(token, Response::ConsumerGroupHeartbeat(response));
     });
 }
@@ -75,33 +87,43 @@ pub(in crate::group) fn heartbeat(
 fn answer(
     coordinator: &mut GroupCoordinator,
     context: &RequestContext,
-    mut request: ConsumerGroupHeartbeatRequest,
+    request: &mut ConsumerGroupHeartbeatRequest,
+    settings: &ConsumerGroupSettings,
+    member_uuid: Uuid,
 ) -> Result<ConsumerGroupHeartbeatResponse, Refusal> {
     check(
-        &request,
+        request,
         context.api_version,
         &coordinator.out.config.consumer_assignors,
     )?;
     if request.member_id.is_empty() {
-        request.member_id = request.member_uuid.to_string();
+        request.member_id = member_uuid.to_string();
     }
     if request.member_epoch == JOINS {
         conversion::open_for_join(coordinator, &request.group_id)?;
     }
-    let group_id = request.group_id.clone();
-    let answered = coordinator.with_modern(&group_id, |group, out, cluster| {
+    let group_id = &request.group_id;
+    let by_topic = |(topic, partitions): &(Uuid, Vec<i32>)| (*topic, partitions.iter().copied().collect());
+    let owned = request.topic_partitions.as_ref();
+    let sender = HeartbeatSender {
+        member_id: &request.member_id,
+        member_epoch: request.member_epoch,
+        instance_id: request.instance_id.as_deref(),
+        owned: owned.map(|topics| topics.iter().map(by_topic).collect()),
+    };
+    let answered = coordinator.with_modern(group_id, |group, out, cluster| {
         if group.state.kind != GroupKind::Consumer {
             return refuse(
                 ErrorCode::GroupIdNotFound,
-                format!("Group {} is not a consumer group.", request.group_id),
+                format!("Group {group_id} is not a consumer group."),
             );
         }
         if group.is_dead {
             return refuse(ErrorCode::CoordinatorNotAvailable, "The group is being deleted.");
         }
         match request.member_epoch {
-            LEAVES | LEFT_FOR_A_WHILE => leave::leave(group, out, cluster, &request),
-            _ => advance(group, out, cluster, context, &request),
+            LEAVES | LEFT_FOR_A_WHILE => leave::leave(group, out, cluster, &sender),
+            _ => advance(group, out, cluster, context, request, settings, &sender),
         }
     });
     answered.unwrap_or_else(|| refuse(ErrorCode::GroupIdNotFound, format!("Group {group_id} not found.")))
@@ -177,8 +199,10 @@ fn advance(
     cluster: &Cluster,
     context: &RequestContext,
     request: &ConsumerGroupHeartbeatRequest,
+    settings: &ConsumerGroupSettings,
+    sender: &HeartbeatSender<'_>,
 ) -> Result<ConsumerGroupHeartbeatResponse, Refusal> {
-    let id = admit(group, out, request)?;
+    let id = admit(group, out, sender)?;
     let former = group.state.member(&id).map(|(_, member)| member.clone());
     let before = former.clone().unwrap_or_default();
     let member = updated(&before, context, request);
@@ -196,7 +220,6 @@ fn advance(
         Some(_) => Some(Cause::TopicsChanged),
     };
     let trigger = cause.map(|cause| Trigger::by_assigned(&group.state, &id, cause, None));
-    let settings = &request.settings;
     let interval_ms = i64::from(settings.assignment_interval_ms);
     target::follow_changes(group, out.now, &cluster.image, trigger);
     target::compute_if_due(
@@ -207,8 +230,7 @@ fn advance(
         interval_ms,
     );
 
-    let owned = request.topic_partitions.as_ref();
-    let (current, next) = reconcile(group, out, cluster, &id, owned)?;
+    let (current, next) = reconcile(group, out, cluster, &id, sender.owned.as_ref())?;
     out.start_session(group.state.id(), &id, i64::from(settings.session_timeout_ms));
     // The client repeats all fields after an error, because it does not know what has arrived.
     let is_full = request.rebalance_timeout_ms != UNCHANGED
@@ -216,12 +238,11 @@ fn advance(
         && request.topic_partitions.is_some();
     let has_news = request.member_epoch == JOINS || is_full || names(&next) != names(&current);
     Ok(ConsumerGroupHeartbeatResponse {
-        error_code: ErrorCode::None,
-        error_message: None,
         member_id: Some(id.to_string()),
         member_epoch: next.epoch,
-        heartbeat_interval_ms: heartbeat_interval_ms(group, &next, settings, out.now),
+        heartbeat_interval_ms: heartbeat_interval_ms(group, &next, settings.heartbeat_interval_ms, out.now),
         assignment: has_news.then(|| names(&next)),
+        ..Default::default()
     })
 }
 
@@ -282,27 +303,28 @@ pub(in crate::group) fn reconcile(
 pub(in crate::group) fn admit(
     group: &mut ModernGroup,
     out: &mut Outbox,
-    request: &ConsumerGroupHeartbeatRequest,
+    sender: &HeartbeatSender<'_>,
 ) -> Result<Arc<str>, Refusal> {
-    let joins = request.member_epoch == JOINS;
-    let unknown = || {
+    let joins = sender.member_epoch == JOINS;
+    let unknown = |group: &ModernGroup| {
         refuse(
             ErrorCode::UnknownMemberId,
             format!(
                 "Member {} is not a member of group {}.",
-                request.member_id, request.group_id
+                sender.member_id,
+                group.state.id()
             ),
         )
     };
-    if let Some(instance_id) = &request.instance_id {
+    if let Some(instance_id) = sender.instance_id {
         match group.state.static_member(instance_id).cloned() {
-            Some(holder) if *holder == *request.member_id => {}
+            Some(holder) if *holder == *sender.member_id => {}
             Some(_) if !joins => {
                 return refuse(
                     ErrorCode::FencedInstanceId,
                     format!(
                         "Static member {} with instance id {instance_id} was fenced by another member.",
-                        request.member_id
+                        sender.member_id
                     ),
                 );
             }
@@ -317,21 +339,21 @@ pub(in crate::group) fn admit(
                     format!(
                         "Static member {} with instance id {instance_id} cannot join the group because the \
                              instance id is owned by member {holder}.",
-                        request.member_id
+                        sender.member_id
                     ),
                 );
             }
-            Some(holder) => return Ok(leave::replace(group, out, &holder, &request.member_id)),
-            None if !joins => return unknown(),
+            Some(holder) => return Ok(leave::replace(group, out, &holder, sender.member_id)),
+            None if !joins => return unknown(group),
             None => {}
         }
     }
-    if let Some((id, _)) = group.state.member(&request.member_id) {
-        check_epoch(&group.state.current(id), request)?;
+    if let Some((id, _)) = group.state.member(sender.member_id) {
+        check_epoch(&group.state.current(id), sender)?;
         return Ok(id.clone());
     }
     if !joins {
-        return unknown();
+        return unknown(group);
     }
     let max_size = match group.state.kind {
         GroupKind::Streams => out.config.streams_max_size,
@@ -343,7 +365,7 @@ pub(in crate::group) fn admit(
             format!("The group has reached its maximum capacity of {max_size} members."),
         );
     }
-    Ok(request.member_id.as_str().into())
+    Ok(sender.member_id.into())
 }
 
 fn is_classic(group: &ModernGroup, id: &str) -> bool {
@@ -352,9 +374,9 @@ fn is_classic(group: &ModernGroup, id: &str) -> bool {
 }
 
 /// Accepts the epoch before the current one if the client cannot know the current one, because a response was lost.
-fn check_epoch(current: &CurrentAssignment, request: &ConsumerGroupHeartbeatRequest) -> Result<(), Refusal> {
-    let owned = request.topic_partitions.as_ref();
-    let given = request.member_epoch;
+fn check_epoch(current: &CurrentAssignment, sender: &HeartbeatSender<'_>) -> Result<(), Refusal> {
+    let owned = sender.owned.as_ref();
+    let given = sender.member_epoch;
     let is_accepted = given == JOINS
         || given == current.epoch
         || given == current.previous_epoch && owned.is_some_and(|owned| is_within(owned, current));
@@ -419,17 +441,15 @@ fn updated(
 pub(in crate::group) fn heartbeat_interval_ms(
     group: &ModernGroup,
     next: &CurrentAssignment,
-    settings: &ConsumerGroupSettings,
+    longest_ms: i32,
     now: Now,
 ) -> i32 {
     let is_waiting = next.state == MemberState::UnreleasedPartitions
         || next.state == MemberState::Stable && next.epoch != group.state.epoch.epoch;
     if !is_waiting {
-        return settings.heartbeat_interval_ms;
+        return longest_ms;
     }
     let waited_ms = now.wall.0.saturating_sub(group.state.target_epoch.computed_at.0);
     let interval_ms = (waited_ms / 2).max(WAITING_HEARTBEAT_MIN_MS);
-    i32::try_from(interval_ms).map_or(settings.heartbeat_interval_ms, |ms| {
-        ms.min(settings.heartbeat_interval_ms)
-    })
+    i32::try_from(interval_ms).map_or(longest_ms, |ms| ms.min(longest_ms))
 }

@@ -3,9 +3,10 @@
 use std::sync::Arc;
 
 use types::ErrorCode;
+use wire::messages::ConsumerGroupHeartbeatResponse;
 
 use super::group::LEFT_FOR_A_WHILE;
-use super::heartbeat::{LEAVES, Refusal, refuse};
+use super::heartbeat::{HeartbeatSender, LEAVES, Refusal, refuse};
 use super::pattern;
 use super::target;
 use crate::group::cluster::Cluster;
@@ -15,18 +16,16 @@ use crate::group::rebalance_history::{Cause, Trigger};
 use crate::group::record::{
     AssignedPartitions, ConsumerGroupRecord, CurrentAssignment, MemberState, TargetEpoch,
 };
-use crate::group::request::ConsumerGroupHeartbeatRequest;
-use crate::group::response::ConsumerGroupHeartbeatResponse;
 use crate::group::timer::Timer;
 
 pub(in crate::group) fn leave(
     group: &mut ModernGroup,
     out: &mut Outbox,
     cluster: &Cluster,
-    request: &ConsumerGroupHeartbeatRequest,
+    sender: &HeartbeatSender<'_>,
 ) -> Result<ConsumerGroupHeartbeatResponse, Refusal> {
-    let id = find(group, &request.member_id, request.instance_id.as_deref())?;
-    if request.member_epoch == LEAVES {
+    let id = find(group, sender.member_id, sender.instance_id)?;
+    if sender.member_epoch == LEAVES {
         let trigger = Trigger::by_assigned(&group.state, &id, Cause::MemberLeft, None);
         remove(group, out, cluster, std::slice::from_ref(&id), trigger);
     } else {
@@ -49,7 +48,7 @@ pub(in crate::group) fn leave(
     }
     Ok(ConsumerGroupHeartbeatResponse {
         member_id: Some(id.to_string()),
-        member_epoch: request.member_epoch,
+        member_epoch: sender.member_epoch,
         ..ConsumerGroupHeartbeatResponse::default()
     })
 }

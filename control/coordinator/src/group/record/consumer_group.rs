@@ -4,11 +4,11 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use types::Timestamp;
+use wire::messages::JoinGroupProtocol;
 
 use super::partitions::{self, AssignedPartitions, AssignedTopic, TopicPartitions};
 use super::share_group::SharePartitions;
 use super::{StreamsMember, Topology};
-use crate::group::request::JoinGroupProtocol;
 
 /// Groups whose members the coordinator assigns.
 #[derive(Copy, Clone, Debug, PartialEq, Eq)]

@@ -1,9 +1,9 @@
 use super::*;
-use crate::group::request::JoinGroupProtocol;
 use crate::group::streams::task::{self, Role};
 use bytes::Bytes;
 use types::{LeaderEpoch, Offset, Timestamp};
 use uuid::Uuid;
+use wire::messages::{CopartitionGroup, JoinGroupProtocol, StreamsTopic, Subtopology, Topology};
 
 /// Written by the generated record classes of Kafka 4.3.1, one `name hex` per line. Add goldens, never edit
 /// them.

@@ -2,13 +2,13 @@
 
 use crate::group::coordinator::GroupCoordinator;
 use crate::group::group::{CONSUMER_PROTOCOL_TYPE, Group, GroupState};
+use crate::group::message::Response;
 use crate::group::record::GroupKind;
-use crate::group::request::{DescribeGroupsRequest, ListGroupsRequest};
-use crate::group::response::{
-    DescribeGroupsResponse, DescribedGroup, DescribedGroupMember, ListGroupsResponse, ListedGroup, Response,
-};
 use crate::{RequestContext, Token};
 use types::ErrorCode;
+use wire::messages::{
+    DescribedGroup, DescribedGroupMember, ListGroupsRequest, ListGroupsResponse, ListedGroup,
+};
 
 /// First version that gets an error for an unknown group (KIP-1043). Older versions get a group in state
 /// `Dead`.
@@ -23,16 +23,13 @@ pub(in crate::group) fn describe(
     coordinator: &mut GroupCoordinator,
     token: Token,
     context: &RequestContext,
-    request: DescribeGroupsRequest,
+    group_id: String,
 ) {
-    let describe = |id: String| match coordinator.groups.get(id.as_str()) {
+    let group = match coordinator.groups.get(group_id.as_str()) {
         Some(group) => described(group),
-        None => absent(id, context.api_version),
+        None => absent(group_id, context.api_version),
     };
-    let groups = request.groups.into_iter().map(describe).collect();
-    coordinator
-        .out
-        .respond(token, Response::DescribeGroups(DescribeGroupsResponse { groups }));
+    coordinator.out.respond(token, Response::DescribeGroup(group));
 }
 
 fn absent(group_id: String, api_version: i16) -> DescribedGroup {
@@ -57,8 +54,6 @@ fn described(group: &Group) -> DescribedGroup {
         .as_deref()
         .filter(|_| group.state() == GroupState::Stable);
     DescribedGroup {
-        error_code: ErrorCode::None,
-        error_message: None,
         group_id: group.id.to_string(),
         group_state: group.state().name().to_owned(),
         protocol_type: group.protocol_type.clone().unwrap_or_default(),
@@ -78,6 +73,7 @@ fn described(group: &Group) -> DescribedGroup {
                 member_assignment: member.assignment.clone(),
             })
             .collect(),
+        ..DescribedGroup::default()
     }
 }
 
@@ -110,11 +106,9 @@ pub(in crate::group) fn list(coordinator: &mut GroupCoordinator, token: Token, r
         .filter(|group| names(&request.states_filter, &group.group_state))
         .filter(|group| names(&request.types_filter, &group.group_type))
         .collect();
-    coordinator.out.respond(
-        token,
-        Response::ListGroups(ListGroupsResponse {
-            error_code: ErrorCode::None,
-            groups,
-        }),
-    );
+    let listed = ListGroupsResponse {
+        groups,
+        ..Default::default()
+    };
+    coordinator.out.respond(token, Response::ListGroups(listed));
 }

@@ -1,18 +1,19 @@
 //! OffsetCommit and TxnOffsetCommit: checks the member, and writes its offsets to the log.
 
 use types::{ErrorCode, Timestamp};
+use wire::messages::{
+    OffsetCommitPartition, OffsetCommitRequest, OffsetCommitTopic, OffsetCommitTopicResponse, PartitionError,
+    TxnOffsetCommitRequest,
+};
 
 use crate::group::appends::NextStep;
 use crate::group::consumer::offsets::{self, MayCommit};
 use crate::group::coordinator::GroupCoordinator;
 use crate::group::group::{Group, GroupState};
+use crate::group::message::Response;
 use crate::group::outbox::Outbox;
 use crate::group::record::{OffsetCommitKey, OffsetCommitValue, Record};
 use crate::group::refuse;
-use crate::group::request::{
-    OffsetCommitPartition, OffsetCommitRequest, OffsetCommitTopic, TxnOffsetCommitRequest,
-};
-use crate::group::response::{OffsetCommitResponse, OffsetCommitResponseTopic, PartitionError, Response};
 use crate::{RequestContext, Token};
 
 use super::heartbeat::renew_session;
@@ -50,7 +51,7 @@ pub(in crate::group) fn commit(
     request: OffsetCommitRequest,
 ) {
     let committer = Committer {
-        generation_id: request.generation_id,
+        generation_id: request.generation_id_or_member_epoch,
         member_id: &request.member_id,
         group_instance_id: request.group_instance_id.as_deref(),
         api_version: context.api_version,
@@ -113,7 +114,7 @@ pub(in crate::group) fn commit_in_transaction(
         code => code,
     };
     let committer = Committer {
-        generation_id: request.generation_id,
+        generation_id: request.generation_id_or_member_epoch,
         member_id: &request.member_id,
         group_instance_id: request.group_instance_id.as_deref(),
         api_version: context.api_version,
@@ -135,7 +136,7 @@ pub(in crate::group) fn commit_in_transaction(
     let producer = (request.producer_id, request.producer_epoch);
     let (records, mut answer) =
         records_for(coordinator, &request.group_id, request.topics, None, &may_commit);
-    for partition in answer.topics.iter_mut().flat_map(|topic| &mut topic.partitions) {
+    for partition in answer.iter_mut().flat_map(|topic| &mut topic.partitions) {
         partition.error_code = for_producer(partition.error_code);
     }
     append_or_answer(
@@ -211,15 +212,13 @@ fn records_for(
     topics: Vec<OffsetCommitTopic>,
     expire_timestamp: Option<Timestamp>,
     may_commit: &MayCommit,
-) -> (Vec<Record>, OffsetCommitResponse) {
+) -> (Vec<Record>, Vec<OffsetCommitTopicResponse>) {
     let mut records = Vec::new();
-    let mut answer = OffsetCommitResponse {
-        topics: Vec::with_capacity(topics.len()),
-    };
+    let mut answer = Vec::with_capacity(topics.len());
     for topic in topics {
-        let topic_id = topic
-            .topic_id
-            .or_else(|| coordinator.cluster.image.topic_id(&topic.name));
+        // The id is stored with the offset, so that a topic that is created again does not inherit it.
+        let given_id = Some(topic.topic_id).filter(|id| !id.is_nil());
+        let topic_id = given_id.or_else(|| coordinator.cluster.image.topic_id(&topic.name));
         let mut partitions = Vec::with_capacity(topic.partitions.len());
         for partition in topic.partitions {
             let partition_index = partition.partition_index;
@@ -240,7 +239,7 @@ fn records_for(
                         metadata: partition.committed_metadata.unwrap_or_default(),
                         commit_timestamp: coordinator.out.now.wall,
                         expire_timestamp,
-                        topic_id: topic.topic_id,
+                        topic_id: given_id,
                     }),
                 });
                 ErrorCode::None
@@ -250,7 +249,7 @@ fn records_for(
                 error_code,
             });
         }
-        answer.topics.push(OffsetCommitResponseTopic {
+        answer.push(OffsetCommitTopicResponse {
             name: topic.name,
             topic_id: topic.topic_id,
             partitions,

@@ -6,50 +6,41 @@ use crate::Token;
 use crate::group::appends::NextStep;
 use crate::group::coordinator::GroupCoordinator;
 use crate::group::group::{Group, GroupState};
+use crate::group::message::Response;
 use crate::group::modern::ModernGroup;
 use crate::group::record::{OffsetCommitKey, Record};
-use crate::group::request::{DeleteGroupsRequest, OffsetDeleteRequest};
-use crate::group::response::{
-    DeletableGroupResult, DeleteGroupsResponse, OffsetDeleteResponse, OffsetDeleteResponseTopic,
-    PartitionError, Response,
-};
 use types::ErrorCode;
+use wire::messages::{
+    DeletableGroupResult, OffsetDeleteRequest, OffsetDeleteResponse, OffsetDeleteTopicResponse,
+    PartitionError,
+};
 
 /// Tombstones per append, if no client waits for them. A guess that fits every batch limit: about half a
 /// megabyte.
 pub(in crate::group) const TOMBSTONES_PER_APPEND: usize = 4_096;
 
-pub(in crate::group) fn groups(
-    coordinator: &mut GroupCoordinator,
-    token: Token,
-    request: DeleteGroupsRequest,
-) {
+pub(in crate::group) fn group(coordinator: &mut GroupCoordinator, token: Token, group_id: String) {
     let mut records = Vec::new();
-    let mut results = Vec::with_capacity(request.groups_names.len());
-    for group_id in request.groups_names {
-        let outcome = match coordinator.modern.get(group_id.as_str()) {
-            Some(group) => modern_deletable(group),
-            None => deletable(coordinator.groups.get(group_id.as_str())),
-        };
-        if outcome.is_ok() {
-            let before = records.len();
-            push_group_tombstones(coordinator, &group_id, &mut records);
-            coordinator.out.counters.offset_deletions += (records.len() - before).saturating_sub(1) as u64;
-        }
-        let error_code = outcome.err().unwrap_or_default();
-        let error_message = match error_code {
-            ErrorCode::GroupIdNotFound => Some(format!("Group {group_id} not found.")),
-            ErrorCode::NonEmptyGroup => Some(format!("Group {group_id} is not empty.")),
-            _ => None,
-        };
-        results.push(DeletableGroupResult {
-            group_id,
-            error_code,
-            error_message,
-        });
+    let outcome = match coordinator.modern.get(group_id.as_str()) {
+        Some(group) => modern_deletable(group),
+        None => deletable(coordinator.groups.get(group_id.as_str())),
+    };
+    if outcome.is_ok() {
+        push_group_tombstones(coordinator, &group_id, &mut records);
+        coordinator.out.counters.offset_deletions += records.len().saturating_sub(1) as u64;
     }
-    let response = Response::DeleteGroups(DeleteGroupsResponse { results });
-    append_or_answer(coordinator, token, records, response);
+    let error_code = outcome.err().unwrap_or_default();
+    let error_message = match error_code {
+        ErrorCode::GroupIdNotFound => Some(format!("Group {group_id} not found.")),
+        ErrorCode::NonEmptyGroup => Some(format!("Group {group_id} is not empty.")),
+        _ => None,
+    };
+    let result = DeletableGroupResult {
+        group_id,
+        error_code,
+        error_message,
+    };
+    append_or_answer(coordinator, token, records, Response::DeleteGroup(result));
 }
 
 fn deletable(group: Option<&Group>) -> Result<(), ErrorCode> {
@@ -130,24 +121,12 @@ pub(in crate::group) fn offsets(
         }
         (None, Some(group)) => match offsets_deletable(group) {
             Ok(()) => delete_offsets(coordinator, &|topic| group.is_subscribed_to(topic), request),
-            Err(code) => (
-                Vec::new(),
-                OffsetDeleteResponse {
-                    error_code: code,
-                    topics: Vec::new(),
-                },
-            ),
+            Err(code) => (Vec::new(), OffsetDeleteResponse::refused(code)),
         },
-        (None, None) => {
-            let error_code = ErrorCode::GroupIdNotFound;
-            (
-                Vec::new(),
-                OffsetDeleteResponse {
-                    error_code,
-                    topics: Vec::new(),
-                },
-            )
-        }
+        (None, None) => (
+            Vec::new(),
+            OffsetDeleteResponse::refused(ErrorCode::GroupIdNotFound),
+        ),
     };
     coordinator.out.counters.offset_deletions += records.len() as u64;
     append_or_answer(coordinator, token, records, Response::OffsetDelete(answer));
@@ -207,7 +186,7 @@ fn delete_offsets(
                 error_code,
             })
             .collect();
-        topics.push(OffsetDeleteResponseTopic {
+        topics.push(OffsetDeleteTopicResponse {
             name: topic.name,
             partitions,
         });
@@ -216,13 +195,11 @@ fn delete_offsets(
         .into_iter()
         .map(|(topic, p)| offset_tombstone(&request.group_id, &topic, p))
         .collect();
-    (
-        records,
-        OffsetDeleteResponse {
-            error_code: ErrorCode::None,
-            topics,
-        },
-    )
+    let answer = OffsetDeleteResponse {
+        topics,
+        ..Default::default()
+    };
+    (records, answer)
 }
 
 /// Deletes the offsets of all groups for deleted topics.

@@ -5,11 +5,11 @@ use std::sync::Arc;
 use crate::Token;
 use crate::group::coordinator::GroupCoordinator;
 use crate::group::group::{Group, GroupState};
+use crate::group::message::Response;
 use crate::group::outbox::Outbox;
 use crate::group::rebalance_history::{Cause, Trigger};
-use crate::group::request::HeartbeatRequest;
-use crate::group::response::{HeartbeatResponse, Response};
 use types::ErrorCode;
+use wire::messages::{HeartbeatRequest, HeartbeatResponse};
 
 use super::rebalance;
 
@@ -24,9 +24,11 @@ pub(in crate::group) fn heartbeat(
             .err()
             .unwrap_or_default(),
     };
-    coordinator
-        .out
-        .respond(token, Response::Heartbeat(HeartbeatResponse { error_code }));
+    let response = HeartbeatResponse {
+        error_code,
+        ..Default::default()
+    };
+    coordinator.out.respond(token, Response::Heartbeat(response));
 }
 
 fn answer(group: &Group, out: &mut Outbox, request: &HeartbeatRequest) -> Result<(), ErrorCode> {

@@ -4,20 +4,21 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use uuid::Uuid;
 
 use crate::group::appends::{NextStep, StaticReplacement};
 use crate::group::coordinator::GroupCoordinator;
 use crate::group::group::{Group, GroupState};
 use crate::group::member::{Member, distinct};
+use crate::group::message::Response;
 use crate::group::outbox::Outbox;
 use crate::group::outcome::Outcome;
 use crate::group::rebalance_history::{Cause, Trigger};
 use crate::group::record::Record;
-use crate::group::request::{JoinGroupProtocol, JoinGroupRequest};
-use crate::group::response::{JoinGroupResponse, Response, SyncGroupResponse};
 use crate::group::subscription::add_subscribed_topics;
 use crate::{RequestContext, Token};
 use types::ErrorCode;
+use wire::messages::{JoinGroupProtocol, JoinGroupRequest, JoinGroupResponse, SyncGroupResponse};
 use wire::prefix;
 
 use super::rebalance::{self, ToLeader};
@@ -50,13 +51,11 @@ pub(in crate::group) fn join(
     token: Token,
     context: &RequestContext,
     mut request: JoinGroupRequest,
+    member_uuid: Uuid,
 ) {
-    if let Err(code) = keep_protocols(&mut request) {
+    if let Err(code) = normalize(context, &mut request) {
         let answer = JoinGroupResponse::refused(&request.member_id, code);
         return coordinator.out.respond(token, Response::JoinGroup(answer));
-    }
-    if context.api_version == 0 {
-        request.rebalance_timeout_ms = request.session_timeout_ms;
     }
     let config = &coordinator.out.config;
     if !(config.min_session_timeout_ms..=config.max_session_timeout_ms).contains(&request.session_timeout_ms)
@@ -76,15 +75,22 @@ pub(in crate::group) fn join(
         .groups
         .entry(id.clone())
         .or_insert_with(|| Group::new(id, now));
-    if let Err(refused) = admit(group, &mut coordinator.out, token, context, request) {
+    if let Err(refused) = admit(group, &mut coordinator.out, token, context, request, member_uuid) {
         let answer = JoinGroupResponse::refused(&refused.member_id, refused.error_code);
         coordinator.out.respond(token, Response::JoinGroup(answer));
     }
     coordinator.remove_if_unused(&group_id);
 }
 
-/// Makes the protocols fit to be kept as long as the member.
-pub(in crate::group) fn keep_protocols(request: &mut JoinGroupRequest) -> Result<(), ErrorCode> {
+/// Makes the timeouts and protocols fit to be kept as long as the member.
+pub(in crate::group) fn normalize(
+    context: &RequestContext,
+    request: &mut JoinGroupRequest,
+) -> Result<(), ErrorCode> {
+    // Version 0 has one field for both timeouts.
+    if context.api_version == 0 {
+        request.rebalance_timeout_ms = request.session_timeout_ms;
+    }
     let bytes = request.protocols.iter().map(|p| p.name.len() + p.metadata.len());
     if bytes.sum::<usize>() > PROTOCOL_BYTES_MAX {
         return Err(ErrorCode::InvalidRequest);
@@ -116,6 +122,7 @@ fn admit(
     token: Token,
     context: &RequestContext,
     request: JoinGroupRequest,
+    member_uuid: Uuid,
 ) -> Result<(), Refused> {
     if !has_room_for(group, out, &request.member_id) {
         if let Some(id) = group.member_key(&request.member_id) {
@@ -132,7 +139,7 @@ fn admit(
         return Err(refused(&request.member_id, ErrorCode::InconsistentGroupProtocol));
     }
     if request.member_id.is_empty() {
-        join_without_member_id(group, out, token, context, request)
+        join_without_member_id(group, out, token, context, request, member_uuid)
     } else {
         join_with_member_id(group, out, token, context, request)
     }
@@ -161,8 +168,9 @@ fn join_without_member_id(
     token: Token,
     context: &RequestContext,
     request: JoinGroupRequest,
+    member_uuid: Uuid,
 ) -> Result<(), Refused> {
-    let new_member_id = new_member_id(context, &request);
+    let new_member_id = new_member_id(context, &request, member_uuid);
     if let Some(instance_id) = &request.group_instance_id {
         match group.static_member_id(instance_id).cloned() {
             Some(old) => replace_static_member(group, out, token, context, request, old, new_member_id),
@@ -185,10 +193,14 @@ fn join_without_member_id(
     Err(answer)
 }
 
-pub(in crate::group) fn new_member_id(context: &RequestContext, request: &JoinGroupRequest) -> Arc<str> {
+pub(in crate::group) fn new_member_id(
+    context: &RequestContext,
+    request: &JoinGroupRequest,
+    uuid: Uuid,
+) -> Arc<str> {
     let name = request.group_instance_id.as_deref().unwrap_or(&context.client_id);
     let name = prefix(name, CLIENT_ID_BYTES_IN_MEMBER_ID);
-    format!("{name}-{}", request.member_uuid).into()
+    format!("{name}-{uuid}").into()
 }
 
 fn join_with_member_id(

@@ -5,17 +5,23 @@ use std::sync::Arc;
 use crate::Token;
 use crate::group::coordinator::GroupCoordinator;
 use crate::group::group::{Group, GroupState};
+use crate::group::message::Response;
 use crate::group::outbox::Outbox;
 use crate::group::rebalance_history::{Cause, Trigger};
-use crate::group::request::{LeaveGroupRequest, MemberIdentity};
-use crate::group::response::{LeaveGroupResponse, LeaveGroupResponseMember, Response};
 use types::ErrorCode;
+use wire::messages::{LeaveGroupRequest, LeaveGroupResponse, LeaveGroupResponseMember, MemberIdentity};
 
 use super::rebalance;
 
 pub(in crate::group) fn leave(coordinator: &mut GroupCoordinator, token: Token, request: LeaveGroupRequest) {
     let out = &mut coordinator.out;
-    let respond = |error_code, members| Response::LeaveGroup(LeaveGroupResponse { error_code, members });
+    let respond = |error_code, members| {
+        Response::LeaveGroup(LeaveGroupResponse {
+            error_code,
+            members,
+            ..Default::default()
+        })
+    };
     let Some(group) = coordinator.groups.get_mut(request.group_id.as_str()) else {
         let members = request
             .members

@@ -8,9 +8,9 @@ use crate::group::group::{Group, GroupState};
 use crate::group::outbox::Outbox;
 use crate::group::rebalance_history::{Cause, RebalanceEnd, Trigger};
 use crate::group::record::Record;
-use crate::group::response::{JoinGroupResponse, JoinGroupResponseMember, SyncGroupResponse};
 use crate::group::timer::Timer;
 use types::ErrorCode;
+use wire::messages::{JoinGroupResponse, JoinGroupResponseMember, SyncGroupResponse};
 
 /// Starts a rebalance. If one is in progress, completes its join phase if all members have joined.
 pub(in crate::group) fn prepare_or_complete_join(
@@ -234,18 +234,17 @@ pub(in crate::group) fn sync_timed_out(group: &mut Group, out: &mut Outbox) {
 pub(in crate::group) fn join_response(group: &Group, member_id: &str, to: ToLeader) -> JoinGroupResponse {
     let wants_members = to == ToLeader::Members && group.is_leader(member_id);
     JoinGroupResponse {
-        error_code: ErrorCode::None,
         generation_id: group.generation,
         protocol_type: group.protocol_type.clone(),
         protocol_name: group.protocol_name.clone(),
         leader: group.leader().map(|l| l.to_string()).unwrap_or_default(),
-        skip_assignment: false,
         member_id: member_id.to_owned(),
         members: if wants_members {
             members_with_metadata(group)
         } else {
             Vec::new()
         },
+        ..Default::default()
     }
 }
 

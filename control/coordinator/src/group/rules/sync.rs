@@ -9,13 +9,13 @@ use crate::Token;
 use crate::group::appends::NextStep;
 use crate::group::coordinator::GroupCoordinator;
 use crate::group::group::{Group, GroupState};
+use crate::group::message::Response;
 use crate::group::outbox::Outbox;
 use crate::group::rebalance_history::{Cause, RebalanceEnd, Trigger};
 use crate::group::record::Record;
-use crate::group::request::SyncGroupRequest;
-use crate::group::response::{Response, SyncGroupResponse};
 use crate::group::timer::Timer;
 use types::ErrorCode;
+use wire::messages::{SyncGroupRequest, SyncGroupResponse};
 
 use super::rebalance;
 
@@ -153,12 +153,12 @@ fn is_awaited(group: &mut Group, generation: i32) -> bool {
 
 fn current_assignment(group: &Group, member_id: &str) -> SyncGroupResponse {
     SyncGroupResponse {
-        error_code: ErrorCode::None,
         protocol_type: group.protocol_type.clone(),
         protocol_name: group.protocol_name.clone(),
         assignment: group
             .member(member_id)
             .map(|m| m.assignment.clone())
             .unwrap_or_default(),
+        ..Default::default()
     }
 }

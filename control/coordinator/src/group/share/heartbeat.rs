@@ -4,35 +4,36 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use types::ErrorCode;
+use wire::messages::{ConsumerGroupHeartbeatResponse, ShareGroupHeartbeatRequest};
 
 use super::assignor;
 use crate::group::cluster::Cluster;
+use crate::group::config::ConsumerGroupSettings;
 use crate::group::consumer::group::ConsumerGroup;
 use crate::group::consumer::heartbeat::{JOINS, LEAVES, Refusal, names, refuse};
 use crate::group::consumer::leave;
 use crate::group::consumer::subscription::{partition_count, topic_ids};
 use crate::group::consumer::target;
 use crate::group::coordinator::GroupCoordinator;
+use crate::group::message::Response;
 use crate::group::modern::ModernGroup;
 use crate::group::outbox::Outbox;
 use crate::group::rebalance_history::{Cause, Trigger};
 use crate::group::record::{
     AssignedPartitions, ConsumerGroupRecord, ConsumerMember, CurrentAssignment, GroupKind, MemberState,
 };
-use crate::group::request::ShareGroupHeartbeatRequest;
-use crate::group::response::{ConsumerGroupHeartbeatResponse, Response};
 use crate::{RequestContext, Token};
 
 pub(in crate::group) fn heartbeat(
     coordinator: &mut GroupCoordinator,
     token: Token,
     context: &RequestContext,
-    request: ShareGroupHeartbeatRequest,
+    request: &ShareGroupHeartbeatRequest,
+    settings: &ConsumerGroupSettings,
 ) {
-    let group_id = request.group_id.clone();
-    match answer(coordinator, context, &request) {
+    match answer(coordinator, context, request, settings) {
         Ok(response) => {
-            coordinator.with_modern(&group_id, |group, _, _| {
+            coordinator.with_modern(&request.group_id, |group, _, _| {
                 group.answer(token, Response::ShareGroupHeartbeat(response));
             });
         }
@@ -49,6 +50,7 @@ fn answer(
     coordinator: &mut GroupCoordinator,
     context: &RequestContext,
     request: &ShareGroupHeartbeatRequest,
+    settings: &ConsumerGroupSettings,
 ) -> Result<ConsumerGroupHeartbeatResponse, Refusal> {
     let invalid = |message: &str| refuse(ErrorCode::InvalidRequest, message);
     if request.member_id.trim().is_empty() {
@@ -87,7 +89,7 @@ fn answer(
         }
         match request.member_epoch {
             LEAVES => leave(group, out, cluster, request),
-            _ => advance(group, out, cluster, context, request),
+            _ => advance(group, out, cluster, context, request, settings),
         }
     });
     answered.unwrap_or_else(|| refuse(ErrorCode::GroupIdNotFound, format!("Group {group_id} not found.")))
@@ -127,6 +129,7 @@ fn advance(
     cluster: &Cluster,
     context: &RequestContext,
     request: &ShareGroupHeartbeatRequest,
+    settings: &ConsumerGroupSettings,
 ) -> Result<ConsumerGroupHeartbeatResponse, Refusal> {
     let known = group
         .state
@@ -171,7 +174,7 @@ fn advance(
     }
     let trigger = cause.map(|cause| Trigger::by_assigned(&group.state, &id, cause, None));
     target::follow_changes(group, out.now, &cluster.image, trigger);
-    let interval_ms = i64::from(request.settings.assignment_interval_ms);
+    let interval_ms = i64::from(settings.assignment_interval_ms);
     target::compute_with(group, out.now, &cluster.image, interval_ms, assignor::assign);
     begin_partitions(group, cluster);
 
@@ -205,18 +208,13 @@ fn advance(
     if next != current {
         group.change(ConsumerGroupRecord::Current(id.clone(), Some(next.clone())));
     }
-    out.start_session(
-        group.state.id(),
-        &id,
-        i64::from(request.settings.session_timeout_ms),
-    );
+    out.start_session(group.state.id(), &id, i64::from(settings.session_timeout_ms));
     Ok(ConsumerGroupHeartbeatResponse {
-        error_code: ErrorCode::None,
-        error_message: None,
         member_id: Some(id.to_string()),
         member_epoch: epoch,
-        heartbeat_interval_ms: request.settings.heartbeat_interval_ms,
+        heartbeat_interval_ms: settings.heartbeat_interval_ms,
         assignment: has_news.then(|| names(&next)),
+        ..Default::default()
     })
 }
 

@@ -6,10 +6,11 @@ use crate::Token;
 use crate::group::cluster::Cluster;
 use crate::group::consumer::group::ConsumerGroup;
 use crate::group::coordinator::GroupCoordinator;
+use crate::group::message::{
+    Response, SharePartitionsChange, SharePartitionsRequest, SharePartitionsResponse,
+};
 use crate::group::modern::ModernGroup;
 use crate::group::record::{ConsumerGroupRecord, GroupEpoch, GroupKind, SharePartitions};
-use crate::group::request::{SharePartitionsChange, SharePartitionsRequest};
-use crate::group::response::{Response, SharePartitionsResponse};
 
 /// Answers with the partitions and the group epoch, after the change if there is one.
 pub(in crate::group) fn partitions(

@@ -11,8 +11,8 @@ use crate::group::consumer::describe::described;
 use crate::group::consumer::group::ConsumerGroup;
 use crate::group::consumer::heartbeat::names;
 use crate::group::coordinator::GroupCoordinator;
+use crate::group::message::Response;
 use crate::group::record::{GroupKind, TopicPartitions};
-use crate::group::response::Response;
 
 /// The state of a group by Kafka's names. An application that waits for its topics is not ready.
 pub(in crate::group) fn state_name(group: &ConsumerGroup, image: &ClusterImage) -> &'static str {
@@ -64,12 +64,10 @@ pub(in crate::group) fn describe(coordinator: &mut GroupCoordinator, token: Toke
                 ..DescribedStreamsGroup::default()
             }
         }
-        None => DescribedStreamsGroup {
-            error_code: ErrorCode::GroupIdNotFound,
-            error_message: Some(format!("Group {group_id} is not a streams group.")),
-            group_id,
-            ..DescribedStreamsGroup::default()
-        },
+        None => {
+            let message = format!("Group {group_id} is not a streams group.");
+            DescribedStreamsGroup::refused(&group_id, ErrorCode::GroupIdNotFound, Some(message))
+        }
     };
     let answer = Response::StreamsGroupDescribe(Box::new(group));
     coordinator.out.respond(token, answer);

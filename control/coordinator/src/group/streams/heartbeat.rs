@@ -5,7 +5,6 @@ use std::sync::Arc;
 
 use metadata::controller::InternalTopic;
 use types::ErrorCode;
-use uuid::Uuid;
 use wire::messages::{
     StreamsGroupHeartbeatRequest, StreamsGroupHeartbeatResponse, StreamsStatus, StreamsTopic, TaskOffset,
 };
@@ -19,20 +18,21 @@ use super::topology::{Plan, plan};
 use crate::group::cluster::Cluster;
 use crate::group::consumer::group::{ConsumerGroup, LEFT_FOR_A_WHILE};
 use crate::group::consumer::heartbeat::{
-    JOINS, LEAVES, Refusal, UNCHANGED, admit, heartbeat_interval_ms, names, reconcile, refuse,
+    HeartbeatSender, JOINS, LEAVES, Refusal, UNCHANGED, admit, heartbeat_interval_ms, names, reconcile,
+    refuse,
 };
 use crate::group::consumer::target;
 use crate::group::consumer::{conversion, leave};
 use crate::group::coordinator::GroupCoordinator;
 use crate::group::group::GroupState;
+use crate::group::message::Response;
 use crate::group::modern::ModernGroup;
 use crate::group::outbox::Outbox;
 use crate::group::rebalance_history::{Cause, Trigger};
 use crate::group::record::{
     ConsumerGroupRecord, ConsumerMember, GroupEpoch, GroupKind, TopicPartitions, Topology,
 };
-use crate::group::request::{ConsumerGroupHeartbeatRequest, ConsumerGroupSettings};
-use crate::group::response::Response;
+use crate::group::refuse;
 use crate::{RequestContext, Token};
 
 /// Time between heartbeats while the application waits for its topics or for other members. A guess: an application
@@ -57,13 +57,12 @@ pub(in crate::group) fn heartbeat(
             coordinator.with_modern(&request.group_id, |group, _, _| {
                 group.answer(
                     token,
-                    Response::StreamsGroupHeartbeat(Box::new(response), missing_topics),
+                    Response::StreamsGroupHeartbeat((Box::new(response), missing_topics)),
                 );
             });
         }
         Err(refusal) => {
-            let refused = StreamsGroupHeartbeatResponse::refused(refusal.code, Some(refusal.message));
-            let refused = Response::StreamsGroupHeartbeat(Box::new(refused), Vec::new());
+            let refused = refuse::streams_heartbeat(refusal.code, Some(refusal.message));
             coordinator.out.respond(token, refused);
         }
     }
@@ -75,7 +74,7 @@ fn answer(
     request: &StreamsGroupHeartbeatRequest,
     settings: &StreamsGroupSettings,
 ) -> Result<Answer, Refusal> {
-    let identity = identity(request, settings)?;
+    let sender = sender(request)?;
     if request.member_epoch == JOINS {
         open_for_join(coordinator, &request.group_id)?;
     }
@@ -94,7 +93,7 @@ fn answer(
                 if request.shutdown_application {
                     group.streams.shutdown_by = Some(request.member_id.clone());
                 }
-                let left = leave::leave(group, out, cluster, &identity)?;
+                let left = leave::leave(group, out, cluster, &sender)?;
                 let response = StreamsGroupHeartbeatResponse {
                     member_id: left.member_id.unwrap_or_default(),
                     member_epoch: left.member_epoch,
@@ -102,7 +101,7 @@ fn answer(
                 };
                 Ok((response, Vec::new()))
             }
-            _ => advance(group, out, cluster, context, request, settings, &identity),
+            _ => advance(group, out, cluster, context, request, settings, &sender),
         }
     });
     answered.unwrap_or_else(|| {
@@ -114,10 +113,7 @@ fn answer(
 }
 
 /// Checks the fields. Returns those that a consumer sends, too.
-fn identity(
-    request: &StreamsGroupHeartbeatRequest,
-    settings: &StreamsGroupSettings,
-) -> Result<ConsumerGroupHeartbeatRequest, Refusal> {
+fn sender(request: &StreamsGroupHeartbeatRequest) -> Result<HeartbeatSender<'_>, Refusal> {
     let invalid = |message: &str| refuse(ErrorCode::InvalidRequest, message);
     let is_blank = |text: &Option<String>| text.as_deref().is_some_and(|text| text.trim().is_empty());
     if request.member_id.trim().is_empty() {
@@ -162,23 +158,11 @@ fn identity(
         }
         _ => {}
     }
-    Ok(ConsumerGroupHeartbeatRequest {
-        group_id: request.group_id.clone(),
-        member_id: request.member_id.clone(),
+    Ok(HeartbeatSender {
+        member_id: &request.member_id,
         member_epoch: request.member_epoch,
-        instance_id: request.instance_id.clone(),
-        rack_id: request.rack_id.clone(),
-        rebalance_timeout_ms: request.rebalance_timeout_ms,
-        subscribed_topic_names: None,
-        subscribed_topic_regex: None,
-        server_assignor: None,
-        topic_partitions: owned,
-        settings: ConsumerGroupSettings {
-            session_timeout_ms: settings.session_timeout_ms,
-            heartbeat_interval_ms: settings.heartbeat_interval_ms,
-            assignment_interval_ms: settings.assignment_interval_ms,
-        },
-        member_uuid: Uuid::nil(),
+        instance_id: request.instance_id.as_deref(),
+        owned,
     })
 }
 
@@ -252,7 +236,7 @@ fn advance(
     context: &RequestContext,
     request: &StreamsGroupHeartbeatRequest,
     settings: &StreamsGroupSettings,
-    identity: &ConsumerGroupHeartbeatRequest,
+    sender: &HeartbeatSender<'_>,
 ) -> Result<Answer, Refusal> {
     let is_first = group.state.members().is_empty();
     let new_topology = new_topology(&group.state, request)?;
@@ -261,8 +245,8 @@ fn advance(
         .cloned()
         .unwrap_or_default();
     let plan = plan(&topology, &cluster.image);
-    let id = admit(group, out, identity)?;
-    check_owned(&plan, identity.topic_partitions.as_ref())?;
+    let id = admit(group, out, sender)?;
+    check_owned(&plan, sender.owned.as_ref())?;
     let offsets = task_offsets(request.task_offsets.as_ref())?;
     let end_offsets = task_offsets(request.task_end_offsets.as_ref())?;
     if is_first {
@@ -314,7 +298,7 @@ fn advance(
     if request.shutdown_application {
         group.streams.shutdown_by = Some(id.to_string());
     }
-    let (current, next) = reconcile(group, out, cluster, &id, identity.topic_partitions.as_ref())?;
+    let (current, next) = reconcile(group, out, cluster, &id, sender.owned.as_ref())?;
     out.start_session(group.state.id(), &id, i64::from(settings.session_timeout_ms));
 
     let mut status = status(group, &member, &topology, &plan, is_delayed);
@@ -334,15 +318,12 @@ fn advance(
         _ => false,
     };
     let interval_ms = match status.iter().any(is_starting) {
-        true => identity.settings.heartbeat_interval_ms.min(STARTING_HEARTBEAT_MS),
-        false => heartbeat_interval_ms(group, &next, &identity.settings, out.now),
+        true => settings.heartbeat_interval_ms.min(STARTING_HEARTBEAT_MS),
+        false => heartbeat_interval_ms(group, &next, settings.heartbeat_interval_ms, out.now),
     };
     // A response may have been lost: the client says which tasks it has.
     let tasks = names(&next);
-    let has_others = identity
-        .topic_partitions
-        .as_ref()
-        .is_some_and(|owned| *owned != tasks);
+    let has_others = sender.owned.as_ref().is_some_and(|owned| *owned != tasks);
     let has_news = request.member_epoch == JOINS || has_others || tasks != names(&current);
     let (endpoint_epoch, endpoints) = endpoints::of(&group.state, &topology, &cluster.image);
     let [active_tasks, standby_tasks, warmup_tasks] = match has_news {

@@ -17,10 +17,6 @@ pub(super) mod topology;
 use crate::MonotonicMs;
 
 pub use settings::StreamsGroupSettings;
-pub use wire::messages::{
-    DescribedStreamsGroup, StreamsGroupHeartbeatRequest, StreamsGroupHeartbeatResponse, StreamsStatus,
-    TaskIds,
-};
 
 pub(super) use describe::{describe, state_name};
 pub(super) use heartbeat::heartbeat;

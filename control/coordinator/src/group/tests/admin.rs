@@ -1,18 +1,17 @@
 use super::host::{Commits, protocol};
 use super::*;
-use crate::group::request::*;
-use crate::group::response::*;
+use crate::group::message::{DeleteGroup, Request, Response};
 use crate::*;
 use types::ErrorCode;
+use wire::messages::{ListGroupsRequest, OffsetDeleteRequest, OffsetDeleteTopic};
 
-fn delete(host: &mut TestHost, groups: &[&str]) -> Token {
-    let groups_names = groups.iter().map(|g| (*g).to_owned()).collect();
-    host.ask(Request::DeleteGroups(DeleteGroupsRequest { groups_names }))
+fn delete(host: &mut TestHost, group: &str) -> Token {
+    host.ask(Request::DeleteGroup(DeleteGroup(group.into())))
 }
 
-fn deleted(host: &TestHost, token: Token) -> Vec<ErrorCode> {
+fn deleted(host: &TestHost, token: Token) -> ErrorCode {
     match host.answer(token) {
-        Some(Response::DeleteGroups(answer)) => answer.results.iter().map(|r| r.error_code).collect(),
+        Some(Response::DeleteGroup(answer)) => answer.error_code,
         other => panic!("{other:?}"),
     }
 }
@@ -38,9 +37,9 @@ fn only_empty_groups_are_deleted() {
     let mut host = TestHost::new();
     let (ids, generation) = host.stable_group(1);
     host.commit_offset(&ids[0], generation, 5);
-    let token = delete(&mut host, &["g", "other", "g"]);
+    let tokens = ["g", "other", "g"].map(|group| delete(&mut host, group));
     assert_eq!(
-        deleted(&host, token),
+        tokens.map(|token| deleted(&host, token)),
         [
             ErrorCode::NonEmptyGroup,
             ErrorCode::GroupIdNotFound,
@@ -51,7 +50,7 @@ fn only_empty_groups_are_deleted() {
 
     host.commits = Commits::Later;
     let in_flight = host.commit_offset("", -1, 6);
-    let token = delete(&mut host, &["g"]);
+    let token = delete(&mut host, "g");
     // until the deletion has committed, the group can be neither used nor created again
     assert_eq!(host.state(), "Dead");
     assert_eq!(host.fetched(), -1);
@@ -60,7 +59,7 @@ fn only_empty_groups_are_deleted() {
     let commit = host.commit_offset("", -1, 7);
     assert_eq!(host.committed(commit), ErrorCode::CoordinatorNotAvailable);
     host.commit();
-    assert_eq!(deleted(&host, token), [ErrorCode::None]);
+    assert_eq!(deleted(&host, token), ErrorCode::None);
     assert_eq!(host.committed(in_flight), ErrorCode::None);
     assert!(host.coordinator.group_counts().is_empty());
     assert_eq!(host.fetched(), -1);
@@ -74,9 +73,9 @@ fn a_failed_deletion_is_reverted() {
     let mut host = TestHost::new();
     host.commit_offset("", -1, 5);
     host.commits = Commits::Later;
-    let token = delete(&mut host, &["g"]);
+    let token = delete(&mut host, "g");
     host.fail_append(AppendFailure::NotEnoughReplicas);
-    assert_eq!(deleted(&host, token), [ErrorCode::CoordinatorNotAvailable]);
+    assert_eq!(deleted(&host, token), ErrorCode::CoordinatorNotAvailable);
     assert_eq!((host.state().as_str(), host.fetched()), ("Empty", 5));
 }
 

@@ -1,5 +1,7 @@
 //! Why groups that the coordinator assigns rebalanced: each group epoch begins a rebalance.
 
+use wire::messages::{LeaveGroupRequest, MemberIdentity};
+
 use super::TestHost;
 use super::consumers::Consumer;
 use crate::AppendFailure;
@@ -115,6 +117,7 @@ fn each_cause_names_its_member() {
             group_instance_id: None,
             reason: Some("removed by an administrator".into()),
         }],
+        ..Default::default()
     }));
     assert_eq!(newest(&host).0, Cause::MemberLeft);
     let last = explained(&host).rebalances.swap_remove(0);
@@ -146,7 +149,7 @@ fn a_rejected_change_is_no_rebalance() {
     host.beat(&mut a);
     host.coordinator.take_rebalance_counts();
     host.commits_later();
-    let joins = host.ask(Request::ConsumerGroupHeartbeat(Consumer::new("b").full()));
+    let joins = host.send_heartbeat(Consumer::new("b").full());
     host.fail_append(AppendFailure::NotEnoughReplicas);
     assert!(!host.beaten(joins).error_code.is_ok());
     assert_eq!(in_short(&host), [by(Cause::MemberJoined, "a", STABLE)]);

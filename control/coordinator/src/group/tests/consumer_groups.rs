@@ -2,6 +2,7 @@
 
 use metadata::record::AccessControlEntryRecord;
 use types::ErrorCode;
+use wire::messages::ConsumerGroupHeartbeatRequest;
 
 use super::TestHost;
 use super::consumers::{Consumer, partitions};
@@ -271,7 +272,7 @@ fn commits_of_the_former_epoch_count_for_kept_partitions() {
     let mut commit = |consumer: &Consumer, epoch: i32, partition: i32, version: i16| {
         host.version = version;
         let mut request = host.commit_request(&consumer.id, epoch, 7);
-        request.topics[0].topic_id = Some(super::consumers::topic_id("orders"));
+        request.topics[0].topic_id = super::consumers::topic_id("orders");
         request.topics[0].partitions[0].partition_index = partition;
         let token = host.ask(Request::OffsetCommit(request));
         host.committed(token)
@@ -332,9 +333,7 @@ fn requests_during_an_append_share_the_next_one() {
     let asked: Vec<Token> = (0..100)
         .map(|number| {
             host.version = 1;
-            host.ask(Request::ConsumerGroupHeartbeat(
-                Consumer::new(&format!("m{number:03}")).full(),
-            ))
+            host.send_heartbeat(Consumer::new(&format!("m{number:03}")).full())
         })
         .collect();
     assert_eq!(host.log.len(), 1);
@@ -377,8 +376,8 @@ fn a_failed_append_changes_nothing() {
     let before = host.described_consumers();
     host.commits_later();
     host.version = 1;
-    let joins = host.ask(Request::ConsumerGroupHeartbeat(b.full()));
-    let waits = host.ask(Request::ConsumerGroupHeartbeat(a.short()));
+    let joins = host.send_heartbeat(b.full());
+    let waits = host.send_heartbeat(a.short());
     host.fail_append(AppendFailure::NotEnoughReplicas);
     assert_eq!(host.beaten(joins).error_code, ErrorCode::CoordinatorNotAvailable);
     assert_eq!(host.beaten(waits).error_code, ErrorCode::None);
@@ -390,13 +389,9 @@ fn an_empty_group_can_be_deleted() {
     let mut host = TestHost::with_orders(4);
     let mut a = Consumer::new("a");
     host.beat(&mut a);
-    let delete = || {
-        Request::DeleteGroups(DeleteGroupsRequest {
-            groups_names: vec!["g".into()],
-        })
-    };
+    let delete = || Request::DeleteGroup(DeleteGroup("g".into()));
     let deleted = |host: &TestHost, token| match host.answer(token) {
-        Some(Response::DeleteGroups(answer)) => answer.results[0].error_code,
+        Some(Response::DeleteGroup(answer)) => answer.error_code,
         other => panic!("{other:?}"),
     };
     let refused = host.ask(delete());
@@ -503,7 +498,7 @@ fn sessions_start_again_after_a_slow_append() {
     host.beat(&mut a);
     host.commits_later();
     host.version = 1;
-    let joins = host.ask(Request::ConsumerGroupHeartbeat(b.full()));
+    let joins = host.send_heartbeat(b.full());
     let (ticket, ..) = *host.log.last().expect("an append");
     host.handle(Event::CommitTimedOut { ticket });
     assert_eq!(host.beaten(joins).error_code, ErrorCode::CoordinatorNotAvailable);

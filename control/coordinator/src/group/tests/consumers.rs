@@ -6,6 +6,7 @@ use metadata::image::{ClusterImage, Delta, MetadataPosition};
 use metadata::record::{PartitionRecord, Record as MetadataRecord, RemoveTopicRecord, TopicRecord};
 use types::{BrokerId, ControllerEpoch, DirectoryId, ErrorCode, Offset, PartitionId};
 use uuid::Uuid;
+use wire::messages::{ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse, DescribedConsumerGroup};
 
 use super::TestHost;
 use super::host::Commits;
@@ -53,6 +54,7 @@ impl Consumer {
 
     /// All fields, as after an error.
     pub(super) fn full(&self) -> ConsumerGroupHeartbeatRequest {
+        let owned = self.owned.iter();
         ConsumerGroupHeartbeatRequest {
             group_id: "g".into(),
             member_id: self.id.clone(),
@@ -63,9 +65,11 @@ impl Consumer {
             subscribed_topic_names: Some(self.topics.clone()),
             subscribed_topic_regex: self.pattern.clone(),
             server_assignor: None,
-            topic_partitions: Some(self.owned.clone()),
-            settings: ConsumerGroupSettings::default(),
-            member_uuid: Uuid::nil(),
+            topic_partitions: Some(
+                owned
+                    .map(|(topic, partitions)| (*topic, partitions.iter().copied().collect()))
+                    .collect(),
+            ),
         }
     }
 
@@ -154,12 +158,17 @@ impl TestHost {
         .into()]);
     }
 
+    pub(super) fn send_heartbeat(&mut self, request: ConsumerGroupHeartbeatRequest) -> Token {
+        let settings = ConsumerGroupSettings::default();
+        self.ask(Request::ConsumerGroupHeartbeat(request, settings, Uuid::nil()))
+    }
+
     pub(super) fn consumer_heartbeat(
         &mut self,
         request: ConsumerGroupHeartbeatRequest,
     ) -> ConsumerGroupHeartbeatResponse {
         self.version = 1;
-        let token = self.ask(Request::ConsumerGroupHeartbeat(request));
+        let token = self.send_heartbeat(request);
         self.beaten(token)
     }
 
@@ -191,12 +200,9 @@ impl TestHost {
     }
 
     pub(super) fn described_consumers(&mut self) -> DescribedConsumerGroup {
-        let group_id = "g".to_owned();
-        let token = self.ask(Request::ConsumerGroupDescribe(ConsumerGroupDescribeRequest {
-            group_id,
-        }));
+        let token = self.ask(Request::ConsumerGroupDescribe(DescribeConsumerGroup("g".into())));
         match self.answer(token) {
-            Some(Response::ConsumerGroupDescribe(answer)) => answer.group.clone(),
+            Some(Response::ConsumerGroupDescribe(answer)) => answer.clone(),
             other => panic!("{other:?}"),
         }
     }

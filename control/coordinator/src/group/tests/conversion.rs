@@ -1,6 +1,7 @@
 //! Groups whose clients move to the other protocol, one by one.
 
 use types::ErrorCode;
+use wire::messages::SyncGroupAssignment;
 
 use super::TestHost;
 use super::consumers::Consumer;
@@ -176,7 +177,7 @@ fn a_failed_change_restores_the_classic_group() {
     let (ids, _) = classic_group(&mut host);
     host.commits_later();
     host.version = 1;
-    let joins = host.ask(Request::ConsumerGroupHeartbeat(Consumer::new("new").full()));
+    let joins = host.send_heartbeat(Consumer::new("new").full());
     host.fail_append(AppendFailure::NotEnoughReplicas);
     assert_eq!(host.beaten(joins).error_code, ErrorCode::CoordinatorNotAvailable);
     host.version = 9;
@@ -250,8 +251,8 @@ fn a_classic_client_joins_while_the_last_consumer_leaves() {
     host.beat(&mut a);
     host.commits_later();
     host.version = 1;
-    let joins = host.ask(Request::ConsumerGroupHeartbeat(b.full()));
-    let left = [&a, &b].map(|consumer| host.ask(Request::ConsumerGroupHeartbeat(consumer.leaving())));
+    let joins = host.send_heartbeat(b.full());
+    let left = [&a, &b].map(|consumer| host.send_heartbeat(consumer.leaving()));
     host.version = 3;
     let classic = host.join("");
     for _ in 0..3 {

@@ -1,6 +1,6 @@
 use super::host::{Commits, commit_topics};
 use super::*;
-use crate::group::request::Request;
+use crate::group::message::Request;
 use crate::*;
 use types::ErrorCode;
 

@@ -1,11 +1,10 @@
 use super::host::Commits;
 use super::*;
-use crate::group::request::*;
-use crate::group::response::*;
 use crate::group::*;
 use crate::*;
 use metadata::image::ClusterImage;
 use types::ErrorCode;
+use wire::messages::{HeartbeatRequest, HeartbeatResponse, ListGroupsRequest, ListGroupsResponse};
 
 /// Before loading and after unloading, the coordinator does not know the groups, so it must answer with an
 /// error.
@@ -36,13 +35,8 @@ fn requests_before_loading_and_after_unloading() {
             other => panic!("{other:?}"),
         }
     };
-    let listed = |error_code| {
-        Response::ListGroups(ListGroupsResponse {
-            error_code,
-            groups: vec![],
-        })
-    };
-    let heartbeat_response = |error_code| Response::Heartbeat(HeartbeatResponse { error_code });
+    let listed = |error_code| Response::ListGroups(ListGroupsResponse::refused(error_code));
+    let heartbeat_response = |error_code| Response::Heartbeat(HeartbeatResponse::refused(error_code));
     assert_eq!(
         answer(&mut coordinator, list()),
         listed(ErrorCode::CoordinatorLoadInProgress)

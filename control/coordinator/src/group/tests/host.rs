@@ -8,9 +8,8 @@ use bytes::Bytes;
 use metadata::image::{ClusterImage, Delta, TopicImage};
 use types::{ErrorCode, LeaderEpoch, Offset, ProducerEpoch, ProducerId, Timestamp};
 use uuid::Uuid;
+use wire::messages::*;
 
-use crate::group::request::*;
-use crate::group::response::*;
 use crate::group::*;
 use crate::*;
 
@@ -211,9 +210,8 @@ impl TestHost {
 
     // the clients
 
-    pub(super) fn join_request(&mut self, member_id: &str) -> JoinGroupRequest {
-        self.uuids += 1;
-        JoinGroupRequest {
+    pub(super) fn join_with(&mut self, member_id: &str, edit: impl FnOnce(&mut JoinGroupRequest)) -> Token {
+        let mut request = JoinGroupRequest {
             group_id: "g".into(),
             session_timeout_ms: self.session_timeout_ms,
             rebalance_timeout_ms: 60_000,
@@ -222,14 +220,10 @@ impl TestHost {
             protocol_type: "consumer".into(),
             protocols: vec![protocol("range", &["orders"])],
             reason: None,
-            member_uuid: Uuid::from_u128(self.uuids),
-        }
-    }
-
-    pub(super) fn join_with(&mut self, member_id: &str, edit: impl FnOnce(&mut JoinGroupRequest)) -> Token {
-        let mut request = self.join_request(member_id);
+        };
         edit(&mut request);
-        self.ask(Request::JoinGroup(request))
+        self.uuids += 1;
+        self.ask(Request::JoinGroup(request, Uuid::from_u128(self.uuids)))
     }
 
     pub(super) fn join(&mut self, member_id: &str) -> Token {
@@ -338,6 +332,7 @@ impl TestHost {
                     reason: None,
                 })
                 .collect(),
+            ..Default::default()
         }))
     }
 
@@ -356,11 +351,10 @@ impl TestHost {
     ) -> OffsetCommitRequest {
         OffsetCommitRequest {
             group_id: "g".into(),
-            generation_id,
+            generation_id_or_member_epoch: generation_id,
             member_id: member_id.into(),
-            group_instance_id: None,
-            retention_time_ms: -1,
             topics: commit_topics("orders", 0, offset),
+            ..Default::default()
         }
     }
 
@@ -372,9 +366,7 @@ impl TestHost {
     /// The error of the only committed partition.
     pub(super) fn committed(&self, token: Token) -> ErrorCode {
         match self.answer(token) {
-            Some(Response::OffsetCommit(a) | Response::TxnOffsetCommit(a)) => {
-                a.topics[0].partitions[0].error_code
-            }
+            Some(Response::OffsetCommit(a) | Response::TxnOffsetCommit(a)) => a[0].partitions[0].error_code,
             other => panic!("{token:?}: {other:?}"),
         }
     }
@@ -389,10 +381,9 @@ impl TestHost {
             group_id: "g".into(),
             producer_id: ProducerId(producer),
             producer_epoch: ProducerEpoch(0),
-            generation_id,
-            member_id: String::new(),
-            group_instance_id: None,
+            generation_id_or_member_epoch: generation_id,
             topics: commit_topics("orders", 0, offset),
+            ..Default::default()
         }
     }
 
@@ -401,10 +392,10 @@ impl TestHost {
         self.ask(Request::TxnOffsetCommit(commit))
     }
 
-    pub(super) fn fetch(&mut self, require_stable: bool) -> OffsetFetchResponsePartition {
+    pub(super) fn fetch(&mut self, require_stable: bool) -> OffsetFetchPartitionResponse {
         let topic = OffsetFetchTopic {
             name: "orders".into(),
-            topic_id: None,
+            topic_id: Uuid::nil(),
             partition_indexes: vec![0],
         };
         let answer = self.fetch_topics(Some(vec![topic]), require_stable);
@@ -419,15 +410,13 @@ impl TestHost {
         &mut self,
         topics: Option<Vec<OffsetFetchTopic>>,
         require_stable: bool,
-    ) -> OffsetFetchResponse {
-        let request = OffsetFetchRequest {
+    ) -> OffsetFetchGroupResponse {
+        let request = OffsetFetchGroup {
             group_id: "g".into(),
-            member_id: None,
-            member_epoch: -1,
             topics,
-            require_stable,
+            ..Default::default()
         };
-        let token = self.ask(Request::OffsetFetch(request));
+        let token = self.ask(Request::OffsetFetch(request, require_stable));
         match self.answer(token) {
             Some(Response::OffsetFetch(answer)) => answer.clone(),
             other => panic!("{other:?}"),
@@ -435,11 +424,9 @@ impl TestHost {
     }
 
     pub(super) fn describe(&mut self) -> DescribedGroup {
-        let token = self.ask(Request::DescribeGroups(DescribeGroupsRequest {
-            groups: vec!["g".into()],
-        }));
+        let token = self.ask(Request::DescribeGroup(DescribeGroup("g".into())));
         match self.answer(token) {
-            Some(Response::DescribeGroups(answer)) => answer.groups[0].clone(),
+            Some(Response::DescribeGroup(answer)) => answer.clone(),
             other => panic!("{other:?}"),
         }
     }
@@ -491,7 +478,7 @@ impl TestHost {
 pub(super) fn commit_topics(topic: &str, partition: i32, offset: i64) -> Vec<OffsetCommitTopic> {
     vec![OffsetCommitTopic {
         name: topic.into(),
-        topic_id: None,
+        topic_id: Uuid::nil(),
         partitions: vec![OffsetCommitPartition {
             partition_index: partition,
             committed_offset: Offset(offset),

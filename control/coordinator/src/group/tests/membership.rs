@@ -1,8 +1,9 @@
 use super::host::{Commits, protocol};
 use super::*;
-use crate::group::{GroupConfig, JoinGroupProtocol};
+use crate::group::GroupConfig;
 use crate::*;
 use types::ErrorCode;
+use wire::messages::JoinGroupProtocol;
 
 /// The normal case. If it fails, no consumer gets a partition.
 #[test]

@@ -1,13 +1,12 @@
 use super::host::{Commits, commit_topics};
 use super::*;
 use crate::group::record::Record;
-use crate::group::request::*;
-use crate::group::response::*;
 use crate::group::*;
 use crate::*;
 use metadata::image::ClusterImage;
 use types::{ErrorCode, Offset, ProducerId};
 use uuid::Uuid;
+use wire::messages::{OffsetCommitPartition, OffsetFetchTopic};
 
 /// Consumers that assign partitions themselves use a group for its offsets only.
 #[test]
@@ -84,7 +83,7 @@ fn metadata_is_bounded_per_partition() {
     let Some(Response::OffsetCommit(answer)) = host.answer(token) else {
         panic!()
     };
-    let errors: Vec<ErrorCode> = answer.topics[0].partitions.iter().map(|p| p.error_code).collect();
+    let errors: Vec<ErrorCode> = answer[0].partitions.iter().map(|p| p.error_code).collect();
     let too_large = ErrorCode::OffsetMetadataTooLarge;
     assert_eq!(
         errors,
@@ -98,7 +97,7 @@ fn metadata_is_bounded_per_partition() {
         .map(|p| p.partition_index)
         .collect();
     assert_eq!(indexes, [0, 2]);
-    assert_eq!(all.topics[0].partitions[1].metadata, "äöü");
+    assert_eq!(all.topics[0].partitions[1].metadata.as_deref(), Some("äöü"));
 }
 
 /// For exactly-once consumers, an offset of an open transaction is not visible, but a stable fetch must wait
@@ -167,7 +166,7 @@ fn offsets_of_another_topic_id_are_not_returned() {
     let mut host = TestHost::new();
     let (old, new) = (Uuid::from_u128(1), Uuid::from_u128(2));
     let mut request = host.commit_request("", -1, 9);
-    request.topics[0].topic_id = Some(old);
+    request.topics[0].topic_id = old;
     host.ask(Request::OffsetCommit(request));
     let mut offset_for = |topic_id| {
         let topic = OffsetFetchTopic {
@@ -180,7 +179,7 @@ fn offsets_of_another_topic_id_are_not_returned() {
             .0
     };
     assert_eq!(
-        (offset_for(Some(old)), offset_for(Some(new)), offset_for(None)),
+        (offset_for(old), offset_for(new), offset_for(Uuid::nil())),
         (9, -1, 9)
     );
 }

@@ -8,7 +8,6 @@ use types::ErrorCode;
 use super::TestHost;
 use super::host::{Commits, protocol};
 use crate::group::record::Record;
-use crate::group::response::Response;
 use crate::group::*;
 use crate::*;
 

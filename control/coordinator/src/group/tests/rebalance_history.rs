@@ -1,10 +1,11 @@
 //! Why a group rebalanced, as an operator sees it.
 
 use types::{ErrorCode, Timestamp};
+use wire::messages::{LeaveGroupRequest, MemberIdentity};
 
 use super::host::{Commits, TestHost, protocol};
 use crate::AppendFailure;
-use crate::group::request::{LeaveGroupRequest, MemberIdentity, Request};
+use crate::group::message::Request;
 use crate::group::{Awaited, Cause, Explanation, GroupConfig, MemberName, Rebalance, RebalanceEnd};
 
 fn explained(host: &TestHost) -> Explanation {
@@ -69,6 +70,7 @@ fn each_cause_names_its_member() {
     host.ask(Request::LeaveGroup(LeaveGroupRequest {
         group_id: "g".into(),
         members: vec![leaving],
+        ..Default::default()
     }));
     assert_eq!(in_short(&host), (Cause::MemberLeft, Some(newcomer), None));
     assert_eq!(

@@ -1,5 +1,6 @@
 use super::*;
 use types::ErrorCode;
+use wire::messages::JoinGroupRequest;
 
 /// The partitions of a dead consumer must move to live ones within its session timeout.
 #[test]
@@ -60,7 +61,7 @@ fn members_with_parked_requests_do_not_expire() {
 fn a_new_member_whose_client_died_expires() {
     let mut host = TestHost::new();
     let (ids, generation) = host.stable_group(1);
-    let long_timeout = |r: &mut crate::group::request::JoinGroupRequest| r.rebalance_timeout_ms = 600_000;
+    let long_timeout = |r: &mut JoinGroupRequest| r.rebalance_timeout_ms = 600_000;
     let change = host.join_with(&ids[0], long_timeout);
     assert_eq!(host.joined(change).generation_id, generation + 1);
     host.sync_all(&ids, generation + 1);

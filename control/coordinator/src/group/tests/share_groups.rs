@@ -1,6 +1,7 @@
 //! Members of share groups (KIP-932).
 
 use types::ErrorCode;
+use wire::messages::{ConsumerGroupHeartbeatResponse, DescribedConsumerGroup, ShareGroupHeartbeatRequest};
 
 use super::TestHost;
 use super::consumers::topic_id;
@@ -16,16 +17,16 @@ fn heartbeat(member: &str, epoch: i32) -> ShareGroupHeartbeatRequest {
         member_epoch: epoch,
         rack_id: None,
         subscribed_topic_names: (epoch == JOINS).then(|| vec!["orders".into()]),
-        settings: ConsumerGroupSettings {
-            assignment_interval_ms: 0,
-            ..ConsumerGroupSettings::default()
-        },
     }
 }
 
 impl TestHost {
     fn share_heartbeat(&mut self, request: ShareGroupHeartbeatRequest) -> ConsumerGroupHeartbeatResponse {
-        let token = self.ask(Request::ShareGroupHeartbeat(request));
+        let settings = ConsumerGroupSettings {
+            assignment_interval_ms: 0,
+            ..ConsumerGroupSettings::default()
+        };
+        let token = self.ask(Request::ShareGroupHeartbeat(request, settings));
         match self.answer(token) {
             Some(Response::ShareGroupHeartbeat(answer)) => answer.clone(),
             other => panic!("{other:?}"),
@@ -33,9 +34,9 @@ impl TestHost {
     }
 
     fn described_share_group(&mut self) -> DescribedConsumerGroup {
-        let token = self.ask(Request::ShareGroupDescribe { group_id: "g".into() });
+        let token = self.ask(Request::ShareGroupDescribe(DescribeShareGroup("g".into())));
         match self.answer(token) {
-            Some(Response::ShareGroupDescribe(answer)) => answer.group.clone(),
+            Some(Response::ShareGroupDescribe(answer)) => answer.clone(),
             other => panic!("{other:?}"),
         }
     }

@@ -1,6 +1,10 @@
 //! Groups of Kafka Streams applications (KIP-1071).
 
 use types::ErrorCode;
+use wire::messages::{
+    DescribedStreamsGroup, StreamsGroupHeartbeatRequest, StreamsGroupHeartbeatResponse, StreamsStatus,
+    TaskIds,
+};
 
 use super::TestHost;
 use crate::group::record::{StreamsTopic, Subtopology, Topology};
@@ -129,7 +133,7 @@ impl TestHost {
     ) -> (StreamsGroupHeartbeatResponse, Vec<StreamsTopic>) {
         let token = self.ask(Request::StreamsGroupHeartbeat(Box::new(request), settings));
         match self.answer(token) {
-            Some(Response::StreamsGroupHeartbeat(answer, missing)) => ((**answer).clone(), missing.clone()),
+            Some(Response::StreamsGroupHeartbeat((answer, missing))) => ((**answer).clone(), missing.clone()),
             other => panic!("{other:?}"),
         }
     }
@@ -142,7 +146,7 @@ impl TestHost {
     }
 
     fn described_application(&mut self) -> DescribedStreamsGroup {
-        let token = self.ask(Request::StreamsGroupDescribe { group_id: "g".into() });
+        let token = self.ask(Request::StreamsGroupDescribe(DescribeStreamsGroup("g".into())));
         match self.answer(token) {
             Some(Response::StreamsGroupDescribe(answer)) => (**answer).clone(),
             other => panic!("{other:?}"),

@@ -6,7 +6,6 @@ use types::ErrorCode;
 
 use super::TestHost;
 use super::consumers::Consumer;
-use crate::group::*;
 use crate::*;
 
 fn assert_one_owner(consumers: &[Consumer]) {
@@ -28,7 +27,7 @@ fn a_lost_change_gives_no_partition_to_two_members() {
         for step in 0..STEPS {
             let consumer = &mut consumers[step % 3];
             host.version = 1;
-            let asked = host.ask(Request::ConsumerGroupHeartbeat(consumer.full()));
+            let asked = host.send_heartbeat(consumer.full());
             if step == lost {
                 // the next leader does not have the last records, and the client gets no response
                 host.log.truncate(host.committed_count);
