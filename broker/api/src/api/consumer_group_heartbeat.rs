@@ -2,19 +2,15 @@
 
 use std::rc::Rc;
 
-use coordinator::group::{
-    ConsumerGroupHeartbeatRequest as Heartbeat, ConsumerGroupHeartbeatResponse as Answer, Request, Response,
-};
-use kafka_protocol::messages::ConsumerGroupHeartbeatRequest;
 use metadata::controller::serves_consumer_groups;
+use net::messages::{ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse};
 use shard::Shard;
 use shard::coordinators::groups;
 use types::{AclOperation, ErrorCode, ResourceType};
 use uuid::Uuid;
 
 use super::Api;
-use crate::handling::assigned_member;
-use crate::request::{Call, Hangup, Outcome};
+use crate::request::{Call, Outcome};
 
 pub static API: Api = Api::new(68, "ConsumerGroupHeartbeat", (0, 1), |shard, call| {
     Box::pin(answer(shard, call))
@@ -26,50 +22,33 @@ pub static API: Api = Api::new(68, "ConsumerGroupHeartbeat", (0, 1), |shard, cal
 
 async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
     let request: ConsumerGroupHeartbeatRequest = call.decode()?;
-    let answer = match asked(&shard, &call, request) {
-        Ok(heartbeat) => {
-            let group_id = heartbeat.group_id.clone();
-            let request = Request::ConsumerGroupHeartbeat(heartbeat);
-            match groups::ask(&shard, &call.context, &group_id, request).await {
-                Ok(Response::ConsumerGroupHeartbeat(answer)) => answer,
-                Ok(other) => return Err(Hangup::unexpected_response(&other)),
-                Err(code) => Answer::refused(code, None),
-            }
+    let refused = ConsumerGroupHeartbeatResponse::refused;
+    let settings = {
+        let image = shard.image();
+        if !serves_consumer_groups(&image) {
+            let message = "The cluster does not serve the consumer group protocol: the level of its feature group.version is 0.";
+            return call.reply(&refused(ErrorCode::UnsupportedVersion, Some(message.to_owned())));
         }
-        Err(refused) => refused,
+        if let Err(code) = authorize_member(
+            &call,
+            &request.group_id,
+            request.subscribed_topic_names.as_deref(),
+        ) {
+            return call.reply(&refused(code, None));
+        }
+        groups::consumer_settings(&shard, &image, &request.group_id)
     };
-    assigned_member::reply(&call, answer)
+    let member_uuid = Uuid::from_u64_pair(reactor::random_u64(), reactor::random_u64());
+    let answer = groups::ask(&shard, &call.context, (request, settings, member_uuid)).await;
+    call.reply(&answer.unwrap_or_else(|code| refused(code, None)))
 }
 
-fn asked(shard: &Shard, call: &Call, request: ConsumerGroupHeartbeatRequest) -> Result<Heartbeat, Answer> {
-    let image = shard.image();
-    if !serves_consumer_groups(&image) {
-        let message = "The cluster does not serve the consumer group protocol: the level of its feature group.version is 0.";
-        return Err(Answer::refused(
-            ErrorCode::UnsupportedVersion,
-            Some(message.to_owned()),
-        ));
-    }
-    let group_id = request.group_id.to_string();
-    let names = assigned_member::subscribed(call, &group_id, request.subscribed_topic_names)?;
-    let owned = request.topic_partitions.map(|topics| {
-        let topics = topics.into_iter();
-        topics
-            .map(|topic| (topic.topic_id, topic.partitions.into_iter().collect()))
-            .collect()
-    });
-    Ok(Heartbeat {
-        settings: groups::consumer_settings(shard, &image, &group_id),
-        group_id,
-        member_id: request.member_id.to_string(),
-        member_epoch: request.member_epoch,
-        instance_id: request.instance_id.map(|id| id.to_string()),
-        rack_id: request.rack_id.map(|id| id.to_string()),
-        rebalance_timeout_ms: request.rebalance_timeout_ms,
-        subscribed_topic_names: names,
-        subscribed_topic_regex: request.subscribed_topic_regex.map(|regex| regex.to_string()),
-        server_assignor: request.server_assignor.map(|name| name.to_string()),
-        topic_partitions: owned,
-        member_uuid: Uuid::from_u64_pair(reactor::random_u64(), reactor::random_u64()),
-    })
+/// A member must be authorized for its group first, and then for each topic to which it subscribes by name.
+pub(super) fn authorize_member(
+    call: &Call,
+    group_id: &str,
+    topics: Option<&[String]>,
+) -> Result<(), ErrorCode> {
+    call.context.authorize(ResourceType::Group, group_id)?;
+    call.context.authorize_topics(topics.unwrap_or_default())
 }

@@ -2,7 +2,7 @@
 
 use std::rc::Rc;
 
-use coordinator::group::{DeletableGroupResult as Deleted, DeleteGroupsRequest as Delete, Request, Response};
+use coordinator::group::DeleteGroup;
 use net::messages::{DeletableGroupResult, DeleteGroupsRequest, DeleteGroupsResponse};
 use node::audit::Change;
 use shard::Shard;
@@ -10,8 +10,7 @@ use shard::coordinators::groups;
 use types::{AclOperation, ResourceType};
 
 use super::{Api, share_group_offsets};
-use crate::handling::reply::{optional, text};
-use crate::request::{Call, Hangup, Outcome};
+use crate::request::{Call, Outcome};
 
 pub static API: Api = Api::new(42, "DeleteGroups", (0, 3), |shard, call| {
     Box::pin(answer(shard, call))
@@ -21,41 +20,20 @@ pub static API: Api = Api::new(42, "DeleteGroups", (0, 3), |shard, call| {
 async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
     let request: DeleteGroupsRequest = call.decode()?;
     let mut results = Vec::with_capacity(request.groups_names.len());
-    for group_id in request.0.groups_names {
-        let group_id = group_id.to_string();
-        if let Err(error_code) = share_group_offsets::delete_all(&shard, &call, &group_id).await? {
-            results.push(Deleted {
-                group_id,
-                error_code,
-                error_message: None,
-            });
-            continue;
-        }
-        let delete = Delete {
-            groups_names: vec![group_id.clone()],
+    for id in request.groups_names {
+        let deleted = match share_group_offsets::delete_all(&shard, &call, &id).await {
+            Ok(()) => groups::ask(&shard, &call.context, DeleteGroup(id.clone())).await,
+            Err(code) => Err(code),
         };
-        match groups::ask(&shard, &call.context, &group_id, Request::DeleteGroups(delete)).await {
-            Ok(Response::DeleteGroups(answer)) => results.extend(answer.results),
-            Ok(other) => return Err(Hangup::unexpected_response(&other)),
-            Err(error_code) => results.push(Deleted {
-                group_id,
-                error_code,
-                error_message: None,
-            }),
-        }
+        results.push(deleted.unwrap_or_else(|code| DeletableGroupResult::refused(&id, code, None)));
     }
-    for deleted in results.iter().filter(|result| result.error_code.code() == 0) {
+    for deleted in results.iter().filter(|result| result.error_code.is_ok()) {
         call.log(&Change::GroupDeleted {
             group: deleted.group_id.clone(),
         });
     }
-    let results = results.into_iter().map(|result| DeletableGroupResult {
-        group_id: text(result.group_id),
-        error_code: result.error_code.code(),
-        error_message: optional(result.error_message),
-    });
     call.reply(&DeleteGroupsResponse {
-        results: results.collect(),
-        ..Default::default()
+        throttle_time_ms: 0,
+        results,
     })
 }

@@ -2,7 +2,7 @@
 
 use std::rc::Rc;
 
-use coordinator::transaction::{Request, Response, Transaction};
+use coordinator::transaction::{DescribeTransaction, Transaction};
 use kafka_protocol::messages::describe_transactions_response::{TopicData, TransactionState};
 use kafka_protocol::messages::{DescribeTransactionsRequest, DescribeTransactionsResponse, TransactionalId};
 use node::access::RequestContext;
@@ -12,7 +12,7 @@ use types::{AclOperation, ErrorCode, ResourceType};
 
 use super::Api;
 use crate::handling::reply::{text, topic_name};
-use crate::request::{Call, Hangup, Outcome};
+use crate::request::{Call, Outcome};
 
 pub static API: Api = Api::new(65, "DescribeTransactions", (0, 0), |shard, call| {
     Box::pin(answer(shard, call))
@@ -27,17 +27,13 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
     let mut states = Vec::with_capacity(request.transactional_ids.len());
     for transactional_id in request.transactional_ids {
         let id = transactional_id.to_string();
-        let ask = Request::Describe {
-            transactional_id: id.clone(),
-        };
-        let found = match transactions::ask(&shard, &call.context, &id, ask).await {
-            Ok(Response::Transactions(found)) => found.and_then(|found| {
-                let first = found.into_iter().next();
-                first.ok_or(ErrorCode::TransactionalIdNotFound)
-            }),
-            Ok(other) => return Err(Hangup::unexpected_response(&other)),
-            Err(code) => Err(code),
-        };
+        let found = transactions::ask(&shard, &call.context, &id, DescribeTransaction(id.clone())).await;
+        let found = found.and_then(|found| {
+            found?
+                .into_iter()
+                .next()
+                .ok_or(ErrorCode::TransactionalIdNotFound)
+        });
         let state = match found {
             Ok((_, transaction)) => state(&call.context, transaction),
             Err(code) => TransactionState::default().with_error_code(code.code()),

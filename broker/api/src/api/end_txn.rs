@@ -3,14 +3,14 @@
 use std::rc::Rc;
 
 use coordinator::TransactionResult;
-use coordinator::transaction::{EndTransaction, Request, Response, TransactionVersion};
+use coordinator::transaction::{EndTransaction, TransactionVersion};
 use kafka_protocol::messages::{EndTxnRequest, EndTxnResponse};
 use shard::Shard;
 use shard::coordinators::transactions;
 use types::{AclOperation, ErrorCode, ProducerEpoch, ProducerId, ResourceType};
 
 use super::Api;
-use crate::request::{Call, Hangup, Outcome};
+use crate::request::{Call, Outcome};
 
 pub static API: Api = Api::new(26, "EndTxn", (0, 5), |shard, call| Box::pin(answer(shard, call)))
     .needs(&[(AclOperation::Write, ResourceType::TransactionalId)]);
@@ -35,12 +35,8 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
             false => TransactionVersion::V1,
         },
     };
-    let ended = match transactions::ask(&shard, &call.context, &id, Request::EndTransaction(end)).await {
-        Ok(Response::Producer(answer)) => answer,
-        Ok(other) => return Err(Hangup::unexpected_response(&other)),
-        Err(code) => Err(code),
-    };
-    let response = match ended {
+    let ended = transactions::ask(&shard, &call.context, &id, end).await;
+    let response = match ended.and_then(|answer| answer) {
         Ok((id, epoch)) if has_own_epoch => EndTxnResponse::default()
             .with_producer_id(id.0.into())
             .with_producer_epoch(epoch.0),

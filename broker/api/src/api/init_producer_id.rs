@@ -3,14 +3,14 @@
 
 use std::rc::Rc;
 
-use coordinator::transaction::{InitProducerId, Request, Response};
+use coordinator::transaction::InitProducerId;
 use kafka_protocol::messages::{InitProducerIdRequest, InitProducerIdResponse};
 use shard::Shard;
 use shard::coordinators::transactions;
 use types::{AclOperation, ErrorCode, ProducerEpoch, ProducerId, ResourceType};
 
 use super::Api;
-use crate::request::{Call, Hangup, Outcome};
+use crate::request::{Call, Outcome};
 
 pub static API: Api = Api::new(22, "InitProducerId", (0, 5), |shard, call| {
     Box::pin(answer(shard, call))
@@ -36,11 +36,8 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
             Err(code) => Err(code),
             Ok(init) => {
                 let id = init.transactional_id.clone();
-                match transactions::ask(&shard, &call.context, &id, Request::InitProducerId(init)).await {
-                    Ok(Response::Producer(answer)) => answer,
-                    Ok(other) => return Err(Hangup::unexpected_response(&other)),
-                    Err(code) => Err(code),
-                }
+                let given = transactions::ask(&shard, &call.context, &id, init).await;
+                given.and_then(|answer| answer)
             }
         },
     };

@@ -3,13 +3,10 @@
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
-use coordinator::group::{OffsetDeleteRequest as Delete, OffsetDeleteTopic, Request, Response};
-use kafka_protocol::messages::offset_delete_request::OffsetDeleteRequestTopic;
-use kafka_protocol::messages::offset_delete_response::{
-    OffsetDeleteResponsePartition, OffsetDeleteResponseTopic,
-};
-use kafka_protocol::messages::{OffsetDeleteRequest, OffsetDeleteResponse};
 use metadata::image::ClusterImage;
+use net::messages::{
+    OffsetDeleteRequest, OffsetDeleteResponse, OffsetDeleteTopic, OffsetDeleteTopicResponse, PartitionError,
+};
 use node::audit::Change;
 use shard::Shard;
 use shard::coordinators::groups;
@@ -17,8 +14,7 @@ use types::{AclOperation, ErrorCode, ResourceType};
 
 use super::Api;
 use crate::handling::locate;
-use crate::handling::reply::topic_name;
-use crate::request::{Call, Hangup, Outcome};
+use crate::request::{Call, Outcome};
 
 pub static API: Api = Api::new(47, "OffsetDelete", (0, 0), |shard, call| {
     Box::pin(answer(shard, call))
@@ -28,52 +24,39 @@ pub static API: Api = Api::new(47, "OffsetDelete", (0, 0), |shard, call| {
     (AclOperation::Read, ResourceType::Topic),
 ]);
 
-/// By topic: the index and error code of each partition.
-type Results = BTreeMap<String, Vec<(i32, i16)>>;
+/// The result of each partition, by topic.
+type Results = BTreeMap<String, Vec<PartitionError>>;
 
 async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
-    let request: OffsetDeleteRequest = call.decode()?;
-    let group_id = request.group_id.to_string();
+    let OffsetDeleteRequest { group_id, topics } = call.decode()?;
     if let Err(code) = call.context.authorize(ResourceType::Group, &group_id) {
-        return call.reply(&OffsetDeleteResponse::default().with_error_code(code.code()));
+        return call.reply(&OffsetDeleteResponse::refused(code));
     }
-    let (permitted, denied): (Vec<_>, Vec<_>) = request.topics.into_iter().partition(|topic| {
+    let (permitted, denied): (Vec<_>, Vec<_>) = topics.into_iter().partition(|topic| {
         let permitted = call.context.authorize(ResourceType::Topic, &topic.name);
         permitted.is_ok()
     });
     let (topics, mut results) = split_by_existence(&shard.image(), permitted);
     for topic in denied {
-        let code = ErrorCode::TopicAuthorizationFailed.code();
-        let partitions = topic.partitions.iter();
-        let partitions = partitions.map(|partition| (partition.partition_index, code));
-        results
-            .entry(topic.name.to_string())
-            .or_default()
-            .extend(partitions);
+        let denied = errors(topic.partition_indexes, ErrorCode::TopicAuthorizationFailed);
+        results.entry(topic.name).or_default().extend(denied);
     }
-    let delete = Delete {
+    let delete = OffsetDeleteRequest {
         group_id: group_id.clone(),
         topics,
     };
     // Sent even if no partition is left: an unknown group is the first error to report.
-    let deleted = match groups::ask(&shard, &call.context, &group_id, Request::OffsetDelete(delete)).await {
-        Ok(Response::OffsetDelete(deleted)) => deleted,
-        Ok(other) => return Err(Hangup::unexpected_response(&other)),
-        Err(code) => return call.reply(&OffsetDeleteResponse::default().with_error_code(code.code())),
-    };
+    let deleted = groups::ask(&shard, &call.context, delete).await;
+    let deleted = deleted.unwrap_or_else(OffsetDeleteResponse::refused);
     if !deleted.error_code.is_ok() {
-        return call.reply(&OffsetDeleteResponse::default().with_error_code(deleted.error_code.code()));
+        return call.reply(&deleted);
     }
     for topic in deleted.topics {
-        let partitions = topic.partitions.iter();
-        let partitions = partitions.map(|partition| (partition.partition_index, partition.error_code.code()));
-        results.entry(topic.name).or_default().extend(partitions);
+        results.entry(topic.name).or_default().extend(topic.partitions);
     }
     let gone = results.iter().flat_map(|(topic, partitions)| {
-        let gone = partitions
-            .iter()
-            .filter(|(_, code)| *code == ErrorCode::None.code());
-        gone.map(move |(index, _)| format!("{topic}-{index}"))
+        let gone = partitions.iter().filter(|partition| partition.error_code.is_ok());
+        gone.map(move |partition| format!("{topic}-{}", partition.partition_index))
     });
     let partitions = gone.collect::<Vec<_>>().join(", ");
     if !partitions.is_empty() {
@@ -82,35 +65,32 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
             partitions,
         });
     }
-    let topics = results.into_iter().map(|(name, partitions)| {
-        let partitions = partitions.into_iter().map(|(index, code)| {
-            OffsetDeleteResponsePartition::default()
-                .with_partition_index(index)
-                .with_error_code(code)
-        });
-        OffsetDeleteResponseTopic::default()
-            .with_name(topic_name(&name))
-            .with_partitions(partitions.collect())
-    });
-    call.reply(&OffsetDeleteResponse::default().with_topics(topics.collect()))
+    let topics = results
+        .into_iter()
+        .map(|(name, partitions)| OffsetDeleteTopicResponse { name, partitions });
+    call.reply(&OffsetDeleteResponse {
+        topics: topics.collect(),
+        ..Default::default()
+    })
 }
 
 /// Splits the request into existing partitions, for the coordinator, and errors for the others. A misspelt
 /// topic must not look deleted.
 fn split_by_existence(
     image: &ClusterImage,
-    asked: Vec<OffsetDeleteRequestTopic>,
+    asked: Vec<OffsetDeleteTopic>,
 ) -> (Vec<OffsetDeleteTopic>, Results) {
     let (mut known, mut results) = (Vec::new(), Results::new());
-    for topic in asked {
-        let found = image.topic_by_name(&topic.name);
-        let indexes = topic.partitions.iter().map(|partition| partition.partition_index);
-        let (there, missing): (Vec<i32>, Vec<i32>) =
-            indexes.partition(|index| found.is_some_and(|topic| locate::partition(topic, *index).is_some()));
-        let name = topic.name.to_string();
+    for OffsetDeleteTopic {
+        name,
+        partition_indexes,
+    } in asked
+    {
+        let found = image.topic_by_name(&name);
+        let exists = |index: &i32| found.is_some_and(|topic| locate::partition(topic, *index).is_some());
+        let (there, missing): (Vec<i32>, Vec<i32>) = partition_indexes.into_iter().partition(exists);
         if !missing.is_empty() {
-            let code = ErrorCode::UnknownTopicOrPartition.code();
-            let missing = missing.into_iter().map(|index| (index, code));
+            let missing = errors(missing, ErrorCode::UnknownTopicOrPartition);
             results.entry(name.clone()).or_default().extend(missing);
         }
         if !there.is_empty() {
@@ -123,9 +103,15 @@ fn split_by_existence(
     (known, results)
 }
 
+fn errors(indexes: Vec<i32>, error_code: ErrorCode) -> impl Iterator<Item = PartitionError> {
+    indexes.into_iter().map(move |partition_index| PartitionError {
+        partition_index,
+        error_code,
+    })
+}
+
 #[cfg(test)]
 mod tests {
-    use kafka_protocol::messages::offset_delete_request::OffsetDeleteRequestPartition;
     use metadata::record::{PartitionRecord, Record, TopicRecord};
     use types::PartitionId;
     use uuid::Uuid;
@@ -150,13 +136,9 @@ mod tests {
             }),
         ];
         let (image, _) = ClusterImage::empty("c").apply(&records).unwrap();
-        let asked = |name: &str, partitions: &[i32]| {
-            let partitions = partitions
-                .iter()
-                .map(|index| OffsetDeleteRequestPartition::default().with_partition_index(*index));
-            OffsetDeleteRequestTopic::default()
-                .with_name(topic_name(name))
-                .with_partitions(partitions.collect())
+        let asked = |name: &str, partitions: &[i32]| OffsetDeleteTopic {
+            name: name.to_owned(),
+            partition_indexes: partitions.to_vec(),
         };
         let (known, results) =
             split_by_existence(&image, vec![asked("orders", &[0, 5]), asked("oders", &[0])]);
@@ -165,9 +147,15 @@ mod tests {
             (&*known[0].name, &*known[0].partition_indexes),
             ("orders", &[0][..])
         );
+        let unknown = |partition_index| {
+            vec![PartitionError {
+                partition_index,
+                error_code: ErrorCode::UnknownTopicOrPartition,
+            }]
+        };
         let expected = [
-            ("oders".to_owned(), vec![(0, 3)]),
-            ("orders".to_owned(), vec![(5, 3)]),
+            ("oders".to_owned(), unknown(0)),
+            ("orders".to_owned(), unknown(5)),
         ];
         assert_eq!(results, BTreeMap::from(expected));
     }

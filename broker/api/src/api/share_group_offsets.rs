@@ -4,9 +4,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use coordinator::group::record::{SharePartitions, TopicPartitions};
-use coordinator::group::{
-    Request, Response, SharePartitionsChange, SharePartitionsRequest, SharePartitionsResponse,
-};
+use coordinator::group::{SharePartitionsChange, SharePartitionsRequest, SharePartitionsResponse};
 use coordinator::share::{Progress, Request as StateRequest, ShareKey};
 use kafka_protocol::messages::alter_share_group_offsets_response::{
     AlterShareGroupOffsetsResponsePartition, AlterShareGroupOffsetsResponseTopic,
@@ -30,7 +28,7 @@ use uuid::Uuid;
 use super::Api;
 use crate::handling::reply::text;
 use crate::handling::{locate, share_version};
-use crate::request::{Call, Hangup, Outcome};
+use crate::request::{Call, Outcome};
 
 const UNKNOWN_LAG: i64 = -1;
 const TRIES: u32 = 50;
@@ -63,16 +61,12 @@ async fn begun(
     call: &Call,
     group_id: &str,
     change: SharePartitionsChange,
-) -> Result<Result<SharePartitionsResponse, ErrorCode>, Hangup> {
-    let request = Request::SharePartitions(SharePartitionsRequest {
+) -> Result<SharePartitionsResponse, ErrorCode> {
+    let request = SharePartitionsRequest {
         group_id: group_id.to_owned(),
         change,
-    });
-    match groups::ask(shard, &call.context, group_id, request).await {
-        Ok(Response::SharePartitions(answer)) => Ok(answer),
-        Ok(other) => Err(Hangup::unexpected_response(&other)),
-        Err(code) => Ok(Err(code)),
-    }
+    };
+    groups::ask(shard, &call.context, request).await?
 }
 
 fn key(group: &str, topic_id: Uuid, partition: i32) -> ShareKey {
@@ -98,7 +92,7 @@ async fn describe(shard: Rc<Shard>, mut call: Call) -> Outcome {
             groups.push(answer);
             continue;
         }
-        let known = match begun(&shard, &call, &id, SharePartitionsChange::None).await? {
+        let known = match begun(&shard, &call, &id, SharePartitionsChange::None).await {
             Ok(known) => Some(known.partitions),
             // As in Kafka, a group that does not exist has no offsets, and that is no error.
             Err(ErrorCode::GroupIdNotFound | ErrorCode::InvalidGroupId) => None,
@@ -227,7 +221,7 @@ async fn alter(shard: Rc<Shard>, mut call: Call) -> Outcome {
             }
         }
     }
-    let changed = begun(&shard, &call, &id, SharePartitionsChange::Begin(wanted)).await?;
+    let changed = begun(&shard, &call, &id, SharePartitionsChange::Begin(wanted)).await;
     let epoch = match changed {
         Ok(changed) => changed.epoch,
         Err(code) => {
@@ -291,7 +285,7 @@ async fn delete(shard: Rc<Shard>, mut call: Call) -> Outcome {
     }
     let id = request.group_id.to_string();
     let image = shard.image();
-    let known = match without_members(&shard, &call, &id).await? {
+    let known = match without_members(&shard, &call, &id).await {
         Ok(known) => known.partitions,
         Err(code) => {
             let refused = DeleteShareGroupOffsetsResponse::default().with_error_code(code.code());
@@ -302,7 +296,7 @@ async fn delete(shard: Rc<Shard>, mut call: Call) -> Outcome {
     for topic in &request.topics {
         let found = locate::by_name(&call.context, &image, &topic.topic_name);
         let result = match found.map(|topic| topic.id) {
-            Ok(topic_id) => delete_progress(&shard, &call, &id, topic_id, &known).await?,
+            Ok(topic_id) => delete_progress(&shard, &call, &id, topic_id, &known).await,
             Err(code) => Err(code),
         };
         let answer =
@@ -330,19 +324,15 @@ async fn without_members(
     shard: &Rc<Shard>,
     call: &Call,
     group: &str,
-) -> Result<Result<SharePartitionsResponse, ErrorCode>, Hangup> {
-    match begun(shard, call, group, SharePartitionsChange::None).await? {
-        Ok(_) => {
-            begun(
-                shard,
-                call,
-                group,
-                SharePartitionsChange::Begin(TopicPartitions::new()),
-            )
-            .await
-        }
-        Err(code) => Ok(Err(code)),
-    }
+) -> Result<SharePartitionsResponse, ErrorCode> {
+    begun(shard, call, group, SharePartitionsChange::None).await?;
+    begun(
+        shard,
+        call,
+        group,
+        SharePartitionsChange::Begin(TopicPartitions::new()),
+    )
+    .await
 }
 
 /// Deletes the progress on a topic. Only then, the group forgets the topic: after an error, the client can try again.
@@ -352,7 +342,7 @@ async fn delete_progress(
     group: &str,
     topic: Uuid,
     known: &SharePartitions,
-) -> Result<Result<Uuid, ErrorCode>, Hangup> {
+) -> Result<Uuid, ErrorCode> {
     let partitions = known.get(&topic).map(|(_, partitions)| partitions);
     let mut result = Ok(topic);
     for index in partitions.into_iter().flatten() {
@@ -368,11 +358,11 @@ async fn delete_progress(
     }
     if result.is_ok() {
         let forget = SharePartitionsChange::Forget([topic].into());
-        if let Err(code) = begun(shard, call, group, forget).await? {
+        if let Err(code) = begun(shard, call, group, forget).await {
             result = Err(code);
         }
     }
-    Ok(result)
+    result
 }
 
 /// Tries again while the coordinator is busy with another change, or is moving.
@@ -394,22 +384,18 @@ async fn ask_with_retries(shard: &Rc<Shard>, request: StateRequest) -> Result<()
 
 /// Deletes the progress of a share group that is about to be deleted: a new group of that name would continue there.
 /// Does nothing for other groups.
-pub(super) async fn delete_all(
-    shard: &Rc<Shard>,
-    call: &Call,
-    group: &str,
-) -> Result<Result<(), ErrorCode>, Hangup> {
-    let known = match without_members(shard, call, group).await? {
+pub(super) async fn delete_all(shard: &Rc<Shard>, call: &Call, group: &str) -> Result<(), ErrorCode> {
+    let known = match without_members(shard, call, group).await {
         Ok(known) => known.partitions,
         // It is no share group. Only classic groups can have the empty name.
-        Err(ErrorCode::GroupIdNotFound | ErrorCode::InvalidGroupId) => return Ok(Ok(())),
-        Err(code) => return Ok(Err(code)),
+        Err(ErrorCode::GroupIdNotFound | ErrorCode::InvalidGroupId) => return Ok(()),
+        Err(code) => return Err(code),
     };
     let mut result = Ok(());
     for topic in known.keys() {
-        if let Err(code) = delete_progress(shard, call, group, *topic, &known).await? {
+        if let Err(code) = delete_progress(shard, call, group, *topic, &known).await {
             result = Err(code);
         }
     }
-    Ok(result)
+    result
 }

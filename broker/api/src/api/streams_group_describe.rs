@@ -2,17 +2,17 @@
 
 use std::rc::Rc;
 
-use coordinator::group::{Request, Response};
+use coordinator::group::DescribeStreamsGroup;
 use net::messages::{
     DescribedStreamsGroup, StreamsGroupDescribeRequest, StreamsGroupDescribeResponse, Topology,
 };
 use shard::Shard;
 use shard::coordinators::groups;
-use types::{AclOperation, ErrorCode, ResourceType};
+use types::{AclOperation, ResourceType};
 
 use super::Api;
 use super::describe_groups::authorized_operations;
-use crate::request::{Call, Hangup, Outcome};
+use crate::request::{Call, Outcome};
 
 pub static API: Api = Api::new(89, "StreamsGroupDescribe", (0, 1), |shard, call| {
     Box::pin(answer(shard, call))
@@ -28,13 +28,9 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
     let request: StreamsGroupDescribeRequest = call.decode()?;
     let mut groups = Vec::with_capacity(request.group_ids.len());
     for group_id in request.group_ids {
-        let describe = Request::StreamsGroupDescribe {
-            group_id: group_id.clone(),
-        };
-        let group = match groups::ask(&shard, &call.context, &group_id, describe).await {
-            Ok(Response::StreamsGroupDescribe(group)) => visible(&call, *group),
-            Ok(other) => return Err(Hangup::unexpected_response(&other)),
-            Err(error_code) => refused(group_id, error_code, None),
+        let group = match groups::ask(&shard, &call.context, DescribeStreamsGroup(group_id.clone())).await {
+            Ok(group) => visible(&call, *group),
+            Err(code) => DescribedStreamsGroup::refused(&group_id, code, None),
         };
         let is_asked = request.include_authorized_operations && group.error_code.is_ok();
         groups.push(DescribedStreamsGroup {
@@ -56,16 +52,7 @@ fn visible(call: &Call, group: DescribedStreamsGroup) -> DescribedStreamsGroup {
         Ok(()) => group,
         Err(code) => {
             let message = "The described group uses topics that the client is not authorized to describe.";
-            refused(group.group_id, code, Some(message.to_owned()))
+            DescribedStreamsGroup::refused(&group.group_id, code, Some(message.to_owned()))
         }
-    }
-}
-
-fn refused(group_id: String, error_code: ErrorCode, error_message: Option<String>) -> DescribedStreamsGroup {
-    DescribedStreamsGroup {
-        error_code,
-        error_message,
-        group_id,
-        ..DescribedStreamsGroup::default()
     }
 }

@@ -2,7 +2,6 @@
 
 use std::rc::Rc;
 
-use coordinator::group::{Request, Response};
 use metadata::controller::{CreateTopics, NewTopic, Request as ControllerRequest, serves_streams_groups};
 use net::messages::{
     StreamsGroupHeartbeatRequest, StreamsGroupHeartbeatResponse, StreamsStatus, StreamsTopic, Topology,
@@ -12,7 +11,7 @@ use shard::coordinators::groups;
 use types::{AclOperation, ErrorCode, ResourceType};
 
 use super::Api;
-use crate::request::{Call, Hangup, Outcome};
+use crate::request::{Call, Outcome};
 
 pub static API: Api = Api::new(88, "StreamsGroupHeartbeat", (0, 1), |shard, call| {
     Box::pin(answer(shard, call))
@@ -41,10 +40,9 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
         return call.reply(&refused(code, None));
     }
     let settings = groups::streams_settings(&shard, &image, &group);
-    let request = Request::StreamsGroupHeartbeat(Box::new(request), settings);
-    let (mut answer, missing) = match groups::ask(&shard, &call.context, &group, request).await {
-        Ok(Response::StreamsGroupHeartbeat(answer, missing)) => (*answer, missing),
-        Ok(other) => return Err(Hangup::unexpected_response(&other)),
+    let (mut answer, missing) = match groups::ask(&shard, &call.context, (Box::new(request), settings)).await
+    {
+        Ok((answer, missing)) => (*answer, missing),
         Err(code) => return call.reply(&refused(code, None)),
     };
     if !missing.is_empty()

@@ -2,7 +2,6 @@
 
 pub mod activity;
 pub mod altered;
-pub mod assigned_member;
 pub mod auto_create;
 pub mod broker_loggers;
 pub mod by_partition;

@@ -10,28 +10,26 @@ use super::host::Host;
 use super::hosts::Hosted;
 use crate::shard::{Shard, ShardGone, ShardId, join_all};
 
-/// Asks the coordinator that `key`, a group id or a transactional id, belongs to.
+/// Asks the coordinator that `key`, a group id or a transactional id, belongs to. The caller has checked authorization.
 ///
 /// # Errors
-/// The code for the client, if this broker does not coordinate the key or the client may not use it.
+/// The code for the client, if this broker does not coordinate the key.
 pub async fn ask<C: Hosted>(
-    shard: &Rc<Shard>,
-    context: &RequestContext,
-    key: &str,
-    request: C::Request,
-) -> Result<C::Response, ErrorCode> {
-    context.authorize(C::RESOURCE, key)?;
-    ask_as_broker::<C>(shard, context.for_coordinator(), key, request).await
-}
-
-/// Like [`ask`], for the broker itself.
-pub async fn ask_as_broker<C: Hosted>(
     shard: &Rc<Shard>,
     context: coordinator::RequestContext,
     key: &str,
     request: C::Request,
 ) -> Result<C::Response, ErrorCode> {
-    let partition = partition_of::<C>(shard, key)?;
+    ask_partition::<C>(shard, context, partition_of::<C>(shard, key)?, request).await
+}
+
+/// Like [`ask`], for a request that owns its key: the caller finds the partition first, and needs no copy of the key.
+pub async fn ask_partition<C: Hosted>(
+    shard: &Rc<Shard>,
+    context: coordinator::RequestContext,
+    partition: TopicIdPartition,
+    request: C::Request,
+) -> Result<C::Response, ErrorCode> {
     let owner = shard.owner(&partition);
     if owner == shard.id() {
         return ask_here::<C>(shard.clone(), partition.partition, context, request).await;

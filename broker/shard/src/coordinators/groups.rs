@@ -4,15 +4,19 @@ use std::convert::Infallible;
 use std::rc::Rc;
 
 use config::{Migration, Overrides};
+use coordinator::RequestOf;
 use coordinator::group::{
     Assignor, ConsumerGroupSettings, GroupConfig, GroupCoordinator, MigrationPolicy, Request, Response,
-    StreamsGroupSettings, TxnOffsetCommitRequest,
+    StreamsGroupSettings,
 };
 use coordinator::share::InFlightLimits;
 use engine::batch::BatchProducer;
 use futures_util::future::LocalBoxFuture;
 use metadata::controller::serves_dead_letters;
 use metadata::image::{ClusterImage, ConfigResource};
+use net::messages::{
+    ListGroupsRequest, ListGroupsResponse, OffsetCommitTopicResponse, TxnOffsetCommitRequest,
+};
 use node::access::RequestContext;
 use types::{ErrorCode, ResourceType, Sequence};
 
@@ -26,8 +30,6 @@ use crate::shard::{Shard, ShardGone};
 use crate::shares::ShareGroupSettings;
 
 impl Hosted for GroupCoordinator {
-    const RESOURCE: ResourceType = ResourceType::Group;
-
     fn new(shard: &Shard) -> GroupCoordinator {
         GroupCoordinator::new(coordinator_config(shard))
     }
@@ -37,15 +39,7 @@ impl Hosted for GroupCoordinator {
     }
 
     fn is_read(request: &Request) -> bool {
-        matches!(
-            request,
-            Request::OffsetFetch(_)
-                | Request::DescribeGroups(_)
-                | Request::ListGroups(_)
-                | Request::ConsumerGroupDescribe(_)
-                | Request::ShareGroupDescribe { .. }
-                | Request::StreamsGroupDescribe { .. }
-        )
+        request.is_read()
     }
 
     fn perform(_: Rc<Shard>, _: Loaded, call: Infallible) -> LocalBoxFuture<'static, Infallible> {
@@ -147,13 +141,19 @@ fn signed(value: u32) -> i32 {
 ///
 /// # Errors
 /// The code for the client, if this broker does not coordinate the group or the client may not use it.
-pub async fn ask(
+pub async fn ask<R: RequestOf<GroupCoordinator>>(
     shard: &Rc<Shard>,
     context: &RequestContext,
-    group_id: &str,
-    request: Request,
-) -> Result<Response, ErrorCode> {
-    ask::ask::<GroupCoordinator>(shard, context, group_id, request).await
+    request: R,
+) -> Result<R::Response, ErrorCode> {
+    R::response(route(shard, context, request.into_request()).await?)
+}
+
+/// The part of [`ask`] that all types of request share, so that it is compiled once.
+async fn route(shard: &Rc<Shard>, context: &RequestContext, request: Request) -> Result<Response, ErrorCode> {
+    context.authorize(ResourceType::Group, request.group_id())?;
+    let partition = ask::partition_of::<GroupCoordinator>(shard, request.group_id())?;
+    ask::ask_partition::<GroupCoordinator>(shard, context.for_coordinator(), partition, request).await
 }
 
 /// Commits offsets as a part of a transaction. Its coordinator has to know that the offsets belong to it: nobody would
@@ -166,7 +166,7 @@ pub async fn commit_in_transaction(
     context: &RequestContext,
     claim: Claim,
     commit: TxnOffsetCommitRequest,
-) -> Result<Response, ErrorCode> {
+) -> Result<Vec<OffsetCommitTopicResponse>, ErrorCode> {
     context.authorize(ResourceType::Group, &commit.group_id)?;
     context.authorize(ResourceType::TransactionalId, &claim.transactional_id)?;
     let context = context.for_coordinator();
@@ -190,16 +190,20 @@ pub async fn commit_in_transaction(
             ErrorCode::NotLeaderOrFollower => ErrorCode::NotCoordinator,
             code => code,
         })?;
-        host.request(context, Request::TxnOffsetCommit(commit)).await
+        TxnOffsetCommitRequest::response(host.request(context, commit.into_request()).await?)
     });
     committed.await.unwrap_or(Err(ErrorCode::CoordinatorNotAvailable))
 }
 
-/// Asks every group coordinator of this broker.
-pub async fn ask_all(
+/// The groups of each coordinator of this broker.
+pub async fn list(
     shard: &Rc<Shard>,
     context: &RequestContext,
-    request: Request,
-) -> Result<Vec<Result<Response, ErrorCode>>, ShardGone> {
-    ask::ask_all::<GroupCoordinator>(shard, context, request).await
+    request: ListGroupsRequest,
+) -> Result<Vec<Result<ListGroupsResponse, ErrorCode>>, ShardGone> {
+    let answers = ask::ask_all::<GroupCoordinator>(shard, context, request.into_request()).await?;
+    let answers = answers
+        .into_iter()
+        .map(|answer| ListGroupsRequest::response(answer?));
+    Ok(answers.collect())
 }

@@ -10,7 +10,7 @@ use coordinator::Coordinator;
 use futures_util::future::LocalBoxFuture;
 use metadata::image::{ClusterImage, Delta};
 use reactor::Instant;
-use types::{ErrorCode, PartitionId, ResourceType, TopicIdPartition};
+use types::{ErrorCode, PartitionId, TopicIdPartition};
 
 use super::commit_deadlines::CommitDeadlines;
 use super::host::{Host, Loaded};
@@ -27,9 +27,6 @@ const LOAD_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// A coordinator that this broker can host.
 pub trait Hosted: Coordinator + Sized {
-    /// The type of resource that clients need permission for.
-    const RESOURCE: ResourceType;
-
     /// Creates a coordinator that has to be loaded first.
     fn new(shard: &Shard) -> Self;
 

@@ -3,23 +3,24 @@
 use std::convert::Infallible;
 use std::rc::Rc;
 
-use coordinator::group::{self, GroupCoordinator};
+use coordinator::RequestOf;
+use coordinator::group::{DescribeShareGroup, GroupCoordinator};
 use coordinator::share::{Progress, Request, ShareCoordinator, ShareKey, StateBatch};
 use futures_util::future::LocalBoxFuture;
 use kafka_protocol::messages::{
     DeleteShareGroupStateRequest, InitializeShareGroupStateRequest, ReadShareGroupStateRequest,
-    ReadShareGroupStateSummaryRequest as SummaryRequest, ShareGroupDescribeRequest,
-    delete_share_group_state_request, initialize_share_group_state_request, read_share_group_state_request,
+    ReadShareGroupStateSummaryRequest as SummaryRequest, delete_share_group_state_request,
+    initialize_share_group_state_request, read_share_group_state_request,
     read_share_group_state_summary_request,
 };
 use kafka_protocol::protocol::{self, StrBytes};
 use metadata::controller::{AutoCreateTopics, InternalTopic, Request as ControllerRequest};
 use net::messages::{
-    ReadShareGroupStateSummaryRequest, WriteShareGroupStatePartition, WriteShareGroupStateRequest,
-    WriteShareGroupStateTopic,
+    ReadShareGroupStateSummaryRequest, ShareGroupDescribeRequest, WriteShareGroupStatePartition,
+    WriteShareGroupStateRequest, WriteShareGroupStateTopic,
 };
 use node::cluster::connection_pool::Purpose;
-use types::{BrokerId, ErrorCode, ResourceType};
+use types::{BrokerId, ErrorCode};
 
 use super::Coordinators;
 use super::ask;
@@ -28,8 +29,6 @@ use super::hosts::{Hosted, Hosts};
 use crate::shard::Shard;
 
 impl Hosted for ShareCoordinator {
-    const RESOURCE: ResourceType = ResourceType::Group;
-
     fn new(_: &Shard) -> ShareCoordinator {
         ShareCoordinator::default()
     }
@@ -101,39 +100,37 @@ async fn group_epoch(shard: &Rc<Shard>, key: &ShareKey) -> Result<i32, ErrorCode
     let leader = image.partition(partition.topic_id, partition.partition);
     let leader = leader.and_then(|partition| partition.leader);
     let leader = leader.ok_or(ErrorCode::CoordinatorNotAvailable)?;
-    let (epoch, has_partition) = if leader == shard.node.id {
-        let describe = group::Request::ShareGroupDescribe {
-            group_id: key.group.to_string(),
-        };
+    let group = if leader == shard.node.id {
+        let describe = DescribeShareGroup(key.group.to_string()).into_request();
         let context = coordinator::RequestContext::default();
-        let answer = ask::ask_as_broker::<GroupCoordinator>(shard, context, &key.group, describe).await?;
-        let group::Response::ShareGroupDescribe(answer) = answer else {
-            return Err(ErrorCode::CoordinatorNotAvailable);
-        };
-        let members = answer.group.members.iter();
-        let mut assigned = members.flat_map(|member| &member.assignment);
-        let has_partition =
-            assigned.any(|topic| topic.topic_id == key.topic_id && topic.partitions.contains(&key.partition));
-        (answer.group.group_epoch, has_partition)
+        DescribeShareGroup::response(
+            ask::ask_partition::<GroupCoordinator>(shard, context, partition, describe).await?,
+        )?
     } else {
-        let id = StrBytes::from_string(key.group.to_string());
-        let message = ShareGroupDescribeRequest::default().with_group_ids(vec![id.into()]);
-        let answer = send(shard, leader, &message).await?;
-        let group = answer.groups.first().ok_or(ErrorCode::CoordinatorNotAvailable)?;
-        check(group.error_code)?;
-        let members = group.members.iter();
-        let mut assigned = members.flat_map(|member| &member.assignment.topic_partitions);
-        let has_partition =
-            assigned.any(|topic| topic.topic_id == key.topic_id && topic.partitions.contains(&key.partition));
-        (group.group_epoch, has_partition)
+        let describe = ShareGroupDescribeRequest {
+            group_ids: vec![key.group.to_string()],
+            include_authorized_operations: false,
+        };
+        let groups = send(shard, leader, &describe).await?.groups;
+        let group = groups
+            .into_iter()
+            .next()
+            .ok_or(ErrorCode::CoordinatorNotAvailable)?;
+        check(group.error_code.code())?;
+        group
     };
-    has_partition.then_some(epoch).ok_or(ErrorCode::UnknownMemberId)
+    let mut assigned = group.members.iter().flat_map(|member| &member.assignment);
+    let has_partition =
+        assigned.any(|topic| topic.topic_id == key.topic_id && topic.partitions.contains(&key.partition));
+    has_partition
+        .then_some(group.group_epoch)
+        .ok_or(ErrorCode::UnknownMemberId)
 }
 
 /// Asks the coordinator on this broker.
 pub async fn ask_here(shard: &Rc<Shard>, key: &str, request: Request) -> Result<Option<Progress>, ErrorCode> {
     let context = coordinator::RequestContext::default();
-    ask::ask_as_broker::<ShareCoordinator>(shard, context, key, request).await?
+    ask::ask::<ShareCoordinator>(shard, context, key, request).await?
 }
 
 async fn ask_there(

@@ -3,9 +3,10 @@
 use std::rc::Rc;
 use std::time::Duration;
 
+use coordinator::RequestOf;
 use coordinator::transaction::{
-    AddMode, AddPartitions, Call, Partitions, Reply, Request, Response, Transaction, TransactionConfig,
-    TransactionCoordinator, TransactionVersion,
+    AddMode, AddPartitions, Call, ListTransactions, Partitions, Reply, Request, Transaction,
+    TransactionConfig, TransactionCoordinator, TransactionVersion,
 };
 use futures_util::future::LocalBoxFuture;
 use node::access::RequestContext;
@@ -21,8 +22,6 @@ use crate::shard::{Shard, ShardGone};
 const FIRST_PAUSE: Duration = Duration::from_micros(250);
 
 impl Hosted for TransactionCoordinator {
-    const RESOURCE: ResourceType = ResourceType::TransactionalId;
-
     fn new(shard: &Shard) -> TransactionCoordinator {
         TransactionCoordinator::new(config(shard))
     }
@@ -67,13 +66,15 @@ fn config(shard: &Shard) -> TransactionConfig {
 ///
 /// # Errors
 /// The code for the client, if this broker does not coordinate the id or the client may not use it.
-pub async fn ask(
+pub async fn ask<R: RequestOf<TransactionCoordinator>>(
     shard: &Rc<Shard>,
     context: &RequestContext,
     transactional_id: &str,
-    request: Request,
-) -> Result<Response, ErrorCode> {
-    ask::ask::<TransactionCoordinator>(shard, context, transactional_id, request).await
+    request: R,
+) -> Result<R::Response, ErrorCode> {
+    context.authorize(ResourceType::TransactionalId, transactional_id)?;
+    let (context, request) = (context.for_coordinator(), request.into_request());
+    R::response(ask::ask::<TransactionCoordinator>(shard, context, transactional_id, request).await?)
 }
 
 /// Adds partitions to a transaction, or asks whether they belong to it. Returns those that do not. The caller has checked
@@ -101,14 +102,9 @@ pub async fn add_partitions_as_broker(
     add: AddPartitions,
 ) -> Result<Partitions, ErrorCode> {
     let id = add.transactional_id.clone();
-    let request = Request::AddPartitions(add);
-    match ask::ask_as_broker::<TransactionCoordinator>(shard, context, &id, request).await? {
-        Response::Missing(answer) => answer,
-        other => {
-            tracing::error!(?other, "unexpected answer of a transaction coordinator");
-            Err(ErrorCode::UnknownServerError)
-        }
-    }
+    AddPartitions::response(
+        ask::ask::<TransactionCoordinator>(shard, context, &id, add.into_request()).await?,
+    )?
 }
 
 /// Asks the coordinator again while it ends the transaction before.
@@ -143,19 +139,13 @@ pub async fn list(
 ) -> Result<Result<Vec<(String, Transaction)>, ErrorCode>, ShardGone> {
     let mut all = Vec::new();
     for answer in ask::ask_all::<TransactionCoordinator>(shard, context, Request::List).await? {
-        match answer {
-            Ok(Response::Transactions(Ok(found))) => {
-                all.extend(
-                    found
-                        .into_iter()
-                        .map(|(id, transaction)| (id.to_string(), transaction)),
-                );
-            }
-            Ok(Response::Transactions(Err(code))) | Err(code) => return Ok(Err(code)),
-            Ok(other) => {
-                tracing::error!(?other, "unexpected answer to a list of transactions");
-                return Ok(Err(ErrorCode::UnknownServerError));
-            }
+        match answer.and_then(|answer| ListTransactions::response(answer)?) {
+            Ok(found) => all.extend(
+                found
+                    .into_iter()
+                    .map(|(id, transaction)| (id.to_string(), transaction)),
+            ),
+            Err(code) => return Ok(Err(code)),
         }
     }
     Ok(Ok(all))
