@@ -6,13 +6,13 @@ use kafka_protocol::messages::alter_client_quotas_request::EntryData as AlteredE
 use kafka_protocol::messages::alter_client_quotas_response::{EntityData, EntryData};
 use kafka_protocol::messages::{AlterClientQuotasRequest, AlterClientQuotasResponse};
 use metadata::client_quota::IP;
-use metadata::controller::{AlterClientQuotas, ApiError, QuotaAlteration, Request, Response};
+use metadata::controller::{AlterClientQuotas, ApiError, QuotaAlteration};
 use shard::Shard;
 use types::{AclOperation, ErrorCode, ResourceType};
 
 use super::Api;
 use crate::handling::control_error::code_and_message;
-use crate::request::{Call, Hangup, Outcome};
+use crate::request::{Call, Outcome};
 
 pub static API: Api = Api::new(49, "AlterClientQuotas", (0, 1), |shard, call| {
     Box::pin(answer(shard, call))
@@ -38,9 +38,8 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
         entries: valid.map(|(entry, _)| entry).collect(),
         validate_only: request.validate_only,
     };
-    let decided = match call.control(&shard, Request::AlterClientQuotas(alter)).await {
-        Ok(Response::AlterClientQuotas(decided)) => decided,
-        Ok(other) => return Err(Hangup::unexpected_response(&other)),
+    let decided = match call.control(&shard, alter).await {
+        Ok(decided) => decided,
         Err(error) => vec![Err(error); results.len()],
     };
     for (result, decided) in results.iter_mut().filter(|result| result.is_ok()).zip(decided) {

@@ -5,13 +5,13 @@ use std::rc::Rc;
 use config::Resource;
 use kafka_protocol::messages::alter_configs_response::AlterConfigsResourceResponse;
 use kafka_protocol::messages::{AlterConfigsRequest, AlterConfigsResponse};
-use metadata::controller::{AlterConfigs, AlterConfigsResource, Request, Response};
+use metadata::controller::{AlterConfigs, AlterConfigsResource};
 use shard::Shard;
 use types::{AclOperation, ResourceType};
 
 use super::Api;
 use crate::handling::{altered, changed_listeners};
-use crate::request::{Call, Hangup, Outcome};
+use crate::request::{Call, Outcome};
 
 pub static API: Api = Api::new(33, "AlterConfigs", (0, 2), |shard, call| {
     Box::pin(answer(shard, call))
@@ -66,11 +66,7 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
         .iter()
         .map(|resource| (resource.resource_type, resource.name.clone()))
         .collect();
-    let answered = match call.control(&shard, Request::AlterConfigs(alter)).await {
-        Ok(Response::AlterConfigs(results)) => Ok(results),
-        Ok(other) => return Err(Hangup::unexpected_response(&other)),
-        Err(error) => Err(error),
-    };
+    let answered = call.control(&shard, alter).await;
     let results = altered::results(asked, answered).into_iter();
     let results = results.chain(denied).chain(refused);
     let responses = results.map(|altered| {

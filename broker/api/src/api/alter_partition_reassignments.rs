@@ -7,9 +7,7 @@ use kafka_protocol::messages::alter_partition_reassignments_response::{
     ReassignablePartitionResponse, ReassignableTopicResponse,
 };
 use kafka_protocol::messages::{AlterPartitionReassignmentsRequest, AlterPartitionReassignmentsResponse};
-use metadata::controller::{
-    AlterPartitionReassignments, ApiError, ReassignedPartition, Request, Response, TopicReassignments,
-};
+use metadata::controller::{AlterPartitionReassignments, ApiError, ReassignedPartition, TopicReassignments};
 use shard::Shard;
 use types::{AclOperation, BrokerId, PartitionId, ResourceType};
 
@@ -17,7 +15,7 @@ use super::Api;
 use crate::handling::by_topic::by_topic;
 use crate::handling::control_error::code_and_message;
 use crate::handling::reply::topic_name;
-use crate::request::{Call, Hangup, Outcome};
+use crate::request::{Call, Outcome};
 
 pub static API: Api = Api::new(45, "AlterPartitionReassignments", (0, 1), |shard, call| {
     Box::pin(answer(shard, call))
@@ -33,12 +31,9 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
     let asked = alter.topics.clone();
     let response = AlterPartitionReassignmentsResponse::default()
         .with_allow_replication_factor_change(alter.allow_replication_factor_change);
-    let answered = call
-        .control(&shard, Request::AlterPartitionReassignments(alter))
-        .await;
+    let answered = call.control(&shard, alter).await;
     let response = match answered {
-        Ok(Response::AlterPartitionReassignments(results)) => response.with_responses(topics(results)),
-        Ok(other) => return Err(Hangup::unexpected_response(&other)),
+        Ok(results) => response.with_responses(topics(results)),
         Err(error) => {
             let (code, message) = code_and_message(Err(error.clone()));
             response

@@ -4,7 +4,7 @@ use std::rc::Rc;
 
 use kafka_protocol::messages::alter_user_scram_credentials_response::AlterUserScramCredentialsResult;
 use kafka_protocol::messages::{AlterUserScramCredentialsRequest, AlterUserScramCredentialsResponse};
-use metadata::controller::{AlterUserScramCredentials, Request, Response, ScramCredentialChange};
+use metadata::controller::{AlterUserScramCredentials, ScramCredentialChange};
 use net::sasl::ScramKeys;
 use shard::Shard;
 use types::{AclOperation, ResourceType, ScramHash};
@@ -12,7 +12,7 @@ use types::{AclOperation, ResourceType, ScramHash};
 use super::Api;
 use crate::handling::control_error::code_and_message;
 use crate::handling::reply::text;
-use crate::request::{Call, Hangup, Outcome};
+use crate::request::{Call, Outcome};
 
 pub static API: Api = Api::new(51, "AlterUserScramCredentials", (0, 0), |shard, call| {
     Box::pin(answer(shard, call))
@@ -46,12 +46,9 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
     });
     let changes: Vec<_> = deleted.chain(set).collect();
     let mut names: Vec<String> = changes.iter().map(|(name, _)| name.clone()).collect();
-    let alter = Request::AlterUserScramCredentials(AlterUserScramCredentials { changes });
+    let alter = AlterUserScramCredentials { changes };
     let results = match call.control(&shard, alter).await {
-        Ok(Response::AlterUserScramCredentials(results)) => {
-            results.into_iter().map(|one| (one.name, one.result)).collect()
-        }
-        Ok(other) => return Err(Hangup::unexpected_response(&other)),
+        Ok(results) => results.into_iter().map(|one| (one.name, one.result)).collect(),
         Err(error) => {
             names.sort_unstable();
             names.dedup();

@@ -6,7 +6,7 @@ use kafka_protocol::messages::create_acls_request::AclCreation;
 use kafka_protocol::messages::create_acls_response::AclCreationResult;
 use kafka_protocol::messages::{CreateAclsRequest, CreateAclsResponse};
 use metadata::acl::AclBinding;
-use metadata::controller::{CreateAcls, Request, Response};
+use metadata::controller::CreateAcls;
 use shard::Shard;
 use types::{AclOperation, ResourceType};
 
@@ -24,12 +24,7 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
     let request: CreateAclsRequest = call.decode()?;
     let count = request.creations.len();
     let bindings = request.creations.into_iter().map(binding).collect();
-    let create = Request::CreateAcls(CreateAcls { bindings });
-    let created = change(&shard, &call, create, count, |response| match response {
-        Response::CreateAcls(results) => Ok(results),
-        other => Err(other),
-    });
-    let created = created.await?;
+    let created = change(&shard, &call, CreateAcls { bindings }, count).await;
     let results = created.into_iter().map(|result| {
         let (code, message) = code_and_message(result);
         AclCreationResult::default()

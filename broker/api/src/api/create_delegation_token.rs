@@ -3,7 +3,7 @@
 use std::rc::Rc;
 
 use kafka_protocol::messages::{CreateDelegationTokenRequest, CreateDelegationTokenResponse};
-use metadata::controller::{CreateDelegationToken, DelegationTokenState, Request};
+use metadata::controller::{CreateDelegationToken, DelegationTokenState};
 use shard::Shard;
 use types::{AclOperation, ErrorCode, Principal, ResourceType};
 
@@ -12,7 +12,7 @@ use crate::handling::reply::text;
 use crate::handling::token_requests::{
     NO_TIME, REQUESTER_SINCE, change_token, check_authentication, token_key,
 };
-use crate::request::{Call, Hangup, Outcome};
+use crate::request::{Call, Outcome};
 
 pub static API: Api = Api::new(38, "CreateDelegationToken", (1, 3), |shard, call| {
     Box::pin(answer(shard, call))
@@ -31,7 +31,7 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
         response.token_requester_principal_name = text(requester.name());
     }
     let created = match check(&call, owner.as_ref(), &request) {
-        Ok(create) => create_token(&shard, &call, create).await?,
+        Ok(create) => create_token(&shard, &call, create).await,
         Err(code) => Err(code),
     };
     let response = match created {
@@ -92,14 +92,9 @@ async fn create_token(
     shard: &Shard,
     call: &Call,
     create: CreateDelegationToken,
-) -> Result<Result<(DelegationTokenState, Vec<u8>), ErrorCode>, Hangup> {
-    let key = match token_key(shard) {
-        Ok(key) => key,
-        Err(code) => return Ok(Err(code)),
-    };
-    let created = change_token(shard, call, Request::CreateDelegationToken(create)).await?;
-    Ok(created.map(|token| {
-        let hmac = key.hmac(&token.token_id);
-        (token, hmac)
-    }))
+) -> Result<(DelegationTokenState, Vec<u8>), ErrorCode> {
+    let key = token_key(shard)?;
+    let token = change_token(shard, call, create).await?;
+    let hmac = key.hmac(&token.token_id);
+    Ok((token, hmac))
 }

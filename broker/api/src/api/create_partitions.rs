@@ -5,14 +5,14 @@ use std::rc::Rc;
 use kafka_protocol::messages::create_partitions_request::CreatePartitionsTopic;
 use kafka_protocol::messages::create_partitions_response::CreatePartitionsTopicResult;
 use kafka_protocol::messages::{CreatePartitionsRequest, CreatePartitionsResponse};
-use metadata::controller::{ApiError, CreatePartitions, NewPartitions, Request, Response};
+use metadata::controller::{ApiError, CreatePartitions, NewPartitions};
 use shard::Shard;
 use types::{AclOperation, BrokerId, ErrorCode, ResourceType};
 
 use super::Api;
 use crate::handling::control_error::code_and_message;
 use crate::handling::reply::topic_name;
-use crate::request::{Call, Hangup, Outcome};
+use crate::request::{Call, Outcome};
 
 pub static API: Api = Api::new(37, "CreatePartitions", (0, 3), |shard, call| {
     Box::pin(answer(shard, call))
@@ -36,15 +36,13 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
         topics,
         validate_only: request.validate_only,
     };
-    let results: Vec<(String, Result<(), ApiError>)> =
-        match call.control(&shard, Request::CreatePartitions(create)).await {
-            Ok(Response::CreatePartitions(results)) => results
-                .into_iter()
-                .map(|result| (result.name, result.result))
-                .collect(),
-            Ok(other) => return Err(Hangup::unexpected_response(&other)),
-            Err(error) => names.into_iter().map(|name| (name, Err(error.clone()))).collect(),
-        };
+    let results: Vec<(String, Result<(), ApiError>)> = match call.control(&shard, create).await {
+        Ok(results) => results
+            .into_iter()
+            .map(|result| (result.name, result.result))
+            .collect(),
+        Err(error) => names.into_iter().map(|name| (name, Err(error.clone()))).collect(),
+    };
     let results = results.into_iter().chain(denied).map(|(name, result)| {
         let (code, message) = code_and_message(result);
         CreatePartitionsTopicResult::default()

@@ -6,7 +6,7 @@ use config::{Detail, RESTORED};
 use kafka_protocol::messages::create_topics_request::CreatableTopic;
 use kafka_protocol::messages::create_topics_response::{CreatableTopicConfigs, CreatableTopicResult};
 use kafka_protocol::messages::{CreateTopicsRequest, CreateTopicsResponse, TopicName};
-use metadata::controller::{ApiError, CreateTopics, CreatedTopic, NamedResult, NewTopic, Request, Response};
+use metadata::controller::{ApiError, CreateTopics, CreatedTopic, NamedResult, NewTopic};
 use shard::Shard;
 use shard::topic_config::view;
 use types::{AclOperation, BrokerId, ErrorCode, PartitionId, ResourceType};
@@ -14,7 +14,7 @@ use types::{AclOperation, BrokerId, ErrorCode, PartitionId, ResourceType};
 use super::Api;
 use crate::handling::control_error::code_and_message;
 use crate::handling::reply::{optional, text, topic_name};
-use crate::request::{Call, Hangup, Outcome};
+use crate::request::{Call, Outcome};
 
 pub static API: Api = Api::new(19, "CreateTopics", (2, 7), |shard, call| {
     Box::pin(answer(shard, call))
@@ -43,9 +43,8 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
         topics,
         validate_only: request.validate_only,
     };
-    let results = match call.control(&shard, Request::CreateTopics(create)).await {
-        Ok(Response::CreateTopics(results)) => results,
-        Ok(other) => return Err(Hangup::unexpected_response(&other)),
+    let results = match call.control(&shard, create).await {
+        Ok(results) => results,
         Err(error) => {
             let results = names.iter().map(|name| refused(name, error.clone(), version));
             let results = results.chain(denied).collect();

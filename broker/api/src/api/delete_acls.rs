@@ -6,7 +6,7 @@ use kafka_protocol::messages::delete_acls_request::DeleteAclsFilter;
 use kafka_protocol::messages::delete_acls_response::{DeleteAclsFilterResult, DeleteAclsMatchingAcl};
 use kafka_protocol::messages::{DeleteAclsRequest, DeleteAclsResponse};
 use metadata::acl::{AclBinding, AclFilter};
-use metadata::controller::{DeleteAcls, Request, Response};
+use metadata::controller::DeleteAcls;
 use shard::Shard;
 use types::{AclOperation, ResourceType};
 
@@ -26,12 +26,7 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
     let request: DeleteAclsRequest = call.decode()?;
     let count = request.filters.len();
     let filters = request.filters.into_iter().map(filter).collect();
-    let delete = Request::DeleteAcls(DeleteAcls { filters });
-    let deleted = change(&shard, &call, delete, count, |response| match response {
-        Response::DeleteAcls(results) => Ok(results),
-        other => Err(other),
-    });
-    let deleted = deleted.await?;
+    let deleted = change(&shard, &call, DeleteAcls { filters }, count).await;
     let results = deleted.into_iter().map(|result| match result {
         Ok(bindings) => {
             let matching = bindings.into_iter().map(matching).collect();

@@ -4,7 +4,7 @@ use std::rc::Rc;
 
 use kafka_protocol::messages::delete_topics_response::DeletableTopicResult;
 use kafka_protocol::messages::{DeleteTopicsRequest, DeleteTopicsResponse};
-use metadata::controller::{ApiError, DeleteTopics, DeletedTopic, Request, Response, TopicSelector};
+use metadata::controller::{ApiError, DeleteTopics, DeletedTopic, TopicSelector};
 use metadata::image::ClusterImage;
 use shard::Shard;
 use types::{AclOperation, ErrorCode, ResourceType};
@@ -13,7 +13,7 @@ use uuid::Uuid;
 use super::Api;
 use crate::handling::control_error::code_and_message;
 use crate::handling::reply::topic_name;
-use crate::request::{Call, Hangup, Outcome};
+use crate::request::{Call, Outcome};
 
 pub static API: Api = Api::new(20, "DeleteTopics", (1, 6), |shard, call| {
     Box::pin(answer(shard, call))
@@ -74,12 +74,11 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
     let delete = DeleteTopics {
         topics: topics.clone(),
     };
-    let deleted: Vec<Deleted> = match call.control(&shard, Request::DeleteTopics(delete)).await {
-        Ok(Response::DeleteTopics(results)) => results
+    let deleted: Vec<Deleted> = match call.control(&shard, delete).await {
+        Ok(results) => results
             .into_iter()
             .map(|DeletedTopic { name, id, result }| (name, id, result))
             .collect(),
-        Ok(other) => return Err(Hangup::unexpected_response(&other)),
         Err(error) => topics
             .into_iter()
             .map(|topic| (topic.name, topic.id, Err(error.clone())))

@@ -4,7 +4,7 @@ use std::rc::Rc;
 
 use kafka_protocol::messages::elect_leaders_response::{PartitionResult, ReplicaElectionResult};
 use kafka_protocol::messages::{ElectLeadersRequest, ElectLeadersResponse};
-use metadata::controller::{ApiError, ElectLeaders, ElectedPartition, ElectionType, Request, Response};
+use metadata::controller::{ApiError, ElectLeaders, ElectedPartition, ElectionType};
 use shard::Shard;
 use types::{AclOperation, ErrorCode, PartitionId, ResourceType};
 
@@ -12,7 +12,7 @@ use super::Api;
 use crate::handling::by_topic::by_topic;
 use crate::handling::control_error::code_and_message;
 use crate::handling::reply::topic_name;
-use crate::request::{Call, Hangup, Outcome};
+use crate::request::{Call, Outcome};
 
 pub static API: Api = Api::new(43, "ElectLeaders", (0, 2), |shard, call| {
     Box::pin(answer(shard, call))
@@ -39,11 +39,7 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
                 election_type,
                 partitions,
             };
-            match call.control(&shard, Request::ElectLeaders(elect)).await {
-                Ok(Response::ElectLeaders(elected)) => Ok(elected),
-                Ok(other) => return Err(Hangup::unexpected_response(&other)),
-                Err(error) => Err(error),
-            }
+            call.control(&shard, elect).await
         }
         Err(error) => Err(error),
     };

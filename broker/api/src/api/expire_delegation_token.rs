@@ -3,7 +3,7 @@
 use std::rc::Rc;
 
 use kafka_protocol::messages::{ExpireDelegationTokenRequest, ExpireDelegationTokenResponse};
-use metadata::controller::{ExpireDelegationToken, Request};
+use metadata::controller::ExpireDelegationToken;
 use metadata::delegation_token::TokenDigest;
 use shard::Shard;
 
@@ -17,12 +17,12 @@ pub static API: Api = Api::new(40, "ExpireDelegationToken", (1, 2), |shard, call
 
 async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
     let request: ExpireDelegationTokenRequest = call.decode()?;
-    let change = Request::ExpireDelegationToken(ExpireDelegationToken {
+    let change = ExpireDelegationToken {
         requester: call.context.principal.to_string(),
         token: TokenDigest::of(&request.hmac),
         period_ms: request.expiry_time_period_ms,
-    });
-    let (code, expires_ms) = code_and_expiry(change_token(&shard, &call, change).await?);
+    };
+    let (code, expires_ms) = code_and_expiry(change_token(&shard, &call, change).await);
     call.reply(
         &ExpireDelegationTokenResponse::default()
             .with_error_code(code)

@@ -6,8 +6,7 @@ use config::{Change, Resource};
 use kafka_protocol::messages::incremental_alter_configs_response::AlterConfigsResourceResponse;
 use kafka_protocol::messages::{IncrementalAlterConfigsRequest, IncrementalAlterConfigsResponse};
 use metadata::controller::{
-    AlteredResource, IncrementalAlterConfigs, IncrementalAlterConfigsResource, IncrementalOperation, Request,
-    Response,
+    AlteredResource, IncrementalAlterConfigs, IncrementalAlterConfigsResource, IncrementalOperation,
 };
 use metadata::image::ResourceKind;
 use shard::Shard;
@@ -15,7 +14,7 @@ use types::{AclOperation, ResourceType};
 
 use super::Api;
 use crate::handling::{altered, broker_loggers, changed_listeners};
-use crate::request::{Call, Hangup, Outcome};
+use crate::request::{Call, Outcome};
 
 pub static API: Api = Api::new(44, "IncrementalAlterConfigs", (0, 1), |shard, call| {
     Box::pin(answer(shard, call))
@@ -85,14 +84,7 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
     let answered = if asked.is_empty() {
         Ok(Vec::new())
     } else {
-        match call
-            .control(&shard, Request::IncrementalAlterConfigs(alter))
-            .await
-        {
-            Ok(Response::IncrementalAlterConfigs(results)) => Ok(results),
-            Ok(other) => return Err(Hangup::unexpected_response(&other)),
-            Err(error) => Err(error),
-        }
+        call.control(&shard, alter).await
     };
     let results = altered::results(asked, answered).into_iter();
     let results = results.chain(loggers).chain(denied).chain(refused);

@@ -3,7 +3,7 @@
 use std::rc::Rc;
 
 use kafka_protocol::messages::{RenewDelegationTokenRequest, RenewDelegationTokenResponse};
-use metadata::controller::{RenewDelegationToken, Request};
+use metadata::controller::RenewDelegationToken;
 use metadata::delegation_token::TokenDigest;
 use shard::Shard;
 
@@ -17,12 +17,12 @@ pub static API: Api = Api::new(39, "RenewDelegationToken", (1, 2), |shard, call|
 
 async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
     let request: RenewDelegationTokenRequest = call.decode()?;
-    let change = Request::RenewDelegationToken(RenewDelegationToken {
+    let change = RenewDelegationToken {
         requester: call.context.principal.to_string(),
         token: TokenDigest::of(&request.hmac),
         period_ms: request.renew_period_ms,
-    });
-    let (code, expires_ms) = code_and_expiry(change_token(&shard, &call, change).await?);
+    };
+    let (code, expires_ms) = code_and_expiry(change_token(&shard, &call, change).await);
     call.reply(
         &RenewDelegationTokenResponse::default()
             .with_error_code(code)

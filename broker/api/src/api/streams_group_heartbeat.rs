@@ -2,7 +2,7 @@
 
 use std::rc::Rc;
 
-use metadata::controller::{CreateTopics, NewTopic, Request as ControllerRequest, serves_streams_groups};
+use metadata::controller::{CreateTopics, NewTopic, Response, serves_streams_groups};
 use net::messages::{
     StreamsGroupHeartbeatRequest, StreamsGroupHeartbeatResponse, StreamsStatus, StreamsTopic, Topology,
 };
@@ -94,9 +94,9 @@ async fn create(shard: &Rc<Shard>, call: &Call, missing: Vec<StreamsTopic>) -> R
         topics: topics.collect(),
         validate_only: false,
     };
-    match call.control(shard, ControllerRequest::CreateTopics(create)).await {
-        Ok(answer) => {
-            let created = answer.all_created();
+    match call.control(shard, create).await {
+        Ok(results) => {
+            let created = Response::CreateTopics(results).all_created();
             created.map_err(|(name, error)| format!("Topic {name} cannot be created: {error}"))
         }
         Err(error) => Err(format!("The controller cannot create them: {error}")),

@@ -3,13 +3,13 @@
 use std::rc::Rc;
 
 use kafka_protocol::messages::{UnregisterBrokerRequest, UnregisterBrokerResponse};
-use metadata::controller::{Request, Response, UnregisterBroker};
+use metadata::controller::UnregisterBroker;
 use shard::Shard;
 use types::{AclOperation, BrokerId, ResourceType};
 
 use super::Api;
 use crate::handling::control_error::code_and_message;
-use crate::request::{Call, Hangup, Outcome};
+use crate::request::{Call, Outcome};
 
 pub static API: Api = Api::new(64, "UnregisterBroker", (0, 0), |shard, call| {
     Box::pin(answer(shard, call))
@@ -21,11 +21,7 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
     let unregister = UnregisterBroker {
         broker_id: BrokerId(request.broker_id.0),
     };
-    let result = match call.control(&shard, Request::UnregisterBroker(unregister)).await {
-        Ok(Response::UnregisterBroker) => Ok(()),
-        Ok(other) => return Err(Hangup::unexpected_response(&other)),
-        Err(error) => Err(error),
-    };
+    let result = call.control(&shard, unregister).await;
     let (code, message) = code_and_message(result);
     call.reply(
         &UnregisterBrokerResponse::default()

@@ -5,14 +5,14 @@ use std::rc::Rc;
 use kafka_protocol::messages::update_features_request::FeatureUpdateKey;
 use kafka_protocol::messages::update_features_response::UpdatableFeatureResult;
 use kafka_protocol::messages::{UpdateFeaturesRequest, UpdateFeaturesResponse};
-use metadata::controller::{ApiError, FeatureUpdate, NamedResult, Request, Response, UpdateFeatures};
+use metadata::controller::{ApiError, FeatureUpdate, NamedResult, UpdateFeatures};
 use shard::Shard;
 use types::{AclOperation, ResourceType};
 
 use super::Api;
 use crate::handling::control_error::code_and_message;
 use crate::handling::reply::text;
-use crate::request::{Call, Hangup, Outcome};
+use crate::request::{Call, Outcome};
 
 pub static API: Api = Api::new(57, "UpdateFeatures", (0, 2), |shard, call| {
     Box::pin(answer(shard, call))
@@ -30,11 +30,7 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
         updates: request.feature_updates.into_iter().map(feature_update).collect(),
         validate_only: request.validate_only,
     };
-    let answered = match call.control(&shard, Request::UpdateFeatures(update)).await {
-        Ok(Response::UpdateFeatures(results)) => Ok(results),
-        Ok(other) => return Err(Hangup::unexpected_response(&other)),
-        Err(error) => Err(error),
-    };
+    let answered = call.control(&shard, update).await;
     call.reply(&response(answered, version))
 }
 

@@ -232,8 +232,7 @@ impl Begun {
             Hangup::Malformed(_)
             | Hangup::InvalidShape(_)
             | Hangup::TooManyEntries { .. }
-            | Hangup::Unencodable(_)
-            | Hangup::UnexpectedResponse => {
+            | Hangup::Unencodable(_) => {
                 Reply::refuse(format!("{} version {}: {reason}", self.api.name, self.version))
             }
         })

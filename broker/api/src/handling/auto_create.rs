@@ -2,8 +2,8 @@
 
 use std::rc::Rc;
 
+use metadata::controller::AutoCreateTopics;
 use metadata::controller::InternalTopic;
-use metadata::controller::{AutoCreateTopics, Request, Response};
 use shard::Shard;
 use types::ErrorCode;
 
@@ -32,8 +32,8 @@ pub async fn create(shard: &Rc<Shard>, call: &Call, names: Vec<String>) -> Vec<(
     let create = AutoCreateTopics {
         names: wanted.clone(),
     };
-    match call.control(shard, Request::AutoCreateTopics(create)).await {
-        Ok(Response::AutoCreateTopics(results)) => {
+    match call.control(shard, create).await {
+        Ok(results) => {
             let refused = results
                 .into_iter()
                 .filter_map(|result| Some((result.name, result.result.err()?)));
@@ -42,7 +42,6 @@ pub async fn create(shard: &Rc<Shard>, call: &Call, names: Vec<String>) -> Vec<(
                 (name, control_error::metadata_code(&error))
             }));
         }
-        Ok(other) => tracing::error!(?other, "unexpected response to AutoCreateTopics"),
         Err(error) => tracing::debug!(?wanted, ?error, "not created on demand"),
     }
     denied

@@ -1,12 +1,12 @@
 //! Code that the delegation token APIs have in common.
 
-use metadata::controller::{DelegationTokenState, Request, Response};
+use metadata::controller::DelegationTokenState;
 use metadata::delegation_token::TokenKey;
 use net::connection::ConnectionContext;
 use shard::Shard;
 use types::{ErrorCode, Principal};
 
-use crate::request::{Call, Hangup};
+use crate::request::{Call, ControllerRequest};
 
 /// The time in responses without a token, as in Kafka.
 pub const NO_TIME: i64 = -1;
@@ -41,19 +41,13 @@ pub fn token_key(shard: &Shard) -> Result<TokenKey, ErrorCode> {
 }
 
 /// Asks the controller to change tokens. Returns the changed one, or Kafka's error.
-pub async fn change_token(shard: &Shard, call: &Call, change: Request) -> Result<Changed, Hangup> {
-    if let Err(code) = check_authentication(call) {
-        return Ok(Err(code));
-    }
-    match call.control(shard, change).await {
-        Ok(
-            Response::CreateDelegationToken(token)
-            | Response::RenewDelegationToken(token)
-            | Response::ExpireDelegationToken(token),
-        ) => Ok(Ok(token)),
-        Ok(other) => Err(Hangup::unexpected_response(&other)),
-        Err(error) => Ok(Err(error.code)),
-    }
+pub async fn change_token(
+    shard: &Shard,
+    call: &Call,
+    change: impl ControllerRequest<Response = DelegationTokenState>,
+) -> Changed {
+    check_authentication(call)?;
+    call.control(shard, change).await.map_err(|error| error.code)
 }
 
 /// The error code and the time at which the token expires, for responses.

@@ -25,19 +25,6 @@ pub enum Hangup {
     Unencodable(#[from] message::EncodeError),
     #[error("the shard has stopped")]
     Stopping,
-    #[error("internal error: unexpected type of response")]
-    UnexpectedResponse,
-}
-
-impl Hangup {
-    /// A component of this broker returned the wrong type of response. This is a bug, and is logged.
-    pub fn unexpected_response(answer: &dyn std::fmt::Debug) -> Hangup {
-        tracing::error!(
-            ?answer,
-            "unexpected type of response from a component of this broker"
-        );
-        Hangup::UnexpectedResponse
-    }
 }
 
 impl From<ShardGone> for Hangup {

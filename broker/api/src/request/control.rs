@@ -5,11 +5,20 @@ use node::audit::{Asked, Change};
 use shard::Shard;
 use types::ErrorCode;
 
-use super::Call;
+use super::{Call, ControllerRequest};
 
 impl Call {
     /// Sends a client's request to the controller, and logs the changes.
-    pub async fn control(&self, shard: &Shard, request: Request) -> Result<Response, ApiError> {
+    pub async fn control<R: ControllerRequest>(
+        &self,
+        shard: &Shard,
+        request: R,
+    ) -> Result<R::Response, ApiError> {
+        R::response(self.control_any(shard, request.into_request()).await?).map_err(mismatch)
+    }
+
+    /// The part of [`Call::control`] that all types of request share, so that it is compiled once.
+    async fn control_any(&self, shard: &Shard, request: Request) -> Result<Response, ApiError> {
         self.context.authorize_for_cluster().map_err(ApiError::of)?;
         let asked = Asked::of(&request, &shard.image());
         let response = match self.ask_controller(shard, request).await {
@@ -31,4 +40,10 @@ impl Call {
             .requester()
             .changed(change, &self.request.header.client_id);
     }
+}
+
+/// The controller has answered another type of request. That is a bug.
+fn mismatch(response: Response) -> ApiError {
+    tracing::error!(?response, "unexpected type of response from the controller");
+    ApiError::of(ErrorCode::UnknownServerError)
 }
