@@ -45,7 +45,7 @@ async fn fetch(
     require_stable: bool,
 ) -> OffsetFetchGroupResponse {
     if let Err(code) = call.context.authorize(ResourceType::Group, &group.group_id) {
-        return refused(&group, code, call.version());
+        return response_to(&group, Err(code), call.version());
     }
     let mut unknown = Vec::new();
     if let Some(topics) = &mut group.topics {
@@ -61,30 +61,30 @@ async fn fetch(
             found.is_ok()
         });
     }
-    let mut response = match groups::ask(shard, &call.context, (group.clone(), require_stable)).await {
-        Ok(mut response) => {
-            let image = shard.image();
-            response.topics.retain_mut(|topic| {
-                if topic.topic_id.is_nil() {
-                    topic.topic_id = image.topic_id(&topic.name).unwrap_or_default();
-                }
-                let is_visible =
-                    group.topics.is_some() || call.context.may_see(ResourceType::Topic, &topic.name);
-                // The newer versions name topics by id. Deleted topics have none, so they are omitted.
-                is_visible && (call.version() < TOPIC_ID_SINCE || !topic.topic_id.is_nil())
-            });
-            response
+    let answer = groups::ask(shard, &call.context, (group.clone(), require_stable)).await;
+    let mut response = response_to(&group, answer, call.version());
+    let image = shard.image();
+    response.topics.retain_mut(|topic| {
+        if topic.topic_id.is_nil() {
+            topic.topic_id = image.topic_id(&topic.name).unwrap_or_default();
         }
-        Err(code) => refused(&group, code, call.version()),
-    };
+        let is_visible = group.topics.is_some() || call.context.may_see(ResourceType::Topic, &topic.name);
+        // The newer versions name topics by id. Deleted topics have none, so they are omitted.
+        is_visible && (call.version() < TOPIC_ID_SINCE || !topic.topic_id.is_nil())
+    });
     response.topics.extend(unknown);
     response
 }
 
 /// Version 1 has no field for an error of the group. The error is repeated for every partition.
-fn refused(group: &OffsetFetchGroup, code: ErrorCode, version: i16) -> OffsetFetchGroupResponse {
-    let mut response = OffsetFetchGroupResponse::refused(&group.group_id, code);
-    if version < 2 {
+fn response_to(
+    group: &OffsetFetchGroup,
+    answer: Result<OffsetFetchGroupResponse, ErrorCode>,
+    version: i16,
+) -> OffsetFetchGroupResponse {
+    let mut response = answer.unwrap_or_else(|code| OffsetFetchGroupResponse::refused(&group.group_id, code));
+    let code = response.error_code;
+    if version < 2 && !code.is_ok() {
         let topics = group.topics.iter().flatten();
         response.topics = topics.map(|topic| without_offsets(topic, code)).collect();
     }
@@ -104,5 +104,33 @@ fn without_offsets(topic: &OffsetFetchTopic, error_code: ErrorCode) -> OffsetFet
         name: topic.name.clone(),
         topic_id: topic.topic_id,
         partitions: partitions.collect(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Breaks in production: an old consumer takes a failed request for a group without offsets, and resets its position.
+    #[test]
+    fn version_1_reports_an_error_of_the_group_for_each_partition() {
+        let topic = OffsetFetchTopic {
+            partition_indexes: vec![0, 3],
+            ..Default::default()
+        };
+        let group = OffsetFetchGroup {
+            topics: Some(vec![topic]),
+            ..Default::default()
+        };
+        let code = ErrorCode::NotCoordinator;
+        for answer in [Err(code), Ok(OffsetFetchGroupResponse::refused("", code))] {
+            let partitions = &response_to(&group, answer.clone(), 1).topics[0].partitions;
+            let errors = partitions.iter().map(|one| (one.partition_index, one.error_code));
+            assert_eq!(errors.collect::<Vec<_>>(), [(0, code), (3, code)]);
+            assert_eq!(
+                response_to(&group, answer, 2),
+                OffsetFetchGroupResponse::refused("", code)
+            );
+        }
     }
 }
