@@ -12,8 +12,8 @@ use types::{ControllerEpoch, Offset};
 
 use super::entry;
 use super::keys::Keys;
+use super::outage::Outage;
 use super::position::PositionFile;
-use super::trouble::Trouble;
 use super::value::{Epochs, Head, SnapshotHead};
 use crate::store::batch::LogBatch;
 use crate::store::error::{LogFault, OpenError, ReadError};
@@ -85,7 +85,7 @@ pub(super) struct State {
     pub(super) lease: LeaseId,
     pub(super) fault: Option<LogFault>,
     /// Why the store rejects writes at the moment.
-    pub(super) trouble: Option<Trouble>,
+    pub(super) outage: Option<Outage>,
     /// Increases when this member changes the controller itself: results of earlier reads are then outdated.
     pub(super) generation: u64,
 }

@@ -38,11 +38,11 @@ mod follow;
 mod keys;
 mod log;
 mod open;
+mod outage;
 mod position;
 mod registration;
 mod secret;
 mod snapshot;
-mod trouble;
 mod value;
 mod write;
 

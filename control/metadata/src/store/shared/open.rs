@@ -13,10 +13,10 @@ use uuid::Uuid;
 use super::follow;
 use super::keys::Keys;
 use super::log::{Backoff, Shared, State, StoreMetaLog};
+use super::outage::no_space;
 use super::position::{Position, PositionFile};
 use super::registration;
 use super::secret;
-use super::trouble::no_space;
 use super::value::{self, Epochs, Head, SnapshotHead};
 use crate::store::error::OpenError;
 use crate::store::kv::{KeyRange, KeyValue, Order, Outcome, Rejection, Step, Store, StoreError, Transaction};
@@ -84,7 +84,7 @@ impl StoreMetaLog {
             snapshot,
             lease,
             fault: None,
-            trouble: None,
+            outage: None,
             generation: 0,
         };
         let shared = Rc::new(Shared::new(store, keys, member.clone(), config.lease, state));

@@ -8,7 +8,7 @@ use futures_util::future::{Either, select};
 
 use super::log::{Backoff, Shared};
 use super::open::read;
-use super::trouble::no_space;
+use super::outage::no_space;
 use super::value::{self, Registration};
 use crate::store::error::{LogFault, OpenError};
 use crate::store::kv::{
@@ -160,7 +160,7 @@ pub(super) async fn run(shared: Rc<Shared>) {
                 shared.answers();
                 shared.look_who_knows_secret().await;
                 shared.restore_controller().await;
-                if shared.state.borrow().trouble.is_some() {
+                if shared.state.borrow().outage.is_some() {
                     shared.try_to_write().await;
                     pause = interval.min(WRITE_RETRY);
                 }

@@ -4,7 +4,7 @@
 use super::keys::Keys;
 use super::log::{Backoff, Shared};
 use super::open::{read, read_range};
-use super::trouble::no_space;
+use super::outage::no_space;
 use super::value::{self, Registration};
 use crate::store::error::OpenError;
 use crate::store::kv::{KeyValue, Order, Outcome, Rejection, Step, Store, StoreError, Transaction};

@@ -7,7 +7,7 @@ use types::{Offset, Timestamp};
 use uuid::Uuid;
 
 use super::log::{Backoff, Shared, StoreMetaLog};
-use super::trouble::no_space;
+use super::outage::no_space;
 use super::value::SnapshotHead;
 use crate::image::ClusterImage;
 use crate::store::embedded;

@@ -8,7 +8,7 @@ use uuid::Uuid;
 
 use super::entry;
 use super::log::{Accepted, Backoff, Leading, Shared, StoreMetaLog};
-use super::trouble::no_space;
+use super::outage::no_space;
 use super::value::{self, Epoch, Epochs, Head};
 use crate::record::Record;
 use crate::store::batch::{self, Control, LogBatch};

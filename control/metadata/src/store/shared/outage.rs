@@ -5,17 +5,17 @@ use crate::store::kv::{Outcome, Rejection, StoreError, Transaction};
 
 /// Why the store accepts no writes.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Trouble {
+pub(super) enum Outage {
     /// It does not answer, or has no majority.
-    Away(String),
+    Unavailable(String),
     /// It answers, but is full or gives us no permission. Only a successful write ends this state.
-    Refuses(String),
+    WritesRejected(String),
 }
 
-impl Trouble {
+impl Outage {
     fn reason(&self) -> &str {
         match self {
-            Trouble::Away(reason) | Trouble::Refuses(reason) => reason,
+            Outage::Unavailable(reason) | Outage::WritesRejected(reason) => reason,
         }
     }
 }
@@ -24,7 +24,7 @@ impl StoreMetaLog {
     /// See [`crate::store::MetaLog::refusal`].
     pub fn refusal(&self) -> Option<String> {
         let state = self.shared().state.borrow();
-        state.trouble.as_ref().map(|trouble| trouble.reason().to_owned())
+        state.outage.as_ref().map(|outage| outage.reason().to_owned())
     }
 
     /// See [`crate::store::MetaLog::refusal_changed`].
@@ -57,19 +57,19 @@ impl Shared {
     }
 
     pub(super) fn takes_writes(&self) {
-        if self.state.borrow_mut().trouble.take().is_some() {
+        if self.state.borrow_mut().outage.take().is_some() {
             tracing::debug!(store = self.store.name(), "the store takes writes again");
             self.changed.notify_waiters();
         }
     }
 
     pub(super) fn refuses_writes(&self, why: &str) {
-        self.begin_trouble(Trouble::Refuses(why.to_owned()));
+        self.begin_outage(Outage::WritesRejected(why.to_owned()));
     }
 
     /// The store has answered a call that writes nothing.
     pub(super) fn answers(&self) {
-        let is_back = matches!(self.state.borrow().trouble, Some(Trouble::Away(_)));
+        let is_back = matches!(self.state.borrow().outage, Some(Outage::Unavailable(_)));
         if is_back {
             self.takes_writes();
         }
@@ -77,28 +77,28 @@ impl Shared {
 
     /// The store has not answered for a while.
     pub(super) fn is_away(&self, error: &StoreError) {
-        let trouble = match error {
-            StoreError::Unavailable(_) => Trouble::Away(error.to_string()),
-            StoreError::Refused(_) => Trouble::Refuses(error.to_string()),
+        let outage = match error {
+            StoreError::Unavailable(_) => Outage::Unavailable(error.to_string()),
+            StoreError::Refused(_) => Outage::WritesRejected(error.to_string()),
         };
-        self.begin_trouble(trouble);
+        self.begin_outage(outage);
     }
 
     /// Operators are told by the callers of [`StoreMetaLog::refusal`].
-    fn begin_trouble(&self, trouble: Trouble) {
+    fn begin_outage(&self, outage: Outage) {
         let is_news = {
             let mut state = self.state.borrow_mut();
-            let is_news = match (&state.trouble, &trouble) {
-                (None, _) | (Some(Trouble::Away(_)), Trouble::Refuses(_)) => true,
+            let is_news = match (&state.outage, &outage) {
+                (None, _) | (Some(Outage::Unavailable(_)), Outage::WritesRejected(_)) => true,
                 (Some(_), _) => false,
             };
             if is_news {
-                state.trouble = Some(trouble.clone());
+                state.outage = Some(outage.clone());
             }
             is_news
         };
         if is_news {
-            tracing::debug!(reason = trouble.reason(), "the store takes no writes");
+            tracing::debug!(reason = outage.reason(), "the store takes no writes");
             self.changed.notify_waiters();
         }
     }
