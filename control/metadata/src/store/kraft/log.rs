@@ -104,8 +104,7 @@ impl QuorumMetaLog {
         Ok((log, cluster_id))
     }
 
-    /// Waits until this replica has every record that was committed before it was opened, that is, until a
-    /// record of the current leader's epoch is committed here. Before that its end may be any earlier one,
+    /// Waits until this replica has every record that was committed before it was opened. Before that its end may be any earlier one,
     /// even the start of the log.
     pub async fn caught_up(&self) -> Result<(), LogFault> {
         let host = self.host();
@@ -117,14 +116,10 @@ impl QuorumMetaLog {
             {
                 let committed = host.committed();
                 let core = host.core.borrow();
-                // A snapshot counts as committed without a word from the leader. If it ends at the end of an idle log, no
-                // record follows that could show the contact.
-                let is_confirmed =
-                    committed > core.log().start_offset() || core.is_leader_committed_below(committed);
-                if core.leader().is_some()
-                    && is_confirmed
-                    && core.log().epoch_before(committed) == core.epoch()
-                {
+                // A snapshot counts as committed without any contact, so only the leader's high watermark shows what is missing.
+                let is_confirmed = core.is_leader() || core.is_leader_committed_below(committed);
+                // A new leader's high watermark is stale until it has committed a record of its own epoch.
+                if is_confirmed && core.log().epoch_before(committed) == core.epoch() {
                     return Ok(());
                 }
             }

@@ -290,6 +290,37 @@ fn a_replica_whose_snapshot_ends_at_the_end_of_an_idle_log_catches_up() {
     });
 }
 
+/// Breaks in production: a broker with one snapshot starts from stale metadata, and checks its settings against that.
+#[test]
+fn a_first_snapshot_does_not_replace_the_contact_with_the_leader() {
+    let cluster = Cluster::new(3, 4);
+    run(async {
+        let mut logs: Vec<_> = (1..=4).map(|id| cluster.open(id)).collect();
+        let (first, epoch) = leader(&logs).await;
+        let leading = logs[first].clone();
+        let appended = leading.append(epoch, &[topic(1)]).await;
+        let offset = appended.expect("appends").last_offset;
+        let (image, _) = ClusterImage::empty("c").apply(&[topic(1)]).expect("fits");
+        let image = image.at(MetadataPosition { offset, epoch });
+        // The first file then has a record behind the snapshot, so a start keeps it.
+        leading.append(epoch, &[topic(2)]).await.expect("appends");
+        let (observer, voter) = (3, (first + 1) % 3);
+        for index in [observer, voter] {
+            let stopped = logs.remove(index);
+            until(&stopped, leading.end_offset()).await;
+            stopped.write_snapshot(image.clone()).await.expect("snapshot");
+        }
+        leading.append(epoch, &[topic(3)]).await.expect("appends");
+        for index in [observer, voter] {
+            let started = cluster.open(index as u16 + 1);
+            assert_eq!(started.start_offset(), Offset::ZERO);
+            started.caught_up().await.expect("no fault");
+            assert_eq!(records(&started), [topic(1), topic(2), topic(3)]);
+        }
+        leading.caught_up().await.expect("no fault");
+    });
+}
+
 #[test]
 fn voters_are_added_and_removed() {
     let cluster = Cluster::new(3, 4);
