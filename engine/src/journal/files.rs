@@ -71,8 +71,6 @@ pub(super) struct Files {
     is_in_need: bool,
     /// The last attempt to create a file failed.
     cannot_grow: bool,
-    /// Synced segments have all records of the frames below this sequence.
-    released: u64,
 }
 
 /// Properties that all files of a journal share.
@@ -127,7 +125,6 @@ impl Files {
             is_making: false,
             is_in_need: false,
             cannot_grow: false,
-            released: 0,
         })
     }
 
@@ -160,16 +157,15 @@ impl Files {
     }
 
     /// Whether the ring waits for a second file that the disk has no room for, and its only file could be rewound instead.
-    pub(super) fn is_stuck(&self) -> bool {
+    pub(super) fn is_stuck(&self, replay_from: u64) -> bool {
         let is_alone = self.full.is_empty() && self.free.is_empty();
         let file = &self.current;
-        let is_released = file.has_frames_up_to(self.released) && file.is_below(self.released);
+        let is_released = file.has_frames_up_to(replay_from) && file.is_below(replay_from);
         self.is_in_need && self.cannot_grow && is_alone && is_released && !file.is_erasing()
     }
 
     /// Frees the files whose frames are all below `replay_from`. Returns whether there were any.
     pub(super) fn release(&mut self, replay_from: u64) -> bool {
-        self.released = replay_from;
         let count = self
             .full
             .iter()

@@ -136,11 +136,14 @@ impl State {
 
     /// Whether the writer can go on only by rewinding the only file, and may do so now.
     pub(super) fn is_stuck(&self) -> bool {
-        self.in_flight.is_empty() && self.files.is_stuck()
+        self.in_flight.is_empty() && self.files.is_stuck(self.replay_from)
     }
 
     /// Like [`State::rewind`], while groups wait. They have their sequences already, so the frame of one block repeats the last
     /// durable sequence. A start then skips all older frames.
+    ///
+    /// An erasure cannot rewind like this. It needs a durable `replay_from` above all old frames, and this frame's equals the last one.
+    /// Also, this write is not in `in_flight`: only the waiting groups keep the journal from closing during it.
     fn rewind_stuck(&mut self, journal_id: Uuid) -> Option<Write> {
         self.files.rewind();
         if planted::is(Bug::OnlyFileRewoundWithLargeFrame) {
