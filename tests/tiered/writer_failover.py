@@ -101,9 +101,8 @@ def stable_end(cluster, topic, partition):
 def await_backlog(cluster, topic, partition):
     """Waits as long as uploads advance. Each transaction fills a segment, so on a busy machine the producer leaves hundreds behind."""
     end = wait_until(lambda: stable_end(cluster, topic, partition), "the end of the last transaction")
-    while (uploaded := topic.manifest(partition).get("end", 0)) != end:
+    while (uploaded := topic.manifest(partition).get("end", 0)) < end:
         topic.await_manifest("more uploads", lambda manifest, before=uploaded: manifest["end"] > before, partition)
-        end = wait_until(lambda: stable_end(cluster, topic, partition), "the end of the log")
 
 
 def kills(t, cluster, place):
