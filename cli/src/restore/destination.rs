@@ -9,7 +9,8 @@ use tiered::bucket::Bucket;
 use tiered::owner::Owner;
 
 use super::plan::Mode;
-use crate::CliError;
+use super::source::get;
+use crate::{CliError, output};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
@@ -87,12 +88,19 @@ impl Destination {
 
 /// Brokers serve clients before they have checked their bucket, so a restore right after their start has to wait.
 async fn appears(bucket: &Bucket, key: &str, timeout: Duration) -> Result<bool, CliError> {
-    let deadline = reactor::now() + timeout;
-    while super::source::get(bucket, key).await?.is_none() {
-        if reactor::now() >= deadline {
-            return Ok(false);
-        }
-        reactor::sleep(POLL_INTERVAL).await;
+    let exists = async || get(bucket, key).await.map(|object| object.is_some());
+    if exists().await? {
+        return Ok(true);
     }
-    Ok(true)
+    let (url, seconds) = (bucket.url(), timeout.as_secs_f64().ceil());
+    output::note(&format!(
+        "ringlog: waiting up to {seconds} s for the brokers to write {url}/{key}"
+    ));
+    let polling = async {
+        while !exists().await? {
+            reactor::sleep(POLL_INTERVAL).await;
+        }
+        Ok(true)
+    };
+    reactor::timeout(timeout, polling).await.unwrap_or(Ok(false))
 }
