@@ -12,7 +12,7 @@ use crate::error::CommandError;
 #[derive(Debug, Args)]
 pub struct Watchdog {
     /// How long the broker may be silent, in milliseconds.
-    #[arg(long = "patience-ms", value_name = "MS", value_parser = clap::value_parser!(u64).range(1..))]
+    #[arg(long, alias = "patience-ms", value_name = "MS", value_parser = clap::value_parser!(u64).range(1..))]
     timeout_ms: u64,
     /// An address that the broker's clients connect to; can be repeated.
     #[arg(long = "listener", value_name = "IP:PORT")]

@@ -33,7 +33,7 @@ fn client_connections_are_closed_while_the_broker_is_silent() {
     let (others, other, _kept) = listen();
     let address = clients.local_addr().expect("bound");
     let mut watchdog = Command::new(env!("CARGO_BIN_EXE_ringlog"))
-        .args(["watchdog", "--patience-ms", &TIMEOUT.as_millis().to_string()])
+        .args(["watchdog", "--timeout-ms", &TIMEOUT.as_millis().to_string()])
         .arg(format!("--listener={address}"))
         .stdin(Stdio::piped())
         .spawn()

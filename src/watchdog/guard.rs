@@ -86,10 +86,11 @@ struct Watchdog {
 
 impl Watchdog {
     fn start(timeout: Duration, listeners: &[SocketAddr]) -> io::Result<Watchdog> {
+        // This is the running program even after an upgrade or a rollback has replaced its file, so it knows these flags.
         let mut command = Command::new("/proc/self/exe");
         command
             .arg0("ringlog-watchdog")
-            .args(["watchdog", "--patience-ms", &timeout.as_millis().to_string()])
+            .args(["watchdog", "--timeout-ms", &timeout.as_millis().to_string()])
             .args(listeners.iter().map(|address| format!("--listener={address}")))
             // the terminal's signals to the broker's process group must not reach the watchdog
             .process_group(0)

@@ -59,7 +59,7 @@ pub fn run(timeout: Duration, addresses: Vec<SocketAddr>) -> Result<(), Watchdog
                     listeners = done.listeners;
                     tracing::warn!(
                         connections = done.connections,
-                        patience = ?timeout,
+                        ?timeout,
                         "the broker is suspended: closed its clients' connections, rejecting new ones"
                     );
                 }
