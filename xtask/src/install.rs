@@ -5,6 +5,7 @@
 use crate::shell::{self, Done};
 use crate::{dataset, package};
 use std::fs;
+use std::net::TcpListener;
 use std::path::{Path, PathBuf};
 
 /// Program and its Debian package.
@@ -429,7 +430,7 @@ fn java() -> Done {
             || copy_dependencies(&pom, &folder, &[&format!("-Dkafka.version={version}")]),
         )?;
     }
-    console_tools()?;
+    archive_classes(&console_tools()?)?;
     let mut sources = java_files(&clients().join("java/src"))?;
     sources.push(shell::root().join("tests/cluster/Load.java"));
     compile(
@@ -489,6 +490,34 @@ fn console_tools() -> Done<PathBuf> {
         || copy_dependencies(&pom, &folder, &[]),
     )?;
     Ok(folder)
+}
+
+/// Records the classes that one of Kafka's tools loads (class data sharing). The suites start these tools hundreds of times, and a JVM
+/// that maps the archive needs about a second less of the processor.
+fn archive_classes(jars: &Path) -> Done {
+    let archive = jars.with_file_name("tools-4.3.1.jsa");
+    let properties = jars.with_file_name("timeouts.properties");
+    let pom = clients().join("java/tools/pom.xml");
+    once("java-tools-archive", &[pom], &archive, || {
+        let failed = |why| format!("{}: {why}", archive.display());
+        // The tool gives up on this listener, which never answers. By then it has loaded most of its classes.
+        let silent = TcpListener::bind("127.0.0.1:0").map_err(failed)?;
+        fs::write(
+            &properties,
+            "request.timeout.ms=1000\ndefault.api.timeout.ms=1000\n",
+        )
+        .map_err(failed)?;
+        let mut java = shell::program("java");
+        java.arg(format!("-XX:ArchiveClassesAtExit={}", archive.display()));
+        java.args(["-XX:TieredStopAtLevel=1", "-cp"]).arg(jars.join("*"));
+        java.args(["kafka.admin.ConfigCommand", "--describe", "--entity-type=brokers"]);
+        java.arg(format!(
+            "--bootstrap-server={}",
+            silent.local_addr().map_err(failed)?
+        ));
+        let _timed_out = shell::output(java.arg("--command-config").arg(&properties));
+        Ok(())
+    })
 }
 
 fn copy_dependencies(pom: &Path, folder: &Path, more: &[&str]) -> Done {
