@@ -9,9 +9,9 @@ use std::time::Duration;
 use net::registry::{LogMark, ReadRequest};
 use reactor::sync::Budget;
 
+use super::error::RegistryError;
 use super::host::Host;
 use super::link::Link;
-use super::trouble::Trouble;
 
 /// After this time the leader is asked again: another one may have a shorter log.
 const COPY_TIMEOUT: Duration = Duration::from_secs(1);
@@ -22,7 +22,7 @@ pub struct Probes {
     link: Link,
     sent_count: Cell<u64>,
     /// The number of the last answered probe, and its answer.
-    last: RefCell<(u64, Result<LogMark, Trouble>)>,
+    last: RefCell<(u64, Result<LogMark, RegistryError>)>,
 }
 
 impl Default for Probes {
@@ -31,30 +31,34 @@ impl Default for Probes {
             turn: Budget::new(1),
             link: Link::default(),
             sent_count: Cell::new(0),
-            last: RefCell::new((0, Err(Trouble::Behind))),
+            last: RefCell::new((0, Err(RegistryError::Behind))),
         }
     }
 }
 
 impl Host {
     /// One attempt: see [`Host::persist`].
-    pub async fn catch_up(&self) -> Result<(), Trouble> {
+    pub async fn catch_up(&self) -> Result<(), RegistryError> {
         let end = self.committed_end().await?;
         self.reach(end).await
     }
 
     /// Waits a moment for the copy to reach `mark`.
-    pub async fn reach(&self, mark: LogMark) -> Result<(), Trouble> {
+    pub async fn reach(&self, mark: LogMark) -> Result<(), RegistryError> {
         // The mark of a topic that does not exist has no id. Any later state will do.
         let has_reached =
             || self.copy.borrow().has_reached(mark) || (mark.topic_id.is_nil() && self.is_copy_usable());
         match self.wait_until(COPY_TIMEOUT, has_reached).await {
             true => Ok(()),
-            false => Err(self.follow_trouble.borrow().clone().unwrap_or(Trouble::Behind)),
+            false => Err(self
+                .follow_error
+                .borrow()
+                .clone()
+                .unwrap_or(RegistryError::Behind)),
         }
     }
 
-    async fn committed_end(&self) -> Result<LogMark, Trouble> {
+    async fn committed_end(&self) -> Result<LogMark, RegistryError> {
         let probes = &self.probes;
         let sent_before = probes.sent_count.get();
         let _turn = probes.turn.reserve(1).await;
@@ -67,14 +71,14 @@ impl Host {
         probes.last.borrow().1.clone()
     }
 
-    async fn probe(&self) -> Result<LogMark, Trouble> {
+    async fn probe(&self) -> Result<LogMark, RegistryError> {
         if self.topic_id().is_none() && self.is_topic_absent().await? {
             return Ok(LogMark::default());
         }
         let leader = self.leader()?;
         let position = self.copy.borrow().position();
         if position.next.topic_id != leader.topic_id {
-            return Err(Trouble::Behind);
+            return Err(RegistryError::Behind);
         }
         let request = ReadRequest {
             position,
@@ -84,11 +88,11 @@ impl Host {
         };
         let chunk = self.read_at(leader, &self.probes.link, request).await?;
         if chunk.restarts {
-            return Err(Trouble::Behind);
+            return Err(RegistryError::Behind);
         }
         Ok(LogMark {
             topic_id: leader.topic_id,
-            offset: chunk.stable_end.ok_or(Trouble::Unsettled)?,
+            offset: chunk.stable_end.ok_or(RegistryError::Unsettled)?,
         })
     }
 }

@@ -9,15 +9,15 @@ use registry::TOPIC;
 use shard::schemas_log::WAIT_MAX;
 
 use super::copy::LogCopy;
+use super::error::RegistryError;
 use super::host::Host;
 use super::link::Link;
-use super::trouble::Trouble;
 
 /// The pause after a failed read doubles from the first to the second of these. A new leader ends it.
 const RETRY_AFTER: (Duration, Duration) = (Duration::from_millis(10), Duration::from_millis(500));
 /// An image wakes the task. This is for the wake-up that a full mailbox has dropped.
 const IMAGE_POLL: Duration = Duration::from_secs(1);
-/// Shorter trouble belongs to any election, and gets no line in the log.
+/// A shorter outage belongs to any election, and gets no line in the log.
 const QUIET_TIME: Duration = Duration::from_secs(10);
 
 pub async fn run(host: Rc<Host>) {
@@ -27,19 +27,19 @@ pub async fn run(host: Rc<Host>) {
     host.publish();
     loop {
         let leader = host.leader().ok();
-        let trouble = step(&host, &link).await.err();
-        host.follow_trouble.replace(trouble.clone());
-        let Some(trouble) = trouble else {
+        let error = step(&host, &link).await.err();
+        host.follow_error.replace(error.clone());
+        let Some(error) = error else {
             (pause, outage) = (RETRY_AFTER.0, Outage::default());
             continue;
         };
-        outage.report(&trouble);
+        outage.report(&error);
         host.wait_until(pause, || host.leader().ok() != leader).await;
         pause = (pause * 2).min(RETRY_AFTER.1);
     }
 }
 
-async fn step(host: &Host, link: &Link) -> Result<(), Trouble> {
+async fn step(host: &Host, link: &Link) -> Result<(), RegistryError> {
     let topic_id = host.topic_id();
     if host.copy.borrow().position().next.topic_id != topic_id.unwrap_or_default() {
         host.copy
@@ -70,10 +70,10 @@ async fn step(host: &Host, link: &Link) -> Result<(), Trouble> {
         },
     };
     let chunk = match host.read_at(leader, link, request).await {
-        Err(Trouble::Damaged) if !was_loaded => {
+        Err(RegistryError::Damaged) if !was_loaded => {
             host.copy.borrow_mut().end_load();
             host.publish();
-            return Err(Trouble::Damaged);
+            return Err(RegistryError::Damaged);
         }
         chunk => chunk?,
     };
@@ -98,8 +98,8 @@ async fn step(host: &Host, link: &Link) -> Result<(), Trouble> {
             skipped = counts.unreadable_records,
             "schemas loaded"
         );
-        if let Err(trouble) = host.check_retention() {
-            tracing::error!(reason = %trouble, "the schema registry accepts no changes");
+        if let Err(error) = host.check_retention() {
+            tracing::error!(reason = %error, "the schema registry accepts no changes");
         }
     }
     Ok(())
@@ -125,12 +125,12 @@ struct Outage {
 }
 
 impl Outage {
-    fn report(&mut self, trouble: &Trouble) {
+    fn report(&mut self, error: &RegistryError) {
         let now = reactor::now();
         let is_long = now.saturating_since(*self.since.get_or_insert(now)) >= QUIET_TIME;
-        if !self.is_reported && (is_long || !trouble.may_pass()) {
+        if !self.is_reported && (is_long || !error.may_pass()) {
             self.is_reported = true;
-            tracing::warn!(reason = %trouble, "the schema registry cannot read its topic");
+            tracing::warn!(reason = %error, "the schema registry cannot read its topic");
         }
     }
 }

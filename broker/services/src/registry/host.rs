@@ -12,9 +12,9 @@ use registry::{Outcome, Request, Route, Server};
 use super::access::Acls;
 use super::catch_up::Probes;
 use super::copy::LogCopy;
+use super::error::RegistryError;
 use super::link::Link;
 use super::shards::Shards;
-use super::trouble::Trouble;
 
 /// Memory of the requests that wait for the leader or for their turn. Further ones get 503. A read of a known id waits for nothing.
 const WAITING_BYTES: usize = 64 << 20;
@@ -34,7 +34,7 @@ pub struct Host {
     pub shards: Shards,
     pub copy: RefCell<LogCopy>,
     /// Why the last attempt to feed the copy failed.
-    pub follow_trouble: RefCell<Option<Trouble>>,
+    pub follow_error: RefCell<Option<RegistryError>>,
     /// Notified when the copy or the image has changed.
     pub changed: Notify,
     pub probes: Probes,
@@ -53,7 +53,7 @@ impl Host {
             handle,
             shards,
             copy: RefCell::default(),
-            follow_trouble: RefCell::default(),
+            follow_error: RefCell::default(),
             changed: Notify::new(),
             probes: Probes::default(),
             write_turn: Budget::new(1),
@@ -65,9 +65,9 @@ impl Host {
     }
 
     /// Room for a request that must wait. Its body counts twice: the route has a parsed copy.
-    pub fn reserve_room(&self, request: &Request) -> Result<Reservation, Trouble> {
+    pub fn reserve_room(&self, request: &Request) -> Result<Reservation, RegistryError> {
         let bytes = WAITER_BYTES + 2 * (request.target.len() + request.body.len());
-        self.waiting.try_reserve(bytes).ok_or(Trouble::Busy)
+        self.waiting.try_reserve(bytes).ok_or(RegistryError::Busy)
     }
 
     /// Waits for the turn of a route that parses schemas. Reads by id pass between two such routes.
@@ -102,20 +102,20 @@ impl Host {
         reactor::now() + self.leader_timeout()
     }
 
-    /// Repeats `attempt` while its trouble may pass. The deadline also cancels an attempt.
+    /// Repeats `attempt` while its error may pass. The deadline also cancels an attempt.
     pub async fn persist<T>(
         &self,
         deadline: Instant,
-        mut attempt: impl AsyncFnMut() -> Result<T, Trouble>,
-    ) -> Result<T, Trouble> {
-        let (mut pause, mut last) = (RETRY_AFTER.0, Trouble::TimedOut);
+        mut attempt: impl AsyncFnMut() -> Result<T, RegistryError>,
+    ) -> Result<T, RegistryError> {
+        let (mut pause, mut last) = (RETRY_AFTER.0, RegistryError::TimedOut);
         loop {
             let left = deadline.saturating_since(reactor::now());
             if left.is_zero() {
                 return Err(last);
             }
             match reactor::timeout(left, attempt()).await {
-                Ok(Err(trouble)) if trouble.may_pass() => last = trouble,
+                Ok(Err(error)) if error.may_pass() => last = error,
                 Ok(result) => return result,
                 Err(_) => return Err(last),
             }

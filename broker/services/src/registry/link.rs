@@ -12,9 +12,9 @@ use node::cluster::connection_pool::BROKER_CLIENT_ID;
 use shard::schemas_log::read_log;
 use types::BrokerId;
 
+use super::error::RegistryError;
 use super::host::Host;
 use super::topic::Leader;
-use super::trouble::Trouble;
 
 /// For a connection or a read. A machine that has lost its power does not close its connections.
 const TIMEOUT: Duration = Duration::from_secs(5);
@@ -36,9 +36,9 @@ pub struct Connection<'a> {
 }
 
 impl Link {
-    pub async fn open<'a>(&'a self, host: &'a Host, leader: Leader) -> Result<Connection<'a>, Trouble> {
+    pub async fn open<'a>(&'a self, host: &'a Host, leader: Leader) -> Result<Connection<'a>, RegistryError> {
         if host.leader() != Ok(leader) {
-            return Err(Trouble::NoLeader);
+            return Err(RegistryError::NoLeader);
         }
         let client = match self.0.take() {
             Some((broker, client)) if broker == leader.broker && !client.is_lost() => client,
@@ -54,12 +54,12 @@ impl Link {
 }
 
 impl Connection<'_> {
-    pub async fn call(self, api_key: i16, body: Vec<u8>, timeout: Duration) -> Result<Bytes, Trouble> {
+    pub async fn call(self, api_key: i16, body: Vec<u8>, timeout: Duration) -> Result<Bytes, RegistryError> {
         let broker = self.leader.broker;
         let calling = async {
             let answer = reactor::timeout(timeout, self.client.call_raw(api_key, VERSION, body)).await;
             let answer = answer.unwrap_or(Err(ClientError::Timeout(timeout)));
-            answer.map_err(|error| Trouble::Unreachable(broker, error.to_string()))
+            answer.map_err(|error| RegistryError::Unreachable(broker, error.to_string()))
         };
         let answer = while_led(self.host, self.leader, calling).await?;
         self.link.0.replace(Some((broker, self.client)));
@@ -69,7 +69,12 @@ impl Connection<'_> {
 
 impl Host {
     /// Reads the log at its leader, which may be this broker.
-    pub async fn read_at(&self, leader: Leader, link: &Link, request: ReadRequest) -> Result<Chunk, Trouble> {
+    pub async fn read_at(
+        &self,
+        leader: Leader,
+        link: &Link,
+        request: ReadRequest,
+    ) -> Result<Chunk, RegistryError> {
         let answer = if leader.broker == self.node.id {
             let owner = self.shards.owner(&leader.key());
             let read = self
@@ -80,10 +85,10 @@ impl Host {
             let connection = link.open(self, leader).await?;
             let answer = connection.call(REGISTRY_READ, request.encode(), TIMEOUT).await?;
             ReadAnswer::decode(&answer)
-                .ok_or_else(|| Trouble::malformed(leader.broker))?
+                .ok_or_else(|| RegistryError::malformed(leader.broker))?
                 .0
         };
-        answer.map_err(|code| Trouble::of_log(leader.broker, code))
+        answer.map_err(|code| RegistryError::of_log(leader.broker, code))
     }
 }
 
@@ -91,26 +96,26 @@ impl Host {
 async fn while_led<T>(
     host: &Host,
     leader: Leader,
-    work: impl Future<Output = Result<T, Trouble>>,
-) -> Result<T, Trouble> {
+    work: impl Future<Output = Result<T, RegistryError>>,
+) -> Result<T, RegistryError> {
     let deposed = async {
         while !host.wait_until(IMAGE_POLL, || host.leader() != Ok(leader)).await {}
         reactor::sleep(HANDOVER_TIMEOUT).await;
     };
     match select(pin!(work), pin!(deposed)).await {
         Either::Left((result, _)) => result,
-        Either::Right(_) => Err(Trouble::NoLeader),
+        Either::Right(_) => Err(RegistryError::NoLeader),
     }
 }
 
-async fn connect(host: &Host, broker: BrokerId) -> Result<Client, Trouble> {
-    let unreachable = |reason: String| Trouble::Unreachable(broker, reason);
+async fn connect(host: &Host, broker: BrokerId) -> Result<Client, RegistryError> {
+    let unreachable = |reason: String| RegistryError::Unreachable(broker, reason);
     let image = host.handle.image();
-    let registration = image.broker(broker).ok_or(Trouble::NoLeader)?;
+    let registration = image.broker(broker).ok_or(RegistryError::NoLeader)?;
     let listener = registration.endpoint(&host.node.config.replication.listener);
     let listener = listener
         .or(registration.endpoints.first())
-        .ok_or(Trouble::NoLeader)?;
+        .ok_or(RegistryError::NoLeader)?;
     let endpoint = config::Endpoint {
         host: listener.host.clone(),
         port: listener.port,
@@ -130,6 +135,6 @@ async fn connect(host: &Host, broker: BrokerId) -> Result<Client, Trouble> {
     let client = client.map_err(|error| unreachable(error.to_string()))?;
     match client.versions().contains_key(&REGISTRY_READ) {
         true => Ok(client),
-        false => Err(Trouble::EarlierRelease(broker)),
+        false => Err(RegistryError::EarlierRelease(broker)),
     }
 }

@@ -14,10 +14,10 @@ use shard::schemas_log::key_of;
 use types::{ErrorCode, Offset, Timestamp};
 
 use super::access::audit_change;
-use super::trouble::Trouble;
+use super::error::RegistryError;
 
 /// One batch, so that a decision is committed as a whole or not at all.
-pub fn batch_of(records: &[Record]) -> Result<BytesMut, Trouble> {
+pub fn batch_of(records: &[Record]) -> Result<BytesMut, RegistryError> {
     let now = Timestamp(reactor::wall_ms());
     let mut batch = BatchBuilder::new(Offset(0));
     for record in records {
@@ -25,7 +25,7 @@ pub fn batch_of(records: &[Record]) -> Result<BytesMut, Trouble> {
     }
     batch
         .build()
-        .map_err(|error| Trouble::NotAppended(error.to_string()))
+        .map_err(|error| RegistryError::NotAppended(error.to_string()))
 }
 
 /// Returns the end of the batch when all in-sync replicas have it.
@@ -38,23 +38,23 @@ pub async fn append(
     batch: BytesMut,
     change: Option<Change>,
     caller: &Caller,
-) -> Result<Result<LogMark, Trouble>, Trouble> {
+) -> Result<Result<LogMark, RegistryError>, RegistryError> {
     let (own, topic_id) = (shard.node.id, decided_at.next.topic_id);
     let partition = shard.led_partition(&key_of(topic_id)).await;
-    let partition = partition.map_err(|code| Trouble::of_log(own, code))?;
+    let partition = partition.map_err(|code| RegistryError::of_log(own, code))?;
     // No wait between these comparisons and the append.
     if !planted::is(Bug::WriterIgnoresLogEnd) {
         if partition.leader_epoch() != decided_at.leader_epoch.0 {
-            return Err(Trouble::Behind);
+            return Err(RegistryError::Behind);
         }
         if partition.log.end_offset() != decided_at.next.offset {
-            return Err(Trouble::LogMoved);
+            return Err(RegistryError::LogMoved);
         }
     }
     let in_sync = partition.check_in_sync();
-    in_sync.map_err(|few| Trouble::TooFewInSync(few.in_sync, few.minimum))?;
+    in_sync.map_err(|few| RegistryError::TooFewInSync(few.in_sync, few.minimum))?;
     if shard.node.log_dirs.get(partition.dir()).is_full() {
-        return Err(Trouble::DiskFull(own));
+        return Err(RegistryError::DiskFull(own));
     }
     let appended = partition.append(batch, Origin::Client).map_err(|error| {
         shard.disk_failed(&partition);
@@ -76,20 +76,20 @@ pub async fn append(
     }
     Ok(match committed {
         Ok(()) => Ok(LogMark { topic_id, offset }),
-        Err(_) if !partition.leads() => Err(Trouble::NoLeader),
-        Err(code) => Err(Trouble::of_log(own, code)),
+        Err(_) if !partition.leads() => Err(RegistryError::NoLeader),
+        Err(code) => Err(RegistryError::of_log(own, code)),
     })
 }
 
-fn refusal(shard: &Shard, error: &ProduceError) -> Trouble {
+fn refusal(shard: &Shard, error: &ProduceError) -> RegistryError {
     match (error, error.code()) {
         (ProduceError::Append(engine::log::AppendError::DiskFull { .. }), _) => {
-            Trouble::DiskFull(shard.node.id)
+            RegistryError::DiskFull(shard.node.id)
         }
-        (_, ErrorCode::NotLeaderOrFollower) => Trouble::NoLeader,
+        (_, ErrorCode::NotLeaderOrFollower) => RegistryError::NoLeader,
         (_, ErrorCode::MessageTooLarge | ErrorCode::RecordListTooLarge) => {
-            Trouble::TooLarge(error.to_string())
+            RegistryError::TooLarge(error.to_string())
         }
-        _ => Trouble::NotAppended(error.to_string()),
+        _ => RegistryError::NotAppended(error.to_string()),
     }
 }

@@ -11,11 +11,12 @@
 //! | `read`, `write` | the way of a request |
 //! | `topic`, `link`, `shards` | the leader of the topic, connections to it, and tasks for this broker's shards |
 //! | `log_append`, `shard::schemas_log` | the work of the leader's shard |
-//! | `access`, `trouble` | authorization and audit events; errors |
+//! | `access`, `error` | authorization and audit events; errors |
 
 mod access;
 mod catch_up;
 mod copy;
+mod error;
 mod follow;
 mod host;
 mod http;
@@ -26,7 +27,6 @@ mod read;
 mod shards;
 mod thread;
 mod topic;
-mod trouble;
 mod write;
 
 pub use http::PortError;

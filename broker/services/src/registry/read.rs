@@ -4,15 +4,15 @@ use node::Caller;
 use registry::planted::{self, Bug};
 use registry::{Outcome, Request, Response, Route};
 
+use super::error::RegistryError;
 use super::host::{Host, WAITER_BYTES};
-use super::trouble::Trouble;
 
 pub async fn answer(
     host: &Host,
     request: &Request,
     route: &Route,
     caller: &Caller,
-) -> Result<Response, Trouble> {
+) -> Result<Response, RegistryError> {
     let mut room = route
         .may_be_slow()
         .then(|| host.reserve_room(request))
@@ -40,11 +40,11 @@ pub async fn answer(
         }
         let _turn = host.turn_of(route).await;
         if !host.is_copy_usable() {
-            return Err(caught_up.err().unwrap_or(Trouble::Behind));
+            return Err(caught_up.err().unwrap_or(RegistryError::Behind));
         }
         let outcome = host.decide(route, caller);
         match caught_up {
-            Err(trouble) if !is_final(host, &outcome) => Err(trouble),
+            Err(error) if !is_final(host, &outcome) => Err(error),
             _ => Ok(outcome),
         }
     };

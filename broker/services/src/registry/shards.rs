@@ -8,7 +8,7 @@ use shard::router::ShardTask;
 use shard::{Router, Shard, ShardId, owner};
 use types::TopicIdPartition;
 
-use super::trouble::Trouble;
+use super::error::RegistryError;
 
 /// One for each request that may wait.
 const TASKS_MAX: usize = 2048;
@@ -44,13 +44,13 @@ impl Shards {
         &self,
         on: ShardId,
         work: F,
-    ) -> impl Future<Output = Result<T, Trouble>> + use<T, F>
+    ) -> impl Future<Output = Result<T, RegistryError>> + use<T, F>
     where
         F: AsyncFnOnce(Rc<Shard>) -> T + Send + 'static,
     {
         let (answer, answered) = reactor::oneshot();
         let task: ShardTask = Box::new(|shard| Box::pin(async { drop(answer.send(work(shard).await)) }));
         let _dropped_task_is_an_error = self.tasks.borrow_mut().try_send((on, task));
-        async { answered.await.map_err(|_| Trouble::Busy) }
+        async { answered.await.map_err(|_| RegistryError::Busy) }
     }
 }

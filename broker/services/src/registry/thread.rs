@@ -110,7 +110,7 @@ async fn ask(host: &Host, request: &Request, caller: &Caller) -> Response {
         Ok(route) => read::answer(host, request, &route, caller).await,
         Err(response) => Ok(response),
     };
-    answer.unwrap_or_else(|trouble| RegistryUnavailable::from(trouble).response())
+    answer.unwrap_or_else(|error| RegistryUnavailable::from(error).response())
 }
 
 async fn catch_up(host: &Host) -> Result<(), RegistryUnavailable> {

@@ -9,8 +9,8 @@ use shard::{ShardId, topic_config};
 use types::{BrokerId, ErrorCode, TopicIdPartition};
 use uuid::Uuid;
 
+use super::error::RegistryError;
 use super::host::Host;
-use super::trouble::Trouble;
 
 /// The leader of `_schemas-0`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -30,39 +30,39 @@ impl Host {
         self.handle.image().topic_id(TOPIC)
     }
 
-    pub fn leader(&self) -> Result<Leader, Trouble> {
+    pub fn leader(&self) -> Result<Leader, RegistryError> {
         let image = self.handle.image();
-        let topic = image.topic_by_name(TOPIC).ok_or(Trouble::NoLeader)?;
+        let topic = image.topic_by_name(TOPIC).ok_or(RegistryError::NoLeader)?;
         if topic.partition_count() != 1 {
-            return Err(Trouble::Partitions(topic.partition_count()));
+            return Err(RegistryError::Partitions(topic.partition_count()));
         }
         let broker = topic.partitions.values().find_map(|partition| partition.leader);
         Ok(Leader {
             topic_id: topic.id,
-            broker: broker.ok_or(Trouble::NoLeader)?,
+            broker: broker.ok_or(RegistryError::NoLeader)?,
         })
     }
 
     /// Whether the topic exists and no broker leads it. Without a session, this broker cannot know.
     pub fn is_leaderless(&self) -> bool {
-        matches!(self.leader(), Err(Trouble::NoLeader))
+        matches!(self.leader(), Err(RegistryError::NoLeader))
             && self.topic_id().is_some()
             && self.node.session.is_live(reactor::now())
     }
 
     /// A topic that existed before the registry may delete old records. Their ids would then be given again.
-    pub fn check_retention(&self) -> Result<(), Trouble> {
+    pub fn check_retention(&self) -> Result<(), RegistryError> {
         let image = self.handle.image();
         let overrides = topic_config::overrides(&image, &ConfigResource::topic(TOPIC));
         let config = topic_config::view(&self.node, &image).topic(overrides);
         match config.cleanup_policy.delete {
-            true => Err(Trouble::Retention),
+            true => Err(RegistryError::Retention),
             false => Ok(()),
         }
     }
 
     /// Asks the controller: another broker may have created the topic, and this broker's image may lack it still.
-    pub async fn is_topic_absent(&self) -> Result<bool, Trouble> {
+    pub async fn is_topic_absent(&self) -> Result<bool, RegistryError> {
         if self.node.config.store == StoreUrl::Embedded {
             return Ok(true);
         }
@@ -72,13 +72,13 @@ impl Host {
         };
         match self.ask_to_create(request).await {
             Ok(Creation::Exists) => Ok(false),
-            Ok(Creation::Accepted) | Err(Trouble::NotCreated(_)) => Ok(true),
-            Err(trouble) => Err(trouble),
+            Ok(Creation::Accepted) | Err(RegistryError::NotCreated(_)) => Ok(true),
+            Err(error) => Err(error),
         }
     }
 
     /// Called for the first write, not at the start: until then, a copy or a restore can bring the topic.
-    pub async fn create_topic(&self) -> Result<(), Trouble> {
+    pub async fn create_topic(&self) -> Result<(), RegistryError> {
         let _turn = self.write_turn.reserve(1).await;
         if self.topic_id().is_none() && self.ask_to_create(self.creation()).await? == Creation::Accepted {
             tracing::info!(topic = TOPIC, "topic created for the schema registry");
@@ -100,7 +100,7 @@ impl Host {
         }
     }
 
-    async fn ask_to_create(&self, request: CreateTopics) -> Result<Creation, Trouble> {
+    async fn ask_to_create(&self, request: CreateTopics) -> Result<Creation, RegistryError> {
         let request = Request::CreateTopics(request);
         let asked = self.shards.run(ShardId(0), async move |shard| {
             shard.call_controller(request).await
@@ -109,10 +109,10 @@ impl Host {
             Ok(Response::CreateTopics(mut results)) => results.pop().map(|topic| topic.result),
             Ok(_) | Err(_) => None,
         };
-        match result.ok_or(Trouble::NoController)? {
+        match result.ok_or(RegistryError::NoController)? {
             Ok(_) => Ok(Creation::Accepted),
             Err(error) if error.code == ErrorCode::TopicAlreadyExists => Ok(Creation::Exists),
-            Err(error) => Err(Trouble::NotCreated(error.to_string())),
+            Err(error) => Err(RegistryError::NotCreated(error.to_string())),
         }
     }
 }

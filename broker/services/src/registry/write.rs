@@ -10,10 +10,10 @@ use reactor::Instant;
 use registry::planted::{self, Bug};
 use registry::{Request, Response, Route};
 
+use super::error::RegistryError;
 use super::host::Host;
 use super::log_append::{append, batch_of};
 use super::topic::Leader;
-use super::trouble::Trouble;
 
 /// The writer gives up this much earlier than the broker that waits for it, so that its reason reaches the client.
 const FORWARDING_MARGIN: Duration = Duration::from_secs(1);
@@ -37,7 +37,7 @@ pub async fn answer(
     request: &Request,
     route: &Route,
     caller: &Caller,
-) -> Result<Response, Trouble> {
+) -> Result<Response, RegistryError> {
     let _room = host.reserve_room(request)?;
     let write = Write::new(host, request, route, caller, host.deadline());
     let (response, end) = write.persist(async || write.attempt().await).await?;
@@ -57,13 +57,13 @@ pub async fn answer_forwarded(host: &Host, request: &Request, route: &Route, cal
     };
     let decided = match host.reserve_room(request) {
         Ok(_room) => write.persist(attempt).await,
-        Err(trouble) => Err(trouble),
+        Err(error) => Err(error),
     };
     match decided {
         Ok(Some((response, end))) => Written::Answered(response, end),
         Ok(None) if write.is_uncertain.get() => Written::Deposed,
         Ok(None) => Written::NotLeader,
-        Err(trouble) => Written::Answered(RegistryUnavailable::from(trouble).response(), None),
+        Err(error) => Written::Answered(RegistryUnavailable::from(error).response(), None),
     }
 }
 
@@ -87,20 +87,23 @@ impl<'a> Write<'a> {
 
     /// A second registration finds the first, and a second setting equals it. A deletion is never repeated once it may have happened:
     /// `latest` would name the next version, and any other would get "not found".
-    async fn persist<T>(&self, attempt: impl AsyncFn() -> Result<T, Trouble>) -> Result<T, Trouble> {
-        let marked = |trouble| match trouble {
-            Trouble::Uncertain(_) => trouble,
-            _ if self.is_uncertain.get() => Trouble::Uncertain(Box::new(trouble)),
-            _ => trouble,
+    async fn persist<T>(
+        &self,
+        attempt: impl AsyncFn() -> Result<T, RegistryError>,
+    ) -> Result<T, RegistryError> {
+        let marked = |error| match error {
+            RegistryError::Uncertain(_) => error,
+            _ if self.is_uncertain.get() => RegistryError::Uncertain(Box::new(error)),
+            _ => error,
         };
         let once = async || match attempt().await {
-            Err(trouble) if self.request.method == "DELETE" => Err(marked(trouble)),
+            Err(error) if self.request.method == "DELETE" => Err(marked(error)),
             result => result,
         };
         self.host.persist(self.deadline, once).await.map_err(marked)
     }
 
-    async fn attempt(&self) -> Result<Decided, Trouble> {
+    async fn attempt(&self) -> Result<Decided, RegistryError> {
         let host = self.host;
         if host.topic_id().is_none() {
             // A request that is denied or invalid must not create the topic.
@@ -114,9 +117,9 @@ impl<'a> Write<'a> {
             Ok(leader) if leader.broker == host.node.id => self.decide(leader).await,
             Ok(leader) => self.forward(leader).await,
             // Producers register their schema at each start. They go on without a leader if it is known.
-            Err(trouble) => {
+            Err(error) => {
                 let known = self.answer_unchanged(|response| response.status == 200 && host.is_leaderless());
-                known.await.map(|response| (response, None)).ok_or(trouble)
+                known.await.map(|response| (response, None)).ok_or(error)
             }
         }
     }
@@ -137,7 +140,7 @@ impl<'a> Write<'a> {
 
     /// Decides as the writer. The shard appends only where the copy ends, so no decision can miss a record: not one of a former leader,
     /// of a mirror, or of a write that has timed out.
-    async fn decide(&self, leader: Leader) -> Result<Decided, Trouble> {
+    async fn decide(&self, leader: Leader) -> Result<Decided, RegistryError> {
         let host = self.host;
         let _turn = host.write_turn.reserve(1).await;
         if !planted::is(Bug::WriterIgnoresLogEnd) {
@@ -145,7 +148,7 @@ impl<'a> Write<'a> {
         }
         let slow_turn = host.turn_of(self.route).await;
         if !host.is_copy_usable() {
-            return Err(Trouble::Behind);
+            return Err(RegistryError::Behind);
         }
         let (position, outcome) = (
             host.copy.borrow().position(),
@@ -176,7 +179,7 @@ impl<'a> Write<'a> {
         Ok((outcome.response, Some(end)))
     }
 
-    async fn forward(&self, leader: Leader) -> Result<Decided, Trouble> {
+    async fn forward(&self, leader: Leader) -> Result<Decided, RegistryError> {
         let (host, link) = (self.host, &self.host.write_link);
         let _turn = host.write_turn.reserve(1).await;
         let principal = self.caller.principal.to_string();
@@ -203,11 +206,11 @@ impl<'a> Write<'a> {
                 };
                 return Ok((response, end));
             }
-            Some(RestAnswer::Deposed) => return Err(Trouble::NoLeader),
-            None => return Err(Trouble::malformed(leader.broker)),
-            Some(RestAnswer::NotLeader) => Trouble::NoLeader,
-            Some(RestAnswer::Off) => Trouble::Off(leader.broker),
-            Some(RestAnswer::NotBroker) => Trouble::NotRecognised(leader.broker),
+            Some(RestAnswer::Deposed) => return Err(RegistryError::NoLeader),
+            None => return Err(RegistryError::malformed(leader.broker)),
+            Some(RestAnswer::NotLeader) => RegistryError::NoLeader,
+            Some(RestAnswer::Off) => RegistryError::Off(leader.broker),
+            Some(RestAnswer::NotBroker) => RegistryError::NotRecognised(leader.broker),
         };
         self.is_uncertain.set(was_uncertain);
         Err(refusal)

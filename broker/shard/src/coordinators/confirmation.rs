@@ -54,7 +54,7 @@ impl Claim {
     }
 }
 
-/// Waits until the producer's batch may be appended. Keep the turn until then.
+/// Waits until the producer's batch may be appended. Keep the ticket until then.
 ///
 /// # Errors
 /// The code for the producer.
@@ -65,15 +65,15 @@ pub async fn confirm(
     batch: &BatchProducer,
 ) -> Result<Option<AppendTicket>, ErrorCode> {
     let (producer_id, producer_epoch) = (batch.id, batch.epoch);
-    let turn = partition.transaction_turn(producer_id, producer_epoch);
-    let Some(mut turn) = turn.filter(|_| !planted::is(Bug::TransactionNotConfirmed)) else {
+    let ticket = partition.transaction_ticket(producer_id, producer_epoch);
+    let Some(mut ticket) = ticket.filter(|_| !planted::is(Bug::TransactionNotConfirmed)) else {
         return Ok(None);
     };
-    (&mut turn).await;
+    (&mut ticket).await;
     if partition.log.has_open_transaction(producer_id, producer_epoch) {
-        return Ok(Some(turn)); // an earlier batch has opened it
+        return Ok(Some(ticket)); // an earlier batch has opened it
     }
-    let asked = turn.asked(partition);
+    let asked = ticket.asked(partition);
     let request = AddPartitions {
         transactional_id: claim.transactional_id.to_string(),
         producer_id,
@@ -102,9 +102,9 @@ pub async fn confirm(
         Ok(_) | Err(ErrorCode::TransactionAbortable) => Err(for_producer(claim.refusal, is_added)),
         Err(code) => Err(for_producer(code, is_added)),
     };
-    confirmed.inspect_err(|_| partition.reject_turn(batch))?;
-    turn.check_answer(partition, asked, claim.version)?;
-    Ok(Some(turn))
+    confirmed.inspect_err(|_| partition.note_rejected(batch))?;
+    ticket.check_answer(partition, asked, claim.version)?;
+    Ok(Some(ticket))
 }
 
 /// Producers know the errors of coordinators only from other requests.

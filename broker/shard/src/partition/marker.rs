@@ -56,7 +56,7 @@ impl Partition {
         batch.append(now, Some(&kind.key()), Some(&value.value()));
         let appended = self.append(batch.build()?, Origin::Coordinator)?;
         // A batch that waits for the answer of the coordinator came before the marker.
-        self.transaction_turns.void(marker.producer_id);
+        self.transaction_queues.void(marker.producer_id);
         Ok(appended.commit_offset())
     }
 }

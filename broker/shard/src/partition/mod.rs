@@ -17,8 +17,8 @@ mod purgatory;
 mod remote_tier;
 mod role;
 mod schema_check;
-mod schema_turns;
-mod transaction_turns;
+mod schema_queues;
+mod transaction_queues;
 mod usage;
 pub mod whole_log;
 
@@ -34,7 +34,7 @@ pub use produce_error::ProduceError;
 pub use purgatory::{FetchWaiter, Watchers};
 pub use remote_tier::RemoteTier;
 pub use role::RoleFacts;
-pub use transaction_turns::AppendTicket;
+pub use transaction_queues::AppendTicket;
 
 #[cfg(test)]
 pub use partition::tests;

@@ -22,8 +22,8 @@ use super::follower::Follower;
 use super::isr_changes::IsrChanges;
 use super::purgatory::Watchers;
 use super::role::Role;
-use super::schema_turns::SchemaTurns;
-use super::transaction_turns::TransactionTurns;
+use super::schema_queues::SchemaQueues;
+use super::transaction_queues::TransactionQueues;
 use super::usage::{Extent, Usage};
 
 /// Metrics per topic and shard.
@@ -71,8 +71,8 @@ pub struct Partition {
     pub(super) committing_unawaited: Cell<bool>,
     pub(super) role: RefCell<Role>,
     pub(super) acknowledgements: Acknowledgements,
-    pub(super) transaction_turns: Rc<TransactionTurns>,
-    pub(super) schema_turns: SchemaTurns,
+    pub(super) transaction_queues: Rc<TransactionQueues>,
+    pub(super) schema_queues: SchemaQueues,
     /// Fetch sessions of the followers, to notify them of appends. One per follower's connection.
     pub(super) followers: RefCell<Vec<Rc<dyn Follower>>>,
     pub(super) isr_changes: Rc<IsrChanges>,
@@ -131,8 +131,8 @@ impl Partition {
             committing_unawaited: Cell::new(false),
             role: RefCell::new(Role::Follower),
             acknowledgements: Acknowledgements::default(),
-            transaction_turns: Rc::default(),
-            schema_turns: SchemaTurns::default(),
+            transaction_queues: Rc::default(),
+            schema_queues: SchemaQueues::default(),
             followers: RefCell::default(),
             isr_changes: Rc::default(),
             low_watermark_moved: Notify::new(),

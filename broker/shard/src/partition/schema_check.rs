@@ -15,7 +15,7 @@ impl Partition {
     /// overtake the batches that still wait.
     pub fn checks_schema_ids(&self) -> bool {
         let config = self.config.borrow();
-        config.validates_key_schema || config.validates_value_schema || !self.schema_turns.is_empty()
+        config.validates_key_schema || config.validates_value_schema || !self.schema_queues.is_empty()
     }
 
     /// Validates a batch. Resolves at once if all its ids are known and no earlier batch of `client` waits.
@@ -37,18 +37,18 @@ impl Partition {
         let (info, mut verdict) = inspect()?;
         let is_unsure = verdict.as_ref().is_err_and(Refused::has_unknown_id)
             && !planted::is(Bug::RecordRejectedWithoutCatchingUp);
-        if is_unsure || (self.schema_turns.has(client) && !planted::is(Bug::BatchOvertakesLookUp)) {
-            let turn = self.schema_turns.join(client);
-            // Before the turn, so that the batches of a connection share their rounds.
+        if is_unsure || (self.schema_queues.has(client) && !planted::is(Bug::BatchOvertakesLookUp)) {
+            let ticket = self.schema_queues.join(client);
+            // Before the wait in the queue, so that the batches of a connection share their rounds.
             let is_current = !is_unsure || ids.catch_ups.join(catch_up).await;
-            turn.reached().await;
+            ticket.reached().await;
             if is_unsure {
                 (_, verdict) = inspect()?;
             }
             if !is_current && verdict.as_ref().is_err_and(Refused::has_unknown_id) {
                 // The log accepts any first sequence of a new producer. Its next batch must not be stored before the retry.
                 if let Some(producer) = &info.producer {
-                    self.reject_turn(producer);
+                    self.note_rejected(producer);
                 }
                 return Err(ProduceError::RegistryUnavailable);
             }

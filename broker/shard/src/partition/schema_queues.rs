@@ -13,12 +13,12 @@ type QueueKey = (ConnectionId, u64);
 
 /// Bounded by the requests in flight.
 #[derive(Default)]
-pub struct SchemaTurns {
+pub struct SchemaQueues {
     waiting: RefCell<BTreeMap<QueueKey, Option<Waker>>>,
     next_ticket: Cell<u64>,
 }
 
-impl SchemaTurns {
+impl SchemaQueues {
     pub fn is_empty(&self) -> bool {
         self.waiting.borrow().is_empty()
     }
@@ -27,11 +27,11 @@ impl SchemaTurns {
         self.first_of(client).is_some()
     }
 
-    pub fn join(&self, client: ConnectionId) -> SchemaTurn<'_> {
+    pub fn join(&self, client: ConnectionId) -> SchemaTicket<'_> {
         let key = (client, self.next_ticket.get());
         self.next_ticket.set(key.1 + 1);
         self.waiting.borrow_mut().insert(key, None);
-        SchemaTurn { turns: self, key }
+        SchemaTicket { queues: self, key }
     }
 
     fn first_of(&self, client: ConnectionId) -> Option<QueueKey> {
@@ -42,33 +42,33 @@ impl SchemaTurns {
 }
 
 /// A place in a connection's queue. Dropping it wakes the next batch, which runs after the holder's next wait begins.
-pub struct SchemaTurn<'a> {
-    turns: &'a SchemaTurns,
+pub struct SchemaTicket<'a> {
+    queues: &'a SchemaQueues,
     key: QueueKey,
 }
 
-impl SchemaTurn<'_> {
+impl SchemaTicket<'_> {
     /// Waits until all earlier batches of the connection have left the queue.
     pub async fn reached(&self) {
         std::future::poll_fn(|cx| {
-            if self.turns.first_of(self.key.0) == Some(self.key) {
+            if self.queues.first_of(self.key.0) == Some(self.key) {
                 return Poll::Ready(());
             }
             let waker = Some(cx.waker().clone());
-            self.turns.waiting.borrow_mut().insert(self.key, waker);
+            self.queues.waiting.borrow_mut().insert(self.key, waker);
             Poll::Pending
         })
         .await;
     }
 }
 
-impl Drop for SchemaTurn<'_> {
+impl Drop for SchemaTicket<'_> {
     fn drop(&mut self) {
-        let turns = self.turns;
-        let left = turns.waiting.borrow_mut().remove(&self.key);
+        let queues = self.queues;
+        let left = queues.waiting.borrow_mut().remove(&self.key);
         drop(left);
-        let next = turns.first_of(self.key.0);
-        let waker = next.and_then(|next| turns.waiting.borrow_mut().get_mut(&next)?.take());
+        let next = queues.first_of(self.key.0);
+        let waker = next.and_then(|next| queues.waiting.borrow_mut().get_mut(&next)?.take());
         if let Some(waker) = waker {
             waker.wake();
         }

@@ -24,7 +24,7 @@ use super::partition::Partition;
 const REJECTED_MAX: usize = 10_000;
 
 #[derive(Default)]
-pub struct TransactionTurns {
+pub struct TransactionQueues {
     /// A queue exists while somebody is in it.
     queues: RefCell<HashMap<ProducerId, Rc<Queue>>>,
     /// The lowest sequence that was rejected, of producers that the log does not know.
@@ -39,7 +39,7 @@ struct Queue {
     markers: Cell<u64>,
 }
 
-impl TransactionTurns {
+impl TransactionQueues {
     fn has(&self, producer: ProducerId) -> bool {
         self.queues.borrow().contains_key(&producer)
     }
@@ -50,7 +50,7 @@ impl TransactionTurns {
         queue.next_ticket.set(ticket + 1);
         queue.waiting.borrow_mut().insert(ticket, None);
         AppendTicket {
-            turns: self.clone(),
+            owner: self.clone(),
             producer,
             queue,
             ticket,
@@ -67,15 +67,15 @@ impl TransactionTurns {
 
 impl Partition {
     /// `None` if the transaction is open here and no earlier batch waits: the next one can be appended at once.
-    pub fn transaction_turn(&self, producer: ProducerId, epoch: ProducerEpoch) -> Option<AppendTicket> {
+    pub fn transaction_ticket(&self, producer: ProducerId, epoch: ProducerEpoch) -> Option<AppendTicket> {
         let is_confirmed = self.log.has_open_transaction(producer, epoch);
-        let may_pass = is_confirmed && !self.transaction_turns.has(producer);
-        (!may_pass).then(|| self.transaction_turns.join(producer))
+        let may_pass = is_confirmed && !self.transaction_queues.has(producer);
+        (!may_pass).then(|| self.transaction_queues.join(producer))
     }
 
     /// Whether the producer has to send an earlier batch again before this one.
     pub fn is_after_rejected(&self, batch: &BatchProducer) -> bool {
-        let mut rejected = self.transaction_turns.rejected.borrow_mut();
+        let mut rejected = self.transaction_queues.rejected.borrow_mut();
         match rejected.get(&batch.id) {
             Some((epoch, lowest)) if *epoch == batch.epoch && !self.log.has_producer(batch.id) => {
                 *lowest < batch.base_sequence
@@ -90,15 +90,15 @@ impl Partition {
 
     /// The producer will not send its rejected batch again, so later ones need not wait for it.
     pub(super) fn forget_rejected(&self, producer: ProducerId) {
-        self.transaction_turns.rejected.borrow_mut().remove(&producer);
+        self.transaction_queues.rejected.borrow_mut().remove(&producer);
     }
 
     /// The coordinator did not confirm the transaction of this batch, or its schema ids could not be looked up.
-    pub fn reject_turn(&self, batch: &BatchProducer) {
+    pub fn note_rejected(&self, batch: &BatchProducer) {
         if !batch.base_sequence.is_some() || self.log.has_producer(batch.id) {
             return;
         }
-        let mut rejected = self.transaction_turns.rejected.borrow_mut();
+        let mut rejected = self.transaction_queues.rejected.borrow_mut();
         if rejected.len() >= REJECTED_MAX {
             rejected.clear();
         }
@@ -114,7 +114,7 @@ impl Partition {
 /// A place in a queue. It resolves when all earlier batches have been appended or rejected. Keep it until the append:
 /// dropping it lets the next batch continue.
 pub struct AppendTicket {
-    turns: Rc<TransactionTurns>,
+    owner: Rc<TransactionQueues>,
     producer: ProducerId,
     queue: Rc<Queue>,
     ticket: u64,
@@ -185,7 +185,7 @@ impl Drop for AppendTicket {
         drop(waiting);
         drop(left);
         if is_empty {
-            self.turns.queues.borrow_mut().remove(&self.producer);
+            self.owner.queues.borrow_mut().remove(&self.producer);
         }
         if let Some(next) = next {
             next.wake();
@@ -210,16 +210,16 @@ mod tests {
             let order = Rc::new(RefCell::new(Vec::new()));
             let join = || {
                 partition
-                    .transaction_turn(ProducerId(7), ProducerEpoch(0))
+                    .transaction_ticket(ProducerId(7), ProducerEpoch(0))
                     .unwrap()
             };
             let mut first = join();
             (&mut first).await;
             let later: Vec<_> = (1..4)
                 .map(|number| {
-                    let (turn, order) = (join(), order.clone());
+                    let (ticket, order) = (join(), order.clone());
                     reactor::spawn(async move {
-                        turn.await;
+                        ticket.await;
                         order.borrow_mut().push(number);
                     })
                 })
@@ -231,7 +231,10 @@ mod tests {
                 task.await;
             }
             assert_eq!(*order.borrow(), [1, 2, 3]);
-            assert!(!partition.transaction_turns.has(ProducerId(7)), "no memory stays");
+            assert!(
+                !partition.transaction_queues.has(ProducerId(7)),
+                "no memory stays"
+            );
         })
         .unwrap();
     }
@@ -242,11 +245,11 @@ mod tests {
         let temp = tempfile::tempdir().unwrap();
         reactor::run(reactor::Config::default(), async {
             let partition = partition(temp.path()).await;
-            let turn = partition
-                .transaction_turn(ProducerId(7), ProducerEpoch(0))
+            let ticket = partition
+                .transaction_ticket(ProducerId(7), ProducerEpoch(0))
                 .unwrap();
-            let asked = turn.asked(&partition);
-            let check = |version| turn.check_answer(&partition, asked, version);
+            let asked = ticket.asked(&partition);
+            let check = |version| ticket.check_answer(&partition, asked, version);
             assert_eq!(check(TransactionVersion::V1), Ok(()));
             let marker = Marker {
                 producer_id: ProducerId(7),
@@ -277,8 +280,8 @@ mod tests {
                 last_sequence: Sequence(sequence),
             };
             assert!(!partition.is_after_rejected(&batch(5)));
-            partition.reject_turn(&batch(5));
-            partition.reject_turn(&batch(6));
+            partition.note_rejected(&batch(5));
+            partition.note_rejected(&batch(6));
             assert!(partition.is_after_rejected(&batch(6)));
             assert!(!partition.is_after_rejected(&batch(5)));
         })

@@ -5,7 +5,7 @@ use registry::Code;
 use types::{BrokerId, ErrorCode};
 
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum Trouble {
+pub enum RegistryError {
     #[error("The topic _schemas has no leader")]
     NoLeader,
     #[error("The new leader of _schemas waits for its in-sync replicas")]
@@ -57,67 +57,72 @@ pub enum Trouble {
     #[error("The topic _schemas does not take the change: {0}")]
     NotAppended(String),
     #[error("{0}. The change may have been made")]
-    Uncertain(Box<Trouble>),
+    Uncertain(Box<RegistryError>),
 }
 
-impl Trouble {
+impl RegistryError {
     /// For an error of the leader's shard.
-    pub fn of_log(leader: BrokerId, code: ErrorCode) -> Trouble {
+    pub fn of_log(leader: BrokerId, code: ErrorCode) -> RegistryError {
         match code {
             ErrorCode::NotLeaderOrFollower
             | ErrorCode::UnknownTopicId
-            | ErrorCode::UnknownTopicOrPartition => Trouble::NoLeader,
-            ErrorCode::ClusterAuthorizationFailed => Trouble::NotRecognised(leader),
-            ErrorCode::CorruptMessage => Trouble::Damaged,
-            _ => Trouble::Log(leader, code),
+            | ErrorCode::UnknownTopicOrPartition => RegistryError::NoLeader,
+            ErrorCode::ClusterAuthorizationFailed => RegistryError::NotRecognised(leader),
+            ErrorCode::CorruptMessage => RegistryError::Damaged,
+            _ => RegistryError::Log(leader, code),
         }
     }
 
-    pub fn malformed(leader: BrokerId) -> Trouble {
-        Trouble::Unreachable(leader, "its answer is malformed".to_owned())
+    pub fn malformed(leader: BrokerId) -> RegistryError {
+        RegistryError::Unreachable(leader, "its answer is malformed".to_owned())
     }
 
     /// Whether an election or a start ends it, so that the request should wait.
     pub fn may_pass(&self) -> bool {
         matches!(
             self,
-            Trouble::NoLeader
-                | Trouble::Unsettled
-                | Trouble::NoController
-                | Trouble::Unreachable(..)
-                | Trouble::Behind
-                | Trouble::LogMoved
-                | Trouble::TooFewInSync(..)
-                | Trouble::NotCreated(_)
-                | Trouble::Log(..)
-                | Trouble::TimedOut
+            RegistryError::NoLeader
+                | RegistryError::Unsettled
+                | RegistryError::NoController
+                | RegistryError::Unreachable(..)
+                | RegistryError::Behind
+                | RegistryError::LogMoved
+                | RegistryError::TooFewInSync(..)
+                | RegistryError::NotCreated(_)
+                | RegistryError::Log(..)
+                | RegistryError::TimedOut
         )
     }
 
     fn code(&self) -> Code {
         match self {
-            Trouble::NoLeader | Trouble::Unsettled | Trouble::NoController => Code::NoLeader,
-            Trouble::Unreachable(..)
-            | Trouble::Off(_)
-            | Trouble::EarlierRelease(_)
-            | Trouble::NotRecognised(_) => Code::Forwarding,
-            Trouble::Behind | Trouble::LogMoved | Trouble::TimedOut | Trouble::Uncertain(_) => Code::Timeout,
-            Trouble::TooFewInSync(..)
-            | Trouble::NotCreated(_)
-            | Trouble::Log(..)
-            | Trouble::Partitions(_)
-            | Trouble::Retention
-            | Trouble::Damaged
-            | Trouble::DiskFull(_)
-            | Trouble::NotAppended(_) => Code::Store,
-            Trouble::TooLarge(_) => Code::TooLarge,
-            Trouble::Busy => Code::Unavailable,
+            RegistryError::NoLeader | RegistryError::Unsettled | RegistryError::NoController => {
+                Code::NoLeader
+            }
+            RegistryError::Unreachable(..)
+            | RegistryError::Off(_)
+            | RegistryError::EarlierRelease(_)
+            | RegistryError::NotRecognised(_) => Code::Forwarding,
+            RegistryError::Behind
+            | RegistryError::LogMoved
+            | RegistryError::TimedOut
+            | RegistryError::Uncertain(_) => Code::Timeout,
+            RegistryError::TooFewInSync(..)
+            | RegistryError::NotCreated(_)
+            | RegistryError::Log(..)
+            | RegistryError::Partitions(_)
+            | RegistryError::Retention
+            | RegistryError::Damaged
+            | RegistryError::DiskFull(_)
+            | RegistryError::NotAppended(_) => Code::Store,
+            RegistryError::TooLarge(_) => Code::TooLarge,
+            RegistryError::Busy => Code::Unavailable,
         }
     }
 }
 
-impl From<Trouble> for RegistryUnavailable {
-    fn from(trouble: Trouble) -> RegistryUnavailable {
-        RegistryUnavailable::new(trouble.code(), trouble.to_string())
+impl From<RegistryError> for RegistryUnavailable {
+    fn from(error: RegistryError) -> RegistryUnavailable {
+        RegistryUnavailable::new(error.code(), error.to_string())
     }
 }
