@@ -1,23 +1,13 @@
 //! `ringlog audit`: the newest events of the audit topic.
 
-use std::cell::RefCell;
-use std::collections::BTreeMap;
-use std::time::Duration;
-
 use clap::Args;
-use client::{AskError, Cluster, FetchConfig, Isolation, OffsetSpec, Reader, Topic, list_offsets};
-use futures_util::future::{join, join_all};
-use metadata::controller::InternalTopic;
-use serde_json::{Value, json};
+use operations::audit::{LAST_MAX, Trail};
+use serde_json::json;
 
 use crate::CliError;
-use crate::invocation::Answer;
-use crate::output::{self, Table};
+use crate::output::Table;
+use crate::request::request;
 use crate::target::Target;
-
-/// Far above 10,000 usual events. Clients choose the names in an event, and so its size.
-const KEPT_BYTES_MAX: usize = 8 << 20;
-const FETCH_BYTES: i32 = 256 << 10;
 
 /// Show the newest events of the audit topic: changes, denied operations and failed authentications.
 ///
@@ -25,212 +15,50 @@ const FETCH_BYTES: i32 = 256 << 10;
 #[derive(Debug, Args)]
 pub struct Audit {
     /// How many events to show. `ringlog consume __ringlog_audit` reads all of them.
-    #[arg(long, value_name = "COUNT", default_value_t = 100, value_parser = clap::value_parser!(u16).range(1..=10_000))]
+    #[arg(long, value_name = "COUNT", default_value_t = 100, value_parser = clap::value_parser!(u16).range(1..=i64::from(LAST_MAX)))]
     last: u16,
     #[command(flatten)]
     target: Target,
 }
 
-#[derive(Default)]
-struct Trail {
-    /// The value of `ringlog.audit.topic.events`. `None`: the user may not see it.
-    recorded: Option<Vec<String>>,
-    /// Oldest first.
-    events: Vec<Value>,
-    /// Partitions whose leader is missing or has not answered.
-    unread: Vec<i32>,
-}
-
-/// The newest events that were read so far, by time, partition and offset.
-#[derive(Default)]
-struct Newest {
-    events: BTreeMap<(i64, i32, i64), Vec<u8>>,
-    bytes: usize,
-}
+request!(Audit => audit::Audit { last });
 
 impl Audit {
     pub fn run(self) -> Result<(), CliError> {
-        let trail = self.target.run(async |cluster| Ok(self.ask(&cluster).await?))?;
-        if !trail.unread.is_empty() {
-            let partitions = &trail.unread;
-            output::warn(&format!(
-                "events may be missing: no leader answers for the partitions {partitions:?}"
-            ));
-        }
-        output::emit(self.target.json, || trail.json(), || trail.text());
-        Ok(())
-    }
-
-    async fn ask(&self, cluster: &Cluster) -> Result<Trail, AskError> {
-        let (configs, topic) = join(
-            cluster.configs_of_any_broker(),
-            cluster.topic(InternalTopic::AUDIT),
-        )
-        .await;
-        let mut configs = configs.unwrap_or_default().into_iter();
-        let recorded = configs.find(|config| config.name == "ringlog.audit.topic.events");
-        let recorded = recorded.map(|config| {
-            let value = config.value.unwrap_or_default();
-            let kinds = value.split(',').map(str::trim).filter(|kind| !kind.is_empty());
-            kinds.map(str::to_owned).collect()
-        });
-        let trail = match topic {
-            Err(AskError::NoTopic { .. }) => Trail::default(),
-            topic => self.read(cluster, &topic?).await?,
-        };
-        Ok(Trail { recorded, ..trail })
-    }
-
-    async fn read(&self, cluster: &Cluster, topic: &Topic) -> Result<Trail, AskError> {
-        let mut by_leader: BTreeMap<i32, Vec<i32>> = BTreeMap::new();
-        for partition in &topic.partitions {
-            by_leader
-                .entry(partition.leader)
-                .or_default()
-                .push(partition.index);
-        }
-        let mut unread = by_leader.remove(&-1).unwrap_or_default();
-        let newest = RefCell::default();
-        let reads = by_leader
-            .values()
-            .map(|partitions| self.read_ends(cluster, topic, partitions, &newest));
-        for (partitions, read) in by_leader.values().zip(join_all(reads).await) {
-            match read {
-                Some(Ok(())) => {}
-                Some(Err(error)) if !error.is_retriable() => return Err(error),
-                Some(Err(_)) | None => unread.extend(partitions),
-            }
-        }
-        unread.sort_unstable();
-        let events = newest.into_inner().events.into_values();
-        let events = events.filter_map(|event| serde_json::from_slice(&event).ok());
-        Ok(Trail {
-            recorded: None,
-            events: events.collect(),
-            unread,
-        })
-    }
-
-    /// Reads the last events of the partitions of one leader. `None`: it has not answered in time.
-    async fn read_ends(
-        &self,
-        cluster: &Cluster,
-        topic: &Topic,
-        partitions: &[i32],
-        newest: &RefCell<Newest>,
-    ) -> Option<Result<(), AskError>> {
-        let timeout = cluster.broker_timeout();
-        let offsets = |spec| list_offsets(cluster, &topic.name, partitions, spec);
-        let both = join(offsets(OffsetSpec::Earliest), offsets(OffsetSpec::Latest));
-        let (starts, ends) = match reactor::timeout(timeout, both).await.ok()? {
-            (Ok(starts), Ok(ends)) => (starts, ends),
-            (Err(error), _) | (_, Err(error)) => return Some(Err(error)),
-        };
-        let config = FetchConfig {
-            max_wait: Duration::ZERO,
-            min_bytes: 0,
-            max_bytes: FETCH_BYTES,
-            partition_max_bytes: FETCH_BYTES,
-        };
-        let mut reader = Reader::new(Isolation::ReadUncommitted, config);
-        for (partition, end) in ends {
-            let start = starts.get(&partition).copied().unwrap_or(end);
-            reader.add(
-                topic,
-                partition,
-                start.max(end - i64::from(self.last)).min(end)..end,
-            );
-        }
-        while !reader.is_done() {
-            let read = reader.read(cluster, |batch| {
-                batch.for_each_record(|record| {
-                    let place = (record.timestamp.0, batch.partition, record.offset.0);
-                    let event = record.value.unwrap_or_default();
-                    newest.borrow_mut().add(place, event, self.last.into());
-                    true
-                })
-            });
-            if let Err(error) = reactor::timeout(timeout, read).await.ok()? {
-                return Some(Err(error));
-            }
-        }
-        Some(Ok(()))
+        self.target.show(&self.request(), text)
     }
 }
 
-impl Answer for Audit {
-    async fn answer(self, cluster: &Cluster) -> Result<Value, CliError> {
-        Ok(self.ask(cluster).await?.json())
+fn text(trail: &Trail) -> String {
+    if trail.events.is_empty() {
+        return match trail.is_off() {
+            true => "auditing is off: see ringlog.audit.topic.events".to_owned(),
+            false => "no events".to_owned(),
+        };
     }
-}
-
-impl Newest {
-    fn add(&mut self, place: (i64, i32, i64), event: &[u8], count_max: usize) {
-        self.bytes += event.len();
-        self.events.insert(place, event.to_vec());
-        while (self.events.len() > count_max || self.bytes > KEPT_BYTES_MAX)
-            && let Some((_, oldest)) = self.events.pop_first()
-        {
-            self.bytes -= oldest.len();
-        }
-    }
-}
-
-impl Trail {
-    fn json(&self) -> Value {
-        json!({"recorded": self.recorded, "events": self.events, "unread_partitions": self.unread})
-    }
-
-    fn text(&self) -> String {
-        const KEYS: [&str; 9] = [
-            "time",
-            "principal",
-            "host",
-            "outcome",
-            "operation",
-            "resource_type",
-            "resource",
-            "times",
-            "details",
-        ];
-        if self.events.is_empty() {
-            return match self.recorded.as_ref().is_some_and(Vec::is_empty) {
-                true => "auditing is off: see ringlog.audit.topic.events".to_owned(),
-                false => "no events".to_owned(),
-            };
-        }
-        let mut table = Table::new([
-            "TIME",
-            "PRINCIPAL",
-            "HOST",
-            "OUTCOME",
-            "OPERATION",
-            "RESOURCE TYPE",
-            "RESOURCE",
-            "TIMES",
-            "DETAILS",
+    let mut table = Table::new([
+        "TIME",
+        "PRINCIPAL",
+        "HOST",
+        "OUTCOME",
+        "OPERATION",
+        "RESOURCE TYPE",
+        "RESOURCE",
+        "TIMES",
+        "DETAILS",
+    ]);
+    for event in &trail.events {
+        table.row([
+            json!(event.time),
+            json!(event.principal),
+            json!(event.host),
+            json!(event.outcome),
+            json!(event.operation),
+            json!(event.resource_type),
+            json!(event.resource),
+            json!(event.times),
+            json!(event.details),
         ]);
-        for event in &self.events {
-            table.row(KEYS.map(|key| event[key].clone()));
-        }
-        table.to_string()
     }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    /// Breaks in production: one busy broker hides the newer events of another, or long names exhaust the memory.
-    #[test]
-    fn the_newest_events_are_kept_within_both_bounds() {
-        let mut newest = Newest::default();
-        for (time, partition) in [(5, 0), (1, 0), (9, 1), (3, 1), (7, 2)] {
-            newest.add((time, partition, 0), b"{}", 3);
-        }
-        let times = |newest: &Newest| newest.events.keys().map(|place| place.0).collect::<Vec<_>>();
-        assert_eq!(times(&newest), [5, 7, 9]);
-        newest.add((10, 0, 1), &vec![0; KEPT_BYTES_MAX - 2], 3);
-        assert_eq!(times(&newest), [9, 10]);
-    }
+    table.to_string()
 }

@@ -34,8 +34,7 @@ pub enum CliError {
     Usage(String),
     #[error("other users can read the secret in {}: run `chmod 600` on it", .path.display())]
     Exposed { path: PathBuf },
-    #[error("nothing was changed")]
-    Declined,
+
     /// The topics of a copy are in a state in which it could lose or double records.
     #[error("{0}")]
     Copy(String),
@@ -46,10 +45,7 @@ pub enum CliError {
     #[error("{0}")]
     Bucket(String),
     #[error("{0}")]
-    Registry(crate::schema::RegistryError),
-    /// The registry has answered with a schema that cannot be used.
-    #[error("{0}")]
-    Schema(String),
+    Operation(operations::Error),
     /// The verdict of `schema check`.
     #[error("the schema is not compatible")]
     Incompatible,
@@ -93,15 +89,24 @@ impl CliError {
             CliError::Connection(_) | CliError::NoVerdict => "UNREACHABLE",
             CliError::Security(_) | CliError::Exposed { .. } => "BAD_PROFILE",
             CliError::Usage(_) => "USAGE",
-            CliError::Declined => "DECLINED",
+
             CliError::Copy(_) => "CANNOT_COPY",
             CliError::Restore(_) => "CANNOT_RESTORE",
-            CliError::Registry(error) => error.name(),
-            CliError::Schema(_) => "INVALID_SCHEMA",
+            CliError::Operation(error) => return error.cause(),
             CliError::Interrupted => "INTERRUPTED",
             CliError::Some { .. } => "SOME_FAILED",
             CliError::Damaged { .. } => "DAMAGED",
             _ => "FAILED",
         })
+    }
+}
+
+impl From<operations::Error> for CliError {
+    fn from(error: operations::Error) -> CliError {
+        match error {
+            // `--watch` and `--wait` look for errors that are worth a retry.
+            operations::Error::Ask(error) => CliError::Ask(error),
+            error => CliError::Operation(error),
+        }
     }
 }

@@ -1,7 +1,7 @@
 //! The commands of `ringlog` that do not need the broker's code. One file or folder per command, parsed by clap.
 //!
-//! A command parses its flags, asks the crate `client`, and prints. [`target`] and [`arguments`] have flags that several
-//! commands share, and [`output`] prints results.
+//! A command parses its flags, runs a request of `operations` or asks `client`, and prints. [`target`] and [`arguments`] have
+//! flags that several commands share, and [`output`] prints results.
 //!
 //! Each command's `run` is neither generic nor async, so its code is generated here and not again in the program.
 
@@ -14,32 +14,25 @@ mod config;
 mod confirm;
 mod consume;
 mod copy;
-mod duration;
 mod error;
 mod format;
 mod group;
-mod invocation;
-mod json_line;
-mod json_record;
 mod log;
-mod matcher;
-mod offset_target;
 pub mod output;
 mod probe;
 mod produce;
 mod profile;
 mod quota;
-mod ranges;
 mod reassign;
+mod request;
 mod restore;
-pub mod schema;
+mod schema;
 mod shutdown;
 mod source_topic;
 pub mod target;
 mod token;
 mod topic;
 mod transaction;
-mod units;
 mod user;
 
 pub use self::config::Config;
@@ -49,19 +42,12 @@ pub use cluster::ClusterAction;
 pub use consume::Consume;
 pub use copy::CopyTopic;
 pub use error::CliError;
-pub use format::{escape, unescape};
-pub use group::{Group, rebalance_step};
-pub use invocation::{Invocation, Quoted};
-pub use json_line::json_line;
-pub use json_record::{Header, JsonRecord};
+pub use group::Group;
 pub use log::Log;
-pub use matcher::Matcher;
-pub use offset_target::{OffsetTarget, parse_offset_target};
 pub use probe::Probe;
 pub use produce::Produce;
 pub use profile::Profile;
 pub use quota::Quota;
-pub use ranges::Ranges;
 pub use reassign::Reassign;
 pub use restore::RestoreCluster;
 pub use schema::Schema;

@@ -5,10 +5,12 @@ use std::time::Duration;
 
 use clap::Args;
 use client::{ClientConfig, Cluster, Security};
+use operations::{Answer, Context, Operation};
 use reactor::BackendChoice;
 
-use super::CliError;
+use super::confirm::Confirm;
 use super::profile::{self, ProfileFile};
+use super::{CliError, output};
 
 const DEFAULT_BOOTSTRAP: &str = "127.0.0.1:9092";
 
@@ -107,6 +109,48 @@ impl Target {
     /// Connects from inside a reactor.
     pub async fn connect(&self) -> Result<Cluster, CliError> {
         Ok(Cluster::connect(self.config()?).await?)
+    }
+
+    /// Runs an operation that needs no confirmation.
+    pub(crate) fn ask<O: Operation>(&self, operation: &O) -> Result<Answer<O::Output>, CliError> {
+        self.change(operation, &Confirm::GIVEN)
+    }
+
+    /// Runs an operation, and prints its steps unless the output is JSON.
+    pub(crate) fn change<O: Operation>(
+        &self,
+        operation: &O,
+        confirm: &Confirm,
+    ) -> Result<Answer<O::Output>, CliError> {
+        self.run(async |cluster| {
+            let context = Context {
+                cluster: &cluster,
+                confirm: &|change| confirm.ask(&cluster, change),
+                report: &|step| {
+                    if !self.json {
+                        output::line(step)
+                    }
+                },
+            };
+            Ok(operation.run(context).await?)
+        })
+    }
+
+    /// Prints the warnings of an answer, and its JSON or its text.
+    pub(crate) fn print<T>(&self, answer: Answer<T>, text: impl FnOnce(&T) -> String) -> T {
+        answer.warnings.iter().for_each(|warning| output::warn(warning));
+        output::emit(self.json, || answer.json, || text(&answer.value));
+        answer.value
+    }
+
+    /// Runs an operation that needs no confirmation, and prints its answer.
+    pub(crate) fn show<O: Operation>(
+        &self,
+        operation: &O,
+        text: impl FnOnce(&O::Output) -> String,
+    ) -> Result<(), CliError> {
+        self.print(self.ask(operation)?, text);
+        Ok(())
     }
 
     /// Connects to the cluster and runs the command.

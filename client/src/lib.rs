@@ -72,7 +72,8 @@ pub use fate::Fate;
 pub use fetch::{FetchConfig, FetchedBatches, Isolation, Position, Wanted, fetch};
 pub use group::{
     Application, Committed, Epochs, Explanation, Group, GroupLag, GroupType, Instance, Lags, ListedGroup,
-    Member, MemberName, Offsets, PartitionLag, Subtopology, Survey, SurveyedGroup, TargetAssignment,
+    Member, MemberName, Offsets, Participant, PartitionLag, Rebalance, Subtopology, Survey, SurveyedGroup,
+    TargetAssignment,
 };
 pub use health::{Broker, Directory, Health, MetadataLog, Observation, Reason, Status, Verdict};
 pub use http::{AdminPort, PageError};

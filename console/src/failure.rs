@@ -1,8 +1,8 @@
 //! Why a request was not done: the code and the message of the command line, and a status of HTTP.
 
-use cli::CliError;
 use client::AskError;
 use http::StatusCode;
+use operations::Error;
 
 #[derive(Debug, Clone)]
 pub struct Failure {
@@ -54,8 +54,8 @@ impl Failure {
     }
 }
 
-impl From<CliError> for Failure {
-    fn from(error: CliError) -> Failure {
+impl From<Error> for Failure {
+    fn from(error: Error) -> Failure {
         let code = error.cause().name;
         let status = match code {
             "SUBJECT_NOT_FOUND" | "VERSION_NOT_FOUND" | "SCHEMA_NOT_FOUND" => StatusCode::NOT_FOUND,
@@ -65,7 +65,7 @@ impl From<CliError> for Failure {
             "UNKNOWN_TOPIC_OR_PARTITION" | "GROUP_ID_NOT_FOUND" | "TRANSACTIONAL_ID_NOT_FOUND" => {
                 StatusCode::NOT_FOUND
             }
-            _ if matches!(&error, CliError::Ask(cause) if cause.is_retriable())
+            _ if matches!(&error, Error::Ask(cause) if cause.is_retriable())
                 && code != "INVALID_REPLICATION_FACTOR" =>
             {
                 StatusCode::SERVICE_UNAVAILABLE
@@ -78,6 +78,6 @@ impl From<CliError> for Failure {
 
 impl From<AskError> for Failure {
     fn from(error: AskError) -> Failure {
-        CliError::Ask(error).into()
+        Error::Ask(error).into()
     }
 }

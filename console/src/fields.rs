@@ -1,6 +1,9 @@
 //! The fields of a query or of a form.
 
+use std::fmt::Display;
 use std::str::FromStr;
+
+use operations::Parsed;
 
 use crate::failure::Failure;
 
@@ -66,4 +69,23 @@ impl Fields {
         let parse = |value: &str| value.trim().parse().map_err(|_| wrong(value.to_owned()));
         self.get(name).map(parse).transpose()
     }
+}
+
+/// Parses the text of a command's argument, and rejects it in the words of that command.
+pub fn parsed<T, E: Display>(
+    argument: &str,
+    text: &str,
+    parse: fn(&str) -> Result<T, E>,
+) -> Result<Parsed<T>, Failure> {
+    Parsed::by(parse)(text)
+        .map_err(|why| Failure::usage(format!("invalid value '{text}' for '{argument}': {why}")))
+}
+
+/// Like [`parsed`], for a value that displays as it was typed.
+pub fn argument<T, E: Display>(
+    argument: &str,
+    text: &str,
+    parse: fn(&str) -> Result<T, E>,
+) -> Result<T, Failure> {
+    parsed(argument, text, parse).map(|parsed| parsed.value)
 }

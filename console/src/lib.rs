@@ -2,7 +2,7 @@
 //!
 //! A request passes three steps:
 //! 1. `gate` decides who asks, and makes a [`Visit`].
-//! 2. [`route`] finds the handler in `pages`. Handlers run commands of `cli`, or ask `client`.
+//! 2. [`route`] finds the handler in `pages`. Handlers run requests of `operations`, or ask `client`.
 //! 3. `respond` turns the handler's result into HTML, JSON or a stream.
 //!
 //! Links and forms work without a script. `assets/console.js` adds live updates, and never builds markup from users' text.

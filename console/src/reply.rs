@@ -1,7 +1,8 @@
 //! The results of handlers.
 
+use std::fmt::Display;
+
 use bytes::Bytes;
-use cli::Invocation;
 use futures_util::stream::LocalBoxStream;
 use maud::{Markup, html};
 use serde_json::Value;
@@ -47,21 +48,21 @@ pub struct Page {
     pub tabs: Vec<(&'static str, Link)>,
     pub body: Markup,
     /// The command that shows the same, and its JSON.
-    pub command: Invocation,
+    pub command: String,
     pub json: Value,
     /// The browser loads the elements with `data-live` and an `id` again every few seconds.
     pub is_live: bool,
 }
 
 impl Page {
-    pub fn new(title: impl Into<String>, command: Invocation, json: Value, body: Markup) -> Page {
+    pub fn new(title: impl Into<String>, command: impl Display, json: Value, body: Markup) -> Page {
         Page {
             title: title.into(),
             summary: html! {},
             actions: html! {},
             tabs: Vec::new(),
             body,
-            command,
+            command: command.to_string(),
             json,
             is_live: false,
         }
@@ -94,7 +95,7 @@ impl From<Page> for Reply {
 }
 
 impl Reply {
-    pub fn done(to: Link, text: impl Into<String>, command: &Invocation, json: Value) -> Reply {
+    pub fn done(to: Link, text: impl Into<String>, command: impl Display, json: Value) -> Reply {
         let notice = Notice {
             text: text.into(),
             command: command.to_string(),

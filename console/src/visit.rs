@@ -2,15 +2,14 @@
 
 use std::rc::Rc;
 
-use cli::Invocation;
 use client::Cluster;
-use serde_json::Value;
+use operations::{Answer, Context, Operation};
 
 use crate::failure::Failure;
 use crate::fields::Fields;
 use crate::link::Link;
 use crate::memory::Memory;
-use crate::reply::{Outcome, Page};
+use crate::reply::{Outcome, Page, Reply};
 
 /// The functions that the console offers to a user. The cluster's ACLs apply in addition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -41,15 +40,21 @@ pub struct Visit {
 }
 
 impl Visit {
-    /// Runs a command as this user, and returns its JSON.
-    pub async fn run(&self, command: &Invocation) -> Result<Value, Failure> {
-        Ok(command.run(&self.cluster).await?)
+    /// Runs an operation as this user. The user has confirmed it with the form.
+    pub async fn run<O: Operation>(&self, operation: &O) -> Result<Answer<O::Output>, Failure> {
+        Ok(operation.run(Context::unattended(&self.cluster)).await?)
     }
 
     /// The reply to a client that wants JSON, for a page whose HTML is made of other results.
-    pub async fn json_of(&self, command: Invocation) -> Outcome {
-        let json = self.run(&command).await?;
+    pub async fn json_of(&self, command: impl Operation) -> Outcome {
+        let json = self.run(&command).await?.json;
         Ok(Page::new("", command, json, maud::html! {}).into())
+    }
+
+    /// Runs an operation whose result no page shows, and leads to a page with a notice.
+    pub async fn change(&self, command: impl Operation, to: Link, notice: impl Into<String>) -> Outcome {
+        let json = self.run(&command).await?.json;
+        Ok(Reply::done(to, notice, command, json))
     }
 
     /// The address of this page.

@@ -1,11 +1,7 @@
-//! The resources of access control entries on the command line, and the table of entries.
+//! The resources of access control entries on the command line.
 
 use clap::{Args, ValueEnum};
-use metadata::acl::AclBinding;
-use serde_json::{Value, json};
-use types::{AclOperation, CLUSTER_NAME, PatternType, PermissionType, ResourceType};
-
-use crate::output::Table;
+use types::{CLUSTER_NAME, ResourceType};
 
 /// Flags with the names of `kafka-acls`.
 #[derive(Debug, Clone, Args)]
@@ -39,15 +35,6 @@ pub enum Pattern {
     Prefixed,
 }
 
-impl From<Pattern> for PatternType {
-    fn from(pattern: Pattern) -> PatternType {
-        match pattern {
-            Pattern::Literal => PatternType::Literal,
-            Pattern::Prefixed => PatternType::Prefixed,
-        }
-    }
-}
-
 impl Resources {
     pub fn all(&self) -> Vec<(ResourceType, String)> {
         let named = [
@@ -66,47 +53,4 @@ impl Resources {
             .then(|| (ResourceType::Cluster, CLUSTER_NAME.to_owned()));
         named.chain(cluster).collect()
     }
-}
-
-/// One row per entry, in an order that does not change.
-pub fn table(mut entries: Vec<AclBinding>) -> Table {
-    entries.sort_by(|a, b| key(a).cmp(&key(b)));
-    let mut table = Table::new([
-        "RESOURCE TYPE",
-        "NAME",
-        "PATTERN",
-        "PRINCIPAL",
-        "HOST",
-        "OPERATION",
-        "PERMISSION",
-    ]);
-    for entry in entries {
-        table.row([
-            name(ResourceType::from_code(entry.resource_type).map(ResourceType::name)),
-            json!(entry.resource_name),
-            name(PatternType::from_code(entry.pattern_type).map(PatternType::name)),
-            json!(entry.principal),
-            json!(entry.host),
-            name(AclOperation::from_code(entry.operation).map(AclOperation::name)),
-            name(PermissionType::from_code(entry.permission_type).map(PermissionType::name)),
-        ]);
-    }
-    table
-}
-
-fn key(entry: &AclBinding) -> (i8, &str, i8, &str, &str, i8, i8) {
-    (
-        entry.resource_type,
-        &entry.resource_name,
-        entry.pattern_type,
-        &entry.principal,
-        &entry.host,
-        entry.permission_type,
-        entry.operation,
-    )
-}
-
-/// Newer brokers may have others.
-fn name(known: Option<&str>) -> Value {
-    json!(known.unwrap_or("UNKNOWN"))
 }

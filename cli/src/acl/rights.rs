@@ -1,10 +1,11 @@
 //! The entries that `ringlog acl add` and `remove` mean.
 
 use clap::Args;
-use metadata::acl::AclBinding;
-use types::{AclOperation, CLUSTER_NAME, PatternType, PermissionType, ResourceType};
+use operations::acl::parse_operation;
+use types::{AclOperation, PatternType};
 
 use super::resources::{Pattern, Resources};
+use crate::request::request;
 
 /// Flags with the names of `kafka-acls`.
 #[derive(Debug, Clone, Args)]
@@ -40,108 +41,11 @@ pub struct Rights {
     pub consumer: bool,
 }
 
-/// Accepts READ, Read, DescribeConfigs, describe_configs and describe-configs.
-pub fn parse_operation(text: &str) -> Result<AclOperation, String> {
-    let plain = |name: &str| name.replace(['_', '-'], "").to_ascii_uppercase();
-    let operations = AclOperation::VALUES.iter().copied();
-    let mut found = operations.filter(|operation| plain(operation.name()) == plain(text));
-    found.next().ok_or_else(|| {
-        let names: Vec<String> = AclOperation::VALUES
-            .iter()
-            .map(|operation| operation.name().to_ascii_lowercase().replace('_', "-"))
-            .collect();
-        format!("expected one of {}", names.join(", "))
-    })
-}
-
-impl Rights {
-    /// The entries, or why the flags mean none.
-    pub fn entries(&self) -> Result<Vec<AclBinding>, String> {
-        let operations = self.operations();
-        if operations.is_empty() {
-            return Err("name a resource: --topic, --group, --cluster or --transactional-id".to_owned());
-        }
-        if self.allow_principal.is_empty() && self.deny_principal.is_empty() {
-            return Err("name somebody: --allow-principal or --deny-principal".to_owned());
-        }
-        let mut entries = Vec::new();
-        for (permission, principals, hosts) in [
-            (PermissionType::Allow, &self.allow_principal, &self.allow_host),
-            (PermissionType::Deny, &self.deny_principal, &self.deny_host),
-        ] {
-            let any = ["*".to_owned()];
-            let hosts = if hosts.is_empty() { &any[..] } else { hosts };
-            for principal in principals {
-                for host in hosts {
-                    let entry = |(of, name, operation): &(ResourceType, String, AclOperation)| AclBinding {
-                        resource_type: of.code(),
-                        resource_name: name.clone(),
-                        pattern_type: self.pattern(*of).code(),
-                        principal: principal.clone(),
-                        host: host.clone(),
-                        operation: operation.code(),
-                        permission_type: permission.code(),
-                    };
-                    entries.extend(operations.iter().map(entry));
-                }
-            }
-        }
-        entries.iter().try_for_each(AclBinding::check)?;
-        Ok(entries)
-    }
-
-    /// There is only one cluster.
-    fn pattern(&self, of: ResourceType) -> PatternType {
-        match of {
-            ResourceType::Cluster => PatternType::Literal,
-            _ => self.resource_pattern_type.into(),
-        }
-    }
-
-    fn operations(&self) -> Vec<(ResourceType, String, AclOperation)> {
-        use AclOperation::{All, Create, Describe, IdempotentWrite, Read, Write};
-        let mut operations = Vec::new();
-        let mut add = |(of, name): (ResourceType, String), wanted: &[AclOperation]| {
-            for operation in wanted {
-                let operation = (of, name.clone(), *operation);
-                if !operations.contains(&operation) {
-                    operations.push(operation);
-                }
-            }
-        };
-        for resource in self.resources.all() {
-            let of = resource.0;
-            if self.producer && of == ResourceType::Topic {
-                add(resource.clone(), &[Write, Describe, Create]);
-            }
-            if self.producer && of == ResourceType::TransactionalId {
-                add(resource.clone(), &[Write, Describe]);
-            }
-            if self.consumer && of == ResourceType::Topic {
-                add(resource.clone(), &[Read, Describe]);
-            }
-            if self.consumer && of == ResourceType::Group {
-                add(resource.clone(), &[Read]);
-            }
-            if !self.producer && !self.consumer {
-                let all = [All];
-                let wanted = if self.operation.is_empty() {
-                    &all[..]
-                } else {
-                    &self.operation
-                };
-                add(resource, wanted);
-            }
-        }
-        if self.idempotent {
-            add(
-                (ResourceType::Cluster, CLUSTER_NAME.to_owned()),
-                &[IdempotentWrite],
-            );
-        }
-        operations
-    }
-}
+request!(Rights as flags => acl::Rights {
+    allow_principal, allow_host, deny_principal, deny_host, operation, producer, idempotent, consumer,
+    resources: flags.resources.all(),
+    pattern: (flags.resource_pattern_type == Pattern::Prefixed).then_some(PatternType::Prefixed),
+});
 
 #[cfg(test)]
 mod tests {
@@ -158,7 +62,11 @@ mod tests {
     fn entries(line: &str) -> Result<Vec<String>, String> {
         let line = Line::try_parse_from(std::iter::once("add").chain(line.split(' ')));
         let line = line.map_err(|error| error.to_string())?;
-        let entries = line.rights.entries()?;
+        let entries = line
+            .rights
+            .request()
+            .entries()
+            .map_err(|error| error.to_string())?;
         Ok(entries.iter().map(ToString::to_string).collect())
     }
 
@@ -210,6 +118,62 @@ mod tests {
             "--deny-principal User:a --topic t --producer",
         ] {
             assert!(entries(wrong).is_err(), "{wrong}");
+        }
+    }
+
+    /// `flags` are separated by semicolons.
+    fn warnings(flags: &str) -> Vec<String> {
+        let line = Line::try_parse_from(format!("add;{flags}").split(';')).unwrap();
+        operations::acl::doubts(&line.rights.request().entries().unwrap())
+            .into_iter()
+            .collect()
+    }
+
+    /// Breaks in production: the command prints DENY, and the user writes all the same.
+    #[test]
+    fn entries_that_match_nothing_get_a_warning() {
+        for (flags, words) in [
+            (
+                "User:u;--topic;t;--topic;u;--deny-host;localhost",
+                "\"localhost\" matches no client",
+            ),
+            ("user:u;--topic;t", "the type \"User\""),
+            ("User: u;--topic;t", "blanks around"),
+            ("User:app-*;--topic;t", "is no pattern"),
+            ("User:CN=a, O=b;--topic;t", "blanks after commas"),
+            ("User:u;--group;sta*", "is no pattern"),
+            (
+                "User:u;--topic;*;--resource-pattern-type;prefixed",
+                "is no pattern",
+            ),
+            ("User:u;--topic;a,b", "matches no topic"),
+            (
+                "User:u;--group;g;--operation;write",
+                "no request needs WRITE on a GROUP",
+            ),
+        ] {
+            let warnings = warnings(&format!("--deny-principal;{flags}"));
+            assert!(
+                matches!(&warnings[..], [only] if only.contains(words)),
+                "{flags}: {warnings:?}"
+            );
+        }
+    }
+
+    #[test]
+    fn usual_entries_get_no_warning() {
+        for flags in [
+            "User:*;--topic;*;--allow-host;10.0.0.0/8;--allow-host;::1",
+            "User:CN=a,O=Acme\\, Inc.;--producer;--idempotent;--topic;t;--transactional-id;x",
+            "User:u;--consumer;--topic;.;--group;a b;--resource-pattern-type;prefixed",
+            "User:u;--cluster;--operation;delete",
+            "User:u;--user-principal;User:v;--operation;create-tokens",
+        ] {
+            assert_eq!(
+                warnings(&format!("--allow-principal;{flags}")),
+                [""; 0],
+                "{flags}"
+            );
         }
     }
 }

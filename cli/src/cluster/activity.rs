@@ -1,12 +1,13 @@
 //! `ringlog cluster activity`.
 
 use clap::Args;
-use client::{AskError, BrokerActivity, Cluster, Flow};
-use serde_json::{Value, json};
+use client::Flow;
+use operations::cluster::throttled;
+use serde_json::json;
 
 use crate::CliError;
-use crate::invocation::Answer;
 use crate::output::{self, Table, number};
+use crate::request::request;
 use crate::target::Target;
 
 #[derive(Debug, Args)]
@@ -21,37 +22,11 @@ pub struct Activity {
     target: Target,
 }
 
+request!(Activity => cluster::Activity { broker, history });
+
 impl Activity {
     pub fn run(self) -> Result<(), CliError> {
-        let activity = self.target.run(async |cluster| Ok(self.ask(&cluster).await?))?;
-        for (broker, error) in &activity.missing {
-            output::warn(&format!("broker {broker} is left out: {error}"));
-        }
-        output::emit(self.target.json, || self.json(&activity), || self.text(&activity));
-        Ok(())
-    }
-
-    async fn ask(&self, cluster: &Cluster) -> Result<client::Activity, AskError> {
-        match self.broker {
-            Some(broker) => cluster.broker_activity(broker).await,
-            None if self.history => cluster.activity_with_history().await,
-            None => cluster.activity().await,
-        }
-    }
-
-    fn json(&self, activity: &client::Activity) -> Value {
-        let missing = activity.missing.iter();
-        let missing = missing.map(|(broker, error)| json!({"broker": broker, "error": error.to_string()}));
-        let mut all = json!({
-            "total": flow_json(&activity.recent()),
-            "brokers": activity.brokers.iter().map(broker_json).collect::<Value>(),
-            "throttled": throttled(activity).to_json(),
-            "missing": missing.collect::<Value>(),
-        });
-        if self.history {
-            all["history"] = Flow::history(&activity.brokers).iter().map(flow_json).collect();
-        }
-        all
+        self.target.show(&self.request(), |activity| self.text(activity))
     }
 
     fn text(&self, activity: &client::Activity) -> String {
@@ -71,41 +46,6 @@ impl Activity {
         let tables: Vec<String> = tables.iter().map(Table::to_string).collect();
         tables.join("\n\n")
     }
-}
-
-impl Answer for Activity {
-    async fn answer(self, cluster: &Cluster) -> Result<Value, CliError> {
-        Ok(self.json(&self.ask(cluster).await?))
-    }
-}
-
-fn flow_json(flow: &Flow) -> Value {
-    json!({
-        "at_ms": flow.at_ms,
-        "bytes_in_per_second": flow.bytes_in,
-        "bytes_out_per_second": flow.bytes_out,
-        "records_in_per_second": flow.records_in,
-        "records_out_per_second": flow.records_out,
-        "produce_p50_us": flow.produce_p50_us,
-        "produce_p99_us": flow.produce_p99_us,
-        "core_load_max": share(flow.core_load_max),
-    })
-}
-
-fn broker_json(broker: &BrokerActivity) -> Value {
-    let (report, mut all) = (&broker.report, flow_json(&broker.recent()));
-    all["broker"] = json!(broker.id);
-    all["core_loads"] = report.core_loads.iter().copied().map(share).collect();
-    all["connections"] = json!(report.connection_count);
-    all["version"] = json!(report.version);
-    all["io_backend"] = json!(report.io_backend);
-    all["uptime_ms"] = json!(report.uptime_ms);
-    all["store"] = json!(report.store);
-    all
-}
-
-fn share(thousandths: u16) -> f64 {
-    f64::from(thousandths) / 1000.0
 }
 
 fn flows_table(first_column: &'static str, flows: impl Iterator<Item = (String, Flow)>) -> Table {
@@ -130,21 +70,6 @@ fn flows_table(first_column: &'static str, flows: impl Iterator<Item = (String, 
             latency(flow.produce_p50_us),
             latency(flow.produce_p99_us),
             json!(format!("{} %", flow.core_load_max / 10)),
-        ]);
-    }
-    table
-}
-
-fn throttled(activity: &client::Activity) -> Table {
-    let mut table = Table::new(["BROKER", "USER", "CLIENT ID", "QUOTA", "DELAY MS", "TOTAL MS"]);
-    for (broker, one) in activity.throttled() {
-        table.row([
-            json!(broker),
-            json!(one.user),
-            json!(one.client_id),
-            json!(one.quota),
-            json!(one.delay_ms),
-            json!(one.total_ms),
         ]);
     }
     table

@@ -1,11 +1,10 @@
 //! `ringlog cluster brokers`.
 
 use clap::Args;
-use client::{Broker, Cluster};
-use serde_json::{Value, json};
+use client::Broker;
+use serde_json::json;
 
 use crate::CliError;
-use crate::invocation::Answer;
 use crate::output::{self, Table};
 use crate::target::Target;
 
@@ -23,12 +22,6 @@ impl Brokers {
         let table = table(&brokers);
         output::emit(self.target.json, || table.to_json(), || table.to_string());
         Ok(())
-    }
-}
-
-impl Answer for Brokers {
-    async fn answer(self, cluster: &Cluster) -> Result<Value, CliError> {
-        Ok(table(&cluster.describe_brokers().await?).to_json())
     }
 }
 

@@ -4,11 +4,9 @@ use std::time::Duration;
 
 use clap::Args;
 use client::{Cluster, Reason, Status, Verdict};
-use serde_json::Value;
+use operations::duration::parse_interval;
 
 use crate::CliError;
-use crate::duration::parse_interval;
-use crate::invocation::Answer;
 use crate::output::{self, Style, View, Watch, number};
 use crate::target::{Target, on_reactor};
 
@@ -118,12 +116,6 @@ impl Health {
             view.line(&[(Style::Plain, "  to do: "), (Style::Plain, reason.action)]);
         }
         view
-    }
-}
-
-impl Answer for Health {
-    async fn answer(self, cluster: &Cluster) -> Result<Value, CliError> {
-        Ok(Verdict::of(&cluster.observe().await?).to_json())
     }
 }
 

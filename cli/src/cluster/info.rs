@@ -1,10 +1,9 @@
 //! `ringlog cluster info`.
 
 use clap::Args;
-use client::{Cluster, Health, MetadataLog};
+use client::{Health, MetadataLog};
 use serde_json::{Value, json};
 
-use crate::invocation::Answer;
 use crate::target::Target;
 use crate::{CliError, output};
 
@@ -22,12 +21,6 @@ impl Info {
         let health = self.target.run(async |cluster| Ok(cluster.health().await?))?;
         output::emit(self.target.json, || to_json(&health), || to_text(&health));
         Ok(())
-    }
-}
-
-impl Answer for Info {
-    async fn answer(self, cluster: &Cluster) -> Result<Value, CliError> {
-        Ok(to_json(&cluster.health().await?))
     }
 }
 

@@ -7,7 +7,6 @@ use kafka_protocol::messages::{DescribeLogDirsRequest, DescribeLogDirsResponse};
 use serde_json::{Value, json};
 
 use crate::CliError;
-use crate::invocation::Answer;
 use crate::output::{self, Table, number};
 use crate::target::Target;
 
@@ -54,12 +53,6 @@ impl LogDirs {
             true => partitions(answers, json),
             false => dirs(answers, json),
         }
-    }
-}
-
-impl Answer for LogDirs {
-    async fn answer(self, cluster: &Cluster) -> Result<Value, CliError> {
-        Ok(self.table(&self.ask(cluster).await?, true).to_json())
     }
 }
 

@@ -1,8 +1,8 @@
 //! `ringlog cluster`: the actions that ask a running cluster, one file each.
 
-mod activity;
+pub mod activity;
 mod brokers;
-mod elect_leaders;
+pub mod elect_leaders;
 mod features;
 mod health;
 mod info;
@@ -13,11 +13,8 @@ mod upload;
 mod voter;
 
 use clap::Subcommand;
-use client::Cluster;
-use serde_json::Value;
 
 use super::CliError;
-use crate::invocation::{Answer, needs_terminal};
 
 #[derive(Debug, Subcommand)]
 pub enum ClusterAction {
@@ -66,26 +63,6 @@ impl ClusterAction {
             Self::RemoveVoter(action) => action.run(),
             Self::Upload(action) => action.run(),
             Self::Restore(action) => action.run(),
-        }
-    }
-}
-
-impl Answer for ClusterAction {
-    async fn answer(self, cluster: &Cluster) -> Result<Value, CliError> {
-        match self {
-            Self::Info(action) => action.answer(cluster).await,
-            Self::Health(action) => action.answer(cluster).await,
-            Self::Brokers(action) => action.answer(cluster).await,
-            Self::Activity(action) => action.answer(cluster).await,
-            Self::LogDirs(action) => action.answer(cluster).await,
-            Self::ElectLeaders(action) => action.answer(cluster).await,
-            Self::Quorum(action) => action.answer(cluster).await,
-            Self::Features(_)
-            | Self::Unregister(_)
-            | Self::AddVoter(_)
-            | Self::RemoveVoter(_)
-            | Self::Upload(_)
-            | Self::Restore(_) => Err(needs_terminal()),
         }
     }
 }

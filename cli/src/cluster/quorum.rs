@@ -11,7 +11,6 @@ use net::client::ClientError;
 use serde_json::{Value, json};
 
 use crate::CliError;
-use crate::invocation::Answer;
 use crate::output::{self, Table, time};
 use crate::target::Target;
 use client::{AskError, Cluster, refused, text};
@@ -48,17 +47,6 @@ impl Quorum {
             },
         );
         Ok(())
-    }
-}
-
-impl Answer for Quorum {
-    async fn answer(self, cluster: &Cluster) -> Result<Value, CliError> {
-        let answer = ask(cluster).await?;
-        let partition = log_of(&answer)?;
-        if partition.current_voters.is_empty() {
-            refused("quorum", partition.error_code, partition.error_message.as_ref())?;
-        }
-        Ok(table(partition).to_json())
     }
 }
 

@@ -6,11 +6,11 @@ use std::time::Duration;
 use clap::Args;
 use client::{Cluster, Tail};
 use futures_util::future::join_all;
+use operations::duration::parse_interval;
+use operations::listed;
 use serde_json::{Value, json};
 
 use crate::CliError;
-use crate::confirm::listed;
-use crate::duration::parse_interval;
 use crate::output::{self, Table};
 use crate::target::Target;
 

@@ -1,15 +1,12 @@
 //! `ringlog config`: one file per action.
 
-mod alter;
-mod describe;
-mod resource;
+pub mod alter;
+pub mod describe;
+pub mod resource;
 
 use clap::{Args, Subcommand};
-use client::Cluster;
-use serde_json::Value;
 
 use super::CliError;
-use crate::invocation::Answer;
 
 /// Show and change the configs of topics, brokers and groups.
 #[derive(Debug, Args)]
@@ -34,16 +31,6 @@ impl Config {
             Action::Describe(action) => action.run(),
             Action::Set(action) => action.run(),
             Action::Unset(action) => action.run(),
-        }
-    }
-}
-
-impl Answer for Config {
-    async fn answer(self, cluster: &Cluster) -> Result<Value, CliError> {
-        match self.action {
-            Action::Describe(action) => action.answer(cluster).await,
-            Action::Set(action) => action.answer(cluster).await,
-            Action::Unset(action) => action.answer(cluster).await,
         }
     }
 }

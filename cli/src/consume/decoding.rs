@@ -1,8 +1,8 @@
 //! Reports the records that `--decode` could not decode.
 
 use engine::batch::Record;
+use operations::schema::DecodedRecord;
 
-use crate::schema::DecodedRecord;
 use crate::{CliError, output};
 
 /// A topic whose schema was deleted would otherwise bury its records in warnings.

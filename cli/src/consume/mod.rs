@@ -9,17 +9,16 @@ use std::collections::BTreeMap;
 
 use clap::{Args, ValueEnum};
 use client::{AskError, Cluster, Isolation, Reader, Topic};
+use operations::records::{Filter, Matcher, OffsetTarget, Ranges, parse_offset_target};
+use operations::schema::{Decoder, Parts, Registry};
 use regex::Regex;
 
 use self::printer::{Form, Printer};
+use crate::CliError;
 use crate::format::{Format, Unescaped, parse_escaped};
-use crate::matcher::Matcher;
-use crate::offset_target::{Filter, OffsetTarget, parse_offset_target};
-use crate::ranges::Ranges;
-use crate::schema::{Decoder, Parts, Registry};
-use crate::source_topic::IfMissing;
+use crate::request::one_of;
+use crate::source_topic::{self, IfMissing};
 use crate::target::Target;
-use crate::{CliError, source_topic};
 
 /// Print the records of topics, until Ctrl-C or a given end.
 #[derive(Debug, Args)]
@@ -69,7 +68,7 @@ pub struct Consume {
     format: Option<Format>,
     /// Print keys and values that name a schema of the registry as JSON; --key and --contains then also look at that JSON. A record
     /// that cannot be decoded is printed as it is, with a warning, and the exit code at the end is 1.
-    #[arg(long, short = 'd', value_enum, value_name = "PARTS", num_args = 0..=1, require_equals = true, default_missing_value = "all")]
+    #[arg(long, short = 'd', value_parser = one_of::<Parts>(), value_name = "PARTS", num_args = 0..=1, require_equals = true, default_missing_value = "all")]
     decode: Option<Parts>,
     /// The records have ids of this context of the registry. Each context counts its own ids.
     #[arg(long, value_name = "NAME", requires = "decode")]

@@ -4,16 +4,15 @@ use std::io::{self, BufWriter, IsTerminal, Stdout, Write};
 
 use client::{AskError, Cluster, Reader};
 use engine::batch::Record;
+use operations::records::{Filter, decoded_json_line};
+use operations::schema::DecodedRecord;
 use types::printable;
 
 use super::decoding::Failures;
 use crate::CliError;
 use crate::format::{Field, Format, Piece};
-use crate::json_line::decoded_json_line;
-use crate::offset_target::Filter;
 use crate::output::progress::Throughput;
 use crate::output::time;
-use crate::schema::DecodedRecord;
 
 /// Prints and counts records.
 pub struct Printer<'a> {

@@ -16,16 +16,16 @@ use std::pin::pin;
 use clap::Args;
 use client::{Cluster, Isolation, Producer};
 use futures_util::future::{Either, select};
+use operations::records::{Filter, OffsetTarget, parse_offset_target};
 use serde_json::json;
 
 use self::link::{Link, Side};
 use self::transfer::{Copied, Transfer};
-use crate::offset_target::{Filter, OffsetTarget, parse_offset_target};
+use crate::CliError;
 use crate::output::{self, number, progress};
 use crate::shutdown::{self, Countdown};
-use crate::source_topic::IfMissing;
+use crate::source_topic::{self, IfMissing};
 use crate::target::Target;
-use crate::{CliError, source_topic};
 
 /// Copy a topic, within a cluster or to another one. Either may be Apache Kafka.
 ///

@@ -3,11 +3,11 @@
 use std::collections::BTreeMap;
 
 use client::{AskError, FetchConfig, Isolation, OffsetSpec, Producer, Reader, list_offsets};
+use operations::records::OffsetTarget;
 
 use super::checkpoint::{Checkpoint, Recovery};
 use super::link::{Link, Side};
 use super::{COMMITTED, CopyTopic};
-use crate::offset_target::OffsetTarget;
 use crate::{CliError, output};
 
 type Offsets = BTreeMap<i32, i64>;

@@ -4,12 +4,14 @@ use std::path::PathBuf;
 
 use clap::Args;
 use client::Offsets;
+use operations::Parsed;
+use operations::group::offsets_file::OffsetsFile;
+use operations::group::parse_offsets;
 
-use super::new_offset::To;
-use super::offsets_file::OffsetsFile;
 use crate::CliError;
+use crate::arguments::{parse_offset, parse_time};
 use crate::output::time;
-use crate::topic::parse_time;
+use crate::request::request;
 
 /// Exactly one of these.
 #[derive(Debug, Args)]
@@ -22,14 +24,14 @@ pub struct Destination {
     #[arg(long)]
     to_latest: bool,
     /// To this offset.
-    #[arg(long, value_name = "OFFSET", value_parser = clap::value_parser!(i64).range(0..))]
+    #[arg(long, value_name = "OFFSET", value_parser = parse_offset)]
     to_offset: Option<i64>,
     /// To the first record at or after a time (ISO 8601, ms since the epoch, or -1h for an hour ago).
-    #[arg(long, value_name = "TIME", allow_hyphen_values = true, value_parser = parse_time)]
-    to_datetime: Option<i64>,
+    #[arg(long, value_name = "TIME", allow_hyphen_values = true, value_parser = Parsed::by(parse_time))]
+    to_datetime: Option<Parsed<i64>>,
     /// To the first record of the last days, hours, minutes and seconds (ISO 8601, e.g. P1DT6H or PT30M).
-    #[arg(long, value_name = "DURATION", value_parser = parse_duration)]
-    by_duration: Option<i64>,
+    #[arg(long, value_name = "DURATION", value_parser = Parsed::by(parse_duration))]
+    by_duration: Option<Parsed<i64>>,
     /// Forward by a number of records, or back if it is negative.
     #[arg(long, value_name = "RECORDS", allow_hyphen_values = true)]
     shift_by: Option<i64>,
@@ -40,74 +42,35 @@ pub struct Destination {
     #[arg(long, value_name = "FILE", conflicts_with = "topics")]
     from_file: Option<PathBuf>,
     /// To these offsets, like orders:0=120,1=98; can be repeated for other topics.
-    #[arg(long, value_name = "TOPIC:PARTITION=OFFSET,..", value_parser = parse_offsets, conflicts_with_all = ["topics", "all"])]
-    to_offsets: Vec<Offsets>,
+    #[arg(long, value_name = "TOPIC:PARTITION=OFFSET,..", value_parser = Parsed::by(parse_offsets), conflicts_with_all = ["topics", "all"])]
+    to_offsets: Vec<Parsed<Offsets>>,
 }
 
 fn parse_duration(text: &str) -> Result<i64, String> {
     time::parse_duration(text).ok_or_else(|| "expected a duration like P1DT6H or PT30M".to_owned())
 }
 
-fn parse_offsets(text: &str) -> Result<Offsets, String> {
-    let offsets = text.split_once(':').and_then(|(topic, pairs)| {
-        let offset = |pair: &str| {
-            let (partition, offset) = pair.split_once('=')?;
-            let offset = offset.parse().ok().filter(|offset: &i64| *offset >= 0)?;
-            Some(((topic.to_owned(), partition.parse::<i32>().ok()?), offset))
-        };
-        pairs.split(',').map(offset).collect::<Option<Offsets>>()
-    });
-    offsets.ok_or_else(|| "expected TOPIC:PARTITION=OFFSET,PARTITION=OFFSET".to_owned())
-}
+request!(Destination => group::Destination {
+    to_earliest, to_latest, to_offset, to_datetime, by_duration, shift_by, to_current, to_offsets,
+    from_file: None,
+});
 
 impl Destination {
-    pub fn has_file(&self) -> bool {
-        self.from_file.is_some()
-    }
-
-    /// The offsets of `--from-file` or `--to-offsets`.
-    pub fn listed(&self) -> Result<Option<OffsetsFile>, CliError> {
-        if let Some(path) = &self.from_file {
-            return OffsetsFile::read(path).map(Some);
-        }
-        let offsets: Offsets = self
-            .to_offsets
-            .iter()
-            .flatten()
-            .map(|(partition, offset)| (partition.clone(), *offset))
-            .collect();
-        Ok((!offsets.is_empty()).then(|| OffsetsFile::of_one_group(offsets)))
-    }
-
-    /// Not for [`Destination::listed`], which has an offset for each partition.
-    pub fn to(&self) -> To {
-        match (self.to_offset, self.to_datetime, self.by_duration, self.shift_by) {
-            (Some(offset), ..) => To::Offset(offset),
-            (_, Some(time), ..) => To::Time(time),
-            (_, _, Some(ms), _) => To::Time(reactor::wall_ms().saturating_sub(ms).max(0)),
-            (.., Some(records)) => To::Shift(records),
-            _ if self.to_earliest => To::Earliest,
-            _ if self.to_current => To::Current,
-            // clap requires one of them
-            _ => To::Latest,
-        }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    /// Breaks in production: a slip in one pair moves only the other partitions.
-    #[test]
-    fn a_list_of_offsets_is_taken_whole_or_not_at_all() {
-        let key = |partition| ("a.b".to_owned(), partition);
-        assert_eq!(
-            parse_offsets("a.b:0=5,2=9223372036854775807"),
-            Ok([(key(0), 5), (key(2), i64::MAX)].into())
+    /// The content of `--from-file`.
+    pub fn read_file(&self) -> Result<Option<Parsed<OffsetsFile>>, CliError> {
+        let Some(path) = &self.from_file else {
+            return Ok(None);
+        };
+        let bytes = std::fs::read(path).map_err(|source| CliError::File {
+            path: path.to_owned(),
+            source,
+        })?;
+        let content = config::decode_text(&bytes).map_err(|error| error.to_string());
+        let (file, text) = (
+            content.and_then(|content| OffsetsFile::parse(&content)),
+            path.display().to_string(),
         );
-        for wrong in ["", "a", "a:", "a:0", "a:0=5,", "a:0=-1", "a:0=5,x=1"] {
-            assert!(parse_offsets(wrong).is_err(), "{wrong}");
-        }
+        let value = file.map_err(|error| CliError::Usage(format!("{text}: {error}")))?;
+        Ok(Some(Parsed { text, value }))
     }
 }

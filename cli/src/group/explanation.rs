@@ -16,17 +16,20 @@ pub fn to_text(page: &Explanation) -> String {
         "HOST",
         "REASON",
     ]);
-    for rebalance in page.rebalances().as_array().into_iter().flatten() {
-        let member = &rebalance["member"];
+    for rebalance in page.rebalances() {
+        let end = rebalance.end.unwrap_or("running");
         table.row([
-            json!(rebalance["began_ms"].as_i64().map(time::format)),
-            json!(rebalance["took_ms"].as_u64().map(|ms| ms as f64 / 1000.0)),
-            json!(rebalance["cause"].as_str().map(|cause| cause.replace('_', " "))),
-            json!(result(rebalance)),
-            text_or_null(&member["member"]),
-            text_or_null(&member["client"]),
-            text_or_null(&member["host"]),
-            text_or_null(&rebalance["reason"]),
+            json!(rebalance.began_ms.map(time::format)),
+            json!(rebalance.took_ms.map(|ms| ms as f64 / 1000.0)),
+            json!(rebalance.cause),
+            match rebalance.removed_count {
+                0 => json!(end),
+                count => json!(format!("{end}, {count} removed")),
+            },
+            json!(rebalance.member.id),
+            json!(rebalance.member.client),
+            json!(rebalance.member.host),
+            json!(rebalance.reason.filter(|reason| !reason.is_empty())),
         ]);
     }
     if table.is_empty() {
@@ -38,46 +41,17 @@ pub fn to_text(page: &Explanation) -> String {
     }
 }
 
-/// Describes the event that a running rebalance waits for at this step. A colon at its end announces the members.
-pub fn rebalance_step(step: &str) -> String {
-    let text = match step {
-        "initial_delay" => "waits for more members, up to group.initial.rebalance.delay.ms",
-        "joins" => "waits until these members join again or expire:",
-        "assignment" => "waits for the assignment from the leader:",
-        "replication" => "waits until the assignment is replicated",
-        "assignment_interval" => "waits for further changes before the next assignment",
-        "revocations" => "waits until these members give up partitions or expire:",
-        "heartbeats" => "waits until these members fetch their new partitions:",
-        // of a later version
-        step => return format!("waits for: {step}"),
-    };
-    text.to_owned()
-}
-
 /// The next step of a running rebalance, with the members that it needs.
 fn waits_for_text(page: &Explanation) -> Option<String> {
-    let text = rebalance_step(page.waits_for()["step"].as_str()?);
+    let (text, members) = page.waits_for()?;
     let mut table = Table::new(["MEMBER", "INSTANCE", "CLIENT", "HOST"]);
-    for member in page.waits_for()["members"].as_array().into_iter().flatten() {
-        table.row(["member", "instance", "client", "host"].map(|key| text_or_null(&member[key])));
+    for member in members {
+        table.row([member.id, member.instance, member.client, member.host].map(Value::from));
     }
     Some(match table.is_empty() {
         true => text,
         false => format!("{text}\n{table}"),
     })
-}
-
-fn result(rebalance: &Value) -> String {
-    let end = rebalance["end"].as_str().unwrap_or("running");
-    match rebalance["removed"].as_u64() {
-        Some(1..) => format!("{end}, {} removed", rebalance["removed"]),
-        _ => end.to_owned(),
-    }
-}
-
-/// `null` for an empty text: a pending member id has no client yet.
-fn text_or_null(text: &Value) -> Value {
-    json!(text.as_str().filter(|text| !text.is_empty()))
 }
 
 #[cfg(test)]

@@ -1,12 +1,10 @@
 //! `ringlog group list`.
 
 use clap::{Args, ValueEnum};
-use client::Cluster;
-use serde_json::{Value, json};
 
 use crate::CliError;
-use crate::invocation::Answer;
-use crate::output::{self, Table};
+use crate::output::Table;
+use crate::request::request;
 use crate::target::Target;
 
 #[derive(Debug, Args)]
@@ -54,31 +52,10 @@ pub fn names(values: &[impl ValueEnum]) -> Vec<String> {
     values.map(|value| value.get_name().to_owned()).collect()
 }
 
+request!(List as flags => group::List { states: names(&flags.states), types: names(&flags.types) });
+
 impl List {
     pub fn run(self) -> Result<(), CliError> {
-        let table = self.target.run(async |cluster| self.table(&cluster).await)?;
-        output::emit(self.target.json, || table.to_json(), || table.to_string());
-        Ok(())
-    }
-
-    async fn table(&self, cluster: &Cluster) -> Result<Table, CliError> {
-        let groups = cluster.groups(&names(&self.states), &names(&self.types)).await?;
-        let mut table = Table::new(["GROUP", "TYPE", "PROTOCOL TYPE", "STATE", "COORDINATOR"]);
-        for group in groups {
-            table.row([
-                json!(group.id),
-                json!(group.kind),
-                json!(group.protocol_type),
-                json!(group.state),
-                json!(group.coordinator),
-            ]);
-        }
-        Ok(table)
-    }
-}
-
-impl Answer for List {
-    async fn answer(self, cluster: &Cluster) -> Result<Value, CliError> {
-        Ok(self.table(cluster).await?.to_json())
+        self.target.show(&self.request(), Table::to_string)
     }
 }

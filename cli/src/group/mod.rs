@@ -1,29 +1,20 @@
 //! `ringlog group`: one file per action.
 
-mod delete;
-mod delete_offsets;
-mod describe;
-mod destination;
-mod explanation;
-mod lag;
-mod list;
-mod members;
-mod new_offset;
-mod obsolete;
-mod offsets_file;
-mod remove_members;
-mod reset_offsets;
-mod selection;
+pub mod delete;
+pub mod delete_offsets;
+pub mod describe;
+pub mod destination;
+pub mod explanation;
+pub mod lag;
+pub mod list;
+
+pub mod remove_members;
+pub mod reset_offsets;
+pub mod selection;
 
 use clap::{Args, Subcommand};
-use client::Cluster;
-use serde_json::Value;
 
 use super::CliError;
-use crate::invocation::{Answer, needs_terminal};
-
-pub use explanation::rebalance_step;
-pub use list::names;
 
 /// List, describe and change groups: of consumers, share groups and applications of Kafka Streams.
 #[derive(Debug, Args)]
@@ -60,20 +51,6 @@ impl Group {
             Action::ResetOffsets(action) => action.run(),
             Action::DeleteOffsets(action) => action.run(),
             Action::RemoveMembers(action) => action.run(),
-        }
-    }
-}
-
-impl Answer for Group {
-    async fn answer(self, cluster: &Cluster) -> Result<Value, CliError> {
-        match self.action {
-            Action::List(action) => action.answer(cluster).await,
-            Action::Describe(action) => action.answer(cluster).await,
-            Action::Lag(action) => action.answer(cluster).await,
-            Action::Delete(action) => action.answer(cluster).await,
-            Action::ResetOffsets(action) => action.answer(cluster).await,
-            Action::RemoveMembers(action) => action.answer(cluster).await,
-            Action::DeleteOffsets(_) => Err(needs_terminal()),
         }
     }
 }

@@ -1,9 +1,9 @@
 //! The groups that a command works on.
 
 use clap::Args;
-use client::{AskError, Cluster};
 
-use super::list::{State, Type, names};
+use super::list::{Type, names};
+use crate::request::request;
 
 /// Named groups, or all.
 #[derive(Debug, Args)]
@@ -24,35 +24,4 @@ pub struct Selection {
     types: Vec<Type>,
 }
 
-impl Selection {
-    /// The only group, if one was named.
-    pub fn single(&self) -> Option<&str> {
-        match &self.groups[..] {
-            [group] => Some(group),
-            _ => None,
-        }
-    }
-
-    pub fn is_all(&self) -> bool {
-        self.all
-    }
-
-    /// The names of the groups. `states` limits what `--all` selects; empty: every state.
-    pub async fn names(&self, cluster: &Cluster, states: &[State]) -> Result<Vec<String>, AskError> {
-        if !self.all {
-            return Ok(self.groups.clone());
-        }
-        let groups = cluster
-            .groups(&names(states), &names(&self.types))
-            .await?
-            .into_iter();
-        let selected = groups
-            // Kafka Connect and others use groups for their own protocols. Without a type, a group has only offsets.
-            .filter(|group| match &*group.protocol_type {
-                "consumer" | "" => true,
-                "share" | "streams" => !self.types.is_empty(),
-                _ => false,
-            });
-        Ok(selected.map(|group| group.id).collect())
-    }
-}
+request!(Selection as flags => group::Selection { groups, all, types: names(&flags.types) });

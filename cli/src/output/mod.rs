@@ -1,23 +1,19 @@
 //! Output of the commands: tables and text for people, JSON for programs.
 
-pub mod number;
 pub mod progress;
 mod standard;
-mod style;
-pub mod table;
-pub mod time;
+mod terminal;
 mod view;
 mod watch;
 
 use serde_json::Value;
 
 pub use client::Cause;
+pub use operations::{Style, Table, number, time};
 pub use progress::Progress;
 pub use standard::{
     end, export, fail, fail_as_json, line, lines, note, result, status, try_json, try_lines, warn,
 };
-pub use style::Style;
-pub use table::Table;
 pub use view::View;
 pub use watch::Watch;
 

@@ -1,10 +1,10 @@
 //! A result with colours. It escapes each piece of text before it paints it, so a name cannot bring escape sequences along.
 
+use operations::{Medium, Style};
 use serde_json::Value;
 use types::printable;
 
-use super::style::{Medium, Style};
-use super::{Table, standard};
+use super::{Table, standard, terminal};
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct View {
@@ -19,7 +19,7 @@ impl View {
     pub fn text() -> View {
         View {
             is_json: false,
-            medium: Medium::of_standard_output(),
+            medium: terminal::medium(),
             lines: Vec::new(),
             warnings: Vec::new(),
         }

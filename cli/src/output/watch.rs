@@ -3,12 +3,13 @@
 use std::time::Duration;
 
 use clap::Args;
+use operations::duration::parse_interval;
+use operations::{Medium, Style};
 use types::printable;
 
-use super::style::{Medium, Style, is_dumb};
+use super::terminal::is_dumb;
 use super::{View, standard, time};
 use crate::CliError;
-use crate::duration::parse_interval;
 
 #[derive(Debug, Clone, Copy, Args)]
 pub struct Watch {

@@ -4,12 +4,12 @@ use std::borrow::Cow;
 
 use clap::Args;
 use client::Cluster;
+use operations::schema::{Encoder, SchemaChoice};
 use schemas::frame::{KEY_HEADER, VALUE_HEADER};
 use schemas::value::{Object, Value};
 
 use super::form::{Entry, Form};
 use crate::CliError;
-use crate::schema::{Encoder, SchemaChoice};
 
 #[derive(Debug, Args)]
 #[command(next_help_heading = "Schemas")]

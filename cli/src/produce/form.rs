@@ -2,10 +2,10 @@
 
 use std::borrow::Cow;
 
+use operations::records::{Header, JsonRecord};
 use serde_json::Value;
 
 use super::template::Template;
-use crate::json_record::{Header, JsonRecord};
 
 /// All lines of an input have the same format.
 #[derive(Debug, Clone, PartialEq, Eq)]

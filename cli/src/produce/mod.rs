@@ -14,10 +14,10 @@ use std::pin::pin;
 use std::time::Duration;
 
 use clap::Args;
-use client::NewTopic;
-use client::{Acks, AskError, Cluster, Producer, Topic};
+use client::{Acks, AskError, Cluster, NewTopic, Producer, Topic};
 use engine::batch::Codec;
 use futures_util::future::{Either, select};
+use operations::records::Header;
 
 use self::encoding::{Encoding, EncodingFlags};
 use self::form::{Entry, Form};
@@ -27,7 +27,6 @@ use self::sender::{Sender, Stopped};
 use self::template::Template;
 use super::arguments::{AcksArg, parse_codec};
 use super::format::{Unescaped, parse_escaped};
-use super::json_record::Header;
 use super::output::progress::Throughput;
 use super::target::Target;
 use super::{CliError, output};

@@ -5,10 +5,10 @@ use std::collections::BTreeMap;
 use bytes::BytesMut;
 use client::partition_of_key;
 use engine::batch::{Batch, BatchBuilder, BuildError, Codec};
+use operations::records::Header;
 use types::{Offset, Timestamp};
 
 use super::form::Entry;
-use crate::json_record::Header;
 
 /// Length, attributes, both deltas, lengths of key and value, number of headers: each with the maximum length
 /// of its varint.
@@ -164,7 +164,7 @@ fn record_bytes_max(entry: &Entry<'_>) -> usize {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::json_record::JsonRecord;
+    use operations::records::JsonRecord;
 
     static VALUE: [u8; 5000] = [b'v'; 5000];
 

@@ -2,9 +2,10 @@
 
 use std::borrow::Cow;
 
+use operations::records::Header;
+
 use super::form::{Entry, split_at};
 use crate::format::{Encoding, Field, Format, Piece};
-use crate::json_record::Header;
 use crate::output::time;
 
 /// A format for one line, without the line end. Text separates its fields.

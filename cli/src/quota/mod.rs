@@ -1,18 +1,12 @@
 //! `ringlog quota`: one file per action.
 
-mod alter;
-mod entity;
-mod list;
+pub mod alter;
+pub mod entity;
+pub mod list;
 
 use clap::{Args, Subcommand};
-use client::Cluster;
-use serde_json::Value;
 
 use crate::CliError;
-use crate::invocation::Answer;
-
-pub use alter::alter as alter_entity;
-pub use entity::Entity;
 
 /// Show and change the quotas of users, client ids and addresses.
 #[derive(Debug, Args)]
@@ -38,22 +32,5 @@ impl Quota {
             Action::Set(action) => action.run(),
             Action::Remove(action) => action.run(),
         }
-    }
-
-    pub(crate) fn doubts(&self) -> Vec<String> {
-        match &self.action {
-            Action::Set(action) => action.change().entity.doubts(),
-            Action::List(_) | Action::Remove(_) => Vec::new(),
-        }
-    }
-}
-
-impl Answer for Quota {
-    async fn answer(self, cluster: &Cluster) -> Result<Value, CliError> {
-        Ok(match self.action {
-            Action::List(action) => list::json(&action.ask(cluster).await?),
-            Action::Set(action) => action.change().make(cluster).await?,
-            Action::Remove(action) => action.change().make(cluster).await?,
-        })
     }
 }

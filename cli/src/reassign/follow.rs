@@ -1,14 +1,13 @@
 //! Waits for moves and shows their progress.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::time::Duration;
 
+use balancer::Move;
 use client::{AskError, Cluster};
+use operations::reassign::observe;
+use operations::reassign::ongoing::{self, Key};
 
-use super::assignment::Assignment;
-use super::layout::Move;
-use super::observe;
-use super::ongoing::{self, Key};
 use crate::output::{self, Progress, number};
 
 const EVERY: Duration = Duration::from_secs(1);
@@ -61,52 +60,4 @@ async fn copied(cluster: &Cluster, moves: &[Move], bytes_total: u64) -> Option<u
         .filter_map(|(id, key, bytes)| wanted.contains(&(id, key)).then_some(bytes));
     // logs with new records grow beyond the planned size
     Some(there.sum::<u64>().min(bytes_total))
-}
-
-/// The state of a partition, compared with its planned replicas.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum State {
-    Done,
-    Moving { replicas: Vec<i32> },
-    Elsewhere { replicas: Vec<i32> },
-    Gone,
-}
-
-impl State {
-    pub fn name(&self) -> &'static str {
-        match self {
-            State::Done => "done",
-            State::Moving { .. } => "moving",
-            State::Elsewhere { .. } => "elsewhere",
-            State::Gone => "no such partition",
-        }
-    }
-
-    pub fn replicas(&self) -> &[i32] {
-        match self {
-            State::Done | State::Gone => &[],
-            State::Moving { replicas } | State::Elsewhere { replicas } => replicas,
-        }
-    }
-}
-
-/// The state of each partition of the file.
-pub async fn states(cluster: &Cluster, assignments: &[Assignment]) -> Result<Vec<State>, AskError> {
-    let ongoing = ongoing::ongoing(cluster, None).await?;
-    let mut found: BTreeMap<Key, Vec<i32>> = BTreeMap::new();
-    for topic in cluster.topics(None).await? {
-        let name = topic.name;
-        let partitions = topic.partitions.into_iter();
-        found.extend(partitions.map(|partition| ((name.clone(), partition.index), partition.replicas)));
-    }
-    let state = |assignment: &Assignment| {
-        let key = (assignment.topic.clone(), assignment.partition);
-        match (found.remove(&key), ongoing.contains_key(&key)) {
-            (None, _) => State::Gone,
-            (Some(replicas), true) => State::Moving { replicas },
-            (Some(replicas), false) if replicas == assignment.replicas => State::Done,
-            (Some(replicas), false) => State::Elsewhere { replicas },
-        }
-    };
-    Ok(assignments.iter().map(state).collect())
 }

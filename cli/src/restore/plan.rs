@@ -7,6 +7,7 @@ use config::{RESTORED, Restored};
 use futures_util::{StreamExt, TryStreamExt, stream};
 use kafka_protocol::messages::DescribeAclsRequest;
 use metadata::controller::InternalTopic;
+use operations::listed;
 use tiered::bucket::Bucket;
 use tiered::format::backup::{Configs, OffsetsBackup, SavedRecords};
 use types::{ErrorCode, LeaderEpoch, ResourceType};
@@ -16,7 +17,6 @@ use super::settings::is_of_one_broker;
 use super::source::Source;
 use super::topic::{OldTopic, TOPICS_AT_ONCE};
 use crate::CliError;
-use crate::confirm::listed;
 
 /// By default, a cluster whose groups commit offsets writes a backup every ten minutes.
 const RECENT_MS: i64 = 15 * 60 * 1000;

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use operations::listed;
 use serde_json::{Value, json};
 use tiered::format::backup::SavedRecords;
 
@@ -10,7 +11,6 @@ use super::partition::Uploaded;
 use super::plan::{Action, Mode, Plan, PlannedCluster, PlannedTopic};
 use super::settings::{is_of_one_broker, resource_name};
 use super::topic::OldTopic;
-use crate::confirm::listed;
 use crate::output::{Table, number, time};
 
 /// The text names so many damaged objects of a partition. The JSON has all.

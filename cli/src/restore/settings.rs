@@ -9,12 +9,12 @@ use kafka_protocol::messages::alter_client_quotas_request::OpData;
 use kafka_protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
 use metadata::acl::AclBinding;
 use metadata::image::ResourceKind;
+use operations::quota::{Entity, alter as alter_entity};
 use tiered::format::backup::{OffsetsBackup, SavedAcl, SavedConfigs, SavedOffset, SavedQuota};
 use types::{ErrorCode, ResourceType};
 
 use super::plan::Plan;
 use crate::CliError;
-use crate::quota::{Entity, alter_entity};
 
 const GROUPS_AT_ONCE: usize = 16;
 /// Below the controller's limit for one request.
@@ -127,7 +127,7 @@ impl Settings {
             .chunks(ACLS_PER_REQUEST)
             .chain(of_cluster.chunks(ACLS_PER_REQUEST))
         {
-            self.note(crate::acl::add_entries(cluster, entries.to_vec()).await.map(drop))?;
+            self.note(operations::acl::add(cluster, entries).await)?;
         }
         Ok(())
     }

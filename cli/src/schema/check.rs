@@ -1,13 +1,13 @@
 //! `ringlog schema check`.
 
 use clap::Args;
-use serde_json::{Value, json};
+use operations::Answer;
+use operations::schema::Version;
 
 use super::candidate::Candidate;
-use super::entry::{Version, items, text};
-use super::registry::{Registry, escaped};
 use crate::CliError;
 use crate::output::{Style, View};
+use crate::request::request;
 use crate::target::Target;
 
 #[derive(Debug, Args)]
@@ -21,55 +21,29 @@ pub struct Check {
     target: Target,
 }
 
+request!(Check as flags => schema::Check { candidate: flags.candidate.request(), against });
+
 impl Check {
     pub fn run(self) -> Result<(), CliError> {
-        let schema = self.candidate.read()?;
-        let verdict = self
-            .target
-            .run(async |cluster| self.ask(Registry(&cluster), &schema).await)?;
-        let is_compatible = verdict["compatible"] == true;
+        let mut request = self.request();
+        request.candidate.text = self.candidate.read()?;
+        let Answer {
+            value: verdict, json, ..
+        } = self.target.ask(&request)?;
         let mut view = View::text();
-        let (style, word) = match is_compatible {
+        let (style, word) = match verdict.is_compatible {
             true => (Style::Good, "compatible"),
             false => (Style::Bad, "not compatible"),
         };
-        let rest = format!(
-            " with {} at level {}",
-            self.candidate.subject,
-            text(&verdict["compatibility"])
-        );
+        let rest = format!(" with {} at level {}", self.candidate.subject, verdict.level);
         view.line(&[(style, word), (Style::Plain, &rest)]);
-        for message in items(&verdict["messages"]) {
-            view.line(&[(Style::Plain, "  "), (Style::Plain, text(message))]);
+        for message in &verdict.messages {
+            view.line(&[(Style::Plain, "  "), (Style::Plain, message)]);
         }
         match self.target.json {
-            true => View::json(&verdict).print(),
+            true => View::json(&json).print(),
             false => view.print(),
         }
-        if is_compatible {
-            Ok(())
-        } else {
-            Err(CliError::Incompatible)
-        }
-    }
-
-    pub async fn ask(&self, registry: Registry<'_>, schema: &str) -> Result<Value, CliError> {
-        let request = self.candidate.request(registry, schema).await?;
-        let (subject, query) = (&self.candidate.subject, self.candidate.query());
-        let version = self
-            .against
-            .map(|version| format!("/{version}"))
-            .unwrap_or_default();
-        let target = format!(
-            "/compatibility/subjects/{}/versions{version}?verbose=true&{query}",
-            escaped(subject)
-        );
-        let verdict = registry.send("POST", &target, Some(&request)).await?;
-        Ok(json!({
-            "subject": subject,
-            "compatible": verdict["is_compatible"] == true,
-            "compatibility": registry.level(Some(subject)).await?,
-            "messages": items(&verdict["messages"]),
-        }))
+        verdict.is_compatible.then_some(()).ok_or(CliError::Incompatible)
     }
 }

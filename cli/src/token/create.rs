@@ -8,10 +8,10 @@ use std::time::Duration;
 
 use clap::Args;
 use client::{Cluster, DelegationToken};
+use operations::duration::parse_interval;
 
 use super::list::{parse_user, table};
 use crate::CliError;
-use crate::duration::parse_interval;
 use crate::output::{self, View};
 use crate::profile::create::{property, sasl_properties};
 use crate::target::Target;
@@ -79,7 +79,7 @@ impl Create {
         } else {
             "SASL_PLAINTEXT"
         };
-        let mechanism = crate::group::names(&[self.mechanism]).concat();
+        let mechanism = crate::group::list::names(&[self.mechanism]).concat();
         let properties = property("bootstrap.servers", cluster.bootstrap())
             + &property("security.protocol", protocol)
             + &sasl_properties(&mechanism, " tokenauth=\"true\"", &token.id, &token.password());

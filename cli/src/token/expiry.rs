@@ -3,11 +3,11 @@
 use std::time::Duration;
 
 use clap::Args;
+use operations::duration::parse_interval;
 use serde_json::json;
 
 use crate::CliError;
 use crate::confirm::Confirm;
-use crate::duration::parse_interval;
 use crate::output::{self, time};
 use crate::target::Target;
 

@@ -1,15 +1,11 @@
 //! `ringlog topic create`.
 
 use clap::Args;
-use client::{Cluster, NewTopic};
-use config::Owner;
-use serde_json::{Value, json};
-use types::ErrorCode;
+use operations::Parsed;
 
 use crate::arguments::{ReplicaAssignment, parse_pair, parse_replica_assignment};
-use crate::invocation::Answer;
+use crate::request::{request, unless};
 use crate::target::Target;
-use crate::units::PlainConfigs;
 use crate::{CliError, output};
 
 #[derive(Debug, Args)]
@@ -24,8 +20,8 @@ pub struct Create {
     replication_factor: i16,
     /// Brokers of each partition, with the preferred leader first, instead of the controller's choice:
     /// 1:2,2:3 for two partitions.
-    #[arg(long, value_name = "BROKER:BROKER,...", value_parser = parse_replica_assignment, conflicts_with_all = ["partitions", "replication_factor"])]
-    replica_assignment: Option<ReplicaAssignment>,
+    #[arg(long, value_name = "BROKER:BROKER,...", value_parser = Parsed::by(parse_replica_assignment), conflicts_with_all = ["partitions", "replication_factor"])]
+    replica_assignment: Option<Parsed<ReplicaAssignment>>,
     /// A config of the topic; can be repeated. Times and sizes may have a unit: 7d, 2MB, 1GiB.
     #[arg(long = "config", short = 'c', value_name = "KEY=VALUE", value_parser = parse_pair)]
     configs: Vec<(String, String)>,
@@ -36,50 +32,19 @@ pub struct Create {
     target: Target,
 }
 
+request!(Create as flags => topic::Create {
+    topic, replica_assignment, configs, if_not_exists,
+    partitions: unless(flags.partitions, -1),
+    replication_factor: unless(flags.replication_factor, -1),
+});
+
 impl Create {
     pub fn run(self) -> Result<(), CliError> {
-        let plain = PlainConfigs::of(Some(Owner::Topic), &self.configs)?;
-        plain.show();
-        let created = self
-            .target
-            .run(async |cluster| self.create(&cluster, &plain).await)?;
-        output::emit(
-            self.target.json,
-            || self.to_json(created),
-            || match created {
-                true => format!("created topic {}", self.topic),
-                false => format!("topic {} already exists", self.topic),
-            },
-        );
-        Ok(())
-    }
-
-    /// Returns false if the topic existed.
-    async fn create(&self, cluster: &Cluster, plain: &PlainConfigs) -> Result<bool, CliError> {
-        let topic = NewTopic {
-            name: &self.topic,
-            partitions: self.partitions,
-            replication_factor: self.replication_factor,
-            assignment: self.replica_assignment.as_ref().map_or(&[], |listed| &listed.0),
-            configs: &plain.configs,
-        };
-        match cluster.create_topic(topic).await {
-            Err(error) if self.if_not_exists && error.code() == Some(ErrorCode::TopicAlreadyExists) => {
-                Ok(false)
-            }
-            Err(error) => Err(error.into()),
-            Ok(()) => Ok(true),
-        }
-    }
-
-    fn to_json(&self, created: bool) -> Value {
-        json!({"topic": self.topic, "created": created})
-    }
-}
-
-impl Answer for Create {
-    async fn answer(self, cluster: &Cluster) -> Result<Value, CliError> {
-        let plain = PlainConfigs::of(Some(Owner::Topic), &self.configs)?;
-        Ok(self.to_json(self.create(cluster, &plain).await?))
+        let request = self.request();
+        request.plain()?.notes.iter().for_each(|note| output::note(note));
+        self.target.show(&request, |created| match created {
+            true => format!("created topic {}", self.topic),
+            false => format!("topic {} already exists", self.topic),
+        })
     }
 }

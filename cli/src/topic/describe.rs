@@ -1,12 +1,13 @@
 //! `ringlog topic describe`.
 
 use clap::Args;
-use client::{Cluster, DescribedTopic, Partition};
-use serde_json::{Value, json};
+use client::{DescribedTopic, Partition};
+use operations::topic::describe::{COLUMNS, cells, partitions, tiers};
+use serde_json::json;
 
 use crate::CliError;
-use crate::invocation::Answer;
-use crate::output::{self, Table, number};
+use crate::output::Table;
+use crate::request::request;
 use crate::target::Target;
 
 #[derive(Debug, Args)]
@@ -54,66 +55,25 @@ impl Filter {
     }
 }
 
+request!(Describe => topic::Describe { topics });
+
 impl Describe {
     pub fn run(self) -> Result<(), CliError> {
-        let described = self.target.run(async |cluster| self.describe(&cluster).await)?;
-        output::emit(
-            self.target.json,
-            || self.to_json(&described),
-            || self.to_text(&described),
-        );
+        let answer = self.target.ask(&self.request())?;
+        if !self.filter.is_any() {
+            self.target.print(answer, |topics| {
+                topics.iter().map(to_text).collect::<Vec<_>>().join("\n\n")
+            });
+            return Ok(());
+        }
+        let table = unhealthy_partitions(&answer.value, self.filter);
+        self.target
+            .print(table.into(), |table: &Table| match table.is_empty() {
+                true => String::new(),
+                false => table.to_string(),
+            });
         Ok(())
     }
-
-    async fn describe(&self, cluster: &Cluster) -> Result<Vec<DescribedTopic>, CliError> {
-        let names: Vec<&str> = self.topics.iter().map(String::as_str).collect();
-        Ok(cluster
-            .describe_topics((!names.is_empty()).then_some(&names[..]))
-            .await?)
-    }
-
-    fn to_json(&self, described: &[DescribedTopic]) -> Value {
-        match self.filter.is_any() {
-            true => unhealthy_partitions(described, self.filter).to_json(),
-            false => described.iter().map(to_json).collect(),
-        }
-    }
-
-    fn to_text(&self, described: &[DescribedTopic]) -> String {
-        if !self.filter.is_any() {
-            return described.iter().map(to_text).collect::<Vec<_>>().join("\n\n");
-        }
-        let table = unhealthy_partitions(described, self.filter);
-        match table.is_empty() {
-            true => String::new(),
-            false => table.to_string(),
-        }
-    }
-}
-
-impl Answer for Describe {
-    async fn answer(self, cluster: &Cluster) -> Result<Value, CliError> {
-        Ok(self.to_json(&self.describe(cluster).await?))
-    }
-}
-
-fn to_json(described: &DescribedTopic) -> Value {
-    let configs = described
-        .configs
-        .iter()
-        .map(|(name, value)| (name.clone(), json!(value)))
-        .collect();
-    let mut object = json!({
-        "topic": described.topic.name,
-        "id": engine::log::partition_metadata::to_base64(described.topic.id),
-        "internal": described.topic.is_internal,
-        "configs": Value::Object(configs),
-        "partitions": partitions(described).to_json(),
-    });
-    if !described.tiers.is_empty() {
-        object["tiers"] = tiers(described).to_json();
-    }
-    object
 }
 
 fn to_text(described: &DescribedTopic) -> String {
@@ -131,58 +91,6 @@ fn to_text(described: &DescribedTopic) -> String {
         text.push_str(&format!("\n{}", tiers(described)));
     }
     text
-}
-
-fn tiers(described: &DescribedTopic) -> Table {
-    let columns = [
-        "PARTITION",
-        "LOCAL-BYTES",
-        "REMOTE-BYTES",
-        "TIERED-END",
-        "LAG-BYTES",
-        "LAG-SECONDS",
-        "CAUSE",
-    ];
-    let in_bytes = ["LOCAL-BYTES", "REMOTE-BYTES", "LAG-BYTES"];
-    let mut table = Table::new(columns).with_unit(&in_bytes, number::bytes);
-    for tiers in &described.tiers {
-        table.row([
-            json!(tiers.partition),
-            json!(tiers.local_bytes),
-            json!(tiers.remote_bytes),
-            json!(tiers.tiered_end),
-            json!(tiers.lag_bytes),
-            json!(tiers.lag_ms / 1000),
-            json!(tiers.cause),
-        ]);
-    }
-    table
-}
-
-fn partitions(described: &DescribedTopic) -> Table {
-    let mut table = Table::new(COLUMNS);
-    described
-        .topic
-        .partitions
-        .iter()
-        .for_each(|partition| table.row(cells(partition)));
-    table
-}
-
-const COLUMNS: [&str; 6] = ["PARTITION", "LEADER", "EPOCH", "REPLICAS", "ISR", "OFFLINE"];
-
-fn cells(partition: &Partition) -> [Value; 6] {
-    [
-        json!(partition.index),
-        match partition.leader {
-            ..0 => json!("none"),
-            leader => json!(leader),
-        },
-        json!(partition.leader_epoch),
-        json!(partition.replicas),
-        json!(partition.isr),
-        json!(partition.offline),
-    ]
 }
 
 /// The selected partitions of all topics.

@@ -1,21 +1,16 @@
 //! `ringlog topic`: one file per action.
 
-mod add_partitions;
-mod create;
-mod delete;
-mod delete_records;
-mod describe;
-mod list;
-mod offsets;
+pub mod add_partitions;
+pub mod create;
+pub mod delete;
+pub mod delete_records;
+pub mod describe;
+pub mod list;
+pub mod offsets;
 
 use clap::{Args, Subcommand};
-use client::Cluster;
-use serde_json::Value;
 
 use super::CliError;
-use crate::invocation::{Answer, needs_terminal};
-
-pub use offsets::parse_time;
 
 /// List, create, describe and change topics.
 #[derive(Debug, Args)]
@@ -55,20 +50,6 @@ impl Topic {
             Action::DeleteRecords(action) => action.run(),
             Action::Offsets(action) => action.run(),
             Action::Restore(action) => action.run(),
-        }
-    }
-}
-
-impl Answer for Topic {
-    async fn answer(self, cluster: &Cluster) -> Result<Value, CliError> {
-        match self.action {
-            Action::List(action) => action.answer(cluster).await,
-            Action::Create(action) => action.answer(cluster).await,
-            Action::Describe(action) => action.answer(cluster).await,
-            Action::Delete(action) => action.answer(cluster).await,
-            Action::AddPartitions(action) => action.answer(cluster).await,
-            Action::DeleteRecords(action) => action.answer(cluster).await,
-            Action::Offsets(_) | Action::Restore(_) => Err(needs_terminal()),
         }
     }
 }

@@ -5,9 +5,8 @@ use client::{OffsetSpec, list_offsets};
 use serde_json::json;
 
 use crate::CliError;
-use crate::arguments::{TopicPartitions, parse_topic_partitions};
-use crate::duration::parse_ago;
-use crate::output::{self, Table, time};
+use crate::arguments::{TopicPartitions, parse_time, parse_topic_partitions};
+use crate::output::{self, Table};
 use crate::target::Target;
 
 #[derive(Debug, Args)]
@@ -20,15 +19,6 @@ pub struct Offsets {
     at: Option<i64>,
     #[command(flatten)]
     target: Target,
-}
-
-pub fn parse_time(text: &str) -> Result<i64, String> {
-    text.parse::<i64>()
-        .ok()
-        .filter(|ms| *ms >= 0)
-        .or_else(|| time::parse(text))
-        .or_else(|| parse_ago(text))
-        .ok_or_else(|| "expected a time like 2026-01-31T12:00:00Z or -1h, or ms since the epoch".to_owned())
 }
 
 impl Offsets {
@@ -60,17 +50,5 @@ impl Offsets {
         })?;
         output::emit(self.target.json, || table.to_json(), || table.to_string());
         Ok(())
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn times_are_ms_or_iso() {
-        assert_eq!(parse_time("1700000000000"), Ok(1_700_000_000_000));
-        assert_eq!(parse_time("2023-11-14T22:13:20Z"), Ok(1_700_000_000_000));
-        assert!(parse_time("-5").is_err() && parse_time("yesterday").is_err());
     }
 }

@@ -3,14 +3,14 @@
 use std::time::Duration;
 
 use clap::{Args, ValueEnum};
-use client::Cluster;
-use serde_json::{Value, json};
+use operations::duration::parse_duration;
+use operations::transaction::States;
+use operations::{Context, Operation, Parsed};
 
 use crate::CliError;
-use crate::duration::parse_duration;
-use crate::group::names;
-use crate::invocation::Answer;
-use crate::output::{Table, View, Watch};
+use crate::group::list::names;
+use crate::output::{View, Watch};
+use crate::request::request;
 use crate::target::Target;
 
 #[derive(Debug, Args)]
@@ -24,8 +24,8 @@ pub struct List {
     )]
     states: Vec<State>,
     /// Only transactions that began longer ago than this, like 30s or 5m.
-    #[arg(long, value_name = "DURATION", value_parser = parse_duration)]
-    older_than: Option<Duration>,
+    #[arg(long, value_name = "DURATION", value_parser = Parsed::by(parse_duration))]
+    older_than: Option<Parsed<Duration>>,
     #[command(flatten)]
     watch: Watch,
     #[command(flatten)]
@@ -45,33 +45,15 @@ enum State {
     CompleteAbort,
 }
 
+request!(List as flags => transaction::List { states: States(names(&flags.states)), older_than });
+
 impl List {
     pub fn run(self) -> Result<(), CliError> {
+        let request = self.request();
         self.target.run(async |cluster| {
-            let look = async || Ok(View::table(&self.table(&cluster).await?, self.target.json));
+            let context = Context::unattended(&cluster);
+            let look = async || Ok(View::table(&request.run(context).await?.value, self.target.json));
             self.watch.run(look).await
         })
-    }
-
-    async fn table(&self, cluster: &Cluster) -> Result<Table, CliError> {
-        let mut table = Table::new(["TRANSACTIONAL ID", "COORDINATOR", "PRODUCER ID", "STATE"]);
-        for found in cluster
-            .transactions(&names(&self.states), self.older_than)
-            .await?
-        {
-            table.row([
-                json!(found.transactional_id),
-                json!(found.coordinator),
-                json!(found.producer_id),
-                json!(found.state),
-            ]);
-        }
-        Ok(table)
-    }
-}
-
-impl Answer for List {
-    async fn answer(self, cluster: &Cluster) -> Result<Value, CliError> {
-        Ok(self.table(cluster).await?.to_json())
     }
 }

@@ -1,17 +1,14 @@
 //! `ringlog transaction`: one file per action.
 
-mod abort;
-mod describe;
-mod find_hanging;
-mod list;
-mod producers;
+pub mod abort;
+pub mod describe;
+pub mod find_hanging;
+pub mod list;
+pub mod producers;
 
 use clap::{Args, Subcommand};
-use client::Cluster;
-use serde_json::Value;
 
 use super::CliError;
-use crate::invocation::{Answer, needs_terminal};
 
 /// List, describe and abort transactions, and find those that hang.
 #[derive(Debug, Args)]
@@ -42,17 +39,6 @@ impl Transaction {
             Action::Producers(action) => action.run(),
             Action::FindHanging(action) => action.run(),
             Action::Abort(action) => action.run(),
-        }
-    }
-}
-
-impl Answer for Transaction {
-    async fn answer(self, cluster: &Cluster) -> Result<Value, CliError> {
-        match self.action {
-            Action::List(action) => action.answer(cluster).await,
-            Action::FindHanging(action) => action.answer(cluster).await,
-            Action::Abort(action) => action.answer(cluster).await,
-            Action::Describe(_) | Action::Producers(_) => Err(needs_terminal()),
         }
     }
 }

@@ -1,12 +1,11 @@
 //! `ringlog transaction producers`.
 
 use clap::Args;
-use client::ProducerState;
-use serde_json::json;
+use operations::transaction::producers_table as table;
 
 use crate::CliError;
 use crate::arguments::{TopicPartitions, parse_topic_partitions};
-use crate::output::{Table, View, time};
+use crate::output::View;
 use crate::target::Target;
 
 #[derive(Debug, Args)]
@@ -27,31 +26,4 @@ impl Producers {
         View::table(&table(&producers), self.target.json).print();
         Ok(())
     }
-}
-
-pub fn table(producers: &[ProducerState]) -> Table {
-    let mut table = Table::new([
-        "TOPIC",
-        "PARTITION",
-        "START OFFSET",
-        "PRODUCER ID",
-        "EPOCH",
-        "COORDINATOR EPOCH",
-        "LAST SEQUENCE",
-        "LAST RECORD",
-    ]);
-    for producer in producers {
-        let last_ms = Some(producer.last_timestamp_ms).filter(|ms| *ms >= 0);
-        table.row([
-            json!(producer.topic),
-            json!(producer.partition),
-            json!(producer.start_offset),
-            json!(producer.producer_id),
-            json!(producer.producer_epoch),
-            json!(producer.coordinator_epoch),
-            json!(producer.last_sequence),
-            json!(last_ms.map(time::format)),
-        ]);
-    }
-    table
 }

@@ -40,7 +40,7 @@ fn first_line(bytes: &[u8]) -> Result<String, CliError> {
     not_empty(text.lines().next().unwrap_or_default())
 }
 
-pub fn not_empty(password: &str) -> Result<String, CliError> {
+fn not_empty(password: &str) -> Result<String, CliError> {
     match password.is_empty() {
         true => Err(CliError::Usage("the password is empty".to_owned())),
         false => Ok(password.to_owned()),

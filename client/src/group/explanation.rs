@@ -19,6 +19,27 @@ const PROTOCOL_PROPERTY: &str = "ringlog.admin.security.protocol";
 #[derive(Debug)]
 pub struct Explanation(pub Value);
 
+pub struct Rebalance<'a> {
+    pub began_ms: Option<i64>,
+    pub took_ms: Option<u64>,
+    pub cause: Option<String>,
+    /// The member that has caused the rebalance.
+    pub member: Participant<'a>,
+    /// The reason that the member's client has given.
+    pub reason: Option<&'a str>,
+    /// `None` while the rebalance runs.
+    pub end: Option<&'a str>,
+    pub removed_count: u64,
+}
+
+/// A member in a rebalance. Empty names are `None`: a pending member has no client yet.
+pub struct Participant<'a> {
+    pub id: Option<&'a str>,
+    pub instance: Option<&'a str>,
+    pub client: Option<&'a str>,
+    pub host: Option<&'a str>,
+}
+
 impl Explanation {
     /// `None`: the coordinator has no explanation, or this client cannot get it.
     pub async fn fetch(cluster: &Cluster, coordinator: i32, group: &str) -> Option<Explanation> {
@@ -45,13 +66,58 @@ impl Explanation {
         is_meant.then_some(Explanation(page))
     }
 
-    pub fn rebalances(&self) -> &Value {
-        &self.0["rebalances"]
+    /// The last rebalances, newest first.
+    pub fn rebalances(&self) -> Vec<Rebalance<'_>> {
+        let rebalances = items(&self.0["rebalances"]).map(|rebalance| Rebalance {
+            began_ms: rebalance["began_ms"].as_i64(),
+            took_ms: rebalance["took_ms"].as_u64(),
+            cause: rebalance["cause"].as_str().map(|cause| cause.replace('_', " ")),
+            member: Participant::of(&rebalance["member"]),
+            reason: rebalance["reason"].as_str(),
+            end: rebalance["end"].as_str(),
+            removed_count: rebalance["removed"].as_u64().unwrap_or(0),
+        });
+        rebalances.collect()
     }
 
-    pub fn waits_for(&self) -> &Value {
-        &self.0["waits_for"]
+    /// A description of the next step of a running rebalance, and the members that the step needs.
+    pub fn waits_for(&self) -> Option<(String, Vec<Participant<'_>>)> {
+        let waits_for = &self.0["waits_for"];
+        let members = items(&waits_for["members"]).map(Participant::of);
+        Some((describe_step(waits_for["step"].as_str()?), members.collect()))
     }
+}
+
+impl Participant<'_> {
+    fn of(member: &Value) -> Participant<'_> {
+        let name = |key: &str| member[key].as_str().filter(|name| !name.is_empty());
+        Participant {
+            id: name("member"),
+            instance: name("instance"),
+            client: name("client"),
+            host: name("host"),
+        }
+    }
+}
+
+fn items(list: &Value) -> impl Iterator<Item = &Value> {
+    list.as_array().into_iter().flatten()
+}
+
+/// Describes the event that a running rebalance waits for at this step. A colon at its end announces the members.
+fn describe_step(step: &str) -> String {
+    let text = match step {
+        "initial_delay" => "waits for more members, up to group.initial.rebalance.delay.ms",
+        "joins" => "waits until these members join again or expire:",
+        "assignment" => "waits for the assignment from the leader:",
+        "replication" => "waits until the assignment is replicated",
+        "assignment_interval" => "waits for further changes before the next assignment",
+        "revocations" => "waits until these members give up partitions or expire:",
+        "heartbeats" => "waits until these members fetch their new partitions:",
+        // of a later version
+        step => return format!("waits for: {step}"),
+    };
+    text.to_owned()
 }
 
 async fn admin_port(cluster: &Cluster, broker: i32) -> Option<AdminPort> {

@@ -15,7 +15,7 @@ mod survey;
 pub use application::{Application, Instance, Subtopology};
 pub use committed::{Committed, Offsets};
 pub use described::{Epochs, Group, GroupType, Member, TargetAssignment};
-pub use explanation::Explanation;
+pub use explanation::{Explanation, Participant, Rebalance};
 pub use lag::PartitionLag;
 pub use lags::{GroupLag, Lags};
 pub use list::ListedGroup;

@@ -2,8 +2,8 @@
 
 use std::fmt::Write;
 
-use cli::output::time;
 use maud::{Markup, html};
+use operations::time;
 
 /// The size of the drawing in its own units. The style sheet stretches it.
 const WIDTH: f64 = 600.0;

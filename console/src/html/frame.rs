@@ -36,7 +36,7 @@ pub fn page(visit: &Visit, page: &Page, notice: Option<&Notice>) -> Markup {
         div #stale .banner.warn role="status" hidden {}
         (page.body)
         footer #same .same data-live {
-            (command_line(&page.command.to_string()))
+            (command_line(&page.command))
             a href=(visit.here().with("json", 1)) { "JSON" }
         }
     };

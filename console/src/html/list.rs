@@ -2,8 +2,8 @@
 
 use std::cmp::Reverse;
 
-use cli::output::number;
 use maud::{Markup, html};
+use operations::number;
 
 use super::{link, none};
 use crate::link::Link;

@@ -1,8 +1,9 @@
 //! Small pieces of pages. Templates escape all text; these also make it readable.
 
-use cli::output::{number, time};
+use std::fmt::Display;
+
 use maud::{Markup, html};
-use serde_json::Value;
+use operations::{number, time};
 use types::printable;
 
 use crate::failure::Failure;
@@ -46,27 +47,19 @@ pub fn none() -> Markup {
     html! { span.muted { "–" } }
 }
 
-/// A value of a command's JSON as it is, with all its digits.
-pub fn value(value: &Value) -> Markup {
-    match value {
-        Value::Null => none(),
-        Value::String(text) => name(text),
-        Value::Array(items) if items.is_empty() => none(),
-        Value::Array(items) => html! {
-            @for (at, item) in items.iter().enumerate() { @if at > 0 { ", " } (self::value(item)) }
-        },
-        other => name(&other.to_string()),
+/// Like [`name`], or [`none`].
+pub fn optional(value: Option<impl Display>) -> Markup {
+    listed(value)
+}
+
+/// Values as they are, with commas between them.
+pub fn listed(values: impl IntoIterator<Item: Display>) -> Markup {
+    let texts = Vec::from_iter(values.into_iter().map(|value| value.to_string()));
+    if texts.is_empty() {
+        none()
+    } else {
+        name(&texts.join(", "))
     }
-}
-
-/// The items of a list in a command's JSON. None if the value is no list.
-pub fn items(list: &Value) -> &[Value] {
-    list.as_array().map_or(&[], Vec::as_slice)
-}
-
-/// A string of a command's JSON. Empty if the value is no string.
-pub fn text(value: &Value) -> &str {
-    value.as_str().unwrap_or_default()
 }
 
 /// A moment in UTC, as the commands print it.
@@ -143,14 +136,13 @@ pub fn command_line(line: &str) -> Markup {
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
 
     use super::*;
 
     /// Breaks in production: a group's name runs a script, or an offset loses its last digits.
     #[test]
     fn values_stay_as_they_are() {
-        let shown = value(&json!([i64::MAX, "<b>\"\u{202e}"])).into_string();
+        let shown = listed([&i64::MAX as &dyn Display, &"<b>\"\u{202e}"]).into_string();
         assert_eq!(shown, r"9223372036854775807, &lt;b&gt;&quot;\u{202e}");
     }
 }

@@ -1,15 +1,15 @@
 //! Adds access control entries, and removes one.
 
-use cli::Invocation;
 use maud::{Markup, html};
-use serde_json::Value;
+use operations::acl::{self, Entry, Rights, flag_value};
+use types::{PatternType, ResourceType};
 
-use super::entries::{self, flag_value, label};
+use super::entries::{self, label};
 use super::tabs;
 use crate::failure::Failure;
 use crate::fields::Fields;
+use crate::html;
 use crate::html::form::{self, Action};
-use crate::html::{self, items};
 use crate::link::Link;
 use crate::reply::Outcome;
 use crate::visit::Visit;
@@ -60,60 +60,66 @@ pub fn dialogs(visit: &Visit, principal: &str) -> Markup {
 }
 
 pub async fn add(visit: &Visit) -> Outcome {
-    let (form, command) = (&visit.form, Invocation::new("acl add"));
-    let command = with_client(
-        command,
-        form,
-        &entries::principal(form)?,
-        form.get("host").map(str::trim),
-    )?;
-    let command = match visit.query.get("role") {
-        None => with_operation(command, form)?,
-        Some("producer") => command
-            .flag("producer")
-            .option("topic", form.required("topic")?)
-            .options("transactional-id", form.get("transactional-id")),
-        Some("consumer") => command
-            .flag("consumer")
-            .option("topic", form.required("topic")?)
-            .option("group", form.required("group")?),
+    let form = &visit.form;
+    let mut rights = rights(form, entries::principal(form)?, form.get("host").map(str::trim))?;
+    match visit.query.get("role") {
+        None => rights = with_operation(rights, form)?,
+        Some("producer" | "consumer") if !rights.deny_principal.is_empty() => {
+            return Err(Failure::usage("a producer or a consumer can only be allowed"));
+        }
+        Some("producer") => {
+            rights.producer = true;
+            rights
+                .resources
+                .push((ResourceType::Topic, form.required("topic")?.to_owned()));
+            let id = form.get("transactional-id");
+            rights
+                .resources
+                .extend(id.map(|id| (ResourceType::TransactionalId, id.to_owned())));
+        }
+        Some("consumer") => {
+            rights.consumer = true;
+            rights.resources = vec![
+                (ResourceType::Topic, form.required("topic")?.to_owned()),
+                (ResourceType::Group, form.required("group")?.to_owned()),
+            ];
+        }
         Some(other) => return Err(Failure::usage(format!("unknown role \"{other}\""))),
-    };
-    let command = with_pattern(command, form);
-    let json = visit.run(&command).await?;
-    let text = match items(&json).len() {
+    }
+    let command = acl::Add { rights };
+    let answer = visit.run(&command).await?;
+    let text = match answer.value.len() {
         1 => "Added 1 entry.".to_owned(),
         count => format!("Added {count} entries."),
     };
-    Ok(tabs::done("acls", text, &command, json))
+    tabs::done("acls", text, command, answer)
 }
 
-pub fn remove_button(visit: &Visit, row: &Value) -> Markup {
-    let text = |key: &str| html::text(&row[key]);
-    let is_prefixed = row["pattern"] == "PREFIXED";
+pub fn remove_button(visit: &Visit, row: &Entry) -> Markup {
+    let is_prefixed = row.is_prefixed();
     // `acl remove` cannot name such an entry of another tool, and would remove the literal one.
-    if is_prefixed && row["resource_type"] == "CLUSTER" {
+    if is_prefixed && row.resource_type == ResourceType::Cluster.name() {
         return html! {};
     }
     let to = Link::to("remove-acl")
-        .with("principal", text("principal"))
-        .with("host", text("host"))
-        .with("permission", flag_value(text("permission")))
-        .with("operation", flag_value(text("operation")))
-        .with("type", flag_value(text("resource_type")))
-        .with("name", text("name"))
+        .with("principal", &row.principal)
+        .with("host", &row.host)
+        .with("permission", flag_value(row.permission))
+        .with("operation", flag_value(row.operation))
+        .with("type", flag_value(row.resource_type))
+        .with("name", &row.name)
         .with("prefixed", if is_prefixed { "1" } else { "" });
     let facts = html::facts(&[
-        ("Principal", html::value(&row["principal"])),
+        ("Principal", html::name(&row.principal)),
         (
             "Permission",
-            html! { (label(text("permission"))) " " (label(text("operation"))) },
+            html! { (label(row.permission)) " " (label(row.operation)) },
         ),
         (
             "Resource",
-            html! { (label(text("resource_type"))) @if is_prefixed { " prefix" } " " (html::value(&row["name"])) },
+            html! { (label(row.resource_type)) @if is_prefixed { " prefix" } " " (html::name(&row.name)) },
         ),
-        ("Host", html::value(&row["host"])),
+        ("Host", html::name(&row.host)),
     ]);
     Action::new("Remove", to)
         .destructive()
@@ -123,46 +129,36 @@ pub fn remove_button(visit: &Visit, row: &Value) -> Markup {
 pub async fn remove(visit: &Visit) -> Outcome {
     let query = &visit.query;
     let host = query.exact("host").filter(|host| *host != "*");
-    let command = with_client(
-        Invocation::new("acl remove"),
+    let rights = with_operation(
+        rights(query, query.required("principal")?.to_owned(), host)?,
         query,
-        query.required("principal")?,
-        host,
     )?;
-    let command = with_pattern(with_operation(command, query)?, query);
-    let json = visit.run(&command).await?;
-    if items(&json).is_empty() {
+    let command = acl::Remove { rights, all: false };
+    let answer = visit.run(&command).await?;
+    if answer.value.is_empty() {
         return Err(Failure::not_found("this entry no longer exists: reload the page"));
     }
-    Ok(tabs::done(
-        "acls",
-        "Removed the entry.".to_owned(),
-        &command,
-        json,
-    ))
+    tabs::done("acls", "Removed the entry.".to_owned(), command, answer)
 }
 
-fn with_client(
-    command: Invocation,
-    fields: &Fields,
-    principal: &str,
-    host: Option<&str>,
-) -> Result<Invocation, Failure> {
-    let (principal_flag, host_flag) = match fields.get("permission") {
-        None | Some("allow") => ("allow-principal", "allow-host"),
-        Some("deny") => ("deny-principal", "deny-host"),
-        Some(other) => return Err(Failure::usage(format!("unknown permission \"{other}\""))),
+fn rights(fields: &Fields, principal: String, host: Option<&str>) -> Result<Rights, Failure> {
+    let mut rights = Rights {
+        pattern: fields.has("prefixed").then_some(PatternType::Prefixed),
+        ..Rights::default()
     };
-    Ok(command.option(principal_flag, principal).options(host_flag, host))
+    let client = (vec![principal], Vec::from_iter(host.map(str::to_owned)));
+    match fields.get("permission") {
+        None | Some("allow") => (rights.allow_principal, rights.allow_host) = client,
+        Some("deny") => (rights.deny_principal, rights.deny_host) = client,
+        Some(other) => return Err(Failure::usage(format!("unknown permission \"{other}\""))),
+    }
+    Ok(rights)
 }
 
-fn with_operation(command: Invocation, fields: &Fields) -> Result<Invocation, Failure> {
-    entries::with_resource(command.option("operation", fields.required("operation")?), fields)
-}
-
-fn with_pattern(command: Invocation, fields: &Fields) -> Invocation {
-    command.options(
-        "resource-pattern-type",
-        fields.has("prefixed").then_some("prefixed"),
-    )
+fn with_operation(rights: Rights, fields: &Fields) -> Result<Rights, Failure> {
+    Ok(Rights {
+        operation: vec![entries::operation(fields)?],
+        resources: vec![entries::resource(fields)?],
+        ..rights
+    })
 }

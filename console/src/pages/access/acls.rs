@@ -1,21 +1,24 @@
 //! The list of access control entries.
 
-use cli::Invocation;
 use futures_util::future::join;
 use maud::html;
+use operations::acl;
 
 use super::{acl_changes, entries, tabs};
-use crate::html::{self, items};
+use crate::html;
 use crate::link::Link;
 use crate::reply::Outcome;
 use crate::visit::Visit;
 
 pub async fn show(visit: &Visit) -> Outcome {
     let principal = visit.query.get("principal");
-    let command = Invocation::new("acl list").options("principal", principal);
+    let command = acl::List {
+        principal: principal.map(str::to_owned),
+        ..Default::default()
+    };
     let (listed, configs) = join(visit.run(&command), visit.cluster.configs_of_any_broker()).await;
-    let json = match listed {
-        Ok(json) => json,
+    let answer = match listed {
+        Ok(answer) => answer,
         Err(failure) => {
             let is_disabled = failure.code == "SECURITY_DISABLED";
             let mut page = tabs::refused(visit, command, failure)?;
@@ -33,7 +36,7 @@ pub async fn show(visit: &Visit) -> Outcome {
         p { "Super users may do everything. Everybody else needs entries: begin with those of a producer or a consumer." }
         (html::command_line("ringlog acl add --allow-principal User:alice --producer --topic orders"))
     };
-    let table = entries::table("entries", items(&json))
+    let table = entries::table("entries", &answer.value)
         .column(
             "",
             |row| html! { @if !is_idle { (acl_changes::remove_button(visit, row)) } },
@@ -48,5 +51,7 @@ pub async fn show(visit: &Visit) -> Outcome {
         (table)
     };
     let actions = html! { @if !is_idle { (acl_changes::dialogs(visit, principal.unwrap_or_default())) } };
-    Ok(tabs::page(visit, command, json, body).actions(actions).into())
+    Ok(tabs::page(visit, command, answer.json, body)
+        .actions(actions)
+        .into())
 }

@@ -1,49 +1,67 @@
 //! The newest events of the audit topic.
 
-use cli::Invocation;
-use cli::output::{number, time};
+use client::Resource;
 use maud::{Markup, html};
-use serde_json::Value;
+use operations::audit::{Audit, Event, LAST_MAX};
+use operations::{Answer, configs, number, time};
 
 use super::entries::label;
 use super::tabs;
+use crate::failure::Failure;
 use crate::html::form::{self, Action};
 use crate::html::list::List;
-use crate::html::{self, Tone, items};
+use crate::html::{self, Tone};
 use crate::link::Link;
 use crate::reply::Outcome;
 use crate::visit::Visit;
 
-const COUNTS: [u64; 2] = [1000, 10_000];
+const COUNTS: [u64; 2] = [1000, LAST_MAX as u64];
 /// An event that moves offsets lists each partition.
 const DETAILS_CHARS_MAX: usize = 300;
 
 pub async fn show(visit: &Visit) -> Outcome {
     let last = visit.query.number("last")?.unwrap_or(COUNTS[0]);
-    let command = Invocation::new("audit").option("last", last);
-    let json = match visit.run(&command).await {
-        Ok(json) => json,
+    let wrong = || {
+        Failure::usage(format!(
+            "invalid value '{last}' for '--last <COUNT>': {last} is not in 1..={LAST_MAX}"
+        ))
+    };
+    let count = u16::try_from(last)
+        .ok()
+        .filter(|last| (1..=LAST_MAX).contains(last));
+    let command = Audit {
+        last: count.ok_or_else(wrong)?,
+    };
+    let Answer {
+        value: trail, json, ..
+    } = match visit.run(&command).await {
+        Ok(answer) => answer,
         Err(failure) => return Ok(tabs::refused(visit, command, failure)?.into()),
     };
-    let events = items(&json["events"]);
-    let is_off = json["recorded"].as_array().is_some_and(Vec::is_empty);
+    let (events, is_off) = (&trail.events, trail.is_off());
+    let recorded = trail.recorded.as_deref().unwrap_or_default();
     let body = html! {
         @if is_off { (off(visit)) }
-        @if !items(&json["unread_partitions"]).is_empty() {
+        @if !trail.unread.is_empty() {
             (html::banner(Tone::Warn, html! {
-                "Events may be missing: no leader answers for the partitions " (html::value(&json["unread_partitions"])) " of the audit topic."
+                "Events may be missing: no leader answers for the partitions " (html::listed(&trail.unread)) " of the audit topic."
             }))
         }
         @if !is_off || !events.is_empty() { (table(visit, events, last)) }
     };
-    let summary = html! { @if !items(&json["recorded"]).is_empty() { "The brokers record: " (html::value(&json["recorded"])) } };
+    let summary = html! { @if !recorded.is_empty() { "The brokers record: " (html::listed(recorded)) } };
     Ok(tabs::page(visit, command, json, body).summary(summary).into())
 }
 
-fn switch_on() -> Invocation {
-    Invocation::new("config set")
-        .option("broker", "default")
-        .operand("ringlog.audit.topic.events=changes,denied")
+fn switch_on() -> configs::Set {
+    configs::Set {
+        configs: vec![(
+            "ringlog.audit.topic.events".to_owned(),
+            "changes,denied".to_owned(),
+        )],
+        resource: Resource::Broker(None),
+        dry_run: false,
+    }
 }
 
 fn off(visit: &Visit) -> Markup {
@@ -56,35 +74,32 @@ fn off(visit: &Visit) -> Markup {
 }
 
 pub async fn start(visit: &Visit) -> Outcome {
-    let json = visit.run(&switch_on()).await?;
     let text = "The brokers record changes and denied operations from now on.";
-    Ok(tabs::done("audit", text.to_owned(), &switch_on(), json))
+    visit.change(switch_on(), Link::to("audit"), text).await
 }
 
-/// An event with the texts of the columns that show several of its keys.
+/// An event with the texts of the columns that show several of its fields.
 struct Row<'a> {
-    event: &'a Value,
+    event: &'a Event,
     who: String,
     operation: String,
     resource: String,
 }
 
 impl Row<'_> {
-    fn of(event: &Value) -> Row<'_> {
-        let joined = |keys: &[&str]| {
-            let texts: Vec<&str> = keys.iter().map(|key| html::text(&event[key])).collect();
-            texts.join(" ")
-        };
+    fn of(event: &Event) -> Row<'_> {
+        let joined =
+            |parts: &[&Option<String>]| Vec::from_iter(parts.iter().map(|part| text(part))).join(" ");
         Row {
             event,
-            who: joined(&["principal", "host", "client_id"]),
-            operation: joined(&["operation", "api"]),
-            resource: joined(&["resource_type", "resource", "details"]),
+            who: joined(&[&event.principal, &event.host, &event.client_id]),
+            operation: joined(&[&event.operation, &event.api]),
+            resource: joined(&[&event.resource_type, &event.resource, &event.details]),
         }
     }
 }
 
-fn table(visit: &Visit, events: &[Value], last: u64) -> Markup {
+fn table(visit: &Visit, events: &[Event], last: u64) -> Markup {
     let rows: Vec<Row<'_>> = events.iter().rev().map(Row::of).collect();
     let counts = COUNTS.map(|count| (count, format!("the newest {}", number::grouped(count))));
     let controls = html! {
@@ -94,12 +109,12 @@ fn table(visit: &Visit, events: &[Value], last: u64) -> Markup {
     let waiting = html! { p { "The first recorded event will show here." } };
     List::new("events", &rows)
         .column("Time (UTC)", |row| {
-            time::parse(html::text(&row.event["time"])).map_or_else(html::none, html::moment)
+            time::parse(text(&row.event.time)).map_or_else(html::none, html::moment)
         })
         .text("Who", |row| &row.who, |row| who(row.event))
         .word(
             "Outcome",
-            |row| html::text(&row.event["outcome"]),
+            |row| text(&row.event.outcome),
             |row| outcome(row.event),
         )
         .word("Operation", |row| &row.operation, |row| operation(row.event))
@@ -108,36 +123,40 @@ fn table(visit: &Visit, events: &[Value], last: u64) -> Markup {
         .render(visit, html::empty("No events yet", waiting))
 }
 
-fn outcome(event: &Value) -> Markup {
-    let outcome = html::text(&event["outcome"]);
+fn outcome(event: &Event) -> Markup {
+    let outcome = text(&event.outcome);
     let tone = match outcome {
         "changed" => Tone::Good,
         "denied" => Tone::Bad,
         "lost" => Tone::Warn,
         _ => Tone::Plain,
     };
-    let times = event["times"].as_u64().filter(|times| *times > 1);
+    let times = event.times.filter(|times| *times > 1);
     html! { (html::badge(tone, outcome)) @if let Some(times) = times { " " small { "× " (number::grouped(times)) } } }
 }
 
-fn who(event: &Value) -> Markup {
+fn who(event: &Event) -> Markup {
     html! {
-        div.who { (html::value(&event["principal"])) }
-        small { (html::value(&event["host"])) @if let Some(id) = event["client_id"].as_str() { " · " (html::name(id)) } }
+        div.who { (html::optional(event.principal.as_ref())) }
+        small { (html::optional(event.host.as_ref())) @if let Some(id) = &event.client_id { " · " (html::name(id)) } }
     }
 }
 
-fn operation(event: &Value) -> Markup {
-    html! { div { (html::name(&label(html::text(&event["operation"])))) } small { (html::value(&event["api"])) } }
+fn operation(event: &Event) -> Markup {
+    html! { div { (html::name(&label(text(&event.operation)))) } small { (html::optional(event.api.as_ref())) } }
 }
 
-fn resource(event: &Value) -> Markup {
-    let details = html::text(&event["details"]);
+fn resource(event: &Event) -> Markup {
+    let details = text(&event.details);
     let shown: String = details.chars().take(DETAILS_CHARS_MAX).collect();
     html! {
         div.resource {
-            span.muted { (html::name(&label(html::text(&event["resource_type"])))) } " " (html::name(html::text(&event["resource"])))
+            span.muted { (html::name(&label(text(&event.resource_type)))) } " " (html::name(text(&event.resource)))
         }
         small { (html::name(&shown)) @if shown.len() < details.len() { "…" } }
     }
+}
+
+fn text(field: &Option<String>) -> &str {
+    field.as_deref().unwrap_or_default()
 }

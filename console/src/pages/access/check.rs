@@ -1,58 +1,46 @@
 //! May this user do that, and by which entry?
 
-use cli::Invocation;
 use maud::{Markup, html};
+use operations::acl::{Check, Checked, Entry, parse_principal};
 use serde_json::Value;
 use types::AclOperation;
 
 use super::{entries, tabs};
 use crate::failure::Failure;
-use crate::fields::Fields;
-use crate::html::{self, Tone, form, items};
+use crate::fields::{Fields, argument};
+use crate::html::{self, Tone, form};
 use crate::link::Link;
 use crate::reply::Outcome;
 use crate::visit::Visit;
 
+const EXAMPLE: &str = "ringlog acl check --principal User:alice --operation read --topic orders";
+
 pub async fn show(visit: &Visit) -> Outcome {
-    let asked = async {
-        let command = command(&visit.query)?;
-        Ok::<_, Failure>((visit.run(&command).await?, command))
-    };
-    let (json, command, answer) = match asked.await {
-        Ok((json, command)) => {
-            let answer = verdict(visit, &json);
-            (json, command, answer)
-        }
+    let command = command(&visit.query);
+    let asked = async { visit.run(command.as_ref().map_err(Failure::clone)?).await };
+    let (answer, json) = match asked.await {
+        Ok(answer) => (verdict(visit, &answer.value), answer.json),
         Err(failure) if visit.wants_json => return Err(failure),
-        Err(failure) => {
-            let answer = if visit.query.has("principal") {
-                html::unavailable(&failure)
-            } else {
-                invitation()
-            };
-            (
-                Value::Null,
-                command(&visit.query).unwrap_or_else(|_| example()),
-                answer,
-            )
-        }
+        Err(failure) if visit.query.has("principal") => (html::unavailable(&failure), Value::Null),
+        Err(_) => (invitation(), Value::Null),
     };
+    let command = command.map_or(EXAMPLE.to_owned(), |command| command.to_string());
     let body = html! { (question(&visit.query)) (answer) };
     Ok(tabs::page(visit, command, json, body).into())
 }
 
-fn command(query: &Fields) -> Result<Invocation, Failure> {
-    let command = Invocation::new("acl check")
-        .option("principal", entries::principal(query)?)
-        .option("operation", query.required("operation")?);
-    Ok(entries::with_resource(command, query)?.options("host", query.get("host").map(str::trim)))
-}
-
-fn example() -> Invocation {
-    Invocation::new("acl check")
-        .option("principal", "User:alice")
-        .option("operation", "read")
-        .option("topic", "orders")
+fn command(query: &Fields) -> Result<Check, Failure> {
+    let host = |host: &str| argument("--host <ADDRESS>", host.trim(), str::parse);
+    Ok(Check {
+        principal: argument(
+            "--principal <PRINCIPAL>",
+            &entries::principal(query)?,
+            parse_principal,
+        )?,
+        operation: entries::operation(query)?,
+        resources: vec![entries::resource(query)?],
+        host: query.get("host").map(host).transpose()?,
+    })
 }
 
 fn invitation() -> Markup {
@@ -74,19 +62,18 @@ fn question(query: &Fields) -> Markup {
     }
 }
 
-fn verdict(visit: &Visit, json: &Value) -> Markup {
-    let (tone, title) = match json["allowed"] == true {
+fn verdict(visit: &Visit, checked: &Checked) -> Markup {
+    let (tone, title) = match checked.is_allowed {
         true => (Tone::Good, "Allowed"),
         false => (Tone::Bad, "Denied"),
     };
-    let table = |title, noun, key: &str| {
-        let rows = items(&json[key]);
+    let table = |title, noun, rows: &[Entry]| {
         html! { @if !rows.is_empty() { (html::section(title, entries::table(noun, rows).render(visit, html! {}))) } }
     };
     html! {
-        div #verdict { (html::banner(tone, html! { h2 { (title) } p { "Because " (html::value(&json["explanation"])) "." } })) }
-        @if json["reason"] == "no_authorizer" { (entries::no_authorizer()) }
-        (table("Decided by", "entries", "entries"))
-        (table("These entries apply to clients at other addresses", "other entries", "entries_of_other_hosts"))
+        div #verdict { (html::banner(tone, html! { h2 { (title) } p { "Because " (checked.explanation) "." } })) }
+        @if !checked.has_authorizer { (entries::no_authorizer()) }
+        (table("Decided by", "entries", &checked.deciding))
+        (table("These entries apply to clients at other addresses", "other entries", &checked.of_other_hosts))
     }
 }

@@ -1,44 +1,57 @@
 //! Access control entries: their table, and the fields that name a principal, an operation and a resource.
 
-use cli::Invocation;
 use maud::{Markup, html};
-use serde_json::Value;
-use types::{AclOperation, ResourceType};
+use operations::acl::{Entry, Resource, flag_value, parse_operation};
+use types::{AclOperation, CLUSTER_NAME, PermissionType, ResourceType};
 
 use crate::failure::Failure;
-use crate::fields::Fields;
+use crate::fields::{Fields, argument};
 use crate::html::list::List;
 use crate::html::{self, Tone, form};
 
 /// The columns of the rows of `acl list`.
-pub fn table<'a>(noun: &'static str, entries: &'a [Value]) -> List<'a, Value> {
-    let text = |key: &'static str| move |row: &'a Value| html::text(&row[key]);
-    let words = |key: &'static str| move |row: &'a Value| html! { (label(html::text(&row[key]))) };
+pub fn table<'a>(noun: &'static str, entries: &'a [Entry]) -> List<'a, Entry> {
     List::new(noun, entries)
-        .text("Principal", text("principal"), |row| {
-            html::value(&row["principal"])
-        })
-        .word("Permission", text("permission"), |row| {
-            match row["permission"] == "ALLOW" {
+        .text(
+            "Principal",
+            |row| &row.principal,
+            |row| html::name(&row.principal),
+        )
+        .word(
+            "Permission",
+            |row| row.permission,
+            |row| match row.permission == PermissionType::Allow.name() {
                 true => html::badge(Tone::Good, "allow"),
                 false => html::badge(Tone::Bad, "deny"),
-            }
-        })
-        .word("Operation", text("operation"), words("operation"))
-        .word("Type", text("resource_type"), words("resource_type"))
-        .text("Name", text("name"), name)
-        .text("Host", text("host"), |row| match row["host"] == "*" {
-            true => html! { span.muted { "any" } },
-            false => html::value(&row["host"]),
-        })
+            },
+        )
+        .word(
+            "Operation",
+            |row| row.operation,
+            |row| html! { (label(row.operation)) },
+        )
+        .word(
+            "Type",
+            |row| row.resource_type,
+            |row| html! { (label(row.resource_type)) },
+        )
+        .text("Name", |row| &row.name, name)
+        .text(
+            "Host",
+            |row| &row.host,
+            |row| match row.host == "*" {
+                true => html! { span.muted { "any" } },
+                false => html::name(&row.host),
+            },
+        )
 }
 
-fn name(row: &Value) -> Markup {
+fn name(row: &Entry) -> Markup {
     html! {
-        (html::value(&row["name"]))
-        @if row["pattern"] == "PREFIXED" {
+        (html::name(&row.name))
+        @if row.is_prefixed() {
             " " (html::badge(Tone::Plain, "prefix"))
-        } @else if row["name"] == "*" {
+        } @else if row.name == "*" {
             " " (html::badge(Tone::Plain, "all"))
         }
     }
@@ -47,11 +60,6 @@ fn name(row: &Value) -> Markup {
 /// `DESCRIBE_CONFIGS` as `describe configs`.
 pub fn label(name: &str) -> String {
     name.to_ascii_lowercase().replace('_', " ")
-}
-
-/// `DESCRIBE_CONFIGS` as `describe-configs`.
-pub fn flag_value(name: &str) -> String {
-    name.to_ascii_lowercase().replace('_', "-")
 }
 
 pub fn operation_field(chosen: &str, is_offered: fn(AclOperation) -> bool) -> Markup {
@@ -78,18 +86,25 @@ pub fn principal(fields: &Fields) -> Result<String, Failure> {
     })
 }
 
-/// Adds the resource of the fields `type` and `name`.
-pub fn with_resource(command: Invocation, fields: &Fields) -> Result<Invocation, Failure> {
-    let flag = match fields.required("type")? {
-        "cluster" => return Ok(command.flag("cluster")),
-        "topic" => "topic",
-        "group" => "group",
-        "transactional-id" => "transactional-id",
-        "delegation-token" => "delegation-token",
-        "user" => "user-principal",
-        other => return Err(Failure::usage(format!("unknown type of resource \"{other}\""))),
-    };
-    Ok(command.option(flag, fields.required("name")?))
+/// The resource of the fields `type` and `name`.
+pub fn resource(fields: &Fields) -> Result<Resource, Failure> {
+    let word = fields.required("type")?;
+    match ResourceType::VALUES
+        .iter()
+        .find(|of| flag_value(of.name()) == word)
+    {
+        Some(ResourceType::Cluster) => Ok((ResourceType::Cluster, CLUSTER_NAME.to_owned())),
+        Some(of) => Ok((*of, fields.required("name")?.to_owned())),
+        None => Err(Failure::usage(format!("unknown type of resource \"{word}\""))),
+    }
+}
+
+pub fn operation(fields: &Fields) -> Result<AclOperation, Failure> {
+    argument(
+        "--operation <OPERATION>",
+        fields.required("operation")?,
+        parse_operation,
+    )
 }
 
 pub fn no_authorizer() -> Markup {

@@ -1,27 +1,23 @@
 //! Quotas, and the clients that they throttle now.
 
-use cli::Invocation;
-use cli::output::number;
 use client::{Activity, Throttled};
 use futures_util::future::join;
 use maud::{Markup, html};
-use serde_json::Value;
+use operations::number;
+use operations::quota::{self, Entity, IP, PARTS, Quota, parse_quota};
 
 use super::tabs;
 use crate::failure::Failure;
+use crate::fields::parsed;
 use crate::html::form::{self, Action};
 use crate::html::list::List;
-use crate::html::{self, Tone, items};
+use crate::html::{self, Tone};
 use crate::link::Link;
 use crate::reply::Outcome;
 use crate::visit::Visit;
 
-/// The parts of an entity: the label, the flag with a name, and the flag for the default. Fields are named like the flags.
-const PARTS: [(&str, &str, &str); 3] = [
-    ("User", "user", "default-user"),
-    ("Client id", "client-id", "default-client-id"),
-    ("Address", "ip", "default-ip"),
-];
+/// The labels of [`PARTS`]. The fields of a form are named like their flags.
+const LABELS: [&str; 3] = ["User", "Client id", "Address"];
 const QUOTAS: [&str; 5] = [
     "producer_byte_rate",
     "consumer_byte_rate",
@@ -31,16 +27,16 @@ const QUOTAS: [&str; 5] = [
 ];
 
 pub async fn show(visit: &Visit) -> Outcome {
-    let command = Invocation::new("quota list");
+    let command = quota::List::default();
     let (listed, activity) = join(visit.run(&command), visit.cluster.activity()).await;
     let throttled = match activity {
         Ok(activity) => throttled(visit, &activity),
         Err(error) => html! { div #list-clients data-live { (html::unavailable(&error.into())) } },
     };
     let mut page = match listed {
-        Ok(json) => {
-            let body = table(visit, items(&json));
-            tabs::page(visit, command, json, body).actions(dialog(visit))
+        Ok(answer) => {
+            let body = table(visit, &answer.value);
+            tabs::page(visit, command, answer.json, body).actions(dialog(visit))
         }
         Err(failure) => tabs::refused(visit, command, failure)?,
     };
@@ -48,43 +44,35 @@ pub async fn show(visit: &Visit) -> Outcome {
     Ok(page.live().into())
 }
 
-fn table<'a>(visit: &'a Visit, quotas: &'a [Value]) -> Markup {
+fn table<'a>(visit: &'a Visit, quotas: &'a [Quota]) -> Markup {
     let advice = html! {
         p { "A quota limits what a user or an application may use of each broker. A client above it is slowed down, and loses nothing." }
         (html::command_line("ringlog quota set --user alice producer_byte_rate=10MB"))
     };
     let mut list = List::new("quotas", quotas);
-    for (label, part, _) in PARTS {
-        let cell = move |row: &Value| match row["entity"].get(part) {
-            Some(Value::Null) => html::badge(Tone::Plain, "default"),
-            Some(name) if name == "" => html::badge(Tone::Plain, "empty"),
-            Some(name) => html::value(name),
-            None => html::none(),
+    for (label, (part, _)) in LABELS.into_iter().zip(PARTS) {
+        let name = move |row: &'a Quota| row.entity.0.get(part).map(Option::as_deref);
+        let cell = move |row| match name(row) {
+            Some(None) => html::badge(Tone::Plain, "default"),
+            Some(Some("")) => html::badge(Tone::Plain, "empty"),
+            name => html::optional(name.flatten()),
         };
-        list = list.text(label, move |row| html::text(&row["entity"][part]), cell);
+        list = list.text(label, move |row| name(row).flatten().unwrap_or_default(), cell);
     }
-    list.word(
-        "Quota",
-        |row| html::text(&row["quota"]),
-        |row| html::value(&row["quota"]),
-    )
-    .number_as(
-        "Limit",
-        |row| row["value"].as_f64().map(|value| value as u64),
-        limit,
-    )
-    .column("", |row| buttons(visit, row))
-    .render(visit, html::empty("No quotas yet", advice))
+    list.word("Quota", |row| &row.key, |row| html::name(&row.key))
+        .number_as("Limit", |row| Some(row.value as u64), limit)
+        .column("", |row| buttons(visit, row))
+        .render(visit, html::empty("No quotas yet", advice))
 }
 
-fn limit(row: &Value) -> Markup {
-    let value = &row["value"];
-    match (html::text(&row["quota"]), value.as_u64()) {
+fn limit(row: &Quota) -> Markup {
+    let value = quota::number(row.value);
+    match (row.key.as_str(), value.as_u64()) {
         ("producer_byte_rate" | "consumer_byte_rate", Some(bytes)) => html! {
             span title={ (number::grouped(bytes)) " bytes per second" } { (html::bytes_per_second(bytes)) }
         },
-        ("request_percentage", _) => html! { (html::value(value)) " % of a core" },
-        _ => html! { (html::value(value)) "/s" },
+        ("request_percentage", _) => html! { (value) " % of a core" },
+        _ => html! { (value) "/s" },
     }
 }
 
@@ -96,7 +84,7 @@ fn limit_field(value: &str) -> Markup {
 fn dialog(visit: &Visit) -> Markup {
     let fields = html! {
         p.muted { "Name a user, a client id, or both. A default applies to each one without a quota of its own. An address has only connection_creation_rate." }
-        @for (label, part, default) in PARTS {
+        @for (label, (part, default)) in LABELS.into_iter().zip(PARTS) {
             div.pair.level {
                 (form::field(label, form::text(part, "", ""), ""))
                 (form::checkbox(default, false, &format!("Default {}", label.to_ascii_lowercase())))
@@ -110,22 +98,22 @@ fn dialog(visit: &Visit) -> Markup {
         .dialog(visit, "Set a quota", fields)
 }
 
-fn buttons(visit: &Visit, row: &Value) -> Markup {
-    let quota = html::text(&row["quota"]);
+fn buttons(visit: &Visit, row: &Quota) -> Markup {
+    let quota = &row.key;
     let to = |path| {
         let link = Link::to(path).with("quota", quota);
         PARTS
             .into_iter()
-            .fold(link, |link, (_, part, default)| match row["entity"].get(part) {
-                Some(Value::String(name)) => link.with(part, name),
-                Some(_) => link.with(default, 1),
+            .fold(link, |link, (part, default)| match row.entity.0.get(part) {
+                Some(Some(name)) => link.with(part, name),
+                Some(None) => link.with(default, 1),
                 None => link,
             })
     };
     let warning = html! { p { "A less specific quota applies to these clients then, or none." } };
     let remove = Action::new("Remove", to("remove-quota")).destructive();
     html! {
-        (Action::new("Change", to("set-quota")).dialog(visit, &format!("Change {quota}"), limit_field(&row["value"].to_string())))
+        (Action::new("Change", to("set-quota")).dialog(visit, &format!("Change {quota}"), limit_field(&quota::number(row.value).to_string())))
         (remove.dialog(visit, &format!("Remove {quota}?"), warning))
     }
 }
@@ -163,20 +151,29 @@ fn throttled(visit: &Visit, activity: &Activity) -> Markup {
 }
 
 /// A row's button names its entity in the query, where an empty client id is a name. The dialog leaves unused fields empty.
-fn with_entity(command: Invocation, visit: &Visit) -> Result<Invocation, Failure> {
-    let named = PARTS
-        .into_iter()
-        .fold(command.clone(), |command, (_, part, default)| {
-            command
-                .options(part, visit.query.exact(part).or(visit.form.get(part)))
-                .flag_if(visit.query.has(default) || visit.form.has(default), default)
-        });
-    if named == command {
-        return Err(Failure::usage(
-            "name a user, a client id or an address, or choose a default",
-        ));
+fn entity(visit: &Visit) -> Result<Entity, Failure> {
+    let mut entity = Entity::default();
+    for (part, default) in PARTS {
+        let is_default = visit.query.has(default) || visit.form.has(default);
+        match visit.query.exact(part).or(visit.form.get(part)) {
+            None if !is_default => {}
+            Some(_) if is_default => {
+                return Err(Failure::usage(format!(
+                    "the argument '--{part}' cannot be used with '--{default}'"
+                )));
+            }
+            name => drop(entity.0.insert(part.to_owned(), name.map(str::to_owned))),
+        }
     }
-    Ok(named)
+    match entity.0.len() {
+        0 => Err(Failure::usage(
+            "name a user, a client id or an address, or choose a default",
+        )),
+        2.. if entity.0.contains_key(IP) => Err(Failure::usage(
+            "an address cannot be used with a user or a client id",
+        )),
+        _ => Ok(entity),
+    }
 }
 
 pub async fn set(visit: &Visit) -> Outcome {
@@ -186,14 +183,28 @@ pub async fn set(visit: &Visit) -> Outcome {
         &visit.form
     };
     let (quota, value) = (fields.required("quota")?, visit.form.required("value")?.trim());
-    let command = with_entity(Invocation::new("quota set"), visit)?.operand(format!("{quota}={value}"));
-    let json = visit.run(&command).await?;
-    Ok(tabs::done("quotas", format!("Set {quota}."), &command, json))
+    let entity = entity(visit)?;
+    let quotas = vec![parsed(
+        "<QUOTA=VALUE>...",
+        &format!("{quota}={value}"),
+        parse_quota,
+    )?];
+    let command = quota::Set { quotas, entity };
+    tabs::done(
+        "quotas",
+        format!("Set {quota}."),
+        &command,
+        visit.run(&command).await?,
+    )
 }
 
 pub async fn remove(visit: &Visit) -> Outcome {
     let quota = visit.query.required("quota")?;
-    let command = with_entity(Invocation::new("quota remove"), visit)?.operand(quota);
-    let json = visit.run(&command).await?;
-    Ok(tabs::done("quotas", format!("Removed {quota}."), &command, json))
+    let command = quota::Remove {
+        quotas: vec![quota.to_owned()],
+        entity: entity(visit)?,
+    };
+    visit
+        .change(command, Link::to("quotas"), format!("Removed {quota}."))
+        .await
 }

@@ -1,16 +1,18 @@
 //! The parts that all pages of the section share: the tabs, and the notice after a change.
 
-use cli::Invocation;
+use std::fmt::Display;
+
 use maud::Markup;
+use operations::Answer;
 use serde_json::Value;
 
 use crate::failure::Failure;
 use crate::html;
 use crate::link::Link;
-use crate::reply::{Page, Reply};
+use crate::reply::{Outcome, Page, Reply};
 use crate::visit::Visit;
 
-pub fn page(visit: &Visit, command: Invocation, json: Value, body: Markup) -> Page {
+pub fn page(visit: &Visit, command: impl Display, json: Value, body: Markup) -> Page {
     let tabs = [
         ("Users", "access"),
         ("ACLs", "acls"),
@@ -24,16 +26,16 @@ pub fn page(visit: &Visit, command: Invocation, json: Value, body: Markup) -> Pa
 }
 
 /// A page whose command has failed. A browser keeps the tabs, because the user may be allowed to see the others.
-pub fn refused(visit: &Visit, command: Invocation, failure: Failure) -> Result<Page, Failure> {
+pub fn refused(visit: &Visit, command: impl Display, failure: Failure) -> Result<Page, Failure> {
     match visit.wants_json {
         true => Err(failure),
         false => Ok(page(visit, command, Value::Null, html::unavailable(&failure))),
     }
 }
 
-/// Adds the warnings that the command would print.
-pub fn done(path: &'static str, text: String, command: &Invocation, json: Value) -> Reply {
-    let doubts = command.doubts().into_iter();
-    let text = doubts.fold(text, |text, doubt| format!("{text} Warning: {doubt}."));
-    Reply::done(Link::to(path), text, command, json)
+/// The notice after a change, with the warnings that the command would print.
+pub fn done<T>(path: &'static str, text: String, command: impl Display, answer: Answer<T>) -> Outcome {
+    let warnings = answer.warnings.iter();
+    let text = warnings.fold(text, |text, warning| format!("{text} Warning: {warning}."));
+    Ok(Reply::done(Link::to(path), text, command, answer.json))
 }

@@ -5,15 +5,14 @@ use std::collections::VecDeque;
 use std::rc::Rc;
 use std::time::Duration;
 
-use cli::Invocation;
+use operations::reassign::{Proposal, Propose};
 use reactor::Task;
 use serde_json::{Value, json};
 
 use crate::failure::Failure;
-use crate::html::items;
 use crate::visit::Visit;
 
-/// For all users together: a plan with 10,000 moves takes a megabyte. A new plan replaces the oldest.
+/// For all users together: a plan with 10,000 moves takes two megabytes. A new plan replaces the oldest.
 const PLANS_MAX: usize = 16;
 const LIFETIME: Duration = Duration::from_secs(30 * 60);
 /// A large plan keeps a core busy for seconds, and the broker needs its cores. Further users are asked to try again.
@@ -28,8 +27,7 @@ pub struct Plan {
     pub id: u64,
     /// Only this user finds the plan: others may not be allowed to see its topics.
     user: Option<String>,
-    /// As text, which takes a tenth of the memory of a `Value`.
-    json: String,
+    pub proposal: Proposal,
     expiry: Task<()>,
 }
 
@@ -43,20 +41,20 @@ impl Drop for Planner {
 }
 
 impl Plan {
-    pub async fn make(visit: &Visit, command: &Invocation) -> Result<Rc<Plan>, Failure> {
+    pub async fn make(visit: &Visit, command: Propose) -> Result<Rc<Plan>, Failure> {
         if PLANNERS.get() >= PLANNERS_MAX {
             return Err(Failure::busy(
                 "other plans are being made: try again in a few seconds",
             ));
         }
         PLANNERS.set(PLANNERS.get() + 1);
-        let (planner, asking, command) = (Planner, visit.clone(), command.clone());
+        let (planner, asking) = (Planner, visit.clone());
         // The planner's thread does not stop when the browser leaves. This task counts it until it ends.
         let planned = reactor::spawn(async move {
             let _planner = planner;
             asking.run(&command).await
         });
-        let json = planned.await?.to_string();
+        let proposal = planned.await?.value;
         let id = reactor::random_u64();
         let expiry = reactor::spawn(async move {
             reactor::sleep(LIFETIME).await;
@@ -66,7 +64,7 @@ impl Plan {
         let plan = Rc::new(Plan {
             id,
             user,
-            json,
+            proposal,
             expiry,
         });
         PLANS.with_borrow_mut(|plans| {
@@ -90,17 +88,11 @@ impl Plan {
         })
     }
 
-    /// The output of `ringlog reassign --json`.
-    pub fn json(&self) -> Value {
-        serde_json::from_str(&self.json).unwrap_or_default()
-    }
-
     /// The file for `--from`. With `from`, the command refuses it if a partition has moved since.
     pub fn file(&self) -> String {
-        let plan = self.json();
-        let partitions = items(&plan["moves"]).iter().map(|row| {
-            json!({"topic": row["topic"], "partition": row["partition"], "replicas": row["to"], "from": row["from"]})
-        });
+        let partitions = self.proposal.plan.moves.iter().map(
+            |row| json!({"topic": row.topic, "partition": row.index, "replicas": row.to, "from": row.from}),
+        );
         format!(
             "{}\n",
             json!({"version": 1, "partitions": partitions.collect::<Value>()})

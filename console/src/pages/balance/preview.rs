@@ -1,18 +1,19 @@
 //! The preview of a plan: its moves, and the load of each broker before and after them.
 
+use balancer::{Load, Move};
 use bytes::Bytes;
-use cli::Invocation;
-use cli::output::number;
 use futures_util::stream::{self, StreamExt};
 use maud::{Markup, html};
-use serde_json::Value;
+use operations::number;
+use operations::reassign::{Broker, Proposal, Propose};
 
 use super::plans::Plan;
 use super::spread::Spread;
-use crate::fields::Fields;
+use crate::failure::Failure;
+use crate::fields::{Fields, argument};
 use crate::html::form::{self, Action};
 use crate::html::list::List;
-use crate::html::{self, Tone, items};
+use crate::html::{self, Tone};
 use crate::link::Link;
 use crate::reply::{Outcome, Page, Reply};
 use crate::visit::Visit;
@@ -21,14 +22,14 @@ use crate::visit::Visit;
 const SAMPLE_SECONDS: u64 = 5;
 
 /// The two ways to a plan.
-pub fn dialogs(visit: &Visit, brokers: &[Value]) -> Markup {
+pub fn dialogs(visit: &Visit, brokers: &[Broker]) -> Markup {
     let common = html! {
         (form::field("Only these topics", form::text("topics", "", "all topics"), "Separated by commas or blanks."))
         (form::checkbox("traffic", false, &format!("Also weigh traffic (measures for {SAMPLE_SECONDS} seconds)")))
     };
-    let ids = brokers.iter().map(|broker| &broker["broker"]);
-    let down = brokers.iter().find(|broker| broker["up"] == false);
-    let chosen = down.or(brokers.last()).map(|broker| broker["broker"].to_string());
+    let ids = brokers.iter().map(|broker| broker.id);
+    let down = brokers.iter().find(|broker| !broker.is_up);
+    let chosen = down.or(brokers.last()).map(|broker| broker.id.to_string());
     let choice = form::select("drain", &chosen.unwrap_or_default(), ids.map(|id| (id, id)));
     let drain = html! {
         (form::field("Broker", choice, "All its replicas move to the other brokers, and nothing else moves."))
@@ -45,27 +46,35 @@ pub fn dialogs(visit: &Visit, brokers: &[Value]) -> Markup {
     }
 }
 
-fn command(query: &Fields) -> Invocation {
+fn command(query: &Fields) -> Result<Propose, Failure> {
     let topics = query.get("topics").unwrap_or_default().split([',', ' ']);
-    Invocation::new("reassign")
-        .options("drain", query.all("drain"))
-        .options("topic", topics.filter(|topic| !topic.is_empty()))
-        .option("sample", if query.has("traffic") { SAMPLE_SECONDS } else { 0 })
+    let drained = query.all("drain").into_iter();
+    Ok(Propose {
+        drain: drained
+            .map(|id| argument("--drain <BROKER>", id, str::parse))
+            .collect::<Result<_, _>>()?,
+        topic: topics
+            .filter(|topic| !topic.is_empty())
+            .map(str::to_owned)
+            .collect(),
+        sample: if query.has("traffic") { SAMPLE_SECONDS } else { 0 },
+        ..Propose::default()
+    })
 }
 
 pub async fn show(visit: &Visit) -> Outcome {
-    let command = command(&visit.query);
+    let command = command(&visit.query)?;
+    let line = command.to_string();
     let plan = match visit.query.has("plan") {
         true => Plan::find(visit)?,
-        false => Plan::make(visit, &command).await?,
+        false => Plan::make(visit, command).await?,
     };
     // Searching, sorting and paging must show this plan, and not make another one.
     let visit = &Visit {
         query: visit.query.with("plan", &plan.id.to_string()),
         ..visit.clone()
     };
-    let json = plan.json();
-    let moves = items(&json["moves"]);
+    let moves = &plan.proposal.plan.moves;
     let title = match visit.query.all("drain").as_slice() {
         [] => "Rebalance".to_owned(),
         drained => format!("Drain broker {}", drained.join(", ")),
@@ -77,19 +86,19 @@ pub async fn show(visit: &Visit) -> Outcome {
         }
     };
     let body = html! {
-        @if let Some(warning) = json["warning"].as_str() { (html::banner(Tone::Warn, html! { "Warning: " (warning) "." })) }
+        @if let Some(warning) = plan.proposal.warning { (html::banner(Tone::Warn, html! { "Warning: " (warning) "." })) }
         @if moves.is_empty() {
             (html::empty("Nothing to move", html! { p { (reason) } }))
         } @else {
             (totals(moves))
             (start(visit, &plan))
         }
-        (html::section("Brokers, before and after", brokers(visit, items(&json["brokers"]))))
+        (html::section("Brokers, before and after", brokers(visit, &plan.proposal)))
         @if !moves.is_empty() { (html::section("Moves", moves_table(visit, moves))) }
     };
     let file = Link::to("plan-file").with("plan", plan.id);
     let actions = html! { @if !moves.is_empty() { a.button href=(file) { "Download plan.json" } } };
-    let page = Page::new(title, command, json, body).actions(actions);
+    let page = Page::new(title, line, plan.proposal.json(), body).actions(actions);
     Ok(page.summary(html! { "Preview: nothing has moved yet" }).into())
 }
 
@@ -101,19 +110,14 @@ pub async fn download(visit: &Visit) -> Outcome {
     })
 }
 
-fn added(row: &Value) -> impl Iterator<Item = &Value> {
-    let to = items(&row["to"]).iter();
-    to.filter(|id| !items(&row["from"]).contains(id))
-}
-
-fn totals(moves: &[Value]) -> Markup {
+fn totals(moves: &[Move]) -> Markup {
     let count = |count: usize| html! { (number::grouped(count as u64)) };
-    let bytes = moves.iter().filter_map(|row| row["copy"].as_u64()).sum();
-    let leaders = moves.iter().filter(|row| row["from"][0] != row["to"][0]);
+    let bytes = moves.iter().map(|row| row.bytes).sum();
+    let leaders = moves.iter().filter(|row| row.from.first() != row.to.first());
     html::figures(&[
         ("Partitions", count(moves.len())),
         ("To copy", html! { (number::bytes(bytes)) }),
-        ("New replicas", count(moves.iter().flat_map(added).count())),
+        ("New replicas", count(moves.iter().flat_map(Move::added).count())),
         ("New preferred leaders", count(leaders.count())),
     ])
 }
@@ -129,48 +133,50 @@ fn start(visit: &Visit, plan: &Plan) -> Markup {
     html! { @if visit.rights.may_change { div.card.offer { (start.inline(visit, throttle)) } } }
 }
 
-fn brokers(visit: &Visit, brokers: &[Value]) -> Markup {
-    let load = |row: &Value, when: &str, key: &str| row[when][key].as_u64().unwrap_or(0);
-    let mut list = List::new("brokers", brokers).column("Broker", |row| {
+fn brokers(visit: &Visit, proposal: &Proposal) -> Markup {
+    let (plan, ids) = (&proposal.plan, || proposal.plan.after.keys());
+    let mut list = List::new("brokers", ids()).column("Broker", |id| {
         html! {
-            b { (html::value(&row["broker"])) }
-            @if let Some(rack) = row["rack"].as_str() { " " span.muted { (html::name(rack)) } }
+            b { (id) }
+            @if let Some(rack) = proposal.rack(*id) { " " span.muted { (html::name(rack)) } }
         }
     });
-    for (label, key, unit) in [
-        ("Bytes", "bytes", number::bytes as fn(u64) -> String),
-        ("Replicas", "replicas", number::grouped),
-        ("Leaders", "leaders", number::grouped),
-        ("Traffic", "bytes_per_second", html::bytes_per_second),
+    for (label, part, unit) in [
+        (
+            "Bytes",
+            (|load| load.bytes) as fn(&Load) -> f64,
+            number::bytes as fn(u64) -> String,
+        ),
+        ("Replicas", |load| load.replicas, number::grouped),
+        ("Leaders", |load| load.leaders, number::grouped),
+        ("Traffic", |load| load.bytes_per_second, html::bytes_per_second),
     ] {
-        if key == "bytes_per_second" && !visit.query.has("traffic") {
+        if label == "Traffic" && !visit.query.has("traffic") {
             continue;
         }
-        let both = move |row: &Value| [load(row, "before", key), load(row, "after", key)];
-        let spread = Spread::of(brokers.iter().flat_map(both), 0, unit);
-        let cell = move |row: &Value| spread.change(both(row)[0], both(row)[1]);
-        list = list.number_as(label, move |row| Some(both(row)[1]), cell);
+        let both = move |id: &i32| {
+            [&plan.before, &plan.after].map(|loads| loads.get(id).map_or(0.0, part).round() as u64)
+        };
+        let spread = Spread::of(ids().flat_map(both), 0, unit);
+        let cell = move |id: &i32| spread.change(both(id)[0], both(id)[1]);
+        list = list.number_as(label, move |id| Some(both(id)[1]), cell);
     }
     list.render(visit, html! {})
 }
 
-fn moves_table(visit: &Visit, moves: &[Value]) -> Markup {
+fn moves_table(visit: &Visit, moves: &[Move]) -> Markup {
     List::new("moves", moves)
-        .partition(|row| html::text(&row["topic"]), |row| row["partition"].as_u64())
-        .column("From", |row| replicas(&row["from"], &row["to"], Tone::Bad))
-        .column("To", |row| replicas(&row["to"], &row["from"], Tone::Good))
-        .number("To copy", |row| row["copy"].as_u64(), number::bytes)
+        .partition(|row| &row.topic, |row| row.index.try_into().ok())
+        .column("From", |row| replicas(&row.from, &row.to, Tone::Bad))
+        .column("To", |row| replicas(&row.to, &row.from, Tone::Good))
+        .number("To copy", |row| Some(row.bytes), number::bytes)
         .render(visit, html! {})
 }
 
 /// The brokers that `others` lacks get the tone.
-fn replicas(ids: &Value, others: &Value, tone: Tone) -> Markup {
+fn replicas(ids: &[i32], others: &[i32], tone: Tone) -> Markup {
     let tone = |id| {
-        if items(others).contains(id) {
-            Tone::Plain
-        } else {
-            tone
-        }
+        if others.contains(id) { Tone::Plain } else { tone }
     };
-    html! { span.replicas { @for id in items(ids) { (html::badge(tone(id), &id.to_string())) } } }
+    html! { span.replicas { @for id in ids { (html::badge(tone(id), &id.to_string())) } } }
 }

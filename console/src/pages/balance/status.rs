@@ -2,19 +2,18 @@
 
 use std::rc::Rc;
 
-use cli::Invocation;
-use cli::output::number;
 use client::{Activity, Flow};
 use futures_util::future::join;
 use maud::{Markup, html};
-use serde_json::Value;
+use operations::reassign::{Broker, Overview, Progress, Status};
+use operations::{Answer, number};
 
 use super::preview;
 use super::spread::Spread;
 use crate::failure::Failure;
 use crate::html::form::Action;
 use crate::html::list::List;
-use crate::html::{self, Tone, items};
+use crate::html::{self, Tone};
 use crate::link::Link;
 use crate::recent::{self, Question};
 use crate::reply::{Outcome, Page};
@@ -24,15 +23,16 @@ use crate::visit::Visit;
 const BYTES_GRAIN: u64 = 1_000_000;
 const TRAFFIC_GRAIN: u64 = 10_000;
 
+type Measure = fn(&Broker) -> Option<u64>;
+
 struct Load {
-    /// The JSON of the page's command.
-    status: Value,
+    status: Answer<Overview>,
     activity: Activity,
 }
 
 impl Question for Load {
     async fn ask(visit: &Visit, _: Option<Rc<Load>>) -> Result<Load, Failure> {
-        let (status, activity) = join(visit.run(&command()), visit.cluster.activity()).await;
+        let (status, activity) = join(visit.run(&Status {}), visit.cluster.activity()).await;
         Ok(Load {
             status: status?,
             activity: activity.unwrap_or_default(),
@@ -40,19 +40,15 @@ impl Question for Load {
     }
 }
 
-fn command() -> Invocation {
-    Invocation::new("reassign").flag("status")
-}
-
 pub async fn show(visit: &Visit) -> Outcome {
     let load = recent::current::<Load>(visit).await?;
-    let Load { status, activity } = &*load;
-    let (brokers, moves) = (items(&status["brokers"]), items(&status["moves"]));
+    let (status, activity) = (&load.status.value, &load.activity);
+    let (brokers, moves) = (&status.brokers, &status.moves);
     let (table, uneven) = brokers_table(visit, brokers, activity);
     let is_alone = brokers.len() < 2;
     let summary = match (moves.len(), uneven.as_slice()) {
         _ if is_alone => html! {},
-        (0, _) if brokers.iter().any(|row| row["bytes"].is_null()) => {
+        (0, _) if brokers.iter().any(|row| row.bytes().is_none()) => {
             html::badge(Tone::Warn, "a broker is missing")
         }
         (0, []) => html::badge(Tone::Good, "even"),
@@ -71,72 +67,70 @@ pub async fn show(visit: &Visit) -> Outcome {
         @if is_alone { (alone()) } @else { (running(visit, status)) }
     };
     let actions = html! { @if !is_alone { (preview::dialogs(visit, brokers)) } };
-    let page = Page::new("Balance", command(), status.clone(), body);
+    let page = Page::new("Balance", Status {}, load.status.json.clone(), body);
     Ok(page.summary(summary).actions(actions).live().into())
 }
 
 /// Also returns the measures that are uneven.
-fn brokers_table(visit: &Visit, brokers: &[Value], activity: &Activity) -> (Markup, Vec<&'static str>) {
-    let flow = |broker: &Value| {
+fn brokers_table(visit: &Visit, brokers: &[Broker], activity: &Activity) -> (Markup, Vec<&'static str>) {
+    let flow = |broker: &Broker| {
         let mut reports = activity.brokers.iter();
-        Some(reports.find(|report| broker["broker"] == report.id)?.recent())
+        Some(reports.find(|report| broker.id == report.id)?.recent())
     };
-    let spread =
-        |key: &str, grain, unit| Spread::of(brokers.iter().filter_map(|row| row[key].as_u64()), grain, unit);
+    let spread = |measure: Measure, grain, unit| {
+        (
+            measure,
+            Spread::of(brokers.iter().filter_map(measure), grain, unit),
+        )
+    };
     let traffic = |part: fn(Flow) -> u64| {
         let rates = brokers.iter().filter_map(flow).map(part);
         Spread::of(rates, TRAFFIC_GRAIN, html::bytes_per_second)
     };
-    let bytes = spread("bytes", BYTES_GRAIN, number::bytes);
-    let replicas = spread("replicas", 1, number::grouped);
-    let leaders = spread("leaders", 1, number::grouped);
+    let bytes = spread(Broker::bytes, BYTES_GRAIN, number::bytes);
+    let replicas = spread(|row| Some(row.replica_count as u64), 1, number::grouped);
+    let leaders = spread(|row| Some(row.leader_count as u64), 1, number::grouped);
     let (incoming, outgoing) = (traffic(|flow| flow.bytes_in), traffic(|flow| flow.bytes_out));
     let mut list = List::new("brokers", brokers).column("Broker", broker);
-    for (label, key, spread) in [
-        ("Bytes", "bytes", &bytes),
-        ("Replicas", "replicas", &replicas),
-        ("Leaders", "leaders", &leaders),
-    ] {
-        let value = move |row: &Value| row[key].as_u64();
+    for (label, (value, spread)) in [("Bytes", &bytes), ("Replicas", &replicas), ("Leaders", &leaders)] {
         list = list.number_as(label, value, move |row| spread.cell(value(row)));
     }
-    let bytes_in = |row: &Value| flow(row).map(|flow| flow.bytes_in);
-    let bytes_out = |row: &Value| flow(row).map(|flow| flow.bytes_out);
+    let bytes_in = |row: &Broker| flow(row).map(|flow| flow.bytes_in);
+    let bytes_out = |row: &Broker| flow(row).map(|flow| flow.bytes_out);
     let table = list
         .number_as("Produced", bytes_in, |row| incoming.cell(bytes_in(row)))
         .number_as("Consumed", bytes_out, |row| outgoing.cell(bytes_out(row)))
         .render(visit, html! {});
     let measures = [
-        ("bytes", &bytes),
-        ("replicas", &replicas),
-        ("leaders", &leaders),
+        ("bytes", &bytes.1),
+        ("replicas", &replicas.1),
+        ("leaders", &leaders.1),
         ("traffic", &incoming),
     ];
     let uneven = measures.into_iter().filter(|(_, spread)| !spread.is_even());
     (table, uneven.map(|(name, _)| name).collect())
 }
 
-fn broker(row: &Value) -> Markup {
+fn broker(row: &Broker) -> Markup {
     html! {
-        b { (html::value(&row["broker"])) }
-        @if let Some(rack) = row["rack"].as_str() { " " span.muted { (html::name(rack)) } }
-        @if row["up"] == false {
+        b { (row.id) }
+        @if let Some(rack) = &row.rack { " " span.muted { (html::name(rack)) } }
+        @if !row.is_up {
             " " (html::badge(Tone::Bad, "down"))
-        } @else if row["bytes"].is_null() {
+        } @else if row.bytes().is_none() {
             " " (html::badge(Tone::Warn, "does not answer"))
         }
     }
 }
 
 /// The lowest limit of any broker.
-fn throttle(status: &Value) -> Option<u64> {
-    let brokers = items(&status["brokers"]).iter();
-    brokers.filter_map(|broker| broker["throttle"].as_u64()).min()
+fn throttle(status: &Overview) -> Option<u64> {
+    status.brokers.iter().filter_map(|broker| broker.throttle).min()
 }
 
 /// The brokers finish the moves by themselves, but only a client can remove their throttles.
-fn left_throttles(visit: &Visit, status: &Value) -> Markup {
-    let (rate, topic_count) = (throttle(status), items(&status["throttled_topics"]).len());
+fn left_throttles(visit: &Visit, status: &Overview) -> Markup {
+    let (rate, topic_count) = (throttle(status), status.throttled_topics.len());
     if rate.is_none() && topic_count == 0 {
         return html! {};
     }
@@ -159,8 +153,8 @@ fn left_throttles(visit: &Visit, status: &Value) -> Markup {
     }
 }
 
-fn electable(visit: &Visit, status: &Value) -> Markup {
-    let count = status["electable_partitions"].as_u64().unwrap_or(0) as usize;
+fn electable(visit: &Visit, status: &Overview) -> Markup {
+    let count = status.electable_count;
     let elect = Action::new("Elect preferred leaders", Link::to("elect-leaders"));
     html! {
         @if count > 0 {
@@ -172,9 +166,9 @@ fn electable(visit: &Visit, status: &Value) -> Markup {
     }
 }
 
-fn running(visit: &Visit, status: &Value) -> Markup {
-    let moves = items(&status["moves"]);
-    let left = |row: &Value| Some(row["copy"].as_u64()?.saturating_sub(row["copied"].as_u64()?));
+fn running(visit: &Visit, status: &Overview) -> Markup {
+    let moves = &status.moves;
+    let left = |row: &Progress| Some(row.copy?.saturating_sub(row.copied?));
     let cancel = Action::new("Stop moves", Link::to("cancel-moves")).destructive();
     let warning = html! { p { "Partitions that still move return to their old replicas, and the throttles are removed. Finished moves stay." } };
     let facts = [
@@ -193,10 +187,10 @@ fn running(visit: &Visit, status: &Value) -> Markup {
         (html::command_line("ringlog reassign"))
     };
     let list = List::new("moves", moves)
-        .partition(|row| html::text(&row["topic"]), |row| row["partition"].as_u64())
-        .column("Adding", |row| html::value(&row["adding"]))
-        .column("Removing", |row| html::value(&row["removing"]))
-        .number_as("Copied", |row| row["copied"].as_u64(), progress)
+        .partition(|row| &row.topic, |row| row.partition.try_into().ok())
+        .column("Adding", |row| html::listed(&row.ongoing.adding))
+        .column("Removing", |row| html::listed(&row.ongoing.removing))
+        .number_as("Copied", |row| row.copied, progress)
         .number("Left", left, number::bytes);
     html! {
         div #running data-live {
@@ -209,8 +203,8 @@ fn running(visit: &Visit, status: &Value) -> Markup {
     }
 }
 
-fn progress(row: &Value) -> Markup {
-    let (Some(copied), Some(copy)) = (row["copied"].as_u64(), row["copy"].as_u64()) else {
+fn progress(row: &Progress) -> Markup {
+    let (Some(copied), Some(copy)) = (row.copied, row.copy) else {
         return html::none();
     };
     html! {

@@ -1,8 +1,8 @@
 //! Deletes a group, and removes its members.
 
-use cli::Invocation;
 use client::Member;
 use maud::{Markup, html};
+use operations::group::{self, Members, Selection};
 
 use super::{cells, id_of, members};
 use crate::failure::Failure;
@@ -23,14 +23,15 @@ pub fn deletion(visit: &Visit, group: &str) -> Markup {
 
 pub async fn delete(visit: &Visit) -> Outcome {
     let group = id_of(visit)?;
-    let command = Invocation::new("group delete").operand(group);
-    let json = visit.run(&command).await.map_err(advised)?;
-    Ok(Reply::done(
-        Link::to("groups"),
-        format!("Deleted the group {}.", cells::title(group)),
-        &command,
-        json,
-    ))
+    let command = group::Delete {
+        selection: Selection::one(group),
+        ..Default::default()
+    };
+    let notice = format!("Deleted the group {}.", cells::title(group));
+    visit
+        .change(command, Link::to("groups"), notice)
+        .await
+        .map_err(advised)
 }
 
 /// Adds what to do about a group that has members.
@@ -58,15 +59,26 @@ pub fn removal(visit: &Visit, group: &str, member: &Member) -> Markup {
 
 pub async fn remove_member(visit: &Visit) -> Outcome {
     let group = id_of(visit)?;
-    let command = Invocation::new("group remove-members")
-        .operand(group)
-        .options("member", visit.query.exact("member"))
-        .options("instance", visit.query.exact("instance"));
-    let json = visit.run(&command).await?;
+    let named = |field| Vec::from_iter(visit.query.exact(field).map(str::to_owned));
+    let members = Members {
+        ids: named("member"),
+        instances: named("instance"),
+        all: false,
+    };
+    if members.ids.is_empty() && members.instances.is_empty() {
+        return Err(Failure::usage("the field \"member\" is missing"));
+    }
+    let command = group::RemoveMembers {
+        group: group.to_owned(),
+        members,
+        reason: None,
+    };
+    let answer = visit.run(&command).await?;
+    answer.value.into_iter().try_for_each(|(_, removal)| removal)?;
     Ok(Reply::done(
         Link::group(group),
         "Removed the member.",
-        &command,
-        json,
+        command,
+        answer.json,
     ))
 }

@@ -3,11 +3,11 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use cli::Invocation;
-use cli::output::number;
 use client::{Explanation, Group, Member, PartitionLag};
 use futures_util::future::join;
 use maud::{Markup, html};
+use operations::group::{Describe, Selection};
+use operations::number;
 use serde_json::Value;
 
 use super::history::History;
@@ -26,7 +26,10 @@ const TIMEOUT: Duration = Duration::from_secs(2);
 
 pub async fn show(visit: &Visit) -> Outcome {
     let id = id_of(visit)?;
-    let command = Invocation::new("group describe").operand(id);
+    let command = Describe {
+        selection: Selection::one(id),
+        ..Describe::default()
+    };
     if visit.wants_json {
         return visit.json_of(command).await;
     }

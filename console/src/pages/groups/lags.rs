@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 use std::iter::Sum;
 use std::rc::Rc;
 
-use cli::output::number;
 use client::PartitionLag;
 use maud::{Markup, Render, html};
+use operations::number;
 
 use super::history::History;
 use crate::failure::Failure;

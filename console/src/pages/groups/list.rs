@@ -2,11 +2,10 @@
 
 use std::rc::Rc;
 
-use cli::Invocation;
-use cli::output::number;
 use client::{ListedGroup, Survey};
 use futures_util::future::join;
 use maud::{Markup, html};
+use operations::{group, number};
 use serde_json::Value;
 
 use super::cells;
@@ -32,7 +31,7 @@ struct Row<'a> {
 }
 
 pub async fn show(visit: &Visit) -> Outcome {
-    let command = Invocation::new("group list");
+    let command = group::List::default();
     if visit.wants_json {
         return visit.json_of(command).await;
     }

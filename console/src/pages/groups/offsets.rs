@@ -5,15 +5,17 @@
 
 use std::hash::{DefaultHasher, Hash, Hasher};
 
-use cli::Invocation;
-use cli::output::number;
 use client::Offsets;
 use http::StatusCode;
 use maud::{Markup, html};
+use operations::arguments::{parse_offset, parse_time, parse_topic_partitions};
+use operations::group::{Destination, Plan, ResetOffsets, Selection, parse_offsets};
+use operations::number;
 use serde_json::Value;
 
 use super::{cells, changes, id_of};
 use crate::failure::Failure;
+use crate::fields::{argument, parsed};
 use crate::html::form::{self, Action};
 use crate::html::list::List;
 use crate::html::{self, Tone};
@@ -61,21 +63,21 @@ fn fields(visit: &Visit) -> Markup {
     }
 }
 
-fn dry_run(visit: &Visit, group: &str) -> Result<Invocation, Failure> {
-    let topics = visit.query.get("topics").unwrap_or_default().split_whitespace();
-    let topics = topics.map(|topic| topic.trim_end_matches(','));
-    let command = Invocation::new("group reset-offsets")
-        .operand(group)
-        .options("topic", topics);
-    let command = match (
+fn dry_run(visit: &Visit, group: &str) -> Result<ResetOffsets, Failure> {
+    let mut to = Destination::default();
+    match (
         visit.query.required("to")?,
         visit.query.get("value").map(str::trim),
     ) {
-        ("earliest", None) => command.flag("to-earliest"),
-        ("latest", None) => command.flag("to-latest"),
-        ("time", Some(time)) => command.option("to-datetime", time),
-        ("offset", Some(offset)) => command.option("to-offset", offset),
-        ("shift", Some(records)) => command.option("shift-by", records),
+        ("earliest", None) => to.to_earliest = true,
+        ("latest", None) => to.to_latest = true,
+        ("time", Some(time)) => to.to_datetime = Some(parsed("--to-datetime <TIME>", time, parse_time)?),
+        ("offset", Some(offset)) => {
+            to.to_offset = Some(argument("--to-offset <OFFSET>", offset, parse_offset)?)
+        }
+        ("shift", Some(records)) => {
+            to.shift_by = Some(argument("--shift-by <RECORDS>", records, str::parse)?)
+        }
         (_, Some(value)) => {
             return Err(Failure::usage(format!(
                 "choose whether {value} is a time, an offset or a shift"
@@ -86,16 +88,37 @@ fn dry_run(visit: &Visit, group: &str) -> Result<Invocation, Failure> {
                 "give the time, the offset or the number of records",
             ));
         }
+    }
+    let topic = |topic: &str| {
+        parsed(
+            "--topic <TOPIC[:PARTITION,..]>",
+            topic.trim_end_matches(','),
+            parse_topic_partitions,
+        )
     };
-    Ok(command.flag("dry-run"))
+    let topics = visit.query.get("topics").unwrap_or_default().split_whitespace();
+    Ok(ResetOffsets {
+        topics: topics.map(topic).collect::<Result<_, _>>()?,
+        ..request(group, to)
+    })
+}
+
+/// A dry run for all topics of the group.
+fn request(group: &str, to: Destination) -> ResetOffsets {
+    ResetOffsets {
+        selection: Selection::one(group),
+        to,
+        dry_run: true,
+        ..ResetOffsets::default()
+    }
 }
 
 pub async fn preview(visit: &Visit) -> Outcome {
     let group = id_of(visit)?;
     let command = dry_run(visit, group);
-    let planned = async { visit.run(&command.clone()?).await }.await;
+    let planned = async { visit.run(command.as_ref().map_err(Failure::clone)?).await }.await;
     let (result, json) = match planned {
-        Ok(json) => (result(visit, group, &moves(&json)).await?, json),
+        Ok(answer) => (result(visit, group, &moves(&answer.value)).await?, answer.json),
         Err(failure) if visit.wants_json => return Err(failure),
         // The form stays, so that the user can correct it.
         Err(failure) => (html::banner(Tone::Bad, html::name(&failure.message)), Value::Null),
@@ -106,19 +129,25 @@ pub async fn preview(visit: &Visit) -> Outcome {
         }
         (result)
     };
-    let command = command.unwrap_or_else(|_| Invocation::new("group reset-offsets").flag("help"));
+    let command = command.map_or("ringlog group reset-offsets --help".to_owned(), |command| {
+        command.to_string()
+    });
     let page = Page::new("Move offsets", command, json, body);
     Ok(page.summary(html! { "of " (cells::group(group)) }).into())
 }
 
-fn moves(json: &Value) -> Vec<Move<'_>> {
-    let rows = json.as_array().into_iter().flatten();
-    let moves = rows.filter_map(|row| {
-        Some(Move {
-            topic: row["topic"].as_str()?,
-            partition: row["partition"].as_i64()?.try_into().ok()?,
-            before: row["before"].as_u64(),
-            after: row["after"].as_u64()?,
+fn moves(plans: &[Plan]) -> Vec<Move<'_>> {
+    let moves = plans.iter().flat_map(|plan| {
+        plan.after.iter().filter_map(|(key, after)| {
+            Some(Move {
+                topic: &key.0,
+                partition: key.1,
+                before: plan
+                    .before
+                    .get(key)
+                    .and_then(|before| u64::try_from(*before).ok()),
+                after: u64::try_from(*after).ok()?,
+            })
         })
     });
     moves.collect()
@@ -201,15 +230,25 @@ fn table(visit: &Visit, moves: &[Move<'_>], ends: &Offsets) -> Markup {
 
 pub async fn apply(visit: &Visit) -> Outcome {
     let (group, shown) = (id_of(visit)?, visit.form.required("shown")?);
-    let command = Invocation::new("group reset-offsets")
-        .operand(group)
-        .options("to-offsets", visit.form.all("offsets"));
-    if digest(&moves(&visit.run(&command.clone().flag("dry-run")).await?)) != shown {
+    let mut to = Destination::default();
+    for offsets in visit.form.all("offsets") {
+        to.to_offsets.push(parsed(
+            "--to-offsets <TOPIC:PARTITION=OFFSET,..>",
+            offsets,
+            parse_offsets,
+        )?);
+    }
+    if to.to_offsets.is_empty() {
+        return Err(Failure::usage("the field \"offsets\" is missing"));
+    }
+    let mut command = request(group, to);
+    if digest(&moves(&visit.run(&command).await?.value)) != shown {
         let text = "nothing was moved: the group's offsets or its partitions have changed since this preview. Preview again.";
         return Err(Failure::new(StatusCode::CONFLICT, "OUTDATED", text));
     }
-    let json = visit.run(&command).await.map_err(changes::advised)?;
-    let moved = moves(&json);
+    command.dry_run = false;
+    let answer = visit.run(&command).await.map_err(changes::advised)?;
+    let moved = moves(&answer.value);
     let mut text = format!(
         "Moved the offsets of {}.",
         html::counted(moved.len(), "partition")
@@ -217,5 +256,5 @@ pub async fn apply(visit: &Visit) -> Outcome {
     if digest(&moved) != shown {
         text.push_str(" The group or its partitions changed at the last moment, so the result may differ from the preview.");
     }
-    Ok(Reply::done(Link::group(group), text, &command, json))
+    Ok(Reply::done(Link::group(group), text, command, answer.json))
 }

@@ -2,10 +2,10 @@
 
 use std::fmt::Display;
 
-use cli::Invocation;
-use cli::output::number;
 use client::Directory;
 use maud::{Markup, html};
+use operations::cluster::Activity;
+use operations::number;
 
 use super::survey::{Survey, Surveyed};
 use super::{brokers, traffic};
@@ -34,13 +34,13 @@ pub fn tabs(id: i32) -> Vec<(&'static str, Link)> {
 
 pub async fn show(visit: &Visit) -> Outcome {
     let id = id(visit)?;
-    let command = Invocation::new("cluster activity")
-        .option("broker", id)
-        .flag("history");
+    let command = Activity {
+        broker: Some(id),
+        history: true,
+    };
     let title = format!("Broker {id}");
     if visit.wants_json {
-        let json = visit.run(&command).await?;
-        return Ok(Page::new(title, command, json, html! {}).into());
+        return visit.json_of(command).await;
     }
     let survey = Survey::take(&visit.cluster, visit.cluster.broker_activity(id)).await?;
     let one = survey.brokers().into_iter().find(|one| one.broker.id == id);

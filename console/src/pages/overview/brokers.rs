@@ -1,8 +1,8 @@
 //! The table of brokers, with their disks and cores.
 
-use cli::output::number;
 use client::Directory;
 use maud::{Markup, html};
+use operations::number;
 
 use super::broker;
 use super::survey::Surveyed;

@@ -1,9 +1,9 @@
 //! The configs of one broker, and where their values come from.
 
-use cli::Invocation;
+use client::{ConfigSource, Resource};
 use http::StatusCode;
 use maud::html;
-use serde_json::Value;
+use operations::configs::Describe;
 
 use super::broker;
 use crate::failure::Failure;
@@ -14,35 +14,36 @@ use crate::visit::Visit;
 
 pub async fn show(visit: &Visit) -> Outcome {
     let (id, with_defaults) = (broker::id(visit)?, visit.query.has("all"));
-    let command = Invocation::new("config describe")
-        .option("broker", id)
-        .flag_if(with_defaults, "all");
+    let command = Describe {
+        resource: Resource::Broker(Some(id)),
+        all: with_defaults,
+    };
     // The command would wait for a broker that is down to come back.
-    let json = reactor::timeout(2 * visit.cluster.broker_timeout(), visit.run(&command)).await;
-    let json = json.map_err(|_| {
+    let answer = reactor::timeout(2 * visit.cluster.broker_timeout(), visit.run(&command)).await;
+    let answer = answer.map_err(|_| {
         let message = format!("broker {id} does not answer, and only it knows its configs");
         Failure::new(StatusCode::SERVICE_UNAVAILABLE, "UNREACHABLE", message)
     })??;
-    let body = List::new("configs", json.as_array().into_iter().flatten())
+    let body = List::new("configs", &answer.value)
         .text(
             "Name",
-            |row| text(row, "name"),
-            |row| html! { code { (html::value(&row["name"])) } },
+            |row| &row.name,
+            |row| html! { code { (html::name(&row.name)) } },
         )
         .text(
             "Value",
-            |row| text(row, "value"),
-            |row| html! { code { (html::value(&row["value"])) } },
+            |row| row.value.as_deref().unwrap_or_default(),
+            |row| html! { code { (html::optional(row.value.as_ref())) } },
         )
         .text(
             "Source",
-            |row| text(row, "source"),
-            |row| match text(row, "source") {
-                "default" => html! { span.muted { "default" } },
-                source => html::badge(Tone::Plain, source),
+            |row| row.source.name(),
+            |row| match row.source {
+                ConfigSource::Default => html! { span.muted { "default" } },
+                source => html::badge(Tone::Plain, source.name()),
             },
         )
-        .column("Changes", |row| match row["read_only"] == true {
+        .column("Changes", |row| match row.is_read_only {
             true => html! { span.muted { "at a restart" } },
             false => html! { "while it runs" },
         })
@@ -51,11 +52,7 @@ pub async fn show(visit: &Visit) -> Outcome {
             visit,
             html! { p.unavailable { "This broker has only default configs." } },
         );
-    Ok(Page::new(format!("Broker {id}"), command, json, body)
+    Ok(Page::new(format!("Broker {id}"), command, answer.json, body)
         .tabs(broker::tabs(id))
         .into())
-}
-
-fn text<'a>(row: &'a Value, key: &str) -> &'a str {
-    row[key].as_str().unwrap_or_default()
 }

@@ -3,10 +3,9 @@
 use std::collections::BTreeSet;
 use std::rc::Rc;
 
-use cli::output::number;
-use cli::{Invocation, Quoted};
 use client::{Activity, MetadataLog, Observation, Verdict};
 use maud::{Markup, html};
+use operations::{Quoted, number};
 
 use super::survey::{Survey, Surveyed};
 use super::{broker, brokers, traffic, verdict};
@@ -45,12 +44,7 @@ pub async fn show(visit: &Visit) -> Outcome {
             }
         }
     };
-    let page = Page::new(
-        "Overview",
-        Invocation::new("cluster health"),
-        found.to_json(),
-        body,
-    );
+    let page = Page::new("Overview", "ringlog cluster health", found.to_json(), body);
     Ok(page.live().into())
 }
 

@@ -1,8 +1,8 @@
 //! Charts and figures of the traffic of one broker or of all.
 
-use cli::output::number;
 use client::{Activity, Flow};
 use maud::{Markup, html};
+use operations::number;
 
 use crate::html;
 use crate::html::chart::{self, Series};

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use cli::output::number;
 use client::{Reason, Status, Verdict};
 use maud::{Markup, html};
+use operations::number;
 
 use super::broker;
 use crate::html::{self, Tone};

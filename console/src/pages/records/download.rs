@@ -3,8 +3,8 @@
 use std::cell::Cell;
 
 use bytes::Bytes;
-use cli::Ranges;
 use engine::batch::{Record, RecordIter};
+use operations::records::Ranges;
 
 use super::chunks::{Writer, written_by};
 use super::query::Query;
@@ -31,7 +31,10 @@ pub async fn lines(visit: &Visit) -> Outcome {
         }
         None => {
             let starts = extent
-                .locate(&visit.cluster, query.from.unwrap_or(cli::OffsetTarget::Earliest))
+                .locate(
+                    &visit.cluster,
+                    query.from.unwrap_or(operations::records::OffsetTarget::Earliest),
+                )
                 .await?;
             extent.require(|_| true)?;
             extent.beyond(&starts, Direction::Forward)
@@ -49,7 +52,7 @@ pub async fn lines(visit: &Visit) -> Outcome {
         let _turn = turn;
         let mut chunk = String::new();
         let write = async |partition, record: &Record<'_>| {
-            for piece in cli::json_line(&query.topic, partition, record) {
+            for piece in operations::records::json_line(&query.topic, partition, record) {
                 chunk.push_str(&piece);
                 if chunk.len() >= CHUNK_BYTES {
                     writer.send(std::mem::take(&mut chunk)).await;

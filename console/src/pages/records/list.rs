@@ -1,9 +1,9 @@
 //! The page of a topic's records. `assets/records.js` continues its search and follows its tail.
 
-use cli::Invocation;
-use cli::output::number::grouped;
 use client::Isolation;
 use maud::{Markup, html};
+use operations::CommandLine;
+use operations::number::grouped;
 use serde_json::{Value, json};
 
 use super::listing::{Listing, order};
@@ -60,7 +60,7 @@ pub async fn show(visit: &Visit) -> Outcome {
     Ok(page.into())
 }
 
-fn command(query: &Query, listing: &Listing, is_paged: bool) -> Invocation {
+fn command(query: &Query, listing: &Listing, is_paged: bool) -> CommandLine {
     match query.from {
         _ if query.is_search() => query.command_for_all(),
         _ if is_paged && !listing.found.rows.is_empty() => query.command().option("ranges", listing.ranges()),
@@ -159,7 +159,7 @@ fn warnings(listing: &Listing) -> Markup {
 }
 
 fn nothing(query: &Query, listing: &Listing, is_live: bool) -> Markup {
-    let first_record = Invocation::new("produce").operand(&query.topic);
+    let first_record = CommandLine::new("produce").operand(&query.topic);
     let is_whole = listing.extent.unavailable().next().is_none() && query.partition.is_none();
     let is_empty = listing.extent.logs.values().all(|log| log.start == log.end);
     html! {

@@ -1,6 +1,6 @@
 //! One page of records, and its place in the topic.
 
-use cli::Ranges;
+use operations::records::Ranges;
 
 use super::cursor::{self, Positions};
 use super::query::Query;

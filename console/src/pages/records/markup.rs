@@ -1,9 +1,9 @@
 //! How a record looks: its line in a list, and all that is known of it.
 
-use cli::output::number;
 use client::Fate;
 use engine::batch::{Codec, TimestampType};
 use maud::{Markup, html};
+use operations::number;
 
 use super::decode::{self, Decoder, decode};
 use super::query::Query;
@@ -121,7 +121,7 @@ pub fn whole(query: &Query, row: &Row, setting: Setting) -> Markup {
                 nav aria-label="Related records" {
                     @if setting == Setting::InList { a href=(link("record")) { "Link to this record" } }
                     @if let Some(key) = row.key.as_ref().filter(|key| key.size_bytes > 0 && key.size_bytes <= 1024 && !key.is_cut()) {
-                        a href=(Link::records(&query.topic).with("key", cli::escape(&key.bytes))) { "All with this key" }
+                        a href=(Link::records(&query.topic).with("key", operations::records::escape(&key.bytes))) { "All with this key" }
                     }
                     a href=(Link::records(&query.topic).with("partition", row.partition).with("from", row.offset)) {
                         "Read on from here"

@@ -1,11 +1,14 @@
 //! Writes one record. The form becomes a line for `produce --json`, and that line is what gets written.
 
-use cli::schema::{Encoder, SchemaChoice};
-use cli::{Header, Invocation, JsonRecord, Quoted};
 use client::{AskError, Producer, Topic};
 use engine::batch::BatchBuilder;
 use maud::{Markup, html};
 use net::client::ClientOptions;
+use operations::CommandLine;
+use operations::Quoted;
+use operations::records::Header;
+use operations::records::JsonRecord;
+use operations::schema::{Encoder, SchemaChoice};
 use serde_json::{Value, json};
 use types::{Offset, Timestamp};
 
@@ -61,7 +64,7 @@ pub async fn write(visit: &Visit) -> Outcome {
         (None, Some(key)) => client::partition_of_key(key, topic.partitions.len()) as i32,
         (None, None) => (reactor::random_u64() % topic.partitions.len().max(1) as u64) as i32,
     };
-    let command = Invocation::new("produce")
+    let command = CommandLine::new("produce")
         .operand(&topic.name)
         .options("partition", chosen)
         .flag("json")

@@ -2,8 +2,10 @@
 
 use std::rc::Rc;
 
-use cli::{Invocation, Matcher, OffsetTarget};
 use client::Isolation;
+use operations::CommandLine;
+use operations::records::Matcher;
+use operations::records::OffsetTarget;
 
 use super::decode::Decoder;
 use super::schemas::Schemas;
@@ -50,7 +52,7 @@ impl Query {
     pub fn of(visit: &Visit) -> Result<Query, Failure> {
         let fields = &visit.query;
         let parse_target = |text: &str| {
-            cli::parse_offset_target(text.trim()).map_err(|_| {
+            operations::records::parse_offset_target(text.trim()).map_err(|_| {
                 Failure::usage(format!(
                     "invalid start \"{text}\": expected earliest, an offset, an age like -1h, or a time like 2026-01-31 12:00"
                 ))
@@ -67,7 +69,7 @@ impl Query {
             topic: fields.required("topic")?.to_owned(),
             partition: fields.number("partition")?,
             matcher: Matcher::new(
-                fields.get("key").map(cli::unescape).as_deref(),
+                fields.get("key").map(operations::records::unescape).as_deref(),
                 fields.get("text"),
             ),
             from,
@@ -111,9 +113,9 @@ impl Query {
     }
 
     /// The command with the filters, and without `--from` and `--until`.
-    pub fn command(&self) -> Invocation {
+    pub fn command(&self) -> CommandLine {
         let is_committed = self.isolation == Isolation::ReadCommitted;
-        Invocation::new("consume")
+        CommandLine::new("consume")
             .operand(&self.topic)
             .options("key", self.fields.get("key"))
             .options("contains", self.fields.get("text"))
@@ -121,7 +123,7 @@ impl Query {
     }
 
     /// The command that prints all that the query finds.
-    pub fn command_for_all(&self) -> Invocation {
+    pub fn command_for_all(&self) -> CommandLine {
         let from = self.from.map(|_| self.typed("from").trim());
         let command = self.command().options("partition", self.partition);
         command.options("from", from).flag("to-end")

@@ -1,9 +1,9 @@
 //! A record that was found, cut to what a page shows of it.
 
-use cli::Matcher;
-use cli::schema::{Decoded, DecodedRecord};
 use client::Fate;
 use engine::batch::{Attributes, Batch, BatchProducer, Record};
+use operations::records::Matcher;
+use operations::schema::{Decoded, DecodedRecord};
 use serde_json::{Value, json};
 use types::{LeaderEpoch, Offset};
 
@@ -157,7 +157,8 @@ impl Row {
             json: match detail.json_bytes {
                 None => Value::Null,
                 Some(bytes_max) if weight <= bytes_max => {
-                    let line: String = cli::json_line(origin.topic, origin.partition, record).collect();
+                    let line: String =
+                        operations::records::json_line(origin.topic, origin.partition, record).collect();
                     serde_json::from_str(&line).unwrap_or_default()
                 }
                 // Without `value`, `produce --json` rejects this object: it cannot pass for the record.

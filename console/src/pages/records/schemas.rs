@@ -3,9 +3,9 @@
 use std::cell::Cell;
 use std::time::Duration;
 
-use cli::schema::{DecodedRecord, Decoder, Parts, Registry};
 use client::Cluster;
 use engine::batch::Record;
+use operations::schema::{DecodedRecord, Decoder, Parts, Registry};
 
 use super::read::ANSWER_BYTES_MAX;
 use crate::visit::Visit;

@@ -1,7 +1,8 @@
 //! The page of one record.
 
-use cli::{Invocation, Ranges};
 use maud::html;
+use operations::CommandLine;
+use operations::records::Ranges;
 
 use super::markup::{self, Setting};
 use super::query::Query;
@@ -74,7 +75,7 @@ pub async fn show(visit: &Visit) -> Outcome {
             .or(found.damages.pop())
             .unwrap_or_else(|| address.not_found()));
     };
-    let command = Invocation::new("consume")
+    let command = CommandLine::new("consume")
         .operand(&query.topic)
         .option("partition", row.partition)
         .option("from", row.offset)

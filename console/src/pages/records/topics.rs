@@ -1,9 +1,8 @@
 //! The front page of the section, on which the user chooses a topic.
 
-use cli::Invocation;
-use cli::output::number;
 use client::Topic;
 use maud::html;
+use operations::{number, topic};
 use serde_json::Value;
 
 use crate::html::list::List;
@@ -13,7 +12,7 @@ use crate::reply::{Outcome, Page};
 use crate::visit::Visit;
 
 pub async fn show(visit: &Visit) -> Outcome {
-    let command = Invocation::new("topic list");
+    let command = topic::List::default();
     if visit.wants_json {
         return visit.json_of(command).await;
     }

@@ -1,12 +1,11 @@
 //! Deletes versions and subjects, and sets compatibility levels.
 
-use cli::Invocation;
-use cli::schema::COMPATIBILITY_LEVELS;
 use maud::{Markup, html};
-use serde_json::Value;
+use operations::schema::{self, COMPATIBILITY_LEVELS};
 
+use crate::fields::argument;
+use crate::html;
 use crate::html::form::{self, Action};
-use crate::html::{self, items};
 use crate::link::Link;
 use crate::reply::{Outcome, Reply};
 use crate::visit::Visit;
@@ -15,7 +14,7 @@ use crate::visit::Visit;
 const ALL: &str = "all";
 const DEFAULT: &str = "default";
 
-pub fn delete_dialog(visit: &Visit, subject: &str, version: &Value) -> Markup {
+pub fn delete_dialog(visit: &Visit, subject: &str, version: i32) -> Markup {
     let version = version.to_string();
     let choices = [
         (version.as_str(), format!("only version {version}")),
@@ -32,25 +31,25 @@ pub fn delete_dialog(visit: &Visit, subject: &str, version: &Value) -> Markup {
 pub async fn delete(visit: &Visit) -> Outcome {
     let subject = visit.query.required("name")?;
     let version = Some(visit.form.required("version")?).filter(|version| *version != ALL);
-    let command = Invocation::new("schema delete")
-        .operand(subject)
-        .operands(version)
-        .flag_if(visit.form.has("permanent"), "permanent");
-    let json = visit.run(&command).await?;
+    let number = version.map(|version| argument("[VERSION]", version, str::parse));
+    let command = schema::Delete {
+        subject: subject.to_owned(),
+        number: number.transpose()?,
+        permanent: visit.form.has("permanent"),
+        if_exists: false,
+    };
+    let answer = visit.run(&command).await?;
     let notice = format!(
         "Deleted {} of {subject}.",
-        html::counted(items(&json["deleted"]).len(), "version")
+        html::counted(answer.value.len(), "version")
     );
-    let remains = visit
-        .run(&Invocation::new("schema show").operand(subject))
-        .await
-        .is_ok();
+    let remains = visit.run(&schema::Show::latest(subject)).await.is_ok();
     let to = if remains {
         Link::subject(subject)
     } else {
         Link::to("schemas")
     };
-    Ok(Reply::done(to, notice, &command, json))
+    Ok(Reply::done(to, notice, command, answer.json))
 }
 
 /// Without a subject, the dialog changes the default.
@@ -77,21 +76,24 @@ pub fn compatibility_dialog(visit: &Visit, subject: Option<&str>, level: &str) -
 
 pub async fn set_compatibility(visit: &Visit) -> Outcome {
     let (subject, level) = (visit.query.get("name"), visit.form.required("level")?);
-    let command = Invocation::new("schema compatibility").operands(subject);
-    let command = if level == DEFAULT {
-        command.flag("unset")
-    } else {
-        command.option("set", level)
+    let known = |level: &str| match COMPATIBILITY_LEVELS.contains(&&*level.to_ascii_uppercase()) {
+        true => Ok(level.to_owned()),
+        false => Err(format!("expected one of {}", COMPATIBILITY_LEVELS.join(", "))),
     };
-    let json = visit.run(&command).await?;
-    let notice = format!(
-        "The compatibility level is now {}.",
-        html::text(&json["compatibility"])
-    );
+    let unset = level == DEFAULT && subject.is_some();
+    let command = schema::Compatibility {
+        subject: subject.map(str::to_owned),
+        set: (!unset)
+            .then(|| argument("--set <LEVEL>", level, known))
+            .transpose()?,
+        unset,
+    };
+    let answer = visit.run(&command).await?;
+    let notice = format!("The compatibility level is now {}.", answer.value);
     Ok(Reply::done(
         subject.map_or(Link::to("schemas"), Link::subject),
         notice,
-        &command,
-        json,
+        command,
+        answer.json,
     ))
 }

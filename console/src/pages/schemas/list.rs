@@ -1,48 +1,54 @@
 //! The list of subjects.
 
-use cli::Invocation;
 use maud::{Markup, html};
+use operations::{Answer, schema};
 use serde_json::Value;
 
 use super::{changes, register};
 use crate::html::list::List;
-use crate::html::{self, Tone, items, text};
+use crate::html::{self, Tone};
 use crate::link::Link;
 use crate::reply::{Outcome, Page};
 use crate::visit::Visit;
 
 pub async fn show(visit: &Visit) -> Outcome {
-    let command = Invocation::new("schema list");
+    let command = schema::List::default();
     if !visit.has_registry && !visit.wants_json {
         return Ok(Page::new("Schemas", command, Value::Null, switched_off()).into());
     }
-    let json = visit.run(&command).await?;
+    let Answer {
+        value: subjects,
+        json,
+        ..
+    } = visit.run(&command).await?;
     let advice = html! {
         p { "Serializers register their schemas by themselves. To register one from a file:" }
         (html::command_line("ringlog schema register orders-value order.avsc"))
     };
-    let body = List::new("subjects", items(&json))
-        .text("Subject", subject, |row| {
-            html::link(&Link::subject(subject(row)), subject(row))
-        })
+    let body = List::new("subjects", &subjects)
+        .text(
+            "Subject",
+            |row| &row.name,
+            |row| html::link(&Link::subject(&row.name), &row.name),
+        )
         .word(
             "Format",
-            |row| text(&row["format"]),
-            |row| html::badge(Tone::Plain, text(&row["format"])),
+            |row| &row.format,
+            |row| html::badge(Tone::Plain, &row.format),
         )
         .number_as(
             "Version",
-            |row| row["version"].as_u64(),
-            |row| html::value(&row["version"]),
+            |row| row.version.try_into().ok(),
+            |row| html! { (row.version) },
         )
-        .number_as("Id", |row| row["id"].as_u64(), |row| html::value(&row["id"]))
+        .number_as("Id", |row| row.id.try_into().ok(), |row| html! { (row.id) })
         .sorted_by("Subject")
         .render(visit, html::empty("No schemas yet", advice));
     // The default is a setting of the cluster, which a user of single topics may not read.
-    let default = visit.run(&Invocation::new("schema compatibility")).await.ok();
-    let level = default.as_ref().map(|default| text(&default["compatibility"]));
+    let default = visit.run(&schema::Compatibility::default()).await.ok();
+    let level = default.as_ref().map(|default| default.value.as_str());
     let summary = html! {
-        (html::counted(items(&json).len(), "subject"))
+        (html::counted(subjects.len(), "subject"))
         @if let Some(level) = level { " · " (html::name(level)) " by default" }
     };
     let actions = html! {
@@ -53,10 +59,6 @@ pub async fn show(visit: &Visit) -> Outcome {
         .summary(summary)
         .actions(actions)
         .into())
-}
-
-fn subject(row: &Value) -> &str {
-    text(&row["subject"])
 }
 
 fn switched_off() -> Markup {

@@ -1,14 +1,16 @@
 //! The form that checks a schema, and registers it.
 
-use cli::Invocation;
-use cli::schema::schema_lines;
+use std::fmt::Display;
+
 use http::StatusCode;
 use maud::{Markup, html};
+use operations::schema::{self, Candidate, Format, Reference, Registered, parse_reference, schema_lines};
+use operations::{Answer, Input};
 use serde_json::Value;
 
 use crate::failure::Failure;
-use crate::fields::Fields;
-use crate::html::{self, Tone, form, items, text};
+use crate::fields::{Fields, argument, parsed};
+use crate::html::{self, Tone, form};
 use crate::link::Link;
 use crate::reply::{Outcome, Page, Reply};
 use crate::visit::Visit;
@@ -39,33 +41,26 @@ pub async fn show(visit: &Visit) -> Outcome {
     let (mut typed, mut json) = (Fields::default(), Value::Null);
     let subject = visit.query.get("name");
     if let Some(subject) = subject {
-        json = visit
-            .run(&Invocation::new("schema show").operand(subject))
-            .await?;
-        let reference = |to: &Value| {
-            format!(
-                "{}={}:{}\n",
-                text(&to["name"]),
-                text(&to["subject"]),
-                to["version"]
-            )
-        };
+        let answer = visit.run(&schema::Show::latest(subject)).await?;
+        let entry = answer.value.entry;
+        let reference = |to: &Reference| format!("{}={}:{}\n", to.name, to.subject, to.version);
+        json = answer.json;
         typed = typed
-            .with("format", &text(&json["format"]).to_ascii_lowercase())
-            .with(
-                "schema",
-                &schema_lines(text(&json["format"]), text(&json["schema"])).join("\n"),
-            )
+            .with("format", &entry.format.name().to_ascii_lowercase())
+            .with("schema", &schema_lines(entry.format, &entry.text).join("\n"))
             .with(
                 "references",
-                &String::from_iter(items(&json["references"]).iter().map(reference)),
+                &String::from_iter(entry.references.iter().map(reference)),
             );
     }
-    let command = command("schema register", subject.unwrap_or("SUBJECT"), &typed);
+    // The form must also open for a stored reference that the command cannot name.
+    let subject = subject.unwrap_or("SUBJECT");
+    let candidate = candidate(subject, &typed).or_else(|_| candidate(subject, &Fields::default()))?;
+    let command = schema::Register { candidate };
     Ok(page(visit, &typed, command, json, html! {}))
 }
 
-fn page(visit: &Visit, typed: &Fields, command: Invocation, json: Value, verdict: Markup) -> Reply {
+fn page(visit: &Visit, typed: &Fields, command: impl Display, json: Value, verdict: Markup) -> Reply {
     let subject = visit.query.get("name");
     let value = |name| typed.get(name).unwrap_or_default();
     let formats = [
@@ -110,29 +105,41 @@ fn subject(visit: &Visit) -> Result<&str, Failure> {
 }
 
 /// The schema is the command's standard input.
-fn command(words: &'static str, subject: &str, typed: &Fields) -> Invocation {
-    let references = typed.get("references").unwrap_or_default().lines().map(str::trim);
-    Invocation::new(words)
-        .operands([subject, "/dev/stdin"])
-        .options("format", typed.get("format"))
-        .options("reference", references.filter(|line| !line.is_empty()))
-        .flag_if(typed.has("normalize"), "normalize")
+fn candidate(subject: &str, typed: &Fields) -> Result<Candidate, Failure> {
+    let known =
+        |name: &str| Format::from_name(&name.to_ascii_uppercase()).ok_or("expected avro, json or protobuf");
+    let format = typed
+        .get("format")
+        .map(|name| argument("--format <FORMAT>", name, known));
+    let reference = |line| parsed("--reference <NAME=SUBJECT[:VERSION]>", line, parse_reference);
+    let lines = typed.get("references").unwrap_or_default().lines().map(str::trim);
+    Ok(Candidate {
+        subject: subject.to_owned(),
+        file: "/dev/stdin".into(),
+        format: format.transpose()?,
+        references: lines
+            .filter(|line| !line.is_empty())
+            .map(reference)
+            .collect::<Result<_, _>>()?,
+        normalize: typed.has("normalize"),
         // Browsers send each line end of a text area as CRLF, whatever was typed.
-        .input(typed.get("schema").unwrap_or_default().replace("\r\n", "\n"))
+        text: Input(typed.get("schema").unwrap_or_default().replace("\r\n", "\n")),
+    })
 }
 
 /// The script shows a refusal inside the form. Without the script, the form comes again below the verdict.
 pub async fn check(visit: &Visit) -> Outcome {
-    let command = command("schema check", subject(visit)?, &visit.form);
-    let json = visit.run(&command).await?;
+    let command = schema::Check {
+        candidate: candidate(subject(visit)?, &visit.form)?,
+        against: None,
+    };
+    let Answer {
+        value: checked, json, ..
+    } = visit.run(&command).await?;
     let mut verdict = html::banner(Tone::Good, html! { (PASSED) });
-    if json["compatible"] != true {
-        let heading = format!(
-            "The schema is not compatible at level {}:",
-            text(&json["compatibility"])
-        );
-        let reasons = items(&json["messages"]).iter().map(text);
-        let message = Vec::from_iter([heading.as_str()].into_iter().chain(reasons)).join("\n");
+    if !checked.is_compatible {
+        let heading = format!("The schema is not compatible at level {}:", checked.level);
+        let message = [vec![heading], checked.messages].concat().join("\n");
         if visit.wants_json {
             return Err(Failure::new(StatusCode::CONFLICT, "INCOMPATIBLE_SCHEMA", message));
         }
@@ -143,10 +150,12 @@ pub async fn check(visit: &Visit) -> Outcome {
 
 pub async fn register(visit: &Visit) -> Outcome {
     let subject = subject(visit)?;
-    let command = command("schema register", subject, &visit.form);
-    let json = visit.run(&command).await?;
-    let (version, id) = (&json["version"], &json["id"]);
-    let notice = match json["created"] == true {
+    let command = schema::Register {
+        candidate: candidate(subject, &visit.form)?,
+    };
+    let Answer { value, json, .. } = visit.run(&command).await?;
+    let Registered { version, id, is_new } = value;
+    let notice = match is_new {
         true => format!("Registered version {version} of {subject} with id {id}."),
         false => format!("{subject} has this schema already, as version {version}."),
     };

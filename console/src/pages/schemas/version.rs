@@ -1,12 +1,12 @@
 //! The page of one schema: as a version of its subject, or by its id.
 
-use cli::Invocation;
-use cli::schema::schema_lines;
 use maud::{Markup, html};
-use serde_json::Value;
+use operations::Answer;
+use operations::schema::{Show, Shown, parse_key, schema_lines};
 
 use super::{changes, register};
-use crate::html::{self, Tone, items, text};
+use crate::fields::{argument, parsed};
+use crate::html::{self, Tone};
 use crate::link::Link;
 use crate::reply::{Outcome, Page};
 use crate::visit::Visit;
@@ -16,12 +16,19 @@ const NEIGHBOURS_MAX: usize = 15;
 
 pub async fn of_subject(visit: &Visit) -> Outcome {
     let subject = visit.query.required("name")?;
-    let command = Invocation::new("schema show")
-        .operand(subject)
-        .operands(visit.query.get("version"));
-    let json = visit.run(&command).await?;
-    let (version, all) = (&json["version"], items(&json["versions"]));
-    let at = all.iter().position(|other| other == version).unwrap_or(0);
+    let number = visit
+        .query
+        .get("version")
+        .map(|version| argument("[VERSION]", version, str::parse));
+    let command = Show {
+        number: number.transpose()?,
+        ..Show::latest(subject)
+    };
+    let Answer {
+        value: shown, json, ..
+    } = visit.run(&command).await?;
+    let (version, all) = (shown.entry.version, &shown.versions);
+    let at = all.iter().position(|other| *other == version).unwrap_or(0);
     let versions = html! {
         nav.versions aria-label="Versions" {
             @for (index, other) in all.iter().enumerate() {
@@ -33,14 +40,14 @@ pub async fn of_subject(visit: &Visit) -> Outcome {
             }
         }
     };
-    let level = text(&json["compatibility"]);
+    let level = shown.level.as_deref().unwrap_or_default();
     let body = content(
-        &json,
+        &shown,
         vec![("Versions", versions), ("Compatibility", html::name(level))],
     );
     let summary =
         html! { "version " (version) @if at + 1 == all.len() { " " (html::badge(Tone::Good, "latest")) } };
-    let diff = |from: &Value, to: &Value| {
+    let diff = |from: &i32, to: &i32| {
         Link::to("schema-diff")
             .with("name", subject)
             .with("from", from)
@@ -61,36 +68,41 @@ pub async fn of_subject(visit: &Visit) -> Outcome {
 
 pub async fn of_id(visit: &Visit) -> Outcome {
     let id = visit.query.required("id")?;
-    let command = Invocation::new("schema show").option("id", id);
-    let json = visit.run(&command).await?;
-    let subjects = html! {
-        @for place in items(&json["subjects"]) { div { (version_link(place)) } }
-        @if items(&json["subjects"]).is_empty() { (html::none()) }
+    let command = Show {
+        id: Some(parsed("--id <ID>", id, parse_key)?),
+        ..Show::default()
     };
-    let body = content(&json, vec![("Subjects", subjects)]);
+    let Answer {
+        value: shown, json, ..
+    } = visit.run(&command).await?;
+    let subjects = html! {
+        @for (subject, version) in &shown.subjects { div { (version_link(subject, *version)) } }
+        @if shown.subjects.is_empty() { (html::none()) }
+    };
+    let body = content(&shown, vec![("Subjects", subjects)]);
     Ok(Page::new(format!("Schema {id}"), command, json, body).into())
 }
 
-fn content(json: &Value, mut facts: Vec<(&str, Markup)>) -> Markup {
-    facts.push(("Format", html::value(&json["format"])));
-    facts.push(("Id", html::value(&json["id"])));
-    facts.push(("Guid", html::value(&json["guid"])));
-    let references = items(&json["references"]);
+fn content(shown: &Shown, mut facts: Vec<(&str, Markup)>) -> Markup {
+    let entry = &shown.entry;
+    facts.push(("Format", html::name(entry.format.name())));
+    facts.push(("Id", html::optional(shown.id)));
+    facts.push(("Guid", html::optional(entry.guid.as_ref())));
+    let references = &entry.references;
     if !references.is_empty() {
         let list = html! {
-            @for reference in references { div { code { (html::value(&reference["name"])) } ": " (version_link(reference)) } }
+            @for to in references { div { code { (html::name(&to.name)) } ": " (version_link(&to.subject, to.version)) } }
         };
         facts.push(("References", list));
     }
-    let lines = schema_lines(text(&json["format"]), text(&json["schema"]));
+    let lines = schema_lines(entry.format, &entry.text);
     html! {
         (html::facts(&facts))
         pre.card.schema tabindex="0" { code { (html::paragraphs(&lines.join("\n"))) } }
     }
 }
 
-fn version_link(place: &Value) -> Markup {
-    let (subject, version) = (text(&place["subject"]), &place["version"]);
+fn version_link(subject: &str, version: i32) -> Markup {
     html::link(
         &Link::subject(subject).with("version", version),
         &format!("{subject}, version {version}"),

@@ -2,11 +2,13 @@
 
 use std::time::Duration;
 
-use cli::Invocation;
 use client::Topic;
 use maud::{Markup, html};
+use operations::arguments::{parse_offset, parse_pair, parse_time, parse_topic_partitions};
+use operations::topic;
 
 use crate::failure::Failure;
+use crate::fields::{argument, parsed};
 use crate::html::form::{self, Action};
 use crate::link::Link;
 use crate::reply::{Outcome, Reply};
@@ -52,26 +54,21 @@ pub async fn create(visit: &Visit) -> Outcome {
     };
     let name = visit.form.required("name")?.trim();
     let lines = given("configs").unwrap_or_default().lines().map(str::trim);
-    let command = Invocation::new("topic create")
-        .operand(name)
-        .options("partitions", visit.form.number::<i32>("partitions")?)
-        .options("replication-factor", visit.form.number::<i16>("replicas")?)
-        .options(
-            "config",
-            given("retention").map(|value| format!("retention.ms={value}")),
-        )
-        .options(
-            "config",
-            given("cleanup").map(|value| format!("cleanup.policy={value}")),
-        )
-        .options("config", lines.filter(|line| !line.is_empty()));
-    let json = visit.run(&command).await?;
-    Ok(Reply::done(
-        Link::topic(name),
-        format!("Created the topic {name}."),
-        &command,
-        json,
-    ))
+    let named = [("retention.ms", "retention"), ("cleanup.policy", "cleanup")].into_iter();
+    let named = named.filter_map(|(config, field)| Some(Ok((config.to_owned(), given(field)?.to_owned()))));
+    let others = lines
+        .filter(|line| !line.is_empty())
+        .map(|line| argument("--config <KEY=VALUE>", line, parse_pair));
+    let command = topic::Create {
+        topic: name.to_owned(),
+        partitions: visit.form.number("partitions")?,
+        replication_factor: visit.form.number("replicas")?,
+        configs: named.chain(others).collect::<Result<_, _>>()?,
+        ..Default::default()
+    };
+    visit
+        .change(command, Link::topic(name), format!("Created the topic {name}."))
+        .await
 }
 
 /// The coordinators rely on the partitions and the records of internal topics.
@@ -119,18 +116,20 @@ pub fn of_topic(visit: &Visit, topic: &Topic) -> Markup {
 
 pub async fn add_partitions(visit: &Visit) -> Outcome {
     let name = visit.query.required("name")?;
-    let total = visit.form.number::<usize>("total")?;
+    let total = visit.form.number::<i32>("total")?;
     let total = total.ok_or_else(|| Failure::usage("the new total is missing"))?;
-    let command = Invocation::new("topic add-partitions")
-        .operand(name)
-        .operand(total);
-    let json = visit.run(&command).await?;
+    let command = topic::AddPartitions {
+        topic: name.to_owned(),
+        total,
+        replica_assignment: None,
+    };
+    let json = visit.run(&command).await?.json;
     await_visible(async || {
         visit
             .cluster
             .topic(name)
             .await
-            .is_ok_and(|topic| topic.partitions.len() >= total)
+            .is_ok_and(|topic| topic.partitions.len() >= total as usize)
     })
     .await;
     Ok(Reply::done(
@@ -143,40 +142,47 @@ pub async fn add_partitions(visit: &Visit) -> Outcome {
 
 pub async fn delete_records(visit: &Visit) -> Outcome {
     let name = confirmed_name(visit)?;
-    let command = Invocation::new("topic delete-records").operand(match visit.form.get("partitions") {
+    let partitions = match visit.form.get("partitions") {
         Some(partitions) => format!("{name}:{partitions}"),
         None => name.to_owned(),
-    });
+    };
     let value = visit.form.get("value").map(str::trim);
-    let command = match (visit.form.required("limit")?, value) {
-        ("all", None) => command.option("before", -1),
+    let (before, before_time) = match (visit.form.required("limit")?, value) {
+        ("all", None) => (Some(-1), None),
         ("all", Some(_)) => {
             return Err(Failure::usage(
                 "choose all records, or give an offset or a time, but not both",
             ));
         }
         // -1 would mean all records.
-        ("offset", Some(offset)) if offset.parse::<u64>().is_ok() => command.option("before", offset),
-        ("time", Some(time)) => command.option("before-time", time),
+        ("offset", Some(offset)) if offset.parse::<u64>().is_ok() => {
+            (Some(argument("--before <OFFSET>", offset, parse_offset)?), None)
+        }
+        ("time", Some(time)) => (None, Some(parsed("--before-time <TIME>", time, parse_time)?)),
         _ => {
             return Err(Failure::usage(
                 "give the offset or the time before which the records are deleted",
             ));
         }
     };
-    let json = visit.run(&command).await?;
-    Ok(Reply::done(
-        Link::topic(name),
-        "Deleted the records.",
-        &command,
-        json,
-    ))
+    let topic = parsed("<TOPIC[:PARTITION,..]>", &partitions, parse_topic_partitions)?;
+    let command = topic::DeleteRecords {
+        topic,
+        before,
+        before_time,
+    };
+    visit
+        .change(command, Link::topic(name), "Deleted the records.")
+        .await
 }
 
 pub async fn delete(visit: &Visit) -> Outcome {
     let name = confirmed_name(visit)?;
-    let command = Invocation::new("topic delete").operand(name);
-    let json = visit.run(&command).await?;
+    let command = topic::Delete {
+        topics: vec![name.to_owned()],
+        if_exists: false,
+    };
+    let json = visit.run(&command).await?.json;
     await_visible(async || visit.cluster.topic(name).await.is_err()).await;
     Ok(Reply::done(
         Link::to("topics"),

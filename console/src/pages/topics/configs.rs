@@ -1,12 +1,15 @@
 //! The configs of a topic, and their changes.
 
-use cli::Invocation;
+use client::{ConfigEntry, ConfigSource, Resource};
 use config::{Applies, Owner, Property, Unit};
 use maud::{Markup, html};
+use operations::arguments::parse_pair;
+use operations::{Operation, configs};
 use serde_json::Value;
 
 use super::readable::readable;
 use super::{changes, frame};
+use crate::fields::argument;
 use crate::html::form::{self, Action};
 use crate::html::list::List;
 use crate::html::{self, Tone};
@@ -17,16 +20,17 @@ use crate::visit::Visit;
 struct Row<'a> {
     name: &'a str,
     value: Option<&'a str>,
-    source: &'a str,
+    source: ConfigSource,
     is_read_only: bool,
     /// `None` if a newer broker has answered.
     property: Option<&'static Property>,
 }
 
-fn describe(topic: &str) -> Invocation {
-    Invocation::new("config describe")
-        .option("topic", topic)
-        .flag("all")
+fn describe(topic: &str) -> configs::Describe {
+    configs::Describe {
+        resource: Resource::Topic(topic.to_owned()),
+        all: true,
+    }
 }
 
 pub async fn show(visit: &Visit) -> Outcome {
@@ -34,7 +38,7 @@ pub async fn show(visit: &Visit) -> Outcome {
     let topic = visit.cluster.topic(name).await?;
     let command = describe(name);
     let (body, json) = match visit.run(&command).await {
-        Ok(json) => (table(visit, name, &json), json),
+        Ok(answer) => (table(visit, name, &answer.value), answer.json),
         Err(failure) if visit.wants_json => return Err(failure),
         Err(failure) => (html::unavailable(&failure), Value::Null),
     };
@@ -45,37 +49,37 @@ pub async fn show(visit: &Visit) -> Outcome {
     .into())
 }
 
-fn table(visit: &Visit, topic: &str, json: &Value) -> Markup {
-    let mut rows: Vec<Row<'_>> = json.as_array().into_iter().flatten().map(Row::of).collect();
-    rows.sort_by_key(|row| (!row.is_of_topic(), row.source == "default"));
+fn table(visit: &Visit, topic: &str, configs: &[ConfigEntry]) -> Markup {
+    let mut rows: Vec<Row<'_>> = configs.iter().map(Row::of).collect();
+    rows.sort_by_key(|row| (!row.is_of_topic(), row.source == ConfigSource::Default));
     let source = |row: &Row<'_>| match row.source {
-        "default" => html! { span.muted { "default" } },
-        source if row.is_of_topic() => html::badge(Tone::Good, source),
-        source => html::badge(Tone::Plain, source),
+        ConfigSource::Default => html! { span.muted { "default" } },
+        source if row.is_of_topic() => html::badge(Tone::Good, source.name()),
+        source => html::badge(Tone::Plain, source.name()),
     };
     List::new("configs", &rows)
         .text("Config", |row| row.name, |row| html::name(row.name))
         .text("Value", |row| row.value.unwrap_or_default(), Row::value)
-        .text("Source", |row| row.source, source)
+        .text("Source", |row| row.source.name(), source)
         .column("Meaning", |row| html! { span.explained title=[row.documentation()] { (row.documentation().unwrap_or_default()) } })
         .column("", |row| row.buttons(visit, topic))
         .render(visit, html! {})
 }
 
 impl<'a> Row<'a> {
-    fn of(config: &'a Value) -> Row<'a> {
-        let name = config["name"].as_str().unwrap_or_default();
+    fn of(config: &'a ConfigEntry) -> Row<'a> {
+        let name = &config.name;
         Row {
             name,
-            value: config["value"].as_str(),
-            source: config["source"].as_str().unwrap_or_default(),
-            is_read_only: config["read_only"] == true,
+            value: config.value.as_deref(),
+            source: config.source,
+            is_read_only: config.is_read_only,
             property: config::find(Owner::Topic, name),
         }
     }
 
     fn is_of_topic(&self) -> bool {
-        self.source == "topic"
+        self.source == ConfigSource::Topic
     }
 
     fn documentation(&self) -> Option<&'static str> {
@@ -123,26 +127,36 @@ impl<'a> Row<'a> {
 pub async fn set(visit: &Visit) -> Outcome {
     let config = visit.query.required("config")?;
     let value = visit.form.exact("value").unwrap_or_default().trim();
-    let command = Invocation::new("config set").operand(format!("{config}={value}"));
+    let configs = vec![argument(
+        "<KEY=VALUE>...",
+        &format!("{config}={value}"),
+        parse_pair,
+    )?];
+    let command = |resource| configs::Set {
+        configs,
+        resource,
+        dry_run: false,
+    };
     alter(visit, command, format!("Changed {config}.")).await
 }
 
 pub async fn unset(visit: &Visit) -> Outcome {
     let config = visit.query.required("config")?;
-    alter(
-        visit,
-        Invocation::new("config unset").operand(config),
-        format!("Reset {config}."),
-    )
-    .await
+    let command = |resource| configs::Unset {
+        configs: vec![config.to_owned()],
+        resource,
+        dry_run: false,
+    };
+    alter(visit, command, format!("Reset {config}.")).await
 }
 
-async fn alter(visit: &Visit, command: Invocation, text: String) -> Outcome {
+async fn alter<O: Operation>(visit: &Visit, command: impl FnOnce(Resource) -> O, text: String) -> Outcome {
     let topic = visit.query.required("name")?;
-    let (command, describe) = (command.option("topic", topic), describe(topic));
-    let before = visit.run(&describe).await.ok();
-    let json = visit.run(&command).await?;
-    changes::await_visible(async || before.is_none() || visit.run(&describe).await.ok() != before).await;
+    let (command, describe) = (command(Resource::Topic(topic.to_owned())), describe(topic));
+    let look = async || visit.run(&describe).await.ok().map(|answer| answer.json);
+    let before = look().await;
+    let json = visit.run(&command).await?.json;
+    changes::await_visible(async || before.is_none() || look().await != before).await;
     Ok(Reply::done(
         Link::to("topic-configs").with("name", topic),
         text,

@@ -1,6 +1,7 @@
 //! The parts that the pages of one topic share: the tabs, the state and the buttons.
 
-use cli::Invocation;
+use std::fmt::Display;
+
 use client::Topic;
 use maud::{Markup, html};
 use serde_json::Value;
@@ -21,7 +22,7 @@ pub fn tabs(visit: &Visit, topic: &str) -> Vec<(&'static str, Link)> {
     tabs
 }
 
-pub(super) fn page(visit: &Visit, topic: &Topic, command: Invocation, body: Markup) -> Page {
+pub(super) fn page(visit: &Visit, topic: &Topic, command: impl Display, body: Markup) -> Page {
     Page::new(&topic.name, command, Value::Null, body)
         .summary(
             html! { @if topic.is_internal { (html::badge(Tone::Plain, "internal")) " " } (trouble(topic)) },

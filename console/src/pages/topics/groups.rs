@@ -1,19 +1,22 @@
 //! The groups that read a topic.
 
-use cli::Invocation;
 use maud::html;
+use operations::{CommandLine, group};
 
 use super::frame;
-use crate::html::{self, list::List};
+use crate::html::list::List;
 use crate::pages::groups::cells;
 use crate::pages::groups::lags::AllLags;
-use crate::recent;
 use crate::reply::Outcome;
 use crate::visit::Visit;
+use crate::{html, recent};
 
 pub async fn show(visit: &Visit) -> Outcome {
     let name = visit.query.required("name")?;
-    let command = Invocation::new("group lag").option("topic", name);
+    let command = group::Lag {
+        topic: Some(name.to_owned()),
+        ..Default::default()
+    };
     if visit.wants_json {
         return visit.json_of(command).await;
     }
@@ -21,7 +24,7 @@ pub async fn show(visit: &Visit) -> Outcome {
     let answer = recent::optional::<AllLags>(visit).await;
     let lags = recent::value(&answer);
     let state = |group: &str| lags.and_then(|lags| lags.state_of(group)).unwrap_or_default();
-    let read = Invocation::new("consume")
+    let read = CommandLine::new("consume")
         .operand(name)
         .option("group", "readers");
     let advice = html! {

@@ -2,12 +2,11 @@
 
 use std::rc::Rc;
 
-use cli::Invocation;
-use cli::output::number;
 use client::Topic;
 use futures_util::future::join3;
 use http::StatusCode;
 use maud::{Markup, html};
+use operations::{number, topic};
 use serde_json::Value;
 
 use super::traffic::{TopicTraffic, Traffic};
@@ -38,8 +37,11 @@ struct Row<'a> {
 
 pub async fn show(visit: &Visit) -> Outcome {
     let has_internal = visit.query.has("internal");
-    let plain = Invocation::new("topic list").flag_if(has_internal, "internal");
-    let with_sizes = plain.clone().flag("sizes");
+    let [plain, with_sizes] = [false, true].map(|sizes| topic::List {
+        internal: has_internal,
+        sizes,
+        sort: None,
+    });
     // Sizes need the permission to describe the cluster.
     let is_forbidden = |failure: &Failure| failure.status == StatusCode::FORBIDDEN;
     if visit.wants_json {

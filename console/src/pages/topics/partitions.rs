@@ -1,10 +1,9 @@
 //! The partitions of a topic.
 
-use cli::Invocation;
-use cli::output::number;
 use client::{OffsetSpec, Offsets, Partition, Topic};
 use futures_util::future::join3;
 use maud::{Markup, html};
+use operations::{number, topic};
 
 use super::traffic::{TopicTraffic, Traffic};
 use super::{frame, tiers};
@@ -27,7 +26,9 @@ struct Row<'a> {
 
 pub async fn show(visit: &Visit) -> Outcome {
     let name = visit.query.required("name")?;
-    let command = Invocation::new("topic describe").operand(name);
+    let command = topic::Describe {
+        topics: vec![name.to_owned()],
+    };
     if visit.wants_json {
         return visit.json_of(command).await;
     }

@@ -1,7 +1,7 @@
 //! The value of a config in a unit that people read. It is exact, or says that it is not.
 
-use cli::output::number;
 use config::{Property, Unit};
+use operations::number;
 
 use crate::html;
 

@@ -1,8 +1,8 @@
 //! How much of each partition is on the disks, and how much in the bucket.
 
-use cli::output::number;
 use client::Tiers;
 use maud::{Markup, html};
+use operations::number;
 
 use crate::html::list::List;
 use crate::html::{self, Tone};

@@ -1,11 +1,13 @@
 //! Aborts a transaction: through its coordinator, or in one partition if it hangs.
 
-use cli::Invocation;
 use maud::{Markup, html};
+use operations::transaction::Abort;
 
-use crate::html::{self, form::Action};
+use crate::fields::argument;
+use crate::html;
+use crate::html::form::Action;
 use crate::link::Link;
-use crate::reply::{Outcome, Reply};
+use crate::reply::Outcome;
 use crate::visit::Visit;
 
 pub fn of_coordinated(visit: &Visit, id: &str) -> Markup {
@@ -20,10 +22,12 @@ pub fn of_coordinated(visit: &Visit, id: &str) -> Markup {
 
 pub async fn coordinated(visit: &Visit) -> Outcome {
     let id = visit.query.required("id")?;
-    let command = Invocation::new("transaction abort").operand(id);
-    let json = visit.run(&command).await?;
+    let command = Abort {
+        id: Some(id.to_owned()),
+        ..Abort::default()
+    };
     let text = format!("Fenced the producer of {id}. What it had not committed is aborted.");
-    Ok(Reply::done(Link::to("transactions"), text, &command, json))
+    visit.change(command, Link::to("transactions"), text).await
 }
 
 pub fn of_hanging(visit: &Visit, topic: &str, partition: i64, start_offset: i64) -> Markup {
@@ -46,10 +50,11 @@ pub async fn hanging(visit: &Visit) -> Outcome {
     let given = |field| visit.query.required(field);
     let (topic, partition, offset) = (given("topic")?, given("partition")?, given("offset")?);
     let text = format!("Aborted the transaction at offset {offset} of {topic}-{partition}.");
-    let command = Invocation::new("transaction abort")
-        .option("topic", topic)
-        .option("partition", partition)
-        .option("start-offset", offset);
-    let json = visit.run(&command).await?;
-    Ok(Reply::done(Link::to("transactions"), text, &command, json))
+    let command = Abort {
+        id: None,
+        topic: Some(topic.to_owned()),
+        partition: Some(argument("--partition <PARTITION>", partition, str::parse)?),
+        start_offset: Some(argument("--start-offset <OFFSET>", offset, str::parse)?),
+    };
+    visit.change(command, Link::to("transactions"), text).await
 }

@@ -1,31 +1,31 @@
 //! The search for hanging transactions. It opens every log that it asks about, so it runs only when the user starts it.
 
-use cli::Invocation;
-use cli::output::{number, time};
+use client::ProducerState;
 use maud::{Markup, html};
+use operations::arguments::parse_topic_partitions;
+use operations::duration::parse_duration;
+use operations::number;
+use operations::transaction::{AGE_DEFAULT, FindHanging};
 use serde_json::Value;
 
 use super::{abort, tabs};
+use crate::failure::Failure;
+use crate::fields::parsed;
 use crate::html::list::List;
 use crate::html::{self, Tone, form};
 use crate::link::Link;
 use crate::reply::{Outcome, Page};
 use crate::visit::Visit;
 
-/// The default of `transaction.max.timeout.ms`.
-const AGE_DEFAULT: &str = "15m";
-
 pub async fn show(visit: &Visit) -> Outcome {
     let (topic, age) = (visit.query.get("topic").map(str::trim), visit.query.get("older"));
-    let command = Invocation::new("transaction find-hanging")
-        .operands(topic)
-        .options("older-than", age);
+    let command = command(topic, age);
     if visit.wants_json {
-        return visit.json_of(command).await;
+        return visit.json_of(command?).await;
     }
     let result = match age {
-        Some(_) => match visit.run(&command).await {
-            Ok(found) => table(visit, &found),
+        Some(_) => match async { visit.run(command.as_ref().map_err(Failure::clone)?).await }.await {
+            Ok(found) => table(visit, &found.value),
             Err(failure) => html::banner(Tone::Bad, html::name(&failure.message)),
         },
         None => {
@@ -44,33 +44,43 @@ pub async fn show(visit: &Visit) -> Outcome {
         }
         (result)
     };
-    Ok(Page::new("Hanging transactions", command, Value::Null, body)
-        .tabs(tabs())
-        .into())
+    Ok(Page::new(
+        "Hanging transactions",
+        command.unwrap_or_default(),
+        Value::Null,
+        body,
+    )
+    .tabs(tabs())
+    .into())
 }
 
-fn topic(row: &Value) -> &str {
-    row["topic"].as_str().unwrap_or_default()
+fn command(topic: Option<&str>, age: Option<&str>) -> Result<FindHanging, Failure> {
+    let topic = topic.map(|topic| parsed("[TOPIC[:PARTITION,..]]", topic, parse_topic_partitions));
+    let age = age.map(|age| parsed("--older-than <DURATION>", age, parse_duration));
+    Ok(FindHanging {
+        topic: topic.transpose()?,
+        older_than: age.transpose()?,
+    })
 }
 
-fn table(visit: &Visit, found: &Value) -> Markup {
-    let last_record = |row: &Value| row["last_record"].as_str().and_then(time::parse);
-    let button = |row: &Value| match (row["partition"].as_i64(), row["start_offset"].as_i64()) {
-        (Some(partition), Some(offset)) => abort::of_hanging(visit, topic(row), partition, offset),
-        _ => html! {},
+fn table(visit: &Visit, found: &[ProducerState]) -> Markup {
+    let last_record = |row: &ProducerState| Some(row.last_timestamp_ms).filter(|ms| *ms >= 0);
+    let button = |row: &ProducerState| match row.start_offset {
+        Some(offset) => abort::of_hanging(visit, &row.topic, row.partition.into(), offset),
+        None => html! {},
     };
     let advice = html! { p { "A coordinator will end each open transaction of this age." } };
-    List::new("transactions", found.as_array().into_iter().flatten())
-        .partition(topic, |row| row["partition"].as_u64())
+    List::new("transactions", found)
+        .partition(|row| &row.topic, |row| row.partition.try_into().ok())
         .number(
             "Start offset",
-            |row| row["start_offset"].as_u64(),
+            |row| row.start_offset?.try_into().ok(),
             number::grouped,
         )
         .number_as(
             "Producer id",
-            |row| row["producer_id"].as_u64(),
-            |row| html::value(&row["producer_id"]),
+            |row| row.producer_id.try_into().ok(),
+            |row| html! { (row.producer_id) },
         )
         .column("Last record (UTC)", |row| {
             last_record(row).map_or_else(html::none, html::moment)

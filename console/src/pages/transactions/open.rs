@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
-use cli::Invocation;
-use cli::output::number;
 use client::{HeldPartition, OpenTransactions, TopicPartitions, Transaction};
 use maud::{Markup, html};
+use operations::number;
+use operations::transaction::{self, States};
 use serde_json::Value;
 
 use super::{abort, tabs};
@@ -26,7 +26,15 @@ impl Question for OpenTransactions {
 }
 
 pub async fn show(visit: &Visit) -> Outcome {
-    let command = Invocation::new("transaction list").option("state", OpenTransactions::STATES.join(","));
+    let command = transaction::List {
+        states: States(
+            OpenTransactions::STATES
+                .iter()
+                .map(|state| (*state).to_owned())
+                .collect(),
+        ),
+        older_than: None,
+    };
     if visit.wants_json {
         return visit.json_of(command).await;
     }

@@ -4,9 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::time::Duration;
 
-use cli::{OffsetTarget, Ranges};
 use client::{AskError, Cluster, Isolation, OffsetSpec, Topic};
 use futures_util::future::{join_all, try_join};
+use operations::records::OffsetTarget;
+use operations::records::Ranges;
 
 use super::Direction;
 use crate::pages::records::cursor::Positions;

@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-use cli::Ranges;
+use operations::records::Ranges;
 
 use super::Direction;
 

@@ -7,10 +7,10 @@ use std::ops::Range;
 use std::rc::Rc;
 use std::time::Duration;
 
-use cli::Ranges;
 use client::{AskError, FetchedBatches, OffsetSpec, Position, Topic};
 use net::client::{ClientError, ClientOptions};
 use net::frame_receiver::LostConnection;
+use operations::records::Ranges;
 use reactor::Instant;
 use reactor::sync::Reservation;
 use types::ErrorCode;

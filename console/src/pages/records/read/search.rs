@@ -4,9 +4,9 @@ use std::collections::VecDeque;
 use std::ops::Range;
 use std::time::Duration;
 
-use cli::Ranges;
-use cli::schema::DecodedRecord;
 use engine::batch::{BatchError, RecordIter};
+use operations::records::Ranges;
+use operations::schema::DecodedRecord;
 
 use super::findings::Findings;
 use super::{Connections, Direction, Effort, Extent, Piece, Scan, Sieve, Unpacker, sieve};

@@ -1,8 +1,8 @@
 //! Decides which records of a batch a query takes. Decoding is far slower than a search of bytes, so only batches with schemas
 //! are decoded.
 
-use cli::schema::DecodedRecord;
 use engine::batch::{Batch, Record, RecordIter};
+use operations::schema::DecodedRecord;
 
 use super::Effort;
 use crate::pages::records::query::Query;

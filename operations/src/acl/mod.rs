@@ -1,0 +1,15 @@
+//! Access control entries.
+
+mod change;
+mod check;
+mod doubts;
+mod entry;
+mod list;
+mod rights;
+
+pub use change::{Add, Remove, add};
+pub use check::{Check, Checked, parse_principal};
+pub use doubts::doubts;
+pub use entry::{Entry, flag_value, table};
+pub use list::{List, MATCH};
+pub use rights::{Resource, Rights, parse_operation};

@@ -1,0 +1,153 @@
+//! `ringlog config set` and `unset`: change configs of one resource.
+
+use client::{AskError, Cluster, Resource, refused, retry, text};
+use config::{Applies, Owner};
+use kafka_protocol::messages::IncrementalAlterConfigsRequest;
+use kafka_protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
+use serde_json::json;
+
+use crate::units::PlainConfigs;
+use crate::{Answer, Error, FLATTEN, OPERAND, request};
+
+/// Kafka's codes of the operations.
+const SET: i8 = 0;
+const DELETE: i8 = 1;
+
+request! {
+    pub struct Set: "config set" -> usize {
+        configs: Vec<(String, String)> => OPERAND,
+        resource: Resource => FLATTEN,
+        dry_run: bool => "dry-run",
+    }
+}
+
+request! {
+    pub struct Unset: "config unset" -> usize {
+        configs: Vec<String> => OPERAND,
+        resource: Resource => FLATTEN,
+        dry_run: bool => "dry-run",
+    }
+}
+
+impl Set {
+    pub fn plain(&self) -> Result<PlainConfigs, Error> {
+        PlainConfigs::of(owner(&self.resource), &self.configs)
+    }
+
+    async fn ask(&self, cluster: &Cluster) -> Result<Answer<usize>, Error> {
+        let set = |(name, value): &(String, String)| {
+            AlterableConfig::default()
+                .with_name(text(name))
+                .with_config_operation(SET)
+                .with_value(Some(text(value)))
+        };
+        let changes = self.plain()?.configs.iter().map(set).collect();
+        alter(cluster, &self.resource, changes, self.dry_run).await
+    }
+}
+
+impl Unset {
+    async fn ask(&self, cluster: &Cluster) -> Result<Answer<usize>, Error> {
+        let unset = |name: &String| {
+            AlterableConfig::default()
+                .with_name(text(name))
+                .with_config_operation(DELETE)
+                .with_value(None)
+        };
+        let changes = self.configs.iter().map(unset).collect();
+        alter(cluster, &self.resource, changes, self.dry_run).await
+    }
+}
+
+/// Loggers have no table of properties. The broker rejects unknown ones.
+fn owner(resource: &Resource) -> Option<Owner> {
+    match resource {
+        Resource::Topic(_) => Some(Owner::Topic),
+        Resource::Broker(_) => Some(Owner::Broker),
+        Resource::Group(_) => Some(Owner::Group),
+        Resource::BrokerLogger(_) => None,
+    }
+}
+
+/// Like Kafka, brokers store unknown properties of brokers, and accept the removal of any name.
+fn doubt(resource: &Resource, change: &AlterableConfig) -> Option<String> {
+    let name = change.name.as_str();
+    let owner = owner(resource)?;
+    let Some(row) = config::find(owner, name) else {
+        let meant = config::suggestion(name).filter(|_| owner == Owner::Broker);
+        let meant = meant
+            .map(|meant| format!("; did you mean {meant}?"))
+            .unwrap_or_default();
+        return Some(format!("ringlog has no property {name} for {resource}{meant}"));
+    };
+    match row.applies {
+        Applies::AcceptedNoEffect(why) if change.config_operation == SET => {
+            Some(format!("{name} has no effect in ringlog: {why}"))
+        }
+        _ => None,
+    }
+}
+
+/// Returns the number of changes.
+async fn alter(
+    cluster: &Cluster,
+    resource: &Resource,
+    changes: Vec<AlterableConfig>,
+    dry_run: bool,
+) -> Result<Answer<usize>, Error> {
+    let count = changes.len();
+    let doubts = Vec::from_iter(changes.iter().filter_map(|change| doubt(resource, change)));
+    let asked = AlterConfigsResource::default()
+        .with_resource_type(resource.type_code())
+        .with_resource_name(text(&resource.name()))
+        .with_configs(changes);
+    let request = IncrementalAlterConfigsRequest::default()
+        .with_resources(vec![asked])
+        .with_validate_only(dry_run);
+    retry(cluster.timeout(), async || {
+        let answer = match resource.broker() {
+            Some(broker) => cluster.ask_broker(broker, &request).await?,
+            None => cluster.ask_controller(&request).await?,
+        };
+        let Some(found) = answer.responses.first() else {
+            let lacks = resource.to_string();
+            return Err(AskError::Incomplete {
+                what: "IncrementalAlterConfigs",
+                lacks,
+            });
+        };
+        refused(
+            resource.to_string(),
+            found.error_code,
+            found.error_message.as_ref(),
+        )
+    })
+    .await?;
+    let json = json!({"resource": resource.to_string(), "changed": count, "dry_run": dry_run});
+    Ok(Answer::new(json, count).warning(doubts))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Breaks in production: the command prints "1 changed" for a misspelt name, and the disks fill up.
+    #[test]
+    fn names_without_effect_get_a_warning() {
+        let set = |resource, name: &str| doubt(&resource, &AlterableConfig::default().with_name(text(name)));
+        assert_eq!(
+            set(Resource::Broker(None), "retention.ms").as_deref(),
+            Some("ringlog has no property retention.ms for all brokers; did you mean log.retention.ms?")
+        );
+        assert!(
+            set(Resource::Broker(None), "num.io.threads")
+                .unwrap()
+                .contains("no effect")
+        );
+        assert_eq!(
+            set(Resource::Broker(Some(1)), "listener.name.a.max.connections"),
+            None
+        );
+        assert_eq!(set(Resource::Topic("t".to_owned()), "retention.ms"), None);
+    }
+}

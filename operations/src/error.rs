@@ -1,0 +1,45 @@
+//! The error of a failed operation, as one line of text.
+
+use client::{AskError, Cause};
+
+use crate::schema::RegistryError;
+
+#[derive(Debug, thiserror::Error)]
+pub enum Error {
+    #[error("{0}")]
+    Ask(#[from] AskError),
+    #[error("{0}")]
+    Usage(String),
+    #[error("nothing was changed")]
+    Declined,
+    /// The answer to a confirmation could not be read.
+    #[error("cannot read standard input: {0}")]
+    Confirmation(std::io::Error),
+    #[error("{0}")]
+    Registry(RegistryError),
+    /// The registry has answered with a schema that cannot be used.
+    #[error("{0}")]
+    Schema(String),
+    #[error("{failed} of {total} partitions failed; the first is {first}")]
+    Partitions {
+        failed: usize,
+        total: usize,
+        first: Box<AskError>,
+    },
+}
+
+impl Error {
+    /// The names are listed in docs/reference/commands.md.
+    pub fn cause(&self) -> Cause {
+        Cause::named(match self {
+            Error::Ask(AskError::NoRegistry(_)) => "NO_SCHEMA_REGISTRY",
+            Error::Ask(error) => return error.cause(),
+            Error::Partitions { first, .. } => return first.cause(),
+            Error::Usage(_) => "USAGE",
+            Error::Declined => "DECLINED",
+            Error::Confirmation(_) => "CANNOT_READ",
+            Error::Registry(error) => error.name(),
+            Error::Schema(_) => "INVALID_SCHEMA",
+        })
+    }
+}

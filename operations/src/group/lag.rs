@@ -1,0 +1,136 @@
+//! `ringlog group lag`.
+
+use std::cmp::Reverse;
+
+use client::{Cluster, Lags, ListedGroup, PartitionLag};
+use serde_json::json;
+
+use crate::{Answer, Error, OPERAND, Style, Table, choice, number, request};
+
+request! {
+    #[derive(Default)]
+    pub struct Lag: "group lag" -> Report {
+        /// Empty: all groups that read topics.
+        groups: Vec<String> => OPERAND,
+        topic: Option<String> => "topic",
+        by: Option<By> => "by",
+        /// `None`: by lag.
+        sort: Option<Sort> => "sort",
+    }
+}
+
+choice! { pub enum By { Group = "group", Topic = "topic", Partition = "partition" } }
+choice! { pub enum Sort { Lag = "lag", Name = "name" } }
+
+pub struct Report {
+    pub table: Table,
+    pub total: u64,
+    /// Partitions whose lag is unknown.
+    pub unknown_count: usize,
+    pub lacks_coordinator: bool,
+}
+
+impl Lag {
+    async fn ask(&self, cluster: &Cluster) -> Result<Answer<Report>, Error> {
+        let mut lags = cluster.lags(&self.groups).await?;
+        if let Some(topic) = &self.topic {
+            lags.groups.retain_mut(|group| {
+                group.partitions.retain(|partition| partition.topic == *topic);
+                !group.partitions.is_empty()
+            });
+        }
+        let by = self.by.unwrap_or(if self.groups.is_empty() {
+            By::Group
+        } else {
+            By::Partition
+        });
+        let mut rows = rows(&lags, by);
+        if self.sort != Some(Sort::Name) {
+            rows.sort_by_cached_key(|(_, partitions)| Reverse(sum(partitions)));
+        }
+        let table = table(&rows, by);
+        let total = rows
+            .iter()
+            .filter_map(|(_, partitions)| sum(partitions))
+            .fold(0, u64::saturating_add);
+        let partitions = lags.groups.iter().flat_map(|group| &group.partitions);
+        let report = Report {
+            table,
+            total,
+            unknown_count: partitions.filter(|partition| partition.lag.is_none()).count(),
+            lacks_coordinator: lags.lacks_coordinator,
+        };
+        let json =
+            json!({"total_lag": total, "complete": report.is_complete(), "rows": report.table.to_json()});
+        Ok(Answer::new(json, report))
+    }
+}
+
+impl Report {
+    pub fn is_complete(&self) -> bool {
+        self.unknown_count == 0 && !self.lacks_coordinator
+    }
+}
+
+/// A group with the partitions that one row sums up.
+type Row<'a> = (&'a ListedGroup, &'a [PartitionLag]);
+
+fn rows(lags: &Lags, by: By) -> Vec<Row<'_>> {
+    let mut rows = Vec::new();
+    for found in &lags.groups {
+        // A group without offsets gets a row, too.
+        if by == By::Group || found.partitions.is_empty() {
+            rows.push((&found.group, &found.partitions[..]));
+        } else {
+            let parts = found
+                .partitions
+                .chunk_by(|one, next| by == By::Topic && one.topic == next.topic);
+            rows.extend(parts.map(|partitions| (&found.group, partitions)));
+        }
+    }
+    rows
+}
+
+/// `None` if no lag is known. An offset beyond the end of one partition does not make up for the lag of another.
+fn sum(partitions: &[PartitionLag]) -> Option<u64> {
+    let lags = partitions.iter().filter_map(|partition| partition.lag);
+    lags.map(|lag| lag.max(0).cast_unsigned())
+        .reduce(u64::saturating_add)
+}
+
+fn table(rows: &[Row<'_>], by: By) -> Table {
+    let columns = match by {
+        By::Group => vec!["GROUP", "STATE", "TOPICS", "PARTITIONS", "LAG"],
+        By::Topic => vec!["GROUP", "STATE", "TOPIC", "PARTITIONS", "LAG"],
+        By::Partition => vec!["GROUP", "STATE", "TOPIC", "PARTITION", "OFFSET", "END", "LAG"],
+    };
+    let mut table = Table::new(columns).with_unit(&["LAG"], number::grouped);
+    for (group, partitions) in rows {
+        let (first, lag) = (partitions.first(), sum(partitions));
+        let topic = json!(first.map(|first| &first.topic));
+        let mut row = vec![json!(group.id), json!(group.state)];
+        match by {
+            By::Group => {
+                let topics = partitions.chunk_by(|one, next| one.topic == next.topic);
+                row.extend([json!(topics.count()), json!(partitions.len()), json!(lag)]);
+            }
+            By::Topic => row.extend([topic, json!(partitions.len()), json!(lag)]),
+            By::Partition => row.extend([
+                topic,
+                json!(first.map(|first| first.partition)),
+                json!(first.and_then(|first| Some(first.committed.as_ref()?.offset))),
+                json!(first.and_then(|first| first.end)),
+                json!(first.and_then(|first| first.lag)),
+            ]),
+        }
+        table.row(row);
+        match lag {
+            None => {}
+            Some(0) => table.style("LAG", Style::Good),
+            // No member works on it.
+            Some(_) if group.state == "Empty" => table.style("LAG", Style::Bad),
+            Some(_) => table.style("LAG", Style::Warning),
+        }
+    }
+    table
+}

@@ -1,0 +1,232 @@
+//! `ringlog group reset-offsets`.
+
+use std::collections::BTreeMap;
+
+use client::{AskError, Cluster, Group, GroupType, OffsetSpec, Offsets, list_offsets, refused};
+use serde_json::json;
+use types::ErrorCode;
+
+use super::destination::Destination;
+use super::new_offset::{PartitionOffsets, To};
+use super::obsolete::Obsolete;
+use super::offsets_file::OffsetsFile;
+use super::selection::Selection;
+use crate::arguments::TopicPartitions;
+use crate::{Answer, Context, Error, FLATTEN, Parsed, Table, listed, request};
+
+request! {
+    #[derive(Default)]
+    pub struct ResetOffsets: "group reset-offsets" -> Vec<Plan> {
+        selection: Selection => FLATTEN,
+        topics: Vec<Parsed<TopicPartitions>> => "topic",
+        to: Destination => FLATTEN,
+        share: bool => "share",
+        delete_all_internal_topics: bool => "delete-all-internal-topics",
+        delete_internal_topic: Vec<String> => "delete-internal-topic",
+        dry_run: bool => "dry-run",
+    }
+}
+
+/// The new offsets of one group.
+pub struct Plan {
+    pub group: String,
+    kind: GroupType,
+    obsolete: Obsolete,
+    pub before: Offsets,
+    pub after: Offsets,
+}
+
+impl ResetOffsets {
+    fn change(&self, plans: &[Plan]) -> String {
+        let groups: Vec<&str> = plans.iter().map(|plan| plan.group.as_str()).collect();
+        let count: usize = plans.iter().map(|plan| plan.after.len()).sum();
+        let also = match self.delete_all_internal_topics || !self.delete_internal_topic.is_empty() {
+            true => ", and delete internal topics,",
+            false => "",
+        };
+        format!(
+            "Replace {count} of the offsets of {}{also}",
+            listed("group", &groups)
+        )
+    }
+
+    async fn ask(&self, cluster: &Context<'_>) -> Result<Answer<Vec<Plan>>, Error> {
+        let mut plans = self.plans(cluster, self.to.listed().as_ref()).await?;
+        if !self.dry_run && !plans.is_empty() {
+            (cluster.confirm)(&self.change(&plans))?;
+            for plan in &mut plans {
+                if !plan.after.is_empty() {
+                    cluster.set_offsets(&plan.group, plan.kind, &plan.after).await?;
+                }
+                std::mem::take(&mut plan.obsolete).delete(cluster).await?;
+            }
+        }
+        Ok(Answer::new(self.table(&plans).to_json(), plans))
+    }
+
+    pub fn table(&self, plans: &[Plan]) -> Table {
+        let is_single = self.selection.single().is_some();
+        let mut columns = vec!["TOPIC", "PARTITION", "BEFORE", "AFTER"];
+        if !is_single {
+            columns.insert(0, "GROUP");
+        }
+        let mut table = Table::new(columns);
+        for plan in plans {
+            for (key, after) in &plan.after {
+                let before = plan.before.get(key);
+                let mut row = vec![json!(key.0), json!(key.1), json!(before), json!(after)];
+                if !is_single {
+                    row.insert(0, json!(plan.group));
+                }
+                table.row(row);
+            }
+        }
+        table
+    }
+
+    async fn plans(&self, cluster: &Cluster, file: Option<&OffsetsFile>) -> Result<Vec<Plan>, Error> {
+        let groups = match file {
+            Some(file) if self.selection.all => file.groups(),
+            _ => self.selection.names(cluster, &[]).await?,
+        };
+        let mut plans = Vec::new();
+        for group in groups {
+            plans.push(self.plan(cluster, group, file).await?);
+        }
+        if !self.dry_run {
+            // First all checks: otherwise an active group would leave the ones before it changed.
+            for plan in &plans {
+                check_inactive(cluster, &plan.group).await?;
+            }
+        }
+        Ok(plans)
+    }
+
+    async fn plan(
+        &self,
+        cluster: &Cluster,
+        group: String,
+        file: Option<&OffsetsFile>,
+    ) -> Result<Plan, Error> {
+        let found = match cluster.group(&group).await {
+            Ok(found) => Some(found),
+            // a group without offsets is created by the first commit
+            Err(error) if error.code() == Some(ErrorCode::GroupIdNotFound) => None,
+            Err(error) => return Err(error.into()),
+        };
+        let kind = match &found {
+            Some(found) => found.kind,
+            None if self.share => GroupType::Share,
+            None => GroupType::Classic,
+        };
+        let names = &self.delete_internal_topic;
+        let obsolete = Obsolete::find(found.as_ref(), &group, self.delete_all_internal_topics, names)?;
+        let before = match &found {
+            Some(_) => cluster.committed_offsets(&group, kind).await?,
+            None => Offsets::new(),
+        };
+        let listed = match file {
+            None => None,
+            Some(file) => {
+                let listed = file.offsets_of(&group, self.selection.single().is_some());
+                let missing = || match self.to.from_file.is_some() {
+                    true => Error::Usage(format!("the file has no offsets of group {group}")),
+                    false => Error::Usage("--to-offsets takes only one group".to_owned()),
+                };
+                Some(listed.ok_or_else(missing)?)
+            }
+        };
+        let to = self.to.to();
+        let partitions = match listed {
+            Some(listed) => by_topic(listed.keys()),
+            None => self.partitions(cluster, found.as_ref(), &before).await?,
+        };
+        let is_named = listed.is_some() || !self.topics.is_empty();
+        let mut after = Offsets::new();
+        for (topic, partitions) in partitions {
+            let first = match list_offsets(cluster, &topic, &partitions, OffsetSpec::Earliest).await {
+                // offsets outlive their topic for a while
+                Err(error) if !is_named && error.code() == Some(ErrorCode::UnknownTopicOrPartition) => {
+                    continue;
+                }
+                first => first?,
+            };
+            let end = list_offsets(cluster, &topic, &partitions, OffsetSpec::Latest).await?;
+            let at_time = match to {
+                To::Time(time) => {
+                    list_offsets(cluster, &topic, &partitions, OffsetSpec::AtTimestamp(time)).await?
+                }
+                _ => BTreeMap::new(),
+            };
+            for (partition, end) in end {
+                let key = (topic.clone(), partition);
+                let offsets = PartitionOffsets {
+                    first: first.get(&partition).copied().unwrap_or(0),
+                    end,
+                    before: before.get(&key).copied(),
+                    at_time: at_time.get(&partition).copied(),
+                };
+                let to = match listed.and_then(|listed| listed.get(&key)) {
+                    Some(offset) => To::Offset(*offset),
+                    None => to,
+                };
+                let Some(target) = offsets.target(to) else {
+                    let text = format!("group {group}: {topic}-{partition} has no committed offset to shift");
+                    return Err(Error::Usage(text));
+                };
+                after.insert(key, target);
+            }
+        }
+        // with --all, groups without offsets stay as they are
+        if after.is_empty() && !self.selection.all {
+            let text = format!("group {group} has no committed offsets; name topics with --topic");
+            return Err(Error::Usage(text));
+        }
+        Ok(Plan {
+            group,
+            kind,
+            obsolete,
+            before,
+            after,
+        })
+    }
+
+    async fn partitions(
+        &self,
+        cluster: &Cluster,
+        found: Option<&Group>,
+        committed: &Offsets,
+    ) -> Result<BTreeMap<String, Vec<i32>>, AskError> {
+        if self.topics.is_empty() {
+            let is_input = |topic: &str| found.is_none_or(|found| found.is_input(topic));
+            return Ok(by_topic(committed.keys().filter(|(topic, _)| is_input(topic))));
+        }
+        let mut partitions: BTreeMap<String, Vec<i32>> = BTreeMap::new();
+        for asked in &self.topics {
+            let topic = cluster.topic(&asked.topic).await?;
+            let all = || topic.partitions.iter().map(|partition| partition.index).collect();
+            let chosen: Vec<i32> = asked.partitions.clone().unwrap_or_else(all);
+            partitions.entry(asked.topic.clone()).or_default().extend(chosen);
+        }
+        Ok(partitions)
+    }
+}
+
+fn by_topic<'a>(partitions: impl Iterator<Item = &'a (String, i32)>) -> BTreeMap<String, Vec<i32>> {
+    let mut by_topic: BTreeMap<String, Vec<i32>> = BTreeMap::new();
+    for (topic, partition) in partitions {
+        by_topic.entry(topic.clone()).or_default().push(*partition);
+    }
+    by_topic
+}
+
+async fn check_inactive(cluster: &Cluster, group: &str) -> Result<(), AskError> {
+    match cluster.group(group).await {
+        Ok(found) if !found.members.is_empty() => {
+            refused(format!("group {group}"), ErrorCode::NonEmptyGroup.code(), None)
+        }
+        Ok(_) => Ok(()),
+        Err(error) if error.code() == Some(ErrorCode::GroupIdNotFound) => Ok(()),
+        Err(error) => Err(error),
+    }
+}

@@ -1,0 +1,36 @@
+//! The operations that the commands and the console share. The crate parses no flags, reads no files and prints nothing.
+//!
+//! An [`Operation`] is a typed request, such as [`topic::Create`]. It displays as the command line that does the same, and its
+//! [`Answer`] has the typed result and the JSON of that command. `cli` builds a request from flags, and the console from a form.
+
+pub mod acl;
+pub mod arguments;
+pub mod audit;
+pub mod cluster;
+mod command_line;
+pub mod configs;
+pub mod duration;
+mod error;
+pub mod group;
+pub mod number;
+mod operation;
+pub mod quota;
+pub mod reassign;
+pub mod records;
+mod request;
+pub mod schema;
+mod style;
+mod table;
+pub mod time;
+pub mod topic;
+pub mod transaction;
+pub mod units;
+pub mod user;
+
+pub use command_line::{CommandLine, Quoted};
+pub use error::Error;
+pub use operation::{Answer, Context, Operation, listed};
+pub use request::{Always, Choice, Input, Parsed};
+use request::{Argument, FLATTEN, OPERAND, choice, request};
+pub use style::{Medium, Style};
+pub use table::Table;

@@ -1,0 +1,145 @@
+//! Starts and cancels moves, together with their throttles.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use balancer::Move;
+use balancer::assignment::Assignment;
+use client::{AskError, Cluster};
+use config::Unit;
+use serde_json::json;
+
+use super::ongoing::{self, Key, Outcomes};
+use super::propose::of_assignments;
+use super::throttle;
+use crate::{Always, Answer, Error, Parsed, request, units};
+
+request! {
+    pub struct Start: "reassign" -> usize {
+        from: Parsed<Vec<Assignment>> => "from",
+        execute: Always => "execute",
+        no_wait: Always => "no-wait",
+        throttle: Option<Parsed<u64>> => "throttle",
+    }
+}
+
+request! {
+    #[derive(Default)]
+    pub struct Cancel: "reassign --cancel" -> Failures {
+        /// `None`: all moves.
+        from: Option<Parsed<Vec<Assignment>>> => "from",
+    }
+}
+
+/// The partitions that the controller has refused, out of `total`.
+pub struct Failures {
+    pub errors: Vec<AskError>,
+    pub total: usize,
+}
+
+impl Failures {
+    fn of(outcomes: Outcomes) -> Failures {
+        let total = outcomes.len();
+        let errors = outcomes.into_iter().filter_map(|(_, result)| result.err());
+        Failures {
+            errors: errors.collect(),
+            total,
+        }
+    }
+
+    /// The number of partitions if none has failed, or else an error with the first cause.
+    pub fn explained(self) -> Result<usize, Error> {
+        let (failed, total) = (self.errors.len(), self.total);
+        match self.errors.into_iter().next() {
+            Some(first) => Err(Error::Partitions {
+                failed,
+                total,
+                first: Box::new(first),
+            }),
+            None => Ok(total),
+        }
+    }
+}
+
+impl Start {
+    async fn ask(&self, cluster: &Cluster) -> Result<Answer<usize>, Error> {
+        let (_, plan) = of_assignments(cluster, &self.from).await?;
+        let (_, failures) = begin(cluster, &plan.moves, self.throttle.as_deref().copied()).await?;
+        failures.explained()?;
+        Ok(executed(&plan.moves, "begun"))
+    }
+}
+
+/// The answer to `--execute`: the number of moves, which are in this state.
+pub fn executed(moves: &[Move], state: &str) -> Answer<usize> {
+    Answer::new(json!({"partitions": moves.len(), "state": state}), moves.len())
+}
+
+pub fn parse_rate(text: &str) -> Result<u64, String> {
+    let rate = match units::convert(text, Unit::BytesPerSecond)? {
+        Some(bytes) => u64::try_from(bytes).ok(),
+        None => text.parse().ok(),
+    };
+    let rate = rate.filter(|rate| *rate > 0);
+    rate.ok_or_else(|| "expected bytes per second above 0, such as 50MB".to_owned())
+}
+
+/// Returns the moves that have begun. The controller finishes them without this client.
+pub async fn begin(
+    cluster: &Cluster,
+    moves: &[Move],
+    bytes_per_second: Option<u64>,
+) -> Result<(Vec<Move>, Failures), AskError> {
+    if let Some(rate) = bytes_per_second {
+        throttle::set(cluster, moves, rate).await?;
+    }
+    let assignments: Vec<Assignment> = moves.iter().map(Assignment::from).collect();
+    let outcomes = ongoing::start(cluster, &assignments).await?;
+    let succeeded = outcomes.iter().filter(|(_, result)| result.is_ok());
+    let succeeded: BTreeSet<&Key> = succeeded.map(|(key, _)| key).collect();
+    let begun = moves
+        .iter()
+        .filter(|moved| succeeded.contains(&(moved.topic.clone(), moved.index)))
+        .cloned()
+        .collect();
+    Ok((begun, Failures::of(outcomes)))
+}
+
+impl Cancel {
+    /// Removes the throttles if no move is left.
+    async fn ask(&self, cluster: &Cluster) -> Result<Answer<Failures>, Error> {
+        let ongoing = ongoing::ongoing(cluster, None).await?;
+        let is_named = |key: &Key| match &self.from {
+            None => true,
+            Some(named) => named
+                .iter()
+                .any(|one| one.topic == key.0 && one.partition == key.1),
+        };
+        let keys: Vec<Key> = ongoing.into_keys().filter(is_named).collect();
+        let failures = Failures::of(ongoing::cancel(cluster, &keys).await?);
+        if ongoing::ongoing(cluster, None).await?.is_empty() {
+            throttle::clear(cluster).await?;
+        }
+        Ok(Answer::new(json!({"cancelled": failures.total}), failures))
+    }
+}
+
+/// Elects the preferred leaders of the moved partitions now, instead of waiting for the controller's next
+/// check.
+pub async fn elect_preferred_leaders(cluster: &Cluster, moves: &[Move]) -> Result<(), AskError> {
+    let mut leaders: BTreeMap<Key, i32> = BTreeMap::new();
+    for topic in cluster.topics(None).await? {
+        let name = topic.name;
+        let partitions = topic.partitions.into_iter();
+        leaders.extend(partitions.map(|partition| ((name.clone(), partition.index), partition.leader)));
+    }
+    let keys: Vec<Key> = moves
+        .iter()
+        .map(|moved| ((moved.topic.clone(), moved.index), moved.to.first().copied()))
+        .filter(|(key, preferred)| leaders.get(key).copied() != *preferred)
+        .map(|(key, _)| key)
+        .collect();
+    match keys.is_empty() {
+        true => Ok(()),
+        false => ongoing::elect_preferred(cluster, &keys).await,
+    }
+}

@@ -1,0 +1,178 @@
+//! `ringlog reassign --status`: the load of each broker, the progress of the moves, and the throttles.
+
+use std::collections::BTreeMap;
+
+use client::Cluster;
+use futures_util::future::{join, join_all};
+use serde_json::json;
+
+use super::observe::{self, Sizes};
+use super::ongoing::{self, Key, Ongoing};
+use super::throttle;
+use crate::{Answer, Error, Table, number, request};
+
+request! { pub struct Status: "reassign --status" -> Overview {} }
+
+pub struct Overview {
+    /// By id.
+    pub brokers: Vec<Broker>,
+    pub moves: Vec<Progress>,
+    pub throttled_topics: Vec<String>,
+    /// Partitions whose first replica is in sync and does not lead.
+    pub electable_count: usize,
+}
+
+#[derive(Default)]
+pub struct Broker {
+    pub id: i32,
+    pub rack: Option<String>,
+    pub is_up: bool,
+    pub replica_count: usize,
+    pub leader_count: usize,
+    /// `None`: the broker has not answered.
+    sizes: Option<Sizes>,
+    pub throttle: Option<u64>,
+}
+
+pub struct Progress {
+    pub topic: String,
+    pub partition: i32,
+    pub ongoing: Ongoing,
+    /// The bytes that the new replicas have. `None`: no broker with an old replica has answered.
+    pub copied: Option<u64>,
+    /// The bytes that the new replicas need.
+    pub copy: Option<u64>,
+}
+
+impl Status {
+    /// A broker that does not answer soon is listed without its bytes and its throttle.
+    async fn ask(&self, cluster: &Cluster) -> Result<Answer<Overview>, Error> {
+        let moves = ongoing::ongoing(cluster, None).await?;
+        let topics = cluster.topics(None).await?;
+        let throttled_topics = throttle::throttled_topics(cluster, &topics).await?;
+        let up = cluster.metadata(Some(&[])).await?.brokers;
+        let asked = up.iter().map(|broker| async move {
+            let id = broker.node_id.0;
+            let rack = broker.rack.as_ref().map(|rack| rack.to_string());
+            (id, Broker::ask(cluster, id, rack).await)
+        });
+        let mut brokers: BTreeMap<i32, Broker> = join_all(asked).await.into_iter().collect();
+        let mut electable_count = 0;
+        for topic in &topics {
+            for partition in &topic.partitions {
+                for id in partition.replicas.iter().copied() {
+                    // This also adds the brokers that are down and still have replicas.
+                    let broker = brokers.entry(id).or_insert_with(|| Broker {
+                        id,
+                        ..Broker::default()
+                    });
+                    broker.replica_count += 1;
+                    broker.leader_count += usize::from(partition.leader == id);
+                }
+                let can_lead = |id: &i32| *id != partition.leader && partition.isr.contains(id);
+                let is_electable = partition.replicas.first().is_some_and(can_lead)
+                    && !moves.contains_key(&(topic.name.clone(), partition.index));
+                electable_count += usize::from(is_electable);
+            }
+        }
+        let moves = moves
+            .into_iter()
+            .map(|(key, ongoing)| Progress::of(key, ongoing, &brokers));
+        let status = Overview {
+            moves: moves.collect(),
+            brokers: brokers.into_values().collect(),
+            throttled_topics,
+            electable_count,
+        };
+        let json = json!({
+            "brokers": status.brokers_table().to_json(),
+            "moves": status.moves_table().to_json(),
+            "throttled_topics": status.throttled_topics,
+            "electable_partitions": electable_count,
+        });
+        Ok(Answer::new(json, status))
+    }
+}
+
+impl Overview {
+    pub fn brokers_table(&self) -> Table {
+        let columns = ["BROKER", "RACK", "UP", "BYTES", "REPLICAS", "LEADERS", "THROTTLE"];
+        let mut table = Table::new(columns).with_unit(&["BYTES", "THROTTLE"], number::bytes);
+        for broker in &self.brokers {
+            table.row([
+                json!(broker.id),
+                json!(broker.rack),
+                json!(broker.is_up),
+                json!(broker.bytes()),
+                json!(broker.replica_count),
+                json!(broker.leader_count),
+                json!(broker.throttle),
+            ]);
+        }
+        table
+    }
+
+    pub fn moves_table(&self) -> Table {
+        let columns = [
+            "TOPIC",
+            "PARTITION",
+            "REPLICAS",
+            "ADDING",
+            "REMOVING",
+            "COPIED",
+            "COPY",
+        ];
+        let mut table = Table::new(columns).with_unit(&["COPIED", "COPY"], number::bytes);
+        for moved in &self.moves {
+            table.row([
+                json!(moved.topic),
+                json!(moved.partition),
+                json!(moved.ongoing.replicas),
+                json!(moved.ongoing.adding),
+                json!(moved.ongoing.removing),
+                json!(moved.copied),
+                json!(moved.copy),
+            ]);
+        }
+        table
+    }
+}
+
+impl Progress {
+    fn of(key: Key, ongoing: Ongoing, brokers: &BTreeMap<i32, Broker>) -> Progress {
+        let size_on = |id: &i32| brokers.get(id)?.sizes.as_ref()?.get(&key).copied();
+        let sources = ongoing.replicas.iter().filter(|id| !ongoing.adding.contains(id));
+        let size = sources.filter_map(size_on).max();
+        // The brokers answer at different moments, so a copy can seem larger than its source.
+        let copied = |size: u64| {
+            let copies = ongoing.adding.iter().filter_map(size_on);
+            copies.map(|copy| copy.min(size)).sum::<u64>()
+        };
+        Progress {
+            copied: size.map(copied),
+            copy: size.map(|size| size * ongoing.adding.len() as u64),
+            topic: key.0,
+            partition: key.1,
+            ongoing,
+        }
+    }
+}
+
+impl Broker {
+    /// `None`: the broker has not answered.
+    pub fn bytes(&self) -> Option<u64> {
+        self.sizes.as_ref().map(|sizes| sizes.values().sum())
+    }
+
+    async fn ask(cluster: &Cluster, id: i32, rack: Option<String>) -> Broker {
+        let (sizes, throttle) = join(observe::sizes_on(cluster, id), throttle::rate(cluster, id)).await;
+        Broker {
+            id,
+            rack,
+            is_up: true,
+            sizes: sizes.ok(),
+            throttle: throttle.unwrap_or_default(),
+            ..Broker::default()
+        }
+    }
+}

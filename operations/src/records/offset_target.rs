@@ -1,0 +1,239 @@
+//! `--from` and `--until`: a position in each partition of a topic.
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+
+use client::{
+    AskError, Cluster, FetchConfig, FetchedBatch, Isolation, OffsetSpec, Reader, Topic, list_offsets,
+};
+use engine::batch::Record;
+use futures_util::{StreamExt, TryStreamExt, stream};
+
+use crate::duration::parse_ago;
+use crate::records::Matcher;
+use crate::schema::{DecodedRecord, Decoder};
+use crate::time;
+
+/// Partitions that are searched for their last records at the same time. Each holds up to a megabyte.
+const SEARCHES_MAX: usize = 16;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum OffsetTarget {
+    Earliest,
+    Latest,
+    Offset(i64),
+    /// Before the last records, of which there are this many.
+    Last(u64),
+    /// Milliseconds since the epoch.
+    Time(i64),
+}
+
+/// The records that count.
+#[derive(Clone, Copy)]
+pub struct Filter<'a> {
+    pub isolation: Isolation,
+    /// `None`: all records.
+    pub matcher: Option<&'a Matcher>,
+    /// The matcher also looks at the JSON that this decoder makes.
+    pub decoder: Option<&'a Decoder>,
+}
+
+pub fn parse_offset_target(text: &str) -> Result<OffsetTarget, String> {
+    let number = |text: &str| text.parse::<i64>().ok().filter(|number| *number >= 0);
+    let target = match text {
+        "earliest" | "beginning" | "start" => Some(OffsetTarget::Earliest),
+        "latest" | "end" => Some(OffsetTarget::Latest),
+        _ => match text.strip_prefix('@') {
+            Some(time) => number(time).or_else(|| parse_ago(time)).map(OffsetTarget::Time),
+            None => (text
+                .strip_prefix('-')
+                .and_then(|count| count.parse().ok())
+                .map(OffsetTarget::Last))
+            .or_else(|| number(text).map(OffsetTarget::Offset))
+            .or_else(|| {
+                parse_ago(text)
+                    .or_else(|| time::parse(text))
+                    .map(OffsetTarget::Time)
+            }),
+        },
+    };
+    target.ok_or_else(|| {
+        "expected earliest, latest, an offset, -N for the last N records, an age like -1h, or a time like 2026-01-31T12:00:00Z or @MS; \
+         a range is --from A --until B"
+            .to_owned()
+    })
+}
+
+impl OffsetTarget {
+    /// The offset of this target in each partition.
+    pub async fn offsets(
+        self,
+        cluster: &Cluster,
+        topic: &Topic,
+        partitions: &[i32],
+        filter: Filter<'_>,
+    ) -> Result<BTreeMap<i32, i64>, AskError> {
+        if partitions.is_empty() {
+            return Ok(BTreeMap::new());
+        }
+        let list = async |spec| list_offsets(cluster, &topic.name, partitions, spec).await;
+        match self {
+            OffsetTarget::Offset(offset) => {
+                Ok(partitions.iter().map(|partition| (*partition, offset)).collect())
+            }
+            OffsetTarget::Earliest => list(OffsetSpec::Earliest).await,
+            OffsetTarget::Latest => list(filter.isolation.end()).await,
+            OffsetTarget::Time(ms) => {
+                // The ends first: a record that arrives between the two questions must not be skipped.
+                let mut offsets = list(filter.isolation.end()).await?;
+                // negative times have other meanings in the protocol
+                let found = list(OffsetSpec::AtTimestamp(ms.max(0))).await?;
+                offsets.extend(found.into_iter().filter(|(_, offset)| *offset >= 0));
+                Ok(offsets)
+            }
+            OffsetTarget::Last(count) => {
+                let starts = list(OffsetSpec::Earliest).await?;
+                let ends = list(filter.isolation.end()).await?;
+                let searches =
+                    starts
+                        .into_iter()
+                        .zip(ends)
+                        .map(|((partition, start), (_, end))| async move {
+                            let search = Search {
+                                cluster,
+                                topic,
+                                partition,
+                                filter,
+                            };
+                            Ok((partition, search.before_last(count, start..end).await?))
+                        });
+                stream::iter(searches)
+                    .buffer_unordered(SEARCHES_MAX)
+                    .try_collect()
+                    .await
+            }
+        }
+    }
+
+    /// Like [`OffsetTarget::offsets`], but never behind the current end.
+    pub async fn ends(
+        self,
+        cluster: &Cluster,
+        topic: &Topic,
+        partitions: &[i32],
+        filter: Filter<'_>,
+    ) -> Result<BTreeMap<i32, i64>, AskError> {
+        let mut ends = OffsetTarget::Latest
+            .offsets(cluster, topic, partitions, filter)
+            .await?;
+        if self != OffsetTarget::Latest {
+            for (partition, offset) in self.offsets(cluster, topic, partitions, filter).await? {
+                ends.entry(partition).and_modify(|end| *end = offset.min(*end));
+            }
+        }
+        Ok(ends)
+    }
+}
+
+/// Counts records in one partition. Offsets are no count: markers take some, and compaction leaves gaps.
+struct Search<'a> {
+    cluster: &'a Cluster,
+    topic: &'a Topic,
+    partition: i32,
+    filter: Filter<'a>,
+}
+
+impl Search<'_> {
+    /// Steps back from the end in growing windows, until they hold enough records.
+    async fn before_last(&self, mut missing: u64, log: Range<i64>) -> Result<i64, AskError> {
+        let mut width = i64::try_from(missing).unwrap_or(i64::MAX);
+        let mut start = log.end;
+        while missing > 0 && start > log.start {
+            let window = start.saturating_sub(width).max(log.start)..start;
+            let (found, _) = self.skip(window.clone(), u64::MAX).await?;
+            if found > missing {
+                return Ok(self.skip(window, found - missing).await?.1);
+            }
+            (missing, start, width) = (missing - found, window.start, width.saturating_mul(4));
+        }
+        Ok(start)
+    }
+
+    /// Passes at most `limit` records. Returns their number, and the offset of the next one.
+    async fn skip(&self, offsets: Range<i64>, limit: u64) -> Result<(u64, i64), AskError> {
+        let (mut count, mut next) = (0, None);
+        let end = offsets.end;
+        let mut reader = Reader::new(self.filter.isolation, FetchConfig::default());
+        reader.add(self.topic, self.partition, offsets);
+        while next.is_none() && !reader.is_done() {
+            let read = self.filter.read(self.cluster, &mut reader, |_, record, _| {
+                match count == limit {
+                    true => next = Some(record.offset.0),
+                    false => count += 1,
+                }
+                next.is_none()
+            });
+            read.await?;
+        }
+        Ok((count, next.unwrap_or(end)))
+    }
+}
+
+impl Filter<'_> {
+    /// Fetches once, and shows the records that count until `visit` returns false.
+    pub async fn read(
+        self,
+        cluster: &Cluster,
+        reader: &mut Reader,
+        mut visit: impl FnMut(&FetchedBatch<'_>, &Record<'_>, &DecodedRecord) -> bool,
+    ) -> Result<(), AskError> {
+        let Some(decoder) = self.decoder else {
+            let plain = DecodedRecord::default();
+            let read = reader.read(cluster, |batch| {
+                batch.for_each_record(|record| {
+                    self.matcher.is_some_and(|matcher| !matcher.takes(record)) || visit(batch, record, &plain)
+                })
+            });
+            return read.await;
+        };
+        let mut visit_match = |batch: &FetchedBatch<'_>, record: &Record<'_>, decoded: &DecodedRecord| {
+            self.matcher
+                .is_some_and(|matcher| !matcher.takes_decoded(record, decoded))
+                || visit(batch, record, decoded)
+        };
+        decoder.read(cluster, reader, &mut visit_match).await
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn offsets_and_times_are_distinguished() {
+        assert_eq!(parse_offset_target("earliest"), Ok(OffsetTarget::Earliest));
+        assert_eq!(parse_offset_target("end"), Ok(OffsetTarget::Latest));
+        assert_eq!(
+            parse_offset_target("1700000000000"),
+            Ok(OffsetTarget::Offset(1_700_000_000_000))
+        );
+        assert_eq!(
+            parse_offset_target("@1700000000000"),
+            Ok(OffsetTarget::Time(1_700_000_000_000))
+        );
+        assert_eq!(
+            parse_offset_target("2023-11-14T22:13:20Z"),
+            Ok(OffsetTarget::Time(1_700_000_000_000))
+        );
+        assert_eq!(parse_offset_target("-1"), Ok(OffsetTarget::Last(1)));
+        for age in ["-1h", "@-60m"] {
+            let (before, target, after) = (reactor::wall_ms(), parse_offset_target(age), reactor::wall_ms());
+            assert!(
+                matches!(target, Ok(OffsetTarget::Time(ms)) if (before..=after).contains(&(ms + 3_600_000)))
+            );
+        }
+        for wrong in ["", "-", "--1", "@", "@-1", "@x", "first", "1h", "-1y", "5:9"] {
+            assert!(parse_offset_target(wrong).is_err(), "{wrong}");
+        }
+    }
+}

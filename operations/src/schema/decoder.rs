@@ -1,0 +1,176 @@
+//! Converts keys and values to JSON, by the schemas that they name.
+
+use std::cell::Cell;
+
+use client::{AskError, Cluster, FetchedBatch, Reader};
+use engine::batch::Record;
+use schemas::frame::{self, Frame, SchemaKey};
+
+use super::catalog::{Catalog, guarded};
+use super::registry::Registry;
+use crate::choice;
+
+/// Records whose schemas are loaded between two fetches. Larger: a batch with many schemas is fetched less often. Smaller: its
+/// first record appears sooner.
+const LOADS_MAX: usize = 64;
+
+choice! { pub enum Parts { All = "all", Key = "key", Value = "value" } }
+
+pub struct Decoder {
+    parts: Parts,
+    /// `:.NAME:`, or empty for the default context.
+    context: String,
+    catalog: Catalog,
+    /// The last fetch has stopped at a record whose schemas were not loaded.
+    has_stopped: Cell<bool>,
+}
+
+/// A key or value that names a schema.
+#[derive(Debug)]
+pub struct Decoded {
+    pub schema: SchemaKey,
+    /// Compact JSON, or the reason why there is none.
+    pub json: Result<String, String>,
+}
+
+/// `None`: the part is null, names no schema, or was not to be decoded.
+#[derive(Debug, Default)]
+pub struct DecodedRecord {
+    pub key: Option<Decoded>,
+    pub value: Option<Decoded>,
+}
+
+impl DecodedRecord {
+    /// The JSON of the key and of the value.
+    pub fn texts(&self) -> [Option<&[u8]>; 2] {
+        [&self.key, &self.value].map(|part| Some(part.as_ref()?.json.as_ref().ok()?.as_bytes()))
+    }
+}
+
+impl Decoder {
+    pub fn new(parts: Parts) -> Decoder {
+        Decoder {
+            parts,
+            context: String::new(),
+            catalog: Catalog::default(),
+            has_stopped: Cell::new(false),
+        }
+    }
+
+    /// Looks ids up in this context of the registry. Its name may have the dot, or the colons too.
+    pub fn in_context(self, name: Option<&str>) -> Decoder {
+        let name = name.map(|name| name.trim_matches(':').trim_start_matches('.'));
+        let context = name
+            .filter(|name| !name.is_empty())
+            .map(|name| format!(":.{name}:"));
+        Decoder {
+            context: context.unwrap_or_default(),
+            ..self
+        }
+    }
+
+    fn frames<'a>(&self, record: &Record<'a>) -> [Option<Frame<'a>>; 2] {
+        let key = record.key.filter(|_| self.parts != Parts::Value);
+        let value = record.value.filter(|_| self.parts != Parts::Key);
+        [(key, frame::KEY_HEADER), (value, frame::VALUE_HEADER)].map(|(data, name)| {
+            let header = record
+                .headers
+                .iter()
+                .filter(|header| header.key == name.as_bytes())
+                .last();
+            let frame = frame::read(data?, header.and_then(|header| header.value));
+            // Ids begin at 1. A small number of eight bytes, which is a common key, would pass for id 0.
+            frame.filter(|frame| !matches!(frame.schema, SchemaKey::Id(..=0)))
+        })
+    }
+
+    fn keys(&self, record: &Record<'_>) -> Vec<SchemaKey> {
+        self.frames(record)
+            .into_iter()
+            .flatten()
+            .map(|frame| frame.schema)
+            .collect()
+    }
+
+    /// Whether [`Decoder::decode`] needs no [`Decoder::load`] for this record.
+    pub fn is_ready(&self, record: &Record<'_>) -> bool {
+        let mut frames = self.frames(record).into_iter().flatten();
+        frames.all(|frame| self.catalog.get(frame.schema).is_some())
+    }
+
+    /// Whether the key or the value names a schema that is loaded.
+    pub fn knows_schema_of(&self, record: &Record<'_>) -> bool {
+        let mut frames = self.frames(record).into_iter().flatten();
+        frames.any(|frame| matches!(self.catalog.get(frame.schema), Some(Ok(_))))
+    }
+
+    pub async fn load(&self, cluster: &Cluster, record: &Record<'_>) {
+        self.catalog
+            .load(Registry(cluster), &self.context, &self.keys(record))
+            .await;
+    }
+
+    /// Schemas that could not be loaded lately.
+    pub fn failure_count(&self) -> usize {
+        self.catalog.failure_count()
+    }
+
+    pub fn forget_old_failures(&self) {
+        self.catalog.forget_old_failures();
+    }
+
+    pub fn decode(&self, record: &Record<'_>) -> DecodedRecord {
+        let [key, value] = self.frames(record).map(|frame| {
+            let Frame { schema, payload } = frame?;
+            let loaded = self
+                .catalog
+                .get(schema)
+                .unwrap_or_else(|| Err("it was not looked up".to_owned()));
+            let json = loaded.and_then(|loaded| guarded(|| loaded.decode(&payload)));
+            Some(Decoded { schema, json })
+        });
+        DecodedRecord { key, value }
+    }
+
+    /// Fetches once, and shows records until `visit` returns false.
+    ///
+    /// A partition stops before a record with a new schema. The schema is loaded, and the next call fetches that record again. So
+    /// no record waits in memory, and the reader's positions never pass a record that was not shown.
+    pub(crate) async fn read(
+        &self,
+        cluster: &Cluster,
+        reader: &mut Reader,
+        visit: &mut dyn FnMut(&FetchedBatch<'_>, &Record<'_>, &DecodedRecord) -> bool,
+    ) -> Result<(), AskError> {
+        // Not after a stop: with a slow registry, a failure could expire before its record is shown.
+        if !self.has_stopped.get() {
+            self.forget_old_failures();
+        }
+        let mut wanted: Vec<Vec<SchemaKey>> = Vec::new();
+        let read = reader.read(cluster, |batch| {
+            let mut stop = None;
+            let end = batch.for_each_record(|record| {
+                if self.is_ready(record) {
+                    return stop.is_some() || visit(batch, record, &self.decode(record));
+                }
+                stop.get_or_insert(record.offset.0);
+                let keys = self.keys(record);
+                if wanted.len() < LOADS_MAX && !wanted.contains(&keys) {
+                    wanted.push(keys);
+                }
+                wanted.len() < LOADS_MAX
+            })?;
+            Ok(stop.unwrap_or(end))
+        });
+        read.await?;
+        self.has_stopped.set(!wanted.is_empty());
+        for (at, keys) in wanted.iter().enumerate() {
+            // Later records must not displace the schemas of the first one.
+            if at > 0 && self.catalog.is_full() {
+                break;
+            }
+            self.catalog.load(Registry(cluster), &self.context, keys).await;
+        }
+        Ok(())
+    }
+}

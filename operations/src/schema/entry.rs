@@ -1,0 +1,153 @@
+//! A schema as the registry returns it, and the ways to name one.
+
+use std::fmt::{self, Display};
+use std::str::FromStr;
+
+use schemas::Format;
+use schemas::frame::SchemaKey;
+use serde_json::{Value, json};
+
+use super::registry::{Registry, escaped};
+use crate::Error;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Version {
+    Latest,
+    Number(i32),
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Reference {
+    pub name: String,
+    pub subject: String,
+    pub version: i32,
+}
+
+#[derive(Debug, Clone)]
+pub struct Entry {
+    /// Zero in an answer by id or guid.
+    pub version: i32,
+    /// Zero in an answer by id or guid.
+    pub id: i32,
+    pub guid: Option<String>,
+    pub format: Format,
+    pub text: String,
+    pub references: Vec<Reference>,
+}
+
+/// Whether a request also finds soft-deleted versions.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Deleted {
+    Hidden,
+    Included,
+}
+
+impl Deleted {
+    pub fn query(self) -> &'static str {
+        match self {
+            Deleted::Hidden => "deleted=false",
+            Deleted::Included => "deleted=true",
+        }
+    }
+}
+
+impl Registry<'_> {
+    pub(super) async fn version(
+        self,
+        subject: &str,
+        version: Version,
+        deleted: Deleted,
+    ) -> Result<Entry, Error> {
+        let target = format!(
+            "/subjects/{}/versions/{version}?{}",
+            escaped(subject),
+            deleted.query()
+        );
+        Entry::of(&self.get(&target).await?)
+    }
+
+    /// In ascending order.
+    pub(super) async fn versions(self, subject: &str, deleted: Deleted) -> Result<Vec<i32>, Error> {
+        let target = format!("/subjects/{}/versions?{}", escaped(subject), deleted.query());
+        Ok(items(&self.get(&target).await?).iter().map(number).collect())
+    }
+
+    /// Each context counts its own ids. `context` is `:.NAME:`, or empty for the default one.
+    pub(super) async fn schema(self, key: SchemaKey, context: &str) -> Result<Entry, Error> {
+        let target = match key {
+            SchemaKey::Id(_) if context.is_empty() => format!("/schemas/ids/{key}"),
+            SchemaKey::Id(_) => format!("/schemas/ids/{key}?subject={}", escaped(context)),
+            SchemaKey::Guid(_) => format!("/schemas/guids/{key}"),
+        };
+        Entry::of(&self.get(&target).await?)
+    }
+}
+
+impl Entry {
+    pub fn of(answer: &Value) -> Result<Entry, Error> {
+        let name = answer["schemaType"].as_str().unwrap_or(Format::Avro.name());
+        let format = Format::from_name(name);
+        let reference = |reference: &Value| Reference {
+            name: text(&reference["name"]).to_owned(),
+            subject: text(&reference["subject"]).to_owned(),
+            version: number(&reference["version"]),
+        };
+        Ok(Entry {
+            version: number(&answer["version"]),
+            id: number(&answer["id"]),
+            guid: answer["guid"].as_str().map(str::to_owned),
+            format: format.ok_or_else(|| Error::Schema(format!("unknown schema type {name}")))?,
+            text: text(&answer["schema"]).to_owned(),
+            references: items(&answer["references"]).iter().map(reference).collect(),
+        })
+    }
+}
+
+impl Reference {
+    pub fn to_json(&self) -> Value {
+        json!({"name": self.name, "subject": self.subject, "version": self.version})
+    }
+
+    /// A subject without a context lies in the context of the subject that refers to it.
+    pub fn subject_below(&self, parent: &str) -> String {
+        let context = parent.strip_prefix(":.").and_then(|rest| rest.split_once(':'));
+        match context {
+            Some((context, _)) if !self.subject.starts_with(":.") => format!(":.{context}:{}", self.subject),
+            _ => self.subject.clone(),
+        }
+    }
+}
+
+impl FromStr for Version {
+    type Err = &'static str;
+
+    fn from_str(text: &str) -> Result<Version, Self::Err> {
+        match text.parse() {
+            Ok(number @ 1..) => Ok(Version::Number(number)),
+            _ if text == "latest" => Ok(Version::Latest),
+            _ => Err("expected a version from 1, or latest"),
+        }
+    }
+}
+
+impl Display for Version {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Version::Latest => f.write_str("latest"),
+            Version::Number(number) => write!(f, "{number}"),
+        }
+    }
+}
+
+pub fn items(list: &Value) -> &[Value] {
+    list.as_array().map_or(&[], Vec::as_slice)
+}
+
+pub fn text(value: &Value) -> &str {
+    value.as_str().unwrap_or_default()
+}
+
+pub fn number(value: &Value) -> i32 {
+    let number = value.as_i64().and_then(|number| i32::try_from(number).ok());
+    number.unwrap_or(0)
+}

@@ -1,0 +1,94 @@
+//! `ringlog topic describe`.
+
+use client::{Cluster, DescribedTopic, Partition};
+use serde_json::{Value, json};
+
+use crate::{Answer, Error, OPERAND, Table, number, request};
+
+request! {
+    pub struct Describe: "topic describe" -> Vec<DescribedTopic> {
+        /// Empty: all topics.
+        topics: Vec<String> => OPERAND,
+    }
+}
+
+impl Describe {
+    async fn ask(&self, cluster: &Cluster) -> Result<Answer<Vec<DescribedTopic>>, Error> {
+        let names: Vec<&str> = self.topics.iter().map(String::as_str).collect();
+        let topics = cluster
+            .describe_topics((!names.is_empty()).then_some(&names[..]))
+            .await?;
+        Ok(Answer::new(topics.iter().map(to_json).collect(), topics))
+    }
+}
+
+fn to_json(described: &DescribedTopic) -> Value {
+    let configs = described
+        .configs
+        .iter()
+        .map(|(name, value)| (name.clone(), json!(value)))
+        .collect();
+    let mut object = json!({
+        "topic": described.topic.name,
+        "id": engine::log::partition_metadata::to_base64(described.topic.id),
+        "internal": described.topic.is_internal,
+        "configs": Value::Object(configs),
+        "partitions": partitions(described).to_json(),
+    });
+    if !described.tiers.is_empty() {
+        object["tiers"] = tiers(described).to_json();
+    }
+    object
+}
+
+pub fn tiers(described: &DescribedTopic) -> Table {
+    let columns = [
+        "PARTITION",
+        "LOCAL-BYTES",
+        "REMOTE-BYTES",
+        "TIERED-END",
+        "LAG-BYTES",
+        "LAG-SECONDS",
+        "CAUSE",
+    ];
+    let in_bytes = ["LOCAL-BYTES", "REMOTE-BYTES", "LAG-BYTES"];
+    let mut table = Table::new(columns).with_unit(&in_bytes, number::bytes);
+    for tiers in &described.tiers {
+        table.row([
+            json!(tiers.partition),
+            json!(tiers.local_bytes),
+            json!(tiers.remote_bytes),
+            json!(tiers.tiered_end),
+            json!(tiers.lag_bytes),
+            json!(tiers.lag_ms / 1000),
+            json!(tiers.cause),
+        ]);
+    }
+    table
+}
+
+pub fn partitions(described: &DescribedTopic) -> Table {
+    let mut table = Table::new(COLUMNS);
+    described
+        .topic
+        .partitions
+        .iter()
+        .for_each(|partition| table.row(cells(partition)));
+    table
+}
+
+pub const COLUMNS: [&str; 6] = ["PARTITION", "LEADER", "EPOCH", "REPLICAS", "ISR", "OFFLINE"];
+
+pub fn cells(partition: &Partition) -> [Value; 6] {
+    [
+        json!(partition.index),
+        match partition.leader {
+            ..0 => json!("none"),
+            leader => json!(leader),
+        },
+        json!(partition.leader_epoch),
+        json!(partition.replicas),
+        json!(partition.isr),
+        json!(partition.offline),
+    ]
+}
