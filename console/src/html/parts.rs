@@ -136,7 +136,6 @@ pub fn command_line(line: &str) -> Markup {
 
 #[cfg(test)]
 mod tests {
-
     use super::*;
 
     /// Breaks in production: a group's name runs a script, or an offset loses its last digits.

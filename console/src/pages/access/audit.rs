@@ -3,7 +3,7 @@
 use client::Resource;
 use maud::{Markup, html};
 use operations::audit::{Audit, Event, LAST_MAX};
-use operations::{Answer, configs, number, time};
+use operations::{Answer, CommandLine, configs, number, time};
 
 use super::entries::label;
 use super::tabs;
@@ -21,17 +21,15 @@ const DETAILS_CHARS_MAX: usize = 300;
 
 pub async fn show(visit: &Visit) -> Outcome {
     let last = visit.query.number("last")?.unwrap_or(COUNTS[0]);
-    let wrong = || {
-        Failure::usage(format!(
-            "invalid value '{last}' for '--last <COUNT>': {last} is not in 1..={LAST_MAX}"
-        ))
-    };
     let count = u16::try_from(last)
         .ok()
         .filter(|last| (1..=LAST_MAX).contains(last));
-    let command = Audit {
-        last: count.ok_or_else(wrong)?,
+    let Some(count) = count else {
+        let line = CommandLine::new("audit").option("last", last);
+        let wrong = format!("invalid value '{last}' for '--last <COUNT>': {last} is not in 1..={LAST_MAX}");
+        return Ok(tabs::refused(visit, line, Failure::usage(wrong))?.into());
     };
+    let command = Audit { last: count };
     let Answer {
         value: trail, json, ..
     } = match visit.run(&command).await {

@@ -116,11 +116,11 @@ pub fn of_topic(visit: &Visit, topic: &Topic) -> Markup {
 
 pub async fn add_partitions(visit: &Visit) -> Outcome {
     let name = visit.query.required("name")?;
-    let total = visit.form.number::<i32>("total")?;
+    let total = visit.form.number::<usize>("total")?;
     let total = total.ok_or_else(|| Failure::usage("the new total is missing"))?;
     let command = topic::AddPartitions {
         topic: name.to_owned(),
-        total,
+        total: argument("<TOTAL>", &total.to_string(), str::parse)?,
         replica_assignment: None,
     };
     let json = visit.run(&command).await?.json;
@@ -129,7 +129,7 @@ pub async fn add_partitions(visit: &Visit) -> Outcome {
             .cluster
             .topic(name)
             .await
-            .is_ok_and(|topic| topic.partitions.len() >= total as usize)
+            .is_ok_and(|topic| topic.partitions.len() >= total)
     })
     .await;
     Ok(Reply::done(
