@@ -2,11 +2,11 @@
 
 use clap::Args;
 use client::{DescribedTopic, Partition};
-use operations::topic::describe::{COLUMNS, cells, partitions, tiers};
+use operations::topic::describe::{COLUMNS, cells, partitions, tiers, to_json};
 use serde_json::json;
 
 use crate::CliError;
-use crate::output::Table;
+use crate::output::{self, Table};
 use crate::request::request;
 use crate::target::Target;
 
@@ -59,14 +59,19 @@ request!(Describe => topic::Describe { topics });
 
 impl Describe {
     pub fn run(self) -> Result<(), CliError> {
-        let answer = self.target.ask(&self.request())?;
+        let request = self.request();
+        let topics = self
+            .target
+            .run(async |cluster| Ok(request.describe(&cluster).await?))?;
         if !self.filter.is_any() {
-            self.target.print(answer, |topics| {
-                topics.iter().map(to_text).collect::<Vec<_>>().join("\n\n")
-            });
+            output::emit(
+                self.target.json,
+                || topics.iter().map(to_json).collect(),
+                || topics.iter().map(to_text).collect::<Vec<_>>().join("\n\n"),
+            );
             return Ok(());
         }
-        let table = unhealthy_partitions(&answer.value, self.filter);
+        let table = unhealthy_partitions(&topics, self.filter);
         self.target
             .print(table.into(), |table: &Table| match table.is_empty() {
                 true => String::new(),

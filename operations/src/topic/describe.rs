@@ -14,15 +14,20 @@ request! {
 
 impl Describe {
     async fn ask(&self, cluster: &Cluster) -> Result<Answer<Vec<DescribedTopic>>, Error> {
-        let names: Vec<&str> = self.topics.iter().map(String::as_str).collect();
-        let topics = cluster
-            .describe_topics((!names.is_empty()).then_some(&names[..]))
-            .await?;
+        let topics = self.describe(cluster).await?;
         Ok(Answer::new(topics.iter().map(to_json).collect(), topics))
+    }
+
+    /// The result without its JSON, which takes about a kilobyte of memory for each partition.
+    pub async fn describe(&self, cluster: &Cluster) -> Result<Vec<DescribedTopic>, Error> {
+        let names: Vec<&str> = self.topics.iter().map(String::as_str).collect();
+        Ok(cluster
+            .describe_topics((!names.is_empty()).then_some(&names[..]))
+            .await?)
     }
 }
 
-fn to_json(described: &DescribedTopic) -> Value {
+pub fn to_json(described: &DescribedTopic) -> Value {
     let configs = described
         .configs
         .iter()
