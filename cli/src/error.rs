@@ -34,7 +34,6 @@ pub enum CliError {
     Usage(String),
     #[error("other users can read the secret in {}: run `chmod 600` on it", .path.display())]
     Exposed { path: PathBuf },
-
     /// The topics of a copy are in a state in which it could lose or double records.
     #[error("{0}")]
     Copy(String),
@@ -89,7 +88,6 @@ impl CliError {
             CliError::Connection(_) | CliError::NoVerdict => "UNREACHABLE",
             CliError::Security(_) | CliError::Exposed { .. } => "BAD_PROFILE",
             CliError::Usage(_) => "USAGE",
-
             CliError::Copy(_) => "CANNOT_COPY",
             CliError::Restore(_) => "CANNOT_RESTORE",
             CliError::Operation(error) => return error.cause(),
