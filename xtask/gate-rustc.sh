@@ -4,6 +4,7 @@
 # The unit tests of a crate compile all of its code a second time, and cargo has no setting for them alone. The tests of these crates
 # compute little, so optimising them would take much longer than it saves.
 case " $* " in
+*" --crate-name ringlog_fuzz "*) ;;
 *" --crate-name ringlog"* | *" --crate-name client "* | *" --crate-name config "* | *" --crate-name registry "* | \
     *" --crate-name schemas "* | *" --crate-name tiered "*)
     case " $* " in

@@ -45,7 +45,7 @@ use node::remote::RemoteStorage;
 use node::tls::{self, Certificates, ListenerTlsError};
 use node::{Node, RegistryHandle};
 use reactor::{BackendChoice, Task, oneshot};
-use services::{Broker, Service, Services};
+use services::{Broker, Services};
 use shard::{Mesh, Router, Setup, topic_config};
 use tiered::bucket::{Bucket, OpenError as BucketOpenError};
 use types::{BrokerEpoch, BrokerId, Principal, UuidText};
@@ -319,7 +319,7 @@ async fn run_under<G>(
     let mut shards = Shards::start(setups, &cores, backend, last_run).await?;
     let checkpoints = start_upkeep(&node, &directories, &main);
     main.everywhere(audit::start).await;
-    let services_ready = services.start(&Broker {
+    let mut started_services = services.start(&Broker {
         node: &node,
         main: &main,
         backend,
@@ -337,7 +337,7 @@ async fn run_under<G>(
     let joining = controller.join(registration::of(&node, &directories), registered);
     let registrar = controller.registrar();
     let serving = async {
-        let mut ports = services_ready.await?;
+        let mut ports = started_services.ready().await?;
         ports.extend(console_port(&config, admin_address));
         let bound = listeners.bound().into_values().collect();
         join(joining, is_registered, is_cluster, || {
@@ -389,7 +389,7 @@ async fn run_under<G>(
     checkpoints.abort();
     let epoch = session.broker_epoch().unwrap_or(BrokerEpoch(-1));
     let stopped = stop(&main, shards, &directories, epoch).await;
-    services.iter().for_each(Service::stop);
+    drop(started_services);
     ended?;
     stopped?;
     Ok(controller.stop().await?)

@@ -3,7 +3,7 @@
 use std::pin::Pin;
 
 use futures_util::future::select_all;
-use node::log_dirs::LastRun;
+use node::log_dirs::FoundPartitions;
 use reactor::{BackendChoice, ThreadHandle, oneshot};
 use shard::Setup;
 
@@ -21,7 +21,7 @@ impl Shards {
         setups: impl Iterator<Item = Setup>,
         cores: &[Option<usize>],
         backend: BackendChoice,
-        last_run: impl LastRun + Clone,
+        last_run: FoundPartitions,
     ) -> Result<Shards, ServeError> {
         let mut shards = Shards {
             threads: Vec::new(),

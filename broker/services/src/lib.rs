@@ -4,4 +4,4 @@ mod registry;
 mod service;
 mod tiering;
 
-pub use service::{Broker, Ready, Service, Services, StartError};
+pub use service::{Broker, Ready, Service, Services, StartError, Started};

@@ -70,15 +70,33 @@ impl Services {
         self.0.iter().map(Box::as_ref)
     }
 
-    /// Starts all services. The result resolves when all accept clients, with their parts of the ready line.
-    pub fn start(&self, broker: &Broker<'_>) -> LocalBoxFuture<'static, Result<Vec<String>, StartError>> {
-        let starting: Vec<Ready> = self.iter().map(|service| service.start(broker)).collect();
-        Box::pin(async move {
-            let mut parts = Vec::new();
-            for ready in starting {
-                parts.extend(ready.await?);
-            }
-            Ok(parts)
-        })
+    pub fn start(&self, broker: &Broker<'_>) -> Started {
+        Started {
+            starting: self.iter().map(|service| service.start(broker)).collect(),
+            services: self.clone(),
+        }
+    }
+}
+
+/// The services stop when this is dropped.
+pub struct Started {
+    services: Services,
+    starting: Vec<Ready>,
+}
+
+impl Started {
+    /// Resolves when all services accept clients, with their parts of the ready line.
+    pub async fn ready(&mut self) -> Result<Vec<String>, StartError> {
+        let mut parts = Vec::new();
+        for ready in self.starting.drain(..) {
+            parts.extend(ready.await?);
+        }
+        Ok(parts)
+    }
+}
+
+impl Drop for Started {
+    fn drop(&mut self) {
+        self.services.iter().for_each(Service::stop);
     }
 }

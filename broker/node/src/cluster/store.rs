@@ -24,7 +24,6 @@ use crate::cluster::quorum_wire::{Meeting, WireNetwork};
 /// Why a store cannot be configured.
 #[derive(Debug, thiserror::Error)]
 pub enum StoreConfigError {
-    #[cfg_attr(all(feature = "etcd", feature = "zookeeper"), allow(dead_code))] // why: this build has all
     #[error("ringlog.store: this build has no {0}")]
     NotBuilt(&'static str),
     #[error("{property}: {}: {source}", .path.display())]

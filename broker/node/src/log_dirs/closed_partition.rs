@@ -2,7 +2,7 @@
 
 use engine::directory::PartitionCheckpoint;
 use engine::log::{OpenState, RemotePart, TailFindings};
-use types::{DirectoryId, LeaderEpoch, Offset, PartitionId, Timestamp, TopicIdPartition, TopicPartition};
+use types::{LeaderEpoch, Offset, PartitionId, Timestamp, TopicPartition};
 
 use super::set::DirIndex;
 
@@ -84,12 +84,6 @@ impl ClosedPartition {
             cleaned: last_state.state.cleaned,
         })
     }
-}
-
-/// The state in which the last run left the partitions on disk.
-pub trait LastRun: Send + 'static {
-    /// The partition's state. `None` if its directory is offline or unknown.
-    fn closed(&self, topic: &str, key: &TopicIdPartition, assigned: DirectoryId) -> Option<ClosedPartition>;
 }
 
 /// When to open the log for maintenance the first time, unless a request opens it before.

@@ -11,7 +11,7 @@ use metadata::image::{ClusterImage, TopicImage};
 use metadata::store::embedded::LOG_DIR;
 use types::{BrokerId, DirectoryId, Offset, PartitionId, TopicIdPartition, TopicPartition};
 
-use super::closed_partition::{ClosedPartition, LastRun, LastState, first_visit_ms};
+use super::closed_partition::{ClosedPartition, LastState, first_visit_ms};
 use super::directories::{Directories, Directory, lock};
 use super::error::DirectoryError;
 use super::set::{Assigned, DirIndex, LogDirs};
@@ -285,8 +285,14 @@ fn last_state(found: &Found) -> LastState {
     }
 }
 
-impl LastRun for FoundPartitions {
-    fn closed(&self, topic: &str, key: &TopicIdPartition, assigned: DirectoryId) -> Option<ClosedPartition> {
+impl FoundPartitions {
+    /// The state in which the last run left a partition. `None` if its directory is offline or unknown.
+    pub fn closed(
+        &self,
+        topic: &str,
+        key: &TopicIdPartition,
+        assigned: DirectoryId,
+    ) -> Option<ClosedPartition> {
         let found = self
             .found
             .get(topic)

@@ -48,7 +48,7 @@ impl fmt::Display for ReplayProgress {
 }
 
 /// Replays the journals of every directory. A directory with an unreadable journal goes offline. On a full disk, the
-/// replay ends in the background: see [`super::pending_replay`].
+/// replay ends in the background: see `pending_replay`.
 pub async fn replay_journals(
     last: &mut FoundPartitions,
     image: &Arc<ClusterImage>,

@@ -27,7 +27,7 @@ pub struct Delays {
 }
 
 impl ThrottledEntities {
-    /// Further entities than [`ENTITIES_MAX`] count as one, without a name.
+    /// Further entities than `ENTITIES_MAX` count as one, without a name.
     pub fn add(&self, now: Instant, account: &Account, delay: Duration) {
         let mut times = self.0.borrow_mut();
         let is_full = times.len() >= ENTITIES_MAX;

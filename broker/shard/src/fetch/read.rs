@@ -48,7 +48,7 @@ pub struct PartitionRead {
     pub preferred_replica: Option<i32>,
     /// Where the client's log diverges from ours (KIP-595): our epoch and its end offset.
     pub diverging: Option<(i32, i64)>,
-    /// See [`is_unsettled`].
+    /// See `is_unsettled`.
     pub is_withheld: bool,
     /// `None` if the offset is in the local log.
     pub remote: Option<RemoteState>,

@@ -5,7 +5,7 @@
 //!
 //! Two bounds:
 //! - `max.incremental.fetch.session.cache.slots`, in equal shares for the shards. A new session evicts the
-//!   one unused for longest, but only after [`MIN_EVICTION_IDLE`]. Otherwise many new sessions would keep
+//!   one unused for longest, but only after `MIN_EVICTION_IDLE`. Otherwise many new sessions would keep
 //!   evicting each other.
 //! - A limit of memory for all sessions of a shard, because a session may have any number of
 //!   partitions. A fetch that would exceed it gets a full response without a session.

@@ -110,7 +110,7 @@ impl Partition {
         }
     }
 
-    /// How long the partition was unused, as of the last [`Partition::look`].
+    /// How long the partition was unused, as of the last [`Partition::update_idle_time`].
     pub fn idle_for(&self, now: Instant) -> Duration {
         if self.usage.count_at_check.get() != self.usage.count.get() {
             return Duration::ZERO;

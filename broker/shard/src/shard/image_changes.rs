@@ -14,7 +14,7 @@ use metadata::image::{ClusterImage, Delta, PartitionImage, TopicImage};
 use node::admission;
 use node::log_dirs::Assigned;
 use node::log_dirs::ClosedPartition;
-use node::log_dirs::LastRun;
+use node::log_dirs::FoundPartitions;
 use types::{BrokerId, DirectoryId, PartitionId, ProducerId, TopicIdPartition};
 
 use super::directory_reports;
@@ -27,7 +27,7 @@ use crate::shard::topic_config;
 
 /// Adds every partition of `image` that this shard owns. This needs no I/O: logs open at their first use.
 /// Only coordinators with records are loaded now.
-pub async fn start(shard: &Rc<Shard>, image: &ClusterImage, last_run: &impl LastRun) {
+pub async fn start(shard: &Rc<Shard>, image: &ClusterImage, last_run: &FoundPartitions) {
     apply_quotas(shard, image);
     warn_of_short_topics(shard, image);
     let mut coordinators = Vec::new();

@@ -119,7 +119,7 @@ impl OpenQueue {
     }
 }
 
-/// A place in the queue; see [`OpenQueue::pass`]. Dropping it leaves the queue.
+/// A place in the queue; see [`OpenQueue::join`]. Dropping it leaves the queue.
 pub struct OpenTicket {
     queue: Rc<OpenQueue>,
     ticket: u64,

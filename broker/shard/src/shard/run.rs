@@ -1,10 +1,14 @@
 //! The life of a shard: start, serve, stop.
+//!
+//! A future is compiled in the crate that polls it. The large ones are boxed here, so that they get this crate's optimisation, and the
+//! crate above does not compile the shard's tasks again.
 
 use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::StreamExt;
+use futures_util::future::LocalBoxFuture;
 use futures_util::stream;
 use metadata::image::{ClusterImage, Delta};
 use metadata::service::ControllerPort;
@@ -13,7 +17,7 @@ use net::tls::HandshakeError;
 use node::Node;
 use node::admission::{Admission, Rejected};
 use node::log_dirs::Checkpoint;
-use node::log_dirs::{LastRun, Unclean};
+use node::log_dirs::{FoundPartitions, Unclean};
 use reactor::oneshot;
 use types::TopicIdPartition;
 
@@ -43,7 +47,15 @@ pub struct Setup {
 }
 
 /// Runs on the shard's own thread until [`end`]. Sends to `opened` when all partitions can be used.
-pub async fn run(setup: Setup, last_run: impl LastRun, opened: oneshot::Sender<()>) {
+pub fn run(
+    setup: Setup,
+    last_run: FoundPartitions,
+    opened: oneshot::Sender<()>,
+) -> LocalBoxFuture<'static, ()> {
+    Box::pin(serve(setup, last_run, opened))
+}
+
+async fn serve(setup: Setup, last_run: FoundPartitions, opened: oneshot::Sender<()>) {
     let ShardPorts { router, inboxes } = setup.ports;
     let shard = Shard::new(
         setup.node,
@@ -65,7 +77,16 @@ pub async fn run(setup: Setup, last_run: impl LastRun, opened: oneshot::Sender<(
 }
 
 /// Takes a connection from the listener.
-pub async fn adopt(shard: Rc<Shard>, incoming: Incoming, listener: String, admission: Admission) {
+pub fn adopt(
+    shard: Rc<Shard>,
+    incoming: Incoming,
+    listener: String,
+    admission: Admission,
+) -> LocalBoxFuture<'static, ()> {
+    Box::pin(accept(shard, incoming, listener, admission))
+}
+
+async fn accept(shard: Rc<Shard>, incoming: Incoming, listener: String, admission: Admission) {
     let peer = incoming.peer_addr();
     let accepted = incoming.accept().await;
     let Some(clients) = shard.clients() else { return };
@@ -98,8 +119,8 @@ pub async fn adopt(shard: Rc<Shard>, incoming: Incoming, listener: String, admis
 }
 
 /// Applies a newer image. Returns when all its partitions can be used.
-pub async fn apply(shard: Rc<Shard>, image: Arc<ClusterImage>, delta: Arc<Delta>) {
-    image_changes::apply(&shard, image, &delta).await;
+pub fn apply(shard: Rc<Shard>, image: Arc<ClusterImage>, delta: Arc<Delta>) -> LocalBoxFuture<'static, ()> {
+    Box::pin(async move { image_changes::apply(&shard, image, &delta).await })
 }
 
 /// Checkpoints of all partitions that have files on disk. The shard serves requests between the steps.
@@ -145,7 +166,11 @@ pub async fn drain(shard: Rc<Shard>) {
 /// Closes the logs, so that the next start has nothing to recover. Call it after every shard has drained,
 /// because connections of all shards write to these logs. Returns the unclean directories: those with a log
 /// that could not be closed, or that was never recovered.
-pub async fn close(shard: Rc<Shard>) -> Vec<Unclean> {
+pub fn close(shard: Rc<Shard>) -> LocalBoxFuture<'static, Vec<Unclean>> {
+    Box::pin(close_logs(shard))
+}
+
+async fn close_logs(shard: Rc<Shard>) -> Vec<Unclean> {
     let with_journal = |dir| Unclean {
         dir,
         needs_journal: true,

@@ -1,6 +1,6 @@
 //! Share groups on the leaders of their partitions (KIP-932).
 //!
-//! [`share_partition`] delivers the records of one partition to the members of one group, by the rules of
+//! `share_partition` delivers the records of one partition to the members of one group, by the rules of
 //! `coordinator::share`. [`sessions`] remembers what each member fetches.
 
 mod aborted;

@@ -2,7 +2,7 @@
 //! delay the controller.
 //!
 //! Frames are Kafka's (length, API key, version, correlation id). Questions of members have the API key
-//! [`MEMBER_KEY`], which Kafka does not use, and are answered in any order. Other requests are Kafka's, and are
+//! `MEMBER_KEY`, which Kafka does not use, and are answered in any order. Other requests are Kafka's, and are
 //! answered in order ([`ControllerApis`]).
 
 mod client;
