@@ -118,7 +118,7 @@ impl FollowerSessions {
     }
 
     /// This broker now leads partitions that `followers` do not fetch yet. Their fetches wait only briefly:
-    /// see [`Session::wait_max`].
+    /// see `Session::wait_max`.
     pub fn leaderships_gained(&self, now: Instant, followers: &BTreeSet<i32>) {
         if followers.is_empty() {
             return;
