@@ -6,7 +6,7 @@
 case " $* " in
 *" --crate-name ringlog_fuzz "*) ;;
 *" --crate-name ringlog"* | *" --crate-name client "* | *" --crate-name config "* | *" --crate-name registry "* | \
-    *" --crate-name schemas "* | *" --crate-name tiered "*)
+    *" --crate-name schemas "* | *" --crate-name tiered "* | *" --crate-name coordinator "* | *" --crate-name engine "*)
     case " $* " in
     *" --test "*) exec "$@" -C opt-level=0 ;;
     esac
