@@ -13,7 +13,7 @@ use shard::Router;
 use crate::registry::{PortError, SchemaRegistry};
 use crate::tiering::TieredStorage;
 
-/// What a service may use of the broker.
+/// The parts of the broker that a service may use.
 pub struct Broker<'a> {
     pub node: &'a Arc<Node>,
     /// The main thread's mailboxes to the shards.

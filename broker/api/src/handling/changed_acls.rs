@@ -1,10 +1,10 @@
 //! Changes of access control entries: CreateAcls and DeleteAcls.
 
-use metadata::controller::ApiError;
+use metadata::controller::{ApiError, Request, Response};
 use shard::Shard;
-use types::ErrorCode;
+use types::{ErrorCode, RequestOf};
 
-use crate::request::{Call, ControllerRequest};
+use crate::request::Call;
 
 /// Kafka's message.
 pub const NO_AUTHORIZER: &str = "No Authorizer is configured.";
@@ -15,7 +15,7 @@ type Results<T> = Vec<Result<T, ApiError>>;
 pub async fn change<T: Clone>(
     shard: &Shard,
     call: &Call,
-    request: impl ControllerRequest<Response = Results<T>>,
+    request: impl RequestOf<Request, Any = Response, Response = Results<T>>,
     count: usize,
 ) -> Results<T> {
     let results = match call.context.has_authorizer() {

@@ -1,12 +1,12 @@
 //! Code that the delegation token APIs have in common.
 
-use metadata::controller::DelegationTokenState;
+use metadata::controller::{DelegationTokenState, Request, Response};
 use metadata::delegation_token::TokenKey;
 use net::connection::ConnectionContext;
 use shard::Shard;
-use types::{ErrorCode, Principal};
+use types::{ErrorCode, Principal, RequestOf};
 
-use crate::request::{Call, ControllerRequest};
+use crate::request::Call;
 
 /// The time in responses without a token, as in Kafka.
 pub const NO_TIME: i64 = -1;
@@ -44,7 +44,7 @@ pub fn token_key(shard: &Shard) -> Result<TokenKey, ErrorCode> {
 pub async fn change_token(
     shard: &Shard,
     call: &Call,
-    change: impl ControllerRequest<Response = DelegationTokenState>,
+    change: impl RequestOf<Request, Any = Response, Response = DelegationTokenState>,
 ) -> Changed {
     check_authentication(call)?;
     call.control(shard, change).await.map_err(|error| error.code)

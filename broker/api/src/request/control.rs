@@ -3,18 +3,18 @@
 use metadata::controller::{ApiError, Request, Response};
 use node::audit::{Asked, Change};
 use shard::Shard;
-use types::ErrorCode;
+use types::{ErrorCode, RequestOf};
 
-use super::{Call, ControllerRequest};
+use super::Call;
 
 impl Call {
     /// Sends a client's request to the controller, and logs the changes.
-    pub async fn control<R: ControllerRequest>(
+    pub async fn control<R: RequestOf<Request, Any = Response>>(
         &self,
         shard: &Shard,
         request: R,
     ) -> Result<R::Response, ApiError> {
-        R::response(self.control_any(shard, request.into_request()).await?).map_err(mismatch)
+        R::response(self.control_any(shard, request.into_request()).await?).map_err(ApiError::of)
     }
 
     /// The part of [`Call::control`] that all types of request share, so that it is compiled once.
@@ -40,10 +40,4 @@ impl Call {
             .requester()
             .changed(change, &self.request.header.client_id);
     }
-}
-
-/// The controller has answered another type of request. That is a bug.
-fn mismatch(response: Response) -> ApiError {
-    tracing::error!(?response, "unexpected type of response from the controller");
-    ApiError::of(ErrorCode::UnknownServerError)
 }

@@ -2,13 +2,11 @@
 
 mod call;
 mod control;
-mod controller_request;
 mod encoded_list;
 mod entries;
 mod quota;
 
 pub use call::{Call, Hangup, Outcome};
-pub use controller_request::ControllerRequest;
 pub use encoded_list::EncodedList;
 pub use entries::UNCOUNTED_BYTES_MAX;
 pub use quota::{ChargedWork, bytes_at_once};

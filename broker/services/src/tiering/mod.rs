@@ -21,7 +21,7 @@ use std::sync::Arc;
 
 use node::metrics::Snapshot;
 use node::remote::RemoteStorage;
-use shard::{Shard, ShardId};
+use shard::Shard;
 
 use crate::{Broker, Ready, Service};
 
@@ -37,14 +37,8 @@ impl Service for TieredStorage {
     /// Is ready at once: a broker serves while its bucket is unreachable.
     fn start(&self, broker: &Broker<'_>) -> Ready {
         reactor::spawn(self.0.clone().watch(broker.node.id)).detach();
-        for shard in (0..broker.main.shard_count()).map(ShardId) {
-            let remote = self.0.clone();
-            drop(
-                broker
-                    .main
-                    .send(shard, async move |shard| start_tasks(shard, remote)),
-            );
-        }
+        let remote = self.0.clone();
+        drop(broker.main.everywhere(move |shard| async move { start_tasks(shard, remote) }));
         Box::pin(async { Ok(None) })
     }
 

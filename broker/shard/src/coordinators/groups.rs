@@ -4,7 +4,6 @@ use std::convert::Infallible;
 use std::rc::Rc;
 
 use config::{Migration, Overrides};
-use coordinator::RequestOf;
 use coordinator::group::{
     Assignor, ConsumerGroupSettings, GroupConfig, GroupCoordinator, MigrationPolicy, Request, Response,
     StreamsGroupSettings,
@@ -18,7 +17,7 @@ use net::messages::{
     ListGroupsRequest, ListGroupsResponse, OffsetCommitTopicResponse, TxnOffsetCommitRequest,
 };
 use node::access::RequestContext;
-use types::{ErrorCode, ResourceType, Sequence};
+use types::{RequestOf, ErrorCode, ResourceType, Sequence};
 
 use super::Coordinators;
 use super::ask;
@@ -141,7 +140,7 @@ fn signed(value: u32) -> i32 {
 ///
 /// # Errors
 /// The code for the client, if this broker does not coordinate the group or the client may not use it.
-pub async fn ask<R: RequestOf<GroupCoordinator>>(
+pub async fn ask<R: RequestOf<Request, Any = Response>>(
     shard: &Rc<Shard>,
     context: &RequestContext,
     request: R,

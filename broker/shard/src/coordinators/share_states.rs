@@ -3,7 +3,6 @@
 use std::convert::Infallible;
 use std::rc::Rc;
 
-use coordinator::RequestOf;
 use coordinator::group::{DescribeShareGroup, GroupCoordinator};
 use coordinator::share::{Progress, Request, ShareCoordinator, ShareKey, StateBatch};
 use futures_util::future::LocalBoxFuture;
@@ -20,7 +19,7 @@ use net::messages::{
     WriteShareGroupStateRequest, WriteShareGroupStateTopic,
 };
 use node::cluster::connection_pool::Purpose;
-use types::{BrokerId, ErrorCode};
+use types::{RequestOf, BrokerId, ErrorCode};
 
 use super::Coordinators;
 use super::ask;

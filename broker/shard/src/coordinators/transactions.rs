@@ -3,14 +3,13 @@
 use std::rc::Rc;
 use std::time::Duration;
 
-use coordinator::RequestOf;
 use coordinator::transaction::{
     AddMode, AddPartitions, Call, ListTransactions, Partitions, Reply, Request, Transaction,
     TransactionConfig, TransactionCoordinator, TransactionVersion,
 };
 use futures_util::future::LocalBoxFuture;
 use node::access::RequestContext;
-use types::{ErrorCode, ResourceType};
+use types::{RequestOf, ErrorCode, ResourceType};
 
 use super::ask;
 use super::host::Loaded;
@@ -66,7 +65,7 @@ fn config(shard: &Shard) -> TransactionConfig {
 ///
 /// # Errors
 /// The code for the client, if this broker does not coordinate the id or the client may not use it.
-pub async fn ask<R: RequestOf<TransactionCoordinator>>(
+pub async fn ask<R: RequestOf<Request, Any = Response>>(
     shard: &Rc<Shard>,
     context: &RequestContext,
     transactional_id: &str,

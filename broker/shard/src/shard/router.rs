@@ -105,14 +105,16 @@ impl Router {
         async move { answered.await.map_err(|_| ShardGone) }
     }
 
-    /// Runs `work` on every shard, from a thread that is not a shard. The answers are in the order of the shards.
-    pub async fn everywhere<T, F, Fut>(&self, work: F) -> Vec<Result<T, ShardGone>>
+    /// Runs `work` on every shard, from a thread that is not a shard. Like [`Router::send`], it sends at once. The
+    /// answers are in the order of the shards.
+    pub fn everywhere<T, F, Fut>(&self, work: F) -> impl Future<Output = Vec<Result<T, ShardGone>>> + use<T, F, Fut>
     where
         T: Send + 'static,
         F: FnOnce(Rc<Shard>) -> Fut + Clone + Send + 'static,
         Fut: Future<Output = T> + 'static,
     {
-        join_all((0..self.shard_count()).map(|index| self.send(ShardId(index), work.clone()))).await
+        let send = |index| self.send(ShardId(index), work.clone());
+        join_all(Vec::from_iter((0..self.shard_count()).map(send)))
     }
 
     fn push(&self, to: ShardId, task: ShardTask) {

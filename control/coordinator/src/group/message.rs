@@ -6,18 +6,16 @@
 
 use std::collections::BTreeSet;
 
-use types::ErrorCode;
+use types::{ErrorCode, request_of};
 use uuid::Uuid;
 use wire::messages::*;
 
 use super::config::ConsumerGroupSettings;
-use super::coordinator::GroupCoordinator;
 use super::record::{SharePartitions, TopicPartitions};
 use super::streams::StreamsGroupSettings;
-use crate::request_of::request_of;
 
 /// Declares [`Request`] and [`Response`], which have the same variants. The content of a request's variant, as a tuple
-/// if it has several parts, is a [`RequestOf`](crate::RequestOf) the coordinator.
+/// if it has several parts, is a [`RequestOf`](types::RequestOf) the coordinator.
 macro_rules! messages {
     ($($(#[$doc:meta])* $variant:ident($($part:ident: $type:ty),+) -> $response:ty;)*) => {
         #[derive(Clone, Debug)]
@@ -30,8 +28,8 @@ macro_rules! messages {
             $($variant($response),)*
         }
 
-        request_of! { GroupCoordinator:
-            $(($($part),+): ($($type),+) => Request::$variant($($part),+), Response::$variant => $response;)*
+        request_of! {
+            $(($($part),+): ($($type),+) => Request::$variant($($part),+), Response::$variant(content) => content: $response;)*
         }
     };
 }

@@ -2,12 +2,10 @@
 
 use std::sync::Arc;
 
-use types::{ErrorCode, LeaderEpoch, ProducerEpoch, ProducerId};
+use types::{ErrorCode, LeaderEpoch, ProducerEpoch, ProducerId, request_of};
 
-use super::TransactionCoordinator;
 use super::state::{Partitions, Transaction, TransactionVersion};
 use crate::TransactionResult;
-use crate::request_of::request_of;
 
 #[derive(Clone, Debug)]
 pub enum Request {
@@ -22,12 +20,12 @@ pub enum Request {
     List,
 }
 
-request_of! { TransactionCoordinator:
-    init: InitProducerId => Request::InitProducerId(init), Response::Producer => Producer;
-    end: EndTransaction => Request::EndTransaction(end), Response::Producer => Producer;
-    add: AddPartitions => Request::AddPartitions(add), Response::Missing => Result<Partitions, ErrorCode>;
-    id: DescribeTransaction => Request::Describe { transactional_id: id.0 }, Response::Transactions => Transactions;
-    _: ListTransactions => Request::List, Response::Transactions => Transactions;
+request_of! {
+    init: InitProducerId => Request::InitProducerId(init), Response::Producer(content) => content: Producer;
+    end: EndTransaction => Request::EndTransaction(end), Response::Producer(content) => content: Producer;
+    add: AddPartitions => Request::AddPartitions(add), Response::Missing(content) => content: Result<Partitions, ErrorCode>;
+    id: DescribeTransaction => Request::Describe { transactional_id: id.0 }, Response::Transactions(content) => content: Transactions;
+    _: ListTransactions => Request::List, Response::Transactions(content) => content: Transactions;
 }
 
 type Producer = Result<(ProducerId, ProducerEpoch), ErrorCode>;

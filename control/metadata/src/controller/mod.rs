@@ -7,6 +7,7 @@ mod acls;
 mod alter_partition;
 mod brokers;
 mod client_quotas;
+mod client_requests;
 mod configs;
 mod create_partitions;
 mod create_topics;
