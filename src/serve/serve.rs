@@ -238,6 +238,7 @@ async fn run_under<G>(
         broker: config.clone(),
         store,
         member: member(&config, &locked, &secret),
+        shard_count: cores.len(),
         // One per shard, and one for the main thread.
         port_count: cores.len() + 1,
         reactor: reactor_config(backend, "control".to_owned(), None),

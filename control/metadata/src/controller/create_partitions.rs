@@ -50,7 +50,7 @@ impl Controller {
             }
             let result = self
                 .check_schemas_partitions(&topic.name, usize::try_from(topic.count).unwrap_or(0))
-                .and_then(|()| add_partitions(context, &topic, image, &mut choice, &mut records));
+                .and_then(|()| add_partitions(context, &topic, image, self.shard_count, &mut choice, &mut records));
             results.push(NamedResult {
                 name: topic.name,
                 result,
@@ -70,6 +70,7 @@ fn add_partitions(
     context: &mut Context<'_>,
     request: &NewPartitions,
     image: &ClusterImage,
+    shard_count: usize,
     choice: &mut DirectoryChoice,
     records: &mut Vec<Record>,
 ) -> Result<(), ApiError> {
@@ -109,7 +110,7 @@ fn add_partitions(
             })
             .collect::<Result<_, _>>()?,
         None => {
-            let mut placement = Placement::new(image, (context.random)());
+            let mut placement = Placement::new(image, (context.random)(), shard_count);
             placement.check(replication_factor)?;
             (existing..existing + additional)
                 .map(|number| {

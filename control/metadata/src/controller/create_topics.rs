@@ -236,7 +236,7 @@ impl Controller {
                 ));
             }
         };
-        let mut placement = Placement::new(image, (context.random)());
+        let mut placement = Placement::new(image, (context.random)(), self.shard_count);
         placement.check(replication_factor)?;
         (0..count)
             .map(|number| {

@@ -82,15 +82,18 @@ pub struct Controller {
     pub(super) config: Arc<BrokerConfig>,
     pub(super) internal_topics: Vec<InternalTopic>,
     pub(super) token_key: Option<TokenKey>,
+    /// The shards of this broker. The placement of leaders assumes that all brokers have as many.
+    pub(super) shard_count: usize,
 }
 
 impl Controller {
-    pub fn new(config: Arc<BrokerConfig>) -> Self {
+    pub fn new(config: Arc<BrokerConfig>, shard_count: usize) -> Self {
         let internal_topics = InternalTopic::all(&config);
         Controller {
             token_key: TokenKey::of(&config),
             config,
             internal_topics,
+            shard_count,
         }
     }
 

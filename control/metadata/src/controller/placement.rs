@@ -5,11 +5,11 @@
 //! leaders over racks; ringlog rotates them over brokers, since a rack of one broker would otherwise lead as
 //! much as a rack of ten.
 //!
-//! The brokers form a list that alternates between racks. In each round every active broker leads one
-//! partition, and each round rotates the list by a different number of places. Brokers and shards are both
-//! assigned by partition number, so without the rotation they would align: with two brokers of two shards,
-//! all partitions of a broker would lie on the same shard. The rotation is the digit sum of the round number
-//! (for two brokers the Thue-Morse sequence), which aligns with no number of shards.
+//! The brokers form a list that alternates between racks, and lead partitions in turn. A broker assigns partitions to its
+//! shards in turn, too. So after lcm(brokers, shards) partitions, the same pairs of broker and shard would repeat, and the
+//! other shards would lead nothing. The list therefore rotates after each such cycle. Then no shard leads more than its even
+//! share, if all brokers have as many shards as the controller's. The rotation is the digit sum of the cycle's number, which
+//! aligns with no other number of shards either.
 
 use std::collections::BTreeMap;
 
@@ -33,11 +33,13 @@ pub(super) struct Placement {
     seats: Vec<Seat>,
     active_count: usize,
     start: usize,
+    /// Partitions after which the list rotates.
+    cycle: usize,
 }
 
 impl Placement {
     /// `start` selects the broker that leads the first partition; any number is valid.
-    pub(super) fn new(image: &ClusterImage, start: u64) -> Self {
+    pub(super) fn new(image: &ClusterImage, start: u64, shard_count: usize) -> Self {
         // A broker that is shutting down gets no new replicas.
         let usable = image
             .brokers()
@@ -62,6 +64,7 @@ impl Placement {
             seats: row.into_iter().chain(fenced).map(seat).collect(),
             active_count,
             start: (start % (active_count.max(1) as u64)) as usize,
+            cycle: least_common_multiple(active_count.max(1), shard_count.max(1)),
         }
     }
 
@@ -91,8 +94,8 @@ impl Placement {
         let Some(round) = number.checked_div(self.active_count) else {
             return Vec::new();
         };
-        let turn = digit_sum(round, self.active_count);
-        let leader = (self.start + number + turn) % self.active_count;
+        let rotation = digit_sum(number / self.cycle, self.active_count);
+        let leader = (self.start + number + rotation) % self.active_count;
         let mut chosen = vec![leader];
         while chosen.len() < replication_factor {
             let Some(next) = self.next_follower(&chosen, round) else {
@@ -137,6 +140,11 @@ impl Placement {
         });
         best.map(|(index, _)| index)
     }
+}
+
+fn least_common_multiple(one: usize, other: usize) -> usize {
+    let mut multiples = (1..=other).map(|factor| factor * one);
+    multiples.find(|multiple| multiple.is_multiple_of(other)).unwrap_or(one)
 }
 
 /// Sum of the digits of `number` in base `base`.

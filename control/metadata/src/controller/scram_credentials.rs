@@ -130,7 +130,7 @@ mod tests {
         changes: Vec<(String, ScramCredentialChange)>,
     ) -> (ClusterImage, Vec<(String, i16)>) {
         let (config, _) = BrokerConfig::from_settings(Settings::default()).unwrap();
-        let decision = Controller::new(Arc::new(config))
+        let decision = Controller::new(Arc::new(config), 1)
             .alter_user_scram_credentials(AlterUserScramCredentials { changes }, image);
         let Response::AlterUserScramCredentials(results) = decision.response else {
             panic!("another response")

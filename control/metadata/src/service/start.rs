@@ -38,7 +38,8 @@ pub struct ServiceConfig {
     pub store: StoreConfig,
     /// This process. Its endpoint is that of the control listener, if there is one.
     pub member: Member,
-    /// The number of shards that make calls; each gets a port.
+    pub shard_count: usize,
+    /// The number of threads that make calls; each gets a port.
     pub port_count: usize,
     /// For the control thread.
     pub reactor: reactor::Config,
@@ -171,7 +172,7 @@ pub(super) async fn prepare(
     let timing = &config.broker.cluster;
     let session_timeout = Duration::from_millis(timing.session_timeout_ms);
     let heartbeat_every = Duration::from_millis(timing.heartbeat_interval_ms);
-    let controller = Controller::new(Arc::clone(&config.broker));
+    let controller = Controller::new(Arc::clone(&config.broker), config.shard_count);
     let state = Rc::new(SharedState::new(
         member,
         log,

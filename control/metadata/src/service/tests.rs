@@ -57,6 +57,7 @@ fn config(dir: &Path, port_count: usize, snapshot_bytes: u64) -> ServiceConfig {
         broker: Arc::new(broker),
         store: StoreConfig::Embedded { dir: dir.to_owned() },
         member: Member::for_tests(1),
+        shard_count: 1,
         port_count,
         reactor: reactor::Config {
             name: "controller".to_owned(),

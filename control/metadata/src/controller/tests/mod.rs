@@ -62,7 +62,7 @@ impl Cluster {
             liveness: Liveness::new(&config.cluster),
             mutation_quota: MutationQuota::default(),
             token_index: TokenIndex::default(),
-            controller: Controller::new(Arc::new(config)),
+            controller: Controller::new(Arc::new(config), 1),
             image: ClusterImage::empty(CLUSTER),
             next_offset: 0,
             seed: 1,

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use types::ErrorCode;
 
+use super::super::placement::Placement;
 use super::*;
 
 /// Replicas of each partition of a new topic.
@@ -53,7 +54,26 @@ fn leaders_and_followers_are_spread_evenly_over_brokers() {
 }
 
 #[test]
-fn leaders_are_spread_evenly_over_shards() {
+fn no_shard_leads_more_than_its_even_share() {
+    // With 96 partitions on 3 brokers of 8 cores, one core led 10 partitions instead of 4.
+    for brokers in 1..=12 {
+        let cluster = Cluster::new(brokers, "");
+        for shards in 1..=32 {
+            let mut placement = Placement::new(&cluster.image, 5, shards);
+            let cores = brokers as usize * shards;
+            let mut counts = BTreeMap::new();
+            for number in 0..3 * cores {
+                let leader = placement.replicas(number, 1)[0];
+                let count = counts.entry((leader, number % shards)).or_insert(0);
+                *count += 1;
+                assert_eq!(*count, number / cores + 1, "partition {number} on {brokers} x {shards}");
+            }
+        }
+    }
+}
+
+#[test]
+fn leaders_are_spread_over_the_shards_of_brokers_that_are_larger_than_the_controller() {
     // A partition's shard follows from its number and the topic's id. If leaders were assigned in the same
     // order, brokers with two cores would lead on only one of them.
     for (brokers, shards) in [(2, 2), (2, 4), (2, 8), (3, 3), (4, 2), (4, 4), (3, 2), (6, 4)] {
