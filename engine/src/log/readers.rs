@@ -1,7 +1,9 @@
 //! Remembers where the consumers and followers of one log read, and decides which records they are still waiting for.
 //!
 //! A reader counts once it has waited at the end of the log or has advanced, so a single read of old records keeps nothing.
-//! It stops counting when its connection closes, or when it is silent for too long. Pure: the caller passes the time.
+//! It is absent when its connection has closed, or when it is silent for too long. An absent consumer is expected back, as
+//! after a deployment or between two runs of a job, so its backlog stays with the lowest priority. Pure: the caller passes
+//! the time.
 
 use std::ops::Range;
 use std::sync::{Arc, Weak};
@@ -10,42 +12,60 @@ use std::time::Duration;
 use reactor::Instant;
 use types::Offset;
 
-/// Older records leave the memory even if there is room, so that an idle broker becomes small again. A guess.
-pub(super) const AGE_MAX: Duration = Duration::from_secs(600);
+/// Older records leave the memory even if there is room, so that an idle broker becomes small again. It is also the time for
+/// which an absent consumer is expected. One that returns after a quarter of an hour has five minutes to read its backlog.
+pub(super) const AGE_MAX: Duration = Duration::from_secs(20 * 60);
 /// Readers remembered per log. Further ones replace those that are furthest ahead, whose records stay anyway.
 const READERS_MAX: usize = 16;
 /// A reader may be silent for this time, and for [`SILENCE_FACTOR`] times as long as it has been reading. So a tool that
-/// looks at a few records and stays connected costs little memory. Twice the default `fetch.max.wait.ms`.
+/// looks at a few records and stays connected soon counts as absent. Twice the default `fetch.max.wait.ms`.
 const SILENCE_MIN: Duration = Duration::from_secs(1);
 const SILENCE_FACTOR: u32 = 10;
 /// Covers a pause of a minute.
 const SILENCE_MAX: Duration = Duration::from_secs(90);
 /// The most time that a successor gets after a reader has disconnected. A guess.
 const SUCCESSION_MAX: Duration = Duration::from_secs(10);
+/// A successor begins at the committed offset, which may be this much older than the last read. Twice the default
+/// `auto.commit.interval.ms`.
+const COMMIT_DELAY_MAX: Duration = Duration::from_secs(10);
 /// The rate of a log is measured over one to two of these periods.
 const RATE_PERIOD: Duration = Duration::from_secs(10);
 
 /// Names a consumer's connection, a follower's session or a share group, and shows whether it still exists.
 #[derive(Clone, Debug)]
-pub struct ReaderId(Weak<()>);
+pub struct ReaderId {
+    presence: Weak<()>,
+    is_replica: bool,
+}
 
 impl ReaderId {
-    /// The reader exists until `presence` is dropped.
+    /// The consumer exists until `presence` is dropped.
     pub fn of(presence: &Arc<()>) -> ReaderId {
-        ReaderId(Arc::downgrade(presence))
+        ReaderId {
+            presence: Arc::downgrade(presence),
+            is_replica: false,
+        }
+    }
+
+    /// The same for a follower. It is not expected back, because a reassignment may have removed it.
+    pub fn of_replica(presence: &Arc<()>) -> ReaderId {
+        ReaderId {
+            is_replica: true,
+            ..ReaderId::of(presence)
+        }
     }
 
     pub fn is(&self, other: &ReaderId) -> bool {
-        self.0.ptr_eq(&other.0)
+        self.presence.ptr_eq(&other.presence)
     }
 
     pub fn is_gone(&self) -> bool {
-        self.0.strong_count() == 0
+        self.presence.strong_count() == 0
     }
 }
 
-/// Why written records stay in memory.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+/// Why written records stay in memory. At the limit of the cache, the last variant loses its records first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Claim {
     /// They are among the newest of the shard, which stay for readers that arrive.
     Newest,
@@ -53,6 +73,8 @@ pub(super) enum Claim {
     Next,
     /// A reader gets them after older records that only the files have.
     Later,
+    /// They are the backlog of a consumer that is absent, or has returned and is still far behind.
+    Backlog,
 }
 
 /// The readers of one log.
@@ -71,6 +93,14 @@ struct Reader {
     last_seen: Instant,
     /// It has waited at the end of the log, or has advanced.
     is_following: bool,
+    /// A consumer that has read up to the records in memory.
+    has_caught_up: bool,
+    /// When and where its first read began, while it may turn out to be the successor of another reader.
+    arrival: Option<(Instant, Offset)>,
+    /// It was here at least [`COMMIT_DELAY_MAX`] before its last read, or began here.
+    committed_from: Offset,
+    /// The next `committed_from`, and when the reader was there.
+    passed: (Instant, Offset),
 }
 
 /// The log's intake at three times: `earlier` <= `later` <= `last`.
@@ -89,49 +119,61 @@ struct Mark {
 }
 
 impl Readers {
-    /// Records that a reader got the offsets `read`. An empty range: it waits for records.
-    pub(super) fn note_read(&mut self, now: Instant, id: &ReaderId, read: Range<Offset>) {
-        let mut readers = self.readers.iter();
-        let own = readers.position(|reader| reader.id.0.ptr_eq(&id.0));
-        let Some(index) = own.or_else(|| self.admit(now, id, &read)) else {
-            return;
-        };
+    /// Records that a reader got the offsets `read`. An empty range: it waits for records. Memory has the records from
+    /// `in_memory` on.
+    pub(super) fn note_read(&mut self, now: Instant, id: &ReaderId, read: Range<Offset>, in_memory: Offset) {
+        let own = self.readers.iter().position(|reader| reader.id.is(id));
+        let index = own.unwrap_or_else(|| {
+            self.readers.retain(|reader| !reader.is_forgotten(now));
+            self.readers.push(Reader::new(now, id, read.start));
+            self.readers.len() - 1
+        });
         let reader = &mut self.readers[index];
         reader.is_following |= read.is_empty() || read.start > reader.read.start;
+        reader.has_caught_up |= !id.is_replica && (read.is_empty() || read.end >= in_memory);
+        if now.saturating_since(reader.passed.0) >= COMMIT_DELAY_MAX {
+            reader.committed_from = std::mem::replace(&mut reader.passed, (now, read.start)).1;
+        }
         reader.read = read;
         reader.last_seen = now;
-    }
-
-    /// Finds an entry for a new reader. `None` if all entries have readers that are further behind.
-    fn admit(&mut self, now: Instant, id: &ReaderId, read: &Range<Offset>) -> Option<usize> {
-        // After a rebalance the former owner of the partition stays connected, and would keep records for nobody.
-        let is_predecessor = |reader: &Reader| {
-            (reader.read.start..=reader.read.end).contains(&read.start)
-                && (reader.id.is_gone() || reader.silence(now) > SILENCE_MIN)
-        };
-        if let Some(index) = self.readers.iter().position(is_predecessor) {
-            self.readers[index].id = id.clone();
-            return Some(index);
+        if reader.arrival.is_some() {
+            self.replace_predecessor(now, index);
         }
-        self.readers
-            .retain(|reader| !reader.id.is_gone() || reader.silence(now) <= SUCCESSION_MAX);
-        if self.readers.len() == READERS_MAX {
+        if self.readers.len() > READERS_MAX {
             let readers = self.readers.iter().enumerate();
             let ranks = readers.map(|(index, reader)| (!reader.is_present(now), reader.read.start, index));
-            let (is_absent, from, index) = ranks.max()?;
-            if !is_absent && from <= read.start {
-                return None;
+            if let Some((.., index)) = ranks.max() {
+                self.readers.swap_remove(index);
             }
-            self.readers.swap_remove(index);
         }
-        self.readers.push(Reader {
-            id: id.clone(),
-            read: read.clone(),
-            first_seen: now,
-            last_seen: now,
-            is_following: false,
-        });
-        Some(self.readers.len() - 1)
+    }
+
+    /// Lets a new reader take over from the one whose place it continues. That one would otherwise keep records for nobody.
+    /// After a rebalance the former owner of the partition stays connected, so it shows only later that it has stopped.
+    fn replace_predecessor(&mut self, now: Instant, index: usize) {
+        let new = &mut self.readers[index];
+        new.arrival.take_if(|(time, _)| now.saturating_since(*time) > SUCCESSION_MAX);
+        let (Some((arrived, from)), is_replica) = (new.arrival, new.id.is_replica) else {
+            return;
+        };
+        let is_predecessor = |former: &Reader| {
+            former.id.is_replica == is_replica
+                && (former.committed_from..=former.read.end).contains(&from)
+                && (former.id.is_gone() || former.silence(now) > SILENCE_MIN)
+                && former.last_seen <= arrived + SILENCE_MIN
+        };
+        let others = self.readers.iter().enumerate();
+        let candidates = others.filter(|(other, former)| *other != index && is_predecessor(former));
+        // Another group may have stopped a little later, and must keep its place.
+        let Some((other, _)) = candidates.min_by_key(|(_, former)| former.read.end) else {
+            return;
+        };
+        let former = self.readers.remove(other);
+        let new = &mut self.readers[index - usize::from(other < index)];
+        new.arrival = None;
+        new.first_seen = new.first_seen.min(former.first_seen);
+        new.is_following |= former.is_following;
+        new.has_caught_up |= former.has_caught_up;
     }
 
     /// Records that the log has written `bytes` more, up to `end_offset`.
@@ -149,9 +191,16 @@ impl Readers {
         self.intake = Some(Intake { earlier, later, last });
     }
 
-    /// Whether anybody has read the log lately.
+    /// Whether anybody reads the log, or is expected to.
     pub(super) fn has_any(&self, now: Instant) -> bool {
-        self.readers.iter().any(|reader| reader.is_present(now))
+        let counts = |reader: &Reader| reader.is_present(now) || reader.is_expected(now);
+        self.readers.iter().any(counts)
+    }
+
+    /// Whether a consumer is expected to read records below `end`.
+    pub(super) fn has_backlog(&self, now: Instant, end: Offset) -> bool {
+        let is_behind = |reader: &Reader| reader.is_expected(now) && reader.read.end < end;
+        self.readers.iter().any(is_behind)
     }
 
     /// The least offset from `first` on that a reader will ask for next.
@@ -171,25 +220,38 @@ impl Readers {
         written: Instant,
         cache_bytes: u64,
     ) -> Option<Claim> {
-        let mut claim = None;
-        for reader in &self.readers {
-            let from = reader.read.start;
-            if from >= oldest.end || !reader.waits_for(now, written) {
-                continue;
+        let claim_of = |reader: &Reader| {
+            let (from, waits) = (reader.read.start, reader.waits_for(now, written));
+            let is_within_reach = |intake: &Intake| intake.is_within_reach(from, cache_bytes);
+            if from >= oldest.end {
+                None
+            } else if waits && from >= oldest.start {
+                Some(Claim::Next)
+            } else if waits && self.intake.as_ref().is_some_and(is_within_reach) {
+                Some(Claim::Later)
+            } else {
+                reader.is_expected(now).then_some(Claim::Backlog)
             }
-            if from >= oldest.start {
-                return Some(Claim::Next);
-            }
-            let intake = self.intake.as_ref();
-            if intake.is_some_and(|intake| intake.is_within_reach(from, cache_bytes)) {
-                claim = Some(Claim::Later);
-            }
-        }
-        claim
+        };
+        self.readers.iter().filter_map(claim_of).min()
     }
 }
 
 impl Reader {
+    fn new(now: Instant, id: &ReaderId, from: Offset) -> Reader {
+        Reader {
+            id: id.clone(),
+            read: from..from,
+            first_seen: now,
+            last_seen: now,
+            is_following: false,
+            has_caught_up: false,
+            arrival: Some((now, from)),
+            committed_from: from,
+            passed: (now, from),
+        }
+    }
+
     fn silence(&self, now: Instant) -> Duration {
         now.saturating_since(self.last_seen)
     }
@@ -200,7 +262,16 @@ impl Reader {
         self.silence(now) <= silence_max && !self.id.is_gone()
     }
 
-    /// Whether it is expected to come for unread records that were `written` then.
+    /// Whether its backlog stays, also while it is absent.
+    fn is_expected(&self, now: Instant) -> bool {
+        self.is_following && self.has_caught_up && self.silence(now) <= AGE_MAX
+    }
+
+    fn is_forgotten(&self, now: Instant) -> bool {
+        self.id.is_gone() && self.silence(now) > SUCCESSION_MAX && !self.is_expected(now)
+    }
+
+    /// Whether it will soon come for unread records that were `written` then.
     fn waits_for(&self, now: Instant, written: Instant) -> bool {
         // A reader that was far behind may reconnect, and would find its records dropped. One at the end loses nothing.
         let lag = self.last_seen.saturating_since(written);
@@ -239,12 +310,16 @@ mod tests {
         readers
     }
 
-    /// Reads one offset in each of the `seconds`, `lag` offsets behind the end.
-    fn follow(readers: &mut Readers, reader: &Arc<()>, seconds: Range<u64>, lag: u64) {
+    /// Reads one offset in each of the `seconds`, `lag` offsets behind the end. Memory has only the newest one.
+    fn follow_as(readers: &mut Readers, reader: &ReaderId, seconds: Range<u64>, lag: u64) {
         for second in seconds {
             let from = Offset((second - lag) as i64);
-            readers.note_read(at(second), &ReaderId::of(reader), from..from.next());
+            readers.note_read(at(second), reader, from..from.next(), Offset(second as i64));
         }
+    }
+
+    fn follow(readers: &mut Readers, consumer: &Arc<()>, seconds: Range<u64>, lag: u64) {
+        follow_as(readers, &ReaderId::of(consumer), seconds, lag);
     }
 
     fn claim(readers: &Readers, second: u64, offset: u64) -> Option<Claim> {
@@ -274,40 +349,77 @@ mod tests {
         follow(&mut readers, &tool, 100..101, 60);
         follow(&mut readers, &tool, 100..101, 60);
         assert_eq!(claim(&readers, 100, 40), None);
-        readers.note_read(at(100), &ReaderId::of(&tool), Offset(41)..Offset(42));
+        readers.note_read(at(100), &ReaderId::of(&tool), Offset(41)..Offset(42), Offset(100));
         assert_eq!(claim(&readers, 101, 41), Some(Claim::Next));
         assert_eq!(claim(&readers, 111, 41), None);
     }
 
     /// Breaks in production: a consumer reads the disk after each pause, or one that hangs fills the cache for ever.
     #[test]
-    fn a_consumer_may_pause_for_a_minute() {
+    fn a_consumer_keeps_its_priority_for_a_minute_and_its_backlog_for_twenty() {
         let (mut readers, consumer) = (log_until(100), Arc::default());
         follow(&mut readers, &consumer, 80..101, 0);
-        assert_eq!(claim(&readers, 190, 100), Some(Claim::Next));
-        assert_eq!(claim(&readers, 191, 100), None);
-        assert!(readers.has_any(at(190)) && !readers.has_any(at(191)));
+        assert_eq!(
+            [190, 191, 1300, 1301].map(|second| claim(&readers, second, 100)),
+            [Some(Claim::Next), Some(Claim::Backlog), Some(Claim::Backlog), None]
+        );
+        assert!(readers.has_any(at(1300)) && !readers.has_any(at(1301)));
     }
 
-    /// Breaks in production: the cache grows after a consumer has left, or a reconnect costs a minute of disk reads.
+    /// Breaks in production: each deployment reads the disk, or the cache grows for a replica that was moved away.
     #[test]
-    fn only_a_reader_that_was_behind_outlives_its_connection() {
-        for (lag, kept) in [(0, None), (60, Some(Claim::Next))] {
+    fn only_a_consumer_that_has_caught_up_is_expected_back() {
+        let (consumer, replica) = (ReaderId::of(&Arc::default()), ReaderId::of_replica(&Arc::default()));
+        for (reader, lag, at_once, later) in [
+            (&consumer, 0, Some(Claim::Backlog), Some(Claim::Backlog)),
+            (&consumer, 60, Some(Claim::Next), None),
+            (&replica, 0, None, None),
+            (&replica, 60, Some(Claim::Next), None),
+        ] {
             let mut readers = log_until(100);
-            follow(&mut readers, &Arc::default(), 80..101, lag);
-            assert_eq!(claim(&readers, 100, 100 - lag), kept);
-            assert_eq!(claim(&readers, 110, 100 - lag), None);
+            follow_as(&mut readers, reader, 80..101, lag);
+            let claims = [100, 110].map(|second| claim(&readers, second, 100 - lag));
+            assert_eq!(claims, [at_once, later], "{reader:?}, {lag} behind");
         }
     }
 
-    /// Breaks in production: each rebalance makes the cache grow for more than a minute.
+    /// Breaks in production: the backlog is dropped when its consumer returns, or stays after it was read.
+    #[test]
+    fn a_successor_at_the_committed_offset_takes_over_the_backlog() {
+        let (mut readers, successor) = (log_until(400), Arc::default());
+        follow(&mut readers, &Arc::default(), 50..101, 0);
+        follow(&mut readers, &successor, 400..401, 305);
+        let beyond_reach = readers.claim(at(400), Offset(100)..Offset(101), at(100), 1000);
+        assert_eq!(beyond_reach, Some(Claim::Backlog));
+        follow(&mut readers, &successor, 401..402, 200);
+        assert_eq!([200, 201].map(|offset| claim(&readers, 401, offset)), [None, Some(Claim::Next)]);
+    }
+
+    /// Breaks in production: of two jobs on one topic, the second reads the disk.
+    #[test]
+    fn a_returning_consumer_leaves_the_backlog_of_another_group() {
+        let (mut readers, first, second) = (log_until(400), Arc::default(), Arc::default());
+        for time in 50..104 {
+            follow(&mut readers, &first, time..(time + 1).min(101), 0);
+            follow(&mut readers, &second, time..time + 1, 0);
+        }
+        drop((first, second));
+        let returned = Arc::default();
+        follow(&mut readers, &returned, 400..401, 300);
+        follow(&mut readers, &returned, 401..402, 1);
+        assert_eq!([102, 103].map(|offset| claim(&readers, 401, offset)), [None, Some(Claim::Backlog)]);
+    }
+
+    /// Breaks in production: each rebalance makes the cache grow for twenty minutes.
     #[test]
     fn a_reader_that_continues_for_a_silent_one_replaces_it() {
-        let (mut readers, former, new) = (log_until(110), Arc::default(), Arc::default());
-        follow(&mut readers, &former, 80..101, 0);
-        follow(&mut readers, &new, 104..110, 3);
-        assert_eq!(claim(&readers, 110, 100), None);
-        assert_eq!(claim(&readers, 110, 106), Some(Claim::Next));
+        for handover in [100, 104] {
+            let (mut readers, former, new) = (log_until(110), Arc::default(), Arc::default());
+            follow(&mut readers, &former, 80..101, 0);
+            follow(&mut readers, &new, handover..110, 3);
+            assert_eq!(claim(&readers, 110, 100), None);
+            assert_eq!(claim(&readers, 110, 106), Some(Claim::Next));
+        }
     }
 
     /// Breaks in production: a backfill of old records fills the cache, and never reads from it.
@@ -315,8 +427,8 @@ mod tests {
     fn a_reader_beyond_the_reach_of_the_cache_keeps_nothing() {
         let newest = Offset(9_999)..Offset(10_000);
         for (lag, cache_bytes, kept) in [
-            (599, AMPLE, Some(Claim::Later)),
-            (600, AMPLE, None),
+            (1199, AMPLE, Some(Claim::Later)),
+            (1200, AMPLE, None),
             (60, 61_000, Some(Claim::Later)),
             (60, 60_000, None),
         ] {

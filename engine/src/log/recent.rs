@@ -18,8 +18,15 @@ impl Log {
     /// log then keeps the records from there on in memory, as far as the shard's [`RecordCache`] has room.
     pub fn note_read(&self, reader: &ReaderId, read: Range<Offset>) {
         let mut state = self.inner.state.borrow_mut();
-        state.readers.note_read(reactor::now(), reader, read);
+        let in_memory = state.active.tail.first_offset().unwrap_or(state.end_offset);
+        state.readers.note_read(reactor::now(), reader, read, in_memory);
         state.drop_passed_chunks();
+    }
+
+    /// Whether the record cache keeps records of this log that a consumer has yet to read. Closing the log would drop them.
+    pub fn has_cached_backlog(&self) -> bool {
+        let state = self.inner.state.borrow();
+        state.cache_share.is_some() && state.readers.has_backlog(reactor::now(), state.end_offset)
     }
 }
 

@@ -4,8 +4,9 @@
 //! file decides how long. The newest records of the shard stay for readers that arrive. Older ones stay while a reader of
 //! their log has a [`Claim`] on them. So without readers that are behind, the writes reuse a few regions.
 //!
-//! All logs of a shard share one limit. At the limit, the records of readers that need the files anyway go first, then
-//! the oldest ones. Each claim has its own regions. Otherwise a few records of a slow reader would keep every region in use.
+//! All logs of a shard share one limit. At the limit, the backlogs of absent consumers go first, then the records of
+//! readers that need the files anyway, then the oldest ones. Each claim has its own regions. Otherwise a few records of a
+//! slow reader would keep every region in use.
 //!
 //! The limit covers the arena with its padding, the lists of batches, and batches outside of the arena: those that were
 //! written through the page cache, and huge ones.
@@ -65,7 +66,7 @@ struct Shared {
     arena: Arena,
     /// For each claim, the logs whose oldest chunk has it, by the number of that chunk. A chunk is listed as
     /// [`Claim::Newest`] until its log has examined it.
-    logs: [RefCell<BTreeMap<u64, Listed>>; 3],
+    logs: [RefCell<BTreeMap<u64, Listed>>; 4],
     chunks_added: Cell<u64>,
     /// All memory that records have ever taken. The newest records are those of the last bytes.
     taken_bytes: Cell<u64>,
@@ -400,7 +401,8 @@ impl Shared {
             return None;
         }
         // Responses that clients do not read may keep all regions in use. The newest records stay even then.
-        let claimed = self.oldest(Claim::Later).or_else(|| self.oldest(Claim::Next));
+        let by_priority = [Claim::Backlog, Claim::Later, Claim::Next];
+        let claimed = by_priority.into_iter().find_map(|claim| self.oldest(claim));
         claimed.or_else(|| self.oldest(Claim::Newest).filter(|_| is_over))
     }
 

@@ -4,7 +4,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use coordinator::transaction::{
-    AddMode, AddPartitions, Call, ListTransactions, Partitions, Reply, Request, Transaction,
+    AddMode, AddPartitions, Call, ListTransactions, Partitions, Reply, Request, Response, Transaction,
     TransactionConfig, TransactionCoordinator, TransactionVersion,
 };
 use futures_util::future::LocalBoxFuture;

@@ -27,7 +27,7 @@ const VISITS_PER_CHECK: usize = 16;
 /// interval covers all of them.
 const COMPACTED_VISIT_MS: i64 = 60 * 60 * 1000;
 
-/// Closes logs that were unused for `ringlog.log.idle.ms`.
+/// Closes logs that were unused for `ringlog.log.idle.ms`, unless the cache keeps their records for a consumer.
 pub async fn close_idle(shard: Rc<Shard>) {
     let idle = Duration::from_millis(shard.node.config.log.idle_ms);
     while !shard.partitions.is_stopping() {
@@ -201,7 +201,7 @@ impl super::Partitions {
             slot.settle();
             if let Slot::Open(partition) = slot {
                 partition.update_idle_time();
-                if is_idle(partition) && partition.is_at_rest() && partition.log.fault().is_none() {
+                if is_idle(partition) && partition.is_at_rest() && !partition.log.has_cached_backlog() {
                     idle.push(*key);
                 }
             }
