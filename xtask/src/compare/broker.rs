@@ -2,6 +2,7 @@
 
 use super::encryption::TlsListener;
 use super::kafka;
+use super::memory_limit::MemoryLimit;
 use super::place::Folder;
 use super::process::free_port;
 use super::session::Session;
@@ -63,11 +64,17 @@ pub struct Home {
     /// For ringlog, as on its command line.
     settings: Vec<String>,
     tls: Option<TlsListener>,
+    memory_limit: Option<MemoryLimit>,
 }
 
 impl Home {
     /// Creates an empty one below `place`.
     pub fn make(session: &Session, contender: Contender, place: &Path) -> Done<Home> {
+        Home::named(session, contender, place, contender.name())
+    }
+
+    /// The same for one of several brokers of a contender.
+    pub fn named(session: &Session, contender: Contender, place: &Path, name: &str) -> Done<Home> {
         let options = &session.options;
         let (mut binary, mut settings) = (&session.binary, options.settings.clone());
         if contender == Contender::Other {
@@ -78,11 +85,12 @@ impl Home {
             contender,
             port: free_port()?,
             second_port: free_port()?,
-            folder: Folder::make(place, contender.name())?,
+            folder: Folder::make(place, name)?,
             jars: session.jars.clone(),
             binary: binary.clone(),
             settings,
             tls: None,
+            memory_limit: None,
         };
         if contender == Contender::Kafka {
             kafka::prepare(home.jars()?, home.path(), home.port, home.second_port)?;
@@ -126,6 +134,11 @@ impl Home {
         Ok(self)
     }
 
+    pub fn with_memory_limit(mut self) -> Done<Home> {
+        self.memory_limit = Some(MemoryLimit::make(self.contender.name())?);
+        Ok(self)
+    }
+
     pub fn path(&self) -> &Path {
         self.folder.path()
     }
@@ -145,6 +158,9 @@ impl Home {
     /// Starts a broker without waiting.
     pub fn spawn(&self) -> Done<Broker<'_>> {
         let mut command = pinned(BROKER_CORE);
+        if let Some(limit) = &self.memory_limit {
+            limit.apply(&mut command);
+        }
         let address = format!("127.0.0.1:{}", self.port);
         match self.contender {
             Contender::Ringlog | Contender::Other => {
@@ -218,7 +234,7 @@ impl<'home> Broker<'home> {
         tls.ok_or_else(|| "this broker has no listener with TLS".to_owned())
     }
 
-    fn wait_until_ready(mut self) -> Done<Self> {
+    pub fn wait_until_ready(mut self) -> Done<Self> {
         let marker = match self.home.contender {
             Contender::Ringlog | Contender::Other => "ringlog ready:",
             Contender::Ceiling => "ready on",

@@ -4,6 +4,7 @@ use super::broker::Contender;
 use super::options::{Options, Scale};
 use super::row::Row;
 use super::stage::Stage;
+use super::turn;
 use std::time::Duration;
 
 /// Formatting Kafka's storage, and starting it.
@@ -15,6 +16,9 @@ pub fn duration(options: &Options) -> Duration {
     let scale = &options.scale;
     let mut stages: Vec<Stage> = options.rows.iter().filter_map(|row| row.stage()).collect();
     stages.dedup();
+    let in_turns = options.rows.iter().filter(|row| row.stage().is_some());
+    let mut environments = Vec::from_iter(in_turns.map(|row| row.environment()));
+    environments.dedup();
     let mut seconds = 0.0;
     if !stages.is_empty() {
         for &who in &options.contenders {
@@ -22,7 +26,7 @@ pub fn duration(options: &Options) -> Duration {
                 .iter()
                 .map(|stage| stage_seconds(*stage, scale))
                 .sum::<f64>();
-            seconds += match who {
+            seconds += environments.len() as f64 * match who {
                 Contender::Kafka => KAFKA_START_S + 1.1 * scale.shared_warm_max.as_secs_f64(),
                 _ => scale.turn.as_secs_f64() * 2.0,
             };
@@ -60,7 +64,9 @@ fn round_seconds(row: Row, who: Contender, scale: &Scale) -> f64 {
         Row::PerfTest => 3.0 + scale.perf_test_records as f64 / 30e3,
         Row::Recover => 2.2 * start + scale.restart_bytes[0] as f64 / 2.0 / FILL_BYTES_PER_S,
         Row::Disk => 2.0 + 7.0 * scale.disk_each.as_secs_f64(),
-        _ if row.stage().is_some() => 1.3 + (scale.turn_warm + scale.turn).as_secs_f64(),
+        Row::FirstRead | Row::Returning => 3.0 + scale.recent_bytes as f64 / 2.0 / FILL_BYTES_PER_S,
+        Row::Replicas => 2.0 + 2.0 * (scale.turn_warm + scale.turn).as_secs_f64(),
+        _ if row.stage().is_some() => 1.3 + (scale.turn_warm + turn::length(row, scale)).as_secs_f64(),
         _ => start + (scale.memory_settles + scale.warm_max + 3 * scale.measured).as_secs_f64(),
     }
 }
@@ -71,8 +77,8 @@ mod tests {
 
     /// A summary that takes longer is not run on every release.
     #[test]
-    fn the_summary_is_planned_for_less_than_twenty_minutes() {
+    fn the_summary_is_planned_for_about_half_an_hour() {
         let planned = duration(&Options::parse(&[]).expect("the defaults"));
-        assert!((10..19).contains(&(planned.as_secs() / 60)), "{planned:?}");
+        assert!((20..33).contains(&(planned.as_secs() / 60)), "{planned:?}");
     }
 }

@@ -7,14 +7,16 @@
 //! [`place`] creates data directories, [`broker`] and [`kafka`] start brokers there, [`load`] runs the load.
 //!
 //! Most rows of the summary share two brokers, which [`turns`] starts and warms once. A [`stage`] is the topic of some rows, and a [`turn`]
-//! is one measurement on it. Their loads are in [`spread`], [`latency`] and [`perf_test`].
+//! is one measurement on it. Their loads are in [`spread`], [`latency`], [`backlog`] and [`perf_test`]. [`memory_limit`] restricts both
+//! brokers for the sustained row.
 //!
 //! The other rows start their own brokers. [`warming`] decides when these are warm. [`machine`] gives each the same memory and disk, with
 //! [`caches`] and [`process`]. The measurements are in [`produce`], [`reading`], [`behind`], [`partitions`], [`restart`], [`idle`],
-//! [`coordinators`] and [`security`], which uses [`encryption`].
+//! [`replicas`], [`coordinators`] and [`security`], which uses [`encryption`].
 //!
 //! [`figures`] holds the results. [`report`] writes them, with [`summary`] and [`chart`]. [`profile`] shows where the broker spends its time.
 
+mod backlog;
 mod behind;
 mod broker;
 mod caches;
@@ -28,6 +30,7 @@ mod kafka;
 mod latency;
 mod load;
 mod machine;
+mod memory_limit;
 mod options;
 mod partitions;
 mod perf_test;
@@ -36,6 +39,7 @@ mod process;
 mod produce;
 mod profile;
 mod reading;
+mod replicas;
 mod report;
 mod restart;
 mod row;

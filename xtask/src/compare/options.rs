@@ -10,20 +10,21 @@ pub const USAGE: &str = "\
 usage: cargo xtask compare [ROW]... [OPTION]...
 
 sets of rows:
-  summary             the rows of README.md and docs/reference/performance.md (default; under 20 minutes)
+  summary             the rows of README.md and docs/reference/performance.md (default; under 35 minutes)
   spread              6x63 6x15 6x1000 100x63 100x15 1000x2 (partitions x records a batch)
   all                 every row (some two hours)
 
 rows of the summary:
-  6x63 6x15 6x1000 lz4 perf-test 100x63 100x15 beside 100-paced 1000x2 1000-paced
-  small latency consume recover disk
+  6x63 6x15 6x1000 lz4 6x63-tls perf-test 100x63 100x15 100-paced beside 1000x2 1000-paced
+  6x63-new 100x63-new page-cache small latency light consume first-read returning
+  sustained (needs root) ram-disk replicas recover disk
 other rows:
   produce batches behind cold neighbour partitions restart idle start
   groups transactions tls permissions ceiling
 
   --quick             small data and short runs, to test the command; the figures mean nothing
   --rounds N          interleaved rounds, of which the table has the median (default 3; without this option,
-                      the summary begins no second or third round after 18 minutes)
+                      the summary begins no second or third round after 30 minutes)
   --target BROKER     ringlog, kafka or both (default both)
   --against FILE      compare with this ringlog instead of Kafka; its column is `other`
   --against-set K=V   a property of that ringlog, e.g. ringlog.io.backend=epoll; without --against, it is the same build
@@ -36,8 +37,8 @@ other rows:
 
 All figures go to target/compare/compare.md. A ratio is ringlog's figure divided by the other broker's.";
 
-/// Leaves two of the summary's twenty minutes for the first rounds of its last rows.
-const SUMMARY_LATE_AFTER: Duration = Duration::from_secs(18 * 60);
+/// Leaves five of the summary's 35 minutes for the first rounds of its last rows.
+const SUMMARY_LATE_AFTER: Duration = Duration::from_secs(30 * 60);
 
 #[derive(Debug)]
 pub struct Options {
@@ -78,7 +79,7 @@ pub struct Scale {
     pub turn: Duration,
     /// Bytes that a topic of spread batches retains.
     pub kept_bytes: u64,
-    /// Amount of data in the row `consume`.
+    /// Amount of data in the row `consume`. A backlog has half of it.
     pub recent_bytes: u64,
     /// Records of a run of `kafka-producer-perf-test`.
     pub perf_test_records: u64,
@@ -257,7 +258,7 @@ impl Options {
         match row {
             Row::Ceiling => vec![Contender::Ceiling],
             Row::Disk => all.take(1).collect(),
-            Row::Behind | Row::Permissions => all.filter(|who| who.is_ringlog()).collect(),
+            Row::Replicas | Row::Behind | Row::Permissions => all.filter(|who| who.is_ringlog()).collect(),
             _ => all.collect(),
         }
     }

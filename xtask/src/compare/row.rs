@@ -9,16 +9,26 @@ pub enum Row {
     Spread6x15,
     Spread6x1000,
     Lz4,
+    Encrypted,
     PerfTest,
     Spread100x63,
     Spread100x15,
-    Beside,
     Paced100,
+    Beside,
     Spread1000x2,
     Paced1000,
+    New6x63,
+    New100x63,
+    PageCache,
     Small,
     Latency,
+    Light,
     Consume,
+    FirstRead,
+    Returning,
+    Sustained,
+    RamDisk,
+    Replicas,
     Recover,
     Disk,
     Produce,
@@ -37,21 +47,40 @@ pub enum Row {
     Ceiling,
 }
 
-const NAMES: [(Row, &str); 30] = [
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Environment {
+    Plain,
+    /// Both brokers have the same limit, which includes their page cache.
+    MemoryLimit,
+    /// The data directories are in memory.
+    RamDisk,
+}
+
+const NAMES: [(Row, &str); 40] = [
     (Row::Spread6x63, "6x63"),
     (Row::Spread6x15, "6x15"),
     (Row::Spread6x1000, "6x1000"),
     (Row::Lz4, "lz4"),
+    (Row::Encrypted, "6x63-tls"),
     (Row::PerfTest, "perf-test"),
     (Row::Spread100x63, "100x63"),
     (Row::Spread100x15, "100x15"),
-    (Row::Beside, "beside"),
     (Row::Paced100, "100-paced"),
+    (Row::Beside, "beside"),
     (Row::Spread1000x2, "1000x2"),
     (Row::Paced1000, "1000-paced"),
+    (Row::New6x63, "6x63-new"),
+    (Row::New100x63, "100x63-new"),
+    (Row::PageCache, "page-cache"),
     (Row::Small, "small"),
     (Row::Latency, "latency"),
+    (Row::Light, "light"),
     (Row::Consume, "consume"),
+    (Row::FirstRead, "first-read"),
+    (Row::Returning, "returning"),
+    (Row::Sustained, "sustained"),
+    (Row::RamDisk, "ram-disk"),
+    (Row::Replicas, "replicas"),
     (Row::Recover, "recover"),
     (Row::Disk, "disk"),
     (Row::Produce, "produce"),
@@ -115,6 +144,8 @@ impl Row {
             Row::Spread6x63
                 | Row::Spread100x63
                 | Row::Spread1000x2
+                | Row::New100x63
+                | Row::Returning
                 | Row::Small
                 | Row::Latency
                 | Row::Recover
@@ -124,14 +155,23 @@ impl Row {
     /// The topic on which the brokers take turns. Rows without one start their own brokers.
     pub fn stage(self) -> Option<Stage> {
         match self {
-            Row::Spread6x63 | Row::Spread6x15 | Row::Spread6x1000 | Row::Lz4 | Row::PerfTest => {
+            Row::Spread6x63 | Row::Spread6x15 | Row::Spread6x1000 | Row::Lz4 | Row::Encrypted | Row::PerfTest | Row::RamDisk => {
                 Some(Stage::Retained(6))
             }
-            Row::Spread100x63 | Row::Spread100x15 | Row::Beside | Row::Paced100 => Some(Stage::Retained(100)),
+            Row::Spread100x63 | Row::Spread100x15 | Row::Paced100 | Row::Beside | Row::Sustained => Some(Stage::Retained(100)),
             Row::Spread1000x2 | Row::Paced1000 => Some(Stage::Retained(1000)),
-            Row::Small | Row::Latency => Some(Stage::Empty(self)),
+            Row::New6x63 | Row::New100x63 | Row::PageCache | Row::Small | Row::Latency | Row::Light | Row::FirstRead | Row::Returning => Some(Stage::Empty(self)),
             Row::Consume => Some(Stage::Recent),
             _ => None,
+        }
+    }
+
+    /// Rows with the same environment share their brokers.
+    pub fn environment(self) -> Environment {
+        match self {
+            Row::Sustained => Environment::MemoryLimit,
+            Row::RamDisk => Environment::RamDisk,
+            _ => Environment::Plain,
         }
     }
 

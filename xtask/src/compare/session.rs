@@ -8,7 +8,7 @@ use super::place::{LoopImage, remove_leftovers};
 use super::row::Row;
 use super::warming::Warming;
 use super::{
-    behind, coordinators, estimate, idle, machine, partitions, produce, profile, reading, report, restart,
+    behind, coordinators, estimate, idle, machine, partitions, produce, profile, reading, replicas, report, restart,
     security, turns,
 };
 use crate::build;
@@ -87,8 +87,10 @@ impl Session {
         let (in_turns, alone): (Vec<Row>, Vec<Row>) =
             self.options.rows.iter().partition(|row| row.stage().is_some());
         for (place, suffix) in self.places.clone() {
-            if let Err(why) = turns::run(&mut self, &in_turns, &place, suffix) {
-                self.fail(format!("brokers in turns{suffix}: {why}"));
+            for rows in in_turns.chunk_by(|one, next| one.environment() == next.environment()) {
+                if let Err(why) = turns::run(&mut self, rows, &place, suffix) {
+                    self.fail(format!("brokers in turns{suffix}: {why}"));
+                }
             }
         }
         for round in 0..self.options.rounds {
@@ -203,6 +205,7 @@ impl Run<'_> {
 
     fn measure(&self, session: &mut Session) -> Done {
         match self.row {
+            Row::Replicas => replicas::measure(self, session),
             Row::Recover => restart::recover(self, session),
             Row::Disk => self.measure_disk(session),
             Row::Produce => produce::large(self, session),

@@ -58,9 +58,11 @@ pub fn table(lines: &[Line<'_>], rival: Contender) -> String {
     out + &legend_of(lines.iter())
 }
 
-/// The table of the README.
+/// The table of the README. It always has the row in which ringlog's throughput compares worst.
 pub fn short_table(lines: &[Line<'_>]) -> String {
-    let shown = lines.iter().filter(|line| line.row.is_in_readme());
+    let ratios = lines.iter().filter_map(|line| Some((line.row, line.compared[0]?.ratio()?)));
+    let worst = ratios.min_by(|one, other| one.1.total_cmp(&other.1)).map(|(row, _)| row);
+    let shown = lines.iter().filter(|line| line.row.is_in_readme() || Some(line.row) == worst);
     let mut out = format!("| {} |\n|{}\n", heading(Contender::Kafka), "---|".repeat(7));
     for line in shown.clone() {
         out += &format!("| {} |\n", line.cells(Contender::Kafka));
@@ -108,6 +110,18 @@ fn pair(figure: Option<&Figure>, rival: Contender) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_readme_shows_the_worst_row() {
+        let mut figures = Figures::default();
+        for (row, ours) in [(Row::Lz4, 90.0), (Row::FirstRead, 30.0), (Row::Spread6x63, 200.0)] {
+            figures.add(row, row.name(), RATE, Contender::Ringlog, ours);
+            figures.add(row, row.name(), RATE, Contender::Kafka, 100.0);
+        }
+        let table = short_table(&lines(&figures));
+        let names = table.lines().skip(2).filter_map(|line| line.split(' ').nth(1));
+        assert_eq!(Vec::from_iter(names), ["6x63", "first-read"]);
+    }
 
     #[test]
     fn a_load_has_one_line_with_both_brokers() {

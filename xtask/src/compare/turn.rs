@@ -3,17 +3,22 @@
 use super::broker::{Broker, Contender};
 use super::figures::{CPU, MEMORY, P99, RATE, WRITTEN};
 use super::load::{Length, Load, Report};
+use super::memory_limit::MEMORY_LIMIT_BYTES;
+use super::options::Scale;
 use super::produce::KAFKA_SYNCED;
 use super::row::Row;
 use super::session::{Run, Session};
 use super::spread::Spread;
-use super::{latency, machine, perf_test, process, produce, reading};
+use super::stage::Retention;
+use super::{backlog, latency, machine, perf_test, process, produce, reading};
 use crate::shell::Done;
 use std::time::{Duration, Instant};
 
 const RECORDS: &str = "records/s";
 /// A JVM whose compiler takes more of the core is not warm.
 const COMPILER_SHARE_MAX: f64 = 0.05;
+/// A sustained turn writes several times the memory that the broker may use.
+const SUSTAINED_TURNS: u32 = 5;
 /// Time for the writes that a broker begins after its last answer.
 const LAST_WRITES: Duration = Duration::from_millis(300);
 
@@ -23,6 +28,7 @@ pub fn measure(run: &Run<'_>, session: &mut Session, broker: &Broker<'_>, topic:
     let compiler = Compiler::watch(broker);
     let produced_bytes = match run.row {
         Row::PerfTest => Some(perf_test::measure(run, session, broker, topic)?),
+        Row::FirstRead | Row::Returning => backlog::measure(run, session, broker, topic).map(|()| None)?,
         _ => bench(run, session, broker, topic)?,
     };
     let name = title(run.row);
@@ -49,7 +55,7 @@ pub fn measure(run: &Run<'_>, session: &mut Session, broker: &Broker<'_>, topic:
 /// Measures with `ringlog bench`. Returns all bytes that it has produced, if it knows them.
 fn bench(run: &Run<'_>, session: &mut Session, broker: &Broker<'_>, topic: &str) -> Done<Option<f64>> {
     let load = load(run, session)?;
-    let (warmup, measured) = (session.options.scale.turn_warm, session.options.scale.turn);
+    let (warmup, measured) = (session.options.scale.turn_warm, length(run.row, &session.options.scale));
     let compiler = Compiler::watch(broker);
     let consumer = (run.row == Row::Beside).then(|| {
         Load::new("consume --from latest --connections 2").begin(
@@ -68,10 +74,15 @@ fn bench(run: &Run<'_>, session: &mut Session, broker: &Broker<'_>, topic: &str)
         run.add(session, "that consumer", RATE, consumed.number("mb_per_s")?);
     }
     // --perf runs the load twice, and earlier releases do not count the warm-up.
-    let is_counted = !matches!(run.row, Row::Consume | Row::Latency) && !session.options.perf;
+    let is_counted = !matches!(run.row, Row::Consume | Row::Latency | Row::Light) && !session.options.perf;
     let warmup_bytes = report.number("warmup_bytes").ok().filter(|_| is_counted);
     let bytes = report.number("bytes")?;
     Ok(warmup_bytes.map(|warmup_bytes| warmup_bytes + bytes))
+}
+
+/// The measured part of a turn.
+pub fn length(row: Row, scale: &Scale) -> Duration {
+    scale.turn * if row == Row::Sustained { SUSTAINED_TURNS } else { 1 }
 }
 
 /// The load of a row that `ringlog bench` measures.
@@ -82,8 +93,18 @@ pub fn load(run: &Run<'_>, session: &Session) -> Done<Load> {
         }
         (Row::Small, _) => Ok(produce::one_record()),
         (Row::Latency, _) => Ok(latency::stream()),
+        (Row::Light, _) => Ok(latency::light()),
         (Row::Consume, _) => Ok(reading::repeating_reader()),
         (Row::Lz4, Some(spread)) => Ok(spread.load("--compression lz4")),
+        (Row::Encrypted, Some(spread)) => Ok(spread.load("").encrypted()),
+        (Row::PageCache, Some(spread)) => {
+            let retention = Retention::of(session.options.scale.kept_bytes, spread.partitions());
+            let load = retention.apply(spread.load(""));
+            Ok(match run.contender.is_ringlog() {
+                true => load.topic_config("ringlog.durability=page-cache"),
+                false => load,
+            })
+        }
         (row, Some(spread)) => match row.paced_by() {
             None => Ok(spread.load("")),
             Some(base) => {
@@ -102,6 +123,15 @@ pub fn title(row: Row) -> String {
     let spread = Spread::of(row).map(Spread::title).unwrap_or_default();
     match row {
         Row::Lz4 => format!("{spread}, lz4 (compressed bytes)"),
+        Row::Encrypted => format!("{spread}, TLS"),
+        Row::New6x63 | Row::New100x63 => format!("{spread}, new topic"),
+        Row::PageCache => format!("{spread}, neither broker fsyncs"),
+        Row::Sustained => format!("{spread}, sustained, {} GiB of memory", MEMORY_LIMIT_BYTES >> 30),
+        Row::RamDisk => format!("{spread}, on tmpfs"),
+        Row::Replicas => format!("{spread}, three replicas on one core"),
+        Row::Light => "2,000 records/s from producer to consumer".to_owned(),
+        Row::FirstRead => "the first consumer of a topic reads what was just written".to_owned(),
+        Row::Returning => "a consumer returns, and reads its backlog".to_owned(),
         Row::Beside => format!("{spread}, beside a consumer"),
         Row::Paced100 | Row::Paced1000 => format!("{spread}, at 70 % of the slower rate"),
         Row::PerfTest => "6 partitions, kafka-producer-perf-test".to_owned(),

@@ -5,7 +5,8 @@
 
 use super::broker::{Broker, Contender, Home};
 use super::load::{Length, Load};
-use super::row::Row;
+use super::place::remove_leftovers;
+use super::row::{Environment, Row};
 use super::session::{Run, Session};
 use super::stage::{self, Retention, Stage};
 use super::turn::{self, Compiler};
@@ -18,12 +19,27 @@ const WARM_UP: &str = "warmup";
 const WARM_UP_PARTITIONS: u32 = 12;
 /// Before its first round, a row warms a JVM for at most this many windows.
 const ROW_WINDOWS_MAX: usize = 3;
+/// Shared memory, which every Linux mounts as tmpfs.
+const RAM_DISK: &str = "/dev/shm";
 
+/// All `rows` have the same environment.
 pub fn run(session: &mut Session, rows: &[Row], place: &Path, suffix: &'static str) -> Done {
-    if rows.is_empty() {
+    let Some(environment) = rows.first().map(|row| row.environment()) else {
         return Ok(());
-    }
-    let home = |who: &Contender| Home::make(session, *who, place)?.with_prompt_retention();
+    };
+    let place = match environment {
+        Environment::RamDisk => Path::new(RAM_DISK),
+        Environment::Plain | Environment::MemoryLimit => place,
+    };
+    remove_leftovers(place);
+    let home = |who: &Contender| {
+        let home = Home::make(session, *who, place)?.with_prompt_retention()?;
+        match environment {
+            Environment::MemoryLimit => home.with_memory_limit(),
+            _ if rows.contains(&Row::Encrypted) => home.with_tls(),
+            _ => Ok(home),
+        }
+    };
     let homes: Vec<Home> = session.options.contenders.iter().map(home).collect::<Done<_>>()?;
     let mut brokers = Vec::new();
     for home in &homes {
@@ -109,7 +125,8 @@ impl Turns<'_> {
             .iter()
             .partition(|broker| broker.home().contender == run.contender);
         let broker = own.first().ok_or("the broker was not started")?;
-        if session.round == 0 && run.contender == Contender::Kafka && run.row != Row::PerfTest {
+        let has_one_load = !matches!(run.row, Row::PerfTest | Row::FirstRead | Row::Returning);
+        if session.round == 0 && run.contender == Contender::Kafka && has_one_load {
             warm_for_row(session, broker, &turn::load(run, session)?, topic)?;
         }
         // No broker may pay for the write-back of the other one.
