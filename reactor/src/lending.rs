@@ -14,7 +14,7 @@ use std::io::{self, IoSlice};
 use std::ops::Range;
 use std::os::fd::RawFd;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{PoisonError, RwLock};
+use std::sync::{Arc, PoisonError, RwLock};
 use std::time::Duration;
 
 use crate::clock::{Instant, now};
@@ -28,11 +28,23 @@ const LENT_BYTES_MIN: usize = 32 << 10;
 /// Sends copy for this time after a pipe has failed: descriptors were short, or a sandbox forbids `vmsplice`.
 const PIPE_RETRY: Duration = Duration::from_secs(10);
 
-/// The regions in use, by address. Shared, because any shard may send the records of another one. Only large sends read
-/// it, and it changes once for each region.
-static REGIONS: RwLock<Regions> = RwLock::new(BTreeMap::new());
+/// The regions in use, by address. Any shard may send the records of another one, and even a read lock writes to its cache line.
+/// So there are many maps, and a region is in those of the spans that it touches.
+static STRIPES: [Stripe; 1024] = [const { Stripe(RwLock::new(BTreeMap::new())) }; _];
+/// The addresses are divided into spans of this size.
+const SPAN_BYTES: usize = 2 << 20;
 
-type Regions = BTreeMap<usize, Usage>;
+#[repr(align(64))]
+struct Stripe(RwLock<BTreeMap<usize, Arc<Usage>>>);
+
+fn stripe(span: usize) -> &'static Stripe {
+    &STRIPES[span % STRIPES.len()]
+}
+
+fn stripes_of(mapping: &Mapping) -> impl Iterator<Item = &'static Stripe> {
+    let start = mapping.start.addr().get();
+    (start / SPAN_BYTES..(start + mapping.bytes).div_ceil(SPAN_BYTES)).map(stripe)
+}
 
 struct Usage {
     bytes: usize,
@@ -48,18 +60,23 @@ impl Usage {
 
 /// Allows sends to lend this memory.
 pub(crate) fn offer(mapping: &Mapping) {
-    let usage = Usage {
+    let usage = Arc::new(Usage {
         bytes: mapping.bytes,
         copied_bytes: AtomicUsize::new(0),
-    };
-    let mut regions = REGIONS.write().unwrap_or_else(PoisonError::into_inner);
-    regions.insert(mapping.start.addr().get(), usage);
+    });
+    for stripe in stripes_of(mapping) {
+        let mut regions = stripe.0.write().unwrap_or_else(PoisonError::into_inner);
+        regions.insert(mapping.start.addr().get(), usage.clone());
+    }
 }
 
 /// Ends the offer. Returns whether the memory may be written again. Otherwise it must be unmapped.
 pub(crate) fn withdraw(mapping: &Mapping) -> bool {
-    let mut regions = REGIONS.write().unwrap_or_else(PoisonError::into_inner);
-    let usage = regions.remove(&mapping.start.addr().get());
+    let mut usage = None;
+    for stripe in stripes_of(mapping) {
+        let mut regions = stripe.0.write().unwrap_or_else(PoisonError::into_inner);
+        usage = regions.remove(&mapping.start.addr().get());
+    }
     usage.is_some_and(|usage| !usage.is_lent())
 }
 
@@ -116,9 +133,8 @@ impl Lender {
 
 /// The first consecutive slices that are worth lending.
 fn first_lent_run(slices: &[IoSlice<'_>]) -> Option<Range<usize>> {
-    let regions = REGIONS.read().unwrap_or_else(PoisonError::into_inner);
     let mut start = 0;
-    for run in slices.split(|slice| !usage_of(&regions, slice).is_some_and(Usage::is_lent)) {
+    for run in slices.split(|slice| with_usage(slice, Usage::is_lent) != Some(true)) {
         if bytes_of(run) >= LENT_BYTES_MIN {
             return Some(start..start + run.len());
         }
@@ -129,20 +145,23 @@ fn first_lent_run(slices: &[IoSlice<'_>]) -> Option<Range<usize>> {
 
 /// Counts the first `bytes` of the slices as copied.
 fn count_copy(slices: &[IoSlice<'_>], mut bytes: usize) {
-    let regions = REGIONS.read().unwrap_or_else(PoisonError::into_inner);
     for slice in slices {
         let part = slice.len().min(bytes);
         bytes -= part;
-        if let Some(usage) = usage_of(&regions, slice).filter(|usage| !usage.is_lent()) {
-            usage.copied_bytes.fetch_add(part, Ordering::Relaxed);
-        }
+        with_usage(slice, |usage| {
+            if !usage.is_lent() {
+                usage.copied_bytes.fetch_add(part, Ordering::Relaxed);
+            }
+        });
     }
 }
 
-fn usage_of<'r>(regions: &'r Regions, slice: &[u8]) -> Option<&'r Usage> {
+/// `None` if no region has the slice.
+fn with_usage<T>(slice: &[u8], look: impl FnOnce(&Usage) -> T) -> Option<T> {
     let address = slice.as_ptr().addr();
+    let regions = stripe(address / SPAN_BYTES).0.read().unwrap_or_else(PoisonError::into_inner);
     let (start, usage) = regions.range(..=address).next_back()?;
-    (address + slice.len() <= start + usage.bytes).then_some(usage)
+    (address + slice.len() <= start + usage.bytes).then(|| look(usage))
 }
 
 fn bytes_of(slices: &[IoSlice<'_>]) -> usize {

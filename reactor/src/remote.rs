@@ -18,6 +18,7 @@ use crate::sys;
 /// sleeping? -> ring the bell         pending? -> do not sleep
 /// ```
 /// All four operations are sequentially consistent, so at least one side sees the other's store.
+#[repr(align(128))] // other threads write it, and the reactor writes the reference count beside it for each task
 pub(crate) struct Remote {
     queue: Mutex<Vec<Key>>,
     pending: AtomicBool,

@@ -7,8 +7,8 @@
 //! | `mincore` of a mapping that is never accessed | overlayfs, whose pages belong to the file below; file systems without `RWF_NOWAIT` | 11 us | 20 us |
 //! | none | ZFS, which has a cache of its own | | |
 
+use std::cell::Cell;
 use std::io;
-use std::sync::atomic::{AtomicU64, Ordering};
 
 use crate::opened::OsFile;
 use crate::sys;
@@ -129,12 +129,14 @@ fn probe(file: &OsFile, offset: u64, len: u64) -> bool {
 /// Probes single bytes. Their position within a section changes from call to call, so that a call does not take a page
 /// that the last one has loaded for its whole section.
 fn has_sample(file: &OsFile, offset: u64, len: u64) -> bool {
-    static CALLS: AtomicU64 = AtomicU64::new(0);
+    thread_local! {
+        static CALLS: Cell<u64> = const { Cell::new(0) };
+    }
     let Some(last) = len.checked_sub(1) else {
         return true;
     };
     let spread = CALLS
-        .fetch_add(1, Ordering::Relaxed)
+        .replace(CALLS.get() + 1)
         .wrapping_mul(0x9e37_79b9_7f4a_7c15)
         >> 32;
     let mut at = offset + spread % PROBE_BYTES.min(len);

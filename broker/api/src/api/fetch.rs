@@ -100,7 +100,7 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
     let is_incremental = plan.kind == PlanKind::Incremental;
     let _entries =
         is_incremental.then(|| memory.charge(plan.partitions.len() * ENTRY_BYTES, API.conduct.order));
-    let acls = call.context.acls();
+    let acl_version = call.context.acl_version();
     let targets: Vec<Target> = plan
         .partitions
         .iter()
@@ -118,7 +118,7 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
         }
     }
     // A permission that was revoked while the fetch waited counts at once. Kafka checks only at arrival.
-    if !Arc::ptr_eq(&acls, &call.context.acls()) {
+    if acl_version != call.context.acl_version() {
         for ((key, _), read) in plan.partitions.iter().zip(&mut reads) {
             if let Err(code @ ErrorCode::TopicAuthorizationFailed) = locate_key(&shard, &call.context, key) {
                 *read = PartitionRead::refused(code);

@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 use std::rc::Rc;
-use std::sync::Arc;
 use std::time::Duration;
 
 use metadata::client_quota::QuotaKey;
@@ -84,10 +83,10 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
             min_bytes: request.min_bytes,
             only_loaded: false,
         };
-        let acls = call.context.acls();
+        let acl_version = call.context.acl_version();
         let mut found = fetch::read(&shard, &partitions, &fetch).await?;
         // As for Fetch, a revoked permission counts at once. The locks of these records expire.
-        if !Arc::ptr_eq(&acls, &call.context.acls()) {
+        if acl_version != call.context.acl_version() {
             for (key, read) in partitions.iter().zip(&mut found) {
                 if let Err(code) = locate::by_id(&call.context, &shard.image(), key.topic_id) {
                     *read = ShareRead::refused(code);

@@ -1,6 +1,6 @@
 //! Authorization of clients, by the ACLs that one shard knows.
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::net::IpAddr;
 use std::sync::Arc;
 
@@ -15,6 +15,8 @@ pub struct ShardAuthorizer {
     /// `None`: `authorizer.class.name` is not set, and every client may do everything.
     authorizer: Option<Arc<Authorizer>>,
     entries: RefCell<Arc<AclEntries>>,
+    /// Counts the changes of `entries`.
+    version: Cell<u64>,
     pub audit: Audit,
 }
 
@@ -33,6 +35,7 @@ impl ShardAuthorizer {
         ShardAuthorizer {
             authorizer,
             entries: RefCell::new(entries.clone()),
+            version: Cell::default(),
             audit: Audit::new(broker),
         }
     }
@@ -41,6 +44,7 @@ impl ShardAuthorizer {
     pub fn follow(&self, entries: &Arc<AclEntries>) {
         if !Arc::ptr_eq(&self.entries.borrow(), entries) {
             self.entries.replace(entries.clone());
+            self.version.set(self.version.get() + 1);
         }
     }
 
@@ -48,8 +52,8 @@ impl ShardAuthorizer {
         self.authorizer.is_some()
     }
 
-    pub(super) fn entries(&self) -> Arc<AclEntries> {
-        self.entries.borrow().clone()
+    pub(super) fn version(&self) -> u64 {
+        self.version.get()
     }
 
     pub(super) fn allow(
@@ -76,7 +80,7 @@ impl ShardAuthorizer {
         let Some(authorizer) = self.authorizer.clone() else {
             return VisibleTopics::default();
         };
-        let (entries, principal) = (self.entries(), principal.clone());
+        let (entries, principal) = (self.entries.borrow().clone(), principal.clone());
         VisibleTopics::new(move |topic| {
             let client = Client {
                 principal: &principal,

@@ -3,10 +3,9 @@
 
 use std::cell::Cell;
 use std::rc::Rc;
-use std::sync::Arc;
 use std::time::Duration;
 
-use metadata::acl::{AclEntries, Client};
+use metadata::acl::Client;
 use net::connection::{ConnectionContext, Request};
 use types::{AclOperation, CLUSTER_NAME, ErrorCode, Principal, ResourceType};
 
@@ -208,9 +207,9 @@ impl RequestContext {
         self.authorization.are_checked()
     }
 
-    /// The entries that decide now. A request that has waited compares them with those of its beginning.
-    pub fn acls(&self) -> Arc<AclEntries> {
-        self.authorization.entries()
+    /// Changes whenever the ACLs do. A request that has waited compares it with that of its beginning.
+    pub fn acl_version(&self) -> u64 {
+        self.authorization.version()
     }
 
     /// The operations that the client may perform on a resource, as bits by their codes (KIP-430).

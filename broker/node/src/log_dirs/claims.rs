@@ -6,6 +6,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 /// Shared by all shards. Two shards that claim at the same moment may exceed the limit by one response each.
 #[derive(Debug, Default)]
+#[repr(align(128))] // every request reads the fields around it
 pub(super) struct Claims {
     since_measurement: AtomicU64,
     /// Those of the interval before. Their records may have been only in memory and in the journal at the measurement.

@@ -57,6 +57,7 @@ pub struct Replication {
     pub followers: Followers,
     pub fetchers: Fetchers,
     bootstraps: bootstrap::Bootstraps,
+    credit: room::Credit,
     pub recoveries: recoveries::Recoveries,
     pub throttles: Throttles,
     pub damaged: damage::DamagedReplicas,

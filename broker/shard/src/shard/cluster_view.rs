@@ -24,6 +24,7 @@ pub struct Endpoint {
 /// The newest image of the cluster that has reached this shard.
 pub struct ClusterView {
     node: Arc<Node>,
+    /// The shard's own shallow copy. Each request changes the reference count, whose cache line must stay on one core.
     image: RefCell<Arc<ClusterImage>>,
     recently_fenced: RecentlyFenced,
 }
@@ -32,7 +33,7 @@ impl ClusterView {
     pub(super) fn new(node: Arc<Node>, image: Arc<ClusterImage>) -> ClusterView {
         ClusterView {
             node,
-            image: RefCell::new(image),
+            image: RefCell::new(Arc::new(ClusterImage::clone(&image))),
             recently_fenced: RecentlyFenced::default(),
         }
     }
@@ -43,7 +44,7 @@ impl ClusterView {
 
     /// Replaces the image and returns the previous one. `delta` holds the changes between them.
     pub(super) fn set_image(&self, image: Arc<ClusterImage>, delta: &Delta) -> Arc<ClusterImage> {
-        let before = self.image.replace(image.clone());
+        let before = self.image.replace(Arc::new(ClusterImage::clone(&image)));
         self.recently_fenced
             .update(reactor::now(), &before, &image, delta);
         before
