@@ -74,7 +74,7 @@ pub use integrity::Flaw;
 pub use producer_state::ProducerError;
 pub use read::{Prefer, ReadError, ReadSlice};
 pub use read_from::{Absent, ReadFrom};
-pub use readers::ReaderId;
+pub use readers::{AbsentConsumer, ReaderId};
 pub use record_cache::{CacheMetrics, RecordCache};
 pub use recovery::{OpenError, OpenState, RecoveryReport, TailFindings, Truncation};
 pub use retention::Retained;

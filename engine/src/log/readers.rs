@@ -77,6 +77,14 @@ pub(super) enum Claim {
     Backlog,
 }
 
+/// A consumer that a closed log still expects.
+#[derive(Clone, Copy, Debug)]
+pub struct AbsentConsumer {
+    committed_from: Offset,
+    next_offset: Offset,
+    last_seen: Instant,
+}
+
 /// The readers of one log.
 #[derive(Debug, Default)]
 pub(crate) struct Readers {
@@ -195,6 +203,28 @@ impl Readers {
     pub(super) fn has_any(&self, now: Instant) -> bool {
         let counts = |reader: &Reader| reader.is_present(now) || reader.is_expected(now);
         self.readers.iter().any(counts)
+    }
+
+    /// The expected consumer that was seen last.
+    pub(super) fn absent_consumer(&self, now: Instant) -> Option<AbsentConsumer> {
+        let expected = self.readers.iter().filter(|reader| reader.is_expected(now));
+        let reader = expected.max_by_key(|reader| reader.last_seen)?;
+        Some(AbsentConsumer {
+            committed_from: reader.committed_from,
+            next_offset: reader.read.end,
+            last_seen: reader.last_seen,
+        })
+    }
+
+    pub(super) fn expect(&mut self, consumer: AbsentConsumer) {
+        let gone = ReaderId::of(&Arc::default());
+        self.readers.push(Reader {
+            is_following: true,
+            has_caught_up: true,
+            arrival: None,
+            committed_from: consumer.committed_from,
+            ..Reader::new(consumer.last_seen, &gone, consumer.next_offset)
+        });
     }
 
     /// Whether a consumer is expected to read records below `end`.

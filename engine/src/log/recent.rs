@@ -8,7 +8,7 @@ use std::rc::Rc;
 use types::Offset;
 
 use super::handle::{Inner, Log};
-use super::readers::{Claim, ReaderId};
+use super::readers::{AbsentConsumer, Claim, ReaderId};
 use super::record_cache::{CHUNKS_PER_TURN, CacheShare, Kept, RecordCache};
 use super::segment_write::CachedPiece;
 use super::state::State;
@@ -21,6 +21,16 @@ impl Log {
         let in_memory = state.active.tail.first_offset().unwrap_or(state.end_offset);
         state.readers.note_read(reactor::now(), reader, read, in_memory);
         state.drop_passed_chunks();
+    }
+
+    /// The consumer to pass to [`Log::expect_consumer`] when this log is closed and opened again.
+    pub fn absent_consumer(&self) -> Option<AbsentConsumer> {
+        self.inner.state.borrow().readers.absent_consumer(reactor::now())
+    }
+
+    /// Producers that write in bursts let the log close in between. The next burst must still stay in memory.
+    pub fn expect_consumer(&self, consumer: AbsentConsumer) {
+        self.inner.state.borrow_mut().readers.expect(consumer);
     }
 
     /// Whether the record cache keeps records of this log that a consumer has yet to read. Closing the log would drop them.

@@ -221,7 +221,7 @@ fn a_limit_that_rises_with_the_cache_reaches_a_consumer_far_behind() {
 }
 
 #[test]
-fn memory_waits_for_a_consumer_that_pauses_and_returns_in_steps_when_it_has_gone() {
+fn memory_waits_for_a_consumer_and_returns_in_steps_when_it_stays_away() {
     // A host stops its virtual machine while it takes much memory back.
     on_shard(256 * MIB, async |shard| {
         let log = shard.log("t").await;
@@ -230,14 +230,50 @@ fn memory_waits_for_a_consumer_that_pauses_and_returns_in_steps_when_it_has_gone
         sleep(60 * SECOND).await;
         assert!(consumer.fetch());
         drop(consumer);
+        sleep(1130 * SECOND).await;
         let mut bytes = shard.memory_bytes();
         assert!(bytes > 11 * MIB);
-        for _ in 0..2000 {
+        for _ in 0..3000 {
             sleep(SECOND / 100).await;
             let before = std::mem::replace(&mut bytes, shard.memory_bytes());
             assert!(before - bytes <= MIB / 4);
         }
         assert!(bytes <= SMALL_BYTES);
+    });
+}
+
+#[test]
+fn a_consumer_that_returns_after_a_quarter_of_an_hour_reads_from_memory() {
+    // Each deployment of an application read its whole backlog from the disk, although memory was idle.
+    on_shard(256 * MIB, async |shard| {
+        let log = shard.log("t").await;
+        drop(Consumer::waiting(&log).await);
+        produce_large(&log, 200).await;
+        sleep(900 * SECOND).await;
+        assert!(log.has_cached_backlog());
+        let mut returned = Consumer::at(&log, 0);
+        assert!((0..200).all(|_| returned.fetch()));
+        sleep(5 * SECOND).await;
+        assert!(shard.memory_bytes() <= SMALL_BYTES && !log.has_cached_backlog());
+    });
+}
+
+#[test]
+fn a_backlog_gives_way_to_present_consumers_and_to_a_lower_limit() {
+    // A consumer that never returns must not send others to the disk, or the machine out of memory.
+    on_shard(4 * MIB, async |shard| {
+        let (left, read) = (shard.log("left").await, shard.log("read").await);
+        drop(Consumer::waiting(&left).await);
+        let mut present = Consumer::waiting(&read).await;
+        produce_large(&read, 30).await;
+        produce_large(&left, 100).await;
+        assert!((0..30).all(|_| present.fetch()));
+        let pieces = |offset| left.read(Offset(offset), 1, Offset(100), true).expect("a read").pieces;
+        let is_cached = |offset| matches!(pieces(offset)[..], [SendChunk::Bytes(_)]);
+        assert_eq!([0, 75].map(is_cached), [false, true]);
+        shard.limit.store(MIB * SHARD_COUNT, Ordering::Relaxed);
+        sleep(3 * SECOND).await;
+        assert!(shard.memory_bytes() <= MIB && !is_cached(75));
     });
 }
 
@@ -290,6 +326,7 @@ fn a_follower_uses_the_cache_only_while_it_has_consumers() {
         }
         assert!((0..50).all(|_| consumer.fetch()));
         drop(consumer);
+        sleep(1201 * SECOND).await;
         replicate_large(&log).await;
         sleep(5 * SECOND).await;
         assert_eq!((shard.cache.metrics().bytes, shard.memory_bytes()), (0, 0));

@@ -38,6 +38,20 @@ def follow(broker, pool, topic):
     return [reader.result()[1].splitlines() for reader in readers]
 
 
+def return_to_backlog(broker, read):
+    first, *others = records("a")
+    produce(broker, "a", 0, [first])
+    assert by_kcat(broker, "a") == [first]
+    wait_until(lambda: metric(broker, "partitions_open") == 0, "the idle log is closed")
+    produce(broker, "a", 0, others)
+    produce(broker, "unread", 0, records("unread") * 2)  # more than the newest records, which stay in any case
+    wait_until(lambda: metric(broker, "partitions_open") == 1, "only the log with a backlog is open")
+    assert read(broker, "a") == records("a"), "other records"
+    # The first small batches may be in the page cache instead.
+    assert metric(broker, 'read_bytes_total{.*"file"}') < 1 << 20
+    broker.stop()
+
+
 def run(t):
     is_ringlog = TARGET != "kafka"
     broker = t.broker({"ringlog.cache.bytes": str(CACHE_BYTES)} if is_ringlog else None)
@@ -58,6 +72,11 @@ def run(t):
             assert all(reader.result() == records(old) for reader in readers), f"other records in {old}"
         if is_ringlog:
             assert 0 < metric(broker, "cache_memory_bytes") <= CACHE_BYTES * 1.25
+
+    if is_ringlog:
+        for read in [by_kcat, by_java]:
+            with t.case(f"a consumer that returns gets its backlog from memory, although logs close when idle ({read.__name__})"):
+                return_to_backlog(t.broker({"ringlog.log.idle.ms": "500"}), read)
 
     with t.case("the files have the same records after kill -9"):
         broker.kill()

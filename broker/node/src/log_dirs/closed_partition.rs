@@ -1,7 +1,7 @@
 //! The state that the broker keeps for a partition while its log is closed.
 
 use engine::directory::PartitionCheckpoint;
-use engine::log::{OpenState, RemotePart, TailFindings};
+use engine::log::{AbsentConsumer, OpenState, RemotePart, TailFindings};
 use types::{LeaderEpoch, Offset, PartitionId, Timestamp, TopicPartition};
 
 use super::set::DirIndex;
@@ -38,6 +38,7 @@ pub struct LastState {
     pub replay: TailFindings,
     /// See [`engine::log::Log::active_checked`].
     pub active_checked: Timestamp,
+    pub absent_consumer: Option<AbsentConsumer>,
 }
 
 /// A directory that may exist, with unknown content.
@@ -55,6 +56,7 @@ impl Default for LastState {
             has_failed: false,
             replay: TailFindings::default(),
             active_checked: Timestamp::NONE,
+            absent_consumer: None,
         }
     }
 }

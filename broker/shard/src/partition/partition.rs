@@ -169,6 +169,7 @@ impl Partition {
             has_failed: false,
             replay: Default::default(),
             active_checked: log.active_checked(),
+            absent_consumer: log.absent_consumer(),
         };
         ClosedPartition {
             dir: self.dir(),

@@ -303,6 +303,9 @@ async fn open(
         }
     }
     log.set_active_checked(last.active_checked);
+    if let Some(consumer) = last.absent_consumer {
+        log.expect_consumer(consumer);
+    }
     check_for_loss(shard, key, dir, &log, &report, &last).await?;
     let needs_reset = shard.replication.damaged.needs_reset(key);
     if needs_reset {
