@@ -64,6 +64,10 @@ pub fn watcher() -> Done {
     programs(&[("python3", "python3"), ("gdb", "gdb")])
 }
 
+pub fn instruction_counter() -> Done {
+    programs(&[("valgrind", "valgrind")])
+}
+
 /// Installs the compiler of libFuzzer, and cargo-fuzz.
 pub fn fuzzer() -> Done {
     programs(&[("c++", "g++")])?;

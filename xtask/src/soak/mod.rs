@@ -1,5 +1,6 @@
 //! `cargo xtask soak MINUTES`: searches for faults with everything that depends on chance or takes long. The gate only replays.
 
+mod instructions;
 mod simulations;
 
 use std::hash::{BuildHasher, RandomState};
@@ -18,6 +19,7 @@ The minutes are those of the last three parts. The builds and the other parts co
 
   --only PART   run only this part, and give it all the time; may be repeated
                   hunts        the simulations must find each planted bug
+                  instructions a record must stay within its budget of instructions
                   upgrade      rolling upgrades from the last two releases, and back; the first run builds them
                   damage       100 rounds of damage to a replica of three real brokers
                   stores       tiered storage with all its cases: SeaweedFS, MinIO, Azurite and a slow link
@@ -29,6 +31,7 @@ The minutes are those of the last three parts. The builds and the other parts co
 #[derive(Clone, Copy, Debug, PartialEq)]
 enum Part {
     Hunts,
+    Instructions,
     Upgrade,
     Damage,
     Stores,
@@ -39,8 +42,9 @@ enum Part {
 
 /// The parts in their order, with names and shares of the time. Those without a share run once. The suites cannot stop in the middle, so
 /// they come before the parts that can make up for them.
-const PARTS: [(Part, &str, u32); 7] = [
+const PARTS: [(Part, &str, u32); 8] = [
     (Part::Hunts, "hunts", 0),
+    (Part::Instructions, "instructions", 0),
     (Part::Upgrade, "upgrade", 0),
     (Part::Damage, "damage", 0),
     (Part::Stores, "stores", 0),
@@ -76,6 +80,7 @@ pub fn run(arguments: &[String]) -> Done {
             let time = end.saturating_duration_since(began) * share / shares_left.max(1);
             stages.run(name, || match part {
                 Part::Hunts => simulations::hunt(),
+                Part::Instructions => instructions::count(&build::release_broker()?),
                 Part::Upgrade => upgrade(&build::release_broker()?),
                 Part::Damage => damage(&build::release_broker()?, *seed),
                 Part::Stores => stores(&build::release_broker()?),
@@ -135,6 +140,10 @@ impl Options {
             match part {
                 Part::Hunts | Part::Simulations => simulations::prepare()?,
                 Part::Fuzz => fuzz::prepare().and_then(|()| shell::run(build::tests().arg("--no-run")))?,
+                Part::Instructions => {
+                    install::instruction_counter()?;
+                    build::release_broker()?;
+                }
                 Part::Upgrade | Part::Damage => {
                     install::all()?;
                     build::release_broker()?;
@@ -222,7 +231,7 @@ mod tests {
     fn options_select_parts_or_are_refused() {
         let options = parse("30 --only simulations --seed 7 --only fuzz").expect("valid");
         assert_eq!((options.time.as_secs(), options.seed), (1800, 7));
-        assert_eq!(options.parts, PARTS[5..]);
+        assert_eq!(options.parts, PARTS[6..]);
         assert_eq!(parse("1").expect("valid").parts, PARTS);
         for wrong in [
             "",
