@@ -22,8 +22,8 @@ use crate::log::segment_syncs::SegmentSyncs;
 /// well.
 const KEPT_BYTES_MAX: u64 = 256 << 10;
 
-/// With at most this many recently written logs, the larger batches of busy ones bypass the journal. Measured with four;
-/// the number is a guess.
+/// With at most this many recently written logs, even small batches of busy ones may bypass the journal. Measured with
+/// four; the number is a guess.
 const SYNCED_ALONE_MAX: usize = 16;
 
 /// Four logs with 76 KiB in flight each are as fast without the journal as with it, and the disk gets half of the bytes.
@@ -133,7 +133,7 @@ impl Journal {
         request.sequence = request.sequence.max(sequence);
     }
 
-    /// Whether a sync of each busy log costs less than writing their batches twice. With many logs, one write of the
+    /// Whether a sync of each busy log costs less than writing their small batches twice. With many logs, one write of the
     /// journal replaces many syncs.
     pub(crate) fn has_few_busy_logs(&self) -> bool {
         self.shared.state.borrow().unsettled.len() <= SYNCED_ALONE_MAX

@@ -49,10 +49,10 @@ impl State {
             return false; // the segment takes nothing until its file is cut, and the next one begun
         }
         // The segment of a busy log is written directly in any case. If its larger batches bypass the journal, the disk
-        // gets them only once.
+        // gets them only once. Many logs keep the disk busy together, and their syncs overlap.
         let tail = &self.active.tail;
         let is_syncing_alone = tail.is_being_written() || !self.flush.is_running();
-        let is_busy = tail.is_past_page_cache() && is_syncing_alone && journal.has_few_busy_logs();
+        let is_busy = is_syncing_alone && (tail.is_past_page_cache() || !journal.has_few_busy_logs());
         // Larger batches relieve a journal that lags. If a checkpoint is syncing the segment, their sync would have to wait.
         let relieves_journal = journal.is_behind() && !self.flush.is_running();
         // After a gap (a batch that only the segment has), every commit waits for the segment. Small batches still go through
