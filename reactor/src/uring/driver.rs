@@ -16,6 +16,7 @@ use super::operation::Operation;
 use super::probe;
 use super::receiving::Receiving;
 use crate::clock::os_now;
+use crate::core;
 use crate::metrics::Metrics;
 use crate::remote::Remote;
 use crate::slab::{Key, Slab};
@@ -25,6 +26,8 @@ use crate::slab::{Key, Slab};
 const KERNEL_WORKERS: [u32; 2] = [8, 2];
 /// How long an ending reactor waits for requests that cannot be cancelled, such as a sync on a failing disk.
 const FINISH_MAX: Duration = Duration::from_secs(10);
+/// With this many transfers in flight, the disk has work until the turn ends.
+const TRANSFERS_BUSY: usize = 8;
 /// Minimum length of `holders` that is worth a sweep.
 const SWEEP_MIN: usize = 64;
 /// `user_data` of requests whose completion is ignored. No slab has the key `Key::NONE`.
@@ -56,6 +59,8 @@ pub(crate) struct Driver {
     submissions: Cell<u64>,
     completions: Cell<u64>,
     exhausted: Cell<u64>,
+    /// Each transfer to or from a disk has a clone.
+    transfers: Rc<()>,
     is_finished: Cell<bool>,
 }
 
@@ -78,6 +83,7 @@ impl Driver {
             submissions: Cell::new(0),
             completions: Cell::new(0),
             exhausted: Cell::new(0),
+            transfers: Rc::default(),
             is_finished: Cell::new(false),
         });
         driver.arm_bell();
@@ -107,6 +113,18 @@ impl Driver {
                 .build()
                 .user_data(IGNORED.to_word()),
         );
+    }
+
+    /// Call it after the start of a transfer, and keep the result until its end.
+    ///
+    /// Requests are submitted together at the end of a turn. An idle disk would wait for the other tasks of the turn, and
+    /// the core then for the disk.
+    pub(super) fn hasten_transfer(&self) -> Rc<()> {
+        let has_other_work = core::with(|core| core.is_ready()).unwrap_or(false);
+        if has_other_work && Rc::strong_count(&self.transfers) <= TRANSFERS_BUSY {
+            let _repeated_at_the_end_of_the_turn = self.ring.borrow().submit();
+        }
+        self.transfers.clone()
     }
 
     pub(super) fn operations(&self) -> std::cell::RefMut<'_, Slab<Operation>> {
