@@ -316,7 +316,7 @@ impl State {
         let bytes = u32::try_from(end - start.position)
             .map_err(|_| io::Error::new(io::ErrorKind::InvalidData, "a segment above 4 GiB"))?;
         // The record cache keeps the next records for this reader. Without it, only the page cache can.
-        if start.base_offset == self.active.segment.base_offset && self.record_cache().is_none() {
+        if start.base_offset == self.active.segment.base_offset && self.cache_for_readers().is_none() {
             self.active.read_behind_tail = Some(reactor::now());
         }
         let Some((segment, dir)) = self.segment_mut(start.base_offset) else {

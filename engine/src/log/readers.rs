@@ -12,6 +12,8 @@ use std::time::Duration;
 use reactor::Instant;
 use types::Offset;
 
+use crate::thresholds;
+
 /// Older records leave the memory even if there is room, so that an idle broker becomes small again. It is also the time for
 /// which an absent consumer is expected. One that returns after a quarter of an hour has five minutes to read its backlog.
 pub(super) const AGE_MAX: Duration = Duration::from_secs(20 * 60);
@@ -28,6 +30,9 @@ const SUCCESSION_MAX: Duration = Duration::from_secs(10);
 /// A successor begins at the committed offset, which may be this much older than the last read. Twice the default
 /// `auto.commit.interval.ms`.
 const COMMIT_DELAY_MAX: Duration = Duration::from_secs(10);
+/// A log that has written this much since its last read counts as unread.
+const UNREAD_BYTES: u64 = 4 << 20;
+const UNREAD_BYTES_SIMULATED: u64 = 32 << 10;
 /// The rate of a log is measured over one to two of these periods.
 const RATE_PERIOD: Duration = Duration::from_secs(10);
 
@@ -90,6 +95,7 @@ pub struct AbsentConsumer {
 pub(crate) struct Readers {
     readers: Vec<Reader>,
     intake: Option<Intake>,
+    bytes_since_read: u64,
 }
 
 #[derive(Debug)]
@@ -130,6 +136,7 @@ impl Readers {
     /// Records that a reader got the offsets `read`. An empty range: it waits for records. Memory has the records from
     /// `in_memory` on.
     pub(super) fn note_read(&mut self, now: Instant, id: &ReaderId, read: Range<Offset>, in_memory: Offset) {
+        self.bytes_since_read = 0;
         let own = self.readers.iter().position(|reader| reader.id.is(id));
         let index = own.unwrap_or_else(|| {
             self.readers.retain(|reader| !reader.is_forgotten(now));
@@ -186,6 +193,7 @@ impl Readers {
 
     /// Records that the log has written `bytes` more, up to `end_offset`.
     pub(super) fn note_write(&mut self, now: Instant, end_offset: Offset, bytes: u64) {
+        self.bytes_since_read += bytes;
         let last = Mark {
             time: now,
             end_offset,
@@ -203,6 +211,11 @@ impl Readers {
     pub(super) fn has_any(&self, now: Instant) -> bool {
         let counts = |reader: &Reader| reader.is_present(now) || reader.is_expected(now);
         self.readers.iter().any(counts)
+    }
+
+    /// Whether the log has been written for a while, and nobody reads it.
+    pub(super) fn is_unread(&self, now: Instant) -> bool {
+        self.bytes_since_read >= thresholds::pick(UNREAD_BYTES, UNREAD_BYTES_SIMULATED) && !self.has_any(now)
     }
 
     /// The expected consumer that was seen last.

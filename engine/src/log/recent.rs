@@ -41,9 +41,15 @@ impl Log {
 }
 
 impl State {
-    /// The cache, if it keeps the batches of this log. It does not for followers without readers, nor for compacted logs:
-    /// readers would get records that compaction has removed.
+    /// The cache, if it keeps the batches of this log. A log that nobody reads uses the same few buffers again and again
+    /// instead, which stay in the processor's cache.
     pub(super) fn record_cache(&self) -> Option<&RecordCache> {
+        self.cache_for_readers().filter(|_| !self.readers.is_unread(reactor::now()))
+    }
+
+    /// The cache, if it would keep the batches of this log for a reader. It does not for followers without readers, nor for
+    /// compacted logs: readers would get records that compaction has removed.
+    pub(super) fn cache_for_readers(&self) -> Option<&RecordCache> {
         let of_shard = self.journal.as_ref()?.journal.cache();
         let cache = self.cache_share.as_ref().map_or(of_shard, CacheShare::cache);
         let may_be_read = self.is_led || self.readers.has_any(reactor::now());
@@ -73,9 +79,12 @@ impl State {
         let kept_bytes = port.journal.kept_bytes();
         tail.shrink_to(kept_bytes);
         // What no reader waits for must not grow with the number of shards.
-        let first = tail.first_offset();
-        let wanted = first.and_then(|first| self.readers.next_wanted(reactor::now(), first));
-        let unwanted_bytes = kept_bytes / port.journal.cache().shard_count();
+        let (first, now) = (tail.first_offset(), reactor::now());
+        let wanted = first.and_then(|first| self.readers.next_wanted(now, first));
+        let unwanted_bytes = match self.readers.is_unread(now) {
+            true => 0,
+            false => kept_bytes / port.journal.cache().shard_count(),
+        };
         tail.shrink_below(wanted.unwrap_or(self.end_offset), unwanted_bytes);
     }
 

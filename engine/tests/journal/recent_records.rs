@@ -174,7 +174,23 @@ fn memory_stays_small_without_consumers_and_with_one_at_the_end() {
             assert!(consumer.fetch());
             assert!(shard.memory_bytes() <= SMALL_BYTES);
         }
-        assert!(Consumer::at(&unread, 95).fetch(), "the newest records stay");
+        assert!(Consumer::at(&read, 95).fetch(), "the newest records stay");
+    });
+}
+
+#[test]
+fn a_log_that_nobody_reads_leaves_the_cache_until_its_first_read() {
+    // Each copy into the cache goes to memory that the processor has long evicted.
+    on_shard(256 * MIB, async |shard| {
+        let log = shard.log("t").await;
+        produce_large(&log, 60).await;
+        assert!(shard.cache.metrics().bytes > 0);
+        produce_large(&log, 20).await;
+        assert_eq!(shard.cache.metrics().bytes, 0);
+        let mut consumer = Consumer::at(&log, 79);
+        assert!(!consumer.fetch());
+        produce_large(&log, 5).await;
+        assert!((0..5).all(|_| consumer.fetch()));
     });
 }
 
@@ -527,6 +543,9 @@ fn memory_is_reused_within_the_limit_and_a_slow_reader_keeps_its_bytes() {
         let log = directory.log("t", LogConfig::default(), &journal).await;
         fill(&log, 1).await;
         let first = bytes(&log);
+        let mut slow = Consumer::at(&log, 0);
+        slow.fetch();
+        slow.fetch();
         let unsent = log.read(Offset(0), 1, Offset(1), true).expect("a read").pieces;
         for _ in 0..40 {
             for size in [700_001, 2_003, 900_000, 500_007] {

@@ -44,7 +44,7 @@ def return_to_backlog(broker, read):
     assert by_kcat(broker, "a") == [first]
     wait_until(lambda: metric(broker, "partitions_open") == 0, "the idle log is closed")
     produce(broker, "a", 0, others)
-    produce(broker, "unread", 0, records("unread") * 2)  # more than the newest records, which stay in any case
+    produce(broker, "later", 0, [first])
     wait_until(lambda: metric(broker, "partitions_open") == 1, "only the log with a backlog is open")
     assert read(broker, "a") == records("a"), "other records"
     # The first small batches may be in the page cache instead.
