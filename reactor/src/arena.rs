@@ -59,6 +59,8 @@ struct Shared {
     returned: mpsc::Receiver<Returned>,
     home: mpsc::Sender<Returned>,
     is_preparing: Cell<bool>,
+    /// See [`Arena::lend_to_first_reader`].
+    lent_class: Cell<Option<u8>>,
     /// For new regions, see [`FAST_FILL`].
     page_size: Cell<PageSize>,
 }
@@ -111,8 +113,15 @@ impl Arena {
             returned,
             home,
             is_preparing: Cell::default(),
+            lent_class: Cell::default(),
             page_size: Cell::new(PageSize::Small),
         }))
+    }
+
+    /// Sockets get the pages of this class without a copy, even if they are read only once. For memory that returns to the
+    /// kernel after it is read.
+    pub fn lend_to_first_reader(&self, class: u8) {
+        self.0.lent_class.set(Some(class));
     }
 
     /// An empty buffer with room for `bytes`. `None` if it is larger than a region, if the arena would grow beyond
@@ -128,7 +137,7 @@ impl Arena {
                 let bytes = full.region.pages.as_ref().map_or(0, Pages::bytes);
                 self.choose_page_size(bytes, now().saturating_since(full.since));
             }
-            classes.insert(class, self.open_region(capacity, arena_bytes_max)?);
+            classes.insert(class, self.open_region(class, capacity, arena_bytes_max)?);
         }
         let open = classes.get_mut(&class)?;
         let mapping = &open.region.pages.as_ref()?.mapping;
@@ -215,7 +224,7 @@ impl Arena {
         }
     }
 
-    fn open_region(&self, capacity: usize, bytes_max: u64) -> Option<Open> {
+    fn open_region(&self, class: u8, capacity: usize, bytes_max: u64) -> Option<Open> {
         self.collect();
         let new_bytes = self.new_region_bytes(capacity);
         // An arena that has become small again leaves its large regions unused, so that they return to the kernel.
@@ -240,7 +249,7 @@ impl Arena {
         if was_used > 0 && self.lacks_spare() && !self.0.is_preparing.replace(true) {
             spawn(self.clone().prepare_spares(new_bytes, bytes_max)).detach();
         }
-        lending::offer(&pages.mapping);
+        lending::offer(&pages.mapping, self.0.lent_class.get() == Some(class));
         let region = Arc::new(Region {
             pages: Some(pages),
             home: self.0.home.clone(),

@@ -6,7 +6,8 @@
 //! kernel frees each page after its last socket.
 //!
 //! Measured in CPU s/GB: a send with a copy 0.40, without one 0.23, replacing the region 0.17. One reader gains nothing,
-//! so a region is lent only after more than its size has been sent.
+//! so a region is lent only after more than its size has been sent. A region that will not be reused soon anyway is lent
+//! from its second send on.
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
@@ -48,20 +49,23 @@ fn stripes_of(mapping: &Mapping) -> impl Iterator<Item = &'static Stripe> {
 
 struct Usage {
     bytes: usize,
+    /// The region is lent once more bytes than these have been copied.
+    copies_max: usize,
     /// Only grows.
     copied_bytes: AtomicUsize,
 }
 
 impl Usage {
     fn is_lent(&self) -> bool {
-        self.copied_bytes.load(Ordering::Relaxed) > self.bytes
+        self.copied_bytes.load(Ordering::Relaxed) > self.copies_max
     }
 }
 
-/// Allows sends to lend this memory.
-pub(crate) fn offer(mapping: &Mapping) {
+/// Allows sends to lend this memory: to its first reader, too, or only to further ones.
+pub(crate) fn offer(mapping: &Mapping, to_first_reader: bool) {
     let usage = Arc::new(Usage {
         bytes: mapping.bytes,
+        copies_max: if to_first_reader { 0 } else { mapping.bytes },
         copied_bytes: AtomicUsize::new(0),
     });
     for stripe in stripes_of(mapping) {

@@ -170,11 +170,13 @@ impl RecordCache {
         let newest_bytes = newest_bytes(limit.load(Ordering::Relaxed) / shard_count, shard_count);
         let small_bytes = (newest_bytes / REGIONS_MIN).max(SMALL_REGION_BYTES_MIN);
         let small_bytes = small_bytes.next_power_of_two().min(region_bytes);
+        let arena = Arena::new(small_bytes as usize, region_bytes as usize);
+        arena.lend_to_first_reader(Claim::Backlog as u8);
         let shared = Rc::new(Shared {
             limit,
             attainable,
             shard_count,
-            arena: Arena::new(small_bytes as usize, region_bytes as usize),
+            arena,
             logs: Default::default(),
             chunks_added: Cell::default(),
             taken_bytes: Cell::default(),
