@@ -79,6 +79,8 @@ pub struct FrameReceiver {
     transport: Transport,
     received: BytesMut,
     frame_bytes_max: usize,
+    /// The last frame was long. An ordinary receive would bring the next one into the kernel's ring, and cost a copy.
+    expects_long: bool,
 }
 
 impl FrameReceiver {
@@ -88,6 +90,7 @@ impl FrameReceiver {
             transport,
             received: BytesMut::new(),
             frame_bytes_max,
+            expects_long: false,
         }
     }
 
@@ -103,10 +106,15 @@ impl FrameReceiver {
     pub async fn receive(&mut self) -> Result<BytesMut, LostConnection> {
         loop {
             if let Some(frame) = next_frame(&mut self.received, self.frame_bytes_max)? {
+                self.expects_long = frame.len() > EXACT_RECEIVE_BYTES_MIN;
                 return Ok(frame);
             }
             match missing_bytes(&self.received, self.frame_bytes_max)? {
                 Some(missing) if missing >= EXACT_RECEIVE_BYTES_MIN => {
+                    self.transport.recv_exact(&mut self.received, missing).await?;
+                }
+                None if self.expects_long => {
+                    let missing = size_of::<i32>() - self.received.len();
                     self.transport.recv_exact(&mut self.received, missing).await?;
                 }
                 _ => {
