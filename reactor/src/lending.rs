@@ -163,7 +163,10 @@ fn count_copy(slices: &[IoSlice<'_>], mut bytes: usize) {
 /// `None` if no region has the slice.
 fn with_usage<T>(slice: &[u8], look: impl FnOnce(&Usage) -> T) -> Option<T> {
     let address = slice.as_ptr().addr();
-    let regions = stripe(address / SPAN_BYTES).0.read().unwrap_or_else(PoisonError::into_inner);
+    let regions = stripe(address / SPAN_BYTES)
+        .0
+        .read()
+        .unwrap_or_else(PoisonError::into_inner);
     let (start, usage) = regions.range(..=address).next_back()?;
     (address + slice.len() <= start + usage.bytes).then(|| look(usage))
 }

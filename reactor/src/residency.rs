@@ -135,10 +135,7 @@ fn has_sample(file: &OsFile, offset: u64, len: u64) -> bool {
     let Some(last) = len.checked_sub(1) else {
         return true;
     };
-    let spread = CALLS
-        .replace(CALLS.get() + 1)
-        .wrapping_mul(0x9e37_79b9_7f4a_7c15)
-        >> 32;
+    let spread = CALLS.replace(CALLS.get() + 1).wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 32;
     let mut at = offset + spread % PROBE_BYTES.min(len);
     while at < offset + last {
         if !is_there(file, at) {

@@ -39,6 +39,28 @@ on_both! {
 }
 
 on_both! {
+    /// Breaks in production: a backlog is copied to its only reader, or each region is replaced after one reader.
+    async fn a_class_for_first_readers_is_lent_from_its_second_send_on() {
+        const BYTES: usize = 32 << 10;
+        let arena = Arena::new(8 << 20, 8 << 20);
+        arena.lend_to_first_reader(1);
+        for (class, lent_bytes) in [(0, 0), (1, BYTES as u64)] {
+            // The sends begin in another span of addresses than their region.
+            let _front = arena.take(class, 5 << 20, u64::MAX);
+            for content in [[1; BYTES], [2; BYTES]] {
+                let mut buf = arena.take(class, BYTES, u64::MAX).expect("room");
+                buf.extend_from_slice(&content);
+                let (client, server) = pair().await;
+                server.send(vec![SendChunk::Bytes(buf.into_bytes())]).await.expect("sent");
+                drop(server);
+                assert_same(&drain(&client).await, &content);
+            }
+            assert_eq!(metrics().lent_bytes, lent_bytes);
+        }
+    }
+}
+
+on_both! {
     /// Breaks in production: a full or closed socket leaves bytes in the reactor's pipe, and the next client gets them.
     async fn clients_with_full_sockets_get_only_their_own_bytes() {
         const BYTES: usize = 1 << 20;

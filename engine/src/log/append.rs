@@ -181,7 +181,10 @@ impl State {
             self.note_aborted(aborted)
                 .map_err(|error| self.append_failed("write transaction index", error, size_bytes))?;
         }
-        self.is_led = context.origin != Origin::Replication;
+        let was_led = std::mem::replace(&mut self.is_led, context.origin != Origin::Replication);
+        if was_led && !self.is_led {
+            self.readers.leadership_ended();
+        }
         let gap = base_offset.0 - self.end_offset.0;
         let position = self.active.segment.size_bytes;
         let stored = self.store(buffer.freeze(), base_offset, last_offset.next(), gap);

@@ -17,7 +17,7 @@ use crate::thresholds;
 /// Older records leave the memory even if there is room, so that an idle broker becomes small again. It is also the time for
 /// which an absent consumer is expected. One that returns after a quarter of an hour has five minutes to read its backlog.
 pub(super) const AGE_MAX: Duration = Duration::from_secs(20 * 60);
-/// Readers remembered per log. Further ones replace those that are furthest ahead, whose records stay anyway.
+/// Readers remembered per log. Further ones replace absent ones, or those that are furthest ahead, whose records stay anyway.
 const READERS_MAX: usize = 16;
 /// A reader may be silent for this time, and for [`SILENCE_FACTOR`] times as long as it has been reading. So a tool that
 /// looks at a few records and stays connected soon counts as absent. Twice the default `fetch.max.wait.ms`.
@@ -40,7 +40,7 @@ const RATE_PERIOD: Duration = Duration::from_secs(10);
 #[derive(Clone, Debug)]
 pub struct ReaderId {
     presence: Weak<()>,
-    is_replica: bool,
+    is_transient: bool,
 }
 
 impl ReaderId {
@@ -48,14 +48,14 @@ impl ReaderId {
     pub fn of(presence: &Arc<()>) -> ReaderId {
         ReaderId {
             presence: Arc::downgrade(presence),
-            is_replica: false,
+            is_transient: false,
         }
     }
 
-    /// The same for a follower. It is not expected back, because a reassignment may have removed it.
-    pub fn of_replica(presence: &Arc<()>) -> ReaderId {
+    /// The same for a reader that is not expected back: a follower, which a reassignment may have removed, or a tool.
+    pub fn transient(presence: &Arc<()>) -> ReaderId {
         ReaderId {
-            is_replica: true,
+            is_transient: true,
             ..ReaderId::of(presence)
         }
     }
@@ -145,7 +145,7 @@ impl Readers {
         });
         let reader = &mut self.readers[index];
         reader.is_following |= read.is_empty() || read.start > reader.read.start;
-        reader.has_caught_up |= !id.is_replica && (read.is_empty() || read.end >= in_memory);
+        reader.has_caught_up |= !id.is_transient && (read.is_empty() || read.end >= in_memory);
         if now.saturating_since(reader.passed.0) >= COMMIT_DELAY_MAX {
             reader.committed_from = std::mem::replace(&mut reader.passed, (now, read.start)).1;
         }
@@ -155,9 +155,15 @@ impl Readers {
             self.replace_predecessor(now, index);
         }
         if self.readers.len() > READERS_MAX {
-            let readers = self.readers.iter().enumerate();
-            let ranks = readers.map(|(index, reader)| (!reader.is_present(now), reader.read.start, index));
-            if let Some((.., index)) = ranks.max() {
+            let rank = |reader: &Reader| {
+                let is_absent = !reader.is_present(now);
+                (
+                    is_absent,
+                    is_absent && !reader.is_expected(now),
+                    reader.read.start,
+                )
+            };
+            if let Some(index) = (0..self.readers.len()).max_by_key(|index| rank(&self.readers[*index])) {
                 self.readers.swap_remove(index);
             }
         }
@@ -167,12 +173,13 @@ impl Readers {
     /// After a rebalance the former owner of the partition stays connected, so it shows only later that it has stopped.
     fn replace_predecessor(&mut self, now: Instant, index: usize) {
         let new = &mut self.readers[index];
-        new.arrival.take_if(|(time, _)| now.saturating_since(*time) > SUCCESSION_MAX);
-        let (Some((arrived, from)), is_replica) = (new.arrival, new.id.is_replica) else {
+        new.arrival
+            .take_if(|(time, _)| now.saturating_since(*time) > SUCCESSION_MAX);
+        let (Some((arrived, from)), is_transient) = (new.arrival, new.id.is_transient) else {
             return;
         };
         let is_predecessor = |former: &Reader| {
-            former.id.is_replica == is_replica
+            former.id.is_transient == is_transient
                 && (former.committed_from..=former.read.end).contains(&from)
                 && (former.id.is_gone() || former.silence(now) > SILENCE_MIN)
                 && former.last_seen <= arrived + SILENCE_MIN
@@ -238,6 +245,13 @@ impl Readers {
             committed_from: consumer.committed_from,
             ..Reader::new(consumer.last_seen, &gone, consumer.next_offset)
         });
+    }
+
+    /// The consumers go to the new leader. Those that read from this replica catch up again.
+    pub(super) fn leadership_ended(&mut self) {
+        self.readers
+            .iter_mut()
+            .for_each(|reader| reader.has_caught_up = false);
     }
 
     /// Whether a consumer is expected to read records below `end`.
@@ -404,7 +418,12 @@ mod tests {
         follow(&mut readers, &consumer, 80..101, 0);
         assert_eq!(
             [190, 191, 1300, 1301].map(|second| claim(&readers, second, 100)),
-            [Some(Claim::Next), Some(Claim::Backlog), Some(Claim::Backlog), None]
+            [
+                Some(Claim::Next),
+                Some(Claim::Backlog),
+                Some(Claim::Backlog),
+                None
+            ]
         );
         assert!(readers.has_any(at(1300)) && !readers.has_any(at(1301)));
     }
@@ -412,7 +431,10 @@ mod tests {
     /// Breaks in production: each deployment reads the disk, or the cache grows for a replica that was moved away.
     #[test]
     fn only_a_consumer_that_has_caught_up_is_expected_back() {
-        let (consumer, replica) = (ReaderId::of(&Arc::default()), ReaderId::of_replica(&Arc::default()));
+        let (consumer, replica) = (
+            ReaderId::of(&Arc::default()),
+            ReaderId::transient(&Arc::default()),
+        );
         for (reader, lag, at_once, later) in [
             (&consumer, 0, Some(Claim::Backlog), Some(Claim::Backlog)),
             (&consumer, 60, Some(Claim::Next), None),
@@ -435,7 +457,10 @@ mod tests {
         let beyond_reach = readers.claim(at(400), Offset(100)..Offset(101), at(100), 1000);
         assert_eq!(beyond_reach, Some(Claim::Backlog));
         follow(&mut readers, &successor, 401..402, 200);
-        assert_eq!([200, 201].map(|offset| claim(&readers, 401, offset)), [None, Some(Claim::Next)]);
+        assert_eq!(
+            [200, 201].map(|offset| claim(&readers, 401, offset)),
+            [None, Some(Claim::Next)]
+        );
     }
 
     /// Breaks in production: of two jobs on one topic, the second reads the disk.
@@ -450,7 +475,10 @@ mod tests {
         let returned = Arc::default();
         follow(&mut readers, &returned, 400..401, 300);
         follow(&mut readers, &returned, 401..402, 1);
-        assert_eq!([102, 103].map(|offset| claim(&readers, 401, offset)), [None, Some(Claim::Backlog)]);
+        assert_eq!(
+            [102, 103].map(|offset| claim(&readers, 401, offset)),
+            [None, Some(Claim::Backlog)]
+        );
     }
 
     /// Breaks in production: each rebalance makes the cache grow for twenty minutes.
@@ -463,6 +491,18 @@ mod tests {
             assert_eq!(claim(&readers, 110, 100), None);
             assert_eq!(claim(&readers, 110, 106), Some(Claim::Next));
         }
+    }
+
+    /// Breaks in production: some looks at old records, with connections that stay open, cost a consumer its backlog.
+    #[test]
+    fn readers_that_keep_nothing_make_room_before_an_expected_one() {
+        let mut readers = log_until(100);
+        follow(&mut readers, &Arc::default(), 80..101, 0);
+        let tools: Vec<Arc<()>> = std::iter::repeat_with(Arc::default).take(30).collect();
+        for (number, tool) in (0..).zip(&tools) {
+            follow(&mut readers, tool, 100 + 2 * number..101 + 2 * number, 100);
+        }
+        assert_eq!(claim(&readers, 200, 100), Some(Claim::Backlog));
     }
 
     /// Breaks in production: a backfill of old records fills the cache, and never reads from it.

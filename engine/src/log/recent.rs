@@ -44,7 +44,8 @@ impl State {
     /// The cache, if it keeps the batches of this log. A log that nobody reads uses the same few buffers again and again
     /// instead, which stay in the processor's cache.
     pub(super) fn record_cache(&self) -> Option<&RecordCache> {
-        self.cache_for_readers().filter(|_| !self.readers.is_unread(reactor::now()))
+        self.cache_for_readers()
+            .filter(|_| !self.readers.is_unread(reactor::now()))
     }
 
     /// The cache, if it would keep the batches of this log for a reader. It does not for followers without readers, nor for

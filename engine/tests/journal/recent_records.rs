@@ -209,9 +209,9 @@ fn a_consumer_that_stays_a_minute_behind_reads_from_memory_once_it_is_known() {
             }
             sleep(SECOND).await;
         }
-        // Its second read has made it known. The newest records of that time were those from offset 58 on.
-        assert_eq!(from_files, (0..58).collect::<Vec<_>>());
-        // The other log has written three times as much, to other regions.
+        // Its second read has made it known. The newest records of that time were those from offset 45 on.
+        assert_eq!(from_files, (0..45).collect::<Vec<_>>());
+        // The other log has written three times as much, and keeps nothing.
         assert!(shard.memory_bytes() <= 4 * MIB + SMALL_BYTES);
     });
 }
@@ -284,7 +284,11 @@ fn a_backlog_gives_way_to_present_consumers_and_to_a_lower_limit() {
         produce_large(&read, 30).await;
         produce_large(&left, 100).await;
         assert!((0..30).all(|_| present.fetch()));
-        let pieces = |offset| left.read(Offset(offset), 1, Offset(100), true).expect("a read").pieces;
+        let pieces = |offset| {
+            left.read(Offset(offset), 1, Offset(100), true)
+                .expect("a read")
+                .pieces
+        };
         let is_cached = |offset| matches!(pieces(offset)[..], [SendChunk::Bytes(_)]);
         assert_eq!([0, 75].map(is_cached), [false, true]);
         shard.limit.store(MIB * SHARD_COUNT, Ordering::Relaxed);
@@ -346,6 +350,20 @@ fn a_follower_uses_the_cache_only_while_it_has_consumers() {
         replicate_large(&log).await;
         sleep(5 * SECOND).await;
         assert_eq!((shard.cache.metrics().bytes, shard.memory_bytes()), (0, 0));
+    });
+}
+
+#[test]
+fn a_former_leader_keeps_no_backlog_for_the_consumers_that_have_moved_on() {
+    // After each election, it would fill its cache with replicated records.
+    on_shard(256 * MIB, async |shard| {
+        let log = shard.log("t").await;
+        produce_large(&log, 1).await;
+        drop(Consumer::waiting(&log).await);
+        for _ in 0..50 {
+            replicate_large(&log).await;
+        }
+        assert_eq!(shard.cache.metrics().bytes, 0);
     });
 }
 

@@ -177,6 +177,37 @@ fn one_write_makes_many_logs_durable() {
 }
 
 #[test]
+fn larger_batches_of_many_logs_reach_the_disk_once() {
+    // A new topic with a hundred partitions wrote most of its bytes twice. A few quiet logs keep the journal's lower latency.
+    run(async {
+        let directory = Directory::new();
+        let larger_from = JournalConfig {
+            direct_behind_bytes: 1_000,
+            ..lazy_journal()
+        };
+        let journal = directory.journal_with(larger_from).await;
+        let mut logs = Vec::new();
+        for number in 0..40 {
+            logs.push(directory.log(&format!("t{number}"), config(), &journal).await);
+        }
+        let journaled = |logs: &[Log], value_bytes| {
+            let before = journal.metrics().entries;
+            for log in logs {
+                append(log, batch(1, value_bytes, None));
+            }
+            journal.metrics().entries - before
+        };
+        assert_eq!(journaled(&logs[..4], 1_500), 4);
+        assert_eq!(journaled(&logs, 100), 40);
+        assert_eq!(journaled(&logs, 1_500), 0);
+        for log in &logs {
+            log.commit(log.end_offset()).await.expect("a commit");
+            assert_eq!(log.recovery_point(), log.end_offset());
+        }
+    });
+}
+
+#[test]
 fn large_batches_and_those_behind_them_wait_for_the_segment() {
     // If the batch before it is not durable anywhere, a batch in the journal cannot be replayed.
     run(async {

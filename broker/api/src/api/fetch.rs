@@ -76,7 +76,11 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
         max_bytes: u32::try_from(request.max_bytes).unwrap_or(0).min(limit),
         max_wait: Duration::from_millis(u64::try_from(request.max_wait_ms).unwrap_or(0)),
         read_committed: request.isolation_level == READ_COMMITTED,
-        reader: ReaderId::of(&call.context.connection.presence),
+        // Consumers wait for records. The console, which only looks at some, does not.
+        reader: match request.max_wait_ms {
+            ..=0 => ReaderId::transient(&call.context.connection.presence),
+            _ => ReaderId::of(&call.context.connection.presence),
+        },
         prefer: Allowance::now(&shard.node.memory, &memory).prefer(),
         rack: (shard.node.config.replication.is_rack_aware && !request.rack_id.is_empty())
             .then(|| Arc::from(&*request.rack_id)),

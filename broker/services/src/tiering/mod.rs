@@ -38,7 +38,11 @@ impl Service for TieredStorage {
     fn start(&self, broker: &Broker<'_>) -> Ready {
         reactor::spawn(self.0.clone().watch(broker.node.id)).detach();
         let remote = self.0.clone();
-        drop(broker.main.everywhere(move |shard| async move { start_tasks(shard, remote) }));
+        drop(
+            broker
+                .main
+                .everywhere(move |shard| async move { start_tasks(shard, remote) }),
+        );
         Box::pin(async { Ok(None) })
     }
 

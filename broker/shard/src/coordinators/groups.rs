@@ -17,7 +17,7 @@ use net::messages::{
     ListGroupsRequest, ListGroupsResponse, OffsetCommitTopicResponse, TxnOffsetCommitRequest,
 };
 use node::access::RequestContext;
-use types::{RequestOf, ErrorCode, ResourceType, Sequence};
+use types::{ErrorCode, RequestOf, ResourceType, Sequence};
 
 use super::Coordinators;
 use super::ask;

@@ -19,7 +19,7 @@ use net::messages::{
     WriteShareGroupStateRequest, WriteShareGroupStateTopic,
 };
 use node::cluster::connection_pool::Purpose;
-use types::{RequestOf, BrokerId, ErrorCode};
+use types::{BrokerId, ErrorCode, RequestOf};
 
 use super::Coordinators;
 use super::ask;

@@ -9,7 +9,7 @@ use coordinator::transaction::{
 };
 use futures_util::future::LocalBoxFuture;
 use node::access::RequestContext;
-use types::{RequestOf, ErrorCode, ResourceType};
+use types::{ErrorCode, RequestOf, ResourceType};
 
 use super::ask;
 use super::host::Loaded;

@@ -316,7 +316,7 @@ impl FollowedPartitions {
                     let offset = Offset(position.offset);
                     partition
                         .log
-                        .note_read(&ReaderId::of_replica(&self.presence), offset..offset);
+                        .note_read(&ReaderId::transient(&self.presence), offset..offset);
                 }
                 self.watermarks_changed(&key);
             }
@@ -569,7 +569,7 @@ impl FollowedPartitions {
             .read_within(ReadFrom::Memory, from, max_bytes, end, true)
         {
             Ok(slice) => {
-                let reader = ReaderId::of_replica(&self.presence);
+                let reader = ReaderId::transient(&self.presence);
                 partition.log.note_read(&reader, from..slice.next_offset);
                 let moved = position.log_start < partition.log.start_offset().0;
                 if slice.bytes == 0 && !moved {

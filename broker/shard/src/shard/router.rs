@@ -107,7 +107,10 @@ impl Router {
 
     /// Runs `work` on every shard, from a thread that is not a shard. Like [`Router::send`], it sends at once. The
     /// answers are in the order of the shards.
-    pub fn everywhere<T, F, Fut>(&self, work: F) -> impl Future<Output = Vec<Result<T, ShardGone>>> + use<T, F, Fut>
+    pub fn everywhere<T, F, Fut>(
+        &self,
+        work: F,
+    ) -> impl Future<Output = Vec<Result<T, ShardGone>>> + use<T, F, Fut>
     where
         T: Send + 'static,
         F: FnOnce(Rc<Shard>) -> Fut + Clone + Send + 'static,

@@ -50,7 +50,16 @@ impl Controller {
             }
             let result = self
                 .check_schemas_partitions(&topic.name, usize::try_from(topic.count).unwrap_or(0))
-                .and_then(|()| add_partitions(context, &topic, image, self.shard_count, &mut choice, &mut records));
+                .and_then(|()| {
+                    add_partitions(
+                        context,
+                        &topic,
+                        image,
+                        self.shard_count,
+                        &mut choice,
+                        &mut records,
+                    )
+                });
             results.push(NamedResult {
                 name: topic.name,
                 result,

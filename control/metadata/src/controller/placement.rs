@@ -9,7 +9,7 @@
 //! shards in turn, too. So after lcm(brokers, shards) partitions, the same pairs of broker and shard would repeat, and the
 //! other shards would lead nothing. The list therefore rotates after each such cycle. Then no shard leads more than its even
 //! share, if all brokers have as many shards as the controller's. The rotation is the digit sum of the cycle's number, which
-//! aligns with no other number of shards either.
+//! spreads the leaders of brokers with more shards, too.
 
 use std::collections::BTreeMap;
 
@@ -144,7 +144,9 @@ impl Placement {
 
 fn least_common_multiple(one: usize, other: usize) -> usize {
     let mut multiples = (1..=other).map(|factor| factor * one);
-    multiples.find(|multiple| multiple.is_multiple_of(other)).unwrap_or(one)
+    multiples
+        .find(|multiple| multiple.is_multiple_of(other))
+        .unwrap_or(one)
 }
 
 /// Sum of the digits of `number` in base `base`.

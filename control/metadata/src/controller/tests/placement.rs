@@ -66,7 +66,11 @@ fn no_shard_leads_more_than_its_even_share() {
                 let leader = placement.replicas(number, 1)[0];
                 let count = counts.entry((leader, number % shards)).or_insert(0);
                 *count += 1;
-                assert_eq!(*count, number / cores + 1, "partition {number} on {brokers} x {shards}");
+                assert_eq!(
+                    *count,
+                    number / cores + 1,
+                    "partition {number} on {brokers} x {shards}"
+                );
             }
         }
     }
