@@ -1,6 +1,7 @@
 //! A consumer reads what was written while nobody read: as the first reader of its topic, or after it has been away.
 
 use super::broker::Broker;
+use super::figures::{CPU, RATE};
 use super::load::{Length, Load};
 use super::row::Row;
 use super::session::{Run, Session};
@@ -12,22 +13,55 @@ use std::time::Duration;
 /// The consumer waits at the end of the topic for this time before it leaves.
 const VISIT: Duration = Duration::from_millis(300);
 
+fn producer() -> Done<Load> {
+    Ok(Spread::of(Row::New6x63)
+        .ok_or("no load for a new topic")?
+        .load(""))
+}
+
+fn consumer(options: &str) -> Load {
+    Load::new(&format!("consume --connections 2 {options}"))
+}
+
+fn backlog(session: &Session) -> Length {
+    Length::Records(session.options.scale.recent_bytes / 2 / 1024)
+}
+
+/// Lets a JVM compile the code of large fetches.
+pub fn warm(session: &Session, broker: &Broker<'_>, topic: &str) -> Done {
+    producer()?.run(session, broker, topic, backlog(session))?;
+    let length = Length::Seconds(Duration::ZERO, session.options.scale.turn);
+    consumer("--again").run(session, broker, topic, length)?;
+    stage::remove(session, broker, topic)
+}
+
 /// Each turn has a new topic, because a second read of the same records would find them in the page cache.
 pub fn measure(run: &Run<'_>, session: &mut Session, broker: &Broker<'_>, topic: &str) -> Done {
-    let producer = Spread::of(Row::New6x63).ok_or("no load for a new topic")?.load("");
-    let consumer = |options: &str| Load::new(&format!("consume --connections 2 {options}"));
+    let producer = producer()?;
     producer.run(session, broker, topic, Length::Records(1))?;
     if run.row == Row::Returning {
         consumer("--from latest").run(session, broker, topic, Length::Seconds(Duration::ZERO, VISIT))?;
     }
-    let records = Length::Records(session.options.scale.recent_bytes / 2 / 1024);
-    producer.run(session, broker, topic, records)?;
+    let produced = producer.run(session, broker, topic, backlog(session))?;
+    if run.row == Row::Returning {
+        // A backlog needs new memory, which is not free.
+        let name = "the producers of that backlog";
+        run.add(session, name, RATE, produced.number("mb_per_s")?);
+        run.add(session, name, CPU, produced.cpu_seconds_per_gb()?);
+    }
     machine::sync(run.place)?;
     let before = process::bytes_read(broker.pid())?;
+    let compiler = turn::Compiler::watch(broker);
     let report = consumer("").run(session, broker, topic, Length::All)?;
+    session.is_unsteady = compiler.is_busy();
     let from_disk = process::bytes_read(broker.pid())?.saturating_sub(before);
     turn::add_report(run, session, &report)?;
     let per_byte = from_disk as f64 / report.number("bytes")?;
-    run.add(session, &turn::title(run.row), "bytes from the disk per byte", per_byte);
+    run.add(
+        session,
+        &turn::title(run.row),
+        "bytes from the disk per byte",
+        per_byte,
+    );
     stage::remove(session, broker, topic)
 }

@@ -26,10 +26,11 @@ pub fn duration(options: &Options) -> Duration {
                 .iter()
                 .map(|stage| stage_seconds(*stage, scale))
                 .sum::<f64>();
-            seconds += environments.len() as f64 * match who {
-                Contender::Kafka => KAFKA_START_S + 1.1 * scale.shared_warm_max.as_secs_f64(),
-                _ => scale.turn.as_secs_f64() * 2.0,
-            };
+            seconds += environments.len() as f64
+                * match who {
+                    Contender::Kafka => KAFKA_START_S + 1.1 * scale.shared_warm_max.as_secs_f64(),
+                    _ => scale.turn.as_secs_f64() * 2.0,
+                };
         }
     }
     for &row in &options.rows {

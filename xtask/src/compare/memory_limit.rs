@@ -16,7 +16,12 @@ impl MemoryLimit {
     pub fn make(name: &str) -> Done<MemoryLimit> {
         let (parent, file) = parent(&shell::read(Path::new("/proc/self/cgroup"))?);
         let path = parent.join(format!("ringlog-xtask-{}-{name}", std::process::id()));
-        let failed = |why| format!("cannot limit the memory with the control group {}: {why}", path.display());
+        let failed = |why| {
+            format!(
+                "cannot limit the memory with the control group {}: {why}",
+                path.display()
+            )
+        };
         fs::create_dir(&path).map_err(failed)?;
         let limit = MemoryLimit(path.clone());
         fs::write(path.join(file), MEMORY_LIMIT_BYTES.to_string()).map_err(failed)?;
@@ -54,6 +59,9 @@ mod tests {
             parent("5:devices:/\n4:memory:/job\n0::/\n"),
             ("/sys/fs/cgroup/memory/job".into(), "memory.limit_in_bytes")
         );
-        assert_eq!(parent("0::/user.slice\n"), ("/sys/fs/cgroup".into(), "memory.max"));
+        assert_eq!(
+            parent("0::/user.slice\n"),
+            ("/sys/fs/cgroup".into(), "memory.max")
+        );
     }
 }

@@ -30,7 +30,14 @@ pub fn measure(run: &Run<'_>, session: &mut Session) -> Done {
     let spread = Spread::of(Row::Replicas).ok_or("no load for three replicas")?;
     let light = format!("{}, three replicas on one core", turn::title(Row::Light));
     measure_load(run, session, &brokers, &latency::light(), "light", &light)?;
-    measure_load(run, session, &brokers, &spread.load(""), "spread", &turn::title(Row::Replicas))
+    measure_load(
+        run,
+        session,
+        &brokers,
+        &spread.load(""),
+        "spread",
+        &turn::title(Row::Replicas),
+    )
 }
 
 fn measure_load(
@@ -41,7 +48,12 @@ fn measure_load(
     topic: &str,
     name: &str,
 ) -> Done {
-    let cpu_seconds = || brokers.iter().map(|broker| process::cpu_seconds(broker.pid())).sum::<Done<f64>>();
+    let cpu_seconds = || {
+        brokers
+            .iter()
+            .map(|broker| process::cpu_seconds(broker.pid()))
+            .sum::<Done<f64>>()
+    };
     let run_for = |time| load.run(session, &brokers[0], topic, Length::Seconds(Duration::ZERO, time));
     run_for(session.options.scale.turn_warm)?;
     let before = cpu_seconds()?;

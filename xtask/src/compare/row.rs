@@ -155,12 +155,25 @@ impl Row {
     /// The topic on which the brokers take turns. Rows without one start their own brokers.
     pub fn stage(self) -> Option<Stage> {
         match self {
-            Row::Spread6x63 | Row::Spread6x15 | Row::Spread6x1000 | Row::Lz4 | Row::Encrypted | Row::PerfTest | Row::RamDisk => {
-                Some(Stage::Retained(6))
+            Row::Spread6x63
+            | Row::Spread6x15
+            | Row::Spread6x1000
+            | Row::Lz4
+            | Row::Encrypted
+            | Row::PerfTest
+            | Row::RamDisk => Some(Stage::Retained(6)),
+            Row::Spread100x63 | Row::Spread100x15 | Row::Paced100 | Row::Beside | Row::Sustained => {
+                Some(Stage::Retained(100))
             }
-            Row::Spread100x63 | Row::Spread100x15 | Row::Paced100 | Row::Beside | Row::Sustained => Some(Stage::Retained(100)),
             Row::Spread1000x2 | Row::Paced1000 => Some(Stage::Retained(1000)),
-            Row::New6x63 | Row::New100x63 | Row::PageCache | Row::Small | Row::Latency | Row::Light | Row::FirstRead | Row::Returning => Some(Stage::Empty(self)),
+            Row::New6x63
+            | Row::New100x63
+            | Row::PageCache
+            | Row::Small
+            | Row::Latency
+            | Row::Light
+            | Row::FirstRead
+            | Row::Returning => Some(Stage::Empty(self)),
             Row::Consume => Some(Stage::Recent),
             _ => None,
         }

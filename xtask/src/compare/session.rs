@@ -8,8 +8,8 @@ use super::place::{LoopImage, remove_leftovers};
 use super::row::Row;
 use super::warming::Warming;
 use super::{
-    behind, coordinators, estimate, idle, machine, partitions, produce, profile, reading, replicas, report, restart,
-    security, turns,
+    behind, coordinators, estimate, idle, machine, partitions, produce, profile, reading, replicas, report,
+    restart, security, turns,
 };
 use crate::build;
 use crate::install;

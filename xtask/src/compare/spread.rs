@@ -21,10 +21,14 @@ impl Spread {
     /// 15 and 63 records fill a `batch.size` of 16 and of 64 KiB.
     pub fn of(row: Row) -> Option<Spread> {
         let (partitions, batch_records, request_batches, connections) = match row {
-            Row::Spread6x63 | Row::Lz4 | Row::Encrypted | Row::New6x63 | Row::RamDisk | Row::Replicas => (6, 63, 1, 2),
+            Row::Spread6x63 | Row::Lz4 | Row::Encrypted | Row::New6x63 | Row::RamDisk | Row::Replicas => {
+                (6, 63, 1, 2)
+            }
             Row::Spread6x15 | Row::PageCache => (6, 15, 1, 2),
             Row::Spread6x1000 => (6, 1000, 1, 2),
-            Row::Spread100x63 | Row::Beside | Row::Paced100 | Row::New100x63 | Row::Sustained => (100, 63, 4, 4),
+            Row::Spread100x63 | Row::Beside | Row::Paced100 | Row::New100x63 | Row::Sustained => {
+                (100, 63, 4, 4)
+            }
             Row::Spread100x15 => (100, 15, 12, 4),
             Row::Spread1000x2 | Row::Paced1000 => (1000, 2, 100, 4),
             _ => return None,

@@ -60,9 +60,15 @@ pub fn table(lines: &[Line<'_>], rival: Contender) -> String {
 
 /// The table of the README. It always has the row in which ringlog's throughput compares worst.
 pub fn short_table(lines: &[Line<'_>]) -> String {
-    let ratios = lines.iter().filter_map(|line| Some((line.row, line.compared[0]?.ratio()?)));
-    let worst = ratios.min_by(|one, other| one.1.total_cmp(&other.1)).map(|(row, _)| row);
-    let shown = lines.iter().filter(|line| line.row.is_in_readme() || Some(line.row) == worst);
+    let ratios = lines
+        .iter()
+        .filter_map(|line| Some((line.row, line.compared[0]?.ratio()?)));
+    let worst = ratios
+        .min_by(|one, other| one.1.total_cmp(&other.1))
+        .map(|(row, _)| row);
+    let shown = lines
+        .iter()
+        .filter(|line| line.row.is_in_readme() || Some(line.row) == worst);
     let mut out = format!("| {} |\n|{}\n", heading(Contender::Kafka), "---|".repeat(7));
     for line in shown.clone() {
         out += &format!("| {} |\n", line.cells(Contender::Kafka));

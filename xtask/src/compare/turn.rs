@@ -55,7 +55,10 @@ pub fn measure(run: &Run<'_>, session: &mut Session, broker: &Broker<'_>, topic:
 /// Measures with `ringlog bench`. Returns all bytes that it has produced, if it knows them.
 fn bench(run: &Run<'_>, session: &mut Session, broker: &Broker<'_>, topic: &str) -> Done<Option<f64>> {
     let load = load(run, session)?;
-    let (warmup, measured) = (session.options.scale.turn_warm, length(run.row, &session.options.scale));
+    let (warmup, measured) = (
+        session.options.scale.turn_warm,
+        length(run.row, &session.options.scale),
+    );
     let compiler = Compiler::watch(broker);
     let consumer = (run.row == Row::Beside).then(|| {
         Load::new("consume --from latest --connections 2").begin(

@@ -10,7 +10,7 @@ use super::row::{Environment, Row};
 use super::session::{Run, Session};
 use super::stage::{self, Retention, Stage};
 use super::turn::{self, Compiler};
-use super::{latency, machine, process, produce, report};
+use super::{backlog, latency, machine, process, produce, report};
 use crate::shell::Done;
 use std::path::Path;
 use std::time::{Duration, Instant};
@@ -125,9 +125,16 @@ impl Turns<'_> {
             .iter()
             .partition(|broker| broker.home().contender == run.contender);
         let broker = own.first().ok_or("the broker was not started")?;
-        let has_one_load = !matches!(run.row, Row::PerfTest | Row::FirstRead | Row::Returning);
-        if session.round == 0 && run.contender == Contender::Kafka && has_one_load {
-            warm_for_row(session, broker, &turn::load(run, session)?, topic)?;
+        if session.round == 0 && run.contender == Contender::Kafka {
+            match run.row {
+                Row::PerfTest => {}
+                Row::FirstRead | Row::Returning => backlog::warm(session, broker, topic)?,
+                _ => warm_for_row(session, broker, &turn::load(run, session)?, topic)?,
+            }
+        }
+        // Without retention, the turns of all rounds would fill the disk.
+        if matches!(run.row, Row::New6x63 | Row::New100x63) {
+            stage::remove(session, broker, topic)?;
         }
         // No broker may pay for the write-back of the other one.
         machine::sync(self.place)?;
@@ -176,13 +183,16 @@ fn warm(session: &Session, broker: &Broker<'_>) -> Done {
             "produce --acks all --partitions {WARM_UP_PARTITIONS} --connections 2 {options}"
         ))
     };
-    let loads = [
+    let mut loads = vec![
         Retention::of(scale.kept_bytes / 8, WARM_UP_PARTITIONS).apply(produce("--batch-records 15")),
         produce("--batch-records 2 --request-batches 6"),
         produce("--batch-records 63 --compression lz4"),
         produce::one_record(),
         latency::stream(),
     ];
+    if broker.encrypted().is_ok() {
+        loads.push(produce("--batch-records 63").encrypted());
+    }
     let began = Instant::now();
     loop {
         let compiler = Compiler::watch(broker);

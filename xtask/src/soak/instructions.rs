@@ -50,9 +50,18 @@ impl Drop for Broker {
 
 pub fn count(binary: &Path) -> Done {
     let folder = Folder::make(&std::env::temp_dir(), "instructions")?;
-    let (counts, address) = (folder.path().join("counts"), format!("127.0.0.1:{}", free_port()?));
+    let (counts, address) = (
+        folder.path().join("counts"),
+        format!("127.0.0.1:{}", free_port()?),
+    );
     let broker = start(binary, &counts, &address, &folder.path().join("data"))?;
-    let control = |flag| shell::output(shell::program("callgrind_control").arg(flag).arg(broker.0.id().to_string()));
+    let control = |flag| {
+        shell::output(
+            shell::program("callgrind_control")
+                .arg(flag)
+                .arg(broker.0.id().to_string()),
+        )
+    };
     shell::all_of(LOADS.iter().zip(1..).map(|(load, dump)| {
         let mut bench = shell::program(binary);
         bench.arg("bench").args(load.arguments.split(' '));
@@ -64,7 +73,10 @@ pub fn count(binary: &Path) -> Done {
         control("--dump")?;
         let total = total(&shell::read(&counts.with_extension(dump.to_string()))?);
         let each = total.ok_or("callgrind has written no total")? / load.records;
-        let line = format!("{}: {each} instructions a record, of {}", load.arguments, load.budget);
+        let line = format!(
+            "{}: {each} instructions a record, of {}",
+            load.arguments, load.budget
+        );
         shell::step(&line);
         (each <= load.budget).then_some(()).ok_or(line)
     }))
@@ -75,18 +87,27 @@ fn start(binary: &Path, counts: &Path, address: &str, data: &Path) -> Done<Broke
     let mut command = shell::program("valgrind");
     command.args(["--quiet", "--tool=callgrind"]);
     command.arg(format!("--callgrind-out-file={}", counts.display()));
-    command.arg(binary).args(["serve", "--cores", "0", "--listen", address]);
+    command
+        .arg(binary)
+        .args(["serve", "--cores", "0", "--listen", address]);
     command.args(["--admin", &format!("127.0.0.1:{}", free_port()?)]);
-    command.args(["--set", "ringlog.io.backend=epoll", "--data-dir"]).arg(data);
+    command
+        .args(["--set", "ringlog.io.backend=epoll", "--data-dir"])
+        .arg(data);
     let spawned = command.stdout(Stdio::piped()).stderr(Stdio::null()).spawn();
     let mut broker = Broker(spawned.map_err(|why| format!("{}: {why}", shell::line(&command)))?);
     let lines = broker.0.stdout.as_mut().map(|out| BufReader::new(out).lines());
-    match lines.is_some_and(|lines| lines.map_while(Result::ok).any(|line| line.contains("ringlog ready:"))) {
+    match lines.is_some_and(|lines| {
+        lines
+            .map_while(Result::ok)
+            .any(|line| line.contains("ringlog ready:"))
+    }) {
         true => Ok(broker),
         false => Err(format!("{} has ended before it was ready", shell::line(&command))),
     }
 }
 
 fn total(dump: &str) -> Option<u64> {
-    dump.lines().find_map(|line| line.strip_prefix("summary: ")?.parse().ok())
+    dump.lines()
+        .find_map(|line| line.strip_prefix("summary: ")?.parse().ok())
 }
