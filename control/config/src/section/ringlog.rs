@@ -225,9 +225,9 @@ pub(super) const SECTION: Section = Section {
             .bytes()
             .doc(
                 "Most memory for recent records of busy partitions, from which consumers and followers are served. \
-                 It grows only while they are behind, and shrinks while memory is short. Each core gets an equal \
-                 part, at least 16 MiB. -1: 60 % of the memory that the process may use, after 256 MiB for each \
-                 core, or less if requests and responses need the rest.",
+                 It grows while they are behind or were stopped in the last 20 minutes, and shrinks while memory is \
+                 short. Each core gets an equal part, at least 16 MiB. -1: 60 % of the memory that the process may \
+                 use, after 256 MiB for each core, or less if requests and responses need the rest.",
             ),
         long("ringlog.journal.file.bytes")
             .default("33554432")
@@ -264,7 +264,7 @@ pub(super) const SECTION: Section = Section {
             .ms()
             .doc(
                 "Time without use after which a partition's log is closed and frees its memory and \
-                 descriptors. The next use opens it again.",
+                 descriptors. The next use opens it again. A log stays open while the cache keeps a backlog of it.",
             ),
     ],
 };
