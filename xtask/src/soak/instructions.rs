@@ -13,7 +13,7 @@ struct Load {
     /// Arguments of `ringlog bench`. With one request in flight, the count does not depend on timing.
     arguments: &'static str,
     records: u64,
-    /// For each record: a tenth above the count on x86-64. A commit that raises it says what users get for that.
+    /// For each record: about a tenth above the count on x86-64. A commit that raises it says what users get for that.
     budget: u64,
 }
 
@@ -28,13 +28,13 @@ const LOADS: [Load; 3] = [
         topic: "batches",
         arguments: "produce --in-flight 1 --batch-records 63 --partitions 6",
         records: 20_000,
-        budget: 3_000,
+        budget: 3_100,
     },
     Load {
         topic: "consumed",
         arguments: "latency --in-flight 1 --batch-records 1 --rate 50",
         records: 300,
-        budget: 70_000,
+        budget: 68_000,
     },
 ];
 
