@@ -70,9 +70,15 @@ impl Server {
         let _ = self.child.wait();
     }
 
-    /// SIGSTOP: its sockets stay open, but do not answer.
+    /// SIGSTOP: its sockets stay open, but do not answer. Waits until all its threads have stopped, because on a
+    /// busy machine they still answer for some milliseconds.
     pub fn pause(&self) {
         self.signal(libc::SIGSTOP);
+        let mut info = std::mem::MaybeUninit::zeroed();
+        let events = libc::WSTOPPED | libc::WEXITED | libc::WNOWAIT;
+        // SAFETY: `info` is writable. With WNOWAIT the child is not reaped, so the pid stays its own.
+        let result = unsafe { libc::waitid(libc::P_PID, self.child.id(), info.as_mut_ptr(), events) };
+        assert_eq!(result, 0, "{}", std::io::Error::last_os_error());
     }
 
     pub fn resume(&self) {
