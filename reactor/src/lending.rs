@@ -48,7 +48,7 @@ fn stripes_of(mapping: &Mapping) -> impl Iterator<Item = &'static Stripe> {
 }
 
 struct Usage {
-    bytes: usize,
+    addresses: Range<usize>,
     /// The region is lent once more bytes than these have been copied.
     copies_max: usize,
     /// Only grows.
@@ -59,18 +59,44 @@ impl Usage {
     fn is_lent(&self) -> bool {
         self.copied_bytes.load(Ordering::Relaxed) > self.copies_max
     }
+
+    fn contains(&self, slice: &[u8]) -> bool {
+        let Range { start, end } = slice.as_ptr_range();
+        self.addresses.start <= start.addr() && end.addr() <= self.addresses.end
+    }
+}
+
+/// Finds the regions of one send's slices. Most lie in the region of an earlier slice, and need no lock.
+#[derive(Default)]
+struct Lookup {
+    last: Option<Arc<Usage>>,
+}
+
+impl Lookup {
+    /// `None` if no region has the slice.
+    fn usage(&mut self, slice: &[u8]) -> Option<&Usage> {
+        if !self.last.as_ref().is_some_and(|usage| usage.contains(slice)) {
+            let address = slice.as_ptr().addr();
+            let Stripe(regions) = stripe(address / SPAN_BYTES);
+            let regions = regions.read().unwrap_or_else(PoisonError::into_inner);
+            let (_, usage) = regions.range(..=address).next_back()?;
+            self.last = Some(usage.contains(slice).then(|| usage.clone())?);
+        }
+        self.last.as_deref()
+    }
 }
 
 /// Allows sends to lend this memory: to its first reader, too, or only to further ones.
 pub(crate) fn offer(mapping: &Mapping, to_first_reader: bool) {
+    let start = mapping.start.addr().get();
     let usage = Arc::new(Usage {
-        bytes: mapping.bytes,
+        addresses: start..start + mapping.bytes,
         copies_max: if to_first_reader { 0 } else { mapping.bytes },
         copied_bytes: AtomicUsize::new(0),
     });
     for stripe in stripes_of(mapping) {
         let mut regions = stripe.0.write().unwrap_or_else(PoisonError::into_inner);
-        regions.insert(mapping.start.addr().get(), usage.clone());
+        regions.insert(start, usage.clone());
     }
 }
 
@@ -89,7 +115,8 @@ pub(crate) fn send(socket: RawFd, slices: &[IoSlice<'_>], more: bool) -> io::Res
     if bytes_of(slices) < LENT_BYTES_MIN {
         return sys::socket::send(socket, slices, more);
     }
-    let sent = match first_lent_run(slices) {
+    let mut lookup = Lookup::default();
+    let sent = match first_lent_run(&mut lookup, slices) {
         Some(run) if run.start > 0 => sys::socket::send(socket, &slices[..run.start], true),
         run => {
             if let Some(run) = run
@@ -100,7 +127,7 @@ pub(crate) fn send(socket: RawFd, slices: &[IoSlice<'_>], more: bool) -> io::Res
             sys::socket::send(socket, slices, more)
         }
     };
-    sent.inspect(|bytes| count_copy(slices, *bytes))
+    sent.inspect(|bytes| count_copy(&mut lookup, slices, *bytes))
 }
 
 /// A reactor's pipe, through which pages reach sockets. It is empty between two sends.
@@ -136,9 +163,9 @@ impl Lender {
 }
 
 /// The first consecutive slices that are worth lending.
-fn first_lent_run(slices: &[IoSlice<'_>]) -> Option<Range<usize>> {
+fn first_lent_run(lookup: &mut Lookup, slices: &[IoSlice<'_>]) -> Option<Range<usize>> {
     let mut start = 0;
-    for run in slices.split(|slice| with_usage(slice, Usage::is_lent) != Some(true)) {
+    for run in slices.split(|slice| !lookup.usage(slice).is_some_and(Usage::is_lent)) {
         if bytes_of(run) >= LENT_BYTES_MIN {
             return Some(start..start + run.len());
         }
@@ -148,27 +175,14 @@ fn first_lent_run(slices: &[IoSlice<'_>]) -> Option<Range<usize>> {
 }
 
 /// Counts the first `bytes` of the slices as copied.
-fn count_copy(slices: &[IoSlice<'_>], mut bytes: usize) {
+fn count_copy(lookup: &mut Lookup, slices: &[IoSlice<'_>], mut bytes: usize) {
     for slice in slices {
         let part = slice.len().min(bytes);
         bytes -= part;
-        with_usage(slice, |usage| {
-            if !usage.is_lent() {
-                usage.copied_bytes.fetch_add(part, Ordering::Relaxed);
-            }
-        });
+        if let Some(usage) = lookup.usage(slice).filter(|usage| !usage.is_lent()) {
+            usage.copied_bytes.fetch_add(part, Ordering::Relaxed);
+        }
     }
-}
-
-/// `None` if no region has the slice.
-fn with_usage<T>(slice: &[u8], look: impl FnOnce(&Usage) -> T) -> Option<T> {
-    let address = slice.as_ptr().addr();
-    let regions = stripe(address / SPAN_BYTES)
-        .0
-        .read()
-        .unwrap_or_else(PoisonError::into_inner);
-    let (start, usage) = regions.range(..=address).next_back()?;
-    (address + slice.len() <= start + usage.bytes).then(|| look(usage))
 }
 
 fn bytes_of(slices: &[IoSlice<'_>]) -> usize {
