@@ -82,6 +82,10 @@ pub(super) enum Claim {
     Backlog,
 }
 
+impl Claim {
+    pub(super) const ALL: [Claim; 4] = [Claim::Newest, Claim::Next, Claim::Later, Claim::Backlog];
+}
+
 /// A consumer that a closed log still expects.
 #[derive(Clone, Copy, Debug)]
 pub struct AbsentConsumer {

@@ -44,17 +44,23 @@ impl State {
     /// The cache, if it keeps the batches of this log. A log that nobody reads uses the same few buffers again and again
     /// instead, which stay in the processor's cache.
     pub(super) fn record_cache(&self) -> Option<&RecordCache> {
-        self.cache_for_readers()
-            .filter(|_| !self.readers.is_unread(reactor::now()))
+        self.usable_cache().filter(|_| match self.is_led {
+            true => !self.readers.is_unread(reactor::now()),
+            false => self.readers.has_any(reactor::now()),
+        })
     }
 
-    /// The cache, if it would keep the batches of this log for a reader. It does not for followers without readers, nor for
-    /// compacted logs: readers would get records that compaction has removed.
+    /// The cache, if it would keep the batches of this log for a reader. It does not for followers without readers.
     pub(super) fn cache_for_readers(&self) -> Option<&RecordCache> {
+        self.usable_cache()
+            .filter(|_| self.is_led || self.readers.has_any(reactor::now()))
+    }
+
+    /// A compacted log has none: readers would get records that compaction has removed.
+    fn usable_cache(&self) -> Option<&RecordCache> {
         let of_shard = self.journal.as_ref()?.journal.cache();
         let cache = self.cache_share.as_ref().map_or(of_shard, CacheShare::cache);
-        let may_be_read = self.is_led || self.readers.has_any(reactor::now());
-        (may_be_read && !self.config.cleanup_policy.compact && cache.is_enabled()).then_some(cache)
+        (!self.config.cleanup_policy.compact && cache.is_enabled()).then_some(cache)
     }
 
     /// Lets the record cache take over the batches of a direct write, because the page cache lacks them.

@@ -66,7 +66,7 @@ struct Shared {
     arena: Arena,
     /// For each claim, the logs whose oldest chunk has it, by the number of that chunk. A chunk is listed as
     /// [`Claim::Newest`] until its log has examined it.
-    logs: [RefCell<BTreeMap<u64, Listed>>; 4],
+    logs: [RefCell<BTreeMap<u64, Listed>>; Claim::ALL.len()],
     chunks_added: Cell<u64>,
     /// All memory that records have ever taken. The newest records are those of the last bytes.
     taken_bytes: Cell<u64>,
@@ -403,9 +403,10 @@ impl Shared {
             return None;
         }
         // Responses that clients do not read may keep all regions in use. The newest records stay even then.
-        let by_priority = [Claim::Backlog, Claim::Later, Claim::Next];
-        let claimed = by_priority.into_iter().find_map(|claim| self.oldest(claim));
-        claimed.or_else(|| self.oldest(Claim::Newest).filter(|_| is_over))
+        let weakest_first = Claim::ALL.into_iter().rev();
+        weakest_first
+            .filter(|claim| is_over || *claim != Claim::Newest)
+            .find_map(|claim| self.oldest(claim))
     }
 
     /// Drops records without a claim, and those beyond the limit. Returns whether there may be more to drop.
