@@ -155,6 +155,7 @@ def run(t):
     bombs(hostile)
     connections(hostile, hard, 2000 if t.pace == "quick" else 10_000)
     slowness(hostile)
+    long_waits(hostile)
     nothing_lost(hostile)
 
 
@@ -531,6 +532,48 @@ def slowness(h):
             if number % 3 == 0:  # RST instead of FIN
                 connection.socket.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
             connection.close()
+
+
+def long_waits(h):
+    """The partitions lie on all shards, so some of these fetches wait on another shard than that of their connection."""
+    topic, partitions = "hostile-waits", range(4)
+    with h.connect() as producer:
+        assert producer.create_topic(topic, len(partitions)) == 0
+        for partition in partitions:
+            wait_until(lambda partition=partition: producer.produce(topic, partition, batch([record(b"old")]))[0] == 0, "the topic")
+
+    def wait_for_weeks(connection, wanted):
+        entries = b"".join(int32(partition) + wire.int64(1) + int32(1 << 20) for partition in wanted)
+        limits = int32(-1) + int32(2**31 - 1) + int32(1) + int32(1 << 20) + int8(0)
+        connection.send(request(wire.FETCH, 4, 1, limits + int32(1) + string(topic) + int32(len(wanted)) + entries))
+
+    def waiting():
+        if TARGET == "kafka":
+            raise Skip("Kafka has no such metric")
+        lines = h.broker.http("/metrics")[1].splitlines()
+        return sum(float(line.split()[-1]) for line in lines if line.startswith("ringlog_fetches_waiting"))
+
+    with h.t.case("fetches that would wait for weeks end with their connections"):
+        consumers = [(h.connect(), partition) for partition in partitions for _ in range(4)]
+        for consumer, partition in consumers:
+            wait_for_weeks(consumer, [partition])
+        wait_until(lambda: waiting() == len(consumers), "the fetches to wait")
+        for consumer, _ in consumers:
+            consumer.close()
+        wait_until(lambda: waiting() == 0, "the fetches to end")
+
+    with h.t.case("a record wakes a waiting fetch, which has the offsets of all its partitions"), h.connect() as consumer:
+        wait_for_weeks(consumer, partitions)
+        wait_until(lambda: waiting() == 1, "the fetch to wait")
+        new = batch([record(b"new")])
+        with h.connect() as producer:
+            assert producer.produce(topic, 2, new) == (0, 1)
+        rest, results = consumer.answer()[1][14 + len(topic):], []  # after the throttle time, the topic and the two counts
+        while rest:
+            index, error, high_watermark, stable, _, size = struct.unpack(">ihqqii", rest[:30])
+            results.append((index, error, high_watermark, stable, size))
+            rest = rest[30 + size:]
+        assert results == [(0, 0, 1, 1, 0), (1, 0, 1, 1, 0), (2, 0, 2, 2, len(new)), (3, 0, 1, 1, 0)], results
 
 
 def nothing_lost(h):

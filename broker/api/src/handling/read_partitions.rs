@@ -1,27 +1,33 @@
 //! Reads the partitions of one fetch on their shards, and waits if there are too few records.
 
 use std::cell::Cell;
+use std::pin::pin;
 use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
 use engine::log::ReadFrom;
+use futures_util::future::{Either, select};
 use net::connection::ConnectionContext;
-use reactor::Instant;
+use reactor::{Instant, oneshot};
 use shard::fetch::division::divide;
-use shard::fetch::read::{FetchBounds, PartitionRead, read_here};
+use shard::fetch::read::{EmptyRead, FetchBounds, PartitionRead, read_here};
 use shard::fetch::session::{FetchKey, FetchSpec};
 use shard::partition::{FetchWaiter, Partition};
-use shard::{Shard, ShardGone, scatter};
+use shard::{Shard, ShardGone, on_owner, scatter};
 use types::{ErrorCode, Offset, TopicIdPartition};
 
 /// A partition to read, or the error for it.
 pub type Target = (Result<TopicIdPartition, ErrorCode>, FetchSpec);
 
-/// Memory that a waiting fetch keeps for a partition: its entries in the plan and in the targets, and one in the partition's list of
-/// waiters. That list grows by doubling, and up to half of it are fetches that have ended.
-const IDLE_ENTRY_BYTES: usize =
-    size_of::<(FetchKey, FetchSpec)>() + size_of::<Target>() + 4 * size_of::<Arc<FetchWaiter>>();
+/// Memory that a waiting fetch keeps for a partition: its entries in the plan and in the targets, its first result, and an entry in the
+/// partition's list of waiters. That list grows by doubling, and up to half of it are fetches that have ended.
+const IDLE_ENTRY_BYTES: usize = size_of::<(FetchKey, FetchSpec)>()
+    + size_of::<Target>()
+    + size_of::<Option<EmptyRead>>()
+    + 4 * size_of::<Arc<FetchWaiter>>();
+/// A fetch with more partitions waits on the shard of its connection, which accounts for the memory of its reads.
+const MOVED_PARTITIONS_MAX: usize = 4;
 /// A fetch that finds no memory to wait in is answered at once. The next one of its client begins after this time.
 const POLL_EVERY: Duration = Duration::from_millis(100);
 
@@ -57,41 +63,123 @@ pub async fn read(
     Box::pin(read_or_wait(shard, connection, targets, &bounds)).await
 }
 
-/// The second read is the answer, however small. Two partitions may have enough together while only one fits
-/// into `max_bytes`. Repeating until there were enough would then never end, and block other tasks.
 async fn read_or_wait(
     shard: &Rc<Shard>,
     connection: &ConnectionContext,
     targets: &[Target],
     bounds: &FetchBounds,
 ) -> Result<Vec<PartitionRead>, ShardGone> {
-    let wanted_bytes = bounds.wanted_bytes();
-    if wanted_bytes == 0 || bounds.max_wait.is_zero() || targets.is_empty() {
-        return read_once(shard, targets, bounds, None).await;
+    if bounds.wanted_bytes() == 0 || bounds.max_wait.is_zero() || targets.is_empty() {
+        return read_once(shard, targets, bounds, None, &[]).await;
     }
-    let deadline = reactor::now() + bounds.max_wait;
-    let (waiter, woken) = FetchWaiter::new(wanted_bytes);
-    let mut reads = read_once(shard, targets, bounds, Some(waiter.clone())).await?;
-    let found: i64 = reads.iter().map(|read| i64::from(read.bytes)).sum();
-    let mut idle = None;
-    if found < wanted_bytes && !reads.iter().any(PartitionRead::is_urgent) {
-        idle = connection.memory.idle(targets.len() * IDLE_ENTRY_BYTES);
-        if idle.is_none() {
-            connection.throttle.delay(POLL_EVERY.min(bounds.max_wait));
-        }
+    let idle_bytes = targets.len() * IDLE_ENTRY_BYTES;
+    if let Some(key) = of_one_other_shard(shard, targets)
+        && let Some(_idle) = connection.memory.idle(idle_bytes + size_of_val(targets))
+    {
+        // boxed: its future contains that of the lines below
+        return Box::pin(wait_on_owner(shard, key, targets, bounds)).await;
     }
-    let Some(idle) = idle else {
-        let withheld = reads.iter_mut().filter(|read| read.is_withheld);
-        withheld.for_each(PartitionRead::withhold);
+    let (mut reads, wait) = read_first(shard, targets, bounds).await?;
+    let Some(wait) = wait else { return Ok(reads) };
+    let Some(idle) = connection.memory.idle(idle_bytes) else {
+        connection.throttle.delay(POLL_EVERY.min(bounds.max_wait));
+        withhold(&mut reads);
         return Ok(reads);
     };
-    drop(reads); // their records would stay in memory for as long as the client wants to wait
-    {
-        let _waiting = Waiting::new(shard);
-        let _woken_or_late = reactor::timeout(deadline.saturating_since(reactor::now()), woken).await;
-    }
+    let unchanged = wait.for_changes(shard, targets, reads).await;
     idle.end().await;
-    read_once(shard, targets, bounds, None).await
+    read_once(shard, targets, bounds, None, &unchanged).await
+}
+
+/// One of the partitions, if they are few, and another shard owns them all.
+fn of_one_other_shard(shard: &Shard, targets: &[Target]) -> Option<TopicIdPartition> {
+    let first = targets.first()?.0.ok()?;
+    let owner = shard.owner(&first);
+    let has_owner = |(key, _): &Target| key.is_ok_and(|key| shard.owner(&key) == owner);
+    (owner != shard.id() && targets.len() <= MOVED_PARTITIONS_MAX && targets.iter().all(has_owner))
+        .then_some(first)
+}
+
+/// Reads and waits on the shard that owns `key`. One shard then wakes the other twice for a fetch, instead of five times.
+async fn wait_on_owner(
+    shard: &Rc<Shard>,
+    key: TopicIdPartition,
+    targets: &[Target],
+    bounds: &FetchBounds,
+) -> Result<Vec<PartitionRead>, ShardGone> {
+    // A client may ask for a wait of weeks, and then disconnect.
+    let (_wanted, abandoned) = reactor::oneshot::<()>();
+    let fetch = (targets.to_vec(), bounds.clone());
+    let work = |shard, _, (targets, bounds): (Vec<Target>, FetchBounds)| async move {
+        let (reads, wait) = read_first(&shard, &targets, &bounds).await?;
+        let Some(wait) = wait else { return Ok(reads) };
+        let unchanged = match select(pin!(wait.for_changes(&shard, &targets, reads)), abandoned).await {
+            Either::Left((unchanged, _)) => unchanged,
+            Either::Right(_) => return Ok(Vec::new()),
+        };
+        read_once(&shard, &targets, &bounds, None, &unchanged).await
+    };
+    on_owner(shard, key, fetch, work).await?
+}
+
+/// Without a wait, the results are the response.
+async fn read_first(
+    shard: &Rc<Shard>,
+    targets: &[Target],
+    bounds: &FetchBounds,
+) -> Result<(Vec<PartitionRead>, Option<Wait>), ShardGone> {
+    let deadline = reactor::now() + bounds.max_wait;
+    let (waiter, woken) = FetchWaiter::new(bounds.wanted_bytes());
+    let mut reads = read_once(shard, targets, bounds, Some(waiter.clone()), &[]).await?;
+    let found: i64 = reads.iter().map(|read| i64::from(read.bytes)).sum();
+    if found >= bounds.wanted_bytes() || reads.iter().any(PartitionRead::is_urgent) {
+        withhold(&mut reads);
+        return Ok((reads, None));
+    }
+    let wait = Wait {
+        waiter,
+        woken,
+        deadline,
+    };
+    Ok((reads, Some(wait)))
+}
+
+fn withhold(reads: &mut [PartitionRead]) {
+    let withheld = reads.iter_mut().filter(|read| read.is_withheld);
+    withheld.for_each(PartitionRead::withhold);
+}
+
+/// The read after it is the response, however small. Two partitions may have enough together while only one fits into `max_bytes`.
+/// Repeating until there were enough would then never end, and block other tasks.
+struct Wait {
+    waiter: Arc<FetchWaiter>,
+    woken: oneshot::Receiver<()>,
+    deadline: Instant,
+}
+
+impl Wait {
+    /// Returns those of the first results that still hold. One record then causes no second read of a consumer's other partitions,
+    /// and wakes none of their shards.
+    async fn for_changes(
+        self,
+        shard: &Shard,
+        targets: &[Target],
+        first: Vec<PartitionRead>,
+    ) -> Vec<Option<EmptyRead>> {
+        let mut unchanged = Vec::from_iter(first.iter().map(PartitionRead::as_empty));
+        drop(first); // their records would stay in memory for as long as the client wants to wait
+        let _waiting = Waiting::new(shard);
+        let timeout = self.deadline.saturating_since(reactor::now());
+        let is_woken = reactor::timeout(timeout, self.woken).await.is_ok();
+        // Without a session, another broker may lead these partitions by now.
+        if !is_woken || !shard.node.session.is_live(reactor::now()) {
+            return Vec::new();
+        }
+        for (read, (key, _)) in unchanged.iter_mut().zip(targets) {
+            read.take_if(|_| key.is_ok_and(|key| self.waiter.may_have_changed(&key)));
+        }
+        unchanged
+    }
 }
 
 /// Counts a waiting fetch until it ends, or is dropped because the client disconnected.
@@ -111,24 +199,28 @@ impl Drop for Waiting<'_> {
     }
 }
 
+/// Reads the targets for which `known` has no result.
 async fn read_once(
     shard: &Rc<Shard>,
     targets: &[Target],
     bounds: &FetchBounds,
     waiter: Option<Arc<FetchWaiter>>,
+    known: &[Option<EmptyRead>],
 ) -> Result<Vec<PartitionRead>, ShardGone> {
-    let asked = targets
-        .iter()
-        .filter_map(|(key, spec)| key.as_ref().ok().map(|key| (*key, *spec)));
-    let items = asked
-        .map(|(key, spec)| (key, (spec, bounds.clone(), waiter.clone())))
-        .collect();
+    let known_at = |at: usize| known.get(at).copied().flatten();
+    let mut items = Vec::with_capacity(targets.len() - known.iter().flatten().count());
+    for (at, (key, spec)) in targets.iter().enumerate() {
+        if let (Ok(key), None) = (key, known_at(at)) {
+            items.push((*key, (*spec, bounds.clone(), waiter.clone())));
+        }
+    }
     let mut done = scatter(shard, items, read_partition).await?.into_iter();
     let mut reads = Vec::with_capacity(targets.len());
-    for (key, _) in targets {
-        reads.push(match key {
-            Ok(_) => done.next().ok_or(ShardGone)?,
-            Err(code) => PartitionRead::refused(*code),
+    for (at, (key, _)) in targets.iter().enumerate() {
+        reads.push(match (key, known_at(at)) {
+            (Ok(_), None) => done.next().ok_or(ShardGone)?,
+            (Ok(_), Some(read)) => read.into(),
+            (Err(code), _) => PartitionRead::refused(*code),
         });
     }
     divide(&mut reads, bounds.max_bytes);

@@ -64,6 +64,25 @@ pub enum RemoteState {
     },
 }
 
+/// A result with nothing but the offsets of its partition. It is small enough for a waiting fetch to keep.
+#[derive(Clone, Copy, Debug)]
+pub struct EmptyRead {
+    high_watermark: i64,
+    last_stable_offset: i64,
+    log_start_offset: i64,
+}
+
+impl From<EmptyRead> for PartitionRead {
+    fn from(read: EmptyRead) -> PartitionRead {
+        PartitionRead {
+            high_watermark: read.high_watermark,
+            last_stable_offset: read.last_stable_offset,
+            log_start_offset: read.log_start_offset,
+            ..PartitionRead::refused(ErrorCode::None)
+        }
+    }
+}
+
 impl PartitionRead {
     pub fn refused(code: ErrorCode) -> PartitionRead {
         PartitionRead {
@@ -113,6 +132,16 @@ impl PartitionRead {
             || self.diverging.is_some()
             || self.preferred_replica.is_some()
             || (self.remote.is_some() && self.bytes > 0)
+    }
+
+    /// `None` if another read may have another result, although the partition has not changed.
+    pub fn as_empty(&self) -> Option<EmptyRead> {
+        let is_empty = self.bytes == 0 && !self.is_urgent() && !self.is_withheld && self.remote.is_none();
+        is_empty.then_some(EmptyRead {
+            high_watermark: self.high_watermark,
+            last_stable_offset: self.last_stable_offset,
+            log_start_offset: self.log_start_offset,
+        })
     }
 
     pub fn is_loading(&self) -> bool {

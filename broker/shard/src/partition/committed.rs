@@ -69,7 +69,7 @@ impl Partition {
             unreadable.pop_front();
         }
         drop(unreadable);
-        self.watchers.borrow_mut().readable(readable);
+        self.watchers.borrow_mut().readable(&self.id, readable);
         self.acknowledgements.reached(committed);
         for follower in &*self.followers.borrow() {
             follower.watermarks_changed(&self.id);

@@ -3,15 +3,20 @@
 //! A [`FetchWaiter`] belongs to one fetch. It is registered with every partition of the fetch, on any shard.
 //! Each partition adds the bytes that became readable after its read. When the sum reaches `min_bytes`, the
 //! fetch wakes, once. A partition removes the waiters of ended fetches when it next adds bytes.
+//!
+//! The waiter also learns which partitions have changed, so that the fetch need not read the others again.
 
-use std::sync::atomic::{AtomicI64, Ordering};
+use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 
 use reactor::oneshot;
+use types::TopicIdPartition;
 
 /// The part of a waiting fetch that partitions on all shards share.
 pub struct FetchWaiter {
     missing_bytes: AtomicI64,
+    /// The [`bit_of`] each partition that has changed.
+    changed: AtomicU64,
     wake: Mutex<Option<oneshot::Sender<()>>>,
 }
 
@@ -21,6 +26,7 @@ impl FetchWaiter {
         let (sender, receiver) = reactor::oneshot();
         let waiter = FetchWaiter {
             missing_bytes: AtomicI64::new(min_bytes),
+            changed: AtomicU64::new(0),
             wake: Mutex::new(Some(sender)),
         };
         (Arc::new(waiter), receiver)
@@ -29,12 +35,22 @@ impl FetchWaiter {
     /// `bytes` more are readable for this fetch.
     pub fn add(&self, bytes: i64) {
         if self.missing_bytes.fetch_sub(bytes, Ordering::AcqRel) <= bytes {
-            self.fire();
+            self.wake_fetch();
         }
     }
 
     /// Wakes the fetch at once: for an error, a deleted topic, or a moved log start.
     pub fn fire(&self) {
+        self.changed.store(u64::MAX, Ordering::Release);
+        self.wake_fetch();
+    }
+
+    /// False if the partition was unchanged when the fetch was woken.
+    pub fn may_have_changed(&self, key: &TopicIdPartition) -> bool {
+        self.changed.load(Ordering::Acquire) & bit_of(key) != 0
+    }
+
+    fn wake_fetch(&self) {
         let sender = self.wake.lock().ok().and_then(|mut wake| wake.take());
         if let Some(sender) = sender {
             let _fetch_may_be_over = sender.send(());
@@ -51,6 +67,12 @@ impl FetchWaiter {
             .lock()
             .map_or(true, |wake| wake.as_ref().is_none_or(oneshot::Sender::is_closed))
     }
+}
+
+/// Partitions may share a bit, but not the first 64 of a topic.
+fn bit_of(key: &TopicIdPartition) -> u64 {
+    let of_topic = key.topic_id.as_u128() as u32; // random
+    1_u64.rotate_left(of_topic.wrapping_add_signed(key.partition.0))
 }
 
 /// A download wakes the fetch as an error does: Kafka answers with remote records whatever `min_bytes` is.
@@ -96,12 +118,13 @@ impl Watchers {
         self.downloading.retain(|waiter| !waiter.is_over());
     }
 
-    /// `bytes` have become readable.
-    pub fn readable(&mut self, bytes: i64) {
+    /// The high watermark of this partition has risen, and `bytes` have become readable.
+    pub fn readable(&mut self, key: &TopicIdPartition, bytes: i64) {
         self.waiters.retain(|waiter| {
             if waiter.is_over() {
                 return false;
             }
+            waiter.changed.fetch_or(bit_of(key), Ordering::AcqRel);
             waiter.add(bytes);
             !waiter.is_satisfied()
         });
@@ -128,6 +151,28 @@ impl Watchers {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use types::PartitionId;
+
+    fn key(index: i32) -> TopicIdPartition {
+        TopicIdPartition::new(uuid::Uuid::from_u128(u128::MAX - 9), PartitionId(index))
+    }
+
+    /// Breaks in production: a consumer gets new records, or the news of another leader, only with its next fetch.
+    #[test]
+    fn a_woken_fetch_knows_the_partitions_to_read_again() {
+        let changed =
+            |waiter: &FetchWaiter| Vec::from_iter((0..64).filter(|at| waiter.may_have_changed(&key(*at))));
+        let (waiter, _receiver) = FetchWaiter::new(100);
+        for (index, bytes) in [(3, 0), (40, 100)] {
+            let mut watchers = Watchers::default();
+            watchers.watch(waiter.clone());
+            watchers.readable(&key(index), bytes);
+        }
+        assert!(waiter.is_over());
+        assert_eq!(changed(&waiter), [3, 40]);
+        waiter.fire();
+        assert_eq!(changed(&waiter).len(), 64);
+    }
 
     /// Breaks in production: consumers with a large fetch.min.bytes poll in a busy loop, or wait forever.
     #[test]
@@ -136,13 +181,13 @@ mod tests {
         let (mut one, mut other) = (Watchers::default(), Watchers::default());
         one.watch(waiter.clone());
         other.watch(waiter.clone());
-        one.readable(60);
+        one.readable(&key(0), 60);
         assert!(!waiter.is_satisfied());
         assert_eq!(one.len(), 1);
-        other.readable(40);
+        other.readable(&key(1), 40);
         assert!(waiter.is_satisfied());
         assert_eq!(other.len(), 0);
-        one.readable(1);
+        one.readable(&key(0), 1);
         assert_eq!(one.len(), 0, "an ended waiter is forgotten");
     }
 
@@ -152,7 +197,7 @@ mod tests {
         let (waiter, _receiver) = FetchWaiter::new(1);
         let mut watchers = Watchers::default();
         watchers.watch_during_download(waiter.clone());
-        watchers.readable(100);
+        watchers.readable(&key(0), 100);
         assert!(!waiter.is_over() && !watchers.is_empty());
         watchers.fire_all();
         assert!(waiter.is_over());
