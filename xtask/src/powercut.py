@@ -25,7 +25,7 @@ PartitionKey = tuple[str, int]  # topic, partition
 BOOTSTRAP, ACK_LOG = sys.argv[1:3]
 QUIET: dict[str, Any] = {"bootstrap.servers": BOOTSTRAP, "log_level": 0}
 # small segments, so that power cuts also hit segment rolls and their directory entries
-TOPICS = {"small": 6, "large": 3, "packed": 2, "reused": 2}
+TOPICS = {"small": 6, "large": 3, "packed": 2, "reused": 2, "wide": 24}
 KEPT = {"segment.bytes": str(4 << 20), "retention.ms": "-1"}
 # the topic that writes its segments over deleted ones
 REUSED = {"segment.bytes": str(1 << 20), "retention.bytes": str(3 << 20), "file.delete.delay.ms": "0"}
@@ -36,6 +36,8 @@ PRODUCERS: list[tuple[str, int, int, dict[str, Any]]] = [
     ("small", 50, 1200, {"linger.ms": 1, "max.in.flight.requests.per.connection": 1}),
     ("large", 50_000, 400_000, {"linger.ms": 5, "batch.size": 900_000}),
     ("packed", 50, 3000, {"linger.ms": 20, "compression.codec": "lz4", "batch.num.messages": 500}),
+    # with more than 16 active logs, batches of 32 KiB bypass the journal
+    ("wide", 20_000, 70_000, {"linger.ms": 0}),
     # a short queue, so that retention still has the records around a cut when the queue is empty
     ("reused", 13_000, 60_000, {"linger.ms": 0, "queue.buffering.max.kbytes": 1024}),
 ]

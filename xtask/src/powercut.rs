@@ -28,7 +28,7 @@ usage: cargo xtask powercut [OPTION]...          (as root)
 
   --rounds N       power cuts (default 100)
   --data-dir DIR   directory of the image (default: the folder for temporary files)
-  --image SIZE     size of the image, sparse (default 8G)
+  --image SIZE     size of the image, sparse (default 12G)
   --binary FILE    the ringlog to test (default: build the release)
   --set KEY=VALUE  a property of the broker; may be repeated";
 
@@ -55,7 +55,7 @@ impl Options {
         let mut options = Options {
             rounds: 100,
             data_dir: std::env::temp_dir(),
-            image: "8G".to_owned(),
+            image: "12G".to_owned(),
             binary: None,
             set: Vec::new(),
         };
