@@ -6,7 +6,7 @@ use super::load::{Length, Load};
 use super::row::Row;
 use super::session::{Run, Session};
 use super::spread::Spread;
-use super::{machine, process, stage, turn};
+use super::{machine, process, turn};
 use crate::shell::Done;
 use std::time::Duration;
 
@@ -31,23 +31,25 @@ fn backlog(session: &Session) -> Length {
 pub fn warm(session: &Session, broker: &Broker<'_>, topic: &str) -> Done {
     producer()?.run(session, broker, topic, backlog(session))?;
     let length = Length::Seconds(Duration::ZERO, session.options.scale.turn);
-    consumer("--again").run(session, broker, topic, length)?;
-    stage::remove(session, broker, topic)
+    consumer("--again").run(session, broker, topic, length).map(drop)
 }
 
-/// Each turn has a new topic, because a second read of the same records would find them in the page cache.
+/// The topic must be new, because a second read of the same records would find them in the page cache.
 pub fn measure(run: &Run<'_>, session: &mut Session, broker: &Broker<'_>, topic: &str) -> Done {
     let producer = producer()?;
     producer.run(session, broker, topic, Length::Records(1))?;
     if run.row == Row::Returning {
         consumer("--from latest").run(session, broker, topic, Length::Seconds(Duration::ZERO, VISIT))?;
     }
+    let compiler = turn::Compiler::watch(broker);
     let produced = producer.run(session, broker, topic, backlog(session))?;
     if run.row == Row::Returning {
         // A backlog needs new memory, which is not free.
-        let name = "the producers of that backlog";
+        let name = "producers, while a consumer is away";
+        session.is_unsteady = compiler.is_busy();
         run.add(session, name, RATE, produced.number("mb_per_s")?);
         run.add(session, name, CPU, produced.cpu_seconds_per_gb()?);
+        run.mark(run.row, session, name, RATE, &produced);
     }
     machine::sync(run.place)?;
     let before = process::bytes_read(broker.pid())?;
@@ -63,5 +65,5 @@ pub fn measure(run: &Run<'_>, session: &mut Session, broker: &Broker<'_>, topic:
         "bytes from the disk per byte",
         per_byte,
     );
-    stage::remove(session, broker, topic)
+    Ok(())
 }

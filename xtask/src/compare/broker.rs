@@ -65,6 +65,8 @@ pub struct Home {
     settings: Vec<String>,
     tls: Option<TlsListener>,
     memory_limit: Option<MemoryLimit>,
+    /// A program and its arguments, which run the broker and keep its process id.
+    wrapper: Vec<String>,
 }
 
 impl Home {
@@ -83,19 +85,34 @@ impl Home {
         }
         let home = Home {
             contender,
-            port: free_port()?,
-            second_port: free_port()?,
-            folder: Folder::make(place, name)?,
             jars: session.jars.clone(),
-            binary: binary.clone(),
             settings,
-            tls: None,
-            memory_limit: None,
+            ..Home::of_ringlog(binary, place, name)?
         };
         if contender == Contender::Kafka {
             kafka::prepare(home.jars()?, home.path(), home.port, home.second_port)?;
         }
         Ok(home)
+    }
+
+    /// The same for a ringlog outside a comparison.
+    pub fn of_ringlog(binary: &Path, place: &Path, name: &str) -> Done<Home> {
+        Ok(Home {
+            contender: Contender::Ringlog,
+            port: free_port()?,
+            second_port: free_port()?,
+            folder: Folder::make(place, name)?,
+            jars: None,
+            binary: binary.to_owned(),
+            settings: Vec::new(),
+            tls: None,
+            memory_limit: None,
+            wrapper: Vec::new(),
+        })
+    }
+
+    pub fn with_wrapper(self, wrapper: Vec<String>) -> Home {
+        Home { wrapper, ..self }
     }
 
     /// ringlog keeps as few recent records in its own memory as possible, so that all records are cold without the page cache.
@@ -161,6 +178,7 @@ impl Home {
         if let Some(limit) = &self.memory_limit {
             limit.apply(&mut command);
         }
+        command.args(&self.wrapper);
         let address = format!("127.0.0.1:{}", self.port);
         match self.contender {
             Contender::Ringlog | Contender::Other => {

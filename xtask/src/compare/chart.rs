@@ -55,7 +55,8 @@ pub fn svg(lines: &[Line<'_>], rival: Contender) -> String {
         }
         out.push(text(10.0, top + 15.0, "start", "inherit", line.what));
         for (panel, ratio) in ratios(line).into_iter().enumerate() {
-            out.extend(ratio.map(|ratio| bar(axis(panel), top, ratio.powi(PANELS[panel].1))));
+            let marks = line.compared[panel].map(Figure::signs).unwrap_or_default();
+            out.extend(ratio.map(|ratio| bar(axis(panel), top, ratio.powi(PANELS[panel].1), &marks)));
         }
     }
     for (panel, (title, _)) in PANELS.into_iter().enumerate() {
@@ -75,7 +76,7 @@ fn axis(panel: usize) -> f64 {
 }
 
 /// A bar to the right if `lead` is above 1, else to the left. Its label stands on the other side of the axis.
-fn bar(axis: f64, top: f64, lead: f64) -> String {
+fn bar(axis: f64, top: f64, lead: f64, marks: &str) -> String {
     let length = (lead.log2().abs().min(DOUBLINGS_MAX) * DOUBLING).round();
     let (x, colour, factor, label_x, anchor) = match lead >= 1.0 {
         true => (axis, OURS, lead, axis - 5.0, "end"),
@@ -87,7 +88,7 @@ fn bar(axis: f64, top: f64, lead: f64) -> String {
         top + 15.0,
         anchor,
         colour,
-        &format!("{factor:.digits$}×"),
+        &format!("{factor:.digits$}×{marks}"),
     );
     format!(
         r#"<rect x="{x}" y="{}" width="{length}" height="14" fill="{colour}"/>{label}"#,
@@ -102,7 +103,7 @@ fn text(x: f64, y: f64, anchor: &str, colour: &str, content: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::super::figures::{CPU, Figures, P99, RATE};
+    use super::super::figures::{CPU, Figures, Mark, P99, RATE};
     use super::super::row::Row;
     use super::super::summary;
     use super::*;
@@ -115,6 +116,7 @@ mod tests {
             figures.add(Row::Small, "a < b", unit, Contender::Ringlog, ours);
             figures.add(Row::Small, "a < b", unit, Contender::Kafka, theirs);
         }
+        figures.mark(Row::Small, "a < b", P99, Contender::Kafka, Mark::Unsteady);
         let svg = svg(&summary::lines(&figures), Contender::Kafka);
         for (x, length, colour) in [
             (axis(0) - 25.0, 25, THEIRS),
@@ -125,6 +127,6 @@ mod tests {
             assert!(svg.contains(&bar), "{bar} in {svg}");
         }
         assert_eq!(svg.matches(">2.0×<").count(), 2);
-        assert!(svg.contains(">100×<") && svg.contains("a &lt; b"));
+        assert!(svg.contains(">100×+<") && svg.contains("a &lt; b"));
     }
 }

@@ -50,7 +50,7 @@ fn stage_seconds(stage: Stage, scale: &Scale) -> f64 {
         Stage::Retained(partitions) => {
             4.0 + f64::from(partitions) / 100.0 + 2.2 * scale.kept_bytes as f64 / FILL_BYTES_PER_S
         }
-        Stage::Empty(_) => 1.0,
+        Stage::Empty(_) | Stage::PerTurn(_) => 1.0,
         Stage::Recent => 1.0 + scale.recent_bytes as f64 / FILL_BYTES_PER_S,
     }
 }

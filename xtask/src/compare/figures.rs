@@ -81,6 +81,13 @@ impl Figure {
         Some(number(self.median(contender)?) + &marks.map(Mark::sign).collect::<String>())
     }
 
+    /// The marks of any broker, as plain text.
+    pub fn signs(&self) -> String {
+        let is_used = |mark: &Mark| Contender::ALL.iter().any(|who| self.has(*who, *mark));
+        let used = Mark::ALL.into_iter().filter(is_used);
+        used.map(|mark| mark.sign().trim_start_matches('\\')).collect()
+    }
+
     /// ringlog's median divided by that of Kafka, or of the second ringlog.
     pub fn ratio(&self) -> Option<f64> {
         let rival = self.median(Contender::Kafka).or(self.median(Contender::Other))?;

@@ -5,8 +5,8 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-/// Kafka's heap takes half of it.
-pub const MEMORY_LIMIT_BYTES: u64 = 2 << 30;
+/// Kafka's JVM takes nearly half of it. The rest is less than the topic retains.
+pub const MEMORY_LIMIT_BYTES: u64 = 3 << 30;
 const ROOT: &str = "/sys/fs/cgroup";
 
 /// A control group, removed when dropped.

@@ -52,7 +52,8 @@ mod turn;
 mod turns;
 mod warming;
 
-pub use place::{Folder, LoopImage, remove_leftovers};
+pub use broker::Home;
+pub use place::{LoopImage, remove_leftovers};
 pub use process::free_port;
 
 use crate::shell::Done;

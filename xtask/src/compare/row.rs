@@ -166,14 +166,8 @@ impl Row {
                 Some(Stage::Retained(100))
             }
             Row::Spread1000x2 | Row::Paced1000 => Some(Stage::Retained(1000)),
-            Row::New6x63
-            | Row::New100x63
-            | Row::PageCache
-            | Row::Small
-            | Row::Latency
-            | Row::Light
-            | Row::FirstRead
-            | Row::Returning => Some(Stage::Empty(self)),
+            Row::PageCache | Row::Small | Row::Latency | Row::Light => Some(Stage::Empty(self)),
+            Row::New6x63 | Row::New100x63 | Row::FirstRead | Row::Returning => Some(Stage::PerTurn(self)),
             Row::Consume => Some(Stage::Recent),
             _ => None,
         }

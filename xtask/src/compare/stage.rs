@@ -25,6 +25,8 @@ pub enum Stage {
     Retained(u32),
     /// The load of the row creates the topic.
     Empty(Row),
+    /// The same, and each turn deletes the topic. It has no retention, so the turns of all rounds would fill the disk.
+    PerTurn(Row),
     /// Records that have just been written.
     Recent,
 }
@@ -33,7 +35,7 @@ impl Stage {
     pub fn topic(self) -> String {
         match self {
             Stage::Retained(partitions) => format!("spread{partitions}"),
-            Stage::Empty(row) => row.name().to_owned(),
+            Stage::Empty(row) | Stage::PerTurn(row) => row.name().to_owned(),
             Stage::Recent => "recent".to_owned(),
         }
     }
@@ -44,7 +46,7 @@ impl Stage {
             Stage::Retained(partitions) => {
                 fill(session, broker, &self.topic(), partitions.min(scale.partitions))
             }
-            Stage::Empty(_) => Ok(()),
+            Stage::Empty(_) | Stage::PerTurn(_) => Ok(()),
             Stage::Recent => reading::write(session, broker, &[&self.topic()], scale.recent_bytes),
         }
     }
@@ -125,6 +127,14 @@ fn grow(session: &Session, broker: &Broker<'_>, topic: &str, partitions: u32) ->
     wait_until("the new partitions do not exist", || {
         broker.home().contender.is_ringlog() || last.exists()
     })
+}
+
+/// Call it also after a warm-up with the load of the row.
+pub fn end_turn(session: &Session, broker: &Broker<'_>, row: Row) -> Done {
+    match row.stage() {
+        Some(stage @ Stage::PerTurn(_)) => remove(session, broker, &stage.topic()),
+        _ => Ok(()),
+    }
 }
 
 /// Deletes a topic, and waits until its segments are gone. Their removal must not fall into a turn.

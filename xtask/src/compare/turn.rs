@@ -17,7 +17,7 @@ use std::time::{Duration, Instant};
 const RECORDS: &str = "records/s";
 /// A JVM whose compiler takes more of the core is not warm.
 const COMPILER_SHARE_MAX: f64 = 0.05;
-/// A sustained turn writes several times the memory that the broker may use.
+/// A sustained turn writes more than the memory that the broker may use.
 const SUSTAINED_TURNS: u32 = 5;
 /// Time for the writes that a broker begins after its last answer.
 const LAST_WRITES: Duration = Duration::from_millis(300);

@@ -19,6 +19,8 @@ const WARM_UP: &str = "warmup";
 const WARM_UP_PARTITIONS: u32 = 12;
 /// Before its first round, a row warms a JVM for at most this many windows.
 const ROW_WINDOWS_MAX: usize = 3;
+/// The same for TLS, which has much code of its own.
+const TLS_WINDOWS_MAX: usize = 15;
 /// Shared memory, which every Linux mounts as tmpfs.
 const RAM_DISK: &str = "/dev/shm";
 
@@ -129,12 +131,9 @@ impl Turns<'_> {
             match run.row {
                 Row::PerfTest => {}
                 Row::FirstRead | Row::Returning => backlog::warm(session, broker, topic)?,
-                _ => warm_for_row(session, broker, &turn::load(run, session)?, topic)?,
+                _ => warm_for_row(run, session, broker, topic)?,
             }
-        }
-        // Without retention, the turns of all rounds would fill the disk.
-        if matches!(run.row, Row::New6x63 | Row::New100x63) {
-            stage::remove(session, broker, topic)?;
+            stage::end_turn(session, broker, run.row)?;
         }
         // No broker may pay for the write-back of the other one.
         machine::sync(self.place)?;
@@ -156,7 +155,7 @@ impl Turns<'_> {
                 share * 100.0,
             );
         }
-        Ok(())
+        stage::end_turn(session, broker, run.row)
     }
 
     /// Restarts brokers that have ended, so that a crash costs only its own turn.
@@ -212,8 +211,13 @@ fn warm(session: &Session, broker: &Broker<'_>) -> Done {
 }
 
 /// A new load makes a JVM compile further code, and compile some again.
-fn warm_for_row(session: &Session, broker: &Broker<'_>, load: &Load, topic: &str) -> Done {
-    for _ in 0..ROW_WINDOWS_MAX {
+fn warm_for_row(run: &Run<'_>, session: &Session, broker: &Broker<'_>, topic: &str) -> Done {
+    let load = turn::load(run, session)?;
+    let windows_max = match run.row {
+        Row::Encrypted => TLS_WINDOWS_MAX,
+        _ => ROW_WINDOWS_MAX,
+    };
+    for _ in 0..windows_max {
         let compiler = Compiler::watch(broker);
         load.run(session, broker, topic, window(session))?;
         if !compiler.is_busy() || session.options.scale.is_quick {

@@ -1,11 +1,9 @@
 //! Counts the instructions that the broker executes for a record, outside the kernel. Times on a shared machine vary too much to show
 //! that a feature has added some percent.
 
-use std::io::{BufRead, BufReader};
 use std::path::Path;
-use std::process::{Child, Stdio};
 
-use crate::compare::{Folder, free_port};
+use crate::compare::Home;
 use crate::shell::{self, Done};
 
 struct Load {
@@ -38,34 +36,26 @@ const LOADS: [Load; 3] = [
     },
 ];
 
-/// Killed when dropped.
-struct Broker(Child);
-
-impl Drop for Broker {
-    fn drop(&mut self) {
-        let _ = self.0.kill();
-        let _ = self.0.wait();
-    }
-}
-
 pub fn count(binary: &Path) -> Done {
-    let folder = Folder::make(&std::env::temp_dir(), "instructions")?;
-    let (counts, address) = (
-        folder.path().join("counts"),
-        format!("127.0.0.1:{}", free_port()?),
-    );
-    let broker = start(binary, &counts, &address, &folder.path().join("data"))?;
+    let home = Home::of_ringlog(binary, &std::env::temp_dir(), "instructions")?;
+    let counts = home.path().join("counts");
+    let out_file = format!("--callgrind-out-file={}", counts.display());
+    let valgrind = ["valgrind", "--quiet", "--tool=callgrind", &out_file];
+    let home = home
+        .with_wrapper(valgrind.map(str::to_owned).to_vec())
+        .with_settings(&["ringlog.io.backend=epoll"]); // valgrind cannot follow io_uring
+    let broker = home.start()?;
     let control = |flag| {
         shell::output(
             shell::program("callgrind_control")
                 .arg(flag)
-                .arg(broker.0.id().to_string()),
+                .arg(broker.pid().to_string()),
         )
     };
     shell::all_of(LOADS.iter().zip(1..).map(|(load, dump)| {
         let mut bench = shell::program(binary);
         bench.arg("bench").args(load.arguments.split(' '));
-        bench.args(["--bootstrap", &address, "--topic", load.topic]);
+        bench.args(["--bootstrap", &broker.bootstrap(), "--topic", load.topic]);
         bench.args(["--records", &load.records.to_string()]);
         shell::output(&mut bench)?; // creates the topic
         control("--zero")?;
@@ -80,31 +70,6 @@ pub fn count(binary: &Path) -> Done {
         shell::step(&line);
         (each <= load.budget).then_some(()).ok_or(line)
     }))
-}
-
-/// valgrind cannot follow io_uring.
-fn start(binary: &Path, counts: &Path, address: &str, data: &Path) -> Done<Broker> {
-    let mut command = shell::program("valgrind");
-    command.args(["--quiet", "--tool=callgrind"]);
-    command.arg(format!("--callgrind-out-file={}", counts.display()));
-    command
-        .arg(binary)
-        .args(["serve", "--cores", "0", "--listen", address]);
-    command.args(["--admin", &format!("127.0.0.1:{}", free_port()?)]);
-    command
-        .args(["--set", "ringlog.io.backend=epoll", "--data-dir"])
-        .arg(data);
-    let spawned = command.stdout(Stdio::piped()).stderr(Stdio::null()).spawn();
-    let mut broker = Broker(spawned.map_err(|why| format!("{}: {why}", shell::line(&command)))?);
-    let lines = broker.0.stdout.as_mut().map(|out| BufReader::new(out).lines());
-    match lines.is_some_and(|lines| {
-        lines
-            .map_while(Result::ok)
-            .any(|line| line.contains("ringlog ready:"))
-    }) {
-        true => Ok(broker),
-        false => Err(format!("{} has ended before it was ready", shell::line(&command))),
-    }
 }
 
 fn total(dump: &str) -> Option<u64> {
