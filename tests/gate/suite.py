@@ -11,6 +11,7 @@ from unittest import mock
 
 import evidence
 import run as runner
+from broker import RINGLOG
 from suite import ROOT, TARGET, Skip, Suite, wait_until
 
 HARNESS = ROOT / "tests/harness"
@@ -45,8 +46,9 @@ def run(t):
         assert code == 1, code
         [stacks] = [path.read_text() for path in folder.glob("timeout-*/ringlog-*.txt")]
         assert "shard" in stacks and "state" in stacks, stacks
-        # without root, Linux may refuse the debugger
-        assert os.geteuid() != 0 or "reactor::" in stacks, stacks
+        # Without root, Linux may refuse the debugger. A release build has frames, but no names for them.
+        has_symbols = ".symtab" in subprocess.check_output(["readelf", "--sections", RINGLOG], text=True)
+        assert os.geteuid() != 0 or ("reactor::" if has_symbols else "#2 ") in stacks, stacks
         [log] = folder.glob("ringlog-test-stuck-*/output.txt")
         assert "ringlog ready:" in log.read_text()
 
