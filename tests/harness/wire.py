@@ -106,10 +106,10 @@ def produce_body(topic, partition, records, acks=-1, timeout_ms=30000):
             + int32(1) + int32(partition) + int32(len(records)) + records)
 
 
-def fetch_body(topic, partition, offset, max_wait_ms=500, min_bytes=1, max_bytes=50 << 20, partition_max_bytes=1 << 20):
-    """Fetch v4."""
+def fetch_body(topic, partitions, offset, max_wait_ms=500, min_bytes=1, max_bytes=50 << 20, partition_max_bytes=1 << 20):
+    """Fetch v4, from the same offset in all `partitions`."""
     return (int32(-1) + int32(max_wait_ms) + int32(min_bytes) + int32(max_bytes) + int8(0) + int32(1) + string(topic)
-            + int32(1) + int32(partition) + int64(offset) + int32(partition_max_bytes))
+            + int32(len(partitions)) + b"".join(int32(partition) + int64(offset) + int32(partition_max_bytes) for partition in partitions))
 
 
 def metadata_body(*topics):
@@ -205,7 +205,7 @@ class Wire:
 
     def fetch(self, topic, partition, offset, **more):
         """Sends Fetch v4. Returns (error code, high watermark, bytes of the records)."""
-        rest = self.call(FETCH, 4, fetch_body(topic, partition, offset, **more))
+        rest = self.call(FETCH, 4, fetch_body(topic, [partition], offset, **more))
         at = 4 + 4 + 2 + len(topic.encode()) + 4
         _, error, high_watermark, _ = struct.unpack(">ihqq", rest[at:at + 22])
         at += 22

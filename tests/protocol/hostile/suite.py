@@ -15,6 +15,7 @@ from contextlib import contextmanager
 
 import wire
 from broker import MemoryWatch
+from storage import metric
 from suite import SEED, TARGET, TIMEOUT_SECONDS, Skip, wait_until
 from wire import Closed, Wire, batch, batches, int8, int16, int32, record, request, string, uncompressed_values
 
@@ -187,7 +188,7 @@ def framing(h):
     with h.case("truncated requests"):
         whole = [request(wire.METADATA, 1, 1, wire.metadata_body("hostile")),
                  request(wire.PRODUCE, 7, 1, wire.produce_body("hostile", 0, batch([record(b"cut")]))),
-                 request(wire.FETCH, 4, 1, wire.fetch_body("hostile", 0, 0)),
+                 request(wire.FETCH, 4, 1, wire.fetch_body("hostile", [0], 0)),
                  request(wire.CREATE_TOPICS, 2, 1, wire.create_topic_body("cut", 1))]
         before = h.end_offset()
         for frame in whole:
@@ -476,7 +477,7 @@ def slowness(h):
             for _ in range(20):
                 assert producer.produce("hostile-large", 0, batch([record(os.urandom(900_000))]))[0] == 0
         readers = [h.connect(receive_buffer=4096) for _ in range(40)]
-        fetch = wire.fetch_body("hostile-large", 0, 0, partition_max_bytes=20 << 20)
+        fetch = wire.fetch_body("hostile-large", [0], 0, partition_max_bytes=20 << 20)
         for reader in readers:
             for number in range(20):  # 40 connections x 20 requests x 19 MB, and no client reads its responses
                 reader.send(request(wire.FETCH, 4, number, fetch))
@@ -543,15 +544,12 @@ def long_waits(h):
             wait_until(lambda partition=partition: producer.produce(topic, partition, batch([record(b"old")]))[0] == 0, "the topic")
 
     def wait_for_weeks(connection, wanted):
-        entries = b"".join(int32(partition) + wire.int64(1) + int32(1 << 20) for partition in wanted)
-        limits = int32(-1) + int32(2**31 - 1) + int32(1) + int32(1 << 20) + int8(0)
-        connection.send(request(wire.FETCH, 4, 1, limits + int32(1) + string(topic) + int32(len(wanted)) + entries))
+        connection.send(request(wire.FETCH, 4, 1, wire.fetch_body(topic, wanted, 1, max_wait_ms=2**31 - 1)))
 
     def waiting():
         if TARGET == "kafka":
             raise Skip("Kafka has no such metric")
-        lines = h.broker.http("/metrics")[1].splitlines()
-        return sum(float(line.split()[-1]) for line in lines if line.startswith("ringlog_fetches_waiting"))
+        return metric(h.broker, "fetches_waiting")
 
     with h.t.case("fetches that would wait for weeks end with their connections"):
         consumers = [(h.connect(), partition) for partition in partitions for _ in range(4)]
