@@ -64,6 +64,7 @@ pub struct Home {
     /// For ringlog, as on its command line.
     settings: Vec<String>,
     tls: Option<TlsListener>,
+    /// The control group exists until this is dropped.
     memory_limit: Option<MemoryLimit>,
     /// A program and its arguments, which run the broker and keep its process id.
     wrapper: Vec<String>,
@@ -152,7 +153,8 @@ impl Home {
     }
 
     pub fn with_memory_limit(mut self) -> Done<Home> {
-        self.memory_limit = Some(MemoryLimit::make(self.contender.name())?);
+        let limit = MemoryLimit::make(self.contender.name())?;
+        self.wrapper = self.memory_limit.insert(limit).wrapper();
         Ok(self)
     }
 
@@ -175,9 +177,6 @@ impl Home {
     /// Starts a broker without waiting.
     pub fn spawn(&self) -> Done<Broker<'_>> {
         let mut command = pinned(BROKER_CORE);
-        if let Some(limit) = &self.memory_limit {
-            limit.apply(&mut command);
-        }
         command.args(&self.wrapper);
         let address = format!("127.0.0.1:{}", self.port);
         match self.contender {

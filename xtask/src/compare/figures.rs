@@ -21,12 +21,15 @@ pub enum Mark {
 impl Mark {
     pub const ALL: [Mark; 2] = [Mark::Saturated, Mark::Unsteady];
 
-    /// As markdown.
-    pub fn sign(self) -> &'static str {
+    fn sign(self) -> char {
         match self {
-            Mark::Saturated => "\\*",
-            Mark::Unsteady => "\\+",
+            Mark::Saturated => '*',
+            Mark::Unsteady => '+',
         }
+    }
+
+    fn markdown(self) -> String {
+        format!("\\{}", self.sign())
     }
 
     pub fn meaning(self) -> &'static str {
@@ -78,14 +81,17 @@ impl Figure {
     /// The median with its marks, as markdown.
     pub fn cell(&self, contender: Contender) -> Option<String> {
         let marks = Mark::ALL.into_iter().filter(|mark| self.has(contender, *mark));
-        Some(number(self.median(contender)?) + &marks.map(Mark::sign).collect::<String>())
+        Some(number(self.median(contender)?) + &marks.map(Mark::markdown).collect::<String>())
     }
 
     /// The marks of any broker, as plain text.
     pub fn signs(&self) -> String {
-        let is_used = |mark: &Mark| Contender::ALL.iter().any(|who| self.has(*who, *mark));
-        let used = Mark::ALL.into_iter().filter(is_used);
-        used.map(|mark| mark.sign().trim_start_matches('\\')).collect()
+        let used = Mark::ALL.into_iter().filter(|mark| self.is_marked(*mark));
+        used.map(Mark::sign).collect()
+    }
+
+    fn is_marked(&self, mark: Mark) -> bool {
+        Contender::ALL.iter().any(|who| self.has(*who, mark))
     }
 
     /// ringlog's median divided by that of Kafka, or of the second ringlog.
@@ -97,13 +103,9 @@ impl Figure {
 
 /// Explains the marks that these figures have, a paragraph each.
 pub fn legend(figures: &[&Figure]) -> String {
-    let is_used = |mark: &Mark| {
-        figures
-            .iter()
-            .any(|figure| Contender::ALL.iter().any(|who| figure.has(*who, *mark)))
-    };
+    let is_used = |mark: &Mark| figures.iter().any(|figure| figure.is_marked(*mark));
     let used = Mark::ALL.into_iter().filter(is_used);
-    used.map(|mark| format!("\n{} {}\n", mark.sign(), mark.meaning()))
+    used.map(|mark| format!("\n{} {}\n", mark.markdown(), mark.meaning()))
         .collect()
 }
 

@@ -3,7 +3,6 @@
 use crate::shell::{self, Done};
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::process::Command;
 
 /// Kafka's JVM takes nearly half of it. The rest is less than the topic retains.
 pub const MEMORY_LIMIT_BYTES: u64 = 3 << 30;
@@ -28,10 +27,10 @@ impl MemoryLimit {
         Ok(limit)
     }
 
-    /// Appends a prefix that moves the rest of the command into the group. It keeps the process id.
-    pub fn apply(&self, command: &mut Command) {
-        command.args(["sh", "-c", r#"echo $$ > "$0/cgroup.procs" && exec "$@""#]);
-        command.arg(&self.0);
+    /// A prefix that moves the rest of a command into the group. It keeps the process id.
+    pub fn wrapper(&self) -> Vec<String> {
+        let script = r#"echo $$ > "$0/cgroup.procs" && exec "$@""#;
+        Vec::from(["sh", "-c", script, &self.0.to_string_lossy()].map(str::to_owned))
     }
 }
 

@@ -129,7 +129,7 @@ fn grow(session: &Session, broker: &Broker<'_>, topic: &str, partitions: u32) ->
     })
 }
 
-/// Call it also after a warm-up with the load of the row.
+/// Call it also after a failed turn, and after a warm-up with the load of the row.
 pub fn end_turn(session: &Session, broker: &Broker<'_>, row: Row) -> Done {
     match row.stage() {
         Some(stage @ Stage::PerTurn(_)) => remove(session, broker, &stage.topic()),

@@ -128,13 +128,25 @@ impl Turns<'_> {
             .partition(|broker| broker.home().contender == run.contender);
         let broker = own.first().ok_or("the broker was not started")?;
         if session.round == 0 && run.contender == Contender::Kafka {
-            match run.row {
-                Row::PerfTest => {}
-                Row::FirstRead | Row::Returning => backlog::warm(session, broker, topic)?,
-                _ => warm_for_row(run, session, broker, topic)?,
-            }
-            stage::end_turn(session, broker, run.row)?;
+            let warmed = match run.row {
+                Row::PerfTest => Ok(()),
+                Row::FirstRead | Row::Returning => backlog::warm(session, broker, topic),
+                _ => warm_for_row(run, session, broker, topic),
+            };
+            warmed.and(stage::end_turn(session, broker, run.row))?;
         }
+        let measured = self.measure(run, session, broker, &waiting, topic);
+        measured.and(stage::end_turn(session, broker, run.row))
+    }
+
+    fn measure(
+        &self,
+        run: &Run<'_>,
+        session: &mut Session,
+        broker: &Broker<'_>,
+        waiting: &[&Broker<'_>],
+        topic: &str,
+    ) -> Done {
         // No broker may pay for the write-back of the other one.
         machine::sync(self.place)?;
         let waiting_seconds = || {
@@ -155,7 +167,7 @@ impl Turns<'_> {
                 share * 100.0,
             );
         }
-        stage::end_turn(session, broker, run.row)
+        Ok(())
     }
 
     /// Restarts brokers that have ended, so that a crash costs only its own turn.
