@@ -31,4 +31,4 @@ pub use limits::Limits;
 pub use peer::{Action, Frame, Peer, Reading, RequestNumber};
 pub use request::{ConnectionContext, ConnectionId, Reply, Request, Throttle};
 pub use set::{Connections, Drained};
-pub use work_memory::{Account, Charge, Idle};
+pub use work_memory::{Account, Charge, Idle, UNCOUNTED_IDLE_BYTES_MAX};

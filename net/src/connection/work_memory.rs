@@ -16,7 +16,7 @@ const PIPELINED_SHARE: usize = 4;
 /// The same for requests that wait for data.
 const IDLE_SHARE: usize = 4;
 /// A request that keeps no more than this may always wait for data. It counts as a part of its connection.
-const UNCOUNTED_IDLE_BYTES_MAX: usize = 4096;
+pub const UNCOUNTED_IDLE_BYTES_MAX: usize = 4096;
 /// How long a request that has its data waits for room. It has begun, so it must end, whatever other clients do.
 const WAKE_TIMEOUT: Duration = Duration::from_millis(500);
 

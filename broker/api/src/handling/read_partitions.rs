@@ -72,16 +72,15 @@ async fn read_or_wait(
     if bounds.wanted_bytes() == 0 || bounds.max_wait.is_zero() || targets.is_empty() {
         return read_once(shard, targets, bounds, None, &[]).await;
     }
-    let idle_bytes = targets.len() * IDLE_ENTRY_BYTES;
-    if let Some(key) = of_one_other_shard(shard, targets)
-        && let Some(_idle) = connection.memory.idle(idle_bytes + size_of_val(targets))
-    {
+    if let Some(key) = of_one_other_shard(shard, targets) {
+        // So few partitions count as a part of the connection.
+        let _idle = connection.memory.idle(0);
         // boxed: its future contains that of the lines below
         return Box::pin(wait_on_owner(shard, key, targets, bounds)).await;
     }
     let (mut reads, wait) = read_first(shard, targets, bounds).await?;
     let Some(wait) = wait else { return Ok(reads) };
-    let Some(idle) = connection.memory.idle(idle_bytes) else {
+    let Some(idle) = connection.memory.idle(targets.len() * IDLE_ENTRY_BYTES) else {
         connection.throttle.delay(POLL_EVERY.min(bounds.max_wait));
         withhold(&mut reads);
         return Ok(reads);
@@ -93,14 +92,16 @@ async fn read_or_wait(
 
 /// One of the partitions, if they are few, and another shard owns them all.
 fn of_one_other_shard(shard: &Shard, targets: &[Target]) -> Option<TopicIdPartition> {
+    if targets.len() > MOVED_PARTITIONS_MAX {
+        return None;
+    }
     let first = targets.first()?.0.ok()?;
     let owner = shard.owner(&first);
     let has_owner = |(key, _): &Target| key.is_ok_and(|key| shard.owner(&key) == owner);
-    (owner != shard.id() && targets.len() <= MOVED_PARTITIONS_MAX && targets.iter().all(has_owner))
-        .then_some(first)
+    (owner != shard.id() && targets.iter().all(has_owner)).then_some(first)
 }
 
-/// Reads and waits on the shard that owns `key`. One shard then wakes the other twice for a fetch, instead of five times.
+/// Reads and waits on the shard that owns `key`. One shard then wakes the other twice for a fetch, instead of four times.
 async fn wait_on_owner(
     shard: &Rc<Shard>,
     key: TopicIdPartition,
@@ -293,4 +294,22 @@ fn closest_replica(shard: &Shard, partition: &Partition, rack: &str, offset: Off
             .map(|follower| follower.id.0)
     });
     furthest.flatten()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Breaks in production: operators size a broker with wrong figures.
+    #[test]
+    fn the_manual_has_the_memory_of_a_waiting_fetch() {
+        let manual = include_str!("../../../../docs/operate/machine-settings.md");
+        let partitions = net::connection::UNCOUNTED_IDLE_BYTES_MAX / IDLE_ENTRY_BYTES;
+        assert!(manual.contains(&format!(": {IDLE_ENTRY_BYTES} bytes for each partition")));
+        assert!(manual.contains(&format!("fetches of more than {partitions} partitions")));
+        assert!(
+            2 * MOVED_PARTITIONS_MAX <= partitions,
+            "a moved fetch has its targets twice"
+        );
+    }
 }
