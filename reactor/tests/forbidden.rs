@@ -1,43 +1,14 @@
 //! Forbids io_uring, like the default seccomp profile of containers, and AIO, like stricter ones. In a process of its
 //! own, because the filter cannot be removed.
 
-#![allow(unsafe_code, reason = "installs a seccomp filter")]
-
 mod common;
 
+use common::seccomp::{self, Threads};
 use reactor::{AlignedBuf, BLOCK_BYTES, Backend, BackendChoice, DirectFile, File, OpenMode, probe};
 
 /// Makes a system call fail with EPERM, for this thread and all threads that it starts.
 fn forbid(call: libc::c_long) {
-    let statement = |code: u32, k: u32, jt, jf| libc::sock_filter {
-        code: code as u16,
-        jt,
-        jf,
-        k,
-    };
-    let filter = [
-        statement(libc::BPF_LD | libc::BPF_W | libc::BPF_ABS, 0, 0, 0), // the system call's number
-        statement(libc::BPF_JMP | libc::BPF_JEQ | libc::BPF_K, call as u32, 0, 1),
-        statement(
-            libc::BPF_RET | libc::BPF_K,
-            libc::SECCOMP_RET_ERRNO | libc::EPERM as u32,
-            0,
-            0,
-        ),
-        statement(libc::BPF_RET | libc::BPF_K, libc::SECCOMP_RET_ALLOW, 0, 0),
-    ];
-    let program = libc::sock_fprog {
-        len: filter.len() as u16,
-        filter: filter.as_ptr().cast_mut(),
-    };
-    // SAFETY: `program` points to `filter`, which the kernel copies during the call.
-    unsafe {
-        assert_eq!(libc::prctl(libc::PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0), 0);
-        assert_eq!(
-            libc::prctl(libc::PR_SET_SECCOMP, libc::SECCOMP_MODE_FILTER, &program),
-            0
-        );
-    }
+    seccomp::fail(call, libc::EPERM, Threads::This);
 }
 
 /// A broker in a container must start with epoll, and give the reason. If io_uring is configured explicitly, it must

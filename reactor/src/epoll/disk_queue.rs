@@ -2,7 +2,7 @@
 //!
 //! One `io_submit` at the end of a turn starts all its commands, and each completion rings the reactor's bell. The kernel
 //! refuses a write that would block the reactor, such as one that extends its file. A helper thread then repeats it. So
-//! it does with everything if the machine has no AIO.
+//! it does with everything if the machine has no AIO, or one that ignores `RWF_DSYNC`.
 
 #![allow(unsafe_code, reason = "lends buffers to the kernel")]
 
@@ -51,7 +51,7 @@ enum Kernel {
     /// Most reactors never write, and a context delays their end.
     NotAsked,
     Ready(aio::Context),
-    /// The machine has no AIO, or the reactor has ended.
+    /// The machine has no reliable AIO, or the reactor has ended.
     Unavailable,
 }
 
@@ -126,7 +126,7 @@ impl DiskQueue {
     ) -> (Outcome, Option<AlignedBuf>) {
         let key = {
             let mut state = self.state.borrow_mut();
-            if !state.kernel.is_available() {
+            if !state.kernel.is_available(&self.remote) {
                 return (Outcome::Refused, buf);
             }
             let key = state.operations.insert(Operation {
@@ -244,14 +244,15 @@ impl DiskQueue {
 }
 
 impl Kernel {
-    fn is_available(&mut self) -> bool {
+    fn is_available(&mut self, remote: &Remote) -> bool {
         if let Kernel::NotAsked = self {
-            *self = match aio::Context::new(RUNNING_MAX) {
+            let checked = |context: aio::Context| context.check_flags(remote.bell()).map(|()| context);
+            *self = match aio::Context::new(RUNNING_MAX).and_then(checked) {
                 Ok(context) => Kernel::Ready(context),
                 Err(error) => {
                     static WARNED: Once = Once::new();
                     WARNED.call_once(|| {
-                        tracing::warn!(%error, "io_setup failed (fs.aio-max-nr or seccomp), writing with helper threads");
+                        tracing::warn!(%error, "cannot use AIO (fs.aio-max-nr, seccomp or gVisor), writing with helper threads");
                     });
                     Kernel::Unavailable
                 }

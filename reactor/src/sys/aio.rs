@@ -11,6 +11,8 @@ use crate::direct::Sync;
 const IOCB_CMD_PWRITE: u16 = 1;
 const IOCB_CMD_FDSYNC: u16 = 3;
 const IOCB_FLAG_RESFD: u32 = 1;
+/// A flag of a write that no kernel knows. Linux assigns them from the lowest bit up.
+const RWF_UNKNOWN: i32 = 1 << 30;
 
 /// The kernel's `struct iocb`.
 #[repr(C)]
@@ -102,6 +104,27 @@ impl Context {
         Ok(Context(id))
     }
 
+    /// Fails unless the kernel reads the flags of a write, which shows in its rejection of an unknown flag. gVisor takes them
+    /// for padding, and would complete a write with `RWF_DSYNC` that is not durable. Writes no byte to `file`. After an error,
+    /// the context may have a stray event.
+    pub(crate) fn check_flags(&self, file: &impl AsRawFd) -> io::Result<()> {
+        self.check_rejection(file, RWF_UNKNOWN)
+    }
+
+    fn check_rejection(&self, file: &impl AsRawFd, rw_flags: i32) -> io::Result<()> {
+        static NOTHING: [u8; 0] = [];
+        let command = Command {
+            rw_flags,
+            ..Command::write(file, &NOTHING, 0, Sync::No)
+        };
+        // SAFETY: `file` is open, and the memory is static.
+        match unsafe { self.submit(&mut [command]) } {
+            Err(error) if error.raw_os_error() == Some(libc::EOPNOTSUPP) => Ok(()),
+            Err(error) => Err(error),
+            Ok(_) => Err(io::Error::other("io_submit ignores the flags of a write")),
+        }
+    }
+
     /// Returns how many commands the kernel has taken, from the first on. An error concerns the first one.
     ///
     /// # Safety
@@ -140,5 +163,22 @@ impl Drop for Context {
     fn drop(&mut self) {
         // SAFETY: no pointers; the context is ours, and is not used again.
         unsafe { libc::syscall(libc::SYS_io_destroy, self.0) };
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Breaks in production: under gVisor, records are acknowledged without a sync. Or Linux loses its AIO.
+    #[test]
+    fn only_a_rejected_flag_shows_that_the_kernel_reads_flags() {
+        let context = Context::new(1).expect("a context");
+        let bell = crate::sys::fd::event().expect("an eventfd");
+        context.check_flags(&bell).expect("Linux rejects the flag");
+        // A kernel that ignores the flags treats the probe as Linux treats a write without any.
+        let file = tempfile::tempfile().expect("a file");
+        let accepted = context.check_rejection(&file, 0).expect_err("accepted");
+        assert_eq!(accepted.to_string(), "io_submit ignores the flags of a write");
     }
 }

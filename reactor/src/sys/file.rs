@@ -107,7 +107,7 @@ pub(crate) fn write_at(fd: &impl AsRawFd, bytes: &[u8], offset: u64, sync: Sync)
         Sync::Data => libc::RWF_DSYNC,
     };
     // SAFETY: IoSlice is ABI-compatible with iovec (std's promise); the slice is borrowed for the call.
-    check_len(unsafe {
+    let written = check_len(unsafe {
         libc::pwritev2(
             fd.as_raw_fd(),
             (&raw const slice).cast(),
@@ -115,7 +115,15 @@ pub(crate) fn write_at(fd: &impl AsRawFd, bytes: &[u8], offset: u64, sync: Sync)
             offset_of(offset)?,
             flags,
         )
-    })
+    });
+    match written {
+        // gVisor rejects `RWF_DSYNC` for the files of the host, before it writes anything.
+        Err(error) if flags != 0 && error.raw_os_error() == Some(libc::EOPNOTSUPP) => {
+            let count = write_vectored_at(fd, &[slice], offset)?;
+            sync_data(fd).map(|()| count)
+        }
+        other => other,
+    }
 }
 
 /// Turns O_DIRECT of an open file on or off.

@@ -2,6 +2,7 @@
 #![allow(dead_code)] // why: each test binary uses its part
 
 pub mod page_cache;
+pub mod seccomp;
 
 use std::future::Future;
 use std::net::SocketAddr;
