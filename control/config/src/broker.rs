@@ -335,6 +335,15 @@ impl BrokerConfig {
         Ok((config, warnings))
     }
 
+    pub(super) fn origin(&self, name: &str) -> Origin {
+        self.settings.origin(name)
+    }
+
+    /// Users for SCRAM from Bitnami's variables. A new cluster begins with them, too.
+    pub fn users_of_variables(&self) -> &[FirstUser] {
+        &self.settings.scram_users
+    }
+
     /// Protection between brokers that the settings ask for, and that they cannot have.
     pub(super) fn unmet(&self) -> Vec<String> {
         let broker = reader(&self.settings);

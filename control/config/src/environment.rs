@@ -18,6 +18,11 @@ impl Environment {
         Environment { read, variable }
     }
 
+    /// A file that cannot be read counts: it may have the settings for security, so its reader must report the error.
+    pub(super) fn may_exist(&self, path: &Path) -> bool {
+        !(self.read)(path).is_err_and(|error| error.kind() == io::ErrorKind::NotFound)
+    }
+
     /// The error names the file.
     pub(super) fn text(&self, path: &Path) -> Result<String, String> {
         let bytes = (self.read)(path).map_err(|error| format!("cannot read {}: {error}", path.display()))?;

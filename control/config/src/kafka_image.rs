@@ -2,8 +2,9 @@
 
 use std::collections::BTreeMap;
 use std::ffi::OsString;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
+use super::bitnami::{self, Bitnami};
 use super::broker::reader;
 use super::environment::Environment;
 use super::error::ConfigError;
@@ -16,8 +17,14 @@ use super::scope;
 use super::security::{self, SecurityProtocol};
 use super::settings::{Origin, Problem, Settings, StartError};
 
-/// The file of properties that the image reads if it is mounted.
-pub const MOUNTED_PROPERTIES: &str = "/mnt/shared/config/server.properties";
+/// The file of properties that is mounted where Kafka's image or Bitnami's would read it.
+pub fn mounted_properties(environment: &Environment) -> Option<PathBuf> {
+    let folders = [PathBuf::from("/mnt/shared/config")].into_iter();
+    let mut files = folders
+        .chain(bitnami::config_folders(environment))
+        .map(|folder| folder.join("server.properties"));
+    files.find(|file| environment.may_exist(file))
+}
 
 /// The names of the variables that were found, for the log. Their values may be secrets.
 #[derive(Debug, Default, PartialEq, Eq)]
@@ -28,7 +35,7 @@ pub struct VariableNames {
 }
 
 impl Settings {
-    /// Adds the properties in `KAFKA_*` and `CLUSTER_ID`. All other variables are left out.
+    /// Adds the properties in `KAFKA_*` and `CLUSTER_ID`, Bitnami's included. All other variables are left out.
     pub fn add_variables(
         &mut self,
         variables: impl IntoIterator<Item = (OsString, OsString)>,
@@ -37,29 +44,34 @@ impl Settings {
         let named = variables
             .into_iter()
             .map(|(name, value)| (name.to_string_lossy().into_owned(), value));
-        let ours: BTreeMap<String, OsString> = named
-            .filter(|(name, _)| name.starts_with(PREFIX) || name == CLUSTER_ID)
+        let ours: BTreeMap<(bool, String), OsString> = named
+            .filter(|(name, _)| name.starts_with(PREFIX) || name == CLUSTER_ID || Bitnami::has_variable(name))
+            // Bitnami's variables come last, because they are compared with the others.
+            .map(|(name, value)| ((Bitnami::has_variable(&name), name), value))
             .collect();
         let (mut names, mut problems) = (VariableNames::default(), Vec::new());
-        for (name, value) in ours {
-            let found = match value.to_str() {
-                Some(value) => setting(&name, value, environment),
+        for ((is_of_bitnami, name), value) in ours {
+            // An origin is `Copy`, and the variables are read once in the life of the process.
+            let variable: &'static str = name.clone().leak();
+            let origin = Origin::Variable(variable);
+            let is_used = match value.to_str() {
+                Some(value) if is_of_bitnami => self.add_bitnami_variable(variable, value, environment),
+                Some(value) => setting(&name, value, environment).map(|found| {
+                    let inserted = found.map(|(property, value)| self.insert(property, value, origin));
+                    inserted.is_some()
+                }),
                 None => Err("the value is not UTF-8".to_owned()),
             };
-            // An origin is `Copy`, and the variables are read once in the life of the process.
-            let origin = Origin::Variable(name.clone().leak());
-            match found {
-                Ok(Some((property, value))) => {
-                    self.insert(property, value, origin);
-                    names.used.push(name);
-                }
-                Ok(None) => names.ignored.push(name),
+            match is_used {
+                Ok(true) => names.used.push(name),
+                Ok(false) => names.ignored.push(name),
                 Err(why) => problems.push(Problem {
                     origin: Some(origin),
                     error: ConfigError::Conflict(why),
                 }),
             }
         }
+        self.add_bitnami_paths(environment);
         match problems.is_empty() {
             true => Ok(names),
             false => Err(StartError { problems }),
@@ -69,7 +81,11 @@ impl Settings {
     /// Sets the addresses and the directory that a container needs, where nothing else has. Call it after [`Settings::resolve`].
     pub fn add_image_defaults(&mut self) {
         if !self.values().contains_key("log.dir") {
-            self.add_default("log.dirs", "/var/lib/kafka/data");
+            self.add_default("log.dirs", DATA);
+        }
+        // Bitnami's image advertises the container's name.
+        if self.bitnami.is_some() && !self.values().contains_key("advertised.listeners") {
+            self.add_default("listeners", "PLAINTEXT://:9092");
         }
         if !self.values().contains_key("listeners") {
             self.add_default("advertised.listeners", "PLAINTEXT://localhost:9092");
@@ -91,7 +107,7 @@ impl Settings {
         }
     }
 
-    fn add_default(&mut self, name: &str, value: &str) {
+    pub(super) fn add_default(&mut self, name: &str, value: &str) {
         if !self.values().contains_key(name) {
             self.insert(name.to_owned(), value.to_owned(), Origin::Derived);
         }
@@ -109,7 +125,11 @@ impl Settings {
 }
 
 /// The property and the value that a variable stands for. `None`: it sets nothing.
-fn setting(name: &str, value: &str, environment: &Environment) -> Result<Option<(String, String)>, String> {
+pub(super) fn setting(
+    name: &str,
+    value: &str,
+    environment: &Environment,
+) -> Result<Option<(String, String)>, String> {
     let secret = Path::new(SECRETS).join(value.trim_start_matches('/'));
     let location = || secret.display().to_string();
     let password = || {
@@ -152,7 +172,7 @@ fn jaas_file(java_options: &str) -> Option<&str> {
 }
 
 /// Kubernetes gives each pod variables with the address of every service, such as `kafka` or `kafka-ui`.
-fn is_service_link(name: &str, value: &str) -> bool {
+pub(super) fn is_service_link(name: &str, value: &str) -> bool {
     let has_protocol = name.contains("_TCP_") || name.contains("_UDP_");
     name.ends_with("_SERVICE_HOST")
         || name.contains("_SERVICE_PORT")
@@ -160,13 +180,14 @@ fn is_service_link(name: &str, value: &str) -> bool {
             && (has_protocol || value.starts_with("tcp://") || value.starts_with("udp://")))
 }
 
+pub(super) const DATA: &str = "/var/lib/kafka/data";
 const PREFIX: &str = "KAFKA_";
 const CLUSTER_ID: &str = "CLUSTER_ID";
 const SECRETS: &str = "/etc/kafka/secrets";
 const BAD_ESCAPE: &str = "\\u must be followed by four hexadecimal digits; write a backslash as \\\\";
 
 /// Variables of Kafka's scripts and of Java, without the prefix.
-const NO_PROPERTIES: [&str; 12] = [
+const NO_PROPERTIES: [&str; 13] = [
     "VERSION",
     "HOME",
     "HEAP_OPTS",
@@ -179,6 +200,7 @@ const NO_PROPERTIES: [&str; 12] = [
     "LOG4J_ROOT_LOGLEVEL",
     "LOG4J_LOGGERS",
     "TOOLS_LOG4J_LOGLEVEL",
+    "REST_BOOTSTRAP_SERVERS",
 ];
 
 /// The image's scripts do not tell these from missing ones. Other properties can be set to an empty value.

@@ -20,6 +20,7 @@
 mod admin;
 mod alter;
 mod authorization;
+mod bitnami;
 mod bounds;
 mod broker;
 mod broker_dynamic;
@@ -96,7 +97,7 @@ pub use environment::Environment;
 pub use error::{ConfigError, ConfigErrorKind};
 pub use group::{GroupConfig, OffsetReset};
 pub use help::{flag_help, help};
-pub use kafka_image::{MOUNTED_PROPERTIES, VariableNames};
+pub use kafka_image::{VariableNames, mounted_properties};
 pub use kerberos::KerberosSettings;
 pub use layers::Overrides;
 pub use listener::{Endpoint, Listener, ListenerError, host_and_port};

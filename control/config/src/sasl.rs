@@ -103,7 +103,7 @@ impl SaslSettings {
     }
 }
 
-const MECHANISMS: &str = "sasl.enabled.mechanisms";
+pub(super) const MECHANISMS: &str = "sasl.enabled.mechanisms";
 pub(super) const JAAS: &str = "sasl.jaas.config";
 pub(super) const JAAS_FILE: &str = "ringlog.jaas.file";
 pub(super) const JAAS_TEXT: &str = "ringlog.jaas.text";
@@ -122,12 +122,12 @@ const USER: &str = "user_";
 /// Marks the user as the id of a delegation token, for clients.
 const TOKEN: &str = "tokenauth";
 
-fn jaas_name(listener: &str, mechanism: SaslMechanism) -> String {
+pub(super) fn jaas_name(listener: &str, mechanism: SaslMechanism) -> String {
     format!("{}{JAAS}", scope::mechanism_prefix(listener, mechanism.name()))
 }
 
 /// The Java class that stands for a mechanism.
-fn module_class(mechanism: SaslMechanism) -> &'static str {
+pub(super) fn module_class(mechanism: SaslMechanism) -> &'static str {
     match mechanism {
         SaslMechanism::Plain => "org.apache.kafka.common.security.plain.PlainLoginModule",
         SaslMechanism::Scram(_) => "org.apache.kafka.common.security.scram.ScramLoginModule",

@@ -7,6 +7,8 @@ use std::path::{Path, PathBuf};
 use thiserror::Error;
 
 use super::admin::ADMIN_LISTENER;
+use super::bitnami::Bitnami;
+use super::broker::FirstUser;
 use super::control_tls::ControlTls;
 use super::environment::Environment;
 use super::error::ConfigError;
@@ -51,6 +53,10 @@ pub struct Settings {
     stray_lines: Vec<u32>,
     /// An earlier release made the directory, so what it accepted must not prevent the start.
     pub(super) is_of_earlier_release: bool,
+    /// Bitnami's variables that wait until the listeners are known. `None`: no variable is Bitnami's.
+    pub(super) bitnami: Option<Bitnami>,
+    /// Users of those variables, for a new cluster.
+    pub(super) scram_users: Vec<FirstUser>,
 }
 
 /// An argument or file that cannot be parsed.

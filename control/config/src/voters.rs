@@ -101,6 +101,16 @@ impl BrokerConfig {
         Ok((config, warnings))
     }
 
+    /// Whether the quorum may have gained voters on other machines, which start later than this one after a power failure.
+    /// Other machines cannot reach voters on loopback. `controller.quorum.voters` names all voters, as in Kafka, whereas
+    /// `ringlog.store` names the initial ones.
+    pub fn expects_added_voters(&self) -> bool {
+        let StoreUrl::Quorum(voters) = &self.store else {
+            return false;
+        };
+        self.origin(STORE) != Origin::Derived && voters.iter().any(|(_, voter)| !voter.is_loopback())
+    }
+
     /// Whether some clients have to authenticate, or need authorization.
     fn checks_clients(&self) -> bool {
         let mut listeners = self.listeners.security.values();

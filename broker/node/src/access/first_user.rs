@@ -7,10 +7,11 @@ use metadata::record::{Record, UserScramCredentialRecord};
 use net::sasl::{ITERATIONS_MIN, ScramKeys, new_salt, salted_password};
 use types::ScramHash;
 
-/// The user's credentials for all SCRAM mechanisms.
+/// The credentials of the first users, for all SCRAM mechanisms.
 pub fn records(config: &BrokerConfig) -> Vec<Record> {
-    let credentials = |user| ScramHash::ALL.map(|hash| credential(user, hash)).into();
-    config.first_user.as_ref().map(credentials).unwrap_or_default()
+    let credentials = |user| ScramHash::ALL.map(|hash| credential(user, hash));
+    let users = config.users_of_variables().iter().chain(&config.first_user);
+    users.flat_map(credentials).collect()
 }
 
 fn credential(user: &FirstUser, hash: ScramHash) -> Record {

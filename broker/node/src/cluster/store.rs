@@ -113,7 +113,11 @@ fn timers(config: &BrokerConfig) -> Timers {
         fetch_wait: (fetch / 5).min(Duration::from_millis(config.cluster.session_timeout_ms) / 10),
         request: Duration::from_millis(timing.request_ms),
         retry: Duration::from_millis(timing.retry_ms),
-        founding: FOUNDING_PAUSE,
+        // The only initial voter always listens for as long as running voters need to contact it.
+        founding: match config.expects_added_voters() {
+            true => FOUNDING_PAUSE,
+            false => Duration::ZERO,
+        },
         ..Timers::default()
     }
 }
@@ -146,5 +150,30 @@ fn etcd_tls(config: &BrokerConfig) -> Result<Option<EtcdTls>, StoreConfigError> 
         })),
         None if identity.is_some() => Err(StoreConfigError::Alone(CERTIFICATE, CA)),
         None => Ok(None),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use config::{DirectoryUse, Settings};
+
+    use super::*;
+
+    /// Breaks in production: each test container waits five seconds. Or a voter with a new disk founds a second cluster
+    /// while the machines of the others still boot.
+    #[test]
+    fn only_a_voter_that_expects_others_waits_for_their_machines() {
+        for (voter, pause) in [
+            ("controller.quorum.voters=1@localhost:2", Duration::ZERO),
+            ("controller.quorum.voters=1@broker:2", Duration::ZERO),
+            ("ringlog.store=quorum://1@127.0.0.1:2", Duration::ZERO),
+            ("ringlog.store=quorum://1@broker:2", FOUNDING_PAUSE),
+        ] {
+            let mut settings = Settings::default();
+            settings.add_pair(voter).unwrap();
+            let (config, _) = BrokerConfig::for_directory(settings, &|_| DirectoryUse::New).unwrap();
+            assert_eq!(config.store.scheme(), "quorum");
+            assert_eq!(timers(&config).founding, pause, "{voter}");
+        }
     }
 }
