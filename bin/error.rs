@@ -16,6 +16,11 @@ pub enum CommandError {
     Survivor(#[from] metadata::store::kraft::SurvivorError),
     #[error("{0}")]
     Watchdog(#[from] ringlog::watchdog::WatchdogError),
+    #[error("cannot run {program:?}: {source}")]
+    Exec {
+        program: std::path::PathBuf,
+        source: std::io::Error,
+    },
     #[error("cannot start logging: {0}")]
     Log(std::io::Error),
     #[error("see the log for the reason")]

@@ -1,11 +1,14 @@
 //! `ringlog serve`: the broker.
 
+use std::ffi::OsString;
+use std::os::unix::process::CommandExt;
 use std::path::PathBuf;
 
 use clap::Args;
 use cli::CliError;
-use config::{BrokerConfig, Environment, MOUNTED_PROPERTIES, Settings};
+use config::{BrokerConfig, Environment, Settings, mounted_properties};
 use node::logging::{Console, Log, Stream};
+use ringlog::serve::Serving;
 
 use crate::error::CommandError;
 
@@ -15,7 +18,7 @@ pub struct Serve {
     /// A Kafka `server.properties` file.
     #[arg(long, value_name = "FILE")]
     config: Option<PathBuf>,
-    /// Read the KAFKA_* variables and files of the image apache/kafka, with defaults for a container. See docs/start/install.md.
+    /// Read the KAFKA_* variables and files of the images apache/kafka and bitnami/kafka, with defaults for a container. See docs/start/install.md.
     #[arg(long)]
     kafka_environment: bool,
     /// A property, by Kafka's name; can be repeated. See docs/reference/configuration.md.
@@ -45,10 +48,25 @@ pub struct Serve {
     /// Serve a schema registry, on port 8081 of the host of --admin (ringlog.schema.registry).
     #[arg(long)]
     schema_registry: bool,
+    /// With --kafka-environment and no other flag: run this command instead of the broker, as a container's entry point does.
+    #[arg(
+        value_name = "COMMAND",
+        trailing_var_arg = true,
+        requires = "kafka_environment",
+        conflicts_with_all = ["config", "set", "data_dir", "listen", "advertise", "node_id", "cores", "store", "admin", "schema_registry"]
+    )]
+    command: Vec<OsString>,
 }
 
 impl Serve {
     pub fn run(self) -> Result<(), CommandError> {
+        if let [program, arguments @ ..] = &self.command[..] {
+            let source = std::process::Command::new(program).args(arguments).exec();
+            return Err(CommandError::Exec {
+                program: program.into(),
+                source,
+            });
+        }
         let log = Log::start().map_err(CommandError::Log)?;
         self.serve().map_err(|error| {
             log.end(&error);
@@ -59,10 +77,8 @@ impl Serve {
     fn serve(self) -> Result<(), CommandError> {
         let mut settings = Settings::default();
         let environment = Environment::of_process(reactor::disk::read);
-        // A file that may be there, but cannot be seen, is an error: it may have the settings for security.
-        let mounted = Some(PathBuf::from(MOUNTED_PROPERTIES))
-            .filter(|path| self.kafka_environment && path.try_exists().unwrap_or(true));
-        if let Some(path) = &self.config.or(mounted) {
+        let mounted = || self.kafka_environment.then(|| mounted_properties(&environment))?;
+        if let Some(path) = &self.config.or_else(mounted) {
             let content = std::fs::read(path).map_err(|source| CliError::File {
                 path: path.clone(),
                 source,
@@ -105,6 +121,9 @@ impl Serve {
         settings.resolve(&environment)?;
         if self.kafka_environment {
             settings.add_image_defaults();
+            for warning in settings.add_bitnami_security(&environment)? {
+                tracing::warn!("{warning}");
+            }
         }
         node::log_dirs::excuse_earlier_release(&mut settings);
         let (config, warnings) = BrokerConfig::for_directory(settings, &node::log_dirs::directory_use)?;
@@ -118,7 +137,17 @@ impl Serve {
         let out = Console::start("ready", Stream(std::io::stdout()), |_| {}).map_err(CommandError::Log)?;
         let version: &str = commit::version!();
         let commit = version.split(['(', ')']).nth(1).unwrap_or_default();
-        ringlog::serve::serve(config, commit, &|ready| out.lines().push(ready))?;
+        let announce = |serving: &Serving| {
+            out.lines().push(&serving.announcement);
+            if self.kafka_environment {
+                // Testcontainers and scripts for Kafka's images wait for one of these texts.
+                tracing::info!(
+                    "in the words of Kafka's log: Transitioning from RECOVERY to RUNNING, [KafkaServer id={}] started, Kafka Server started",
+                    serving.node_id.0
+                );
+            }
+        };
+        ringlog::serve::serve(config, commit, &announce)?;
         Ok(())
     }
 }

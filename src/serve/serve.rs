@@ -94,10 +94,14 @@ pub enum ServeError {
     Shard { index: usize },
 }
 
-/// Runs the broker until SIGTERM or SIGINT. Calls `announce` with one readable line when it accepts clients.
+/// Runs the broker until SIGTERM or SIGINT. Calls `announce` when it accepts clients.
 /// `announce` must not block. It is no generic argument, because the caller's crate would then compile much of
 /// the broker again. For the same reason, the caller names the `commit` of the build, which is empty if it is unknown.
-pub fn serve(config: BrokerConfig, commit: &'static str, announce: &dyn Fn(&str)) -> Result<(), ServeError> {
+pub fn serve(
+    config: BrokerConfig,
+    commit: &'static str,
+    announce: &dyn Fn(&Serving),
+) -> Result<(), ServeError> {
     let backend = match config.io_backend {
         IoBackend::Auto => BackendChoice::Auto,
         IoBackend::IoUring => BackendChoice::Uring,
@@ -108,7 +112,7 @@ pub fn serve(config: BrokerConfig, commit: &'static str, announce: &dyn Fn(&str)
     let main = reactor_config(backend, "main".to_owned(), None);
     let timeout = watchdog_timeout(&config);
     let served = |serving: &Serving| {
-        announce(&serving.announcement);
+        announce(serving);
         timeout.map(|timeout| Guard::start(timeout, serving.listeners.clone()))
     };
     let manager = ServiceManager::of_process(&config);
@@ -125,6 +129,7 @@ fn watchdog_timeout(config: &BrokerConfig) -> Option<Duration> {
 /// Details of a running broker, reported once it accepts clients.
 #[derive(Debug)]
 pub struct Serving {
+    pub node_id: BrokerId,
     /// One readable line.
     pub announcement: String,
     /// The bound addresses of the client listeners.
@@ -349,6 +354,7 @@ async fn run_under<G>(
         life.enter(Stage::Open(running));
         let took = reactor::now().saturating_since(began);
         let _served = ready(&Serving {
+            node_id: node.id,
             announcement: [vec![announcement(&node, &probe, cores.len(), took)], ports]
                 .concat()
                 .join(", "),

@@ -99,9 +99,10 @@ class Container:
                   "seccomp": self.seccomp, "hostname": self.name, "mounts": mounts}
         return [*self.inside, "unshare", "--mount", "--uts", "--pid", "--fork", *ENTER, json.dumps(wanted)]
 
-    def start(self, *arguments):
+    def start(self, *arguments, entry_point=None):
+        line = self.line([*(entry_point or self.image.process["args"]), *arguments])
         with open(self.log, "wb") as log:
-            self.process = subprocess.Popen(self.line([*self.image.process["args"], *arguments]), stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+            self.process = subprocess.Popen(line, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
         return self
 
     def said(self):
@@ -121,7 +122,7 @@ class Container:
     def healthy(self, check):
         """`check` is a health check in Docker's format."""
         kind, *arguments = check
-        assert kind == "CMD", "the image has no shell"
+        assert kind == "CMD", kind
         self.wait_for(lambda: command(self.line(arguments), check=False)[0] == 0, "its health check")
 
     def ringlog(self, *arguments, input=None):

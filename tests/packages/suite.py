@@ -12,10 +12,12 @@ from broker import RINGLOG
 from suite import ROOT, TARGET, Skip, command
 
 sys.path.append(str(Path(__file__).resolve().parent))  # after the harness, which also has a suite.py
+import bitnami
 import chart
 import compose_file
 import deb
 import kafka_examples
+import testcontainers_modules
 from api_server import ApiServer
 from containers import Image, need_root
 
@@ -63,6 +65,8 @@ def run(t):
 
         deb.run(t, debian, home)
         kafka_examples.run(t, image)
+        bitnami.run(t, image)
+        testcontainers_modules.run(t, image)
         compose_file.run(t, image, home)
         chart.run(t, image, server)
 

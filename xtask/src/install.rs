@@ -271,6 +271,9 @@ fn kerberos() -> Done {
 /// Installs what `package` needs beside the tools of every Debian system.
 pub fn packagers() -> Done {
     programs(&[("strip", "binutils"), ("dpkg-shlibdeps", "dpkg-dev")])?;
+    if !Path::new(package::BUSYBOX).exists() {
+        apt_install(&["busybox-static"])?;
+    }
     match Path::new(package::AUTHORITIES).exists() && package::kerberos_library().exists() {
         true => Ok(()),
         false => apt_install(&["ca-certificates", "libgssapi-krb5-2"]),

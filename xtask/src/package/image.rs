@@ -1,4 +1,5 @@
-//! The container image: an OCI image layout in a tar file. Its one layer has the program and this machine's libraries, and no shell.
+//! The container image: an OCI image layout in a tar file. Its one layer has the program, this machine's libraries, Bash and BusyBox,
+//! and the scripts of `deploy/image`, which stand in for those of Kafka's images.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -7,7 +8,8 @@ use std::path::{Path, PathBuf};
 use serde_json::{Value, json};
 
 use super::contents::{Contents, DOCUMENTS};
-use super::tree::{self, PLAIN, Tree};
+use super::deployed;
+use super::tree::{self, EXECUTABLE, PLAIN, Tree};
 use crate::shell::{self, Done};
 
 /// The public authorities. The machine's own bundle may have private ones, too.
@@ -16,7 +18,20 @@ pub const AUTHORITIES: &str = "/usr/share/ca-certificates/mozilla";
 /// The user of the image `apache/kafka`, so that its volumes can be taken over.
 const USER: u32 = 1000;
 /// The folders of that user. Group 0 may write, too: OpenShift runs any user, in that group.
-const OWNED: [&str; 3] = ["etc/kafka/secrets", "mnt/shared/config", "var/lib/kafka"];
+const OWNED: [&str; 5] = [
+    "bitnami",
+    CONFLUENT,
+    "etc/kafka/secrets",
+    "mnt/shared/config",
+    "var/lib/kafka",
+];
+/// Testcontainers' start scripts edit the files in this folder.
+const CONFLUENT: &str = "etc/confluent/docker";
+/// The shell, also as `sh`. Dash and Debian's BusyBox drop variables with a hyphen in their name, such as the TLS settings of
+/// a listener `SSL-INTERNAL`.
+const BASH: &str = "/bin/bash";
+/// The tools for the shell.
+pub const BUSYBOX: &str = "/bin/busybox";
 const DATA: &str = "/var/lib/kafka/data";
 const SECOND_NANOS: u64 = 1_000_000_000;
 
@@ -96,8 +111,12 @@ fn add_files(contents: &Contents, files: &Tree) -> Done {
     let mut ldd = shell::program("ldd");
     ldd.env_remove("LD_LIBRARY_PATH")
         .arg(contents.path("bin/ringlog"))
+        .arg(BASH)
         .arg(kerberos_library());
-    let listed = shell::output(&mut ldd)?;
+    let mut listed = shell::output(&mut ldd)?;
+    // `ldd` fails if BusyBox is linked statically.
+    listed +=
+        &shell::output(shell::program("ldd").env_remove("LD_LIBRARY_PATH").arg(BUSYBOX)).unwrap_or_default();
     // Lines without indentation name the files that were asked for.
     let words = listed
         .lines()
@@ -111,10 +130,8 @@ fn add_files(contents: &Contents, files: &Tree) -> Done {
     for library in &libraries {
         files.copy(library, library)?;
     }
-    for package in packages_of(&libraries)? {
-        let copyright = PathBuf::from(format!("/usr/share/doc/{package}/copyright"));
-        files.copy(&copyright, &copyright)?;
-    }
+    add_shell(files)?;
+    add_licenses(&packages_of(&libraries)?, files)?;
     let authorities = tree::entries(Path::new(AUTHORITIES))?;
     let bundle: Done<String> = authorities
         .iter()
@@ -130,7 +147,10 @@ fn add_files(contents: &Contents, files: &Tree) -> Done {
         format!("root:x:0:0::/:/sbin/nologin\nringlog:x:{USER}:{USER}::/var/lib/kafka:/sbin/nologin\n");
     files.write("etc/passwd", users, PLAIN)?;
     files.write("etc/group", format!("root:x:0:\nringlog:x:{USER}:\n"), PLAIN)?;
-    for folder in OWNED.into_iter().chain([DATA]) {
+    for folder in OWNED
+        .into_iter()
+        .chain([DATA, "bitnami/kafka", "bitnami/kafka/data"])
+    {
         files.folder(folder, 0o775)?;
     }
     // Kafka's examples keep their data in /tmp, and Kerberos its replay cache in /var/tmp.
@@ -138,12 +158,63 @@ fn add_files(contents: &Contents, files: &Tree) -> Done {
     files.folder("var/tmp", 0o1777)
 }
 
-/// The Debian packages of libraries. A pattern finds each of them, whether dpkg knows it below `/lib` or `/usr/lib`.
+/// The shell, its tools, and the scripts that Testcontainers calls. The entry point needs none of them.
+fn add_shell(files: &Tree) -> Done {
+    files.copy(Path::new(BUSYBOX), "usr/bin/busybox")?;
+    files.copy(Path::new(BASH), "usr/bin/bash")?;
+    files.link("usr/bin/sh", "bash")?;
+    files.link("bin", "usr/bin")?;
+    let tools = shell::output(shell::program(BUSYBOX).arg("--list"))?;
+    for tool in tools
+        .lines()
+        .filter(|tool| !["busybox", "bash", "sh"].contains(tool))
+    {
+        files.link(format!("usr/bin/{tool}"), "busybox")?;
+    }
+    let script = |name: &str| deployed(&format!("image/{name}"));
+    for name in ["kafka-configs", "kafka-storage", "zookeeper-server-start"] {
+        files.write(format!("usr/bin/{name}"), script(name)?, EXECUTABLE)?;
+    }
+    for (name, source) in [
+        ("run", "run"),
+        ("launch", "launch"),
+        ("configure", "configure"),
+        ("ensure", "configure"),
+        ("bash-config", "configure"),
+    ] {
+        files.write(format!("{CONFLUENT}/{name}"), script(source)?, 0o775)?;
+    }
+    files.write("etc/kafka/docker/run", script("run")?, EXECUTABLE)?;
+    // Testcontainers for Go copies its start script there.
+    files.folder("usr/sbin", EXECUTABLE)
+}
+
+/// The licenses of Debian packages, and the versions of their sources, which the GPL and the LGPL entitle recipients to.
+fn add_licenses(packages: &BTreeSet<String>, files: &Tree) -> Done {
+    let copyrights = packages
+        .iter()
+        .map(|package| format!("/usr/share/doc/{package}/copyright"));
+    let texts = ["GPL-2", "GPL-3", "LGPL-2.1"].map(|name| format!("/usr/share/common-licenses/{name}"));
+    for file in copyrights.chain(texts) {
+        files.copy(Path::new(&file), &file)?;
+    }
+    let format = "--showformat=${Package} ${Version}: apt-get source ${source:Package}=${source:Version}\\n";
+    let sources = shell::output(
+        shell::program("dpkg-query")
+            .args(["--show", format])
+            .args(packages),
+    )?;
+    files.write(format!("usr/{DOCUMENTS}/sources.txt"), sources, PLAIN)
+}
+
+/// The Debian packages of the shell, its tools and the libraries. A pattern finds each of them, whether
+/// dpkg knows it below `/lib` or `/usr/lib`.
 fn packages_of(libraries: &BTreeSet<PathBuf>) -> Done<BTreeSet<String>> {
     let names = libraries
         .iter()
         .filter_map(|library| library.file_name()?.to_str());
     let patterns = names.map(|name| format!("*/lib/{}-linux-gnu/{name}", std::env::consts::ARCH));
+    let patterns = patterns.chain([BASH, BUSYBOX].map(|program| format!("*{program}")));
     let found = shell::output(shell::program("dpkg-query").arg("--search").args(patterns))?;
     let packages = found.lines().filter_map(|line| line.split_once(':'));
     Ok(packages
@@ -170,6 +241,8 @@ fn configuration(contents: &Contents, diff_id: &str) -> Done<Value> {
                 "Test": ["CMD", "/usr/bin/ringlog", "probe", "ready"],
                 "Interval": 5 * SECOND_NANOS,
                 "StartPeriod": 300 * SECOND_NANOS,
+                // Testcontainers for Node waits for the first success.
+                "StartInterval": SECOND_NANOS / 2,
             },
             "Labels": {
                 "org.opencontainers.image.title": "ringlog",

@@ -7,7 +7,7 @@ mod licenses;
 mod tarball;
 mod tree;
 
-pub use image::{AUTHORITIES, kerberos_library};
+pub use image::{AUTHORITIES, BUSYBOX, kerberos_library};
 
 use std::path::{Path, PathBuf};
 

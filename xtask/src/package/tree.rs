@@ -49,6 +49,12 @@ impl Tree {
         set_mode(&path, mode)
     }
 
+    /// Creates a symbolic link in an existing folder.
+    pub fn link(&self, name: impl AsRef<Path>, target: &str) -> Done {
+        let path = self.path(name);
+        std::os::unix::fs::symlink(target, &path).map_err(failed(&path))
+    }
+
     /// Copies a file, or a folder with all its files. Symbolic links are followed. Hidden files stay behind: Compose keeps its
     /// secret in `deploy/.env`.
     pub fn copy(&self, from: &Path, name: impl AsRef<Path>) -> Done {
