@@ -1,15 +1,42 @@
-# Alert rules for Prometheus' rule_files. They expect one scrape job for each cluster, with any name.
+# Alert rules for Prometheus' rule_files. They expect one scrape job for each cluster, with any name, and an instance label
+# that a broker keeps across restarts.
 # The annotation "runbook" names the section of ringlog's manual that says what to do.
 groups:
 - name: ringlog
   rules:
+  # Brokers that ran within the last day and report nothing now, unless all brokers of their cluster report: then they were
+  # decommissioned. A fault that outlasts the process keeps its alert through the last value of such a broker.
+  - record: instance:ringlog_silent
+    expr: >-
+      group by (job, instance) (last_over_time(ringlog_brokers[1d]))
+      unless on (job, instance) ringlog_brokers
+      unless on (job) count by (job) (ringlog_brokers) >= max by (job) (ringlog_brokers)
+  # After a day, only the pending or firing alert still tells that a target is a broker.
+  - alert: RinglogClusterDown
+    expr: >-
+      group by (job) (last_over_time(ringlog_build_info[1d]) or up and on (job) ALERTS{alertname="RinglogClusterDown"})
+      unless on (job) ringlog_ready == 1
+    for: 1m
+    labels: {severity: critical}
+    annotations:
+      summary: "No broker of {{ $labels.job }} reports that it serves clients"
+      runbook: docs/operate/runbooks.md#ringlogclusterdown
   - alert: RinglogBrokerDown
-    expr: up == 0 and on (job, instance) max_over_time(ringlog_build_info[1d])
+    expr: up == 0 and on (job, instance) (last_over_time(ringlog_build_info[1d]) or ALERTS{alertname="RinglogBrokerDown"})
     for: 5m
     labels: {severity: warning}
     annotations:
       summary: "Prometheus cannot scrape the broker {{ $labels.instance }}"
       runbook: docs/operate/runbooks.md#ringlogbrokerdown
+  - alert: RinglogBrokerNotMonitored
+    expr: >-
+      max by (job) (ringlog_brokers)
+      - count by (job) (up and on (job, instance) last_over_time(ringlog_build_info[1d])) > 0
+    for: 5m
+    labels: {severity: warning}
+    annotations:
+      summary: "Registered brokers of {{ $labels.job }} that Prometheus does not monitor: {{ $value }}"
+      runbook: docs/operate/runbooks.md#ringlogbrokernotmonitored
   - alert: RinglogNotReady
     expr: ringlog_ready == 0
     for: 2m
@@ -25,14 +52,16 @@ groups:
       summary: "Brokers of {{ $labels.job }} that are registered, but down or not caught up: {{ $value }}"
       runbook: docs/operate/runbooks.md#ringlogbrokerfenced
   - alert: RinglogNoController
-    expr: sum by (job) (ringlog_active_controller) != 1
+    expr: (sum by (job) (ringlog_active_controller) or 0 * group by (job) (instance:ringlog_silent)) != 1
     for: 30s
     labels: {severity: critical}
     annotations:
       summary: "{{ $labels.job }} has {{ $value }} active controllers"
       runbook: docs/operate/runbooks.md#ringlognocontroller
   - alert: RinglogMetadataLogRefusesWrites
-    expr: min by (job) (ringlog_metadata_log_writable) == 0
+    expr: >-
+      (min by (job) (ringlog_metadata_log_writable)
+      or min by (job) (last_over_time(ringlog_metadata_log_writable[1d]) and on (job, instance) instance:ringlog_silent)) == 0
     for: 30s
     labels: {severity: critical}
     annotations:
@@ -46,14 +75,18 @@ groups:
       summary: "Only {{ $value }} voters of {{ $labels.job }} answer"
       runbook: docs/operate/runbooks.md#ringlogvotersilent
   - alert: RinglogOfflinePartitions
-    expr: max by (job) (ringlog_offline_partitions) > 0
+    expr: >-
+      (max by (job) (ringlog_offline_partitions)
+      or max by (job) (last_over_time(ringlog_offline_partitions[1d]) and on (job, instance) instance:ringlog_silent)) > 0
     for: 30s
     labels: {severity: critical}
     annotations:
       summary: "Partitions of {{ $labels.job }} without a leader: {{ $value }}"
       runbook: docs/operate/runbooks.md#ringlogofflinepartitions
   - alert: RinglogUnderMinIsr
-    expr: sum by (job) (ringlog_partitions_under_min_isr) > 0
+    expr: >-
+      (sum by (job) (ringlog_partitions_under_min_isr)
+      or sum by (job) (last_over_time(ringlog_partitions_under_min_isr[1d]) and on (job, instance) instance:ringlog_silent)) > 0
     for: 1m
     labels: {severity: critical}
     annotations:
@@ -87,14 +120,19 @@ groups:
       summary: "Internal topics of {{ $labels.job }} with too few replicas: {{ $value }}"
       runbook: docs/operate/runbooks.md#ringloginternaltopicshortofreplicas
   - alert: RinglogDiskFillsUp
-    expr: ringlog_log_directory_free_bytes / ringlog_log_directory_total_bytes < 0.1
+    expr: >-
+      (ringlog_log_directory_free_bytes
+      or last_over_time(ringlog_log_directory_free_bytes[1d]) and on (job, instance) instance:ringlog_silent)
+      / last_over_time(ringlog_log_directory_total_bytes[1d]) < 0.1
     for: 5m
     labels: {severity: warning}
     annotations:
       summary: "{{ $labels.directory }} of {{ $labels.instance }} has {{ $value | humanizePercentage }} free space"
       runbook: docs/operate/runbooks.md#ringlogdiskfillsup
   - alert: RinglogDiskFailed
-    expr: ringlog_offline_log_directories > 0
+    expr: >-
+      (ringlog_offline_log_directories
+      or last_over_time(ringlog_offline_log_directories[1d]) and on (job, instance) instance:ringlog_silent) > 0
     labels: {severity: critical}
     annotations:
       summary: "Log directories of {{ $labels.instance }} that have failed: {{ $value }}"
@@ -106,13 +144,18 @@ groups:
       summary: "A disk of {{ $labels.instance }} has changed stored records"
       runbook: docs/operate/runbooks.md#ringlogdamagedrecords
   - alert: RinglogReplicaDamaged
-    expr: ringlog_damaged_replicas + increase(ringlog_replica_repairs_total[1h]) > 0
+    expr: >-
+      (ringlog_damaged_replicas
+      or last_over_time(ringlog_damaged_replicas[1d]) and on (job, instance) instance:ringlog_silent)
+      + (increase(ringlog_replica_repairs_total[1h]) or 0 * last_over_time(ringlog_replica_repairs_total[1d])) > 0
     labels: {severity: warning}
     annotations:
       summary: "Replicas on {{ $labels.instance }} have lost records on their disk, and needed a repair"
       runbook: docs/operate/runbooks.md#ringlogreplicadamaged
   - alert: RinglogRecordsLost
-    expr: ringlog_partitions_with_lost_records > 0
+    expr: >-
+      (ringlog_partitions_with_lost_records
+      or last_over_time(ringlog_partitions_with_lost_records[1d]) and on (job, instance) instance:ringlog_silent) > 0
     labels: {severity: critical}
     annotations:
       summary: "Partitions on {{ $labels.instance }} that have lost records for good: {{ $value }}"
@@ -132,7 +175,10 @@ groups:
       summary: "One in a hundred Produce requests to {{ $labels.instance }} takes more than a second"
       runbook: docs/operate/runbooks.md#ringlogslowproduce
   - alert: RinglogCertificateExpires
-    expr: ringlog_certificate_expiry_timestamp_seconds - time() < 14 * 86400
+    expr: >-
+      (ringlog_certificate_expiry_timestamp_seconds
+      or last_over_time(ringlog_certificate_expiry_timestamp_seconds[1d]) and on (job, instance) instance:ringlog_silent)
+      - time() < 14 * 86400
     for: 5m
     labels: {severity: warning}
     annotations:

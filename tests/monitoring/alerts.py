@@ -11,7 +11,9 @@ SOUND, FAULTY = 0, 1
 # For each alert, its series with their values in a sound and in a faulty cluster, in promtool's notation for 30 minutes.
 ZERO, ONE, RISING = "0x30", "1x30", "0+1x30"
 FAULTS = {
+    "RinglogClusterDown": {"ringlog_build_info": (ONE, ONE), "ringlog_ready": (ONE, ZERO)},
     "RinglogBrokerDown": {"up": (ONE, ZERO), "ringlog_build_info": (ONE, "1 stale")},
+    "RinglogBrokerNotMonitored": {"up": (ONE, ONE), "ringlog_build_info": (ONE, ONE), "ringlog_brokers": (ONE, "2x30")},
     "RinglogNotReady": {"ringlog_ready": (ONE, ZERO)},
     "RinglogBrokerFenced": {"ringlog_brokers_fenced": (ZERO, ONE)},
     "RinglogNoController": {"ringlog_active_controller": (ONE, ZERO)},
@@ -40,28 +42,84 @@ FAULTS = {
     "RinglogUploadsLate": {'ringlog_remote_copy_lag_seconds{topic="orders"}': ("30x30", "0+60x30")},
     "RinglogBackupsLate": {"ringlog_remote_backup_lag_seconds": ("30x30", "0+60x30")},
 }
+# These faults outlast the process that reports them. After its death, the other alerts leave it to those about missing brokers.
+LASTING = {"RinglogClusterDown", "RinglogNoController", "RinglogMetadataLogRefusesWrites", "RinglogOfflinePartitions", "RinglogUnderMinIsr",
+           "RinglogDiskFillsUp", "RinglogDiskFailed", "RinglogDamagedRecords", "RinglogReplicaDamaged", "RinglogRecordsLost",
+           "RinglogCertificateExpires"}
 # The machine of the test decides these: its disk may be nearly full, or it may stand still for seconds.
 OF_THE_MACHINE = {"RinglogDiskFillsUp", "RinglogSlowProduce"}
 
 
 def offline(t, folder):
+    def simulate(series, checks, interval="1m"):
+        test = {"interval": interval, "input_series": series, "promql_expr_test": checks}
+        (folder / "faults.yml").write_text(json.dumps({"rule_files": [str(RULES)], "evaluation_interval": interval, "tests": [test]}))
+        command([program("promtool"), "test", "rules", folder / "faults.yml"])
+
     with t.case("promtool accepts the rules, and each alert fires for its fault and not without it"):
         command([program("promtool"), "check", "rules", RULES])
         series, checks = [], []
         for alert, state in itertools.product(FAULTS, [SOUND, FAULTY]):
-            job = f'job="{alert}-{state}"'  # a cluster of its own
-            for selector, values in FAULTS[alert].items():
-                name, _, labels = selector.rstrip("}").partition("{")
-                series.append({"series": f'{name}{{{job},instance="broker:9644",{labels}}}', "values": values[state]})
-            firing = f'count(ALERTS{{alertname="{alert}",alertstate="firing",{job}}}) or vector(0)'
+            job = f"{alert}-{state}"  # a cluster of its own
+            series += broker(job, 1, {selector: values[state] for selector, values in FAULTS[alert].items()})
+            firing = f'count(ALERTS{{alertname="{alert}",alertstate="firing",job="{job}"}}) or vector(0)'
             checks.append({"expr": firing, "eval_time": "30m", "exp_samples": [{"labels": "{}", "value": state}]})
-        test = {"interval": "1m", "input_series": series, "promql_expr_test": checks}
-        (folder / "faults.yml").write_text(json.dumps({"rule_files": [str(RULES)], "tests": [test]}))
-        command([program("promtool"), "test", "rules", folder / "faults.yml"])
+        simulate(series, checks)
+
+    with t.case("an alert for a lasting fault keeps firing when its broker dies or vanishes, and the death raises a critical alert"):
+        series, checks = [], []
+        for alert, (end, up) in itertools.product(FAULTS, {"dies": "1x30 0x20", "vanishes": "1x30 stale"}.items()):
+            job, faulty = f"{alert}-{end}", {selector: f"{values[FAULTY]} stale" for selector, values in FAULTS[alert].items()}
+            series += broker(job, 1, running(30, brokers=1) | faulty | {"up": up})
+            wanted = {"RinglogClusterDown"} | ({alert} & LASTING)
+            checks.append(firing_at("50m", job, wanted, among=wanted))
+            # At no time was it pending again, or absent.
+            if alert in LASTING:
+                checks.append({"expr": f'sum(count_over_time(ALERTS{{alertname="{alert}",alertstate="firing",job="{job}"}}[19m30s]))',
+                               "eval_time": "50m", "exp_samples": [{"labels": "{}", "value": 20}]})
+        simulate(series, checks)
+
+    with t.case("a broker that vanishes from discovery is reported with its failed disk, until it is decommissioned"):
+        series = broker("a", 3, running(10) | {"up": "1x10 stale", "ringlog_offline_log_directories": "1x10 stale"})
+        for number in [1, 2]:
+            remaining = {"up": "1x40", "ringlog_brokers": "3x30 2x9", "ringlog_active_controller": f"{number - 1}x40"}
+            series += broker("a", number, running(40) | remaining)
+        simulate(series, [firing_at("30m", "a", {"RinglogBrokerNotMonitored", "RinglogDiskFailed"}), firing_at("32m", "a", set())])
+
+    with t.case("a broker that returns with a repaired disk ends its alerts, also under another address"):
+        series = broker("a", 3, running(10) | {"up": "1x10 stale", "ringlog_offline_log_directories": "1x10 stale"})
+        series += broker("a", 4, {name: f"_x12 {values}" for name, values in (running(20) | {"up": "1x20"}).items()})
+        for number in [1, 2]:
+            series += broker("a", number, running(30) | {"up": "1x30", "ringlog_active_controller": f"{number - 1}x30"})
+        simulate(series, [firing_at("11m", "a", {"RinglogDiskFailed"}), firing_at("25m", "a", set())])
+
+    with t.case("the alerts for dead brokers last for days, and other programs' targets raise none"):
+        series = broker("a", 1, running(2, brokers=1) | {"up": "1x2 0x450"}) + broker("other", 1, {"up": "0x450"})
+        simulate(series, [firing_at("30h", "a", {"RinglogClusterDown", "RinglogBrokerDown"}), firing_at("30h", "other", set())], "4m")
+
+
+def broker(job, number, series):
+    """promtool's input for one broker, from the values of each selector."""
+    def labelled(selector):
+        name, _, labels = selector.rstrip("}").partition("{")
+        return f'{name}{{job="{job}",instance="broker-{number}:9644",{labels}}}'
+
+    return [{"series": labelled(selector), "values": values} for selector, values in series.items()]
+
+
+def running(steps, brokers=3):
+    """The series of a broker that runs for so many intervals."""
+    values = {"ringlog_build_info": 1, "ringlog_ready": 1, "ringlog_brokers": brokers}
+    return {name: f"{value}x{steps} stale" for name, value in values.items()}
+
+
+def firing_at(time, job, alerts, among=FAULTS):
+    firing = f'group by (alertname) (ALERTS{{alertstate="firing",job="{job}",alertname=~"{"|".join(among)}"}})'
+    return {"expr": firing, "eval_time": time, "exp_samples": [{"labels": f'{{alertname="{name}"}}', "value": 1} for name in alerts]}
 
 
 def rules_of(prometheus):
-    return {rule["name"]: rule for group in prometheus.ask("rules")["groups"] for rule in group["rules"]}
+    return {rule["name"]: rule for group in prometheus.ask("rules")["groups"] for rule in group["rules"] if rule["type"] == "alerting"}
 
 
 def of_sound_cluster(t, prometheus):
@@ -81,6 +139,8 @@ def of_sound_cluster(t, prometheus):
         for name, rule in rules.items():
             verdicts[name], comparisons = re.subn(r" (==|!=|<|>) ", r" \1 bool ", rule["query"])
             assert comparisons == 1, rule["query"]
+        # Its comparison finds the brokers that are ready, and `unless` then drops their clusters.
+        verdicts["RinglogClusterDown"] = f"0 * ({rules['RinglogClusterDown']['query'].replace(' unless ', ' and ')})"
         prometheus.await_series(verdicts.values())
         prometheus.await_series([f"max({verdict}) == 0" for name, verdict in verdicts.items() if name not in OF_THE_MACHINE])
 
@@ -89,6 +149,7 @@ def of_stopped_broker(t, prometheus, cluster):
     with t.case("a killed broker raises its alerts"):
         victim = cluster[cluster.others(cluster.controller())[0]]
         victim.kill()
+        prometheus.await_series([f'instance:ringlog_silent{{instance="127.0.0.1:{victim.admin_port}"}}'])
         raised = ["RinglogBrokerDown", "RinglogBrokerFenced", "RinglogVoterSilent", "RinglogUnderReplicated"]
         prometheus.await_series([f'ALERTS{{alertname="{name}"}}' for name in raised])
         prometheus.await_series([f'ALERTS{{alertname="RinglogBrokerDown",instance="127.0.0.1:{victim.admin_port}"}}'])
