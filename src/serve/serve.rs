@@ -340,7 +340,18 @@ async fn run_under<G>(
     };
     life.enter(Stage::Joining(running.clone()));
     let (registered, is_registered) = reactor::oneshot();
-    let joining = controller.join(registration::of(&node, &directories), registered);
+    let registration = registration::of(&node, &directories);
+    let creating =
+        first_user::create_in_existing_cluster(&config, &registration.endpoints, &started.image, &own_port);
+    if matches!(select(Box::pin(creating), &mut signal).await, Either::Right(_)) {
+        // The broker has not registered, so it has no partitions to hand over.
+        life.stop();
+        checkpoints.abort();
+        stop(&main, shards, &directories, BrokerEpoch(-1)).await?;
+        drop(started_services);
+        return Ok(controller.stop().await?);
+    }
+    let joining = controller.join(registration, registered);
     let registrar = controller.registrar();
     let serving = async {
         let mut ports = started_services.ready().await?;

@@ -119,6 +119,29 @@ def first_user(t):
         ringlog("user delete dave", broker.bootstrap, *admin)
         code, _, said = ringlog("topic list", broker.bootstrap, *dave, check=False)
         assert code == 1 and "invalid credentials" in said, said
+
+    with t.case("a restart does not bring back a first user who was deleted, even if no user is left"):
+        ringlog("user delete admin", broker.bootstrap, *admin)
+        broker.restart()
+        code, _, said = ringlog("topic list", broker.bootstrap, *admin, check=False)
+        assert code == 1 and "invalid credentials" in said, said
+        assert "ringlog.first.user is not created: the cluster already has SASL" in broker.output()
+
+    def restart_with(protocol):
+        broker.settings["listener.security.protocol.map"] = f"CLIENTS:{protocol}"
+        broker.restart()
+
+    with t.case("an existing cluster gets its first user when it switches SASL on"):
+        restart_with("PLAINTEXT")
+        assert "admin" not in ringlog("user list", broker.bootstrap)[1]
+        restart_with("SASL_PLAINTEXT")
+        assert "orders" in ringlog("topic list", broker.bootstrap, *admin)[1]
+
+    with t.case("a first user who exists keeps the password when SASL is switched on"):
+        restart_with("PLAINTEXT")
+        ringlog("user create admin", broker.bootstrap, input=b"changed")
+        restart_with("SASL_PLAINTEXT")
+        ringlog("topic list", broker.bootstrap, *properties("admin", "changed"))
     broker.remove()
 
 

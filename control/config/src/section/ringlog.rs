@@ -88,7 +88,8 @@ pub(super) const SECTION: Section = Section {
         ),
         string("ringlog.first.user").doc(
             "A user for SCRAM that a new cluster begins with, so that somebody can authenticate; needs \
-             ringlog.first.user.password. Later starts ignore both.",
+             ringlog.first.user.password. An existing cluster gets it only when its first broker switches SASL on. A user \
+             that exists keeps its password.",
         ),
         password("ringlog.first.user.password").doc("Password of ringlog.first.user."),
         string("ringlog.etcd.ca.file").doc(
