@@ -1,4 +1,4 @@
-"""The API server of Kubernetes with its etcd, on loopback. Without controllers and nodes it stores objects, and runs nothing."""
+"""The API server of Kubernetes with its etcd, on loopback. Without nodes it stores objects, and runs nothing."""
 
 import contextlib
 import http.client
@@ -49,6 +49,11 @@ class ApiServer:
         wait_until(answers, "the API server", every=0.2)
         return self
 
+    def start_controllers(self):
+        """Each controller has its own service account, as in a real cluster: admission policies see its name."""
+        self._spawn("controllers", tool("kube-controller-manager"), "--kubeconfig=config", "--leader-elect=false", "--secure-port=0",
+                    "--controllers=statefulset,serviceaccount,garbagecollector", "--use-service-account-credentials")
+
     def _ask(self, method, path, body=None, kind="application/json"):
         trust = ssl.create_default_context(cafile=self.home / "ca.pem")
         trust.verify_flags &= ~ssl.VERIFY_X509_STRICT  # the authority of the tests names no key usage
@@ -60,8 +65,17 @@ class ApiServer:
     def call(self, method, path, body=None, kind="application/json"):
         """A warning is a failure, too: it names unknown fields, and pods that the namespace's policy would refuse."""
         answer, text = self._ask(method, path, json.dumps(body) if isinstance(body, dict) else body, kind)
-        assert answer.status in (200, 201) and not answer.getheader("Warning"), f"{path}: {answer.getheader('Warning') or text}"
+        assert answer.status in (200, 201, 202) and not answer.getheader("Warning"), f"{path}: {answer.getheader('Warning') or text}"
         return json.loads(text)
+
+    def find(self, path):
+        """The object, or None if it does not exist."""
+        answer, text = self._ask("GET", path)
+        assert answer.status in (200, 404), f"{path}: {text}"
+        return json.loads(text) if answer.status == 200 else None
+
+    def patch(self, path, body):
+        return self.call("PATCH", path, body, "application/merge-patch+json")
 
     def helm(self, *arguments, check=True):
         """Helm gets no variable of the user's, so it knows no other cluster."""

@@ -6,15 +6,19 @@ import http.client
 import json
 import re
 
-from broker import TIMEOUT_SECONDS
+import chart_updates
+from broker import RINGLOG, TIMEOUT_SECONDS
 from certificates import PASSWORD, Certificates
 from containers import LONG_TIMEOUTS, Containers, info, read, round_trip
-from suite import ROOT
+from suite import ROOT, command, wait_until
 
 CHART = ROOT / "deploy/helm/ringlog"
 CORE, APPS = "/api/v1/namespaces/shop", "/apis/apps/v1/namespaces/shop"
+ADMISSION = "/apis/admissionregistration.k8s.io/v1"
 PATHS = {"ConfigMap": f"{CORE}/configmaps", "Secret": f"{CORE}/secrets", "Service": f"{CORE}/services", "StatefulSet": f"{APPS}/statefulsets",
-         "PodDisruptionBudget": "/apis/policy/v1/namespaces/shop/poddisruptionbudgets"}
+         "PodDisruptionBudget": "/apis/policy/v1/namespaces/shop/poddisruptionbudgets", "ServiceAccount": f"{CORE}/serviceaccounts",
+         "ValidatingAdmissionPolicy": f"{ADMISSION}/validatingadmissionpolicies",
+         "ValidatingAdmissionPolicyBinding": f"{ADMISSION}/validatingadmissionpolicybindings"}
 DOMAIN = "ringlog.shop.svc.cluster.local"
 SECURED = {"tls": {"secretName": "tls"}, "login": {"secretName": "first"}, "external": {"domain": "example.org"},
            "config": {"message.max.bytes": 2_000_000, "auto.create.topics.enable": False},
@@ -23,7 +27,14 @@ OTHER = {"replicas": 4, "voters": 1, "clusterSecretName": "own", "tls": {"secret
          "image": {"repository": "registry.example.org/ringlog", "tag": "1", "pullSecrets": ["registry"]}, "storage": {"className": "fast"},
          "external": {"domain": "example.org", "annotations": {"a": "b"}}, "podAnnotations": {"a": "b"}, "nodeSelector": {"a": "b"},
          "tolerations": [{"key": "a", "operator": "Exists"}], "spreadOver": [], "schemaRegistry": True,
-         "seccompProfile": {"type": "Localhost", "localhostProfile": "ringlog.json"}}
+         "seccompProfile": {"type": "Localhost", "localhostProfile": "ringlog.json"},
+         "serviceAccount": {"create": True, "annotations": {"eks.amazonaws.com/role-arn": "role"}}, "updateStrategy": "OnDelete",
+         "podLabels": {"azure.workload.identity/use": "true", "app.kubernetes.io/name": "other"}, "admissionPolicy": False,
+         "extraVolumes": [{"name": "keytab", "secret": {"secretName": "keytab"}}], "envFrom": [{"secretRef": {"name": "keys"}}],
+         "extraVolumeMounts": [{"name": "keytab", "mountPath": "/etc/keytab"}], "metrics": {"annotations": True}}
+FIRST_USER = ["sasl.mechanism=SCRAM-SHA-512",
+              f'sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required username="admin" password="{PASSWORD}";']
+NODE_PORTS = {"external": {"type": "NodePort", "firstNodePort": 31000}, "env": SECURED["env"], "serviceAccount": {"name": "own"}}
 
 
 def run(t, image, server):
@@ -36,14 +47,39 @@ def run(t, image, server):
         labels = {f"pod-security.kubernetes.io/{mode}": "restricted" for mode in ["enforce", "warn"]}
         server().ready().call("POST", "/api/v1/namespaces", {"metadata": {"name": "shop", "labels": labels}})
         helm("install", {}, "--dry-run=server")
-        for values in [{}, SECURED, OTHER]:
+        for values in [{}, SECURED, NODE_PORTS, OTHER]:
             helm("lint", values, "--strict")
             # Helm's dry run checks only the schema. This one also passes the server's validation and admission.
-            kinds = set()
+            made = {}
             for manifest in helm("template", values)[1].split("---\n")[1:]:
-                kinds.add(kind := re.search(r"^kind: (\w+)", manifest, re.MULTILINE)[1])
-                server().call("POST", f"{PATHS[kind]}?dryRun=All&fieldValidation=Strict", manifest, "application/yaml")
-            assert kinds == set(PATHS) - ({"Secret"} if "clusterSecretName" in values else set()), kinds
+                kind = re.search(r"^kind: (\w+)", manifest, re.MULTILINE)[1]
+                made[kind] = server().call("POST", f"{PATHS[kind]}?dryRun=All&fieldValidation=Strict", manifest, "application/yaml")
+            missing = {"Secret", "ValidatingAdmissionPolicy", "ValidatingAdmissionPolicyBinding"} if values is OTHER else {"ServiceAccount"}
+            assert set(made) == set(PATHS) - missing, set(made)
+        pod = made["StatefulSet"]["spec"]["template"]
+        [container] = pod["spec"]["containers"]
+        assert pod["spec"]["serviceAccountName"] == made["ServiceAccount"]["metadata"]["name"]
+        assert made["ServiceAccount"]["metadata"]["annotations"] == OTHER["serviceAccount"]["annotations"]
+        assert pod["metadata"]["labels"]["azure.workload.identity/use"] == "true"
+        assert pod["metadata"]["annotations"].items() >= {"a": "b", "prometheus.io/scrape": "true", "prometheus.io/port": "9644"}.items()
+        assert container["envFrom"] == OTHER["envFrom"] and container["volumeMounts"][-1:] == OTHER["extraVolumeMounts"]
+        assert pod["spec"]["volumes"][-1]["name"] == "keytab"
+
+    with t.case("the PodMonitor gives each release a job, and each broker an instance that outlasts its pod"):
+        fields = {"type": "object", "x-kubernetes-preserve-unknown-fields": True}
+        server().call("POST", "/apis/apiextensions.k8s.io/v1/customresourcedefinitions", {
+            "metadata": {"name": "podmonitors.monitoring.coreos.com"},
+            "spec": {"group": "monitoring.coreos.com", "scope": "Namespaced", "names": {"plural": "podmonitors", "kind": "PodMonitor"},
+                     "versions": [{"name": "v1", "served": True, "storage": True, "schema": {"openAPIV3Schema": fields}}]}})
+        values = {"metrics": {"podMonitor": {"enabled": True, "labels": {"release": "watch"}, "endpoint": {"interval": "15s"}}}}
+        manifest = helm("template", values, "--show-only=templates/pod-monitor.yaml")[1]
+        monitors = "/apis/monitoring.coreos.com/v1/namespaces/shop/podmonitors"
+        wait_until(lambda: server().find(monitors), "the kind PodMonitor")
+        monitor = server().call("POST", f"{monitors}?dryRun=All", manifest, "application/yaml")
+        assert monitor["metadata"]["labels"]["release"] == "watch"
+        assert monitor["spec"]["podMetricsEndpoints"] == [{"port": "admin", "path": "/metrics", "interval": "15s", "relabelings": [
+            {"action": "replace", "targetLabel": "job", "replacement": "shop/ringlog"},
+            {"action": "replace", "targetLabel": "instance", "sourceLabels": ["__meta_kubernetes_pod_name"]}]}]
 
     with t.case("an upgrade of the chart keeps the secret, restarts pods only for new properties, and refuses wrong values"):
         def state():
@@ -57,12 +93,24 @@ def run(t, image, server):
         assert len(secret) >= 32 and same == secret and second != first
         helm("upgrade", SECURED)
         assert state() == (secret, second)
-        for values, why in [({"voters": 1}, "voters must stay 3"), ({"replicas": 2}, "at least voters"), ({"replica": 3}, "replica")]:
+        for values, why in [({"voters": 1}, "voters must stay 3"), ({"replicas": 2}, "at least voters"), ({"replica": 3}, "replica"),
+                            ({"serviceAccount": {"annotations": {"a": "b"}}}, "needs serviceAccount.create")]:
             code, _, said = helm("upgrade", SECURED | values, check=False)
             assert code != 0 and why in said, said
 
     with t.case("the chart's pods form a cluster with TLS and logins; after the readiness probe, a restarted one is in sync"):
         rolling_update(image(), server())
+
+    with t.case("clients reach each broker at its node port, and a rolling update switches authentication on"):
+        helm("upgrade", NODE_PORTS)
+        switch_authentication_on(image(), server(), lambda: helm("upgrade", NODE_PORTS | {"login": {"secretName": "first"}}))
+
+    # The policy of the first release goes, and that of the next one must still see current pods.
+    with t.case("helm uninstall removes the chart's admission policy"):
+        server().helm("uninstall", "ringlog", "--namespace=shop")
+        assert not server().call("GET", PATHS["ValidatingAdmissionPolicy"])["items"]
+
+    chart_updates.run(t, server, CHART)
 
 
 def rolling_update(image, server):
@@ -72,9 +120,7 @@ def rolling_update(image, server):
     tls = {key: (folder / name).read_text() for key, name in [("tls.key", "pods.key"), ("tls.crt", "pods.pem"), ("ca.crt", "ca.pem")]}
     for name, data in [("tls", tls), ("first", {"username": "admin", "password": PASSWORD})]:
         server.call("POST", f"{CORE}/secrets", {"metadata": {"name": name}, "stringData": data})
-    wanted = server.call("GET", f"{APPS}/statefulsets/ringlog")["spec"]
-    spec = wanted["template"]["spec"]
-    names = [f"ringlog-{ordinal}.{wanted['serviceName']}.shop.svc.cluster.local {DOMAIN}" for ordinal in range(wanted["replicas"])]
+    names, spec = wanted_pods(server)
     with Containers(image, names) as pods:
         for pod in pods:
             prepare(pod, spec, server).start()
@@ -83,8 +129,7 @@ def rolling_update(image, server):
         client = pods[0]
         login = client.command_config(
             "security.protocol=SASL_SSL", "ssl.truststore.type=PEM", "ssl.truststore.location=/etc/kafka/secrets/ca.crt",
-            "sasl.mechanism=SCRAM-SHA-512",
-            f'sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required username="admin" password="{PASSWORD}";')
+            *FIRST_USER)
 
         def through(host):
             return ["-b", f"{host}:9092", *login]
@@ -104,6 +149,47 @@ def rolling_update(image, server):
         assert read(client, len(lines), *through(DOMAIN)) == sorted(lines)
 
 
+def switch_authentication_on(image, server, upgrade):
+    names, spec = wanted_pods(server)
+    with Containers(image, names) as pods:
+        for pod in pods:
+            # Each pod is its own node, which forwards only the port of that pod's service.
+            [port] = server.call("GET", f"{CORE}/services/{pod.name}")["spec"]["ports"]
+            command([*pod.inside, "nft", "add table ip node; add chain ip node ports { type nat hook prerouting priority -100; }; "
+                     f"add rule ip node ports tcp dport {port['nodePort']} redirect to :{port['targetPort']}"])
+            prepare(pod, spec, server).start()
+        for pod in pods:
+            await_readiness(pod, spec)
+        outside, client = ["-b", f"{pods[0].address}:31000"], Outside()
+        pods[0].wait_for(lambda: info(client, *outside)["brokers"] == 3, "the other brokers")
+        lines = round_trip(client, *outside)
+        upgrade()
+        spec = wanted_pods(server)[1]
+        (login := server.home / "login.properties").touch(0o600)
+        login.write_text("\n".join(["security.protocol=SASL_PLAINTEXT", *FIRST_USER]))
+        for ordinal, pod in reversed(list(enumerate(pods))):
+            pod.stop()
+            await_readiness(prepare(pod, spec, server).start(), spec)
+            assert ("user created from ringlog.first.user" in pod.said()) == (ordinal == 2), pod.said()
+        assert read(client, len(lines), *outside, "--command-config", login) == lines
+        assert info(client, *outside, "--command-config", login)["under_replicated_partitions"] == 0
+        assert command([RINGLOG, "topic", "list", *outside], check=False)[0] == 1
+
+
+class Outside:
+    """A client that cannot resolve the names of pods."""
+
+    def ringlog(self, *arguments, input=None):
+        return command([RINGLOG, *arguments], input=input and input.encode())[1]
+
+
+def wanted_pods(server):
+    """The host names of each pod, and the specification of all."""
+    wanted = server.call("GET", f"{APPS}/statefulsets/ringlog")["spec"]
+    names = [f"ringlog-{ordinal}.{wanted['serviceName']}.shop.svc.cluster.local {DOMAIN}" for ordinal in range(wanted["replicas"])]
+    return names, wanted["template"]["spec"]
+
+
 def prepare(pod, spec, server):
     """Gives a container the variables and files that the kubelet would."""
     def data(kind, name):
@@ -113,7 +199,8 @@ def prepare(pod, spec, server):
     [container] = spec["containers"]
     assert [container["image"]] == pod.image.of_docker["RepoTags"] and "command" not in container
     assert spec["securityContext"]["runAsUser"] == pod.image.process["user"]["uid"]
-    fields = {"metadata.name": pod.name, "metadata.labels['apps.kubernetes.io/pod-index']": pod.name.rsplit("-", 1)[1]}
+    fields = {"metadata.name": pod.name, "metadata.labels['apps.kubernetes.io/pod-index']": pod.name.rsplit("-", 1)[1],
+              "status.hostIP": pod.address, "spec.nodeName": f"node-of-{pod.name}"}
     for variable in container["env"]:
         match variable:
             case {"valueFrom": {"fieldRef": {"fieldPath": path}}}:

@@ -14,6 +14,23 @@ voters: 3
 config: {}
 # Further variables of the container, as in a pod. KAFKA_* sets a property, also from a Secret.
 env: []
+envFrom: []
+# Further volumes of the pod and mounts of the container, such as a keytab or the key for a bucket.
+extraVolumes: []
+extraVolumeMounts: []
+
+# RollingUpdate restarts the brokers one by one. With OnDelete, a pod is updated only when you delete it.
+updateStrategy: RollingUpdate
+# From Kubernetes 1.30 on, a ValidatingAdmissionPolicy holds up rolling updates while a broker is not ready. It is an
+# object of the whole cluster. Switch it off if your rights end at the namespace.
+admissionPolicy: true
+
+# The identity of the pods, for IRSA and workload identities. Without `create` and `name` it is the namespace's default.
+serviceAccount:
+  create: false
+  # Empty with `create`: the name of the stateful set. Without `create`: an account that exists.
+  name: ""
+  annotations: {}
 
 # The broker runs one shard for each CPU of its limit, and needs 256 MiB for each. It uses the rest as a cache.
 resources:
@@ -21,6 +38,7 @@ resources:
   limits: {cpu: 2, memory: 4Gi}
 
 storage:
+  # It can only grow. An upgrade with a larger size prints the two commands that it needs first.
   size: 100Gi
   # Empty: the default class.
   className: ""
@@ -42,11 +60,29 @@ login:
 # Serve a schema registry at NAME-registry:8081, with the TLS and the authentication above. The certificate needs the name of that service.
 schemaRegistry: false
 
-# Clients outside of Kubernetes need an address for each broker. With a domain, each gets a load balancer, and is
-# advertised as POD.DOMAIN:9094.
+# Clients outside of Kubernetes need an address for each broker.
 external:
+  # LoadBalancer: with a domain, each broker gets a load balancer, and is advertised as POD.DOMAIN:9094.
+  # NodePort: broker N gets the port firstNodePort + N on all nodes.
+  type: LoadBalancer
   domain: ""
+  firstNodePort: 30094
+  # The host that brokers advertise with NodePort. It may contain $(HOST_IP), $(NODE_NAME) and $(POD_NAME).
+  # Empty: POD.DOMAIN, or without a domain the IP address of the broker's node. For IPv6, write "[$(HOST_IP)]".
+  host: ""
   annotations: {}
+
+# How Prometheus finds the brokers.
+metrics:
+  # The annotations prometheus.io/scrape, port and path on the pods.
+  annotations: false
+  # A PodMonitor for the Prometheus Operator. The job is NAMESPACE/NAME, and the instance is the name of the pod.
+  podMonitor:
+    enabled: false
+    # The labels by which your Prometheus selects monitors, such as `release: kube-prometheus-stack`.
+    labels: {}
+    # Further fields of its endpoint, such as interval, basicAuth or tlsConfig.
+    endpoint: {}
 
 # `{type: Localhost, localhostProfile: FILE}` with deploy/seccomp.json on the nodes allows io_uring.
 seccompProfile:
@@ -55,6 +91,7 @@ seccompProfile:
 clusterDomain: cluster.local
 # The brokers are spread evenly over the values of each of these labels of nodes.
 spreadOver: [kubernetes.io/hostname]
+podLabels: {}
 podAnnotations: {}
 nodeSelector: {}
 tolerations: []

@@ -19,3 +19,39 @@ app.kubernetes.io/component: broker
 app.kubernetes.io/version: {{ .Chart.AppVersion | quote }}
 app.kubernetes.io/managed-by: {{ .Release.Service }}
 {{- end }}
+
+{{/*
+After `helm upgrade --reuse-values`, the values that an earlier chart lacked are missing, and have no defaults. So the
+templates reach them with parentheses, and repeat each default that is not empty.
+*/}}
+
+{{/* Empty: the default account of the namespace. */}}
+{{- define "ringlog.serviceAccount" -}}
+{{ (.Values.serviceAccount).name | default (ternary (include "ringlog.name" .) "" (not (empty (.Values.serviceAccount).create))) }}
+{{- end }}
+
+{{/* The type of the services for clients outside of Kubernetes. Empty: there are none. */}}
+{{- define "ringlog.externalType" -}}
+{{- with .Values.external }}
+{{- if eq "NodePort" (toString .type) }}NodePort{{ else if .domain }}LoadBalancer{{ end }}
+{{- end }}
+{{- end }}
+
+{{- define "ringlog.firstNodePort" -}}
+{{ .Values.external.firstNodePort | default 30094 | int }}
+{{- end }}
+
+{{/* The address that a broker advertises to those clients. Kubernetes replaces $(...), and the broker ${...}. */}}
+{{- define "ringlog.externalAddress" -}}
+{{- $host := ternary "$(HOST_IP)" (printf "$(POD_NAME).%s" .Values.external.domain) (empty .Values.external.domain) }}
+{{- if eq (include "ringlog.externalType" .) "NodePort" }}
+{{- .Values.external.host | default $host }}:${ports:/mnt/shared/config/node-ports.properties:$(KAFKA_NODE_ID)}
+{{- else }}
+{{- $host }}:9094
+{{- end }}
+{{- end }}
+
+{{/* Not empty if the chart installs the admission policy. Kubernetes has such policies from 1.30 on. */}}
+{{- define "ringlog.hasUpdatePolicy" -}}
+{{- if and (ne "false" (toString .Values.admissionPolicy)) (semverCompare ">=1.30.0-0" .Capabilities.KubeVersion.Version) }}true{{ end }}
+{{- end }}

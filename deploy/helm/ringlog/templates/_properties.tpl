@@ -10,7 +10,7 @@
   "ringlog.control.listener" ":9093"
   "ringlog.admin.listener" ":9644"
   "ringlog.admin.probes.open" true
-  "listeners" (ternary "INTERNAL://:9092" "INTERNAL://:9092,EXTERNAL://:9094" (empty .Values.external.domain))
+  "listeners" (ternary "INTERNAL://:9092" "INTERNAL://:9092,EXTERNAL://:9094" (empty (include "ringlog.externalType" .)))
   "listener.security.protocol.map" (printf "INTERNAL:%s,EXTERNAL:%s" $protocol $protocol)
   "inter.broker.listener.name" "INTERNAL"
   "log.dirs" "/var/lib/kafka/data/log"
@@ -46,6 +46,10 @@
 ) }}
 {{- $_ := set $all "config.providers" (list "variables" (get $all "config.providers") | compact | join ",") }}
 {{- end }}
+{{- if eq (include "ringlog.externalType" .) "NodePort" }}
+{{- $_ := set $all "config.providers.ports.class" "org.apache.kafka.common.config.provider.FileConfigProvider" }}
+{{- $_ := set $all "config.providers" (list "ports" (get $all "config.providers") | compact | join ",") }}
+{{- end }}
 {{- if .Values.schemaRegistry }}
 {{- $_ := merge $all (dict
   "ringlog.schema.registry" true
@@ -55,6 +59,10 @@
 ) }}
 {{- end }}
 {{- range $name, $value := .Values.config }}
+{{- if eq $name "config.providers" }}
+{{- /* The properties above need the chart's providers. */}}
+{{- $value = printf "%s,%s" (get $all $name) $value | nospace | splitList "," | compact | uniq | join "," }}
+{{- end }}
 {{- $_ := set $all $name $value }}
 {{- end }}
 {{- range $name, $value := $all }}

@@ -26,23 +26,29 @@ spec:
   ports:
     - {name: registry, port: 8081}
 {{- end }}
-{{- if .Values.external.domain }}
-{{- range until (int .Values.replicas) }}
+{{- with $type := include "ringlog.externalType" . }}
+{{- range until (int $.Values.replicas) }}
 ---
 apiVersion: v1
 kind: Service
 metadata:
   name: {{ $name }}-{{ . }}
   labels: {{- include "ringlog.labels" $ | nindent 4 }}
-  annotations:
-    external-dns.alpha.kubernetes.io/hostname: {{ $name }}-{{ . }}.{{ $.Values.external.domain }}
-    {{- with $.Values.external.annotations }}{{ toYaml . | nindent 4 }}{{ end }}
+  {{- $annotations := deepCopy ($.Values.external.annotations | default dict) }}
+  {{- if $.Values.external.domain }}
+  {{- $_ := merge $annotations (dict "external-dns.alpha.kubernetes.io/hostname" (printf "%s-%d.%s" $name . $.Values.external.domain)) }}
+  {{- end }}
+  annotations: {{ toJson $annotations }}
 spec:
-  type: LoadBalancer
+  type: {{ $type }}
   publishNotReadyAddresses: true
   selector:
     statefulset.kubernetes.io/pod-name: {{ $name }}-{{ . }}
   ports:
-    - {name: external, port: 9094}
+    - name: external
+      port: 9094
+      {{- if eq $type "NodePort" }}
+      nodePort: {{ add (include "ringlog.firstNodePort" $) . }}
+      {{- end }}
 {{- end }}
 {{- end }}

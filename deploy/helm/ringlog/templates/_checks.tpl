@@ -1,0 +1,110 @@
+{{/* Rejects values that contradict each other. The schema checks each value by itself. */}}
+{{- define "ringlog.checkValues" -}}
+{{- if lt (int .Values.replicas) (int .Values.voters) }}
+{{- fail (printf "replicas is %v, but must be at least voters, which is %v" .Values.replicas .Values.voters) }}
+{{- end }}
+{{- if and (.Values.serviceAccount).annotations (not (.Values.serviceAccount).create) }}
+{{- fail "serviceAccount.annotations needs serviceAccount.create=true: the chart annotates only an account that it creates" }}
+{{- end }}
+{{- if and .Values.external.host (ne (include "ringlog.externalType" .) "NodePort") }}
+{{- fail "external.host needs external.type=NodePort; load balancers get their names from external.domain" }}
+{{- end }}
+{{- end }}
+
+{{/* Rejects an upgrade that would fail half-way or harm the running cluster. `helm template` sees no cluster, and skips this. */}}
+{{- define "ringlog.checkUpgrade" -}}
+{{- $name := include "ringlog.name" . }}
+{{- $set := lookup "apps/v1" "StatefulSet" .Release.Namespace $name }}
+{{- /* The stateful set is missing while the volumes are resized. */}}
+{{- $voters := toString .Values.voters }}
+{{- $founders := $set | default (lookup "v1" "ConfigMap" .Release.Namespace $name) | dig "metadata" "annotations" "ringlog/voters" $voters }}
+{{- if ne $founders $voters }}
+{{- fail (printf "voters must stay %s: it names the first voters, and `ringlog cluster add-voter` adds others" $founders) }}
+{{- end }}
+{{- if $set }}
+{{- include "ringlog.checkStorage" (list . $set) }}
+{{- end }}
+{{- $isSamePod := eq (dig "metadata" "annotations" "ringlog/pod-checksum" "" $set) (include "ringlog.pod" . | sha256sum) }}
+{{- $wasRolling := eq (dig "spec" "updateStrategy" "type" "" $set) "RollingUpdate" }}
+{{- if and .Release.IsUpgrade (ne "OnDelete" (toString .Values.updateStrategy)) (not (and $isSamePod $wasRolling)) }}
+{{- include "ringlog.checkRestart" (list . $set) }}
+{{- end }}
+{{- end }}
+
+{{/* Kubernetes lets nobody change the claim template of a stateful set, and does not apply a new one to existing claims. */}}
+{{- define "ringlog.checkStorage" -}}
+{{- $ := first . }}
+{{- $set := last . }}
+{{- $claim := (first $set.spec.volumeClaimTemplates).spec }}
+{{- if ne ($claim.storageClassName | default "") ($.Values.storage.className | default "") }}
+{{- fail (printf "storage.className must stay %q: a volume cannot change its class" ($claim.storageClassName | default "")) }}
+{{- end }}
+{{- $size := $claim.resources.requests.storage }}
+{{- $old := include "ringlog.bytes" $size | int64 }}
+{{- $new := include "ringlog.bytes" $.Values.storage.size | int64 }}
+{{- if lt $new $old }}
+{{- fail (printf "storage.size must be at least %s: a volume cannot shrink" $size) }}
+{{- else if gt $new $old }}
+{{- $claims := list }}
+{{- range until (int $set.spec.replicas) }}
+{{- $claims = append $claims (printf "data-%s-%d" $set.metadata.name .) }}
+{{- end }}
+{{- $kubectl := printf "kubectl --namespace %s" $.Release.Namespace }}
+{{- $patch := dict "spec" (dict "resources" (dict "requests" (dict "storage" $.Values.storage.size))) | toJson }}
+{{- fail (join "\n" (list
+  (printf "storage.size changes from %s to %s, which Helm cannot apply. Run these commands, which stop no broker, and repeat the upgrade:" $size $.Values.storage.size)
+  (printf "  %s patch pvc %s --patch '%s'" $kubectl (join " " $claims) $patch)
+  (printf "  %s delete statefulset %s --cascade=orphan" $kubectl $set.metadata.name)
+)) }}
+{{- end }}
+{{- end }}
+
+{{/* The bytes of a quantity. The API server returns 1024Gi as 1Ti, so the texts cannot be compared. */}}
+{{- define "ringlog.bytes" -}}
+{{- $units := dict "" 1 "k" 1e3 "M" 1e6 "G" 1e9 "T" 1e12 "P" 1e15 "m" 1e-3 "Ki" 1024 "Mi" 1048576 "Gi" 1073741824 "Ti" 1099511627776 "Pi" 1125899906842624 }}
+{{- $unit := regexFind "[A-Za-z]*$" . }}
+{{- mulf (trimSuffix $unit .) (get $units $unit) | ceil | int64 }}
+{{- end }}
+
+{{/* For an upgrade that starts a rolling update. */}}
+{{- define "ringlog.checkRestart" -}}
+{{- $ := first . }}
+{{- $set := last . }}
+{{- $name := include "ringlog.name" $ }}
+{{- $replicas := int $.Values.replicas }}
+{{- $ready := list }}
+{{- $down := list }}
+{{- range until (min $replicas (dig "spec" "replicas" $replicas $set) | int) }}
+{{- $podName := printf "%s-%d" $name . }}
+{{- $pod := lookup "v1" "Pod" $.Release.Namespace $podName }}
+{{- $isReady := false }}
+{{- range dig "status" "conditions" list $pod }}
+{{- $isReady = or $isReady (and (eq .type "Ready") (eq .status "True") (not $pod.metadata.deletionTimestamp)) }}
+{{- end }}
+{{- if $isReady }}
+{{- $ready = append $ready $podName }}
+{{- $hasTls := false }}
+{{- range $pod.spec.volumes }}
+{{- $hasTls = or $hasTls (eq .name "tls") }}
+{{- end }}
+{{- if and (eq $hasTls (empty $.Values.tls.secretName)) (gt $replicas 1) }}
+{{- fail (join "\n" (list
+  "tls.secretName switches TLS on or off, and brokers with TLS cannot reach those without. Upgrade with --set updateStrategy=OnDelete, and restart all of them at once:"
+  (printf "  kubectl --namespace %s delete pods --selector app.kubernetes.io/name=ringlog,app.kubernetes.io/instance=%s" $.Release.Namespace $.Release.Name)
+  "When they are ready, upgrade with --set updateStrategy=RollingUpdate."
+)) }}
+{{- end }}
+{{- else if lt (add1 .) $replicas }}
+{{- /* The last pod is replaced first, and the update waits for it. So it may be down. */}}
+{{- $down = append $down $podName }}
+{{- end }}
+{{- end }}
+{{- if and $ready $down }}
+{{- fail (join "\n" (list
+  (printf "this upgrade restarts the brokers, and would stop another one while these are not ready: %s. Repeat it when they are ready." (join ", " $down))
+  "If they need the upgrade to recover, run it with --set updateStrategy=OnDelete, and replace them first:"
+  (printf "  kubectl --namespace %s delete pod %s" $.Release.Namespace (join " " $down))
+  "When they are ready, upgrade with --set updateStrategy=RollingUpdate."
+)) }}
+{{- end }}
+{{- end }}

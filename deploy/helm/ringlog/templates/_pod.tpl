@@ -1,0 +1,126 @@
+{{/* The template of the brokers' pods. A change of it restarts them. */}}
+{{- define "ringlog.pod" -}}
+{{- $name := include "ringlog.name" . }}
+{{- $external := include "ringlog.externalType" . -}}
+metadata:
+  labels: {{- merge (include "ringlog.labels" . | fromYaml) (.Values.podLabels | default dict) | toYaml | nindent 4 }}
+  annotations:
+    checksum/config: {{ include "ringlog.properties" . | sha256sum | quote }}
+    {{- if eq $external "NodePort" }}
+    ringlog/first-node-port: {{ include "ringlog.firstNodePort" . | quote }}
+    {{- end }}
+    {{- $annotations := deepCopy (.Values.podAnnotations | default dict) }}
+    {{- if (.Values.metrics).annotations }}
+    {{- $_ := merge $annotations (dict "prometheus.io/scrape" "true" "prometheus.io/port" "9644" "prometheus.io/path" "/metrics") }}
+    {{- end }}
+    {{- with $annotations }}{{ toYaml . | nindent 4 }}{{ end }}
+spec:
+  {{- with include "ringlog.serviceAccount" . }}
+  serviceAccountName: {{ quote . }}
+  {{- end }}
+  automountServiceAccountToken: false
+  enableServiceLinks: false
+  terminationGracePeriodSeconds: 300
+  securityContext:
+    runAsNonRoot: true
+    runAsUser: 1000
+    runAsGroup: 1000
+    fsGroup: 1000
+    # Otherwise each start would first change the group of every file.
+    fsGroupChangePolicy: OnRootMismatch
+    seccompProfile: {{ toJson .Values.seccompProfile }}
+  nodeSelector: {{ toJson .Values.nodeSelector }}
+  tolerations: {{ toJson .Values.tolerations }}
+  affinity: {{ toJson .Values.affinity }}
+  topologySpreadConstraints:
+    {{- range .Values.spreadOver }}
+    - topologyKey: {{ quote . }}
+      maxSkew: 1
+      whenUnsatisfiable: DoNotSchedule
+      # A tainted node, such as one of the control plane, would count as a place without a broker.
+      nodeTaintsPolicy: Honor
+      labelSelector:
+        matchLabels: {{- include "ringlog.selector" $ | nindent 10 }}
+    {{- end }}
+  {{- with .Values.image.pullSecrets }}
+  imagePullSecrets:
+    {{- range . }}
+    - name: {{ quote . }}
+    {{- end }}
+  {{- end }}
+  containers:
+    - name: ringlog
+      image: "{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
+      imagePullPolicy: {{ .Values.image.pullPolicy }}
+      resources: {{ toJson .Values.resources }}
+      securityContext:
+        allowPrivilegeEscalation: false
+        readOnlyRootFilesystem: true
+        capabilities: {drop: [ALL]}
+      env:
+        - name: POD_NAME
+          valueFrom: {fieldRef: {fieldPath: metadata.name}}
+        - name: KAFKA_NODE_ID
+          valueFrom: {fieldRef: {fieldPath: "metadata.labels['apps.kubernetes.io/pod-index']"}}
+        {{- if eq $external "NodePort" }}
+        - name: HOST_IP
+          valueFrom: {fieldRef: {fieldPath: status.hostIP}}
+        - name: NODE_NAME
+          valueFrom: {fieldRef: {fieldPath: spec.nodeName}}
+        {{- end }}
+        - name: KAFKA_ADVERTISED_LISTENERS
+          value: INTERNAL://$(POD_NAME).{{ include "ringlog.domain" . }}:9092{{ if $external }},EXTERNAL://{{ include "ringlog.externalAddress" . }}{{ end }}
+        - name: KAFKA_RINGLOG_CLUSTER_SECRET
+          valueFrom: {secretKeyRef: {name: {{ .Values.clusterSecretName | default (printf "%s-cluster" $name) | quote }}, key: secret}}
+        {{- with .Values.login.secretName }}
+        - name: FIRST_USER
+          valueFrom: {secretKeyRef: {name: {{ quote . }}, key: username}}
+        - name: FIRST_PASSWORD
+          valueFrom: {secretKeyRef: {name: {{ quote . }}, key: password}}
+        {{- end }}
+        {{- with .Values.env }}{{ toYaml . | nindent 8 }}{{ end }}
+      {{- with .Values.envFrom }}
+      envFrom: {{ toJson . }}
+      {{- end }}
+      ports:
+        - {name: kafka, containerPort: 9092}
+        - {name: control, containerPort: 9093}
+        - {name: admin, containerPort: 9644}
+        {{- if .Values.schemaRegistry }}
+        - {name: registry, containerPort: 8081}
+        {{- end }}
+        {{- if $external }}
+        - {name: external, containerPort: 9094}
+        {{- end }}
+      # The admin port is open during a recovery, however long that takes.
+      startupProbe:
+        tcpSocket: {port: admin}
+        periodSeconds: 2
+        failureThreshold: 150
+      # /health would restart a broker for one offline partition.
+      livenessProbe:
+        tcpSocket: {port: admin}
+        periodSeconds: 10
+        failureThreshold: 6
+      # Rolling updates and the disruption budget wait for this probe before they stop the next broker.
+      readinessProbe:
+        httpGet: {path: /in-sync, port: admin}
+        periodSeconds: 2
+        timeoutSeconds: 5
+        failureThreshold: 2
+      volumeMounts:
+        - {name: data, mountPath: /var/lib/kafka/data}
+        - {name: config, mountPath: /mnt/shared/config, readOnly: true}
+        {{- if .Values.tls.secretName }}
+        - {name: tls, mountPath: /etc/kafka/secrets, readOnly: true}
+        {{- end }}
+        {{- with .Values.extraVolumeMounts }}{{ toYaml . | nindent 8 }}{{ end }}
+  volumes:
+    - name: config
+      configMap: {name: {{ $name }}}
+    {{- with .Values.tls.secretName }}
+    - name: tls
+      secret: {secretName: {{ quote . }}, defaultMode: 288} # 0440
+    {{- end }}
+    {{- with .Values.extraVolumes }}{{ toYaml . | nindent 4 }}{{ end }}
+{{- end }}
