@@ -29,7 +29,7 @@ OTHER = {"replicas": 4, "voters": 1, "clusterSecretName": "own", "tls": {"secret
          "tolerations": [{"key": "a", "operator": "Exists"}], "spreadOver": [], "schemaRegistry": True,
          "seccompProfile": {"type": "Localhost", "localhostProfile": "ringlog.json"},
          "serviceAccount": {"create": True, "annotations": {"eks.amazonaws.com/role-arn": "role"}}, "updateStrategy": "OnDelete",
-         "podLabels": {"azure.workload.identity/use": "true", "app.kubernetes.io/name": "other"}, "admissionPolicy": False,
+         "podLabels": {"azure.workload.identity/use": "true", "app.kubernetes.io/name": "other"}, "admissionPolicy": True,
          "extraVolumes": [{"name": "keytab", "secret": {"secretName": "keytab"}}], "envFrom": [{"secretRef": {"name": "keys"}}],
          "extraVolumeMounts": [{"name": "keytab", "mountPath": "/etc/keytab"}], "metrics": {"annotations": True}}
 FIRST_USER = ["sasl.mechanism=SCRAM-SHA-512",
@@ -54,7 +54,8 @@ def run(t, image, server):
             for manifest in helm("template", values)[1].split("---\n")[1:]:
                 kind = re.search(r"^kind: (\w+)", manifest, re.MULTILINE)[1]
                 made[kind] = server().call("POST", f"{PATHS[kind]}?dryRun=All&fieldValidation=Strict", manifest, "application/yaml")
-            missing = {"Secret", "ValidatingAdmissionPolicy", "ValidatingAdmissionPolicyBinding"} if values is OTHER else {"ServiceAccount"}
+            # By default the chart needs no rights outside its namespace.
+            missing = {"Secret"} if values is OTHER else {"ServiceAccount", "ValidatingAdmissionPolicy", "ValidatingAdmissionPolicyBinding"}
             assert set(made) == set(PATHS) - missing, set(made)
         pod = made["StatefulSet"]["spec"]["template"]
         [container] = pod["spec"]["containers"]
@@ -107,6 +108,8 @@ def run(t, image, server):
 
     # The policy of the first release goes, and that of the next one must still see current pods.
     with t.case("helm uninstall removes the chart's admission policy"):
+        helm("upgrade", NODE_PORTS | {"login": {"secretName": "first"}, "admissionPolicy": True})
+        assert server().call("GET", PATHS["ValidatingAdmissionPolicy"])["items"]
         server().helm("uninstall", "ringlog", "--namespace=shop")
         assert not server().call("GET", PATHS["ValidatingAdmissionPolicy"])["items"]
 

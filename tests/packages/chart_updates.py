@@ -102,7 +102,7 @@ def run(t, server, chart):
         assert "these are not ready: ringlog-0." in said and "--namespace depot delete pod ringlog-0\n" in said, said
         assert release.uids() == before
         release.report(0, True)
-        release.helm("upgrade", "podLabels.round=first")
+        release.helm("upgrade", "podLabels.round=first", "admissionPolicy=true")
         release.roll(before, [2, 1, 0])
 
     with t.case("an upgrade repairs a broker that is down, by the steps in the chart's refusal"):

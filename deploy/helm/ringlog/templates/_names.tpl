@@ -53,5 +53,5 @@ templates reach them with parentheses, and repeat each default that is not empty
 
 {{/* Not empty if the chart installs the admission policy. Kubernetes has such policies from 1.30 on. */}}
 {{- define "ringlog.hasUpdatePolicy" -}}
-{{- if and (ne "false" (toString .Values.admissionPolicy)) (semverCompare ">=1.30.0-0" .Capabilities.KubeVersion.Version) }}true{{ end }}
+{{- if and .Values.admissionPolicy (semverCompare ">=1.30.0-0" .Capabilities.KubeVersion.Version) }}true{{ end }}
 {{- end }}
