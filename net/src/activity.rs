@@ -8,6 +8,8 @@ use bytes::Bytes;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
+use crate::lag::{Cursor, Lookup};
+
 /// Kafka numbers its tags from 0. This one leaves room for them.
 pub const TAG: i32 = 10_100;
 
@@ -35,6 +37,11 @@ pub enum Question {
     /// Gets the [`MissingOffsets`](crate::damage::MissingOffsets) of the broker's replicas. Needs DESCRIBE on the cluster. Topics
     /// without DESCRIBE are left out.
     Damage,
+    /// Gets an [`Unread`](crate::lag::Unread) for each cursor, or `null` if the broker does not lead the partition. Topics without
+    /// DESCRIBE get `null`, too.
+    Unread { cursors: Vec<Cursor>, lookup: Lookup },
+    /// Gets the [`Sample`](crate::lag::Sample)s of the last `span_ms`, by group. Groups and topics without DESCRIBE are left out.
+    LagHistory { groups: Vec<String>, span_ms: u64 },
 }
 
 impl Question {

@@ -34,6 +34,7 @@ mod golden_tests;
 pub mod header;
 pub mod http;
 pub mod jwt;
+pub mod lag;
 pub mod listener;
 pub mod member_proof;
 pub mod message;

@@ -194,6 +194,7 @@ impl Cluster {
             "log.dirs=/data".to_owned(),
             format!("ringlog.cores={}", cores.join(",")),
             "ringlog.admin.listener=none".to_owned(),
+            "ringlog.console=off".to_owned(),
             "ringlog.journal.file.bytes=1048576".to_owned(),
             "ringlog.journal.file.count=2".to_owned(),
             "ringlog.memory.request.bytes=1048576".to_owned(),

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use config::ConsoleMode;
 use net::activity::{self, INTERVAL_MS, Question, Report, Store, Throttled};
 use node::Node;
 use node::access::RequestContext;
@@ -15,7 +16,7 @@ use node::quotas::{Account, Delays};
 use shard::{Router, Shard, ShardGone};
 use types::{AclOperation, ErrorCode, ResourceType};
 
-use super::{damage, group_explanation, tiers};
+use super::{damage, group_explanation, lag, tiers};
 
 const PRODUCE: i16 = 0;
 /// Bounds of a report. Clients choose their ids, and how many there are.
@@ -24,6 +25,9 @@ const NAME_CHARS_MAX: usize = 255;
 
 /// Keeps the broker's history until a shard ends. Runs on the main thread.
 pub async fn keep_history(node: Arc<Node>, main: Rc<Router>) {
+    if node.config.console.mode != ConsoleMode::Off {
+        reactor::spawn(lag::keep_history(node.clone(), main.clone())).detach();
+    }
     loop {
         let answers = main.everywhere(async |shard: Rc<Shard>| sample(&shard)).await;
         let Ok(shards) = answers.into_iter().collect::<Result<Vec<_>, _>>() else {
@@ -75,6 +79,12 @@ pub async fn answer(
         },
         Some(Question::Tiers { topics }) => Ok(activity::encode(
             &tiers::partitions(shard, context, topics).await?,
+        )),
+        Some(Question::Unread { cursors, lookup }) => Ok(activity::encode(
+            &lag::unread(shard, context, cursors, lookup).await?,
+        )),
+        Some(Question::LagHistory { groups, span_ms }) => Ok(activity::encode(
+            &lag::history(shard, context, groups, span_ms).await,
         )),
         Some(Question::Group { group }) => {
             match context.require(AclOperation::Describe, ResourceType::Group, &group) {

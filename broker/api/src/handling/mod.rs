@@ -14,6 +14,7 @@ pub mod control_error;
 mod damage;
 pub mod group_explanation;
 pub mod known_users;
+mod lag;
 pub mod locate;
 pub mod quorum;
 pub mod reachable_brokers;

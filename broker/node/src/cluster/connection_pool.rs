@@ -39,6 +39,8 @@ pub enum Purpose {
     Audit,
     /// The ends of transactions. Answered when all in-sync replicas have them.
     Markers,
+    /// The ends of partitions, for the history of lag.
+    Lag,
 }
 
 /// Timeout of requests between voters, and of those that clients pass through them. Longer than a leader delays the
@@ -65,7 +67,9 @@ fn options(purpose: Purpose) -> ClientOptions {
             Purpose::Markers | Purpose::ShareStates | Purpose::DeadLetters | Purpose::Audit => {
                 MARKERS_TIMEOUT
             }
-            Purpose::Elections | Purpose::MetadataLog | Purpose::Transactions => QUORUM_TIMEOUT,
+            Purpose::Elections | Purpose::MetadataLog | Purpose::Transactions | Purpose::Lag => {
+                QUORUM_TIMEOUT
+            }
         },
         client_id: BROKER_CLIENT_ID.into(),
         ..ClientOptions::default()

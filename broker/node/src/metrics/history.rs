@@ -7,7 +7,7 @@ use std::time::Duration;
 use net::activity::{INTERVAL_MS, Interval};
 use reactor::Instant;
 
-use super::Histogram;
+use super::{Histogram, LagHistory};
 
 /// A quarter of an hour, in about 40 kB.
 const INTERVALS_MAX: usize = 180;
@@ -92,7 +92,10 @@ impl Sample {
 
 /// The main thread writes it at the end of each interval, and a shard reads it when a client asks.
 #[derive(Debug, Default)]
-pub struct History(Mutex<Kept>);
+pub struct History {
+    traffic: Mutex<Kept>,
+    pub lag: LagHistory,
+}
 
 #[derive(Debug, Default)]
 struct Kept {
@@ -136,7 +139,7 @@ impl History {
     }
 
     fn lock(&self) -> MutexGuard<'_, Kept> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.traffic.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -29,6 +29,7 @@ mod shard;
 mod sizes;
 mod time_slice;
 pub mod topic_config;
+mod unread;
 
 pub use clients::{Clients, ConnectClients};
 pub use cluster_view::Endpoint;

@@ -31,6 +31,7 @@ use uuid::Uuid;
 
 use super::open_queue::{OpenQueue, OpenTicket};
 use super::scatter::KeyHasher;
+use super::unread::Timestamps;
 use crate::partition::{Partition, TopicMetrics};
 
 /// Logs that one shard opens at a time. A guess: enough to overlap reads, few enough to save descriptors.
@@ -107,6 +108,7 @@ pub struct Partitions {
     pub(super) opening: Budget,
     /// Created by the first read of the bucket.
     pub(super) remote_reader: OnceCell<Rc<Reader>>,
+    pub(super) timestamps: Timestamps,
     /// The broker is stopping: no more logs are opened.
     is_stopping: Cell<bool>,
 }
@@ -119,6 +121,7 @@ impl Default for Partitions {
             forgotten: Cell::default(),
             opening: Budget::new(OPENING_AT_ONCE),
             remote_reader: OnceCell::new(),
+            timestamps: Timestamps::default(),
             is_stopping: Cell::new(false),
         }
     }

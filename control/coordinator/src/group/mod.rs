@@ -31,6 +31,7 @@ mod offsets;
 mod outbox;
 mod outcome;
 mod per_partition;
+mod positions;
 mod rebalance_history;
 pub mod record;
 mod refuse;

@@ -1,0 +1,55 @@
+//! The partitions that a group reads, with its offsets, to compute its lag.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use types::Offset;
+
+use super::consumer_protocol::decode_assignment;
+use super::coordinator::GroupCoordinator;
+
+impl GroupCoordinator {
+    /// The groups with an offset or a member.
+    pub fn reader_ids(&self) -> impl Iterator<Item = &str> {
+        let committed = self.offsets.committed();
+        let members = self.member_counts();
+        let others = members.filter(|(id, count)| *count > 0 && !committed.contains_group(id));
+        committed.groups().chain(others.map(|(id, _)| id))
+    }
+
+    /// By topic and partition, with `None` where nobody has committed. Nothing for a share group: the share coordinators have its
+    /// positions.
+    ///
+    /// Members subscribe to whole topics, so their group reads all partitions of those. A group that has never had members reads only
+    /// the partitions with a commit.
+    pub fn positions(&self, id: &str) -> BTreeMap<(&str, i32), Option<Offset>> {
+        let (image, committed) = (&self.cluster.image, self.offsets.committed());
+        let (classic, modern) = (self.groups.get(id), self.modern.get(id));
+        let classic = classic.filter(|group| group.protocol_type.as_deref() == Some("consumer"));
+        let mut topics = BTreeSet::new();
+        for member in classic.into_iter().flat_map(|group| group.members().values()) {
+            let (assigned, _) = decode_assignment(&member.assignment).unwrap_or_default();
+            topics.extend(
+                assigned
+                    .iter()
+                    .filter_map(|(name, _)| Some(image.topic_by_name(name)?.id)),
+            );
+        }
+        topics.extend(modern.into_iter().flat_map(|group| group.state.owned_topics()));
+        if classic.is_some() || modern.is_some() {
+            topics.extend(
+                committed
+                    .topics_of(id)
+                    .filter_map(|(name, _)| Some(image.topic_by_name(name)?.id)),
+            );
+        }
+        let mut positions = BTreeMap::new();
+        for topic in topics.into_iter().filter_map(|id| image.topic(id)) {
+            let indexes = 0..topic.partition_count() as i32;
+            positions.extend(indexes.map(|index| ((&*topic.name, index), None)));
+        }
+        for (topic, partition, commit) in committed.of_group(id) {
+            positions.insert((topic, partition), Some(commit.value.offset));
+        }
+        positions
+    }
+}
