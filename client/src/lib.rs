@@ -11,6 +11,7 @@
 //! | sizes and rates | `usage`, `sample`, `rates` | [`Usage`], [`Sample`], [`Rate`] |
 //! | bytes on the disks and in the bucket | `tiers` | [`Tiers`] |
 //! | lag | `lag`, `lags` | [`PartitionLag`], [`Lags`] |
+//! | lag as a time, and its history | `time_lags`, `lag_histories` | [`TimeLags`], [`LagPoint`] |
 //! | health | `health`, `describe_brokers`, `observe` | [`Health`], [`Broker`], [`Observation`] and its [`Verdict`] |
 //! | traffic, latency, throttled clients | `activity` | [`Activity`], [`Flow`] |
 //! | transactions | `transactions`, `transaction`, `producers` | [`ListedTransaction`], [`Transaction`], [`ProducerState`] |
@@ -75,6 +76,7 @@ pub use group::{
     Member, MemberName, Offsets, Participant, PartitionLag, Rebalance, Subtopology, Survey, SurveyedGroup,
     TargetAssignment,
 };
+pub use group::{LagPoint, TimeLags};
 pub use health::{Broker, Directory, Health, MetadataLog, Observation, Reason, Status, Verdict};
 pub use http::{AdminPort, PageError};
 pub use membership::{Membership, MembershipConfig};

@@ -11,6 +11,7 @@ mod list;
 mod removal;
 mod share_offsets;
 mod survey;
+mod time_lag;
 
 pub use application::{Application, Instance, Subtopology};
 pub use committed::{Committed, Offsets};
@@ -21,3 +22,4 @@ pub use lags::{GroupLag, Lags};
 pub use list::ListedGroup;
 pub use removal::MemberName;
 pub use survey::{Survey, SurveyedGroup};
+pub use time_lag::{LagPoint, TimeLags};
