@@ -15,6 +15,8 @@ pub enum ConsoleMode {
 #[derive(Clone, Debug)]
 pub struct ConsoleSettings {
     pub mode: ConsoleMode,
+    /// `ringlog.cluster.name`. Never blank.
+    pub cluster_name: Option<String>,
     /// A cluster without authentication also admits browsers on other machines.
     pub is_open_to_remote: bool,
     /// Further names in the header `Host`. `*` stands for all.
@@ -31,6 +33,9 @@ impl ConsoleSettings {
                 Some("read-only") => ConsoleMode::ReadOnly,
                 _ => ConsoleMode::Off,
             },
+            cluster_name: broker
+                .text("ringlog.cluster.name")
+                .filter(|name| !name.trim().is_empty()),
             is_open_to_remote: broker.boolean("ringlog.console.remote.open"),
             hosts: broker.list("ringlog.console.hosts").unwrap_or_default(),
             session_idle: Duration::from_millis(broker.amount("ringlog.console.session.idle.ms")),

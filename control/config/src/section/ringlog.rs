@@ -41,6 +41,10 @@ pub(super) const SECTION: Section = Section {
             .default("on")
             .one_of(&["on", "read-only", "off"])
             .doc("The console in the browser, at /console/ of the admin port. read-only: nobody changes anything through it."),
+        string("ringlog.cluster.name").doc(
+            "Name of the cluster on every page of the console and in its title, also before the login. Unset: the start of the cluster \
+             id, after the login.",
+        ),
         boolean("ringlog.console.remote.open").default("false").doc(
             "Whether a cluster without authentication shows its console to browsers on other machines. They can then read all records \
              and make all changes that an anonymous client can.",
