@@ -5,20 +5,22 @@
 const root = document.documentElement;
 root.dataset.scripted = "";
 
-// The theme is set before the first paint. A browser may refuse its storage.
-function storedTheme(theme) {
+// Reads a choice of the user, or sets it. A browser may refuse its storage.
+function stored(name, value) {
   try {
-    if (theme) localStorage.setItem("ringlog-theme", theme);
-    return localStorage.getItem("ringlog-theme");
+    if (value) localStorage.setItem(name, value);
+    return localStorage.getItem(name);
   } catch {
-    return theme;
+    return value;
   }
 }
-if (storedTheme()) root.dataset.theme = storedTheme();
+
+// The theme is set before the first paint.
+if (stored("ringlog-theme")) root.dataset.theme = stored("ringlog-theme");
 
 function switchTheme() {
   const isDark = root.dataset.theme ? root.dataset.theme === "dark" : matchMedia("(prefers-color-scheme: dark)").matches;
-  root.dataset.theme = storedTheme(isDark ? "light" : "dark");
+  root.dataset.theme = stored("ringlog-theme", isDark ? "light" : "dark");
 }
 
 // -- live regions --
@@ -40,6 +42,7 @@ function replaceRegion(region, fresh) {
   for (const open of region.querySelectorAll("details[open][id]")) {
     fresh.querySelector(`#${CSS.escape(open.id)}`)?.setAttribute("open", "");
   }
+  showTimes(fresh);
   if (region.isEqualNode(fresh)) return;
   const focused = region.contains(document.activeElement) && document.activeElement;
   const target = (element) => element.getAttribute("href") ?? element.getAttribute("popovertarget") ?? element.textContent;
@@ -68,6 +71,7 @@ async function refresh() {
       const fresh = page.getElementById(region.id);
       if (fresh && region.isConnected && !isInUse(region)) replaceRegion(region, fresh);
     }
+    showReading();
   } catch {
     if (load === loads) markStale("the broker does not answer.");
   }

@@ -19,6 +19,8 @@ const STYLE: &str = concat!(
 );
 const SCRIPT: &str = concat!(
     include_str!("../assets/console.js"),
+    include_str!("../assets/time.js"),
+    include_str!("../assets/chart.js"),
     include_str!("../assets/records.js"),
 );
 const ICON: &str = include_str!("../assets/icon.svg");

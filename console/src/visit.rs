@@ -22,6 +22,8 @@ pub struct Rights {
 pub struct Visit {
     /// The session's connections. All its requests share them, so a request that waits at the broker needs its own.
     pub cluster: Rc<Cluster>,
+    /// `ringlog.cluster.name`, or the start of the cluster id.
+    pub cluster_name: String,
     /// `None`: the cluster has no authentication.
     pub user: Option<String>,
     pub rights: Rights,

@@ -93,6 +93,11 @@ impl Gate {
         }
     }
 
+    fn cluster_name(&self) -> String {
+        let name = self.broker.config().console.cluster_name.clone();
+        name.unwrap_or_else(|| format!("cluster {:.8}", self.broker.cluster_id()))
+    }
+
     fn full_rights(&self) -> Rights {
         Rights {
             may_read_records: true,
@@ -142,6 +147,7 @@ impl Gate {
         };
         let visit = Visit {
             cluster: session.cluster(&self.broker).await?,
+            cluster_name: self.cluster_name(),
             user: session.user.clone(),
             rights,
             has_registry: self.broker.config().registry.is_some(),

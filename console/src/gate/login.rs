@@ -53,7 +53,9 @@ impl Gate {
             None if request.path == "login" => with_query(login, request),
             None => login,
         };
-        refusal::login(request, self.broker.passwords(&request.browser), attempt, &login)
+        let passwords = self.broker.passwords(&request.browser);
+        let cluster_name = self.broker.config().console.cluster_name.as_deref();
+        refusal::login(request, cluster_name, passwords, attempt, &login)
     }
 
     pub(super) async fn log_in(&self, mut request: Request) -> Response {

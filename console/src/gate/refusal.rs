@@ -1,4 +1,4 @@
-//! The pages for those who are not admitted. They show nothing of the cluster.
+//! The pages for those who are not admitted. They show nothing of the cluster, except that the login has its configured name.
 
 use http::{StatusCode, header};
 use maud::html;
@@ -26,7 +26,7 @@ pub fn of(request: &Request, failure: &Failure) -> Response {
         true => respond::failure_as_json(failure),
         false => respond::as_html(
             failure.status,
-            frame::bare(failure.title(), frame::explanation(failure)),
+            frame::bare(failure.title(), None, frame::explanation(failure)),
         ),
     }
 }
@@ -38,13 +38,19 @@ pub fn closed(request: &Request, stage: &str) -> Response {
     let content = html! { div.empty.failure role="status" { h1 { "Not ready" } p { (failure.message) } } };
     let response = match request.wants_json() {
         true => respond::failure_as_json(&failure),
-        false => respond::as_html(failure.status, frame::bare("Not ready", content)),
+        false => respond::as_html(failure.status, frame::bare("Not ready", None, content)),
     };
     respond::with_header(response, header::REFRESH, "2")
 }
 
 /// The form, which posts to `action`, or the reason why this browser cannot use one.
-pub fn login(request: &Request, passwords: Passwords, attempt: Attempt, action: &Link) -> Response {
+pub fn login(
+    request: &Request,
+    cluster_name: Option<&str>,
+    passwords: Passwords,
+    attempt: Attempt,
+    action: &Link,
+) -> Response {
     let remark = remark(passwords, attempt);
     let response = match request.wants_json() {
         true => {
@@ -70,7 +76,10 @@ pub fn login(request: &Request, passwords: Passwords, attempt: Attempt, action: 
                     }
                 }
             };
-            respond::as_html(StatusCode::UNAUTHORIZED, frame::bare("Log in", content))
+            respond::as_html(
+                StatusCode::UNAUTHORIZED,
+                frame::bare("Log in", cluster_name, content),
+            )
         }
     };
     // A browser would cover the form with a dialog of its own, and never forget the password.

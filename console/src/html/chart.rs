@@ -1,9 +1,13 @@
 //! A chart of values over time, as SVG from the server.
 
+use std::collections::BTreeMap;
 use std::fmt::Write;
 
 use maud::{Markup, html};
 use operations::time;
+use serde_json::{Value, json};
+
+use super::{clock, zone};
 
 /// The size of the drawing in its own units. The style sheet stretches it.
 const WIDTH: f64 = 600.0;
@@ -19,6 +23,15 @@ pub struct Series<'a> {
 
 /// The legend shows the last value of each line. The style sheet has colours for six lines.
 pub fn lines(title: &str, series: &[Series<'_>], unit: fn(u64) -> String) -> Markup {
+    draw(title, series, unit, round_up)
+}
+
+/// Like [`lines`], of ages in milliseconds.
+pub fn ages(title: &str, series: &[Series<'_>]) -> Markup {
+    draw(title, series, super::age, round_up_age)
+}
+
+fn draw(title: &str, series: &[Series<'_>], unit: fn(u64) -> String, round_up: fn(u64) -> u64) -> Markup {
     let points = || series.iter().flat_map(|series| &series.points);
     let end = points().map(|(ms, _)| *ms).max().unwrap_or_else(reactor::wall_ms);
     let start = points().map(|(ms, _)| *ms).fold(end - SPAN_MS_MIN, i64::min);
@@ -35,6 +48,21 @@ pub fn lines(title: &str, series: &[Series<'_>], unit: fn(u64) -> String) -> Mar
             path
         })
     };
+    // For `assets/chart.js`: each moment with its place, and with the height and the text of each line. Places are percentages.
+    let percent = |part: f64, whole: f64| (part * 1000.0 / whole).round() / 10.0;
+    let mut moments: BTreeMap<i64, Vec<Value>> = BTreeMap::new();
+    for (at, line) in series.iter().enumerate() {
+        for (ms, value) in &line.points {
+            let values = moments
+                .entry(*ms)
+                .or_insert_with(|| vec![Value::Null; series.len()]);
+            values[at] = json!([percent(y(*value), HEIGHT), unit(*value)]);
+        }
+    }
+    let moments = moments
+        .iter()
+        .map(|(ms, values)| json!([percent(x(*ms), WIDTH), time::format(*ms), values]));
+    let moments: Value = moments.collect();
     html! {
         figure.chart aria-label=(title) {
             figcaption {
@@ -48,20 +76,38 @@ pub fn lines(title: &str, series: &[Series<'_>], unit: fn(u64) -> String) -> Mar
             }
             div.plot {
                 span.top { (unit(top)) }
-                svg viewBox=(format!("0 0 {WIDTH} {HEIGHT}")) preserveAspectRatio="none" aria-hidden="true" {
-                    @for share in [0.0, 0.5, 1.0] { line x1="0" x2=(WIDTH) y1=(HEIGHT * share) y2=(HEIGHT * share) {} }
-                    @for (at, series) in series.iter().enumerate() {
-                        @if let (Some((first, _)), Some((last, _))) = (series.points.first(), series.points.last()) {
-                            @let path = path(series);
-                            g class={ "line-" (at % 6) } {
-                                polygon points=(format!("{:.1},{HEIGHT} {path}{:.1},{HEIGHT}", x(*first), x(*last))) {}
-                                polyline points=(path) {}
+                div.canvas {
+                    svg viewBox=(format!("0 0 {WIDTH} {HEIGHT}")) preserveAspectRatio="none" aria-hidden="true" {
+                        @for share in [0.0, 0.5, 1.0] { line x1="0" x2=(WIDTH) y1=(HEIGHT * share) y2=(HEIGHT * share) {} }
+                        @for (at, series) in series.iter().enumerate() {
+                            @if let (Some((first, _)), Some((last, _))) = (series.points.first(), series.points.last()) {
+                                @let path = path(series);
+                                g class={ "line-" (at % 6) } {
+                                    polygon points=(format!("{:.1},{HEIGHT} {path}{:.1},{HEIGHT}", x(*first), x(*last))) {}
+                                    polyline points=(path) {}
+                                }
                             }
                         }
                     }
+                    @if points().next().is_some() { (reading(series, &moments)) }
                 }
             }
-            div.axis { span { (clock(start)) } span { (clock(end)) " UTC" } }
+            div.axis { span { (clock(start)) } span { (clock(end)) " " (zone()) } }
+        }
+    }
+}
+
+/// The script fills it with the values under the pointer.
+fn reading(series: &[Series<'_>], moments: &Value) -> Markup {
+    html! {
+        div.reading data-moments=(moments.to_string()) hidden {
+            @for at in 0..series.len() { span class={ "dot line-" (at % 6) } {} }
+            div.values {
+                span.muted { time data-clock {} " " (zone()) }
+                @for (at, series) in series.iter().enumerate() {
+                    span class={ "value line-" (at % 6) } { (super::name(series.label)) " " b {} }
+                }
+            }
         }
     }
 }
@@ -75,11 +121,17 @@ fn round_up(value: u64) -> u64 {
     steps.find(|step| *step >= value).unwrap_or(value)
 }
 
-/// The time of day in UTC.
-pub fn clock(ms: i64) -> String {
-    let text = time::format(ms);
-    let (_, of_day) = text.split_once('T').unwrap_or_default();
-    of_day.chars().take("00:00:00".len()).collect()
+/// A round time in milliseconds.
+fn round_up_age(ms: u64) -> u64 {
+    const DAY_MS: u64 = 86_400_000;
+    const SECONDS: [u64; 16] = [
+        1, 2, 5, 10, 30, 60, 120, 300, 600, 1200, 1800, 3600, 7200, 10_800, 21_600, 43_200,
+    ];
+    let top = SECONDS
+        .into_iter()
+        .map(|seconds| seconds * 1000)
+        .find(|top| *top >= ms);
+    top.unwrap_or_else(|| round_up(ms.div_ceil(DAY_MS)).saturating_mul(DAY_MS))
 }
 
 #[cfg(test)]
@@ -91,5 +143,7 @@ mod tests {
     fn the_top_is_round_and_above_all_values() {
         let tops = [0, 1, 3, 10, 11, 999, 2001, u64::MAX].map(round_up);
         assert_eq!(tops, [1, 1, 5, 10, 20, 1000, 5000, u64::MAX]);
+        let tops = [0, 61_000, 86_400_001, u64::MAX].map(round_up_age);
+        assert_eq!(tops, [1000, 120_000, 172_800_000, u64::MAX]);
     }
 }

@@ -66,8 +66,12 @@ pub fn explanation(failure: &Failure) -> Markup {
 }
 
 /// A page without navigation, for a user who has not been admitted.
-pub fn bare(title: &str, content: Markup) -> Markup {
-    document(title, html! { body.bare { main #main { (brand()) (content) } } })
+pub fn bare(title: &str, cluster_name: Option<&str>, content: Markup) -> Markup {
+    document(
+        title,
+        cluster_name,
+        html! { body.bare { main #main { (brand(cluster_name)) (content) } } },
+    )
 }
 
 fn framed(visit: &Visit, title: &str, main: Markup) -> Markup {
@@ -78,7 +82,7 @@ fn framed(visit: &Visit, title: &str, main: Markup) -> Markup {
         body {
             a.skip href="#main" { "Skip to the content" }
             aside.side {
-                (brand())
+                (brand(Some(&visit.cluster_name)))
                 nav aria-label="Sections" {
                     @for section in SECTIONS.iter().filter(is_offered) {
                         a href=(front_page(section)) aria-current=[(current == Some(section.name)).then_some("page")] {
@@ -92,23 +96,24 @@ fn framed(visit: &Visit, title: &str, main: Markup) -> Markup {
                         span.user title=(user) { (name(user)) }
                         form method="post" action="logout" data-plain { button.quiet { "Log out" } }
                     }
+                    button.quiet type="button" data-time-switch hidden {}
                     button.quiet.scripted type="button" data-theme-switch { "Light or dark" }
                 }
             }
             (main)
         }
     };
-    document(title, body)
+    document(title, Some(&visit.cluster_name), body)
 }
 
-fn document(title: &str, body: Markup) -> Markup {
+fn document(title: &str, cluster_name: Option<&str>, body: Markup) -> Markup {
     html! {
         (DOCTYPE)
         html lang="en" {
             head {
                 meta charset="utf-8";
                 meta name="viewport" content="width=device-width, initial-scale=1";
-                title { (name(title)) " · ringlog" }
+                title { (name(title)) @if let Some(cluster) = cluster_name { " · " (name(cluster)) } " · ringlog" }
                 link rel="icon" href=(assets::address("icon.svg"));
                 link rel="stylesheet" href=(assets::address("console.css"));
                 script src=(assets::address("console.js")) {}
@@ -118,8 +123,13 @@ fn document(title: &str, body: Markup) -> Markup {
     }
 }
 
-fn brand() -> Markup {
-    html! { a.brand href="./" { img src=(assets::address("icon.svg")) alt="" width="20" height="20"; "ringlog" } }
+fn brand(cluster_name: Option<&str>) -> Markup {
+    html! {
+        div.identity {
+            a.brand href="./" { img src=(assets::address("icon.svg")) alt="" width="20" height="20"; "ringlog" }
+            @if let Some(cluster) = cluster_name { span #cluster-name title=(name(cluster)) { (name(cluster)) } }
+        }
+    }
 }
 
 fn section_of(visit: &Visit) -> Option<&'static Section> {

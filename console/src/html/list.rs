@@ -5,7 +5,7 @@ use std::cmp::Reverse;
 use maud::{Markup, html};
 use operations::number;
 
-use super::{link, none};
+use super::{link, moment, none, zone};
 use crate::link::Link;
 use crate::visit::Visit;
 
@@ -26,11 +26,13 @@ struct Column<'a, T> {
     label: &'static str,
     key: Key<'a, T>,
     is_short: bool,
+    is_ahead: bool,
     cell: Box<dyn Fn(&'a T) -> Markup + 'a>,
 }
 
 enum Key<'a, T> {
     None,
+    Moment,
     Text(Box<dyn Fn(&'a T) -> &'a str + 'a>),
     Number(Box<dyn Fn(&'a T) -> Option<u64> + 'a>),
 }
@@ -100,6 +102,23 @@ impl<'a, T> List<'a, T> {
         self.with(label, Key::None, Box::new(cell))
     }
 
+    /// A column of moments. Its heading names their zone.
+    pub fn moment(self, label: &'static str, ms: impl Fn(&'a T) -> Option<i64> + 'a) -> Self {
+        self.with(
+            label,
+            Key::Moment,
+            Box::new(move |row| ms(row).map_or_else(none, moment)),
+        )
+    }
+
+    /// On a narrow screen, the last added column stands beside the first one, where it is seen without scrolling.
+    pub fn ahead(mut self) -> Self {
+        if let Some(column) = self.columns.last_mut() {
+            column.is_ahead = true;
+        }
+        self
+    }
+
     /// The columns Topic, with a link to it, and Partition.
     pub fn partition(
         self,
@@ -130,6 +149,7 @@ impl<'a, T> List<'a, T> {
             label,
             key,
             is_short: false,
+            is_ahead: false,
             cell,
         });
         self
@@ -153,9 +173,9 @@ impl<'a, T> List<'a, T> {
                     p.unavailable { "No " (self.noun) " match this search." }
                 } @else {
                     div.scroll { table aria-label=(self.noun) {
-                        thead { tr { @for column in &self.columns { (state.heading(column.label, column.key.kind())) } } }
+                        thead { tr { @for column in &self.columns { (state.heading(column)) } } }
                         tbody { @for row in &self.rows[shown.clone()] { tr {
-                            @for column in &self.columns { td class=[column.class()] { ((column.cell)(row)) } }
+                            @for column in &self.columns { td class=[column.class()] data-ahead[column.is_ahead] { ((column.cell)(row)) } }
                         } } }
                     } }
                     @if self.rows.len() > PAGE_ROWS { (state.pager(page, shown.start + 1, shown.end, self.rows.len())) }
@@ -183,7 +203,7 @@ impl<'a, T> List<'a, T> {
         match column.map(|column| &column.key) {
             Some(Key::Text(text)) => self.rows.sort_by_key(|row| text(row)),
             Some(Key::Number(number)) => self.rows.sort_by_cached_key(|row| Reverse(number(row))),
-            Some(Key::None) | None => return,
+            Some(Key::None | Key::Moment) | None => return,
         }
         if state.is_reversed {
             self.rows.reverse();
@@ -196,7 +216,7 @@ impl<T> Column<'_, T> {
         match self.key {
             Key::Number(_) => Some("number"),
             Key::Text(_) => (!self.is_short).then_some("text"),
-            Key::None => self.label.is_empty().then_some("buttons"),
+            Key::None | Key::Moment => self.label.is_empty().then_some("buttons"),
         }
     }
 }
@@ -204,7 +224,7 @@ impl<T> Column<'_, T> {
 impl<T> Key<'_, T> {
     fn kind(&self) -> Option<Sorted> {
         match self {
-            Key::None => None,
+            Key::None | Key::Moment => None,
             Key::Text(_) => Some(Sorted::AsText),
             Key::Number(_) => Some(Sorted::AsNumber),
         }
@@ -270,9 +290,11 @@ impl State {
         }
     }
 
-    fn heading(&self, label: &str, sorted: Option<Sorted>) -> Markup {
-        let Some(sorted) = sorted else {
-            return html! { th scope="col" { (label) } };
+    fn heading<T>(&self, column: &Column<'_, T>) -> Markup {
+        let Column { label, is_ahead, .. } = *column;
+        let Some(sorted) = column.key.kind() else {
+            let has_zone = matches!(column.key, Key::Moment);
+            return html! { th scope="col" data-ahead[is_ahead] { (label) @if has_zone { " (" (zone()) ")" } } };
         };
         let is_number = sorted == Sorted::AsNumber;
         let is_chosen = slug(label) == self.sort;
@@ -285,7 +307,7 @@ impl State {
         let to = self
             .first_page()
             .with(&self.field("sort"), format!("{sign}{}", slug(label)));
-        html! { th.number[is_number] scope="col" aria-sort=[order] { a href=(to) { (label) } } }
+        html! { th.number[is_number] scope="col" aria-sort=[order] data-ahead[is_ahead] { a href=(to) { (label) } } }
     }
 
     fn pager(&self, page: usize, first: usize, last: usize, count: usize) -> Markup {

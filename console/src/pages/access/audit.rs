@@ -106,9 +106,7 @@ fn table(visit: &Visit, events: &[Event], last: u64) -> Markup {
     };
     let waiting = html! { p { "The first recorded event will show here." } };
     List::new("events", &rows)
-        .column("Time (UTC)", |row| {
-            time::parse(text(&row.event.time)).map_or_else(html::none, html::moment)
-        })
+        .moment("Time", |row| time::parse(text(&row.event.time)))
         .text("Who", |row| &row.who, |row| who(row.event))
         .word(
             "Outcome",

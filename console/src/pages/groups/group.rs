@@ -3,15 +3,16 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use client::{Explanation, Group, Member, PartitionLag};
-use futures_util::future::join;
+use client::{Explanation, Group, GroupType, LagPoint, Member, PartitionLag, TimeLags};
+use futures_util::future::join3;
 use maud::{Markup, html};
 use operations::group::{Describe, Selection};
 use operations::number;
 use serde_json::Value;
 
-use super::history::History;
+use super::history::{History, KEPT_MS};
 use super::lags::Lag;
+use super::time_lag::TimeLag;
 use super::{cells, changes, id_of, members, offsets, rebalances};
 use crate::failure::Failure;
 use crate::html::chart::{self, Series};
@@ -56,9 +57,11 @@ fn unanswered() -> Markup {
 
 async fn content(visit: &Visit, group: &Group) -> Markup {
     let cluster = &visit.cluster;
-    let (partitions, explanation) = join(
+    let coordinator = (group.kind != GroupType::Share).then_some(group.coordinator);
+    let (partitions, explanation, mut pasts) = join3(
         reactor::timeout(TIMEOUT, cluster.known_lag(group)),
         reactor::timeout(TIMEOUT, Explanation::fetch(cluster, group.coordinator, &group.id)),
+        cluster.lag_histories(&[(&group.id, coordinator)], KEPT_MS.cast_unsigned()),
     )
     .await;
     let explanation = explanation.ok().flatten();
@@ -69,24 +72,28 @@ async fn content(visit: &Visit, group: &Group) -> Markup {
     };
     let lag = Lag::of(&partitions);
     let history = visit.memory.of::<History>();
-    history.record(reactor::wall_ms(), [(group.id.as_str(), lag)].into_iter());
+    let times = cluster.time_lags(partitions.iter()).await;
+    let time = TimeLag::of(&partitions, &times).beside(lag);
+    let past = pasts.remove(&group.id).unwrap_or_default();
+    history.record(reactor::wall_ms(), [(group.id.as_str(), lag, time)].into_iter());
     html! {
         @if let Some(explanation) = &explanation { (rebalances::running(explanation)) }
-        div #figures data-live { (figures(group, lag)) }
-        (lag_chart(history.of(&group.id)))
-        (html::section("Offsets", lack.unwrap_or_else(|| table(visit, group, &partitions))))
+        div #figures data-live { (figures(group, lag, time)) }
+        (charts(&history.of(&group.id, &past)))
+        (html::section("Offsets", lack.unwrap_or_else(|| table(visit, group, &partitions, &times))))
         (html::section("Members", members::table(visit, group, &partitions)))
         (html::section("Last rebalances", rebalances::table(visit, explanation.as_ref())))
     }
 }
 
-fn figures(group: &Group, lag: Lag) -> Markup {
+fn figures(group: &Group, lag: Lag, time: TimeLag) -> Markup {
     let assignor = match group.assignor.is_empty() {
         true => html::none(),
         false => html::name(&group.assignor),
     };
     html::figures(&[
         ("Lag", html! { span #lag { (lag) } }),
+        ("Time lag", html! { span #time-lag { (time) } }),
         ("Members", html! { (number::grouped(group.members.len() as u64)) }),
         ("Kind", html! { (group.kind.name()) }),
         ("Assignor", assignor),
@@ -94,22 +101,36 @@ fn figures(group: &Group, lag: Lag) -> Markup {
     ])
 }
 
-fn lag_chart(points: Vec<(i64, u64)>) -> Markup {
-    let Some((first_ms, _)) = points.first().copied() else {
+fn charts(history: &[LagPoint]) -> Markup {
+    let Some(first) = history.first() else {
         return html! {};
     };
+    let series = |label, value: fn(&LagPoint) -> Option<u64>| {
+        let points = history
+            .iter()
+            .filter_map(|point| Some((point.at_ms, value(point)?)));
+        [Series {
+            label,
+            points: points.collect(),
+        }]
+    };
     html! {
-        div #chart .with-remark data-live {
-            (chart::lines("Lag", &[Series { label: "records", points }], number::grouped))
+        div #charts .with-remark data-live {
+            div.charts {
+                div #chart { (chart::lines("Lag", &series("records", |point| Some(point.records)), number::grouped)) }
+                @if history.iter().any(|point| point.age_ms.is_some()) {
+                    div #time-chart { (chart::ages("Time lag", &series("age", |point| point.age_ms))) }
+                }
+            }
             p.remark {
-                "The history begins at " (chart::clock(first_ms)) " UTC. "
-                "It grows while this page or a list of groups or topics is open."
+                "The history begins at " (html::clock(first.at_ms)) " " (html::zone()) ". "
+                "The group's coordinator keeps up to an hour of it in memory."
             }
         }
     }
 }
 
-fn table(visit: &Visit, group: &Group, partitions: &[PartitionLag]) -> Markup {
+fn table(visit: &Visit, group: &Group, partitions: &[PartitionLag], times: &TimeLags) -> Markup {
     let members: BTreeMap<&str, &Member> = group.members.iter().map(|member| (&*member.id, member)).collect();
     let committed = |row: &PartitionLag| u64::try_from(row.committed.as_ref()?.offset).ok();
     let offset_cell = |row: &PartitionLag| match committed(row) {
@@ -123,6 +144,7 @@ fn table(visit: &Visit, group: &Group, partitions: &[PartitionLag]) -> Markup {
         None => html::none(),
     };
     let lag = |row: &PartitionLag| Lag::of(std::slice::from_ref(row));
+    let time = |row: &PartitionLag| TimeLag::of(std::slice::from_ref(row), times);
     let largest = partitions
         .iter()
         .filter_map(|row| lag(row).records)
@@ -142,9 +164,13 @@ fn table(visit: &Visit, group: &Group, partitions: &[PartitionLag]) -> Markup {
     let empty = html! { p.unavailable { "The group has committed no offset yet." } };
     List::new("partitions", partitions)
         .partition(|row| &row.topic, |row| row.partition.try_into().ok())
+        .ahead()
         .number_as("Offset", committed, offset_cell)
         .number("End offset", |row| row.end?.try_into().ok(), number::grouped)
         .number_as("Lag", |row| lag(row).records, lag_cell)
+        .ahead()
+        .number_as("Time lag", |row| time(row).age_ms(), |row| html! { (time(row)) })
+        .ahead()
         .column("Read by", readers)
         .render(visit, empty)
 }

@@ -1,49 +1,54 @@
-//! The lag of groups over time, as far as the session's pages have seen it.
+//! The lag of groups over time, as far as the session's pages have seen it. It adds detail to the samples of the coordinators, and
+//! outlasts a change of the coordinator.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::fmt::Write;
 use std::hash::{DefaultHasher, Hash, Hasher};
 
+use client::LagPoint;
 use maud::{Markup, html};
 
 use super::lags::Lag;
+use super::time_lag::TimeLag;
 
 /// Limit for the points of all groups together: about a megabyte.
-const POINTS_MAX: usize = 64_000;
+const POINTS_MAX: usize = 32_000;
 /// Enough for the width of a chart.
 const POINTS_OF_GROUP_MAX: usize = 300;
 /// Further groups get no history, until others have expired.
 const GROUPS_MAX: usize = 4_000;
-const KEPT_MS: i64 = 3_600_000;
+pub const KEPT_MS: i64 = 3_600_000;
 /// Several tabs add no more points than one.
 const STEP_MS_MIN: i64 = 1000;
 /// A trend has no axis, so all trends of a list span the same time.
-const TREND_MS: i64 = 120_000;
+pub const TREND_MS: i64 = 300_000;
 
 /// Points in ascending order of time, by the hash of the group's id: an id may be very long.
 #[derive(Default)]
-pub struct History(RefCell<BTreeMap<u64, Vec<(i64, u64)>>>);
+pub struct History(RefCell<BTreeMap<u64, Vec<LagPoint>>>);
 
 impl History {
     /// Leaves out a partial lag, which would look like a consumer that has caught up.
-    pub fn record<'a>(&self, now_ms: i64, lags: impl Iterator<Item = (&'a str, Lag)>) {
+    pub fn record<'a>(&self, now_ms: i64, lags: impl Iterator<Item = (&'a str, Lag, TimeLag)>) {
         let mut groups = self.0.borrow_mut();
         groups.retain(|_, points| {
             // The clock may have been set back.
-            points.retain(|(ms, _)| (now_ms - KEPT_MS..=now_ms).contains(ms));
+            points.retain(|point| (now_ms - KEPT_MS..=now_ms).contains(&point.at_ms));
             !points.is_empty()
         });
-        for (id, lag) in lags {
+        for (id, lag, time) in lags {
             let key = key(id);
             if let Some(records) = lag.records.filter(|_| !lag.is_partial)
                 && (groups.len() < GROUPS_MAX || groups.contains_key(&key))
             {
                 let points = groups.entry(key).or_default();
-                match points.last_mut() {
-                    Some(last) if now_ms - last.0 < STEP_MS_MIN => last.1 = records,
-                    _ => points.push((now_ms, records)),
-                }
+                let replaced = points.pop_if(|last| now_ms - last.at_ms < STEP_MS_MIN);
+                points.push(LagPoint {
+                    at_ms: replaced.map_or(now_ms, |replaced| replaced.at_ms),
+                    records,
+                    age_ms: time.0.exact_age_ms(now_ms),
+                });
             }
         }
         let count_max = (POINTS_MAX / groups.len().max(1)).min(POINTS_OF_GROUP_MAX);
@@ -55,15 +60,23 @@ impl History {
         }
     }
 
-    pub fn of(&self, group: &str) -> Vec<(i64, u64)> {
-        self.0.borrow().get(&key(group)).cloned().unwrap_or_default()
+    /// The session's points among those of the brokers. The last point is the session's, which the page also shows as a figure.
+    pub fn of(&self, group: &str, past: &[LagPoint]) -> Vec<LagPoint> {
+        let mut points = self.0.borrow().get(&key(group)).cloned().unwrap_or_default();
+        let end_ms = points.last().map_or(i64::MAX, |last| last.at_ms);
+        points.extend(past.iter().filter(|point| point.at_ms < end_ms));
+        points.sort_by_key(|point| point.at_ms);
+        points
     }
 
     /// A small line of the last minutes. Nothing until there are two points.
-    pub fn trend(&self, group: &str) -> Markup {
+    pub fn trend(&self, group: &str, past: &[LagPoint]) -> Markup {
         let start = reactor::wall_ms() - TREND_MS;
-        let mut points = self.of(group);
-        points.retain(|(ms, _)| *ms >= start);
+        let recent = self
+            .of(group, past)
+            .into_iter()
+            .filter(|point| point.at_ms >= start);
+        let points = Vec::from_iter(recent.map(|point| (point.at_ms, point.records)));
         let [(first_ms, first), .., (last_ms, last)] = points[..] else {
             return html! {};
         };
@@ -93,9 +106,9 @@ fn key(id: &str) -> u64 {
 }
 
 /// Merges pairs of the older half. The higher point stays, so that a peak is never lost.
-fn thin(points: &mut Vec<(i64, u64)>) {
+fn thin(points: &mut Vec<LagPoint>) {
     let newer = points.split_off(points.len() / 2);
-    let higher = |pair: &[(i64, u64)]| pair.iter().rev().max_by_key(|(_, lag)| *lag).copied();
+    let higher = |pair: &[LagPoint]| pair.iter().rev().max_by_key(|point| point.records).copied();
     *points = points.chunks(2).filter_map(higher).chain(newer).collect();
 }
 
@@ -117,12 +130,16 @@ mod tests {
         for step in 0..1500 {
             history.record(
                 step * 2000,
-                [("g", lag(if step == 7 { 900 } else { 1 }))].into_iter(),
+                [("g", lag(if step == 7 { 900 } else { 1 }), TimeLag::UNKNOWN)].into_iter(),
             );
         }
-        let points = history.of("g");
-        assert!(points.len() <= POINTS_OF_GROUP_MAX && points.is_sorted());
-        assert!(points.contains(&(14_000, 900)));
+        let points = history.of("g", &[]);
+        assert!(points.len() <= POINTS_OF_GROUP_MAX && points.is_sorted_by_key(|point| point.at_ms));
+        assert!(
+            points
+                .iter()
+                .any(|point| (point.at_ms, point.records) == (14_000, 900))
+        );
         history.record(1500 * 2000 + KEPT_MS, [].into_iter());
         assert!(history.0.borrow().is_empty());
     }
@@ -132,7 +149,10 @@ mod tests {
         let history = History::default();
         let ids: Vec<String> = (0..2 * GROUPS_MAX).map(|id| id.to_string()).collect();
         for step in 0..20 {
-            history.record(step * 2000, ids.iter().map(|id| (id.as_str(), lag(1))));
+            history.record(
+                step * 2000,
+                ids.iter().map(|id| (id.as_str(), lag(1), TimeLag::UNKNOWN)),
+            );
         }
         assert!(history.0.borrow().values().map(Vec::len).sum::<usize>() <= POINTS_MAX);
     }

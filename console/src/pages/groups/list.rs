@@ -2,7 +2,7 @@
 
 use std::rc::Rc;
 
-use client::{ListedGroup, Survey};
+use client::{LagPoint, ListedGroup, Survey};
 use futures_util::future::join;
 use maud::{Markup, html};
 use operations::{group, number};
@@ -11,6 +11,7 @@ use serde_json::Value;
 use super::cells;
 use super::history::History;
 use super::lags::{AllLags, Lag};
+use super::time_lag::TimeLag;
 use crate::failure::Failure;
 use crate::html::list::List;
 use crate::html::{self, Tone};
@@ -28,6 +29,8 @@ struct Row<'a> {
     group: &'a ListedGroup,
     member_count: Option<usize>,
     lag: Lag,
+    time: TimeLag,
+    past: &'a [LagPoint],
 }
 
 pub async fn show(visit: &Visit) -> Outcome {
@@ -47,6 +50,8 @@ pub async fn show(visit: &Visit) -> Outcome {
         lag: recent::value(&lags)
             .map(|lags| lags.of_group(&found.group.id))
             .unwrap_or_default(),
+        time: recent::value(&lags).map_or(TimeLag::UNKNOWN, |lags| lags.time_of(&found.group.id)),
+        past: recent::value(&lags).map_or(&[], |lags| lags.past_of(&found.group.id)),
     });
     let rows: Vec<Row<'_>> = rows.collect();
     let advice = html! {
@@ -88,7 +93,10 @@ fn table(visit: &Visit, rows: &[Row<'_>], empty: Markup) -> Markup {
             number::grouped,
         )
         .number_as("Lag", |row| row.lag.records, lag)
-        .column("Trend", |row| history.trend(&row.group.id))
+        .ahead()
+        .number_as("Time lag", |row| row.time.age_ms(), |row| html! { (row.time) })
+        .ahead()
+        .column("Trend", |row| history.trend(&row.group.id, row.past))
         .sorted_by("Group")
         .render(visit, empty)
 }

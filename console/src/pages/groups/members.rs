@@ -33,6 +33,7 @@ pub fn table(visit: &Visit, group: &Group, partitions: &[PartitionLag]) -> Marku
             |member| lag(member).records,
             |member| html! { (lag(member)) },
         )
+        .ahead()
         .text("Member id", |member| &member.id, id)
         .sorted_by("Client");
     if group.application.is_some() {

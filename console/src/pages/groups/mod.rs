@@ -9,6 +9,7 @@ mod list;
 mod members;
 mod offsets;
 mod rebalances;
+pub mod time_lag;
 
 use crate::failure::Failure;
 use crate::route::{Section, route};

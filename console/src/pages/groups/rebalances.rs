@@ -30,9 +30,7 @@ pub fn table(visit: &Visit, explanation: Option<&Explanation>) -> Markup {
     };
     let rebalances = explanation.rebalances();
     List::new("rebalances", &rebalances)
-        .column("Began (UTC)", |row| {
-            row.began_ms.map_or_else(html::none, html::moment)
-        })
+        .moment("Began", |row| row.began_ms)
         .number("Took", |row| row.took_ms, html::duration)
         .column("Cause", |row| {
             html::name(row.cause.as_deref().unwrap_or_default())

@@ -21,7 +21,7 @@ pub enum Setting {
 pub fn headings() -> Markup {
     html! {
         div.record-line.record-headings aria-hidden="true" {
-            span.time { "Time (UTC)" } span.partition { "Partition" } span.offset { "Offset" }
+            span.time { "Time (" (html::zone()) ")" } span.partition { "Partition" } span.offset { "Offset" }
             span.key { "Key" } span.value { "Value" } span.size { "Size" }
         }
     }

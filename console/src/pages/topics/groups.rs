@@ -7,6 +7,7 @@ use super::frame;
 use crate::html::list::List;
 use crate::pages::groups::cells;
 use crate::pages::groups::lags::AllLags;
+use crate::pages::groups::time_lag::TimeLag;
 use crate::reply::Outcome;
 use crate::visit::Visit;
 use crate::{html, recent};
@@ -24,6 +25,7 @@ pub async fn show(visit: &Visit) -> Outcome {
     let answer = recent::optional::<AllLags>(visit).await;
     let lags = recent::value(&answer);
     let state = |group: &str| lags.and_then(|lags| lags.state_of(group)).unwrap_or_default();
+    let time = |group: &str| lags.map_or(TimeLag::UNKNOWN, |lags| lags.time_in_topic(group, name));
     let read = CommandLine::new("consume")
         .operand(name)
         .option("group", "readers");
@@ -43,6 +45,13 @@ pub async fn show(visit: &Visit) -> Outcome {
             },
         )
         .number_as("Lag", |(_, lag)| lag.records, |(_, lag)| html! { (lag) })
+        .ahead()
+        .number_as(
+            "Time lag",
+            |(group, _)| time(group).age_ms(),
+            |(group, _)| html! { (time(group)) },
+        )
+        .ahead()
         .sorted_by("Lag")
         .render(visit, empty);
     let body = html! { (table) div #remarks data-live { (recent::remark("Lag", answer.as_deref())) } };

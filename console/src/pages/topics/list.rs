@@ -128,6 +128,7 @@ fn table(visit: &Visit, rows: &[Row<'_>]) -> Markup {
         )
         .number("Groups", |row| Some(row.readers?.len() as u64), number::grouped)
         .number_as("Lag", |row| row.lag().records, lag)
+        .ahead()
         .sorted_by("Topic")
         .controls(
             &["internal"],

@@ -2,6 +2,7 @@
 
 mod changes;
 mod configs;
+mod contents;
 pub mod frame;
 mod groups;
 mod list;

@@ -6,7 +6,7 @@ use maud::{Markup, html};
 use operations::{number, topic};
 
 use super::traffic::{TopicTraffic, Traffic};
-use super::{frame, tiers};
+use super::{contents, frame, tiers};
 use crate::html::list::List;
 use crate::html::{self, Tone};
 use crate::link::Link;
@@ -52,7 +52,9 @@ pub async fn show(visit: &Visit) -> Outcome {
         }
     });
     let rows: Vec<Row<'_>> = rows.collect();
+    let contents = contents::figures(visit, &topic, rows.iter().map(|row| (row.first, row.end))).await;
     let body = html! {
+        div #contents data-live { (contents) }
         div #figures data-live { (figures(&topic, traffic)) }
         (table(visit, name, &rows))
         (tiers::section(visit, &remote))

@@ -82,9 +82,7 @@ fn table(visit: &Visit, found: &[ProducerState]) -> Markup {
             |row| row.producer_id.try_into().ok(),
             |row| html! { (row.producer_id) },
         )
-        .column("Last record (UTC)", |row| {
-            last_record(row).map_or_else(html::none, html::moment)
-        })
+        .moment("Last record", |row| last_record(row))
         .column("", button)
         .render(visit, html::empty("No transaction hangs", advice))
 }
