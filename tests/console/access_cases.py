@@ -1,5 +1,7 @@
 """The section Access: users and quotas. Permissions and the audit trail are in permission_cases.py."""
 
+import frame_cases
+import lag_cases
 import permission_cases
 from browser import MARKUP, assert_fits, assert_text, change, expect
 from consoles import consoles
@@ -88,7 +90,7 @@ def quotas(t, c, page, shell):
 
 
 def run(t, browser):
-    with consoles(t, browser, secured=True) as c, c.tab("access") as page:
+    with consoles(t, browser, secured=True, settings={"ringlog.cluster.name": frame_cases.NAME}) as c, c.tab("access") as page:
         # The broker of the console, so that both know the same.
         shell = Shell(c.cluster[1].bootstrap)
         permission_cases.auditing(t, page, shell)
@@ -96,3 +98,5 @@ def run(t, browser):
         users(t, c, page, shell)
         quotas(t, c, page, shell)
         permission_cases.run(t, c, page, shell)
+        lag_cases.run(t, c, page, shell)
+        frame_cases.named(t, c, page)

@@ -3,6 +3,7 @@
 import json
 from urllib.parse import quote
 
+import frame_cases
 import speakers
 from broker import RINGLOG
 from browser import MARKUP, assert_fits, assert_text, change, expect
@@ -142,3 +143,5 @@ def run(t, browser):
         lag(t, page, console.shell)
         moves(t, page, console.shell)
         members(t, page, console.cluster.nodes, console.shell)
+        frame_cases.unnamed(t, page)
+        frame_cases.local_time(t, console)

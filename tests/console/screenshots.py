@@ -38,7 +38,8 @@ def of_all_pages(page, folder):
 
 def main(folder=None):
     suite = Suite("screenshots", Path(__file__).parent, "quick")
-    with chromium() as browser, consoles(suite, browser, secured=True) as site, shop(site.shell), site.tab("groups") as page:
+    with chromium() as browser, consoles(suite, browser, secured=True, settings={"ringlog.cluster.name": "shop"}) as site, \
+            shop(site.shell), site.tab("groups") as page:
         time.sleep(WARM_UP_SECONDS)
         if folder:
             of_all_pages(page, Path(folder))
