@@ -83,7 +83,8 @@ pub async fn show(visit: &Visit) -> Outcome {
         .flag("json");
     let body = html! { div.card { (markup::whole(query, &row, Setting::Alone)) } };
     let summary = html! {
-        "partition " (row.partition) " · offset " (row.offset) " · " (markup::time(&row)) " " (crate::html::zone()) " " (markup::fate(row.fate))
+        "partition " (row.partition) " · offset " (row.offset) " · " (markup::time(&row))
+        " " (crate::html::zone()) " " (markup::fate(row.fate))
     };
     let line = Link::to("records-download")
         .with("topic", &query.topic)
