@@ -65,8 +65,8 @@ impl Describe {
             text.push_str(&format!("  assignor {}", group.assignor));
         }
         text.push_str(&format!("  coordinator {}", group.coordinator));
-        if !described.sections.members {
-            text.push_str(&format!("  members {}", group.members.len()));
+        if let Some(count) = group.member_count().filter(|_| !described.sections.members) {
+            text.push_str(&format!("  members {count}"));
         }
         if self.verbose
             && let Some(epochs) = group.epochs

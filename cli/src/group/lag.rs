@@ -16,7 +16,7 @@ pub struct Lag {
     /// All groups that read topics, as without a GROUP.
     #[arg(long, conflicts_with = "groups")]
     all: bool,
-    /// Only the lag in this topic, and only the groups that have offsets of it.
+    /// Only the lag in this topic, and only the groups that read it.
     #[arg(long, value_name = "TOPIC")]
     topic: Option<String>,
     /// The unit that a row sums up. By default a partition if groups are named, and otherwise a group.
@@ -50,7 +50,6 @@ impl Lag {
 
 fn view(answer: &Answer<Report>, is_json: bool) -> View {
     let report = &answer.value;
-    let unknown = report.unknown_count;
     let mut view = if is_json {
         View::json(&answer.json)
     } else {
@@ -61,11 +60,9 @@ fn view(answer: &Answer<Report>, is_json: bool) -> View {
         view.line(&[(Style::Heading, &total)]);
         view
     };
-    if unknown > 0 {
-        view.warn(format!("the lag lacks partitions without a leader: {unknown}"));
-    }
-    if report.lacks_coordinator {
-        view.warn("groups may be missing: a partition of __consumer_offsets has no leader".to_owned());
-    }
+    answer
+        .warnings
+        .iter()
+        .for_each(|warning| view.warn(warning.clone()));
     view
 }

@@ -2,10 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use net::messages::{self, StreamsAssignment, StreamsGroupDescribeRequest, StreamsTopic, TaskIds};
+use net::messages::{self, DescribedStreamsGroup, StreamsAssignment, StreamsTopic, TaskIds};
 
 use super::{Epochs, Group, GroupType, Member, TargetAssignment};
-use crate::{Cluster, TopicPartitions};
+use crate::TopicPartitions;
 
 /// Ends of the names of internal topics. Kafka Streams makes them of the application's id and one of these.
 const INTERNAL_ENDS: [&str; 4] = [
@@ -46,14 +46,8 @@ pub struct Instance {
     pub target: Vec<String>,
 }
 
-/// The group, if it is an application of Kafka Streams. The inputs of its active tasks stand for the tasks.
-pub async fn streams_group(cluster: &Cluster, coordinator: i32, group: &str) -> Option<Group> {
-    let request = StreamsGroupDescribeRequest {
-        group_ids: vec![group.to_owned()],
-        ..StreamsGroupDescribeRequest::default()
-    };
-    let answer = cluster.ask_broker(coordinator, &request).await.ok()?;
-    let found = answer.groups.into_iter().find(|found| found.error_code.is_ok())?;
+/// The inputs of the active tasks stand for the tasks.
+pub(super) fn streams_group(found: DescribedStreamsGroup, coordinator: i32) -> Group {
     let subtopologies = found.topology.map(|topology| topology.subtopologies);
     let application = Application {
         subtopologies: subtopologies.iter().flatten().map(subtopology).collect(),
@@ -79,7 +73,7 @@ pub async fn streams_group(cluster: &Cluster, coordinator: i32, group: &str) -> 
             target: names(&member.target_assignment.active_tasks),
         }),
     });
-    Some(Group {
+    Group {
         id: found.group_id,
         kind: GroupType::Streams,
         state: found.group_state,
@@ -87,12 +81,13 @@ pub async fn streams_group(cluster: &Cluster, coordinator: i32, group: &str) -> 
         assignor: found.assignor_name.unwrap_or_default(),
         coordinator,
         members: members.collect(),
+        hides_members: false,
         epochs: Some(Epochs {
             group: found.group_epoch,
             assignment: found.assignment_epoch,
         }),
         application: Some(application),
-    })
+    }
 }
 
 fn subtopology(found: &messages::Subtopology) -> Subtopology {

@@ -6,10 +6,11 @@ use futures_util::future::join_all;
 use types::ErrorCode;
 
 use super::committed::{Commits, commits_at};
-use super::lag::lag;
+use super::described::{describe_active, hides_members};
+use super::lag::{Progress, bounds, find};
 use super::share_offsets::start_offsets_at;
-use super::{GroupType, ListedGroup, Offsets, PartitionLag};
-use crate::{AskError, Cluster, OffsetSpec, Topic, refused, retry};
+use super::{GroupType, ListedGroup, Member, PartitionLag};
+use crate::{AskError, Cluster, Topic, refused, retry};
 
 const OFFSETS_TOPIC: &str = "__consumer_offsets";
 
@@ -24,8 +25,11 @@ pub struct Lags {
 #[derive(Debug, Clone)]
 pub struct GroupLag {
     pub group: ListedGroup,
-    /// Existing partitions with a commit, without their members. The lag is `None` while a partition has no leader.
+    /// The existing partitions that the group reads, without the members of a share group. The lag is `None` while a partition has
+    /// no leader.
     pub partitions: Vec<PartitionLag>,
+    /// Its members also read topics that the client may not describe, and `partitions` lacks those.
+    pub has_hidden_topics: bool,
 }
 
 impl Cluster {
@@ -52,29 +56,46 @@ async fn lags_now(cluster: &Cluster, names: &[String], skipped: &[ErrorCode]) ->
     for group in &groups {
         by_coordinator.entry(group.coordinator).or_default().push(group);
     }
-    let asked = by_coordinator
-        .iter()
-        .map(|(coordinator, groups)| commits(cluster, *coordinator, groups, skipped));
-    let mut commits = BTreeMap::new();
+    let asked = by_coordinator.iter().map(async |(coordinator, groups)| {
+        let commits = commits(cluster, *coordinator, groups, skipped).await?;
+        Ok::<_, AskError>((commits, members(cluster, *coordinator, groups).await?))
+    });
+    let (mut commits, mut members) = (BTreeMap::new(), BTreeMap::new());
     for of_coordinator in join_all(asked).await {
-        commits.extend(of_coordinator?);
+        let (its_commits, its_members) = of_coordinator?;
+        commits.extend(its_commits);
+        members.extend(its_members);
     }
-    // The ends come after the commits. Otherwise a quick consumer would seem to be beyond the end.
-    let ends = ends(cluster, &topics, &commits).await?;
-    let existing: BTreeSet<(&str, i32)> = topics
-        .iter()
-        .flat_map(|topic| {
-            topic
-                .partitions
-                .iter()
-                .map(|partition| (&*topic.name, partition.index))
-        })
-        .collect();
     let groups = groups.into_iter().filter_map(|group| {
-        let mut partitions = lag(&[], &commits.remove(&group.id)?, &ends);
+        let (commits, members) = (commits.remove(&group.id)?, members.remove(&group.id));
+        let members = members.unwrap_or(Some(Vec::new()));
+        // The coordinator of a classic group does not read the assignments, so it withholds nothing.
+        let is_visible = |member: &Member| member.assigned.keys().all(|name| find(&topics, name).is_some());
+        let has_hidden_topics = !members
+            .as_ref()
+            .is_some_and(|members| members.iter().all(is_visible));
+        let (kind, members) = (
+            group.group_type().unwrap_or(GroupType::Classic),
+            members.unwrap_or_default(),
+        );
+        let progress = Progress::new(kind, &group.protocol_type, &members, &commits, &topics);
+        Some((group, has_hidden_topics, progress))
+    });
+    let groups: Vec<_> = groups.collect();
+    // The ends come after the commits. Otherwise a quick consumer would seem to be beyond the end.
+    let progress: Vec<&Progress> = groups.iter().map(|(.., progress)| progress).collect();
+    let (firsts, ends) = bounds(cluster, &topics, &progress).await?;
+    let groups = groups.into_iter().map(|(group, has_hidden_topics, progress)| {
+        let mut partitions = progress.lag(&firsts, &ends);
         // Offsets outlive their topic for a while.
-        partitions.retain(|found| existing.contains(&(&*found.topic, found.partition)));
-        Some(GroupLag { group, partitions })
+        partitions.retain(|found| {
+            find(&topics, &found.topic).is_some_and(|topic| topic.partition(found.partition).is_ok())
+        });
+        GroupLag {
+            group,
+            partitions,
+            has_hidden_topics,
+        }
     });
     Ok(Lags {
         groups: groups.collect(),
@@ -93,7 +114,7 @@ async fn select(cluster: &Cluster, names: &[String]) -> Result<Vec<ListedGroup>,
     }
     // Only its coordinator can tell that a group does not exist. The lists may lack it during a change of coordinators.
     for name in BTreeSet::from_iter(names) {
-        let group = cluster.group(name).await?;
+        let group = cluster.visible_group(name).await?;
         if group.is_dead() {
             refused(format!("group {name}"), ErrorCode::GroupIdNotFound.code(), None)?;
         }
@@ -115,7 +136,6 @@ async fn commits(
     groups: &[&ListedGroup],
     skipped: &[ErrorCode],
 ) -> Result<Vec<(String, Commits)>, AskError> {
-    let is_shared = |group: &&ListedGroup| group.kind.eq_ignore_ascii_case(GroupType::Share.name());
     let (shared, others): (Vec<&ListedGroup>, Vec<_>) = groups.iter().copied().partition(is_shared);
     let names: Vec<&str> = others.iter().map(|group| &*group.id).collect();
     let mut answers = commits_at(cluster, coordinator, &names).await?;
@@ -128,15 +148,27 @@ async fn commits(
     answers.collect()
 }
 
-async fn ends(
+/// The members by group, `None` if the coordinator withholds them. Share groups need none: each partition that they have fetched has
+/// an offset.
+async fn members(
     cluster: &Cluster,
-    topics: &[Topic],
-    commits: &BTreeMap<String, Commits>,
-) -> Result<Offsets, AskError> {
-    let keys = commits.values().flat_map(Commits::keys);
-    let committed: BTreeSet<(&str, i32)> = keys.map(|(topic, index)| (&**topic, *index)).collect();
-    let is_committed = |topic: &str, index| committed.contains(&(topic, index));
-    cluster
-        .offsets_now(topics, is_committed, OffsetSpec::Latest)
-        .await
+    coordinator: i32,
+    groups: &[&ListedGroup],
+) -> Result<Vec<(String, Option<Vec<Member>>)>, AskError> {
+    let groups: Vec<&ListedGroup> = groups.iter().copied().filter(|group| !is_shared(group)).collect();
+    let mut members = Vec::new();
+    for (id, described) in describe_active(cluster, coordinator, &groups).await? {
+        match described {
+            Ok(group) => members.push((id, Some(group.members))),
+            Err(error) if hides_members(&error) => members.push((id, None)),
+            Err(error) if error.is_retriable() => return Err(error),
+            // The request for the offsets has failed in the same way, or the group has changed its type since it was listed.
+            Err(_) => {}
+        }
+    }
+    Ok(members)
+}
+
+fn is_shared(group: &&ListedGroup) -> bool {
+    group.group_type() == Some(GroupType::Share)
 }

@@ -2,16 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use kafka_protocol::messages::{
-    ConsumerGroupDescribeRequest, DescribeGroupsRequest, GroupId, ListGroupsRequest,
-    ShareGroupDescribeRequest,
-};
-use net::messages::StreamsGroupDescribeRequest;
+use kafka_protocol::messages::ListGroupsRequest;
 
-use super::committed::GROUPS_PER_REQUEST;
+use super::ListedGroup;
+use super::described::describe_active;
 use super::list::listed;
-use super::{GroupType, ListedGroup};
-use crate::{AskError, Cluster, text};
+use crate::{AskError, Cluster};
 
 #[derive(Debug)]
 pub struct Survey {
@@ -49,68 +45,14 @@ async fn survey(cluster: &Cluster, broker: i32) -> Result<Vec<SurveyedGroup>, As
         cluster.ask_broker(broker, &ListGroupsRequest::default()).await?,
     )?;
     let is_empty = |group: &ListedGroup| group.state == "Empty";
-    let mut counts = BTreeMap::new();
-    for kind in [
-        GroupType::Classic,
-        GroupType::Consumer,
-        GroupType::Share,
-        GroupType::Streams,
-    ] {
-        let is_asked =
-            |group: &&ListedGroup| !is_empty(group) && group.kind.eq_ignore_ascii_case(kind.name());
-        let ids: Vec<&str> = groups.iter().filter(is_asked).map(|group| &*group.id).collect();
-        for ids in ids.chunks(GROUPS_PER_REQUEST) {
-            counts.extend(member_counts(cluster, broker, kind, ids).await?);
-        }
-    }
+    let described = describe_active(cluster, broker, &Vec::from_iter(&groups)).await?;
+    let counts: BTreeMap<String, usize> = described
+        .into_iter()
+        .filter_map(|(id, group)| Some((id, group.ok()?.members.len())))
+        .collect();
     let groups = groups.into_iter().map(|group| SurveyedGroup {
         member_count: counts.get(&group.id).copied().or(is_empty(&group).then_some(0)),
         group,
     });
     Ok(groups.collect())
-}
-
-/// Leaves out the groups that the coordinator refuses.
-async fn member_counts(
-    cluster: &Cluster,
-    coordinator: i32,
-    kind: GroupType,
-    names: &[&str],
-) -> Result<Vec<(String, usize)>, AskError> {
-    let ids = || names.iter().map(|name| GroupId(text(name))).collect();
-    Ok(match kind {
-        GroupType::Classic => {
-            let request = DescribeGroupsRequest::default().with_groups(ids());
-            let found = cluster.ask_broker(coordinator, &request).await?.groups;
-            let found = found.into_iter().filter(|group| group.error_code == 0);
-            found
-                .map(|group| (group.group_id.to_string(), group.members.len()))
-                .collect()
-        }
-        GroupType::Consumer => {
-            let request = ConsumerGroupDescribeRequest::default().with_group_ids(ids());
-            let found = cluster.ask_broker(coordinator, &request).await?.groups;
-            let found = found.into_iter().filter(|group| group.error_code == 0);
-            found
-                .map(|group| (group.group_id.to_string(), group.members.len()))
-                .collect()
-        }
-        GroupType::Share => {
-            let request = ShareGroupDescribeRequest::default().with_group_ids(ids());
-            let found = cluster.ask_broker(coordinator, &request).await?.groups;
-            let found = found.into_iter().filter(|group| group.error_code == 0);
-            found
-                .map(|group| (group.group_id.to_string(), group.members.len()))
-                .collect()
-        }
-        GroupType::Streams => {
-            let request = StreamsGroupDescribeRequest {
-                group_ids: names.iter().map(|name| (*name).to_owned()).collect(),
-                ..StreamsGroupDescribeRequest::default()
-            };
-            let found = cluster.ask_broker(coordinator, &request).await?.groups;
-            let found = found.into_iter().filter(|group| group.error_code.is_ok());
-            found.map(|group| (group.group_id, group.members.len())).collect()
-        }
-    })
 }

@@ -6,7 +6,7 @@ use types::ErrorCode;
 
 use super::members::members;
 use super::selection::Selection;
-use crate::{Answer, Error, FLATTEN, Table, request};
+use crate::{Answer, Error, FLATTEN, Table, listed, request};
 
 request! {
     #[derive(Default)]
@@ -68,12 +68,18 @@ impl Describe {
             ([only], Some(_)) => only.to_json(),
             _ => described.iter().map(Described::to_json).collect(),
         };
-        Ok(Answer::new(json, described))
+        let hiding = described.iter().filter(|one| one.found.hides_members);
+        let hiding: Vec<&str> = hiding.map(|one| &*one.found.id).collect();
+        let warning = (!hiding.is_empty()).then(|| {
+            let groups = listed("group", &hiding);
+            format!("the members and some offsets of {groups} are hidden: they need DESCRIBE on all topics that the members read")
+        });
+        Ok(Answer::new(json, described).warning(warning))
     }
 
     async fn describe(&self, cluster: &Cluster, group: &str) -> Result<Described, AskError> {
         let sections = self.sections.or_all();
-        let found = cluster.group(group).await?;
+        let found = cluster.visible_group(group).await?;
         // only its offsets tell whether a dead group exists
         let partitions = match sections.offsets || found.is_dead() {
             true => cluster.lag(&found).await?,
@@ -131,7 +137,7 @@ impl Described {
             "protocol_type": group.protocol_type,
             "protocol": group.assignor,
             "coordinator": group.coordinator,
-            "member_count": group.members.len(),
+            "member_count": group.member_count(),
         });
         if let Some(epochs) = group.epochs {
             json["group_epoch"] = json!(epochs.group);
@@ -141,7 +147,7 @@ impl Described {
             json["offsets"] = self.offsets().to_json();
         }
         if self.sections.members {
-            json["members"] = members(group, self.verbose).to_json();
+            json["members"] = json!((!group.hides_members).then(|| members(group, self.verbose).to_json()));
         }
         if self.sections.rebalances {
             for key in ["rebalances", "waits_for"] {

@@ -5,7 +5,7 @@ use std::cmp::Reverse;
 use client::{Cluster, Lags, ListedGroup, PartitionLag};
 use serde_json::json;
 
-use crate::{Answer, Error, OPERAND, Style, Table, choice, number, request};
+use crate::{Answer, Error, OPERAND, Style, Table, choice, listed, number, request};
 
 request! {
     #[derive(Default)]
@@ -26,8 +26,12 @@ pub struct Report {
     pub table: Table,
     pub total: u64,
     /// Partitions whose lag is unknown.
-    pub unknown_count: usize,
-    pub lacks_coordinator: bool,
+    unknown_count: usize,
+    /// Partitions with records, but without a commit.
+    uncommitted_count: usize,
+    /// Groups that also read topics which the user may not describe.
+    hiding_groups: Vec<String>,
+    lacks_coordinator: bool,
 }
 
 impl Lag {
@@ -54,21 +58,59 @@ impl Lag {
             .filter_map(|(_, partitions)| sum(partitions))
             .fold(0, u64::saturating_add);
         let partitions = lags.groups.iter().flat_map(|group| &group.partitions);
+        let is_uncommitted =
+            |partition: &&PartitionLag| partition.committed.is_none() && partition.lag > Some(0);
+        // The lag in one topic lacks nothing of the others.
+        let hiding = lags
+            .groups
+            .iter()
+            .filter(|found| found.has_hidden_topics && self.topic.is_none());
         let report = Report {
             table,
             total,
+            uncommitted_count: partitions.clone().filter(is_uncommitted).count(),
+            hiding_groups: hiding.map(|found| found.group.id.clone()).collect(),
             unknown_count: partitions.filter(|partition| partition.lag.is_none()).count(),
             lacks_coordinator: lags.lacks_coordinator,
         };
-        let json =
-            json!({"total_lag": total, "complete": report.is_complete(), "rows": report.table.to_json()});
-        Ok(Answer::new(json, report))
+        let json = json!({
+            "total_lag": total,
+            "complete": report.is_complete(),
+            "uncommitted_partitions": report.uncommitted_count,
+            "rows": report.table.to_json(),
+        });
+        let warnings = report.warnings();
+        Ok(Answer::new(json, report).warning(warnings))
     }
 }
 
 impl Report {
     pub fn is_complete(&self) -> bool {
-        self.unknown_count == 0 && !self.lacks_coordinator
+        self.unknown_count == 0 && !self.lacks_coordinator && self.hiding_groups.is_empty()
+    }
+
+    fn warnings(&self) -> Vec<String> {
+        let (unknown, uncommitted) = (self.unknown_count, self.uncommitted_count);
+        let mut warnings = Vec::new();
+        if uncommitted > 0 {
+            warnings.push(format!(
+                "partitions without a committed offset count from their first record: {uncommitted}"
+            ));
+        }
+        if unknown > 0 {
+            warnings.push(format!("the lag lacks partitions without a leader: {unknown}"));
+        }
+        if !self.hiding_groups.is_empty() {
+            let groups = listed("group", &self.hiding_groups);
+            warnings.push(format!(
+                "the lag of {groups} is incomplete: it needs DESCRIBE on all topics that the members read"
+            ));
+        }
+        if self.lacks_coordinator {
+            warnings
+                .push("groups may be missing: a partition of __consumer_offsets has no leader".to_owned());
+        }
+        warnings
     }
 }
 

@@ -34,7 +34,7 @@ pub async fn show(visit: &Visit) -> Outcome {
     if visit.wants_json {
         return visit.json_of(command).await;
     }
-    let (summary, content) = match reactor::timeout(TIMEOUT, visit.cluster.group(id)).await {
+    let (summary, content) = match reactor::timeout(TIMEOUT, visit.cluster.visible_group(id)).await {
         Ok(group) => {
             let group = group?;
             (cells::state(&group.state), content(visit, &group).await)
@@ -70,7 +70,8 @@ async fn content(visit: &Visit, group: &Group) -> Markup {
         Ok(Err(error)) => (Vec::new(), Some(html::unavailable(&Failure::from(error)))),
         Err(_) => (Vec::new(), Some(unanswered())),
     };
-    let lag = Lag::of(&partitions);
+    let mut lag = Lag::of(&partitions);
+    lag.is_partial |= group.hides_members;
     let history = visit.memory.of::<History>();
     let times = cluster.time_lags(partitions.iter()).await;
     let time = TimeLag::of(&partitions, &times).beside(lag);
@@ -94,7 +95,10 @@ fn figures(group: &Group, lag: Lag, time: TimeLag) -> Markup {
     html::figures(&[
         ("Lag", html! { span #lag { (lag) } }),
         ("Time lag", html! { span #time-lag { (time) } }),
-        ("Members", html! { (number::grouped(group.members.len() as u64)) }),
+        (
+            "Members",
+            html::optional(group.member_count().map(|count| number::grouped(count as u64))),
+        ),
         ("Kind", html! { (group.kind.name()) }),
         ("Assignor", assignor),
         ("Coordinator", html! { "broker " (group.coordinator) }),
@@ -141,6 +145,9 @@ fn table(visit: &Visit, group: &Group, partitions: &[PartitionLag], times: &Time
             html! { a href=(next) title="The records that the group reads next" { (number::grouped(offset)) } }
         }
         Some(offset) => html! { (number::grouped(offset)) },
+        None if row.lag > Some(0) => {
+            html! { span title="The lag counts from the first record" { (html::badge(Tone::Warn, "no commit")) } }
+        }
         None => html::none(),
     };
     let lag = |row: &PartitionLag| Lag::of(std::slice::from_ref(row));

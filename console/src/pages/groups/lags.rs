@@ -17,7 +17,7 @@ use crate::html;
 use crate::recent::Question;
 use crate::visit::Visit;
 
-/// The lag of some partitions with a commit.
+/// The lag of some partitions.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Lag {
     /// `None` if no partition's lag is known.
@@ -72,7 +72,9 @@ impl Question for AllLags {
                 let readers = topics.entry(of_topic[0].topic.clone()).or_default();
                 readers.push((found.group.id.clone(), Lag::of(of_topic)));
             }
-            groups.insert(found.group.id, (found.group.state, Lag::of(&found.partitions)));
+            let mut lag = Lag::of(&found.partitions);
+            lag.is_partial |= found.has_hidden_topics;
+            groups.insert(found.group.id, (found.group.state, lag));
         }
         let all = AllLags {
             groups,
@@ -135,10 +137,7 @@ impl AllLags {
 impl Lag {
     /// An offset beyond the end of one partition does not make up for the lag of another.
     pub fn of(partitions: &[PartitionLag]) -> Lag {
-        let committed = partitions
-            .iter()
-            .filter(|partition| partition.committed.is_some());
-        let lags = committed.map(|partition| Lag {
+        let lags = partitions.iter().map(|partition| Lag {
             records: partition.lag.map(|lag| lag.max(0).cast_unsigned()),
             partition_count: 1,
             is_partial: partition.lag.is_none(),
@@ -166,7 +165,7 @@ impl Render for Lag {
         match self.records {
             None => html::none(),
             Some(records) if self.is_partial => {
-                html! { span title="Some partitions have no leader that answers" { "at least " (number::grouped(records)) } }
+                html! { span title="Some partitions have no leader that answers, or you may not describe their topic" { "at least " (number::grouped(records)) } }
             }
             Some(0) => html! { span.muted { "0" } },
             Some(records) => html! { (number::grouped(records)) },

@@ -12,6 +12,9 @@ use crate::html::{self, Tone};
 use crate::visit::Visit;
 
 pub fn table(visit: &Visit, group: &Group, partitions: &[PartitionLag]) -> Markup {
+    if group.hides_members {
+        return html! { p.unavailable { "The members and some offsets are hidden: they need DESCRIBE on all topics that the members read." } };
+    }
     let mut lags: BTreeMap<&str, Lag> = BTreeMap::new();
     for partition in partitions {
         for member in &partition.members {

@@ -30,7 +30,7 @@ pub async fn show(visit: &Visit) -> Outcome {
         .operand(name)
         .option("group", "readers");
     let advice = html! {
-        p { "A group appears here when it has committed an offset of this topic." }
+        p { "A group appears here when a member reads this topic, or when it has committed an offset of it." }
         (html::command_line(&read.to_string()))
     };
     let empty = html! { @if lags.is_some() { (html::empty("No group reads this topic", advice)) } };
