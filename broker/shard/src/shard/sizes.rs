@@ -20,6 +20,7 @@ pub struct Measured {
     pub partition: PartitionId,
     pub dir: DirIndex,
     pub bytes: u64,
+    pub start_offset: i64,
     pub end_offset: i64,
     pub high_watermark: i64,
     /// The copy, if the partition is moving to another directory.
@@ -110,11 +111,12 @@ impl super::Partitions {
     fn measured(&self, key: &TopicIdPartition, topic: &Arc<str>) -> Option<Measured> {
         let slots = self.slots.borrow();
         let slot = slots.get(key)?;
-        let measured = |dir, bytes, end_offset, high_watermark| Measured {
+        let measured = |dir, bytes, start_offset, end_offset, high_watermark| Measured {
             topic: topic.clone(),
             partition: key.partition,
             dir,
             bytes,
+            start_offset,
             end_offset,
             high_watermark,
             future: None,
@@ -124,6 +126,7 @@ impl super::Partitions {
             return Some(measured(
                 partition.dir(),
                 log.size_bytes(),
+                log.start_offset().0,
                 log.end_offset().0,
                 log.high_watermark().0,
             ));
@@ -136,7 +139,10 @@ impl super::Partitions {
             let high_watermark = last_state
                 .and_then(|last_state| last_state.high_watermark)
                 .map_or(0, |offset| offset.0);
-            measured(closed.dir, bytes, high_watermark, high_watermark)
+            let start_offset = last_state
+                .and_then(|last_state| last_state.state.log_start)
+                .map_or(0, |offset| offset.0);
+            measured(closed.dir, bytes, start_offset, high_watermark, high_watermark)
         })
     }
 }

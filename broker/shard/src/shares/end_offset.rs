@@ -1,4 +1,4 @@
-//! The ends of partitions, for the lag of groups.
+//! The first offsets and the ends of partitions, for the lag of groups.
 
 use std::collections::BTreeMap;
 use std::rc::Rc;
@@ -12,8 +12,9 @@ use types::{BrokerId, TopicIdPartition};
 use crate::coordinators::share_states;
 use crate::shard::{Shard, scatter};
 
-/// Timestamp of a ListOffsets request for the end.
+/// Timestamps of ListOffsets requests for the end, and for the first offset.
 const LATEST: i64 = -1;
+const EARLIEST: i64 = -2;
 
 /// The first offset that consumers cannot read yet. `None` if its leader does not answer.
 pub async fn end_offset(
@@ -40,12 +41,30 @@ pub async fn end_offsets(
     leader: BrokerId,
     wanted: &BTreeMap<String, Vec<i32>>,
 ) -> BTreeMap<(String, i32), i64> {
+    list_offsets(shard, leader, wanted, LATEST).await
+}
+
+/// Like [`end_offsets`], for the first offsets. The leader opens an idle log to tell it.
+pub async fn start_offsets(
+    shard: &Rc<Shard>,
+    leader: BrokerId,
+    wanted: &BTreeMap<String, Vec<i32>>,
+) -> BTreeMap<(String, i32), i64> {
+    list_offsets(shard, leader, wanted, EARLIEST).await
+}
+
+async fn list_offsets(
+    shard: &Rc<Shard>,
+    leader: BrokerId,
+    wanted: &BTreeMap<String, Vec<i32>>,
+    timestamp: i64,
+) -> BTreeMap<(String, i32), i64> {
     let topics = wanted.iter().map(|(name, partitions)| {
         let partitions = partitions.iter().map(|index| {
             ListOffsetsPartition::default()
                 .with_partition_index(*index)
                 .with_current_leader_epoch(-1)
-                .with_timestamp(LATEST)
+                .with_timestamp(timestamp)
         });
         ListOffsetsTopic::default()
             .with_name(TopicName(text(name)))

@@ -15,5 +15,5 @@ mod share_partition;
 mod source;
 
 pub use counters::GroupUsage;
-pub use end_offset::{end_offset, end_offsets};
+pub use end_offset::{end_offset, end_offsets, start_offsets};
 pub use share_partition::{ShareGroupSettings, SharePartitions, acknowledge};

@@ -463,6 +463,10 @@ impl Group {
         all_read.then_some(topics)
     }
 
+    pub(super) fn subscribed_topics(&self) -> impl Iterator<Item = &str> {
+        self.subscribed_topics.iter().flatten().map(String::as_str)
+    }
+
     pub(super) fn knows_subscribed_topics(&self) -> bool {
         self.subscribed_topics.is_some()
     }

@@ -1,6 +1,6 @@
 //! Values of a coordinator for metrics.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use types::{Offset, Timestamp};
 
@@ -104,6 +104,34 @@ impl GroupCoordinator {
             .committed()
             .iter()
             .map(|(group, topic, p, c)| (group, topic, p, c.value.offset))
+    }
+
+    /// The topics of which a group reads all partitions, also those without a commit, as (group, topic). Consumers that choose
+    /// their partitions themselves never join their group, and share groups have no commits. Neither is listed.
+    pub fn subscriptions(&self) -> BTreeSet<(&str, &str)> {
+        let mut subscriptions = BTreeSet::new();
+        let committed = |id| self.offsets.committed().topics_of(id).map(|(topic, _)| topic);
+        for (id, group) in self.groups.iter().filter(|(_, group)| group.is_consumer_group()) {
+            let topics = group.subscribed_topics().chain(committed(id));
+            subscriptions.extend(topics.map(|topic| (&**id, topic)));
+        }
+        for (id, group) in self
+            .modern
+            .iter()
+            .filter(|(_, group)| group.state.kind != GroupKind::Share)
+        {
+            let topics = group.state.input_topics().chain(committed(id));
+            subscriptions.extend(topics.map(|topic| (&**id, topic)));
+        }
+        subscriptions
+    }
+
+    /// The partitions of a topic for which a group has committed, in ascending order.
+    pub fn committed_partitions(&self, group: &str, topic: &str) -> impl Iterator<Item = i32> {
+        let partitions = self.offsets.committed().of_topic(group, topic);
+        partitions
+            .into_iter()
+            .flat_map(|partitions| partitions.keys().copied())
     }
 
     /// Like [`Self::committed_offsets`], with the metadata of each commit, for a backup.

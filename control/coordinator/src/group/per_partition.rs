@@ -17,6 +17,10 @@ impl<T> Default for PerPartition<T> {
 }
 
 impl<T> PerPartition<T> {
+    pub(super) fn of_topic(&self, group: &str, topic: &str) -> Option<&BTreeMap<i32, T>> {
+        self.groups.get(group)?.get(topic)
+    }
+
     pub(super) fn get(&self, group: &str, topic: &str, partition: i32) -> Option<&T> {
         self.groups.get(group)?.get(topic)?.get(&partition)
     }

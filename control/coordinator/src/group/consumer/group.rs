@@ -270,6 +270,26 @@ impl ConsumerGroup {
             .collect()
     }
 
+    /// Topics that the members read. A topic may come several times.
+    pub(in crate::group) fn input_topics(&self) -> impl Iterator<Item = &str> {
+        let named = self
+            .members
+            .values()
+            .flat_map(|member| member.subscribed_topic_names.iter());
+        let matched = self.patterns.values().flat_map(|resolved| &resolved.topics);
+        let running = self.topology.iter().filter(|_| !self.members.is_empty());
+        let sources = running
+            .flat_map(|topology| &topology.subtopologies)
+            .flat_map(|subtopology| {
+                let repartitioned = subtopology
+                    .repartition_source_topics
+                    .iter()
+                    .map(|topic| &topic.name);
+                subtopology.source_topics.iter().chain(repartitioned)
+            });
+        named.chain(matched).chain(sources).map(String::as_str)
+    }
+
     pub(in crate::group) fn is_subscribed_to(&self, topic: &str) -> bool {
         let has = |topics: &BTreeSet<String>| topics.contains(topic);
         let is_input = |topology: &Topology| topology.topics().any(|input| input == topic);

@@ -204,6 +204,11 @@ fn a_task_moves_after_its_owner_has_given_it_up() {
     let (mut a, mut b) = (Instance::new("a"), Instance::new("b"));
     host.run(&mut a);
     assert_eq!(a.active().len(), 8);
+    // The lag counts both inputs, and no changelog.
+    assert_eq!(
+        host.coordinator.subscriptions(),
+        [("g", "by-word"), ("g", "orders")].into()
+    );
     host.run(&mut b);
     assert!(b.active().is_empty());
 
