@@ -32,6 +32,12 @@ impl Cluster {
         Ok(Some(ControlState { controller, ..known }))
     }
 
+    /// A warning if the metadata cannot change now. Brokers then go on naming the leaders and the ISR of before the failure, so a dead
+    /// replica seems to be in sync. Asks only the broker that gives the metadata. `None` also if that broker does not tell.
+    pub async fn stale_metadata(&self) -> Option<String> {
+        staleness(self.known_state().await.ok()??)
+    }
+
     /// Other clusters are not asked ringlog's own questions.
     pub(crate) async fn is_ringlog(&self) -> Result<bool, AskError> {
         Ok(self.known_state().await?.is_some())
@@ -45,6 +51,17 @@ impl Cluster {
     }
 }
 
+fn staleness(state: ControlState) -> Option<String> {
+    let cause = match state.refusal {
+        Some((reason, _)) => format!("the metadata log takes no writes ({reason})"),
+        None if state.controller.is_none() => "no controller is active".to_owned(),
+        None => return None,
+    };
+    Some(format!(
+        "brokers, leaders and in-sync replicas may be out of date: {cause}"
+    ))
+}
+
 fn request() -> DescribeClusterRequest {
     DescribeClusterRequest::default()
         .with_endpoint_type(1)
@@ -53,4 +70,19 @@ fn request() -> DescribeClusterRequest {
 
 fn state(answer: &DescribeClusterResponse) -> Option<ControlState> {
     ControlState::decode(answer.unknown_tagged_fields.get(&TAG)?)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Breaks in production: all replicas seem to be in sync while most brokers are dead.
+    #[test]
+    fn metadata_is_stale_without_a_controller_that_can_write() {
+        let of = |controller, refusal| staleness(ControlState { controller, refusal });
+        assert_eq!(of(Some(1), None), None);
+        assert!(of(None, None).unwrap().ends_with("no controller is active"));
+        let refusal = ("no majority".to_owned(), Duration::ZERO);
+        assert!(of(Some(1), Some(refusal)).unwrap().ends_with("(no majority)"));
+    }
 }

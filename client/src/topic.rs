@@ -104,6 +104,15 @@ impl Partition {
         self.leader >= 0
     }
 
+    /// A leader stays in office when it loses the partition's log directory, if no other replica can succeed it.
+    pub fn has_offline_leader(&self) -> bool {
+        self.offline.contains(&self.leader)
+    }
+
+    pub fn is_available(&self) -> bool {
+        self.has_leader() && !self.has_offline_leader()
+    }
+
     pub fn is_under_replicated(&self) -> bool {
         self.isr.len() < self.replicas.len()
     }

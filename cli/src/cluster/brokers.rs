@@ -16,11 +16,12 @@ pub struct Brokers {
 
 impl Brokers {
     pub fn run(self) -> Result<(), CliError> {
-        let brokers = self
+        let (brokers, stale) = self
             .target
-            .run(async |cluster| Ok(cluster.describe_brokers().await?))?;
+            .run(async |cluster| Ok((cluster.describe_brokers().await?, cluster.stale_metadata().await)))?;
         let table = table(&brokers);
         output::emit(self.target.json, || table.to_json(), || table.to_string());
+        stale.iter().for_each(|warning| output::warn(warning));
         Ok(())
     }
 }

@@ -27,7 +27,7 @@ struct Filter {
     /// Only partitions with replicas that are out of sync.
     #[arg(long)]
     under_replicated_partitions: bool,
-    /// Only partitions without a leader, or whose leader cannot be reached.
+    /// Only partitions without a leader, or whose leader cannot be reached or has lost their log directory.
     #[arg(long)]
     unavailable_partitions: bool,
     /// Only partitions with exactly min.insync.replicas replicas in sync.
@@ -49,7 +49,7 @@ impl Filter {
     fn matches(self, partition: &Partition, min_insync_replicas: usize) -> bool {
         let in_sync = partition.isr.len();
         (self.under_replicated_partitions && partition.is_under_replicated())
-            || (self.unavailable_partitions && !partition.has_leader())
+            || (self.unavailable_partitions && !partition.is_available())
             || (self.at_min_isr_partitions && in_sync == min_insync_replicas)
             || (self.under_min_isr_partitions && in_sync < min_insync_replicas)
     }
@@ -60,24 +60,29 @@ request!(Describe => topic::Describe { topics });
 impl Describe {
     pub fn run(self) -> Result<(), CliError> {
         let request = self.request();
-        let topics = self
+        let (topics, stale) = self
             .target
-            .run(async |cluster| Ok(request.describe(&cluster).await?))?;
+            .run(async |cluster| Ok((request.describe(&cluster).await?, cluster.stale_metadata().await)))?;
+        self.print(&topics);
+        stale.iter().for_each(|warning| output::warn(warning));
+        Ok(())
+    }
+
+    fn print(&self, topics: &[DescribedTopic]) {
         if !self.filter.is_any() {
             output::emit(
                 self.target.json,
                 || topics.iter().map(to_json).collect(),
                 || topics.iter().map(to_text).collect::<Vec<_>>().join("\n\n"),
             );
-            return Ok(());
+            return;
         }
-        let table = unhealthy_partitions(&topics, self.filter);
+        let table = unhealthy_partitions(topics, self.filter);
         self.target
             .print(table.into(), |table: &Table| match table.is_empty() {
                 true => String::new(),
                 false => table.to_string(),
             });
-        Ok(())
     }
 }
 

@@ -41,11 +41,17 @@ impl List {
                 reactor::sleep(self.watch.interval).await;
             }
             let look = async || {
-                let Some(sample) = sample.as_mut() else {
-                    return Ok(self.view(&request.run(Context::unattended(&cluster)).await?.value));
-                };
-                let rates = cluster.rates(sample).await?;
-                Ok(self.view(&request.listing(&sample.usage.topics, Some(&sample.usage), Some(&rates))))
+                let mut view = self.view(&match sample.as_mut() {
+                    None => request.run(Context::unattended(&cluster)).await?.value,
+                    Some(sample) => {
+                        let rates = cluster.rates(sample).await?;
+                        request.listing(&sample.usage.topics, Some(&sample.usage), Some(&rates))
+                    }
+                });
+                if let Some(warning) = cluster.stale_metadata().await {
+                    view.warn(warning);
+                }
+                Ok(view)
             };
             self.watch.run(look).await
         })

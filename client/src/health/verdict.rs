@@ -70,7 +70,7 @@ impl Verdict {
                 code: rule.code,
                 status: rule.status,
                 problem: rule.problem,
-                action: rule.action,
+                action: rule.action(seen),
             })
         });
         let reasons: Vec<Reason> = reasons.collect();
@@ -90,8 +90,41 @@ struct Rule {
     find: fn(&Observation) -> Option<Vec<String>>,
 }
 
+impl Rule {
+    fn action(&self, seen: &Observation) -> &'static str {
+        match self.code {
+            "brokers_down" => obstacle_to_drain(seen).unwrap_or(self.action),
+            _ => self.action,
+        }
+    }
+}
+
+/// The advice for brokers that are down, if a drain of them would fail or never end.
+fn obstacle_to_drain(seen: &Observation) -> Option<&'static str> {
+    let is_down = |id: &i32| !seen.live_brokers.contains(id);
+    let partitions = seen.topics.iter().flat_map(|topic| &topic.partitions);
+    let mut affected = partitions.filter(|partition| partition.replicas.iter().any(is_down));
+    if !has_controller(seen) || refusal(seen).is_some() {
+        Some(
+            "start them, or read their logs; no broker can be drained or unregistered until a controller can write",
+        )
+    } else if affected.clone().any(|partition| !partition.has_leader()) {
+        Some(
+            "start them, or read their logs; for one that will not return, first elect leaders for its offline partitions or delete \
+             their topics, and then `ringlog reassign --drain` and `ringlog cluster unregister`",
+        )
+    } else if affected.any(|partition| partition.replicas.len() > seen.live_brokers.len()) {
+        Some(
+            "start them, or read their logs; for one that will not return, first add a broker or lower the replication factors \
+             (`ringlog reassign --replication-factor`), and then `ringlog reassign --drain` and `ringlog cluster unregister`",
+        )
+    } else {
+        None
+    }
+}
+
 /// The worst first, and within a status causes before their effects.
-const RULES: [Rule; 18] = [
+const RULES: [Rule; 19] = [
     Rule {
         code: "no_controller",
         status: Status::Unavailable,
@@ -106,6 +139,14 @@ const RULES: [Rule; 18] = [
         action: "start the brokers that were last in sync (`ringlog topic describe --unavailable-partitions`); if their disks are \
                  lost, `ringlog cluster elect-leaders --unclean TOPIC` goes on without the newest records",
         find: |seen| partitions(seen, |_, partition| !partition.has_leader()),
+    },
+    Rule {
+        code: "leaders_offline",
+        status: Status::Unavailable,
+        problem: "partitions whose leader has lost their log directory, and which no other replica can take over",
+        action: "bring back the directory with its files, and restart the broker; if they are lost, restore them from a backup or the \
+                 bucket, or delete the topic and create it again",
+        find: |seen| partitions(seen, |_, partition| partition.has_offline_leader()),
     },
     Rule {
         code: "under_min_isr",
@@ -130,7 +171,7 @@ const RULES: [Rule; 18] = [
         code: "brokers_down",
         status: Status::Degraded,
         problem: "brokers that are down or fenced",
-        action: "start them, or read their logs; for one that will not return, `ringlog reassign` and `ringlog cluster unregister`",
+        action: "start them, or read their logs; for one that will not return, `ringlog reassign --drain` and `ringlog cluster unregister`",
         find: |seen| any(down_brokers(seen).iter().map(i32::to_string)),
     },
     Rule {
@@ -241,7 +282,7 @@ const RULES: [Rule; 18] = [
         code: "internal_topics_unreplicated",
         status: Status::Healthy,
         problem: "internal topics with one replica, whose groups or transactions fail with one broker",
-        action: "add replicas with `ringlog reassign`",
+        action: "add replicas with `ringlog reassign --topic TOPIC --replication-factor N`",
         find: |seen| {
             let is_exposed = |topic: &&Topic| {
                 seen.live_brokers.len() > 1 && topic.is_internal && topic.replication_factor() == Some(1)
@@ -339,8 +380,8 @@ mod tests {
 
     const GB: u64 = 1_000_000_000;
 
-    /// The verdict in one line, after `change` has happened to three healthy brokers with one partition.
-    fn verdict(change: impl FnOnce(&mut Observation)) -> String {
+    /// The verdict after `change` has happened to three healthy brokers with one partition.
+    fn after(change: impl FnOnce(&mut Observation)) -> Verdict {
         let partition = Partition {
             index: 0,
             leader: 1,
@@ -368,7 +409,12 @@ mod tests {
             ..Observation::default()
         };
         change(&mut seen);
-        let verdict = Verdict::of(&seen);
+        Verdict::of(&seen)
+    }
+
+    /// The verdict in one line.
+    fn verdict(change: impl FnOnce(&mut Observation)) -> String {
+        let verdict = after(change);
         let reasons = verdict.reasons.iter();
         let reasons = reasons.map(|reason| format!(" {}[{}]", reason.code, reason.subjects.join(",")));
         verdict.status.name().to_owned() + &reasons.collect::<String>()
@@ -427,6 +473,34 @@ mod tests {
         assert_eq!(offline, "degraded log_dirs_offline[/data on broker 1]");
         let full = verdict(|seen| seen.directories[0].space = Some((GB / 10, 100 * GB)));
         assert_eq!(full, "degraded log_dirs_full[/data on broker 1]");
+    }
+
+    /// Breaks in production: a broker with an empty disk in place of the old one passes for healthy.
+    #[test]
+    fn a_leader_without_its_log_directory_is_an_outage() {
+        let found = verdict(|seen| seen.topics[0].partitions[0].offline = vec![1]);
+        assert_eq!(found, "unavailable leaders_offline[t-0]");
+    }
+
+    /// Breaks in production: during an outage, the operator follows advice that fails or never ends.
+    #[test]
+    fn a_drain_is_advised_only_where_it_can_work() {
+        let advice = |live: &[i32], leader, controller| {
+            let found = after(|seen| {
+                (seen.live_brokers, seen.controller) = (live.to_vec(), controller);
+                seen.topics[0].partitions[0].leader = leader;
+            });
+            found
+                .reasons
+                .iter()
+                .find(|reason| reason.code == "brokers_down")
+                .unwrap()
+                .action
+        };
+        assert!(advice(&[1, 2, 4], 1, Some(1)).contains("return, `ringlog reassign --drain`"));
+        assert!(advice(&[1, 2], 1, Some(1)).contains("first add a broker"));
+        assert!(advice(&[1, 2, 4], -1, Some(1)).contains("first elect leaders"));
+        assert!(!advice(&[1], 1, None).contains("--drain"));
     }
 
     /// Breaks in production: a rolling restart stops the last intact replica, or nobody learns which records are gone.

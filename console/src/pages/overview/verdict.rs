@@ -46,7 +46,7 @@ fn tone(status: Status) -> Tone {
 
 fn subjects(reason: &Reason) -> Markup {
     match reason.code {
-        "offline_partitions" | "under_min_isr" | "under_replicated" => {
+        "offline_partitions" | "leaders_offline" | "under_min_isr" | "under_replicated" => {
             let topics = by_topic(&reason.subjects);
             listed(&topics, |((_, topic), count)| {
                 html! { (html::link(&Link::topic(topic), topic)) " " small { "(" (number::grouped(*count)) ")" } }

@@ -32,9 +32,14 @@ pub(super) fn page(visit: &Visit, topic: &Topic, command: impl Display, body: Ma
         .live()
 }
 
-/// The partitions without a leader, and the others that lack a replica in sync.
+/// The partitions without a working leader, and the others that lack a replica in sync.
 pub(super) fn trouble_counts(topic: &Topic) -> (usize, usize) {
-    let led = || topic.partitions.iter().filter(|partition| partition.has_leader());
+    let led = || {
+        topic
+            .partitions
+            .iter()
+            .filter(|partition| partition.is_available())
+    };
     let under_replicated = led().filter(|partition| partition.is_under_replicated());
     (topic.partitions.len() - led().count(), under_replicated.count())
 }

@@ -20,16 +20,24 @@ use crate::recent::{self, Question};
 use crate::reply::{Outcome, Page};
 use crate::visit::Visit;
 
-struct Topics(Vec<Topic>);
+struct Topics {
+    all: Vec<Topic>,
+    /// Why their leaders and in-sync replicas may be out of date.
+    stale: Option<String>,
+}
 
 impl Question for Topics {
     async fn ask(visit: &Visit, _: Option<Rc<Topics>>) -> Result<Topics, Failure> {
-        Ok(Topics(visit.cluster.topics(None).await?))
+        Ok(Topics {
+            all: visit.cluster.topics(None).await?,
+            stale: visit.cluster.stale_metadata().await,
+        })
     }
 }
 
 struct Row<'a> {
     topic: &'a Topic,
+    is_stale: bool,
     traffic: Option<&'a TopicTraffic>,
     /// `None` until the lags are known.
     readers: Option<&'a [(String, Lag)]>,
@@ -56,15 +64,20 @@ pub async fn show(visit: &Visit) -> Outcome {
         recent::optional::<AllLags>(visit),
     )
     .await;
-    let all = topics.result.clone()?;
-    let shown = all.0.iter().filter(|topic| has_internal || !topic.is_internal);
+    let known = topics.result.clone()?;
+    let shown = known
+        .all
+        .iter()
+        .filter(|topic| has_internal || !topic.is_internal);
     let rows = shown.map(|topic| Row {
         topic,
+        is_stale: known.stale.is_some(),
         traffic: recent::value(&traffic).and_then(|traffic| traffic.topics.get(&topic.name)),
         readers: recent::value(&lags).map(|lags| lags.of_topic(&topic.name)),
     });
     let rows: Vec<Row<'_>> = rows.collect();
     let body = html! {
+        (stale_banner(known.stale.as_deref()))
         (table(visit, &rows))
         div #remarks data-live {
             (recent::remark("Topics", Some(&*topics)))
@@ -82,6 +95,17 @@ pub async fn show(visit: &Visit) -> Outcome {
         .actions(changes::creation(visit))
         .live()
         .into())
+}
+
+/// The region stays, so that an open page gets the banner and loses it again.
+pub(super) fn stale_banner(warning: Option<&str>) -> Markup {
+    html! {
+        div #stale-metadata data-live {
+            @if let Some(warning) = warning {
+                (html::banner(Tone::Bad, html! { "Warning: " (html::name(warning)) ". " a href="./" { "The overview" } " says what to do." }))
+            }
+        }
+    }
 }
 
 fn summary(rows: &[Row<'_>]) -> Markup {
@@ -158,6 +182,7 @@ fn severity(topic: &Topic) -> u64 {
 
 fn state(row: &Row<'_>) -> Markup {
     match severity(row.topic) {
+        0 if row.is_stale => html::badge(Tone::Warn, "unknown"),
         0 => html! { span.muted { "in sync" } },
         _ => frame::trouble(row.topic),
     }

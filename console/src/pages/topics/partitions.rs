@@ -5,6 +5,7 @@ use futures_util::future::join3;
 use maud::{Markup, html};
 use operations::{number, topic};
 
+use super::list::stale_banner;
 use super::traffic::{TopicTraffic, Traffic};
 use super::{contents, frame, tiers};
 use crate::html::list::List;
@@ -19,6 +20,8 @@ const FIRST_OFFSETS_MAX: usize = 256;
 
 struct Row<'a> {
     partition: &'a Partition,
+    /// The leader and the ISR may be out of date.
+    is_stale: bool,
     first: Option<u64>,
     end: Option<u64>,
     bytes: Option<u64>,
@@ -33,6 +36,7 @@ pub async fn show(visit: &Visit) -> Outcome {
         return visit.json_of(command).await;
     }
     let topic = visit.cluster.topic(name).await?;
+    let stale = visit.cluster.stale_metadata().await;
     let ((firsts, ends), sizes, remote) = join3(
         offsets(visit, &topic),
         recent::optional::<Traffic>(visit),
@@ -46,6 +50,7 @@ pub async fn show(visit: &Visit) -> Outcome {
         let end = of(&ends);
         Row {
             partition,
+            is_stale: stale.is_some(),
             first: firsts.as_ref().and_then(of).or(end.filter(|end| *end == 0)),
             end,
             bytes: traffic.and_then(|traffic| *traffic.partition_bytes.get(at)?),
@@ -54,6 +59,7 @@ pub async fn show(visit: &Visit) -> Outcome {
     let rows: Vec<Row<'_>> = rows.collect();
     let contents = contents::figures(visit, &topic, rows.iter().map(|row| (row.first, row.end))).await;
     let body = html! {
+        (stale_banner(stale.as_deref()))
         div #contents data-live { (contents) }
         div #figures data-live { (figures(&topic, traffic)) }
         (table(visit, name, &rows))
@@ -167,6 +173,12 @@ fn replicas(partition: &Partition) -> Markup {
 
 fn in_sync(row: &Row<'_>) -> Markup {
     let Row { partition, .. } = row;
+    if row.is_stale {
+        return html::badge(Tone::Warn, "unknown");
+    }
+    if partition.has_offline_leader() {
+        return html::badge(Tone::Bad, "offline");
+    }
     let class = if partition.is_under_replicated() {
         "toned warn"
     } else {
