@@ -32,20 +32,25 @@ impl LogDirs {
     }
 
     async fn ask(&self, cluster: &Cluster) -> Result<Vec<(i32, DescribeLogDirsResponse)>, AskError> {
-        let brokers = match self.broker {
-            Some(broker) => vec![broker],
-            None => cluster.brokers().into_keys().collect(),
-        };
         let request = DescribeLogDirsRequest::default().with_topics(None);
         let ask = async |broker| {
-            let answer = retry(cluster.timeout(), async || {
-                let answer = cluster.ask_broker(broker, &request).await?;
-                refused(format!("broker {broker}"), answer.error_code, None)?;
-                Ok(answer)
-            });
-            Ok((broker, answer.await?))
+            let answer = cluster.ask_broker(broker, &request).await?;
+            refused(format!("broker {broker}"), answer.error_code, None)?;
+            Ok::<_, AskError>((broker, answer))
         };
-        join_all(brokers.into_iter().map(ask)).await.into_iter().collect()
+        retry(cluster.timeout(), async || {
+            // A broker that has been fenced since the last try must not be asked again.
+            cluster.refresh().await?;
+            let brokers = match self.broker {
+                Some(broker) => vec![broker],
+                None => cluster.brokers().into_keys().collect(),
+            };
+            join_all(brokers.into_iter().map(&ask))
+                .await
+                .into_iter()
+                .collect()
+        })
+        .await
     }
 
     fn table(&self, answers: &[(i32, DescribeLogDirsResponse)], json: bool) -> Table {

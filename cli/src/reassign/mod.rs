@@ -19,10 +19,10 @@ use crate::request::{request, unless};
 use crate::target::Target;
 use crate::{CliError, output};
 
-/// Move partitions between brokers, to balance bytes and traffic or to empty a broker.
+/// Move partitions between brokers, to balance them or to empty one, or change the replication factor of topics.
 ///
-/// Shows the plan, and asks before it executes it. Partitions keep their number of replicas, and stay in at
-/// least as many racks.
+/// Shows the plan, and asks before it executes it. Without --replication-factor, partitions keep their number of replicas, and stay in
+/// at least as many racks.
 #[derive(Debug, Args)]
 pub struct Reassign {
     /// Only move all replicas off this broker; can be repeated.
@@ -31,6 +31,9 @@ pub struct Reassign {
     /// Only move partitions of this topic; can be repeated.
     #[arg(long, value_name = "TOPIC")]
     topic: Vec<String>,
+    /// Only give the partitions of --topic this number of replicas, in as many racks as possible.
+    #[arg(long, short = 'r', value_name = "N", requires = "topic", conflicts_with_all = ["from", "status", "verify", "cancel"], value_parser = clap::value_parser!(u16).range(1..))]
+    replication_factor: Option<u16>,
     /// Read the moves from a file, in the format of kafka-reassign-partitions, instead of planning them.
     #[arg(long, value_name = "FILE", conflicts_with_all = ["drain", "topic"])]
     from: Option<PathBuf>,
@@ -66,7 +69,7 @@ pub struct Reassign {
 }
 
 request!(Reassign as flags => reassign::Propose {
-    drain, topic, sample,
+    drain, topic, replication_factor, sample,
     from: None,
     tolerance: unless(flags.tolerance, TOLERANCE_DEFAULT),
 });

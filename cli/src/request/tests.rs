@@ -75,7 +75,7 @@ fn every_field_of_a_request_survives_its_command_line() {
         quota::alter::Set: "quota set producer_byte_rate=10MB --default-user --client-id ''";
         quota::alter::Remove: "quota remove q --user u --default-client-id", "quota remove q --default-ip";
         quota::list::List: "quota list", "quota list --ip ::1";
-        crate::Reassign: "reassign --sample 0", "reassign --drain 1 --topic t --tolerance 20 --sample 5";
+        crate::Reassign: "reassign --sample 0", "reassign --drain 1 --topic t --replication-factor 3 --tolerance 20 --sample 5";
         schema::check::Check: "schema check s /dev/stdin --format protobuf --reference a=b:1 --normalize --against 2";
         schema::compatibility::Compatibility:
             "schema compatibility", "schema compatibility s --set FULL", "schema compatibility s --unset";

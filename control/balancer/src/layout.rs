@@ -20,6 +20,8 @@ pub struct Partition {
     pub index: i32,
     /// The preferred leader first.
     pub replicas: Vec<i32>,
+    /// Replicas that are not in the ISR, or offline.
+    pub out_of_sync: Vec<i32>,
     /// The size of its largest replica.
     pub bytes: u64,
     /// The rate at which producers write to it.
@@ -32,7 +34,7 @@ pub struct Partition {
 pub enum Freedom {
     /// Its replicas may move to balance the cluster.
     Any,
-    /// Not all replicas are in sync, so it moves only if it must leave a drained broker.
+    /// Not all replicas are in sync, so it moves only to leave a drained broker, or for another replication factor.
     IfNeeded,
     /// It must not move, because it was not selected or is already being reassigned. It still counts as load.
     Fixed,

@@ -1,4 +1,4 @@
-//! Plans the moves of replicas that balance the brokers of a cluster, or drain some of them.
+//! Plans the moves of replicas that balance the brokers of a cluster, drain some of them, or change a replication factor.
 //!
 //! The caller describes the cluster as a [`Layout`], and [`plan()`] returns the moves to a [`Goal`]. [`assignment`] reads and writes
 //! plans in the format of Kafka's tools. The crate is pure: it sends no request, and has no clock and no randomness.

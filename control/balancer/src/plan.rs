@@ -1,12 +1,15 @@
 //! Plans as few moves as possible to drain or balance brokers.
 //!
-//! First come the required moves: replicas leave drained brokers, and the replicas of a partition spread over
+//! First come the required moves: partitions get their number of replicas, these leave drained brokers, and they spread over
 //! racks. Then, while some broker's load differs too much from its share, the planner makes the one move that
 //! improves the balance most. Load has four measures: bytes stored, traffic, replicas and leaders. Bytes and
 //! traffic decide if the cluster has any, otherwise the counts do. A change of leader copies nothing, so the
 //! planner also uses it to balance traffic.
 
+mod replication_factor;
+
 use std::collections::{BTreeMap, BTreeSet};
+use std::num::NonZeroUsize;
 
 use crate::layout::{Freedom, Layout, Move, Partition};
 use crate::load::{Load, Loads, Measures};
@@ -16,6 +19,8 @@ use crate::load::{Load, Loads, Measures};
 pub struct Goal {
     /// Brokers that must lose all replicas.
     pub drained: BTreeSet<i32>,
+    /// The number of replicas for all partitions that are not fixed. `None`: each keeps its number.
+    pub replication_factor: Option<NonZeroUsize>,
     /// How far a broker's load may differ from its share, as a fraction of the share.
     pub tolerance: f64,
     pub scope: Scope,
@@ -50,14 +55,22 @@ pub enum PlanError {
         replicas: usize,
         brokers: usize,
     },
+    #[error("a replication factor of {factor} needs as many brokers, and only {brokers} can take replicas")]
+    FactorTooHigh { factor: usize, brokers: usize },
+    #[error(
+        "{topic}-{index} would keep a replica on broker {broker}, which is down: start that broker, or add --drain {broker}"
+    )]
+    KeepsDeadReplica { topic: String, index: i32, broker: i32 },
 }
 
-/// Plans the moves from `layout` to the goal. No partition gets fewer replicas, nor fewer racks if this can
+/// Plans the moves from `layout` to the goal. No partition gets fewer replicas unless the goal says so, nor fewer racks if this can
 /// be avoided. An empty plan means that there is nothing to do.
 pub fn plan(layout: &Layout, goal: &Goal) -> Result<Plan, PlanError> {
     let mut planner = Planner::new(layout, goal)?;
     let before = planner.loads.clone();
+    planner.remove_replicas(goal);
     planner.drain(goal)?;
+    planner.add_replicas(goal)?;
     if goal.scope == Scope::Balance {
         planner.spread_over_racks();
         planner.balance(goal.tolerance);
@@ -73,6 +86,7 @@ pub fn plan(layout: &Layout, goal: &Goal) -> Result<Plan, PlanError> {
 pub fn for_replicas(layout: &Layout, wanted: &BTreeMap<(&str, i32), &Vec<i32>>) -> Result<Plan, PlanError> {
     let goal = Goal {
         drained: BTreeSet::new(),
+        replication_factor: None,
         tolerance: 0.0,
         scope: Scope::Needed,
     };
@@ -86,9 +100,7 @@ pub fn for_replicas(layout: &Layout, wanted: &BTreeMap<(&str, i32), &Vec<i32>>) 
         if let Some(unknown) = replicas.iter().find(|id| !layout.knows(**id)) {
             return Err(PlanError::UnknownBroker(*unknown));
         }
-        planner.loads.remove(partition, &planner.replicas[at]);
-        planner.loads.place(partition, replicas);
-        planner.replicas[at].clone_from(replicas);
+        planner.assign(at, replicas.clone());
     }
     if let Some((topic, index)) = missing.into_keys().next() {
         let topic = topic.to_owned();
@@ -165,21 +177,21 @@ impl<'a> Planner<'a> {
         let is_drained = |id: &i32| goal.drained.contains(id);
         let mut leaving: Vec<usize> = (0..partitions.len())
             .filter(|at| {
-                partitions[*at].freedom != Freedom::Fixed && partitions[*at].replicas.iter().any(is_drained)
+                partitions[*at].freedom != Freedom::Fixed && self.replicas[*at].iter().any(is_drained)
             })
             .collect();
         leaving.sort_by_key(|at| std::cmp::Reverse(partitions[*at].bytes));
         for at in leaving {
-            let partition = &partitions[at];
-            if partition.replicas.len() > self.targets.len() {
+            let (partition, count) = (&partitions[at], self.replicas[at].len());
+            if count > self.targets.len() {
                 return Err(PlanError::TooFewBrokers {
                     topic: partition.topic.clone(),
                     index: partition.index,
-                    replicas: partition.replicas.len(),
+                    replicas: count,
                     brokers: self.targets.len(),
                 });
             }
-            for position in 0..partition.replicas.len() {
+            for position in 0..count {
                 if goal.drained.contains(&self.replicas[at][position])
                     && let Some(to) = self.best_target(at, position)
                 {
@@ -383,9 +395,11 @@ impl<'a> Planner<'a> {
     }
 
     fn apply(&mut self, step: Step) {
-        let at = step.partition();
+        self.assign(step.partition(), self.after(step));
+    }
+
+    fn assign(&mut self, at: usize, after: Vec<i32>) {
         let partition: &Partition = &self.layout.partitions[at];
-        let after = self.after(step);
         self.loads.remove(partition, &self.replicas[at]);
         self.loads.place(partition, &after);
         self.replicas[at] = after;

@@ -42,6 +42,7 @@ mod tests {
             topic: "t".to_owned(),
             index,
             replicas: vec![1],
+            out_of_sync: Vec::new(),
             bytes: 0,
             bytes_per_second: 0.0,
             freedom,

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use balancer::{Broker, Freedom, Layout, Partition};
 use client::{AskError, Cluster, refused, retry};
+use futures_util::future::join_all;
 use kafka_protocol::messages::{DescribeLogDirsRequest, DescribeLogDirsResponse};
 
 use super::ongoing::ongoing;
@@ -14,17 +15,13 @@ use crate::Error;
 pub type Sizes = BTreeMap<(String, i32), u64>;
 
 /// The layout of the whole cluster. Only partitions of `topics` may move, or all if there are none. The
-/// traffic of a partition is the growth of its log during `sample`.
-pub async fn layout(cluster: &Cluster, topics: &[String], sample: Duration) -> Result<Layout, Error> {
-    let metadata = cluster.metadata(None).await?;
-    let brokers: Vec<Broker> = metadata
-        .brokers
-        .iter()
-        .map(|broker| Broker {
-            id: broker.node_id.0,
-            rack: broker.rack.as_ref().map(|rack| rack.to_string()),
-        })
-        .collect();
+/// traffic of a partition is the growth of its log during `sample`. Brokers in `drained` need not answer.
+pub async fn layout(
+    cluster: &Cluster,
+    topics: &[String],
+    drained: &[i32],
+    sample: Duration,
+) -> Result<Layout, Error> {
     let known = cluster.topics(None).await?;
     if let Some(missing) = topics
         .iter()
@@ -33,16 +30,23 @@ pub async fn layout(cluster: &Cluster, topics: &[String], sample: Duration) -> R
         return Err(Error::Usage(format!("topic {missing} does not exist")));
     }
     let moving: BTreeSet<(String, i32)> = ongoing(cluster, None).await?.into_keys().collect();
-    let ids: Vec<i32> = brokers.iter().map(|broker| broker.id).collect();
+    let before = largest(&stored(cluster, drained).await?);
     let began = reactor::now();
-    let before = sizes(cluster, &ids).await?;
     let after = if sample.is_zero() {
         before.clone()
     } else {
         reactor::sleep(sample).await;
-        sizes(cluster, &ids).await?
+        largest(&stored(cluster, drained).await?)
     };
     let seconds = reactor::now().saturating_since(began).as_secs_f64().max(1e-3);
+    // After the sizes, which may have waited until a dead broker was fenced.
+    let known = cluster.topics(None).await?;
+    let brokers = cluster.metadata(Some(&[])).await?.brokers;
+    let brokers = brokers.iter().map(|broker| Broker {
+        id: broker.node_id.0,
+        rack: broker.rack.as_ref().map(|rack| rack.to_string()),
+    });
+    let brokers = brokers.collect();
     let mut partitions = Vec::new();
     for topic in &known {
         let is_asked = topics.is_empty() || topics.contains(&topic.name);
@@ -60,6 +64,12 @@ pub async fn layout(cluster: &Cluster, topics: &[String], sample: Duration) -> R
                 topic: topic.name.clone(),
                 index: partition.index,
                 replicas: partition.replicas.clone(),
+                out_of_sync: partition
+                    .replicas
+                    .iter()
+                    .copied()
+                    .filter(|id| !is_in_sync(partition, *id))
+                    .collect(),
                 bytes,
                 bytes_per_second: grown as f64 / seconds,
                 freedom,
@@ -72,31 +82,57 @@ pub async fn layout(cluster: &Cluster, topics: &[String], sample: Duration) -> R
 /// Whether these brokers may have replicas of topics that the user may not describe. Metadata omits such topics, and DescribeLogDirs
 /// does not. A broker that is down cannot tell, so it may have any topic that the others have.
 pub async fn may_have_hidden_topics(cluster: &Cluster, brokers: &[i32]) -> Result<bool, AskError> {
-    let live: Vec<i32> = cluster.brokers().into_keys().collect();
-    let are_live = brokers.iter().all(|broker| live.contains(broker));
     // Topics before and after, because one may be created or deleted meanwhile.
     let mut topics = cluster.topics(None).await?;
-    let stored = sizes(cluster, if are_live { brokers } else { &live }).await?;
+    let mut stored = stored(cluster, brokers).await?;
     topics.extend(cluster.topics(None).await?);
+    if brokers.iter().all(|broker| stored.contains_key(broker)) {
+        stored.retain(|broker, _| brokers.contains(broker));
+    }
     let known: BTreeSet<&str> = topics.iter().map(|topic| &*topic.name).collect();
-    Ok(stored.keys().any(|(topic, _)| !known.contains(&**topic)))
+    Ok(stored
+        .values()
+        .flat_map(Sizes::keys)
+        .any(|(topic, _)| !known.contains(&**topic)))
+}
+
+fn is_in_sync(partition: &client::Partition, replica: i32) -> bool {
+    partition.isr.contains(&replica) && !partition.offline.contains(&replica)
 }
 
 fn is_healthy(partition: &client::Partition) -> bool {
-    let in_sync = |replica| partition.isr.contains(replica);
-    partition.leader >= 0 && partition.offline.is_empty() && partition.replicas.iter().all(in_sync)
+    partition.has_leader() && partition.replicas.iter().all(|id| is_in_sync(partition, *id))
 }
 
-/// The size of each partition on these brokers. An offline directory reports no sizes, so the other replicas
-/// of its partitions count.
-pub async fn sizes(cluster: &Cluster, brokers: &[i32]) -> Result<Sizes, AskError> {
+/// The sizes on each live broker. The metadata lists a dead broker until its session expires. Such a broker is left out if it is
+/// `drained`. Otherwise this waits until it is fenced, so that no plan gives it replicas.
+async fn stored(cluster: &Cluster, drained: &[i32]) -> Result<BTreeMap<i32, Sizes>, AskError> {
+    let ask = async |broker| {
+        let sizes = match drained.contains(&broker) {
+            true => match sizes_on(cluster, broker).await {
+                Err(error) if error.is_lost_connection() => return Ok(None),
+                sizes => sizes?,
+            },
+            false => sizes_in(broker, cluster.ask_broker(broker, &all_replicas()).await?)?,
+        };
+        Ok::<_, AskError>(Some((broker, sizes)))
+    };
+    retry(cluster.timeout(), async || {
+        cluster.metadata(Some(&[])).await?;
+        let answers = join_all(cluster.brokers().into_keys().map(&ask)).await;
+        answers.into_iter().filter_map(Result::transpose).collect()
+    })
+    .await
+}
+
+/// An offline directory reports no sizes, so the other replicas of its partitions count.
+fn largest(stored: &BTreeMap<i32, Sizes>) -> Sizes {
     let mut sizes = Sizes::new();
-    let replicas = retry(cluster.timeout(), async || replicas(cluster, brokers).await);
-    for (_, key, bytes) in replicas.await? {
-        let largest = sizes.entry(key).or_default();
-        *largest = bytes.max(*largest);
+    for (key, bytes) in stored.values().flatten() {
+        let largest = sizes.entry(key.clone()).or_default();
+        *largest = (*bytes).max(*largest);
     }
-    Ok(sizes)
+    sizes
 }
 
 /// Every replica on these brokers: broker, partition and size.

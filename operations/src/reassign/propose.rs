@@ -1,10 +1,11 @@
 //! `ringlog reassign` without `--execute`: a plan, and no change.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::num::NonZeroUsize;
 use std::time::Duration;
 
 use balancer::assignment::Assignment;
-use balancer::{Broker, Goal, Layout, Load, Plan, Scope};
+use balancer::{Broker, Freedom, Goal, Layout, Load, Plan, Scope};
 use client::Cluster;
 use serde_json::{Value, json};
 
@@ -22,6 +23,8 @@ request! {
     pub struct Propose: "reassign" -> Proposal {
         drain: Vec<i32> => "drain",
         topic: Vec<String> => "topic",
+        /// The new number of replicas for the partitions of `topic`.
+        replication_factor: Option<u16> => "replication-factor",
         /// Moves that are given, instead of planned.
         from: Option<Parsed<Vec<Assignment>>> => "from",
         tolerance: Option<u8> => "tolerance",
@@ -55,11 +58,18 @@ impl Propose {
     }
 
     async fn plan(&self, cluster: &Cluster) -> Result<(Layout, Plan), Error> {
-        let layout = observe::layout(cluster, &self.topic, Duration::from_secs(self.sample)).await?;
+        let layout = observe::layout(
+            cluster,
+            &self.topic,
+            &self.drain,
+            Duration::from_secs(self.sample),
+        )
+        .await?;
         let goal = Goal {
-            drained: self.drain.iter().copied().collect(),
+            drained: self.drained(cluster, &layout).await?,
+            replication_factor: self.checked_factor(&layout)?,
             tolerance: f64::from(self.tolerance.unwrap_or(TOLERANCE_DEFAULT)) / 100.0,
-            scope: if self.drain.is_empty() {
+            scope: if self.drain.is_empty() && self.replication_factor.is_none() {
                 Scope::Balance
             } else {
                 Scope::Needed
@@ -71,6 +81,39 @@ impl Propose {
         });
         planned.await.map_err(|error| Error::Usage(error.to_string()))
     }
+
+    /// Without brokers that are down and already empty. The planner would take their ids for mistakes.
+    async fn drained(&self, cluster: &Cluster, layout: &Layout) -> Result<BTreeSet<i32>, Error> {
+        let mut drained = BTreeSet::from_iter(self.drain.iter().copied());
+        if !drained.iter().all(|id| layout.knows(*id)) {
+            let registered = cluster.describe_brokers().await?;
+            drained.retain(|id| layout.knows(*id) || registered.iter().all(|broker| broker.id != *id));
+        }
+        Ok(drained)
+    }
+
+    fn checked_factor(&self, layout: &Layout) -> Result<Option<NonZeroUsize>, Error> {
+        let Some(factor) = self.replication_factor else {
+            return Ok(None);
+        };
+        if factor == 0 || self.topic.is_empty() {
+            return Err(Error::Usage(
+                "--replication-factor needs --topic, and a number of 1 or more".to_owned(),
+            ));
+        }
+        // The planner would skip it, and the topic would end with two replication factors.
+        let mut named = layout
+            .partitions
+            .iter()
+            .filter(|found| self.topic.contains(&found.topic));
+        if let Some(moving) = named.find(|found| found.freedom == Freedom::Fixed) {
+            let (topic, index) = (&moving.topic, moving.index);
+            return Err(Error::Usage(format!(
+                "{topic}-{index} is already moving: wait until `ringlog reassign --status` shows no move of it, or use --cancel"
+            )));
+        }
+        Ok(NonZeroUsize::new(factor.into()))
+    }
 }
 
 /// The plan that moves every partition whose replicas differ from its assignment.
@@ -78,7 +121,7 @@ pub(super) async fn of_assignments(
     cluster: &Cluster,
     assignments: &[Assignment],
 ) -> Result<(Layout, Plan), Error> {
-    let layout = observe::layout(cluster, &[], Duration::ZERO).await?;
+    let layout = observe::layout(cluster, &[], &[], Duration::ZERO).await?;
     if let Some(change) = balancer::first_change(&layout, assignments) {
         let text = format!("the cluster has changed since the plan was made: {change}. Plan again");
         return Err(Error::Usage(text));

@@ -142,7 +142,9 @@ async fn alter_topics(cluster: &Cluster, topics: Vec<AlterConfigsResource>) -> R
 /// Sends a broker's configs to that broker, because Kafka accepts them only there. If it is down, the
 /// controller gets them.
 async fn alter_broker(cluster: &Cluster, broker: i32, configs: [AlterableConfig; 2]) -> Result<(), AskError> {
-    let to = cluster.brokers().contains_key(&broker).then_some(broker);
+    // The metadata lists a dead broker until its session expires.
+    let is_up = cluster.brokers().contains_key(&broker) && cluster.broker(broker).await.is_ok();
+    let to = is_up.then_some(broker);
     alter(cluster, to, vec![resource(BROKER, &broker.to_string(), configs)]).await
 }
 

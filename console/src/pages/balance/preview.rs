@@ -57,6 +57,7 @@ fn command(query: &Fields) -> Result<Propose, Failure> {
             .filter(|topic| !topic.is_empty())
             .map(str::to_owned)
             .collect(),
+        replication_factor: query.number("replicas")?,
         sample: if query.has("traffic") { SAMPLE_SECONDS } else { 0 },
         ..Propose::default()
     })
@@ -76,11 +77,13 @@ pub async fn show(visit: &Visit) -> Outcome {
     };
     let moves = &plan.proposal.plan.moves;
     let title = match visit.query.all("drain").as_slice() {
+        [] if visit.query.has("replicas") => "Change the replication factor".to_owned(),
         [] => "Rebalance".to_owned(),
         drained => format!("Drain broker {}", drained.join(", ")),
     };
     let reason = match visit.query.has("drain") {
         true => "The broker has no replica of these topics, or those that it has are already moving.",
+        false if visit.query.has("replicas") => "All partitions have this number of replicas.",
         false => {
             "No move would bring the brokers closer to an even share of the bytes. Partitions that are moving or lack a replica stay."
         }

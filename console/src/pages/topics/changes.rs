@@ -89,6 +89,13 @@ pub fn of_topic(visit: &Visit, topic: &Topic) -> Markup {
         p { "Keys then go to other partitions than before, so their order breaks once. The number can never be lowered." }
         (form::field("New total", form::required("total", "", &format!("more than {}", topic.partitions.len())), ""))
     };
+    let factor = topic.replication_factor().unwrap_or(1).to_string();
+    let replication = form::field(
+        "Replicas of each partition",
+        form::required("replicas", &factor, ""),
+        "They spread over as many racks as possible. New replicas copy all records.",
+    );
+    let plan = Link::to("plan").with("topics", name);
     let limits = [
         ("offset", "before an offset"),
         ("time", "before a time"),
@@ -109,6 +116,7 @@ pub fn of_topic(visit: &Visit, topic: &Topic) -> Markup {
     };
     html! {
         (Action::new("Add partitions", to("topic-add-partitions")).dialog(visit, &format!("Add partitions to {name}"), growth))
+        (Action::new("Change replicas", plan).previewed().dialog(visit, &format!("Change the replication factor of {name}"), replication))
         (Action::new("Delete records", to("topic-delete-records")).destructive().dialog(visit, &format!("Delete records of {name}"), truncation))
         (Action::new("Delete topic", to("topic-delete")).destructive().dialog(visit, &format!("Delete {name}"), deletion))
     }

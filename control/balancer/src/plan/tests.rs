@@ -18,6 +18,7 @@ fn partition(index: i32, replicas: &[i32], bytes: u64) -> Partition {
         topic: "t".to_owned(),
         index,
         replicas: replicas.to_vec(),
+        out_of_sync: Vec::new(),
         bytes,
         bytes_per_second: 0.0,
         freedom: Freedom::Any,
@@ -27,6 +28,7 @@ fn partition(index: i32, replicas: &[i32], bytes: u64) -> Partition {
 fn balance() -> Goal {
     Goal {
         drained: BTreeSet::new(),
+        replication_factor: None,
         tolerance: 0.1,
         scope: Scope::Balance,
     }
@@ -342,4 +344,68 @@ fn no_plan_breaks_the_rules() {
             );
         }
     }
+}
+
+/// The new replicas of the partitions that change.
+fn resized(layout: &Layout, factor: usize, drained: &[i32]) -> Result<Vec<Vec<i32>>, PlanError> {
+    let goal = Goal {
+        drained: drained.iter().copied().collect(),
+        replication_factor: NonZeroUsize::new(factor),
+        scope: Scope::Needed,
+        ..balance()
+    };
+    Ok(plan(layout, &goal)?
+        .moves
+        .into_iter()
+        .map(|moved| moved.to)
+        .collect())
+}
+
+/// Breaks in production: the new replicas all land on one broker, or in the rack of the old one.
+#[test]
+fn new_replicas_spread_over_racks_and_brokers() {
+    let mut layout = Layout {
+        brokers: brokers(&[Some("a"), Some("a"), Some("b"), Some("b")]),
+        partitions: (0..4).map(|at| partition(at, &[at + 1], 100 * MB)).collect(),
+    };
+    assert_eq!(
+        resized(&layout, 2, &[]).unwrap(),
+        [[1, 3], [2, 4], [3, 1], [4, 2]]
+    );
+    assert!(resized(&layout, 1, &[]).unwrap().is_empty());
+    assert_eq!(
+        resized(&layout, 5, &[]),
+        Err(PlanError::FactorTooHigh {
+            factor: 5,
+            brokers: 4
+        })
+    );
+    layout.partitions[1..]
+        .iter_mut()
+        .for_each(|other| other.freedom = Freedom::Fixed);
+    assert_eq!(resized(&layout, 4, &[]).unwrap(), [[1, 3, 2, 4]]);
+}
+
+/// Breaks in production: the remaining replicas share a rack, or the change waits for ever for a dead one.
+#[test]
+fn the_replicas_that_remain_are_in_sync_and_in_different_racks() {
+    let layout = |replicas: &[i32], out_of_sync: &[i32]| Layout {
+        brokers: brokers(&[Some("a"), Some("a"), Some("b")]),
+        partitions: vec![Partition {
+            out_of_sync: out_of_sync.to_vec(),
+            ..partition(0, replicas, MB)
+        }],
+    };
+    assert_eq!(resized(&layout(&[1, 2, 3], &[]), 2, &[]).unwrap(), [[1, 3]]);
+    assert_eq!(resized(&layout(&[2, 3, 1], &[]), 1, &[]).unwrap(), [[2]]);
+    assert_eq!(resized(&layout(&[1, 2, 3], &[3]), 2, &[]).unwrap(), [[1, 2]]);
+    assert_eq!(resized(&layout(&[1, 2, 3], &[]), 2, &[1]).unwrap(), [[2, 3]]);
+    // Broker 9 is down.
+    assert_eq!(resized(&layout(&[9, 2, 3], &[9]), 2, &[]).unwrap(), [[2, 3]]);
+    let refusal = resized(&layout(&[1, 9], &[9]), 3, &[]);
+    assert!(matches!(
+        refusal,
+        Err(PlanError::KeepsDeadReplica { broker: 9, .. })
+    ));
+    assert_eq!(resized(&layout(&[1, 9], &[9]), 3, &[9]).unwrap(), [[1, 3, 2]]);
 }
