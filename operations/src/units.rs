@@ -95,6 +95,22 @@ pub fn convert(text: &str, unit: Unit) -> Result<Option<i64>, String> {
     converted.map(Some).map_err(|_| "too large".to_owned())
 }
 
+/// A number in the largest unit that divides it, as [`convert`] reads it: `7d`.
+pub(crate) fn shortest(number: u64, unit: Unit) -> String {
+    let known: &[(&str, u64)] = match unit {
+        Unit::Milliseconds => &TIMES[..TIMES.len() - 1], // people count retention in days, not in weeks
+        Unit::Bytes => &SIZES,
+        _ => &[],
+    };
+    let fitting = known
+        .iter()
+        .filter(|(_, factor)| number > 0 && number.is_multiple_of(*factor));
+    match fitting.max_by_key(|(_, factor)| *factor) {
+        Some((name, factor)) => format!("{}{name}", number / factor),
+        None => number.to_string(),
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

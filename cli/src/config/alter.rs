@@ -5,6 +5,7 @@ use client::Resource;
 
 use super::resource::ResourceArgs;
 use crate::arguments::parse_pair;
+use crate::confirm::Confirm;
 use crate::request::request;
 use crate::target::Target;
 use crate::{CliError, output};
@@ -20,6 +21,8 @@ pub struct Set {
     #[arg(long)]
     dry_run: bool,
     #[command(flatten)]
+    confirm: Confirm,
+    #[command(flatten)]
     target: Target,
 }
 
@@ -33,6 +36,8 @@ pub struct Unset {
     #[arg(long)]
     dry_run: bool,
     #[command(flatten)]
+    confirm: Confirm,
+    #[command(flatten)]
     target: Target,
 }
 
@@ -43,16 +48,20 @@ impl Set {
     pub fn run(self) -> Result<(), CliError> {
         let request = self.request();
         request.plain()?.notes.iter().for_each(|note| output::note(note));
+        let answer = self.target.change(&request, &self.confirm)?;
         self.target
-            .show(&request, |count| summary(&request.resource, *count, self.dry_run))
+            .print(answer, |count| summary(&request.resource, *count, self.dry_run));
+        Ok(())
     }
 }
 
 impl Unset {
     pub fn run(self) -> Result<(), CliError> {
         let request = self.request();
+        let answer = self.target.change(&request, &self.confirm)?;
         self.target
-            .show(&request, |count| summary(&request.resource, *count, self.dry_run))
+            .print(answer, |count| summary(&request.resource, *count, self.dry_run));
+        Ok(())
     }
 }
 

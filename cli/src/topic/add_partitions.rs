@@ -5,6 +5,7 @@ use operations::Parsed;
 
 use crate::CliError;
 use crate::arguments::{ReplicaAssignment, parse_replica_assignment};
+use crate::confirm::Confirm;
 use crate::request::request;
 use crate::target::Target;
 
@@ -19,6 +20,8 @@ pub struct AddPartitions {
     #[arg(long, value_name = "BROKER:BROKER,...", value_parser = Parsed::by(parse_replica_assignment))]
     replica_assignment: Option<Parsed<ReplicaAssignment>>,
     #[command(flatten)]
+    confirm: Confirm,
+    #[command(flatten)]
     target: Target,
 }
 
@@ -26,8 +29,10 @@ request!(AddPartitions => topic::AddPartitions { topic, total, replica_assignmen
 
 impl AddPartitions {
     pub fn run(self) -> Result<(), CliError> {
-        self.target.show(&self.request(), |before| {
+        let answer = self.target.change(&self.request(), &self.confirm)?;
+        self.target.print(answer, |before| {
             format!("topic {}: {before} -> {} partitions", self.topic, self.total)
-        })
+        });
+        Ok(())
     }
 }

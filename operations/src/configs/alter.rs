@@ -1,13 +1,14 @@
 //! `ringlog config set` and `unset`: change configs of one resource.
 
-use client::{AskError, Cluster, Resource, refused, retry, text};
+use client::{AskError, Resource, refused, retry, text};
 use config::{Applies, Owner};
 use kafka_protocol::messages::IncrementalAlterConfigsRequest;
 use kafka_protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
 use serde_json::json;
 
+use super::deletion;
 use crate::units::PlainConfigs;
-use crate::{Answer, Error, FLATTEN, OPERAND, request};
+use crate::{Answer, CommandLine, Context, Error, FLATTEN, OPERAND, request};
 
 /// Kafka's codes of the operations.
 const SET: i8 = 0;
@@ -34,7 +35,17 @@ impl Set {
         PlainConfigs::of(owner(&self.resource), &self.configs)
     }
 
-    async fn ask(&self, cluster: &Cluster) -> Result<Answer<usize>, Error> {
+    async fn ask(&self, cluster: &Context<'_>) -> Result<Answer<usize>, Error> {
+        if let Resource::Topic(topic) = &self.resource
+            && let Some((_, factor)) = self.configs.iter().find(|(name, _)| name == "replication.factor")
+        {
+            let command = CommandLine::new("reassign")
+                .option("topic", topic)
+                .option("replication-factor", factor);
+            return Err(Error::Usage(format!(
+                "replication.factor is not a config: run `{command}`"
+            )));
+        }
         let set = |(name, value): &(String, String)| {
             AlterableConfig::default()
                 .with_name(text(name))
@@ -47,7 +58,7 @@ impl Set {
 }
 
 impl Unset {
-    async fn ask(&self, cluster: &Cluster) -> Result<Answer<usize>, Error> {
+    async fn ask(&self, cluster: &Context<'_>) -> Result<Answer<usize>, Error> {
         let unset = |name: &String| {
             AlterableConfig::default()
                 .with_name(text(name))
@@ -90,11 +101,14 @@ fn doubt(resource: &Resource, change: &AlterableConfig) -> Option<String> {
 
 /// Returns the number of changes.
 async fn alter(
-    cluster: &Cluster,
+    cluster: &Context<'_>,
     resource: &Resource,
     changes: Vec<AlterableConfig>,
     dry_run: bool,
 ) -> Result<Answer<usize>, Error> {
+    if !dry_run && let Some(question) = deletion::question(cluster, resource, &changes).await {
+        (cluster.confirm)(&question)?;
+    }
     let count = changes.len();
     let doubts = Vec::from_iter(changes.iter().filter_map(|change| doubt(resource, change)));
     let asked = AlterConfigsResource::default()

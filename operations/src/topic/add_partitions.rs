@@ -1,6 +1,6 @@
 //! `ringlog topic add-partitions`.
 
-use client::{AskError, Cluster, Made, change, refused, text};
+use client::{AskError, Made, change, refused, text};
 use kafka_protocol::messages::create_partitions_request::{
     CreatePartitionsAssignment, CreatePartitionsTopic,
 };
@@ -9,7 +9,7 @@ use serde_json::json;
 use types::ErrorCode;
 
 use crate::arguments::ReplicaAssignment;
-use crate::{Answer, Error, OPERAND, Parsed, request};
+use crate::{Answer, Context, Error, OPERAND, Parsed, request};
 
 request! {
     pub struct AddPartitions: "topic add-partitions" -> usize {
@@ -21,8 +21,15 @@ request! {
 
 impl AddPartitions {
     /// Returns the number of partitions before the change.
-    async fn ask(&self, cluster: &Cluster) -> Result<Answer<usize>, Error> {
+    async fn ask(&self, cluster: &Context<'_>) -> Result<Answer<usize>, Error> {
         let before = cluster.topic(&self.topic).await?.partitions.len();
+        // The broker refuses any other total.
+        if usize::try_from(self.total).is_ok_and(|total| total > before) {
+            let (topic, total) = (&self.topic, self.total);
+            (cluster.confirm)(&format!(
+                "Grow topic {topic} from {before} to {total} partitions for good, and move its keys,"
+            ))?;
+        }
         let topic = CreatePartitionsTopic::default()
             .with_name(TopicName(text(&self.topic)))
             .with_count(self.total)

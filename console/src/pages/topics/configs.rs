@@ -4,7 +4,7 @@ use client::{ConfigEntry, ConfigSource, Resource};
 use config::{Applies, Owner, Property, Unit};
 use maud::{Markup, html};
 use operations::arguments::parse_pair;
-use operations::{Operation, configs};
+use operations::{Context, Error, Operation, configs};
 use serde_json::Value;
 
 use super::readable::readable;
@@ -106,15 +106,20 @@ impl<'a> Row<'a> {
             Some(Unit::Bytes) => "Bytes, or with a unit: 2MB, 1GiB.",
             _ => "",
         };
+        let confirmation = html! {
+            @if configs::may_delete_records(self.name) {
+                (form::field("If this deletes more records, type the topic's name", form::text("confirm", "", ""), ""))
+            }
+        };
         let change = html! {
             @if let Some(documentation) = self.documentation() { p.muted { (documentation) } }
             @if let Some(Applies::AcceptedNoEffect(why)) = self.property.map(|property| property.applies) {
                 (html::banner(Tone::Warn, html! { "It has no effect in ringlog: " (why) }))
             }
             (form::field("Value", form::text("value", self.value.unwrap_or_default(), ""), hint))
+            (confirmation)
         };
-        let reset =
-            html! { p { "The topic then follows the brokers' value. A shorter retention deletes records." } };
+        let reset = html! { p { "The topic then follows the brokers' value." } (confirmation) };
         html! {
             @if self.is_of_topic() {
                 (Action::new("Reset", to("topic-config-unset")).dialog(visit, &format!("Reset {}", self.name), reset))
@@ -155,7 +160,21 @@ async fn alter<O: Operation>(visit: &Visit, command: impl FnOnce(Resource) -> O,
     let (command, describe) = (command(Resource::Topic(topic.to_owned())), describe(topic));
     let look = async || visit.run(&describe).await.ok().map(|answer| answer.json);
     let before = look().await;
-    let json = visit.run(&command).await?.json;
+    // Only the dialogs send this field. A script is not asked, as on the command line.
+    let is_confirmed = visit
+        .form
+        .exact("confirm")
+        .is_none_or(|typed| typed.trim() == topic);
+    let context = Context {
+        confirm: &|change| match is_confirmed {
+            true => Ok(()),
+            false => Err(Error::Usage(format!(
+                "{change}? Nothing was changed: type \"{topic}\" to confirm"
+            ))),
+        },
+        ..Context::unattended(&visit.cluster)
+    };
+    let json = command.run(context).await?.json;
     changes::await_visible(async || before.is_none() || look().await != before).await;
     Ok(Reply::done(
         Link::to("topic-configs").with("name", topic),
