@@ -1,7 +1,7 @@
 //! Parsers of the values that several operations take.
 
 use crate::duration::parse_ago;
-use crate::time;
+use crate::{bare_time, time};
 
 /// Parses `KEY=VALUE`. The value may be empty, and may contain `=`.
 pub fn parse_pair(text: &str) -> Result<(String, String), String> {
@@ -53,10 +53,10 @@ pub fn parse_replica_assignment(text: &str) -> Result<ReplicaAssignment, String>
 }
 
 pub fn parse_time(text: &str) -> Result<i64, String> {
-    text.parse::<i64>()
-        .ok()
-        .filter(|ms| *ms >= 0)
-        .or_else(|| time::parse(text))
+    if let Ok(number @ 0..) = text.parse() {
+        return bare_time::milliseconds(number);
+    }
+    time::parse(text)
         .or_else(|| parse_ago(text))
         .ok_or_else(|| "expected a time like 2026-01-31T12:00:00Z or -1h, or ms since the epoch".to_owned())
 }
@@ -105,6 +105,7 @@ mod tests {
     fn times_are_ms_or_iso() {
         assert_eq!(parse_time("1700000000000"), Ok(1_700_000_000_000));
         assert_eq!(parse_time("2023-11-14T22:13:20Z"), Ok(1_700_000_000_000));
+        assert!(parse_time("1700000000").unwrap_err().contains("seconds"));
         assert!(parse_time("-5").is_err() && parse_time("yesterday").is_err());
     }
 }

@@ -6,6 +6,7 @@
 pub mod acl;
 pub mod arguments;
 pub mod audit;
+pub mod bare_time;
 pub mod cluster;
 mod command_line;
 pub mod configs;

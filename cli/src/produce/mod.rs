@@ -168,6 +168,7 @@ impl Produce {
         let skips_blanks =
             *form == Form::Json || (encoding.is_some_and(Encoding::has_value) && !self.tombstones);
         let mut line_number = 0_u64;
+        let mut has_doubted_time = false;
         loop {
             let chunk = match next_chunk(&mut lines, sender, pending).await? {
                 Ok(chunk) if chunk.is_end => return Ok(()),
@@ -198,6 +199,15 @@ impl Produce {
                         return Ok(());
                     }
                 };
+                // Only a warning, because a copy must keep any timestamp.
+                if !has_doubted_time
+                    && let Some(Err(doubt)) = entry.timestamp_ms.map(operations::bare_time::milliseconds)
+                {
+                    has_doubted_time = true;
+                    output::warn(&format!(
+                        "line {line_number} keeps a doubtful timestamp, by which retention works: {doubt}"
+                    ));
+                }
                 let is_large = line.len() > LARGE_LINE_BYTES;
                 if is_large {
                     sender.send(pending.take_all()).await?;

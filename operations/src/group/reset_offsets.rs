@@ -12,7 +12,7 @@ use super::obsolete::Obsolete;
 use super::offsets_file::OffsetsFile;
 use super::selection::Selection;
 use crate::arguments::TopicPartitions;
-use crate::{Answer, Context, Error, FLATTEN, Parsed, Table, listed, request};
+use crate::{Answer, Context, Error, FLATTEN, Parsed, Table, bare_time, listed, request};
 
 request! {
     #[derive(Default)]
@@ -152,6 +152,9 @@ impl ResetOffsets {
                 first => first?,
             };
             let end = list_offsets(cluster, &topic, &partitions, OffsetSpec::Latest).await?;
+            if let To::Offset(offset) = to {
+                bare_time::check_offset(&topic, offset, end.values().copied())?;
+            }
             let at_time = match to {
                 To::Time(time) => {
                     list_offsets(cluster, &topic, &partitions, OffsetSpec::AtTimestamp(time)).await?

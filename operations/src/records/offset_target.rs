@@ -12,7 +12,7 @@ use futures_util::{StreamExt, TryStreamExt, stream};
 use crate::duration::parse_ago;
 use crate::records::Matcher;
 use crate::schema::{DecodedRecord, Decoder};
-use crate::time;
+use crate::{bare_time, time};
 
 /// Partitions that are searched for their last records at the same time. Each holds up to a megabyte.
 const SEARCHES_MAX: usize = 16;
@@ -44,7 +44,9 @@ pub fn parse_offset_target(text: &str) -> Result<OffsetTarget, String> {
         "earliest" | "beginning" | "start" => Some(OffsetTarget::Earliest),
         "latest" | "end" => Some(OffsetTarget::Latest),
         _ => match text.strip_prefix('@') {
-            Some(time) => number(time).or_else(|| parse_ago(time)).map(OffsetTarget::Time),
+            Some(time) => (number(time).map(bare_time::milliseconds).transpose()?)
+                .or_else(|| parse_ago(time))
+                .map(OffsetTarget::Time),
             None => (text
                 .strip_prefix('-')
                 .and_then(|count| count.parse().ok())
@@ -79,6 +81,13 @@ impl OffsetTarget {
         let list = async |spec| list_offsets(cluster, &topic.name, partitions, spec).await;
         match self {
             OffsetTarget::Offset(offset) => {
+                if bare_time::as_recent_time(offset).is_some() {
+                    bare_time::check_offset(
+                        &topic.name,
+                        offset,
+                        list(OffsetSpec::Latest).await?.into_values(),
+                    )?;
+                }
                 Ok(partitions.iter().map(|partition| (*partition, offset)).collect())
             }
             OffsetTarget::Earliest => list(OffsetSpec::Earliest).await,
@@ -232,7 +241,19 @@ mod tests {
                 matches!(target, Ok(OffsetTarget::Time(ms)) if (before..=after).contains(&(ms + 3_600_000)))
             );
         }
-        for wrong in ["", "-", "--1", "@", "@-1", "@x", "first", "1h", "-1y", "5:9"] {
+        for wrong in [
+            "",
+            "-",
+            "--1",
+            "@",
+            "@-1",
+            "@x",
+            "@1700000000",
+            "first",
+            "1h",
+            "-1y",
+            "5:9",
+        ] {
             assert!(parse_offset_target(wrong).is_err(), "{wrong}");
         }
     }

@@ -113,7 +113,10 @@ impl Extent {
         let all_at = |offset| self.logs.keys().map(|partition| (*partition, offset)).collect();
         let found: Positions = match target {
             OffsetTarget::Earliest => all_at(0),
-            OffsetTarget::Offset(offset) => all_at(offset),
+            OffsetTarget::Offset(offset) => {
+                operations::bare_time::check_offset(&self.topic.name, offset, self.ends().into_values())?;
+                all_at(offset)
+            }
             OffsetTarget::Latest | OffsetTarget::Last(_) => self.ends(),
             OffsetTarget::Time(ms) => {
                 let partitions: Vec<i32> = self.logs.keys().copied().collect();
