@@ -69,7 +69,10 @@ def configuration(t, page, shell):
             ("segment.ms", "86400000 (1 d)", "topic")]
         assert json_of(page) == shell.json("config describe --topic orders --all")
         assert_fits(page)
-        change(page, "Change", {"Value": "9007199254740993"}, within=row_of(page, "configs", "retention.bytes"))
+        dialog = change(page, "Change", {"Value": "7"}, within=row_of(page, "configs", "retention.ms"))
+        expect(dialog.get_by_role("alert")).to_contain_text("(retention.ms: 36h -> 7ms)? Nothing was changed")
+        page.keyboard.press("Escape")
+        change(page, "Change", {"Value": "9007199254740993", "type the topic": "orders"}, within=row_of(page, "configs", "retention.bytes"))
         assert_done(page, "Changed retention.bytes")
         expect(row_of(page, "configs", "retention.bytes")).to_contain_text("9007199254740993")
         change(page, "Reset", within=row_of(page, "configs", "segment.ms"))
@@ -91,6 +94,9 @@ def changes(t, page, cluster, shell):
         change(page, "Add partitions", {"New total": "3"})
         assert_done(page, "3 partitions now")
         await_rows(page, "partitions", ["First offset"], [("0",), ("10",), ("0",)])
+        change(page, "Change replicas", {"Replicas of each": "2"}, submit="Preview")
+        expect(page.get_by_role("heading", level=1)).to_have_text("Change the replication factor")
+        assert [len(move["to"]) for move in json_of(page)["moves"]] == [2, 2, 2]
         page.goto("topic?name=audit")
         change(page, "Delete topic", {"Type the topic": "audit"})
         assert_done(page, "Deleted the topic audit")
@@ -104,6 +110,12 @@ def changes(t, page, cluster, shell):
         expect(page.get_by_role("table").get_by_text("3 offline").or_(page.get_by_text("3 out of sync"))).to_have_count(3)
         page.goto("topics")
         await_rows(page, "topics", ["State"], [("3 under-replicated",)])
+
+    with t.case("without a majority, the pages of topics say that their replicas may be out of date"):
+        cluster.kill(2)
+        expect(page.locator("#stale-metadata")).to_contain_text("may be out of date")
+        page.goto("topic?name=orders")
+        await_rows(page, "partitions", ["In sync"], [("unknown",)] * 3)
 
 
 def run(t, browser):

@@ -9,6 +9,7 @@ from suite import Skip
 
 sys.path.append(str(Path(__file__).resolve().parent))
 
+import answers
 import figures
 import screens
 import tokens
@@ -44,5 +45,6 @@ def run(t):
         screens.run(t, admin)
         transactions.coordinated(t, cluster, admin)
         tokens.run(t, cluster, admin, users)
+        answers.run(t, cluster, admin, users["carol"])
         verdicts.run(t, cluster, admin, users["bob"])
     transactions.hanging(t)

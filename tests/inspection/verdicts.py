@@ -41,11 +41,16 @@ def run(t, cluster, admin, stranger):
 
             wait_until(lambda: statuses()[-1:] == ["healthy"], "the first verdict")
             cluster.kill(victim)
+            # The metadata still lists the broker, until its session expires.
+            plan = admin.json(f"reassign --drain {victim} --topic unused --sample 0")
+            assert plan["moves"] and all(victim not in move["to"] for move in plan["moves"]), plan
+            assert {row["broker"] for row in admin.json("cluster log-dirs")} == set(cluster.others(victim))
             code, status, reasons = await_reasons(admin, "brokers_down", "under_replicated")
             assert (code, status, reasons["brokers_down"]) == (3, "degraded", [str(victim)]), (code, status, reasons)
             assert "orders-2" in reasons["under_replicated"], reasons
             code, out, _ = admin.run("cluster health")
             assert code == 3 and out.startswith("degraded\n") and f"fenced\n  {victim}\n  to do: start" in out and " more\n" in out, out
+            assert "first add a broker" in out, out
             assert admin.json("group lag billing")["total_lag"] == 548
             # The first look may take longer than the deadline.
             wait_until(lambda: admin.run("cluster health --wait 500ms --interval 100ms")[0] == 3, "a verdict at the deadline")
@@ -80,3 +85,5 @@ def run(t, cluster, admin, stranger):
     with t.case("a quorum without a majority is unavailable"):
         cluster.kill(cluster.controller())
         wait_until(lambda: (done := admin.run("cluster health --json"))[0] == 4 and "no_controller" in done[1], "a verdict without controller")
+        for words in ["topic list", "topic describe orders", "topic describe --under-replicated-partitions", "cluster brokers"]:
+            assert "in-sync replicas may be out of date" in admin.run(words)[2], words

@@ -8,7 +8,7 @@ from suite import command
 from terminal import Terminal
 
 HOUR_MS = 3_600_000
-# Each with the beginning of its question.
+# Each with a part of its question.
 ASKING = {
     "topic delete-records kept --before -1": "Delete all records in 1 of the partitions of kept",
     "group reset-offsets readers --to-earliest": "Replace 1 of the offsets of group readers",
@@ -19,6 +19,10 @@ ASKING = {
     "cluster unregister 1": "Unregister broker 1",
     "cluster elect-leaders kept --unclean": "Elect leaders",
     "cluster features --set group.version=0 --downgrade unsafe": "Lower feature levels",
+    "topic add-partitions kept 4": "Grow topic kept from 1 to 4 partitions",
+    "config set --topic kept retention.ms=7": "(retention.ms: no limit -> 7ms)",
+    "config unset --topic kept retention.ms": "(retention.ms: no limit -> 7d)",
+    "config set --broker default log.cleanup.policy=compact": "(log.cleanup.policy: delete -> compact)",
     "topic delete kept": "Delete topic kept",
 }
 
@@ -60,9 +64,10 @@ def by_time(t, broker):
 def questions(t, broker):
     ringlog("produce kept", input=b"1\n")
     ringlog("consume kept --group readers --to-end")
+    ringlog("config set --topic kept retention.ms=-1")
 
     def state():
-        return [ringlog(line)[1] for line in ["topic offsets kept", "group describe readers", "cluster features"]]
+        return [ringlog(line)[1] for line in ["topic offsets kept", "group describe readers", "cluster features", "topic describe kept"]]
 
     with t.case("a command that is typed on a terminal asks first, and changes nothing without a yes"), Terminal() as terminal:
         before = state()
@@ -83,6 +88,11 @@ def questions(t, broker):
         for line in [[RINGLOG, "topic", "delete", "timed", "--yes"], ["sh", script]]:
             code, screen = terminal.run(line)
             assert code == 0 and "deleted topic" in screen, screen
+
+    with t.case("a longer retention is not confirmed"), Terminal() as terminal:
+        ringlog("topic create longer")
+        assert terminal.run([RINGLOG, "config", "set", "--topic", "longer", "retention.ms=30d"])[0] == 0
+        ringlog("topic delete longer")
 
 
 def run(t, broker):
