@@ -1,11 +1,13 @@
 //! Changes of configs after which the brokers delete records that they would have kept.
 
-use client::{Cluster, Resource, text};
+use client::{AskError, Cluster, Resource, text};
 use config::{Owner, Property};
-use kafka_protocol::messages::DescribeConfigsRequest;
 use kafka_protocol::messages::describe_configs_request::DescribeConfigsResource;
-use kafka_protocol::messages::describe_configs_response::{DescribeConfigsResult, DescribeConfigsSynonym};
+use kafka_protocol::messages::describe_configs_response::{
+    DescribeConfigsResourceResult, DescribeConfigsResult, DescribeConfigsSynonym,
+};
 use kafka_protocol::messages::incremental_alter_configs_request::AlterableConfig;
+use kafka_protocol::messages::{DescribeConfigsRequest, DescribeConfigsResponse};
 use types::ErrorCode;
 
 use crate::units;
@@ -60,21 +62,25 @@ pub(super) async fn question(
     if dangerous.is_empty() {
         return None;
     }
-    let now = describe(
-        cluster,
-        resource,
-        dangerous.iter().map(|(change, _)| &*change.name),
-    )
-    .await;
-    if now.error_code == ErrorCode::UnknownTopicOrPartition.code() {
-        return None;
+    let mut configs = Vec::new();
+    if source == SOURCE_TOPIC {
+        let names = dangerous.iter().map(|(_, (property, _))| property.name);
+        let found = first_result(cluster.ask_any(&request(resource, names)).await);
+        if found.error_code == ErrorCode::UnknownTopicOrPartition.code() {
+            return None;
+        }
+        configs.extend(found.configs);
+    }
+    // The synonyms of a topic's retention.ms lack log.retention.hours, as in Kafka. So a broker tells what a topic would inherit.
+    if source != SOURCE_TOPIC || dangerous.iter().any(|(change, _)| change.value.is_none()) {
+        let synonyms = dangerous.iter().flat_map(|(_, (property, _))| property.synonyms);
+        let names: Vec<&str> = synonyms.map(|synonym| synonym.name).collect();
+        configs.extend(broker_configs(cluster, resource.broker(), &names).await);
     }
     let losses = dangerous.iter().filter_map(|(change, (property, danger))| {
-        let config = now.configs.iter().find(|config| config.name == change.name);
-        let synonyms = config.map_or(&[][..], |config| &config.synonyms);
-        let before = value_from(source, property, synonyms);
+        let before = value_from(source, property, &configs);
         let after = change.value.as_deref().map(str::to_owned);
-        let after = after.or_else(|| value_from(source + 1, property, synonyms));
+        let after = after.or_else(|| value_from(source + 1, property, &configs));
         let shown = |value: &Option<String>| {
             value
                 .as_deref()
@@ -103,64 +109,64 @@ fn danger(source: i8, name: &str) -> Option<(&'static Property, Danger)> {
     })
 }
 
-/// One try. The result has no configs if the user may not see them, or no broker answers.
-async fn describe(
-    cluster: &Cluster,
-    resource: &Resource,
-    names: impl Iterator<Item = &str>,
-) -> DescribeConfigsResult {
-    let names: Vec<_> = names.map(text).collect();
-    let request = |resource: &Resource| {
-        let asked = DescribeConfigsResource::default()
-            .with_resource_type(resource.type_code())
-            .with_resource_name(text(&resource.name()))
-            .with_configuration_keys(Some(names.clone()));
-        DescribeConfigsRequest::default()
-            .with_resources(vec![asked])
-            .with_include_synonyms(true)
-    };
-    let mut answer = None;
-    if let Resource::Broker(only) = resource {
-        // The description of all brokers lacks the static values, so one broker stands for all.
-        for broker in cluster
-            .brokers()
-            .into_keys()
-            .filter(|id| only.is_none_or(|only| only == *id))
-        {
-            answer = cluster
-                .ask_broker_briefly(broker, &request(&Resource::Broker(Some(broker))))
-                .await
-                .ok();
-            if answer.is_some() {
-                break;
-            }
-        }
-    } else {
-        answer = cluster.ask_any(&request(resource)).await.ok();
-    }
+fn request<'a>(resource: &Resource, names: impl Iterator<Item = &'a str>) -> DescribeConfigsRequest {
+    let asked = DescribeConfigsResource::default()
+        .with_resource_type(resource.type_code())
+        .with_resource_name(text(&resource.name()))
+        .with_configuration_keys(Some(names.map(text).collect()));
+    DescribeConfigsRequest::default()
+        .with_resources(vec![asked])
+        .with_include_synonyms(true)
+}
+
+/// The result has no configs if the user may not see them, or the broker does not answer.
+fn first_result(answer: Result<DescribeConfigsResponse, AskError>) -> DescribeConfigsResult {
     answer
+        .ok()
         .and_then(|mut answer| answer.results.pop())
         .unwrap_or_default()
 }
 
+/// The description of all brokers lacks the static values, so without `only`, the first broker that answers stands for all.
+async fn broker_configs(
+    cluster: &Cluster,
+    only: Option<i32>,
+    names: &[&str],
+) -> Vec<DescribeConfigsResourceResult> {
+    let brokers = cluster.brokers().into_keys();
+    for broker in brokers.filter(|id| only.is_none_or(|only| only == *id)) {
+        let request = request(&Resource::Broker(Some(broker)), names.iter().copied());
+        let answer = cluster.ask_broker_briefly(broker, &request).await;
+        if answer.is_ok() {
+            return first_result(answer).configs;
+        }
+    }
+    Vec::new()
+}
+
 /// The value that applies without the sources that override `source`, in the unit of the property. `None`: unknown.
-fn value_from(source: i8, property: &Property, synonyms: &[DescribeConfigsSynonym]) -> Option<String> {
-    let mut inherited = synonyms.iter().filter(|synonym| synonym.source >= source);
-    let Some((name, value)) = inherited.find_map(|synonym| Some((&*synonym.name, synonym.value.as_deref()?)))
-    else {
-        return property
-            .default
-            .filter(|_| !synonyms.is_empty())
-            .map(str::to_owned);
+fn value_from(source: i8, property: &Property, configs: &[DescribeConfigsResourceResult]) -> Option<String> {
+    let value_of = |name: &str| {
+        let config = configs.iter().find(|config| &*config.name == name)?;
+        let is_inherited =
+            |synonym: &&DescribeConfigsSynonym| synonym.source >= source && &*synonym.name == name;
+        match config.config_source >= source {
+            true => config.value.as_deref(),
+            false => config.synonyms.iter().find(is_inherited)?.value.as_deref(),
+        }
     };
-    let scale = property
-        .synonyms
-        .iter()
-        .find(|synonym| synonym.name == name)
-        .map_or(1, |synonym| synonym.scale);
-    Some(match value.trim().parse::<i64>() {
-        Ok(number) => number.saturating_mul(scale).to_string(),
-        Err(_) => value.to_owned(),
+    if source == SOURCE_TOPIC {
+        return value_of(property.name).map(str::to_owned);
+    }
+    if property.synonyms.is_empty() {
+        return property.default.map(str::to_owned);
+    }
+    property.synonyms.iter().find_map(|synonym| {
+        let value = value_of(synonym.name)?;
+        Some(match value.trim().parse::<i64>() {
+            Ok(number) => number.saturating_mul(synonym.scale).to_string(),
+            Err(_) => value.to_owned(),
+        })
     })
 }
 
@@ -232,18 +238,19 @@ mod tests {
     /// Breaks in production: `config unset` returns a topic without a limit to the brokers' week, and asks nothing.
     #[test]
     fn a_removed_config_inherits_the_next_value() {
-        let synonyms = [
-            ("retention.ms", "-1", SOURCE_TOPIC),
-            ("log.retention.hours", "168", 5),
-        ]
-        .map(|(name, value, source)| {
-            DescribeConfigsSynonym::default()
+        let configs = [
+            ("retention.ms", Some("-1"), SOURCE_TOPIC),
+            ("log.retention.ms", None, 5),
+            ("log.retention.hours", Some("168"), 5),
+        ];
+        let configs = configs.map(|(name, value, source)| {
+            DescribeConfigsResourceResult::default()
                 .with_name(text(name))
-                .with_value(Some(text(value)))
-                .with_source(source)
+                .with_value(value.map(text))
+                .with_config_source(source)
         });
         let (property, _) = danger(SOURCE_TOPIC, "retention.ms").unwrap();
-        let shown = |source| value_from(source, property, &synonyms).map(|value| readable(property, &value));
+        let shown = |source| value_from(source, property, &configs).map(|value| readable(property, &value));
         assert_eq!(shown(SOURCE_TOPIC).unwrap(), "no limit");
         assert_eq!(shown(SOURCE_BROKER).unwrap(), "7d");
         assert_eq!(value_from(SOURCE_TOPIC, property, &[]), None);
