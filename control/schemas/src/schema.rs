@@ -143,6 +143,14 @@ impl Schema {
         }
     }
 
+    /// The full name of the message that a payload holds. Only Protobuf has one.
+    pub fn message_name(&self, payload: &[u8]) -> Option<String> {
+        match &self.0 {
+            Parsed::Avro(_) | Parsed::Json(_) => None,
+            Parsed::Protobuf(schema) => schema.message_name(payload),
+        }
+    }
+
     /// The payload for a JSON document: the reverse of [`Self::decode`].
     ///
     /// `message` names a Protobuf message; the default is the first. The other formats ignore it.

@@ -33,6 +33,11 @@ pub(super) fn decode(file: &FileDescriptor, payload: &[u8]) -> Result<String, St
     }
 }
 
+pub(super) fn message_name(file: &FileDescriptor, payload: &[u8]) -> Option<String> {
+    let message = find_message(file, &mut Reader::new(payload)).ok()?;
+    Some(message.full_name().to_owned())
+}
+
 /// The path is a count and that many positions, as zigzag varints. A count of 0 means the first message.
 fn find_message(file: &FileDescriptor, reader: &mut Reader<'_>) -> Result<MessageDescriptor, String> {
     let count = unzigzag(reader.varint()?);

@@ -64,6 +64,10 @@ impl ProtobufSchema {
         decode::decode(&self.record_types, payload).map_err(DataError)
     }
 
+    pub(crate) fn message_name(&self, payload: &[u8]) -> Option<String> {
+        decode::message_name(&self.record_types, payload)
+    }
+
     pub(crate) fn encode(&self, json: &str, message: Option<&str>) -> Result<Vec<u8>, DataError> {
         encode::encode(&self.record_types, json, message).map_err(DataError)
     }
