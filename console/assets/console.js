@@ -126,13 +126,31 @@ async function send(form, button) {
   if (!form.closest(".dialog") && form.closest("main[data-refresh] [data-live]")) setTimeout(() => { banner.hidden = true; }, 15000);
 }
 
-async function copy(button) {
-  const code = button.parentElement.querySelector("code");
-  // Browsers offer the clipboard only over HTTPS and on localhost.
-  if (!navigator.clipboard) return getSelection().selectAllChildren(code);
-  await navigator.clipboard.writeText(code.textContent);
-  button.textContent = "Copied";
-  setTimeout(() => { button.textContent = "Copy"; }, 1500);
+// Browsers offer navigator.clipboard only over HTTPS and on localhost. The older command works everywhere, if something is selected.
+function copyByCommand(button, text) {
+  const fill = (event) => {
+    event.clipboardData.setData("text/plain", text);
+    event.preventDefault();
+  };
+  getSelection().selectAllChildren(button);
+  document.addEventListener("copy", fill);
+  const isCopied = document.execCommand("copy");
+  document.removeEventListener("copy", fill);
+  getSelection().removeAllRanges();
+  if (!isCopied) throw new Error("the browser refuses to copy");
+}
+
+// `source` is the text, or a promise of it.
+async function copy(button, source = button.parentElement.querySelector("code").textContent) {
+  button.dataset.label ??= button.textContent;
+  try {
+    const text = await source;
+    await (navigator.clipboard?.writeText(text) ?? Promise.reject()).catch(() => copyByCommand(button, text));
+    button.textContent = "Copied";
+  } catch {
+    button.textContent = "Not copied";
+  }
+  setTimeout(() => { button.textContent = button.dataset.label; }, 1500);
 }
 
 document.addEventListener("submit", (event) => {

@@ -1,4 +1,4 @@
-// The section Records: a search that continues by itself, and the live tail. Rows come from the server's templates.
+// The section Records: a search that continues by itself, the live tail, and copying. Rows come from the server's templates.
 
 const TAIL_ROWS_MAX = 500;
 const TAIL_RETRY_MS = 2000;
@@ -14,6 +14,7 @@ function stopSearch() {
 }
 
 function warnOfRecords(text) {
+  if ([...document.getElementById("records-warnings").children].some((warning) => warning.textContent === text)) return;
   const banner = Object.assign(document.createElement("div"), { className: "banner warn", textContent: text });
   document.getElementById("records-warnings").append(banner);
 }
@@ -27,6 +28,10 @@ function addSearched(page) {
   const known = [...warnings.children].map((warning) => warning.textContent);
   warnings.append(...[...page.getElementById("records-warnings").children].filter((warning) => !known.includes(warning.textContent)));
   for (const id of ["records-none", onward]) document.getElementById(id).replaceWith(page.getElementById(id));
+  // In a topic without subjects, only the records tell that there is something to decode.
+  if (page.querySelector("#records-offers[data-decoded]") && !document.querySelector("#records-offers[data-decoded]")) {
+    for (const id of ["records-offers", "same"]) document.getElementById(id).replaceWith(page.getElementById(id));
+  }
 
   // The button stays in place, or a click that began on it would be lost.
   const [progress, fresh] = [document, page].map((each) => each.getElementById("records-progress"));
@@ -117,6 +122,7 @@ class Tail {
       if (signal.aborted) break;
       if (event.error) return { ...event.error, isFinal: true };
       this.say(event.waiting ? "waiting" : "following", event.waiting ? `Waiting: ${event.waiting}` : "Following");
+      if (event.warning) warnOfRecords(event.warning);
       if (event.after) this.add(event);
     }
     return null;
@@ -137,9 +143,33 @@ class Tail {
   }
 }
 
+// -- copying --
+
+// The page has the text of most keys and values. One that it cuts, escapes or shows as a hex dump comes from the server.
+async function textToCopy(button) {
+  const part = button.closest(".record-part");
+  if (part && !part.querySelector(".cut, .escape, pre.hex")) return part.querySelector("pre").textContent;
+  const response = await fetch(button.dataset.copyFrom);
+  if (!response.ok) throw new Error(response.statusText);
+  const bytes = new Uint8Array(await response.arrayBuffer());
+  if (part?.querySelector("pre.hex")) return Array.from(bytes, (byte) => byte.toString(16).padStart(2, "0")).join(" ");
+  const text = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(bytes);
+  // A record that has been deleted since gives no line.
+  if (!text) throw new Error("the record is gone");
+  return text;
+}
+
 // -- the page --
 
+// A wrong filter is refused inside the form, which keeps what the user has typed.
+async function refusalOf(filter) {
+  const response = await fetch(`records-filter?${new URLSearchParams({ filter })}`, { headers: { Accept: "application/json" } });
+  return response.status === 400 ? (await response.json()).error.message : null;
+}
+
 document.addEventListener("click", (event) => {
+  const copier = event.target.closest("[data-copy-from]");
+  if (copier) copy(copier, textToCopy(copier));
   if (event.target.closest("#records-progress .stop")) stopSearch();
   if (event.target.closest("#records-progress[data-next] .onward")) {
     event.preventDefault();
@@ -148,16 +178,29 @@ document.addEventListener("click", (event) => {
 });
 
 document.addEventListener("change", (event) => {
+  // Without a text, the case changes no result, and the new page would forget the choice.
+  if (event.target.name === "ignore-case" && !event.target.form.elements.text.value) return;
   if (event.target.closest(".records-options")) event.target.form.requestSubmit();
 });
 
 // Links are shared, so empty fields stay out of the address. A tail goes on with the new filter.
-document.addEventListener("submit", (event) => {
+document.addEventListener("submit", async (event) => {
   if (!event.target.matches(".records-query")) return;
   event.preventDefault();
   const query = new URLSearchParams([...new FormData(event.target)].filter(([, value]) => value !== ""));
+  if (!query.has("text")) query.delete("ignore-case");
+  const refusal = query.has("filter") && (await refusalOf(query.get("filter")).catch(() => null));
+  if (refusal) return Object.assign(event.target.querySelector("[role=alert]"), { textContent: refusal, hidden: false });
   if (document.getElementById("records-tail") && !query.has("from")) query.set("live", "1");
   location.assign(`records?${query}`);
+});
+
+// Null has no text: choosing it clears the text, and typing ends it.
+document.addEventListener("input", (event) => {
+  const [text, format] = event.target.closest(".resend-part")?.querySelectorAll("textarea, select") ?? [];
+  if (format?.value !== "null") return;
+  if (event.target === format) text.value = "";
+  else format.value = "text";
 });
 
 document.addEventListener("keydown", (event) => {

@@ -5,20 +5,24 @@ mod grouped;
 mod printer;
 mod standalone;
 
+use std::cell::Cell;
 use std::collections::BTreeMap;
 
 use clap::{Args, ValueEnum};
 use client::{AskError, Cluster, Isolation, Reader, Topic};
-use operations::records::{Filter, Matcher, OffsetTarget, Ranges, parse_offset_target};
+use operations::Error;
+use operations::records::{
+    Case, FieldFilter, Filter, Matcher, OffsetTarget, Ranges, TextSearch, parse_offset_target,
+};
 use operations::schema::{Decoder, Parts, Registry};
 use regex::Regex;
 
 use self::printer::{Form, Printer};
-use crate::CliError;
 use crate::format::{Format, Unescaped, parse_escaped};
 use crate::request::one_of;
 use crate::source_topic::{self, IfMissing};
 use crate::target::Target;
+use crate::{CliError, output};
 
 /// Print the records of topics, until Ctrl-C or a given end.
 #[derive(Debug, Args)]
@@ -45,6 +49,15 @@ pub struct Consume {
     /// Only records with this text in their key, their value, or the name or value of a header. Upper and lower case differ.
     #[arg(long, value_name = "TEXT", conflicts_with = "group")]
     contains: Option<String>,
+    /// Like --contains, but as the web console searches: it ignores case and the spaces between JSON's tokens, and also looks at the
+    /// JSON of records that name a schema of the registry.
+    #[arg(long, value_name = "TEXT", conflicts_with_all = ["group", "contains"])]
+    search: Option<String>,
+    /// With --search, upper and lower case differ.
+    #[arg(long, requires = "search")]
+    match_case: bool,
+    #[arg(long = "filter", value_name = "CONDITIONS", conflicts_with = "group", help = HELP_OF_FILTER)]
+    filters: Vec<FieldFilter>,
     /// Only these offsets of these partitions, like 0:100-150,3:7-9. The second offset of each range is left out, as with --until.
     #[arg(long, value_name = "PARTITION:FROM-UNTIL,...", conflicts_with_all = ["from", "until", "partitions", "group"])]
     ranges: Option<Ranges>,
@@ -76,7 +89,14 @@ pub struct Consume {
     /// With --json, each record is one JSON object: topic, partition, offset, timestamp, key, value, headers.
     #[command(flatten)]
     target: Target,
+    /// Whether --search or --filter uses the cluster's registry. They then see keys and values, whatever --decode prints.
+    #[arg(skip)]
+    decodes_to_match: Cell<bool>,
 }
+
+const HELP_OF_FILTER: &str = "Only records whose fields meet these conditions, like 'status=paid amount>100', in JSON or by a schema of \
+    the registry. Operators: = and != (ignore case), == and !== (exact), < <= > >=, ~ and !~ (contains). Paths: customer.name, \
+    items[0].sku, key, key.id, header.NAME, value. `or` separates alternatives. May be repeated";
 
 const HELP_OF_FORMAT: &str = "Print each record like this, as kcat does: %t topic, %p partition, %o offset, %k key, %v or %s value, \
     %h headers, %T or %d timestamp, %K and %V (or %S) the lengths of key and value (-1 for null), %R that of the value in four bytes, \
@@ -100,18 +120,36 @@ impl Consume {
             false => Form::Text(self.format.clone().unwrap_or_else(|| Format::line(separator))),
         };
         let matcher = self.matcher();
-        let decoder = self.decoder();
-        let printer = Printer::new(form, self.filter(&matcher, decoder.as_ref()), self.count);
-        self.target.run(async |cluster| {
-            if decoder.is_some() {
-                Registry(&cluster).require().await?;
-            }
+        let outcome = self.target.run(async |cluster| {
+            self.choose_decoding(&cluster).await?;
+            let decoder = self.decoder();
+            let filter = self.filter(&matcher, decoder.as_ref());
+            let printer = Printer::new(form, filter, self.decode, self.count);
             let topics = self.topics(&cluster).await?;
             match &self.group {
                 None => standalone::consume(&cluster, &self, &topics, printer).await,
                 Some(group) => grouped::consume(&cluster, &self, &topics, group, printer).await,
             }
-        })
+        });
+        if let Some(warning) = matcher.warning() {
+            output::warn(&warning);
+        }
+        outcome
+    }
+
+    /// Without schemas, a filter would silently find nothing in Avro and Protobuf. So it uses the registry if there is one.
+    async fn choose_decoding(&self, cluster: &Cluster) -> Result<(), Error> {
+        let wants_schemas = self.search.is_some() || !self.filters.is_empty();
+        if self.decode.is_none() && !wants_schemas {
+            return Ok(());
+        }
+        match Registry(cluster).require().await {
+            Err(error) if self.decode.is_some() => return Err(error),
+            Err(Error::Ask(AskError::NoRegistry(_))) => {}
+            // If the registry fails, records without a schema can still be searched, and the others cause a warning.
+            _ => self.decodes_to_match.set(wants_schemas),
+        }
+        Ok(())
     }
 
     fn isolation(&self) -> Isolation {
@@ -122,11 +160,30 @@ impl Consume {
     }
 
     fn decoder(&self) -> Option<Decoder> {
-        Some(Decoder::new(self.decode?).in_context(self.schema_context.as_deref()))
+        let parts = self
+            .decodes_to_match
+            .get()
+            .then_some(Parts::All)
+            .or(self.decode)?;
+        Some(Decoder::new(parts).in_context(self.schema_context.as_deref()))
     }
 
     fn matcher(&self) -> Matcher {
-        Matcher::new(self.key.as_ref().map(|key| &key.0[..]), self.contains.as_deref())
+        let case = if self.match_case {
+            Case::Match
+        } else {
+            Case::Ignore
+        };
+        let shown = self
+            .search
+            .as_deref()
+            .map(|text| TextSearch::as_shown(text, case));
+        let text = shown.or_else(|| self.contains.as_deref().map(TextSearch::exact));
+        Matcher::new(
+            self.key.as_ref().map(|key| &key.0[..]),
+            text,
+            self.filters.clone(),
+        )
     }
 
     fn filter<'a>(&self, matcher: &'a Matcher, decoder: Option<&'a Decoder>) -> Filter<'a> {

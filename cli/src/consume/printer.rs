@@ -5,7 +5,7 @@ use std::io::{self, BufWriter, IsTerminal, Stdout, Write};
 use client::{AskError, Cluster, Reader};
 use engine::batch::Record;
 use operations::records::{Filter, decoded_json_line};
-use operations::schema::DecodedRecord;
+use operations::schema::{DecodedRecord, Parts};
 use types::printable;
 
 use super::decoding::Failures;
@@ -18,6 +18,8 @@ use crate::output::time;
 pub struct Printer<'a> {
     form: Form,
     filter: Filter<'a>,
+    /// The parts that are printed as JSON. The filter may decode more.
+    decoded_parts: Option<Parts>,
     /// Number of records left to print.
     left: u64,
     out: BufWriter<Stdout>,
@@ -34,11 +36,17 @@ pub enum Form {
 }
 
 impl<'a> Printer<'a> {
-    pub fn new(form: Form, filter: Filter<'a>, count: Option<u64>) -> Printer<'a> {
+    pub fn new(
+        form: Form,
+        filter: Filter<'a>,
+        decoded_parts: Option<Parts>,
+        count: Option<u64>,
+    ) -> Printer<'a> {
         let out = BufWriter::with_capacity(256 << 10, io::stdout());
         Printer {
             form,
             filter,
+            decoded_parts,
             left: count.unwrap_or(u64::MAX),
             is_terminal: out.get_ref().is_terminal(),
             out,
@@ -69,6 +77,16 @@ impl<'a> Printer<'a> {
         if self.is_done() {
             return false;
         }
+        let only = |key: &Option<_>, value: &Option<_>| DecodedRecord {
+            key: key.clone(),
+            value: value.clone(),
+        };
+        let decoded = match self.decoded_parts {
+            Some(Parts::All) => decoded,
+            Some(Parts::Key) => &only(&decoded.key, &None),
+            Some(Parts::Value) => &only(&None, &decoded.value),
+            None => &DecodedRecord::default(),
+        };
         let [key, value] = decoded.texts();
         let shown = &Record {
             key: key.or(record.key),

@@ -1,4 +1,4 @@
-//! Escapes such as `\t` and `\xNN`, with which users type any bytes.
+//! Escapes such as `\t` and `\xNN`, and hexadecimal digits, with which users read and type any bytes.
 
 use types::printable;
 
@@ -40,6 +40,29 @@ pub fn hex_byte(digits: &[u8]) -> Option<u8> {
     let [high, low] = digits else { return None };
     let digit = |byte: &u8| char::from(*byte).to_digit(16);
     Some((digit(high)? * 16 + digit(low)?) as u8)
+}
+
+/// Two hexadecimal digits for each byte, with spaces between them.
+pub fn hex(bytes: &[u8]) -> String {
+    let digit = |half: u8| char::from(b"0123456789abcdef"[usize::from(half)]);
+    let letters = bytes
+        .iter()
+        .flat_map(|byte| [' ', digit(byte >> 4), digit(byte & 15)]);
+    letters.skip(1).collect()
+}
+
+/// The reverse of [`hex`]. White space may stand between any two bytes.
+pub fn parse_hex(text: &str) -> Option<Vec<u8>> {
+    let pairs = text.split_whitespace().flat_map(|word| word.as_bytes().chunks(2));
+    pairs.map(hex_byte).collect()
+}
+
+/// Small numbers and Protobuf are often valid UTF-8, but full of control characters.
+pub fn is_likely_text(text: &str) -> bool {
+    let controls = text
+        .bytes()
+        .filter(|byte| byte.is_ascii_control() && !byte.is_ascii_whitespace());
+    !text.contains('\0') && controls.count() * 4 <= text.len()
 }
 
 #[cfg(test)]

@@ -26,6 +26,10 @@ pub struct Header {
 }
 
 impl Header {
+    pub fn new(key: Vec<u8>, value: Option<Vec<u8>>) -> Header {
+        Header { key, value }
+    }
+
     /// Reads `KEY=VALUE`. Without `=`, the value is null, as in kcat.
     pub fn from_pair(pair: &[u8]) -> Header {
         let mut parts = pair.splitn(2, |byte| *byte == b'=').map(<[u8]>::to_vec);
@@ -74,6 +78,26 @@ impl JsonRecord {
         reject_unknown_fields(&object)?;
         Ok(record)
     }
+
+    /// The key, the value and the headers as a line that [`JsonRecord::parse`] reads.
+    pub fn content(&self) -> String {
+        let mut object = pair(self.key.as_deref(), self.value.as_deref());
+        if !self.headers.is_empty() {
+            let headers = self.headers.iter();
+            let headers =
+                headers.map(|header| Value::Object(pair(Some(&header.key), header.value.as_deref())));
+            object.insert("headers".to_owned(), headers.collect());
+        }
+        Value::Object(object).to_string()
+    }
+}
+
+fn pair(key: Option<&[u8]>, value: Option<&[u8]>) -> Map<String, Value> {
+    let field = |(name, bytes): (&str, Option<&[u8]>)| match bytes.map(str::from_utf8).transpose() {
+        Ok(text) => (name.to_owned(), text.into()),
+        Err(_) => (format!("{name}_base64"), bytes.map(base64::encode).into()),
+    };
+    [("key", key), ("value", value)].into_iter().map(field).collect()
 }
 
 fn header(header: Value) -> Result<Header, String> {
@@ -164,6 +188,11 @@ mod tests {
             );
             let headers: Vec<_> = read.headers.iter().map(Header::of_record).collect();
             assert_eq!(headers, record.headers.iter().collect::<Vec<_>>());
+            let again = JsonRecord::parse(read.content().as_bytes()).unwrap();
+            assert_eq!(
+                (again.key, again.value, again.headers),
+                (read.key.clone(), read.value.clone(), read.headers.clone())
+            );
             printed.push(json);
         }
         let expected = [

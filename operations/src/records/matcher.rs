@@ -1,69 +1,98 @@
-//! Selects records by their key, or by a text in them: `--key` and `--contains`.
+//! Selects records by their key, by a text in them, and by their fields: `--key`, `--contains`, `--search` and `--filter`.
+
+use std::cell::OnceCell;
+use std::ops::Range;
 
 use engine::batch::Record;
-use memchr::memmem::Finder;
 
+use super::needle::{Case, Needle};
+use super::{FieldFilter, TextSearch};
 use crate::schema::DecodedRecord;
 
 #[derive(Debug, Clone)]
 pub struct Matcher {
-    key: Option<Finder<'static>>,
-    text: Option<Finder<'static>>,
+    key: Option<Needle>,
+    text: Option<TextSearch>,
+    filters: Vec<FieldFilter>,
+    decoding_error: OnceCell<String>,
 }
 
 impl Matcher {
-    /// A record must meet both conditions.
-    pub fn new(key: Option<&[u8]>, text: Option<&str>) -> Matcher {
+    /// A record must meet all conditions.
+    pub fn new(key: Option<&[u8]>, text: Option<TextSearch>, filters: Vec<FieldFilter>) -> Matcher {
         Matcher {
-            key: key.map(|key| Finder::new(key).into_owned()),
-            text: text.map(|text| Finder::new(text).into_owned()),
+            key: key.map(|key| Needle::new(key, Case::Match)),
+            text,
+            filters,
+            decoding_error: OnceCell::new(),
         }
     }
 
     pub fn key(&self) -> Option<&[u8]> {
-        self.key.as_ref().map(Finder::needle)
+        self.key.as_ref().map(Needle::bytes)
     }
 
     pub fn takes_all(&self) -> bool {
-        self.key.is_none() && self.text.is_none()
+        self.key.is_none() && !self.reads_values()
+    }
+
+    pub fn reads_values(&self) -> bool {
+        self.text.is_some() || !self.filters.is_empty()
     }
 
     pub fn takes(&self, record: &Record<'_>) -> bool {
-        if self.key.is_some() && self.key() != record.key {
-            return false;
-        }
-        self.has_text(record)
+        self.takes_decoded(record, &DecodedRecord::default())
     }
 
     /// Like [`Matcher::takes`], and also looks at the JSON. A key that is a string matches with and without its quotes.
     pub fn takes_decoded(&self, record: &Record<'_>, decoded: &DecodedRecord) -> bool {
-        let texts = decoded.texts();
-        let unquoted = texts[0].and_then(|key| key.strip_prefix(b"\"")?.strip_suffix(b"\""));
-        let has_key = self.key.is_none() || [record.key, texts[0], unquoted].contains(&self.key());
-        let has = |json| self.find_text(json).is_some();
-        has_key && (self.has_text(record) || texts.into_iter().flatten().any(has))
+        let key = decoded.texts()[0];
+        let unquoted = key.and_then(|key| key.strip_prefix(b"\"")?.strip_suffix(b"\""));
+        if self.key.is_some() && ![record.key, key, unquoted].contains(&self.key()) {
+            return false;
+        }
+        let is_taken =
+            self.has_text(record, decoded) && self.filters.iter().all(|filter| filter.takes(record, decoded));
+        if let Some(value) = decoded.value.as_ref().filter(|_| !is_taken)
+            && let Err(why) = &value.json
+        {
+            self.decoding_error
+                .get_or_init(|| format!("schema {}: {why}", value.schema));
+        }
+        is_taken
     }
 
-    fn has_text(&self, record: &Record<'_>) -> bool {
-        let has = |bytes: Option<&[u8]>| bytes.is_some_and(|bytes| self.find_text(bytes).is_some());
-        self.text.is_none()
-            || has(record.value)
-            || has(record.key)
+    fn has_text(&self, record: &Record<'_>, decoded: &DecodedRecord) -> bool {
+        let Some(text) = &self.text else {
+            return true;
+        };
+        let has = |bytes: Option<&[u8]>, json| bytes.is_some_and(|bytes| text.is_in(bytes, json));
+        let [key, value] = decoded.texts();
+        has(record.value, value)
+            || has(record.key, key)
             || record
                 .headers
                 .iter()
-                .any(|header| has(Some(header.key)) || has(header.value))
+                .any(|header| has(Some(header.key), None) || has(header.value, None))
     }
 
     /// False if the decompressed records of a batch cannot hold a match. Most batches of a search end here, without being parsed.
     pub fn may_take_any(&self, records: &[u8]) -> bool {
-        let mut finders = self.key.iter().chain(&self.text);
-        finders.all(|finder| finder.find(records).is_some())
+        self.key.iter().all(|key| key.is_in(records))
+            && self.text.iter().all(|text| text.may_be_in(records))
+            && self.filters.iter().all(|filter| filter.may_take_any(records))
     }
 
     /// Where the text first occurs.
-    pub fn find_text(&self, bytes: &[u8]) -> Option<std::ops::Range<usize>> {
-        let text = self.text.as_ref()?;
-        text.find(bytes).map(|at| at..at + text.needle().len())
+    pub fn find_text(&self, bytes: &[u8]) -> Option<Range<usize>> {
+        self.text.as_ref()?.find(bytes)
+    }
+
+    /// A warning if a record was rejected whose value could not be decoded: it might have matched.
+    pub fn warning(&self) -> Option<String> {
+        let why = self.decoding_error.get()?;
+        Some(format!(
+            "matches may be missing, because some values could not be decoded by {why}"
+        ))
     }
 }

@@ -1,15 +1,24 @@
 //! The parts of `consume` and `produce` that the console's pages of records share: positions, filters, and records as JSON.
 
+mod draft;
 mod escape;
+mod field_filter;
 mod json_line;
+mod json_path;
 mod json_record;
 mod matcher;
+mod needle;
 mod offset_target;
 mod ranges;
+mod text_search;
 
-pub use escape::{escape, hex_byte, unescape};
+pub use draft::{Draft, Notation, header_lines, parse_header_lines};
+pub use escape::{escape, hex, hex_byte, is_likely_text, unescape};
+pub use field_filter::FieldFilter;
 pub use json_line::{decoded_json_line, json_line};
 pub use json_record::{Header, JsonRecord};
 pub use matcher::Matcher;
+pub use needle::Case;
 pub use offset_target::{Filter, OffsetTarget, parse_offset_target};
 pub use ranges::Ranges;
+pub use text_search::TextSearch;

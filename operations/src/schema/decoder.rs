@@ -16,6 +16,14 @@ const LOADS_MAX: usize = 64;
 
 choice! { pub enum Parts { All = "all", Key = "key", Value = "value" } }
 
+choice! { pub enum Side { Key = "key", Value = "value" } }
+
+impl Side {
+    pub fn of<'a>(self, record: &Record<'a>) -> Option<&'a [u8]> {
+        [record.key, record.value][self as usize]
+    }
+}
+
 pub struct Decoder {
     parts: Parts,
     /// `:.NAME:`, or empty for the default context.
@@ -26,7 +34,7 @@ pub struct Decoder {
 }
 
 /// A key or value that names a schema.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub struct Decoded {
     pub schema: SchemaKey,
     /// Compact JSON, or the reason why there is none.
@@ -130,6 +138,34 @@ impl Decoder {
             Some(Decoded { schema, json })
         });
         DecodedRecord { key, value }
+    }
+
+    /// The reverse of [`Decoder::decode`]: new bytes for the key or the value of a record, with the same schema and the same message
+    /// of Protobuf. They name the schema as the record does. An error continues the words "the value".
+    pub fn encode_like(&self, record: &Record<'_>, side: Side, json: &str) -> Result<Vec<u8>, String> {
+        let frame = self.frames(record)[side as usize].take();
+        let (
+            Frame {
+                schema: id,
+                payload: old,
+            },
+            data,
+        ) = frame.zip(side.of(record)).ok_or("names no schema")?;
+        let schema = self
+            .catalog
+            .get(id)
+            .unwrap_or_else(|| Err("it was not looked up".to_owned()));
+        let schema = schema.map_err(|why| format!("cannot be encoded by schema {id}: {why}"))?;
+        let new = guarded(|| schema.encode(json, schema.message_name(&old).as_deref()));
+        let new = new.map_err(|why| format!("does not fit schema {id}: {why}"))?;
+        match data.len().checked_sub(old.len()) {
+            Some(id_bytes) => Ok([&data[..id_bytes], &new].concat()),
+            // A header has the id, and the path to the message with it.
+            None => match new.strip_prefix(&old[..old.len() - data.len()]) {
+                Some(rest) => Ok(rest.to_vec()),
+                None => Err("has an unusual path to its message in a header".to_owned()),
+            },
+        }
     }
 
     /// Fetches once, and shows records until `visit` returns false.

@@ -19,7 +19,7 @@ mod show;
 pub use candidate::{Candidate, parse_reference};
 pub use check::{Check, Verdict};
 pub use compatibility::{COMPATIBILITY_LEVELS, Compatibility};
-pub use decoder::{Decoded, DecodedRecord, Decoder, Parts};
+pub use decoder::{Decoded, DecodedRecord, Decoder, Parts, Side};
 pub use delete::Delete;
 pub use diff::{Change, Diff, Differences};
 pub use encoder::{Encoder, SchemaChoice};

@@ -1,14 +1,18 @@
-//! Downloads: all that a query finds as the lines of `consume --json`, or the bytes of one key or value.
+//! Downloads: all that a query finds as the lines of `consume --json`, or one key or value. With `decode`, both have the JSON
+//! of schemas in place of bytes.
 
 use std::cell::Cell;
 
 use bytes::Bytes;
+use client::{AskError, NoRegistry};
 use engine::batch::{Record, RecordIter};
-use operations::records::Ranges;
+use operations::Choice;
+use operations::records::{Ranges, decoded_json_line};
+use operations::schema::{DecodedRecord, Side};
 
 use super::chunks::{Writer, written_by};
 use super::query::Query;
-use super::read::{Connections, Direction, Effort, Extent, Scan, Sieve, Unpacker};
+use super::read::{Connections, Direction, Effort, Extent, Scan, Sieve, Unpacker, cost};
 use super::single::Address;
 use super::turns::{self, Purpose};
 use crate::failure::Failure;
@@ -20,6 +24,7 @@ const CHUNK_BYTES: usize = 64 << 10;
 pub async fn lines(visit: &Visit) -> Outcome {
     let turn = turns::download(visit)?;
     let query = Query::of(visit)?;
+    let decodes = decodes(visit)?;
     let mut extent = Extent::of(&visit.cluster, &query).await?;
     let ranges = match visit.query.get("ranges") {
         Some(text) => {
@@ -50,9 +55,14 @@ pub async fn lines(visit: &Visit) -> Outcome {
     let name = format!("{}.jsonl", query.topic);
     let content = written_by(|writer| async move {
         let _turn = turn;
-        let mut chunk = String::new();
+        let (mut chunk, mut effort) = (String::new(), Effort::default());
         let write = async |partition, record: &Record<'_>| {
-            for piece in operations::records::json_line(&query.topic, partition, record) {
+            let decoded = match decodes {
+                true => query.decoded(record).await,
+                false => DecodedRecord::default(),
+            };
+            effort.add(cost(&decoded)).await;
+            for piece in decoded_json_line(&query.topic, partition, record, &decoded) {
                 chunk.push_str(&piece);
                 if chunk.len() >= CHUNK_BYTES {
                     writer.send(std::mem::take(&mut chunk)).await;
@@ -70,34 +80,37 @@ pub async fn lines(visit: &Visit) -> Outcome {
 pub async fn bytes(visit: &Visit) -> Outcome {
     let turn = turns::download(visit)?;
     let address = Address::of(visit).await?;
-    let is_key = visit.query.get("part") == Some("key");
-    let part = if is_key { "key" } else { "value" };
+    let decodes = decodes(visit)?;
+    let side = if visit.query.get("part") == Some("key") {
+        Side::Key
+    } else {
+        Side::Value
+    };
+    let (part, ending) = (side.word(), if decodes { ".json" } else { "" });
     let name = format!(
-        "{}-{}-{}.{part}",
+        "{}-{}-{}.{part}{ending}",
         address.query.topic, address.partition, address.offset
     );
-    let ranges = address.ranges();
-    let scan = Scan::new(
-        Connections::of(visit),
-        Purpose::Download,
-        &address.extent,
-        &ranges,
-        Direction::Forward,
-    );
+    let scan = address.scan(visit, Purpose::Download);
     let content = written_by(|writer| async move {
         let _turn = turn;
         let outcome = Cell::new(Err(address.not_found()));
         let write = async |_, record: &Record<'_>| {
-            let bytes = if is_key { record.key } else { record.value };
-            // An empty file would pass for an empty value.
-            outcome.set(
-                bytes
-                    .map(|_| ())
-                    .ok_or_else(|| Failure::not_found(format!("the {part} is null"))),
-            );
-            for chunk in bytes.unwrap_or_default().chunks(CHUNK_BYTES) {
+            let decoded;
+            let bytes = match side.of(record) {
+                // An empty file would pass for an empty value.
+                None => Err(Failure::not_found(format!("the {part} is null"))),
+                Some(_) if decodes => {
+                    decoded = address.query.decoded(record).await;
+                    decoded.texts()[side as usize]
+                        .ok_or_else(|| Failure::usage(format!("no schema decodes the {part}")))
+                }
+                Some(bytes) => Ok(bytes),
+            };
+            for chunk in bytes.iter().flat_map(|bytes| bytes.chunks(CHUNK_BYTES)) {
                 writer.send(Bytes::copy_from_slice(chunk)).await;
             }
+            outcome.set(bytes.map(|_| ()));
         };
         for_each_record(scan, &address.query, None, write).await?;
         outcome.into_inner()
@@ -106,9 +119,16 @@ pub async fn bytes(visit: &Visit) -> Outcome {
     Ok(Reply::Download { name, content })
 }
 
+fn decodes(visit: &Visit) -> Result<bool, Failure> {
+    match visit.query.has("decode") {
+        true if !visit.has_registry => Err(AskError::NoRegistry(NoRegistry::Off).into()),
+        decodes => Ok(decodes),
+    }
+}
+
 /// `begin` gets an empty chunk when the first records have arrived. A refusal then still has a page, and a long search does not
 /// keep the browser waiting for the response.
-async fn for_each_record(
+pub async fn for_each_record(
     mut scan: Scan,
     query: &Query,
     mut begin: Option<&Writer>,

@@ -29,12 +29,17 @@ pub async fn show(visit: &Visit) -> Outcome {
     let listing = Listing::of(visit, &query).await?;
     let is_paged = visit.query.has("before") || visit.query.has("after");
     let is_live = visit.query.has("live") && query.from.is_none() && !is_paged;
+    let subjects = match &query.schemas {
+        Some(schemas) => schemas.subjects(&query.topic).await,
+        None => Subjects::default(),
+    };
+    let is_decoded = subjects.has_key || subjects.has_value || listing.found.rows.iter().any(Row::is_decoded);
     let body = html! {
         (toolbar::form(&query, &listing.extent.topic))
         div.records-bar {
-            @if is_live { (tail_status(&query, &listing)) } @else { (progress(&query, &listing)) (offers(&query, &listing)) }
+            @if is_live { (tail_status(&query, &listing)) } @else { (progress(&query, &listing)) (offers(&query, &listing, is_decoded)) }
         }
-        div #records-warnings .stack { (warnings(&listing)) }
+        div #records-warnings .stack { (warnings(&query, &listing)) }
         div.records { (markup::headings()) div #records { (markup::rows(&query, &listing.found.rows)) } }
         div #records-none { (nothing(&query, &listing, is_live)) }
         @if !is_live { (pager(&query, &listing, is_paged)) }
@@ -46,11 +51,6 @@ pub async fn show(visit: &Visit) -> Outcome {
             .option("from", "latest"),
         false => command(&query, &listing, is_paged),
     };
-    let subjects = match &query.schemas {
-        Some(schemas) => schemas.subjects(&query.topic).await,
-        None => Subjects::default(),
-    };
-    let is_decoded = subjects.has_key || subjects.has_value || listing.found.rows.iter().any(Row::is_decoded);
     let command = command.flag_if(is_decoded, "decode");
     let topic = &listing.extent.topic;
     let page = Page::new(&query.topic, command, as_json(&query, &listing), body)
@@ -81,6 +81,7 @@ fn as_json(query: &Query, listing: &Listing) -> Value {
         "offsets_read": listing.read(),
         "offsets_total": listing.total,
         "unavailable_partitions": Vec::from_iter(listing.extent.unavailable()),
+        "warning": query.matcher.warning(),
         "errors": Vec::from_iter(failures.map(|failure| json!({"code": failure.code, "message": failure.message}))),
     })
 }
@@ -109,16 +110,28 @@ fn progress(query: &Query, listing: &Listing) -> Markup {
     }
 }
 
-fn offers(query: &Query, listing: &Listing) -> Markup {
+fn offers(query: &Query, listing: &Listing, is_decoded: bool) -> Markup {
     let download = query.link("records-download");
+    let offer = |link: Link, label: &str| {
+        html! {
+            span {
+                @if is_decoded {
+                    a href=(link.clone().with("decode", 1)) { (label) }
+                    " (or " a href=(link) aria-label={ (label) " as bytes" } { "as bytes" } ")"
+                } @else {
+                    a href=(link) { (label) }
+                }
+            }
+        }
+    };
     let rows = listing.found.rows.len();
     html! {
-        div.records-offers {
+        div #records-offers .records-offers data-decoded[is_decoded] {
             @if listing.total > 0 {
                 @if !query.is_search() && rows > 0 {
-                    a href=(download.clone().with("ranges", listing.ranges())) { "Download these " (rows) }
+                    (offer(download.clone().with("ranges", listing.ranges()), &format!("Download these {rows}")))
                 }
-                a href=(download) { @if query.is_search() { "Download all matches" } @else { "Download all" } }
+                (offer(download, if query.is_search() { "Download all matches" } else { "Download all" }))
             }
             a.button.scripted href=(query.link("records").without("from").with("live", 1)) { "Follow" }
         }
@@ -138,7 +151,7 @@ fn tail_status(query: &Query, listing: &Listing) -> Markup {
     }
 }
 
-fn warnings(listing: &Listing) -> Markup {
+fn warnings(query: &Query, listing: &Listing) -> Markup {
     let unavailable: Vec<String> = listing
         .extent
         .unavailable()
@@ -153,9 +166,21 @@ fn warnings(listing: &Listing) -> Markup {
             (warning(&format!("The records of {} are missing, because no leader answers: {named}{more}.",
                 html::counted(unavailable.len(), "partition"))))
         }
+        @if let Some(text) = query.matcher.warning() { (warning(&sentence(&text))) }
         @for damage in &found.damages { (warning(&format!("A batch was skipped: {}", damage.message))) }
         @if let Some(failure) = &found.failure { (warning(&format!("Reading has stopped: {}", failure.message))) }
     }
+}
+
+/// The message of a command, with a capital at its start.
+pub fn sentence(message: &str) -> String {
+    let mut letters = message.chars();
+    letters
+        .next()
+        .into_iter()
+        .flat_map(char::to_uppercase)
+        .chain(letters)
+        .collect()
 }
 
 fn nothing(query: &Query, listing: &Listing, is_live: bool) -> Markup {
@@ -174,7 +199,11 @@ fn nothing(query: &Query, listing: &Listing, is_live: bool) -> Markup {
             }))
         } @else if query.is_search() {
             (html::empty("No record matches", html! {
-                p { "A key must be equal as a whole. Upper and lower case differ, and compressed batches are searched, too." }
+                @if query.matcher.key().is_some() { p { "A key must be equal as a whole, also in upper and lower case." } }
+                @if !query.ignores_case() { p { "Upper and lower case differ in this search." } }
+                @if !query.typed("filter").is_empty() {
+                    p { "Only JSON and records with a schema have fields. A nested field needs its whole path, like customer.city." }
+                }
             }))
         } @else {
             (html::empty("No records here", html! {

@@ -4,12 +4,16 @@ use client::Fate;
 use engine::batch::{Codec, TimestampType};
 use maud::{Markup, html};
 use operations::number;
+use operations::records::Ranges;
 
 use super::decode::{self, Decoder, decode};
 use super::query::Query;
 use super::row::{BySchema, Excerpt, Row};
 use crate::html::{self, Tone};
 use crate::link::Link;
+
+/// A larger text is better downloaded: it would stall the program into which it is pasted.
+const COPIED_BYTES_MAX: usize = 4 << 20;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Setting {
@@ -69,6 +73,11 @@ pub fn whole(query: &Query, row: &Row, setting: Setting) -> Markup {
         let content = excerpt.as_ref().filter(|excerpt| excerpt.has_content());
         let can_decode = content.is_some_and(|excerpt| excerpt.decoded().is_some());
         let is_by_schema = can_decode && decoder.is_none();
+        let whole = if is_by_schema {
+            download.clone().with("decode", 1)
+        } else {
+            download.clone()
+        };
         let decoded = content.map(|excerpt| (excerpt, decode(excerpt, decoder)));
         html! {
             div class={ "record-part of-" (name) } {
@@ -85,7 +94,11 @@ pub fn whole(query: &Query, row: &Row, setting: Setting) -> Markup {
                             @for other in Decoder::ALL.into_iter().filter(|other| *other != decoded.decoder()) {
                                 a href=(link("record").with(&choice, other.name())) { "as " (other.label()) }
                             }
-                            a href=(download) aria-label={ "Download the " (name) } { "Download" }
+                            @if is_by_schema { a href=(whole) aria-label={ "Download the JSON of the " (name) } { "Download JSON" } }
+                            a href=(download) aria-label={ "Download the " (name) } { "Download" @if is_by_schema { " bytes" } }
+                            @if excerpt.size_bytes <= COPIED_BYTES_MAX {
+                                button.link.scripted type="button" data-copy-from=(whole) aria-label={ "Copy the " (name) } { "Copy" }
+                            }
                         }
                     }
                 }
@@ -95,12 +108,11 @@ pub fn whole(query: &Query, row: &Row, setting: Setting) -> Markup {
                         @let excerpt = decoded.source;
                         (decoded.block())
                         @if excerpt.is_cut() {
-                            p.muted {
+                            p.muted.cut {
                                 "The first " (bytes(excerpt.bytes.len())) " of " (bytes(excerpt.size_bytes)) ". "
                                 @match setting {
                                     Setting::InList => a href=(link("record")) { "Show more" },
-                                    Setting::Alone if is_by_schema => { code { "ringlog consume --decode" } " prints all of it." },
-                                    Setting::Alone => a href=(download) { "Download all of it" },
+                                    Setting::Alone => a href=(whole) { "Download all of it" },
                                 }
                             }
                         }
@@ -118,6 +130,12 @@ pub fn whole(query: &Query, row: &Row, setting: Setting) -> Markup {
             }
             div.record-about {
                 (facts(row))
+                div.record-actions {
+                    @if setting == Setting::InList && query.may_resend { a.button href=(link("record-resend")) { "Send again" } }
+                    @if row.size_bytes <= COPIED_BYTES_MAX {
+                        button.scripted type="button" data-copy-from=(json_link(query, row)) { "Copy as JSON" }
+                    }
+                }
                 nav aria-label="Related records" {
                     @if setting == Setting::InList { a href=(link("record")) { "Link to this record" } }
                     @if let Some(key) = row.key.as_ref().filter(|key| key.size_bytes > 0 && key.size_bytes <= 1024 && !key.is_cut()) {
@@ -129,6 +147,19 @@ pub fn whole(query: &Query, row: &Row, setting: Setting) -> Markup {
                 }
             }
         }
+    }
+}
+
+/// The download of one record as a line of JSON, with the fields that the page shows.
+pub fn json_link(query: &Query, row: &Row) -> Link {
+    let ranges = Ranges([(row.partition, row.offset..row.offset.saturating_add(1))].into());
+    let link = Link::to("records-download")
+        .with("topic", &query.topic)
+        .with("ranges", ranges);
+    if row.is_decoded() {
+        link.with("decode", 1)
+    } else {
+        link
     }
 }
 

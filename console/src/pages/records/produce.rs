@@ -59,32 +59,48 @@ pub async fn write(visit: &Visit) -> Outcome {
         }
     }
     let chosen = visit.form.number("partition")?;
+    let command = command(&topic, chosen)
+        .flag_if(is_encoded(&visit.form, "key"), "encode-key")
+        .flag_if(is_encoded(&visit.form, "value"), "encode");
+    deliver(visit, topic, chosen, &record, &input(&visit.form, &line), command).await
+}
+
+pub fn command(topic: &Topic, partition: Option<i32>) -> CommandLine {
+    let command = CommandLine::new("produce").operand(&topic.name);
+    command.options("partition", partition).flag("json")
+}
+
+/// Writes the record, and leads to its page. `command` writes the same when it reads `input`.
+pub async fn deliver(
+    visit: &Visit,
+    topic: Topic,
+    chosen: Option<i32>,
+    record: &JsonRecord,
+    input: &str,
+    command: CommandLine,
+) -> Outcome {
     let partition = match (chosen, &record.key) {
         (Some(partition), _) => topic.partition(partition)?.index,
         (None, Some(key)) => client::partition_of_key(key, topic.partitions.len()) as i32,
         (None, None) => (reactor::random_u64() % topic.partitions.len().max(1) as u64) as i32,
     };
-    let command = CommandLine::new("produce")
-        .operand(&topic.name)
-        .options("partition", chosen)
-        .flag("json")
-        .flag_if(is_encoded(&visit.form, "key"), "encode-key")
-        .flag_if(is_encoded(&visit.form, "value"), "encode");
     let shown = Link::to("record")
         .with("topic", &topic.name)
         .with("partition", partition);
-    let offset = send(visit, topic, partition, &record).await.map_err(unsure)?;
+    let offset = send(visit, topic, partition, record).await.map_err(unsure)?;
     Ok(Reply::Done {
         to: shown.with("offset", offset),
         notice: Notice {
             text: format!("The record was written to partition {partition} at offset {offset}."),
-            command: format!(
-                "printf '%s\\n' {} | {command}",
-                Quoted(&input(&visit.form, &line))
-            ),
+            command: format!("printf '%s\\n' {} | {command}", Quoted(input)),
         },
         json: json!({"records": 1, "partition": partition, "offset": offset}),
     })
+}
+
+/// The content of a text area. Browsers send each of its line ends as CRLF, whatever was typed.
+pub fn typed(form: &Fields, name: &str) -> Option<String> {
+    form.exact(name).map(|text| text.replace("\r\n", "\n"))
 }
 
 fn is_encoded(form: &Fields, part: &str) -> bool {
@@ -105,8 +121,7 @@ fn input(form: &Fields, line: &Value) -> String {
 }
 
 fn line(form: &Fields) -> Result<Value, Failure> {
-    // Browsers send each line end of a text area as CRLF, whatever was typed.
-    let text = |name| form.exact(name).unwrap_or_default().replace("\r\n", "\n");
+    let text = |name| typed(form, name).unwrap_or_default();
     if form.has("tombstone") && form.has("value") {
         return Err(Failure::usage("a tombstone has no value: clear one of the two"));
     }

@@ -3,26 +3,30 @@
 use std::rc::Rc;
 
 use client::Isolation;
+use engine::batch::Record;
 use operations::CommandLine;
-use operations::records::Matcher;
-use operations::records::OffsetTarget;
+use operations::records::{Case, FieldFilter, Matcher, OffsetTarget, TextSearch};
+use operations::schema::DecodedRecord;
 
 use super::decode::Decoder;
 use super::schemas::Schemas;
 use crate::failure::Failure;
 use crate::fields::Fields;
 use crate::link::Link;
+use crate::reply::{Outcome, Page};
 use crate::visit::Visit;
 
 pub const COUNT_DEFAULT: usize = 50;
 pub const COUNT_MAX: usize = 500;
 
 /// The fields that all links of a view keep.
-const KEPT: [&str; 9] = [
+const KEPT: [&str; 11] = [
     "topic",
     "partition",
     "key",
     "text",
+    "ignore-case",
+    "filter",
     "from",
     "committed",
     "count",
@@ -46,6 +50,8 @@ pub struct Query {
     pub value_as: Option<Decoder>,
     /// `None`: the registry is off.
     pub schemas: Option<Rc<Schemas>>,
+    /// Whether the rows offer to send their records again.
+    pub may_resend: bool,
 }
 
 impl Query {
@@ -65,12 +71,18 @@ impl Query {
             from => (from, count),
         };
         let decoder = |name| fields.get(name).map(Decoder::named).transpose();
+        let case = if fields.has("ignore-case") {
+            Case::Ignore
+        } else {
+            Case::Match
+        };
         Ok(Query {
             topic: fields.required("topic")?.to_owned(),
             partition: fields.number("partition")?,
             matcher: Matcher::new(
                 fields.get("key").map(operations::records::unescape).as_deref(),
-                fields.get("text"),
+                fields.get("text").map(|text| TextSearch::as_shown(text, case)),
+                Vec::from_iter(filter(fields)?),
             ),
             from,
             isolation: match fields.has("committed") {
@@ -81,6 +93,7 @@ impl Query {
             key_as: decoder("key-as")?,
             value_as: decoder("value-as")?,
             schemas: Schemas::of(visit).map(Rc::new),
+            may_resend: visit.rights.may_change,
             fields: fields.clone(),
         })
     }
@@ -92,6 +105,20 @@ impl Query {
 
     pub fn is_search(&self) -> bool {
         !self.matcher.takes_all()
+    }
+
+    /// The key and the value by their schemas, if they have any.
+    pub async fn decoded(&self, record: &Record<'_>) -> DecodedRecord {
+        let Some(schemas) = &self.schemas else {
+            return DecodedRecord::default();
+        };
+        schemas.load(record).await;
+        schemas.decode(record)
+    }
+
+    /// Without a text, this is the default of the form.
+    pub fn ignores_case(&self) -> bool {
+        self.fields.has("ignore-case") || !self.fields.has("text")
     }
 
     /// The same question to another route, without a cursor.
@@ -118,7 +145,12 @@ impl Query {
         CommandLine::new("consume")
             .operand(&self.topic)
             .options("key", self.fields.get("key"))
-            .options("contains", self.fields.get("text"))
+            .options("search", self.fields.get("text"))
+            .flag_if(!self.ignores_case(), "match-case")
+            .options(
+                "filter",
+                self.fields.get("filter").filter(|text| !text.trim().is_empty()),
+            )
             .options("isolation-level", is_committed.then_some("read_committed"))
     }
 
@@ -128,4 +160,30 @@ impl Query {
         let command = self.command().options("partition", self.partition);
         command.options("from", from).flag("to-end")
     }
+}
+
+/// Lets the script refuse a wrong filter before it leaves the page.
+pub async fn check_filter(visit: &Visit) -> Outcome {
+    filter(&visit.query)?;
+    let command = CommandLine::new("consume").flag("help");
+    Ok(Page::new(
+        "The filter is valid",
+        command,
+        serde_json::json!({}),
+        maud::html! {},
+    )
+    .into())
+}
+
+fn filter(fields: &Fields) -> Result<Option<FieldFilter>, Failure> {
+    let parsed = match fields.all("filter")[..] {
+        [] => return Ok(None),
+        [text] if text.trim().is_empty() => return Ok(None),
+        [text] => text.parse(),
+        // Links and the form carry one value of each field, so a second filter would be lost on the way.
+        _ => Err("write all conditions into one field".to_owned()),
+    };
+    parsed
+        .map(Some)
+        .map_err(|why| Failure::usage(format!("invalid filter: {why}")))
 }

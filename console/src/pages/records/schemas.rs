@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use client::Cluster;
 use engine::batch::Record;
-use operations::schema::{DecodedRecord, Decoder, Parts, Registry};
+use operations::schema::{DecodedRecord, Decoder, Parts, Registry, Side};
 
 use super::read::ANSWER_BYTES_MAX;
 use crate::visit::Visit;
@@ -94,5 +94,10 @@ impl Schemas {
             value: record.value.filter(|value| value.len() <= DECODED_BYTES_MAX),
             ..*record
         })
+    }
+
+    /// Call [`Schemas::load`] first.
+    pub fn encode_like(&self, record: &Record<'_>, side: Side, json: &str) -> Result<Vec<u8>, String> {
+        self.decoder.encode_like(record, side, json)
     }
 }

@@ -6,8 +6,9 @@ use operations::records::Ranges;
 
 use super::markup::{self, Setting};
 use super::query::Query;
-use super::read::{Direction, Extent, Search};
+use super::read::{Connections, Direction, Extent, Scan, Search};
 use super::row::Detail;
+use super::turns::Purpose;
 use crate::failure::Failure;
 use crate::link::Link;
 use crate::reply::{Outcome, Page};
@@ -43,6 +44,26 @@ impl Address {
         self.extent.within(&Ranges([(self.partition, offsets)].into()))
     }
 
+    pub fn scan(&self, visit: &Visit, purpose: Purpose) -> Scan {
+        Scan::new(
+            Connections::of(visit),
+            purpose,
+            &self.extent,
+            &self.ranges(),
+            Direction::Forward,
+        )
+    }
+
+    /// The command that prints the record.
+    pub fn command(&self) -> CommandLine {
+        CommandLine::new("consume")
+            .operand(&self.query.topic)
+            .option("partition", self.partition)
+            .option("from", self.offset)
+            .option("count", 1)
+            .flag("json")
+    }
+
     pub fn not_found(&self) -> Failure {
         let reason = match self.extent.logs.get(&self.partition) {
             Some(log) if self.offset < log.start => {
@@ -75,24 +96,18 @@ pub async fn show(visit: &Visit) -> Outcome {
             .or(found.damages.pop())
             .unwrap_or_else(|| address.not_found()));
     };
-    let command = CommandLine::new("consume")
-        .operand(&query.topic)
-        .option("partition", row.partition)
-        .option("from", row.offset)
-        .option("count", 1)
-        .flag("json");
     let body = html! { div.card { (markup::whole(query, &row, Setting::Alone)) } };
     let summary = html! {
         "partition " (row.partition) " · offset " (row.offset) " · " (markup::time(&row))
         " " (crate::html::zone()) " " (markup::fate(row.fate))
     };
-    let line = Link::to("records-download")
-        .with("topic", &query.topic)
-        .with("ranges", address.ranges());
     let actions = html! {
-        a.button href=(line) { "Download as JSON" }
+        a.button href=(markup::json_link(query, &row)) { "Download as JSON" }
         a.button href=(Link::records(&query.topic)) { "All records" }
+        @if query.may_resend {
+            a.button.primary href=(query.record_link("record-resend", row.partition, row.offset)) { "Send again" }
+        }
     };
-    let page = Page::new(&query.topic, command, row.json.take(), body);
+    let page = Page::new(&query.topic, address.command(), row.json.take(), body);
     Ok(page.summary(summary).actions(actions).into())
 }

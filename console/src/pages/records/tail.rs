@@ -38,16 +38,8 @@ pub async fn follow(visit: &Visit) -> Outcome {
     let turn = turns::tail(visit)?;
     let query = Query::of(visit)?;
     let extent = Extent::of(&visit.cluster, &query).await?;
-    // A paused tail comes back with the offsets of its topic, which may have been deleted and created again since.
-    if visit
-        .query
-        .get("topic-id")
-        .is_some_and(|id| id != extent.topic.id.to_string())
-    {
-        return Err(Failure::not_found(
-            "the topic has been created again: reload the page",
-        ));
-    }
+    // A paused tail comes back with the offsets of its topic.
+    extent.require_id(visit.query.get("topic-id"))?;
     let mut positions = extent.ends();
     if let Some(cursor) = visit.query.get("after") {
         positions.extend(cursor::decode(&extent.partitions, cursor)?);
@@ -128,6 +120,7 @@ impl Tail {
             "rows": rows,
             "skipped": skipped,
             "after": cursor::encode(&self.extent.partitions, &self.positions),
+            "warning": self.query.matcher.warning().map(|warning| super::list::sentence(&warning)),
             "waiting": self.extent.require(|_| true).err().map(|error| error.to_string()),
         }))
     }

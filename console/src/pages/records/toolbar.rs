@@ -11,11 +11,26 @@ use crate::link::Link;
 /// Among more partitions, typing the number is quicker than a list.
 const LISTED_PARTITIONS_MAX: usize = 100;
 
+const EXAMPLES: [(&str, &str); 11] = [
+    ("status=paid", "equal, in any case; == is exact"),
+    ("status!=paid", "not equal, or missing"),
+    ("amount>=100", "also <, <= and >"),
+    ("created>2026-01-31", "texts are ordered, too"),
+    ("name~\"ada l\"", "contains; !~ does not"),
+    ("customer.city=Oslo", "a nested field"),
+    ("items.sku=a7", "any element; items[0].sku is the first"),
+    ("coupon=null", "null, or missing"),
+    ("key.id=7 header.try>2", "the key and a header; both must hold"),
+    ("a=1 or b=2", "one must hold"),
+    ("value=null", "tombstones"),
+];
+
 pub fn form(query: &Query, topic: &Topic) -> Markup {
     let text = html! {
         input type="search" name="text" value=(query.typed("text")) placeholder="in keys, values and headers"
             autocomplete="off" spellcheck="false";
     };
+    let filter = form::text("filter", query.typed("filter"), "status=paid amount>100");
     let from = html! {
         input name="from" value=(query.typed("from")) placeholder="offset, time or -1h" list="records-places" autocomplete="off";
     };
@@ -52,6 +67,7 @@ pub fn form(query: &Query, topic: &Topic) -> Markup {
             (Link::records(&query.topic).hidden_fields())
             div.records-filters {
                 (form::field("Text", text, ""))
+                (form::field("Fields", filter, ""))
                 (form::field("Key", form::text("key", query.typed("key"), "the whole key"), ""))
                 (form::field("Partition", partitions(topic, query.partition, "all"), ""))
                 (form::field("From", from, ""))
@@ -62,8 +78,17 @@ pub fn form(query: &Query, topic: &Topic) -> Markup {
                 label { "Show" (form::select("count", &value_of(query.count), counts)) }
                 label { "Keys as" (decoders("key-as", query.key_as)) }
                 label { "Values as" (decoders("value-as", query.value_as)) }
+                (form::checkbox("ignore-case", query.ignores_case(), "Ignore case"))
                 (form::checkbox("committed", query.isolation == Isolation::ReadCommitted, "Committed only"))
+                button.link type="button" popovertarget="records-syntax" { "How to filter by fields" }
             }
+            div.banner.bad role="alert" hidden {}
+        }
+        div #records-syntax .dialog popover role="dialog" aria-label="How to filter by fields" {
+            h2 { "How to filter by fields" }
+            p { "The filter reads JSON, Avro and Protobuf." }
+            dl { @for (example, meaning) in EXAMPLES { dt { code { (example) } } dd { (meaning) } } }
+            div.buttons { button type="button" popovertarget="records-syntax" popovertargetaction="hide" { "Close" } }
         }
     }
 }

@@ -1,14 +1,8 @@
 //! Bytes as hexadecimal digits.
 
-const LINE_BYTES: usize = 16;
+pub use operations::records::hex as line;
 
-pub fn line(bytes: &[u8]) -> String {
-    let digit = |half: u8| char::from(b"0123456789abcdef"[usize::from(half)]);
-    let letters = bytes
-        .iter()
-        .flat_map(|byte| [' ', digit(byte >> 4), digit(byte & 15)]);
-    letters.skip(1).collect()
-}
+const LINE_BYTES: usize = 16;
 
 /// Lines of a position, the bytes, and those of them that are letters.
 pub fn dump(bytes: &[u8]) -> String {

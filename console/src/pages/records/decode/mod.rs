@@ -5,6 +5,7 @@ mod json;
 mod text;
 
 use maud::{Markup, html};
+use operations::records::is_likely_text;
 
 pub use self::text::line;
 use super::row::Excerpt;
@@ -93,7 +94,7 @@ pub fn decode(excerpt: &Excerpt, choice: Option<Decoder>) -> Decoded<'_> {
 
 /// A lone number or word is valid JSON, too, and reads better as text.
 fn guess(excerpt: &Excerpt) -> Content<'_> {
-    let Some(text) = text::of(excerpt).ok().filter(|text| text::is_likely(text)) else {
+    let Some(text) = text::of(excerpt).ok().filter(|text| is_likely_text(text)) else {
         return Content::Hex(&excerpt.bytes);
     };
     let tokens = text

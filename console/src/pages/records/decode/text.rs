@@ -16,14 +16,6 @@ pub fn of(excerpt: &Excerpt) -> Result<&str, String> {
     }
 }
 
-/// Small numbers and Protobuf are often valid UTF-8, but full of control characters.
-pub fn is_likely(text: &str) -> bool {
-    let controls = text
-        .bytes()
-        .filter(|byte| byte.is_ascii_control() && !byte.is_ascii_whitespace());
-    !text.contains('\0') && controls.count() * 4 <= text.len()
-}
-
 pub fn prefix(text: &str, bytes_max: usize) -> &str {
     let end = (0..=text.len().min(bytes_max)).rfind(|at| text.is_char_boundary(*at));
     &text[..end.unwrap_or(0)]

@@ -10,6 +10,7 @@ use operations::records::OffsetTarget;
 use operations::records::Ranges;
 
 use super::Direction;
+use crate::failure::Failure;
 use crate::pages::records::cursor::Positions;
 use crate::pages::records::query::Query;
 
@@ -169,6 +170,16 @@ impl Extent {
                 topic: self.topic.name.clone(),
                 partition,
             }),
+        }
+    }
+
+    /// For offsets from an earlier request: their topic may have been deleted and created again since.
+    pub fn require_id(&self, id: Option<&str>) -> Result<(), Failure> {
+        match id.is_some_and(|id| id != self.topic.id.to_string()) {
+            true => Err(Failure::not_found(
+                "the topic has been created again: reload the page",
+            )),
+            false => Ok(()),
         }
     }
 }

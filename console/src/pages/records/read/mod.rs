@@ -18,5 +18,5 @@ pub use extent::Extent;
 pub use lane::Direction;
 pub use scan::{Piece, Scan};
 pub use search::{Found, Search};
-pub use sieve::Sieve;
+pub use sieve::{Sieve, cost};
 pub use unpack::{Effort, Unpacker};

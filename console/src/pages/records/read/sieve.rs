@@ -28,7 +28,7 @@ impl<'a> Sieve<'a> {
         let mut sieve = Sieve {
             query,
             schemas: None,
-            reads_values: !query.typed("text").is_empty(),
+            reads_values: query.matcher.reads_values(),
         };
         if let Some(schemas) = query.schemas.as_deref().filter(|_| query.is_search())
             && sieve.needs(schemas, batch, records).await
@@ -63,8 +63,7 @@ impl<'a> Sieve<'a> {
 
     /// `None`: the bytes do not decide, so the caller asks [`Sieve::takes_decoded`]. That keeps futures out of a plain search.
     pub fn takes(&self, record: &Record<'_>) -> Option<bool> {
-        let is_match = self.query.matcher.takes(record);
-        (is_match || self.schemas.is_none()).then_some(is_match)
+        self.schemas.is_none().then(|| self.query.matcher.takes(record))
     }
 
     pub async fn takes_decoded(&self, record: &Record<'_>, effort: &mut Effort) -> bool {

@@ -1,0 +1,9 @@
+//! Selects records by their fields, as in `status=paid amount>100`: `--filter`. docs/start/recipes.md describes the language.
+
+mod comparison;
+mod condition;
+mod parser;
+#[cfg(test)]
+mod tests;
+
+pub use parser::FieldFilter;
