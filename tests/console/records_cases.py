@@ -9,7 +9,9 @@ import records_tail
 from browser import MARKUP, assert_fits, assert_text, change, expect
 from consoles import consoles
 from records_page import Session, Tools, column, downloaded, find, go, lines, link, places, run_shown, show
+from suite import wait_until
 from tables import assert_done
+from web import Web
 
 MINUTE = 60_000
 COUNT = 130
@@ -130,6 +132,20 @@ def producing(t, page, tools):
         assert last(partition) == ("customer-1", None, [])
 
 
+def resending(t, page, tools):
+    with t.case("a record that is sent again stays in its partition, unless its key changes"):
+        show(page, "records?topic=orders&text=astray")
+        (astray, offset), = places(page)
+        page.locator("#records summary").click()
+        link(page, "Send again").click()
+        page.get_by_label("Value").fill("again")
+        page.get_by_role("button", name="Send").click()
+        assert_done(page, f"written to partition {astray}")
+        usual = tools.json("consume", "orders", "--key", "customer-3", "-n", 1)["partition"]
+        sent = page.request.post(f"record-resend?topic=orders&partition={astray}&offset={offset}&json=1", form={"key": "customer-3"})
+        assert sent.json()["partition"] == usual
+
+
 def permissions(t, all_consoles):
     with t.case("a user who may only describe a topic gets none of its records, and writes none"):
         all_consoles.shell.text("acl add --allow-principal User:bob --operation describe --topic orders")
@@ -141,6 +157,15 @@ def permissions(t, all_consoles):
             assert b"TOPIC_AUTHORIZATION_FAILED" in session.read("records-tail?topic=orders&after=AAAA")
             assert page.request.post("record-produce?topic=orders", form={"value": "v"}).status == 403
 
+    with t.case("sending a record again needs the right to read its topic, and to write the other one"):
+        shell, web = all_consoles.shell, Web(all_consoles.cluster[1]).sending(Accept="application/json")
+        shell.text("topic create retries")
+        shell.text("acl add --allow-principal User:bob --allow-principal User:carol --operation write --topic retries")
+        shell.text("acl add --allow-principal User:carol --operation read --topic orders")
+        wait_until(lambda: web.basic("carol").post(f"record-resend?{one}", to="retries").status == 200, "the ACLs")
+        for user, to in [("bob", "retries"), ("carol", "orders")]:
+            web.basic(user).post(f"record-resend?{one}", to=to).says(403, "AUTHORIZATION_FAILED")
+
 
 def run(t, browser):
     with consoles(t, browser, secured=True, settings={"log.cleaner.backoff.ms": "100"}) as all_consoles, all_consoles.tab("records") as page:
@@ -149,6 +174,7 @@ def run(t, browser):
         browsing(t, page, cluster, tools)
         searching(t, page, tools)
         producing(t, page, tools)
+        resending(t, page, tools)
         permissions(t, all_consoles)
         records_content.run(t, page, cluster, tools)
         records_bounds.run(t, page, all_consoles, tools)

@@ -11,6 +11,7 @@ from tables import assert_done, json_of, rows
 
 sys.path.append(str(Path(__file__).resolve().parents[1] / "registry"))
 
+import records_fields
 from registries import one_broker, record
 
 FIRST = {**record("Order", id="long", note="string"), "doc": MARKUP}
@@ -114,6 +115,7 @@ def run(t, browser):
     with console_of(browser, broker) as page:
         subjects(t, page, shell)
         records(t, page, shell, broker)
+        records_fields.run(t, page, broker)
 
     with t.case("a read-only console shows schemas, and changes none"):
         broker.stop()
@@ -125,6 +127,7 @@ def run(t, browser):
             form = {"version": "all", "level": "NONE", "schema": json.dumps(SECOND)}
             for path in ["register-schema", "delete-schema", "set-compatibility"]:
                 assert page.request.post(f"{path}?name=orders-value", form=form).status == 403, path
+            records_fields.read_only(page)
 
     with t.case("the section says how to switch the registry on"), console_of(browser, t.broker()) as page:
         page.goto("schemas")

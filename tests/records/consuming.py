@@ -59,6 +59,11 @@ def places(t, tools):
         for text, found in [("race", b"first\n"), ("bc", b"first\n"), ("traceabc", b""), ("FIRST", b"")]:
             assert tools.ringlog("consume", "traced", "-e", "--contains", text) == found, text
 
+    with t.case("consume --search ignores case, and --filter counts the last records that match"):
+        assert tools.ringlog("consume", "traced", "-e", "--search", "FIRST") == b"first\n"
+        assert tools.ringlog("consume", "traced", "-e", "--search", "FIRST", "--match-case") == b""
+        assert ours("--filter", "key=K2", "--filter", "value~0-", "-o", "-2", "-e") == expected([14, 17], [0])
+
     with t.case("consume --ranges reads other offsets in each partition"):
         assert ours("--ranges", "0:3-5,1:18-1000") == expected([3, 4], [0]) + expected([18, 19], [1])
         assert "does not exist" in tools.refusal("consume", "ticks", "--ranges", "2:0-1")
