@@ -25,6 +25,8 @@ use crate::visit::Visit;
 const RECORD_BYTES_MAX: usize = 4 << 20;
 /// A longer text makes a text area slow. Three of them fit into a form, also if the browser escapes each byte.
 const TEXT_BYTES_MAX: usize = 200 << 10;
+const HINT_OF_HEADERS: &str =
+    r"One name=value on each line. Without =, the value is null. \n, \\ and \xNN are escapes.";
 
 pub async fn show(visit: &Visit) -> Outcome {
     if !visit.rights.may_change {
@@ -40,7 +42,7 @@ pub async fn show(visit: &Visit) -> Outcome {
             @if headers.len() > TEXT_BYTES_MAX {
                 p.muted { "The headers are too large to edit, and are sent as they are." }
             } @else {
-                (form::field("Headers", area("headers", &headers, 2), r"One name=value on each line. Without =, the value is null. \n, \\ and \xNN are escapes."))
+                (form::field("Headers", area("headers", &headers, 2), HINT_OF_HEADERS))
             }
         })
     });
