@@ -84,7 +84,7 @@ pub use mismatch::Mismatch;
 pub use new_topic::NewTopic;
 pub use numbering::Numbering;
 pub use offsets::{OffsetSpec, list_offsets};
-pub use partitioner::partition_of_key;
+pub use partitioner::{Partitioner, partition_of_key};
 pub use producer::{Acks, Producer};
 pub use reader::Reader;
 pub use registry::NoRegistry;
