@@ -6,6 +6,7 @@
 //! Each command's `run` is neither generic nor async, so its code is generated here and not again in the program.
 
 mod acl;
+mod addresses;
 pub mod arguments;
 mod audit;
 mod bucket;

@@ -6,8 +6,11 @@ use std::time::Duration;
 use clap::{Args, ValueEnum};
 use client::{AdminPort, Security};
 
+use crate::addresses::Addresses;
 use crate::target::on_reactor;
 use crate::{CliError, output};
+
+const ADMIN_PORT: u16 = 9644;
 
 /// Ask one broker whether it is healthy, ready or in sync. The exit code is 0 if it is, and otherwise 1.
 #[derive(Debug, Args)]
@@ -48,13 +51,10 @@ impl Probe {
             Some(file) => Security::read(file)?,
             None => Security::default(),
         };
+        let addresses = Addresses::parse(&self.admin, ADMIN_PORT);
         let port = AdminPort {
-            // `serve --admin :9644` listens on every interface.
-            address: match self.admin.starts_with(':') {
-                true => format!("127.0.0.1{}", self.admin),
-                false => self.admin,
-            },
-            has_tls: self.tls,
+            address: addresses.to_string(),
+            has_tls: self.tls || addresses.tls_scheme.is_some(),
         };
         let timeout = Duration::from_millis(self.timeout_ms);
         let reason = match on_reactor(port.get(&security, path, timeout))? {

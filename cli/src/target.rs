@@ -4,10 +4,11 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::Args;
-use client::{ClientConfig, Cluster, Security};
+use client::{ClientConfig, Cluster};
 use operations::{Answer, Context, Operation};
 use reactor::BackendChoice;
 
+use super::addresses::Addresses;
 use super::confirm::Confirm;
 use super::profile::{self, ProfileFile};
 use super::{CliError, output};
@@ -16,8 +17,14 @@ const DEFAULT_BOOTSTRAP: &str = "127.0.0.1:9092";
 
 #[derive(Debug, Clone, Args)]
 pub struct Target {
-    /// Addresses of one or more brokers, separated by commas [default: RINGLOG_BOOTSTRAP, the profile's, or 127.0.0.1:9092].
-    #[arg(long, short = 'b', value_name = "HOST:PORT")]
+    /// Addresses of one or more brokers, separated by commas. The default port is 9092, and SSL:// before a host switches TLS on
+    /// [default: RINGLOG_BOOTSTRAP, the profile's, or 127.0.0.1:9092].
+    #[arg(
+        long,
+        short = 'b',
+        visible_alias = "bootstrap-server",
+        value_name = "HOST:PORT"
+    )]
     bootstrap: Option<String>,
     /// A profile, or a file with bootstrap.servers and credentials such as kcat's [default: RINGLOG_PROFILE, or the profile in use].
     #[arg(
@@ -27,7 +34,8 @@ pub struct Target {
         conflicts_with = "command_config"
     )]
     profile: Option<String>,
-    /// Properties of the connection, as for Kafka's tools: security.protocol, ssl.*, sasl.mechanism and sasl.jaas.config.
+    /// Properties of the connection, as for Kafka's tools: bootstrap.servers, security.protocol, ssl.*, sasl.mechanism and
+    /// sasl.jaas.config.
     #[arg(long, value_name = "FILE")]
     command_config: Option<PathBuf>,
     /// Print JSON.
@@ -58,34 +66,55 @@ impl Target {
         }
     }
 
-    /// Where the cluster is, and how to authenticate. Flags beat variables, and variables beat the profile in use.
+    /// Where the cluster is, and how to authenticate.
     pub fn config(&self) -> Result<ClientConfig, CliError> {
-        let profile = self.profile()?;
-        let of_profile = profile.as_ref().and_then(ProfileFile::bootstrap);
-        let of_variable = self.variable("RINGLOG_BOOTSTRAP");
-        let named = match self.profile {
-            Some(_) => of_profile.or(of_variable),
-            None => of_variable.or(of_profile),
+        Ok(self.config_and_file()?.0)
+    }
+
+    /// The file is read only once, because it may be a pipe.
+    pub(crate) fn config_and_file(&self) -> Result<(ClientConfig, ProfileFile), CliError> {
+        let file = match &self.command_config {
+            Some(path) => ProfileFile::of_command_config(path)?,
+            None => self.profile()?.unwrap_or_default(),
         };
-        let address = self.bootstrap.clone().or(named);
-        // Records and credentials must not go to whichever broker runs on this machine.
-        if self.is_other && address.is_none() {
-            return Err(CliError::Usage(
-                "the destination's cluster has no address: add --to-bootstrap".to_owned(),
-            ));
-        }
-        let security = match (&self.command_config, &profile) {
-            (Some(path), _) => Security::read(path)?,
-            (None, Some(profile)) => profile.security()?,
-            (None, None) => Security::default(),
-        };
+        let addresses = self.addresses(file.bootstrap(), self.variable("RINGLOG_BOOTSTRAP"))?;
+        let file = file.for_addresses(&addresses)?;
         let timeout = Duration::from_millis(self.timeout_ms);
-        Ok(ClientConfig {
-            bootstrap: address.unwrap_or_else(|| DEFAULT_BOOTSTRAP.to_owned()),
+        let config = ClientConfig {
+            bootstrap: addresses.to_string(),
             timeout,
             retry_timeout: timeout,
-            security,
-        })
+            security: file.security()?,
+        };
+        Ok((config, file))
+    }
+
+    /// Flags beat variables, and variables beat the profile in use.
+    fn addresses(&self, of_file: Option<Addresses>, variable: Option<String>) -> Result<Addresses, CliError> {
+        if let Some(typed) = &self.bootstrap {
+            return Ok(Addresses::of_brokers(typed));
+        }
+        let of_variable = variable.as_deref().map(Addresses::of_brokers);
+        // Scripts rely on the variable, and people on the file. Either choice could delete a topic of the wrong cluster.
+        if let (Some(path), Some(of_file), Some(of_variable)) = (&self.command_config, &of_file, &of_variable)
+            && !of_file.overlaps(of_variable)
+        {
+            return Err(CliError::Usage(format!(
+                "{} names the brokers {of_file}, and RINGLOG_BOOTSTRAP names {of_variable}: choose with --bootstrap",
+                path.display()
+            )));
+        }
+        let named = match self.profile {
+            Some(_) => of_file.or(of_variable),
+            None => of_variable.or(of_file),
+        };
+        match named {
+            // Records and credentials must not go to whichever broker runs on this machine.
+            None if self.is_other => Err(CliError::Usage(
+                "the destination's cluster has no address: add --to-bootstrap".to_owned(),
+            )),
+            named => Ok(named.unwrap_or_else(|| Addresses::of_brokers(DEFAULT_BOOTSTRAP))),
+        }
     }
 
     fn profile(&self) -> Result<Option<ProfileFile>, CliError> {
@@ -109,6 +138,18 @@ impl Target {
     /// Connects from inside a reactor.
     pub async fn connect(&self) -> Result<Cluster, CliError> {
         Ok(Cluster::connect(self.config()?).await?)
+    }
+
+    /// For the completion in a shell: there is one attempt, and the timeout covers all of it.
+    pub fn topic_names(&self) -> Result<Vec<String>, CliError> {
+        let config = ClientConfig {
+            retry_timeout: Duration::ZERO,
+            ..self.config()?
+        };
+        let timeout = config.timeout;
+        let ask = async { Cluster::connect(config).await?.topics(None).await };
+        let topics = on_reactor(async { reactor::timeout(timeout, ask).await })?.unwrap_or(Ok(Vec::new()))?;
+        Ok(topics.into_iter().map(|topic| topic.name).collect())
     }
 
     /// Runs an operation that needs no confirmation.
@@ -168,4 +209,34 @@ pub fn on_reactor<F: Future>(main: F) -> Result<F::Output, CliError> {
         ..reactor::Config::default()
     };
     reactor::run(config, main).map_err(CliError::Reactor)
+}
+
+#[cfg(test)]
+mod tests {
+    use clap::{Command, FromArgMatches};
+
+    use super::*;
+
+    /// Breaks in production: a command deletes a topic of another cluster than the one that its file names.
+    #[test]
+    fn the_address_in_a_file_is_never_passed_over_silently() {
+        let chosen = |flags: &str, variable: Option<&str>| {
+            let parser = Target::augment_args(Command::new("t").no_binary_name(true));
+            let target = Target::from_arg_matches(&parser.get_matches_from(flags.split(' '))).unwrap();
+            let addresses =
+                target.addresses(Some(Addresses::of_brokers("file")), variable.map(str::to_owned));
+            addresses.map_or("refused".to_owned(), |addresses| addresses.to_string())
+        };
+        assert_eq!(chosen("--command-config f", None), "file:9092");
+        assert_eq!(chosen("--command-config f", Some("other")), "refused");
+        assert_eq!(
+            chosen("--command-config f", Some("b,file:9092")),
+            "b:9092,file:9092"
+        );
+        assert_eq!(
+            chosen("--command-config f --bootstrap-server flag", Some("other")),
+            "flag:9092"
+        );
+        assert_eq!(chosen("--profile f", Some("other")), "file:9092");
+    }
 }

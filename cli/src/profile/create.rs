@@ -7,6 +7,7 @@ use clap::Args;
 use serde_json::json;
 
 use super::{ProfileFile, folder};
+use crate::addresses::Addresses;
 use crate::user::password;
 use crate::{CliError, output};
 
@@ -15,7 +16,13 @@ pub struct Create {
     #[arg(value_name = "NAME", value_parser = folder::parse_name)]
     name: String,
     /// Addresses of one or more brokers, separated by commas.
-    #[arg(long, short = 'b', value_name = "HOST:PORT", required_unless_present = "from")]
+    #[arg(
+        long,
+        short = 'b',
+        visible_alias = "bootstrap-server",
+        value_name = "HOST:PORT",
+        required_unless_present = "from"
+    )]
     bootstrap: Option<String>,
     /// Take the properties from a file of Kafka's tools or of kcat.
     #[arg(long, value_name = "FILE", conflicts_with_all = ["tls", "ca", "certificate", "user"])]
@@ -63,12 +70,12 @@ impl Create {
             content += &property("bootstrap.servers", bootstrap);
         }
         let file = ProfileFile::parse(self.from.as_ref().unwrap_or(&path), content.as_bytes())?;
-        file.security()?;
-        if file.bootstrap().is_none() {
+        let Some(addresses) = file.bootstrap() else {
             return Err(CliError::Usage(
                 "the profile needs an address: add --bootstrap".to_owned(),
             ));
-        }
+        };
+        file.for_addresses(&addresses)?.security()?;
         folder::write(&path, &content)?;
         let path = path.display().to_string();
         output::emit(
@@ -80,7 +87,9 @@ impl Create {
     }
 
     fn security(&self) -> Result<String, CliError> {
-        let has_tls = self.tls || self.ca.is_some() || self.certificate.is_some();
+        let addresses = Addresses::of_brokers(self.bootstrap.as_deref().unwrap_or_default());
+        let has_tls =
+            self.tls || addresses.tls_scheme.is_some() || self.ca.is_some() || self.certificate.is_some();
         let protocol = match (self.user.is_some(), has_tls) {
             (false, false) => "PLAINTEXT",
             (false, true) => "SSL",

@@ -51,6 +51,7 @@ impl Profile {
             Action::List => {
                 let table = list()?;
                 output::emit(self.json, || table.to_json(), || table.to_string());
+                warn_of_variables(in_use()?.as_deref());
             }
             Action::Use { name, .. } => {
                 if let Some(name) = &name {
@@ -62,6 +63,7 @@ impl Profile {
                     None => "no profile is in use".to_owned(),
                 };
                 output::emit(self.json, || json!({"in_use": name}), text);
+                warn_of_variables(name.as_deref());
             }
             Action::Delete { name } => {
                 folder::delete(&name)?;
@@ -70,6 +72,18 @@ impl Profile {
             }
         }
         Ok(())
+    }
+}
+
+/// The variables beat the profile in use, and an `export` is soon forgotten.
+fn warn_of_variables(in_use: Option<&str>) {
+    for (name, harmless) in [("RINGLOG_BOOTSTRAP", None), ("RINGLOG_PROFILE", in_use)] {
+        let value = std::env::var(name).unwrap_or_default();
+        if !value.is_empty() && Some(value.as_str()) != harmless {
+            output::warn(&format!(
+                "{name}={value} takes precedence over the profile in use; `unset {name}` ends that"
+            ));
+        }
     }
 }
 
@@ -82,7 +96,7 @@ fn list() -> Result<Table, CliError> {
         let file = opened.ok();
         table.row([
             json!(name),
-            json!(file.as_ref().and_then(ProfileFile::bootstrap)),
+            json!(file.as_ref().and_then(|file| Some(file.bootstrap()?.to_string()))),
             json!(file.as_ref().map(ProfileFile::protocol)),
             json!(in_use.as_ref() == Some(&name)),
         ]);
