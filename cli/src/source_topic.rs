@@ -43,6 +43,13 @@ pub async fn find(cluster: &Cluster, name: &str, if_missing: IfMissing) -> Resul
     })
 }
 
+/// The existing topic of which `name` seems to be a misspelling.
+pub async fn misspelled(cluster: &Cluster, name: &str) -> Option<String> {
+    let topics = cluster.topics(None).await.ok()?;
+    let meant = nearest(name, topics.iter().map(|topic| topic.name.as_str()))?;
+    (!is_same_series(name, meant)).then(|| meant.to_owned())
+}
+
 /// `run-2` is the successor of `run-1` or `run`, and no typo. Neither is an equal name, whose topic has just been created.
 fn is_same_series(name: &str, other: &str) -> bool {
     let stem = |name: &str| {

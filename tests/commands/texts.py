@@ -89,7 +89,8 @@ def records(t, target):
 
     record = b'{"key":"k","value":"v"}'
     with t.case("produce --json reads records behind a byte order mark, between blank lines and with CRLF"):
-        assert produce("saved", b"\xef\xbb\xbf\r\n" + record + b"\r\n \r\n" + record + b"\r\n\r\n") == (0, "", [("k", "v")] * 2)
+        assert produce("saved", b"\xef\xbb\xbf\r\n" + record + b"\r\n \r\n" + record + b"\r\n\r\n") == (
+            0, "ringlog: created topic saved\n", [("k", "v")] * 2)
 
     with t.case("produce --json does not silently write records as text"):
         code, said, stored = produce("noted", b'{"key":"k","value":"v","note":1}\n' + record)

@@ -1,8 +1,11 @@
 """`ringlog produce`: the same records as kcat writes, and refusals that tell where to continue."""
 
 import subprocess
+import tempfile
+from pathlib import Path
 
 from suite import TIMEOUT_SECONDS
+from tools import finished
 
 WITHOUT_TIME = r"%K %S %k %s %h\n"
 
@@ -18,6 +21,51 @@ def like_kcat(t, tools):
         written = tools.content("by-ringlog", form=WITHOUT_TIME)
         assert written == tools.content("by-kcat", form=WITHOUT_TIME), written
         assert written[0][1] == b"7 -1 deleted  trace=a=b,empty=,null=NULL,trace=again\n", written
+
+
+def partitioners(t, tools, folder):
+    lines = b"".join(b"%s:v\n" % key for key in [b"\xff\x80", *(b"key" * (number % 5) + b"%d" % number for number in range(40))])
+
+    with t.case("each partitioner puts keys where kcat puts them"):
+        for name in ["consistent", "consistent_random", "murmur2", "murmur2_random", "fnv1a", "fnv1a_random"]:
+            given = lines + (b"" if name == "consistent_random" else b":empty\n") + (b"" if "random" in name else b"null\n")
+            tools.create(name, 7)
+            tools.kcat("-P", "-t", name, "-K:", "-X", f"partitioner={name}", input=given)
+            tools.ringlog("produce", name, "-K:", "--partitioner", name, input=given)
+            for records in tools.content(name, form="%K %k %s").values():
+                assert records == records[:len(records) // 2] * 2, (name, records)
+
+    with t.case("tombstones follow the partitioner of kcat's file, and others get a warning"):
+        (folder / "kcat.conf").write_text("partitioner=consistent_random\n")
+        delete = tools.line("produce", "consistent_random", "-K:", "-Z", "-F", folder / "kcat.conf")
+        assert finished(delete, lines.replace(b":v", b":")).stderr == b""
+        assert sum(len(set(keys)) for keys in tools.content("consistent_random", form="%k").values()) == 41
+        said = finished([*delete, "--partitioner", "murmur2"], b"a:\nb:\n").stderr
+        assert said.count(b"--partitioner consistent_random fits all") == 1, said
+
+
+def files(t, tools, folder):
+    with t.case("produce writes files as records with a fixed key, as kcat does"):
+        paths = [folder / "order.json", folder / "binary"]
+        paths[0].write_bytes(b'{\r\n  "id": 7\n}\n')
+        paths[1].write_bytes(b"\xff\xfea\0\n\0")
+        for topic in ["files-by-kcat", "files"]:
+            tools.create(topic, 1, "max.message.bytes=1000")
+        tools.kcat("-P", "-t", "files-by-kcat", "-k", "alice", *paths)
+        tools.ringlog("produce", "files", "-k", "alice", paths[0], "-", input=paths[1].read_bytes())
+        assert tools.content("files", form=WITHOUT_TIME) == tools.content("files-by-kcat", form=WITHOUT_TIME)
+        tools.ringlog("produce", "files", "-k", "fixed", "-K:", input=b"own:1\n2\n")
+        assert tools.content("files", form="%k")[0][2:] == [b"own", b"fixed"]
+
+    with t.case("a missing file writes nothing, and a rejected one is named"):
+        assert "cannot read" in tools.refusal("produce", "files", paths[0], folder / "missing") and tools.ends("files") == [4]
+        paths[1].write_bytes(b"x" * 2000)
+        said = tools.refusal("produce", "files", *paths)
+        assert f"{paths[1]}: " in said and "1 record written before it" in said and tools.ends("files") == [5], said
+
+    with t.case("produce says that it has created a topic, and which one was probably meant"):
+        assert finished(tools.line("produce", "flies"), b"x\n").stderr == b"ringlog: warning: created topic flies; did you mean files?\n"
+        assert finished(tools.line("produce", "flies"), b"x\n").stderr == b""
 
 
 def formats(t, tools):
@@ -86,6 +134,9 @@ def large(t, tools):
 
 def run(t, tools):
     like_kcat(t, tools)
+    with tempfile.TemporaryDirectory() as folder:
+        partitioners(t, tools, Path(folder))
+        files(t, tools, Path(folder))
     formats(t, tools)
     refusals(t, tools)
     large(t, tools)

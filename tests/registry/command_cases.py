@@ -2,6 +2,7 @@
 
 import base64
 import json
+import re
 import struct
 import subprocess
 import tempfile
@@ -25,7 +26,7 @@ class Commands(Shell):
 
     def feed(self, words, *lines, more=()):
         code, out, err = self.fed(words, *lines, more=more)
-        assert code == 0 and not err, (words, code, out, err)
+        assert code == 0 and re.fullmatch(r"(ringlog: (warning: )?created topic .*\n)?", err), (words, code, out, err)
         return out
 
     def records(self, words):

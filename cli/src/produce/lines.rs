@@ -7,10 +7,10 @@ use crate::CliError;
 /// Bytes per read. Larger: fewer switches between threads.
 const CHUNK_BYTES: usize = 256 << 10;
 /// A longer line is an error: no broker accepts such a large record.
-const LINE_BYTES_MAX: usize = 256 << 20;
+pub const LINE_BYTES_MAX: usize = 256 << 20;
 
 /// Editors on Windows begin UTF-8 files with it.
-const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
+pub const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
 
 /// Stores the start of a line until its end has been read.
 #[derive(Debug, Default)]

@@ -1,35 +1,41 @@
-//! `ringlog produce`: writes lines of standard input as records.
+//! `ringlog produce`: writes lines of standard input, or whole files, as records.
 //!
 //! [`lines`] reads the lines, [`form`] parses them, [`encoding`] applies schemas, [`pending`] collects the records, and [`sender`]
-//! sends them.
+//! sends them. [`files`] reads the files, and [`placement`] checks the partitioner before the first tombstone.
 
 mod encoding;
+mod files;
 mod form;
 mod lines;
 mod pending;
+mod placement;
 mod sender;
 mod template;
 
+use std::borrow::Cow;
+use std::path::{Path, PathBuf};
 use std::pin::pin;
 use std::time::Duration;
 
 use clap::Args;
-use client::{Acks, AskError, Cluster, NewTopic, Producer, Topic};
+use clap::builder::{PossibleValuesParser, TypedValueParser};
+use client::{Acks, Cluster, NewTopic, Partitioner, Producer, Topic};
 use engine::batch::Codec;
 use futures_util::future::{Either, select};
 use operations::records::Header;
 
 use self::encoding::{Encoding, EncodingFlags};
 use self::form::{Entry, Form};
-use self::lines::{Chunk, Lines, is_blank};
+use self::lines::{BYTE_ORDER_MARK, Chunk, Lines, is_blank};
 use self::pending::{Collected, Pending};
 use self::sender::{Sender, Stopped};
 use self::template::Template;
 use super::arguments::{AcksArg, parse_codec};
+use super::confirm::Confirm;
 use super::format::{Unescaped, parse_escaped};
-use super::output::progress::Throughput;
-use super::target::Target;
-use super::{CliError, output};
+use super::output::progress::{self, Throughput};
+use super::target::{Target, on_reactor};
+use super::{CliError, output, source_topic};
 
 /// A longer line is sent after all lines before it, and before all lines after it. If the broker refuses it, the user can continue
 /// there. Half of the default of `max.message.bytes`.
@@ -38,7 +44,9 @@ const LARGE_LINE_BYTES: usize = 512 << 10;
 /// sooner.
 const LINGER: Duration = Duration::from_millis(5);
 
-/// Write the lines of standard input to a topic, one record per line.
+/// Write the lines of standard input to a topic, one record per line, or files as one record each.
+///
+/// A missing topic is created with the broker's defaults, and the command says so.
 ///
 /// Lines end with LF or CRLF. A byte order mark before the first one is ignored.
 ///
@@ -48,6 +56,12 @@ const LINGER: Duration = Duration::from_millis(5);
 pub struct Produce {
     #[arg(value_name = "TOPIC")]
     topic: String,
+    /// Write the whole content of each file as the value of one record. `-` is standard input.
+    #[arg(value_name = "FILE", conflicts_with_all = ["key_separator", "format"])]
+    files: Vec<PathBuf>,
+    /// The key of each record that has none of its own. Takes the escapes of -K.
+    #[arg(long, short, value_name = "KEY", value_parser = parse_escaped)]
+    key: Option<Unescaped>,
     /// The text before the first separator of a line is the record's key. With this option, lines are always
     /// text, even with --json. \t, \r, \\ and \xNN are escapes.
     #[arg(long, short = 'K', value_name = "TEXT", value_parser = parse_escaped)]
@@ -64,6 +78,11 @@ pub struct Produce {
     /// without a key are spread over all partitions.
     #[arg(long, short, value_name = "N")]
     partition: Option<i32>,
+    /// The hash that selects the partition of a key, by librdkafka's names. Java uses murmur2_random, librdkafka and kcat
+    /// consistent_random, and Sarama fnv1a_random [default: `partitioner` in the profile, or murmur2_random].
+    #[arg(long, value_name = "NAME", conflicts_with = "partition",
+        value_parser = PossibleValuesParser::new(Partitioner::ALL.map(Partitioner::name)).try_map(|name| name.parse::<Partitioner>()))]
+    partitioner: Option<Partitioner>,
     /// Select the partition by key for JSON records and for %p, too. By default, a JSON record keeps its partition if the topic
     /// has it.
     #[arg(long, conflicts_with = "partition")]
@@ -82,6 +101,8 @@ pub struct Produce {
     #[arg(long)]
     not_idempotent: bool,
     #[command(flatten)]
+    confirm: Confirm,
+    #[command(flatten)]
     target: Target,
     #[command(flatten)]
     encoding: EncodingFlags,
@@ -95,8 +116,15 @@ const HELP_OF_FORMAT: &str = "Read each line like this, even with --json: %k key
     escapes of -K. A line that does not fit is an error";
 
 impl Produce {
-    pub fn run(self) -> Result<(), CliError> {
-        let records = self.target.run(async |cluster| self.produce(&cluster).await)?;
+    pub fn run(mut self) -> Result<(), CliError> {
+        let (config, file) = self.target.config_and_file()?;
+        let partitioner = match self.partitioner {
+            Some(partitioner) => partitioner,
+            None => file.partitioner()?.unwrap_or_default(),
+        };
+        files::check(&self.files)?;
+        let records =
+            on_reactor(async { self.produce(&Cluster::connect(config).await?, partitioner).await })??;
         output::emit(
             self.target.json,
             || serde_json::json!({"records": records}),
@@ -105,10 +133,11 @@ impl Produce {
         Ok(())
     }
 
-    async fn produce(&self, cluster: &Cluster) -> Result<u64, CliError> {
+    async fn produce(&mut self, cluster: &Cluster, partitioner: Partitioner) -> Result<u64, CliError> {
         // first, so that a missing subject creates no topic
         let encoding = self.encoding.load(cluster, &self.topic).await?;
         let encoding = encoding.as_ref();
+        self.encode_key(encoding)?;
         let topic = self.topic(cluster).await?;
         if let Some(partition) = self.partition {
             topic.partition(partition)?;
@@ -126,12 +155,19 @@ impl Produce {
         producer.connect(cluster).await;
         let mut pending = Pending::new(partitions, self.compression, self.batch_bytes as usize)
             .starting_at(reactor::random_u64());
+        pending.partitioner = partitioner;
+        if !self.files.is_empty() {
+            return self
+                .send_files(cluster, &topic, encoding, &mut pending, &producer)
+                .await;
+        }
         let mut lines = Lines::default();
         let form = self.form(&mut lines, encoding).await?;
         let sender = Sender::new(cluster, &producer);
         let mut throughput = Throughput::start(&std::io::stdin());
         let sent = self
             .send_lines(
+                cluster,
                 &topic,
                 &form,
                 encoding,
@@ -155,6 +191,7 @@ impl Produce {
     /// Reads until the input ends or has an invalid line. The last records stay in `pending`.
     async fn send_lines(
         &self,
+        cluster: &Cluster,
         topic: &Topic,
         form: &Form,
         encoding: Option<&Encoding>,
@@ -169,6 +206,7 @@ impl Produce {
             *form == Form::Json || (encoding.is_some_and(Encoding::has_value) && !self.tombstones);
         let mut line_number = 0_u64;
         let mut has_doubted_time = false;
+        let mut has_checked = false;
         loop {
             let chunk = match next_chunk(&mut lines, sender, pending).await? {
                 Ok(chunk) if chunk.is_end => return Ok(()),
@@ -208,6 +246,10 @@ impl Produce {
                         "line {line_number} keeps a doubtful timestamp, by which retention works: {doubt}"
                     ));
                 }
+                if !has_checked && pending.places_tombstone(&entry) {
+                    has_checked = true;
+                    placement::check(cluster, topic, pending.partitioner).await;
+                }
                 let is_large = line.len() > LARGE_LINE_BYTES;
                 if is_large {
                     sender.send(pending.take_all()).await?;
@@ -221,6 +263,75 @@ impl Produce {
                 throughput.add(line.len());
             }
         }
+    }
+
+    /// Sends one file after the other, so that a failure leaves no gap.
+    async fn send_files(
+        &self,
+        cluster: &Cluster,
+        topic: &Topic,
+        encoding: Option<&Encoding>,
+        pending: &mut Pending,
+        producer: &Producer,
+    ) -> Result<u64, CliError> {
+        let mut has_checked = false;
+        let mut send = async |path: &Path| -> Result<(), CliError> {
+            let content = files::read(path).await?;
+            let value = match encoding.is_some_and(Encoding::has_value) {
+                true => content.strip_prefix(BYTE_ORDER_MARK).unwrap_or(&content),
+                false => &content,
+            };
+            let entry = self
+                .entry(topic, &Form::Text(None), encoding, value)
+                .map_err(CliError::Usage)?;
+            if !has_checked && pending.places_tombstone(&entry) {
+                has_checked = true;
+                placement::check(cluster, topic, pending.partitioner).await;
+            }
+            // An empty batch has room for any record.
+            let _ = pending.add(&entry, 1);
+            for (partition, batch) in pending.take_all() {
+                producer.send(cluster, partition, batch.build()?).await?;
+            }
+            Ok(())
+        };
+        for (written, path) in (0..).zip(&self.files) {
+            send(path).await.map_err(|error| CliError::Explained {
+                text: format!(
+                    "{}: {error}; {} written before it",
+                    path.display(),
+                    progress::records(written)
+                ),
+                cause: Box::new(error),
+            })?;
+        }
+        producer.flush(cluster).await?;
+        Ok(self.files.len() as u64)
+    }
+
+    /// Applies `--tombstones` and the key's schema to `--key`, once for all records.
+    fn encode_key(&mut self, encoding: Option<&Encoding>) -> Result<(), CliError> {
+        let key = self
+            .key
+            .take()
+            .filter(|key| !(self.tombstones && key.0.is_empty()));
+        let mut entry = Entry {
+            key: key.map(|key| Cow::Owned(key.0)),
+            value: None,
+            ..Entry::text(None, &[])
+        };
+        if let Some(encoding) = encoding {
+            encoding
+                .encode(&mut entry)
+                .map_err(|why| CliError::Usage(format!("--key gives no record: {why}")))?;
+        }
+        self.key = entry.key.map(|key| Unescaped(key.into_owned()));
+        if self.key.is_none() && !self.files.is_empty() && encoding.is_some_and(Encoding::has_key) {
+            return Err(CliError::Usage(
+                "the files have no keys to encode: add --key".to_owned(),
+            ));
+        }
+        Ok(())
     }
 
     /// The record of a line, with what the flags add.
@@ -248,6 +359,9 @@ impl Produce {
         if let Some(encoding) = encoding.filter(|_| *form != Form::Json) {
             encoding.encode(&mut entry)?;
         }
+        if let (None, Some(key)) = (&entry.key, &self.key) {
+            entry.key = Some(Cow::Owned(key.0.clone()));
+        }
         let headers = self.headers.iter().map(|pair| Header::from_pair(pair.as_bytes()));
         entry.headers.extend(headers);
         Ok(entry)
@@ -257,8 +371,10 @@ impl Produce {
         if let Some(template) = &self.format {
             return Ok(Form::Fields(template.clone()));
         }
-        if !self.target.json && self.key_separator.is_none() && encoding.is_some_and(Encoding::has_key) {
-            let advice = "the lines have no keys to encode: add -K, --format or --json";
+        let has_keys = self.target.json || self.key_separator.is_some() || self.key.is_some();
+        if !has_keys && encoding.is_some_and(Encoding::has_key) {
+            let advice =
+                "the lines have no keys to encode: add -K, --format or --json, or give one with --key";
             return Err(CliError::Usage(advice.to_owned()));
         }
         if !self.target.json || self.key_separator.is_some() {
@@ -280,9 +396,21 @@ impl Produce {
     }
 
     /// Creates the topic, with the broker's defaults, if it does not exist, as Kafka's console producer does.
-    async fn topic(&self, cluster: &Cluster) -> Result<Topic, AskError> {
-        cluster.ensure_topic(NewTopic::named(&self.topic)).await?;
-        cluster.led_topic(&self.topic).await
+    async fn topic(&self, cluster: &Cluster) -> Result<Topic, CliError> {
+        let name = &self.topic;
+        if !cluster.has_topic(name).await? {
+            let meant = source_topic::misspelled(cluster, name).await;
+            if let Some(meant) = &meant {
+                self.confirm
+                    .ask(cluster, &format!("There is a topic {meant}. Create topic {name}"))?;
+            }
+            cluster.ensure_topic(NewTopic::named(name)).await?;
+            match meant {
+                Some(meant) => output::warn(&format!("created topic {name}; did you mean {meant}?")),
+                None => output::note(&format!("ringlog: created topic {name}")),
+            }
+        }
+        Ok(cluster.led_topic(name).await?)
     }
 }
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use bytes::BytesMut;
-use client::partition_of_key;
+use client::Partitioner;
 use engine::batch::{Batch, BatchBuilder, BuildError, Codec};
 use operations::records::Header;
 use types::{Offset, Timestamp};
@@ -19,6 +19,7 @@ const HEADER_OVERHEAD_MAX: usize = 5 + 5;
 /// Records that wait to be sent, by partition.
 pub struct Pending {
     partitions: Vec<i32>,
+    pub partitioner: Partitioner,
     codec: Codec,
     /// Maximum size of a batch. Only a batch of one record can be larger.
     batch_bytes: usize,
@@ -82,6 +83,7 @@ impl Pending {
     pub fn new(partitions: Vec<i32>, codec: Codec, batch_bytes: usize) -> Pending {
         Pending {
             partitions,
+            partitioner: Partitioner::default(),
             codec,
             batch_bytes,
             batches: BTreeMap::new(),
@@ -119,11 +121,16 @@ impl Pending {
         true
     }
 
+    /// Whether the record is a tombstone that has to find the partition of its key among several.
+    pub fn places_tombstone(&self, entry: &Entry<'_>) -> bool {
+        entry.value.is_none() && entry.key.is_some() && entry.partition.is_none() && self.partitions.len() > 1
+    }
+
     fn partition(&self, entry: &Entry<'_>) -> i32 {
         let count = self.partitions.len();
-        let by_key = || match &entry.key {
-            Some(key) => partition_of_key(key, count),
-            None => self.turn % count.max(1),
+        let by_key = || {
+            let hashed = self.partitioner.partition(entry.key.as_deref(), count);
+            hashed.unwrap_or(self.turn % count.max(1))
         };
         match entry.partition {
             Some(partition) if self.partitions.contains(&partition) => partition,
