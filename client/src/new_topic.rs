@@ -59,6 +59,29 @@ impl Cluster {
         .await
     }
 
+    /// The replication factor that the topic would get. `None` if it cannot be created now, or if the broker does not tell.
+    pub async fn replication_factor_of(&self, topic: NewTopic<'_>) -> Result<Option<i16>, AskError> {
+        let request = CreateTopicsRequest::default()
+            .with_topics(vec![topic.creatable()])
+            .with_timeout_ms(self.timeout().as_millis() as i32)
+            .with_validate_only(true);
+        retry(self.retry_timeout(), async || {
+            let answer = self.ask_controller(&request).await?;
+            let Some(found) = answer.topics.first() else {
+                return Ok(None);
+            };
+            match refused(format!("topic {}", topic.name), found.error_code, None) {
+                Ok(()) => {
+                    Ok(Some(found.replication_factor.max(topic.replication_factor))
+                        .filter(|count| *count > 0))
+                }
+                Err(error) if ErrorCode::from_code(found.error_code).is_retriable() => Err(error),
+                Err(_) => Ok(None),
+            }
+        })
+        .await
+    }
+
     pub async fn create_topic(&self, topic: NewTopic<'_>) -> Result<(), AskError> {
         let (name, partitions, replicas) = (topic.name, topic.partitions, topic.replication_factor);
         if replicas < -1 || replicas == 0 {

@@ -1,5 +1,6 @@
 """`ringlog copy` with three brokers of which one dies, with authentication, and with Apache Kafka."""
 
+import json
 import signal
 import subprocess
 
@@ -7,9 +8,21 @@ from broker import Broker, free_port
 from cluster import STEADY, Cluster
 from copying import assert_equal, fill
 from suite import TIMEOUT_SECONDS, wait_until
-from tools import Tools
+from tools import Tools, finished
 
 LOGIN = "org.apache.kafka.common.security.plain.PlainLoginModule required"
+
+
+def replicas(t, cluster, single):
+    with t.case("a copy has as many replicas as its source, or the command says that it has fewer"):
+        tools = Tools(cluster.bootstrap)
+        cluster.create_topic("safe", partitions=1)
+        assert finished(tools.line("copy", "safe", "safe-2", "--group", "safe")).stderr == b""
+        [topic] = json.loads(tools.kcat("-L", "-J", "-t", "safe-2"))["topics"]
+        assert len(topic["partitions"][0]["replicas"]) == 3, topic
+        tools.ringlog("group", "delete", "safe")
+        said = finished(tools.line("copy", "safe", "--to-bootstrap", single.bootstrap)).stderr
+        assert b"a replication factor of 1, and the source of 3" in said, said
 
 
 def failover(t, cluster):

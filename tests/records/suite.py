@@ -38,6 +38,7 @@ def run(t):
     t.keep(*cluster.nodes)
     with cluster:
         screens.reassignment(t, cluster)
+        clusters.replicas(t, cluster, tools)
         clusters.failover(t, cluster)
     if t.pace != "quick":
         clusters.unreplicated(t, tools)

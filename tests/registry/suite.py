@@ -12,7 +12,7 @@ sys.path.append(str(Path(__file__).resolve().parent))  # after the harness, whic
 
 from suite import TARGET, Skip
 
-PARTS = ["api", "port", "security", "client", "validation", "command", "takeover", "cluster"]
+PARTS = ["api", "port", "security", "client", "validation", "command", "copy", "takeover", "cluster"]
 
 
 def run(t):

@@ -1,11 +1,11 @@
 //! Creates the destination of a copy, or checks an existing one.
 
-use client::{AskError, Cluster, ConfigEntry, NewTopic, Resource};
+use client::{AskError, Cluster, ConfigEntry, NewTopic, Resource, Topic};
 
 use super::link::Side;
 use crate::{CliError, output};
 
-/// Configs that decide which records a topic accepts and keeps. Those about replicas and disks belong to the source's cluster.
+/// Configs that decide which records a topic accepts and keeps. Those about in-sync replicas and disks belong to the source's cluster.
 const INHERITED: [&str; 7] = [
     "cleanup.policy",
     "delete.retention.ms",
@@ -27,12 +27,16 @@ pub async fn prepare<'a>(source: &Side<'_>, cluster: &'a Cluster, name: &str) ->
             .iter()
             .filter_map(|name| Some(((*name).to_owned(), value(&inherited, name)?.to_owned()))),
     );
-    let new = NewTopic {
+    let mut new = NewTopic {
         partitions: partitions as i32,
         configs: &settings,
         ..NewTopic::named(name)
     };
-    cluster.ensure_topic(new).await?;
+    let replicas = replica_count(&source.topic);
+    if !cluster.has_topic(name).await? {
+        new.replication_factor = replication_factor(cluster, new, replicas).await?;
+        cluster.ensure_topic(new).await?;
+    }
     let destination = Side::new(cluster, cluster.led_topic(name).await?).await?;
     if (&destination.id, name) == (&source.id, source.topic.name.as_str()) {
         return Err(CliError::Usage(format!(
@@ -50,10 +54,38 @@ pub async fn prepare<'a>(source: &Side<'_>, cluster: &'a Cluster, name: &str) ->
             "topic {name} has {found} partitions, and the source {partitions}: its producers will put a key elsewhere than the copy"
         ));
     }
+    let found = replica_count(&destination.topic);
+    if found < replicas {
+        output::warn(&format!(
+            "topic {name} has a replication factor of {found}, and the source of {replicas}"
+        ));
+    }
     for doubt in doubts(&inherited, &configs(cluster, name).await?) {
         output::warn(&format!("topic {name} has {doubt}"));
     }
     Ok(destination)
+}
+
+/// The lowest of all partitions, because one that is being reassigned has its old and its new replicas.
+fn replica_count(topic: &Topic) -> i16 {
+    let counts = topic.partitions.iter().map(|partition| partition.replicas.len());
+    counts.min().unwrap_or(1) as i16
+}
+
+/// As many replicas as the source has, if the cluster has the brokers. Its default counts if that is higher.
+async fn replication_factor(cluster: &Cluster, new: NewTopic<'_>, wanted: i16) -> Result<i16, AskError> {
+    let default = cluster.replication_factor_of(new).await?;
+    if wanted == 1 || default.is_some_and(|default| default >= wanted) {
+        return Ok(new.replication_factor);
+    }
+    let like_source = NewTopic {
+        replication_factor: wanted,
+        ..new
+    };
+    // The list of brokers lacks those that are down, although they may get replicas.
+    let possible = cluster.replication_factor_of(like_source).await?;
+    let live = i16::try_from(cluster.brokers().len()).unwrap_or(i16::MAX);
+    Ok(possible.unwrap_or(wanted.min(live).max(default.unwrap_or(1))))
 }
 
 /// Empty if the user may not read them.

@@ -1,13 +1,15 @@
 //! Turns fetched batches into batches that a producer may send.
 //!
 //! Most batches pass as they are, also compressed. The others are unpacked and collected into new ones: those that compaction, a
-//! range or the broker's clock has changed, those above the destination's limit, and small ones, because each costs a request.
+//! range, the broker's clock or another schema id has changed, those above the destination's limit, and small ones, because each costs a
+//! request.
 
 use std::collections::{BTreeMap, VecDeque};
 
 use bytes::BytesMut;
 use client::FetchedBatch;
 use engine::batch::{BatchBuilder, BatchError, BuildError, Codec, Record, TimestampType};
+use operations::schema::Translator;
 use types::Offset;
 
 use super::checkpoint::Step;
@@ -58,10 +60,16 @@ impl Repacker {
     }
 
     /// Takes the batches of each partition in order. Returns the offset to continue from.
-    pub fn add(&mut self, fetched: &FetchedBatch<'_>) -> Result<i64, BatchError> {
+    ///
+    /// `translator`: only for a batch whose schema ids change.
+    pub fn add(
+        &mut self,
+        fetched: &FetchedBatch<'_>,
+        translator: Option<&Translator<'_>>,
+    ) -> Result<i64, BatchError> {
         let (partition, batch, source_offset) = (fetched.partition, fetched.batch, fetched.wanted.end);
         let codec = batch.codec()?;
-        if self.passes(fetched, codec) {
+        if translator.is_none() && self.passes(fetched, codec) {
             self.close();
             let record_count = batch.record_count();
             // a copy, because the producer changes the header
@@ -75,7 +83,7 @@ impl Repacker {
             );
         } else {
             fetched.for_each_record(|record| {
-                self.append(partition, codec, record);
+                self.append(partition, codec, record, translator);
                 true
             })?;
         }
@@ -101,7 +109,13 @@ impl Repacker {
             && (bytes_min..=self.batch_bytes_max).contains(&fetched.batch.size_bytes())
     }
 
-    fn append(&mut self, partition: i32, codec: Codec, record: &Record<'_>) {
+    fn append(
+        &mut self,
+        partition: i32,
+        codec: Codec,
+        record: &Record<'_>,
+        translator: Option<&Translator<'_>>,
+    ) {
         // a codec can enlarge random data
         let bytes_max = self.batch_bytes_max.min(BATCH_BYTES_DEFAULT) / 8 * 7;
         let fits = |open: &OpenBatch| {
@@ -118,7 +132,12 @@ impl Repacker {
             source_offset: 0,
         });
         let offset = open.records.next_offset();
-        open.records.append_record(&Record { offset, ..*record });
+        match translator {
+            Some(translator) => translator.append(record, &mut open.records),
+            None => {
+                open.records.append_record(&Record { offset, ..*record });
+            }
+        }
         open.source_offset = record.offset.next().0;
     }
 
@@ -186,7 +205,7 @@ mod tests {
                 wanted: batch.base_offset().0.max(from)..batch.next_offset().0,
                 is_visible: true,
             };
-            repacker.add(&fetched).unwrap();
+            repacker.add(&fetched, None).unwrap();
         }
         let describe = |(step, bytes): (Step, BytesMut)| {
             let batch = Batch::only(&bytes).unwrap();

@@ -14,6 +14,7 @@ use super::COMMITTED;
 use super::checkpoint::{ANNOUNCED_MAX, Checkpoint};
 use super::link::Link;
 use super::repack::{BATCH_BYTES_DEFAULT, Repacker, Round};
+use super::schema_ids::SchemaIds;
 use crate::CliError;
 use crate::output::{Progress, progress};
 
@@ -79,15 +80,17 @@ impl<'a> Transfer<'a> {
         }
     }
 
-    pub async fn run(&self) -> Result<(), CliError> {
+    pub async fn run(&self, ids: &mut SchemaIds<'_>) -> Result<(), CliError> {
         self.show();
         self.save(|_| true).await?;
         self.producer.connect(self.link.destination.cluster).await;
         // First exactly what the last run has announced. That gives the same batches again, and the broker recognises those that
         // it has stored but not yet shown.
-        self.pump(|_, checkpoint| checkpoint.announced.back().map(|step| step.source_offset))
-            .await?;
-        self.pump(|partition, _| match &self.ends {
+        self.pump(ids, |_, checkpoint| {
+            checkpoint.announced.back().map(|step| step.source_offset)
+        })
+        .await?;
+        self.pump(ids, |partition, _| match &self.ends {
             Some(ends) => ends.get(&partition).copied(),
             None => Some(Reader::ENDLESS),
         })
@@ -106,7 +109,11 @@ impl<'a> Transfer<'a> {
     }
 
     /// Copies each partition from its checkpoint up to the given offset.
-    async fn pump(&self, end_of: impl Fn(i32, &Checkpoint) -> Option<i64>) -> Result<(), CliError> {
+    async fn pump(
+        &self,
+        ids: &mut SchemaIds<'_>,
+        end_of: impl Fn(i32, &Checkpoint) -> Option<i64>,
+    ) -> Result<(), CliError> {
         let partitions = self.link.source.topic.partitions.len().clamp(1, 16) as i32;
         let config = FetchConfig {
             max_bytes: ROUND_BYTES,
@@ -122,7 +129,7 @@ impl<'a> Transfer<'a> {
         let mut round = Round::new();
         let (mut looked_at, mut saved_at) = (reactor::now(), reactor::now());
         while !reader.is_done() && !self.is_stopping.get() {
-            let (written, read) = join(self.write(round), self.read(&mut reader)).await;
+            let (written, read) = join(self.write(round), self.read(&mut reader, ids)).await;
             written?;
             round = read?;
             self.show();
@@ -136,16 +143,14 @@ impl<'a> Transfer<'a> {
         self.write(round).await
     }
 
-    async fn read(&self, reader: &mut Reader) -> Result<Round, CliError> {
+    async fn read(&self, reader: &mut Reader, ids: &mut SchemaIds<'_>) -> Result<Round, CliError> {
         let bytes_max = self
             .producer
             .max_message_bytes(self.link.destination.cluster)
             .await;
         let mut repacker = Repacker::new(bytes_max.unwrap_or(BATCH_BYTES_DEFAULT));
-        let read = reader
-            .read(self.link.source.cluster, |batch| repacker.add(batch))
-            .await;
-        read.map_err(|error| explained("cannot read the source", error))?;
+        let read = ids.read(self.link, reader, &mut repacker, &self.progress).await;
+        read.map_err(|error| explained("cannot read the source", error))??;
         Ok(repacker.finish()?)
     }
 
