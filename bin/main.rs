@@ -11,9 +11,10 @@ use cli::CliError;
 use cli::output::{self, Cause};
 
 mod cluster;
+mod completion;
 mod error;
 mod examples;
-mod help_files;
+mod manual;
 mod other_voters;
 mod rebuild_quorum;
 mod serve;
@@ -59,9 +60,11 @@ enum Command {
     Probe(cli::Probe),
     Log(cli::Log),
     Bench(Box<load::Bench>),
-    Completion(help_files::Completion),
+    Completion(completion::Completion),
     #[command(hide = true)]
-    Manual(help_files::Manual),
+    SuggestTopics(completion::SuggestTopics),
+    #[command(hide = true)]
+    Manual(manual::Manual),
     #[command(hide = true)]
     Watchdog(watchdog::Watchdog),
 }
@@ -128,6 +131,7 @@ fn run(command: Command) -> Result<(), CommandError> {
         Command::Log(command) => command.run()?,
         Command::Bench(command) => command.run()?,
         Command::Completion(command) => command.run(command_line())?,
+        Command::SuggestTopics(command) => command.run(command_line())?,
         Command::Manual(command) => command.run(command_line())?,
         Command::Watchdog(command) => command.run()?,
     }

@@ -4,9 +4,10 @@
 
 use std::ffi::OsString;
 
-const WITH_VALUE: [&str; 6] = [
+pub const WITH_VALUE: [&str; 7] = [
     "-b",
     "--bootstrap",
+    "--bootstrap-server",
     "-F",
     "--profile",
     "--command-config",

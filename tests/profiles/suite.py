@@ -9,11 +9,11 @@ from pathlib import Path
 from broker import RINGLOG, free_port
 from certificates import Certificates
 from suite import TARGET, Skip, command, wait_until
-from terminal import Terminal
 
 sys.path.append(str(Path(__file__).resolve().parent))
 
 import changes
+import completion
 
 # With characters that Java's properties and JAAS escape, and librdkafka does not.
 PASSWORD = 'a\\n"ü; =x'
@@ -141,12 +141,38 @@ def causes(t, broker, at):
         assert (code, error["code"]) == (2, "USAGE") and "<TOPIC>" in error["message"], err
 
 
-def completion(t):
-    with t.case("bash completes commands and flags"), Terminal() as terminal:
-        terminal.run(f"PATH={RINGLOG.parent}:$PATH; source <(ringlog completion bash)")
-        for key in ["ringlog top", "Tab", "cre", "Tab", "x --if-n", "Tab"]:
-            terminal.press(key)
-        terminal.shows("ringlog topic create x --if-not-exists")
+def addresses(t, broker, at, other):
+    file = broker.home / "other.properties"
+    with t.case("--command-config goes to the address in its file, and refuses if the variable names another"):
+        file.write_text(f"bootstrap.servers={other.bootstrap}\n")
+        assert topics("--command-config", file) == {"other"}
+        with variables(RINGLOG_BOOTSTRAP=broker.bootstrap):
+            assert "choose with --bootstrap" in failure("topic", "delete", "secured", "--command-config", file)[1]
+            assert topics("--command-config", file, "-b", broker.bootstrap) == {"secured"}
+
+    with t.case("profile use and profile list name the variable that beats the profile"):
+        for words in [["use", "prod"], ["list"]]:
+            assert ringlog("profile", *words)[2] == ""
+            for name, value in [("RINGLOG_BOOTSTRAP", other.bootstrap), ("RINGLOG_PROFILE", "other")]:
+                with variables(**{name: value}):
+                    assert f"unset {name}" in ringlog("profile", *words)[2]
+        ringlog("profile", "use", "--none")
+
+    with t.case("an address may have a scheme, and Kafka's name of the flag"):
+        address = f"PLAINTEXT://{other.bootstrap}"
+        assert topics("--bootstrap-server", address) == {"other"}
+        assert "other" in ringlog("--bootstrap-server", address, "topic", "list")[1].split()
+        with variables(RINGLOG_BOOTSTRAP=address):
+            assert topics() == {"other"}
+        ringlog("probe", "ready", "--admin", f"http://127.0.0.1:{other.admin_port}")
+
+    with t.case("SSL:// switches TLS on, and never gives plain text"):
+        file.write_text(f"ssl.ca.location={broker.home}/ca.pem\n")
+        assert topics("-b", f"SSL://{at['SSL']}", "--command-config", file) == {"secured"}
+        assert failure("topic", "list", "-b", f"SSL://{other.bootstrap}", "--command-config", file, *NO_TIMEOUT)[0] == "TLS_NOT_OFFERED"
+        assert "asks for TLS" in failure("topic", "list", "-b", f"SSL://{other.bootstrap}", "-F", "other")[1]
+        ringlog("profile", "create", "tls", "-b", f"SASL_SSL://{at['SASL_SSL']}", "--user", "alice", input=PASSWORD.encode())
+        assert "security.protocol=SASL_SSL" in (broker.home / "ringlog/tls.properties").read_text()
 
 
 def run(t):
@@ -161,6 +187,7 @@ def run(t):
     with variables(XDG_CONFIG_HOME=broker.home):
         profiles(t, broker, at, other)
         causes(t, broker, at)
-    completion(t)
+        addresses(t, broker, at, other)
+        completion.run(t, other.bootstrap)
     with variables(RINGLOG_BOOTSTRAP=other.bootstrap):
         changes.run(t, other)

@@ -28,7 +28,7 @@ pub struct List {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 enum Patterns {
-    /// All that apply to the name: also prefixes and "*".
+    /// All that apply to the name: also prefixes and the wildcard *.
     Match,
     /// Only exactly this name.
     Literal,
