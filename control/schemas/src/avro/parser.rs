@@ -23,11 +23,17 @@ const TYPE_MEMBERS: &[&str] = &[
     "values",
 ];
 const FIELD_MEMBERS: &[&str] = &["name", "type", "doc", "default", "order", "aliases"];
+/// Names that wait for their definitions at one time. Each keeps a message, which can be far longer than the name.
+const UNDEFINED_MAX: usize = 10_000;
 
 pub(super) struct Parser<'a> {
     pub types: Types,
     /// The JSON of each named type.
     definitions: BTreeMap<TypeId, &'a Value>,
+    /// The types that are used and not yet defined, each with the error for its first use. A record without fields stands in.
+    undefined: BTreeMap<TypeId, SchemaError>,
+    /// Whether the last document has used a name before its definition.
+    pub has_forward_names: bool,
     /// After an error, it leads to the faulty field.
     path: Path<'a>,
     strictness: Strictness,
@@ -35,10 +41,12 @@ pub(super) struct Parser<'a> {
 
 impl<'a> Parser<'a> {
     pub fn new() -> Self {
-        let (types, definitions, path) = Default::default();
+        let (types, definitions, undefined, path) = Default::default();
         Self {
             types,
             definitions,
+            undefined,
+            has_forward_names: false,
             path,
             strictness: Strictness::New,
         }
@@ -47,8 +55,31 @@ impl<'a> Parser<'a> {
     /// Parses one schema, which may use the names of earlier ones.
     pub fn document(&mut self, json: &'a Value, strictness: Strictness) -> Result<TypeId, SchemaError> {
         self.strictness = strictness;
-        self.any(json, "")
-            .map_err(|reason| SchemaError(self.path.locate(&reason)))
+        self.has_forward_names = false;
+        let first = self.types.next_id();
+        let root = self.any(json, "");
+        let root = root.map_err(|reason| SchemaError(self.path.locate(&reason)))?;
+        if let Some((_, error)) = self.undefined.pop_first() {
+            return Err(error);
+        }
+        self.count_shapes(first);
+        Ok(root)
+    }
+
+    /// The shape of a branch is known only when all names are defined.
+    fn count_shapes(&mut self, first: TypeId) {
+        for index in first.0..self.types.all.len() {
+            let Kind::Union(union) = &self.types.all[index].kind else {
+                continue;
+            };
+            let mut counts = union.shape_counts;
+            for branch in &union.branches {
+                counts[self.types[*branch].shape() as usize] += 1;
+            }
+            if let Kind::Union(union) = &mut self.types.all[index].kind {
+                union.shape_counts = counts;
+            }
+        }
     }
 
     fn any(&mut self, json: &'a Value, namespace: &str) -> Result<TypeId, String> {
@@ -91,19 +122,35 @@ impl<'a> Parser<'a> {
         id
     }
 
-    fn look_up(&self, written: &str, namespace: &str) -> Result<TypeId, String> {
+    /// As in Java, a name without a dot falls back to a type without a namespace only if that one is defined already.
+    fn look_up(&mut self, written: &str, namespace: &str) -> Result<TypeId, String> {
         let name = Name::resolve(written, namespace);
-        let found = self
-            .types
-            .by_name
-            .get(&name.0)
-            .or_else(|| self.types.by_name.get(written));
-        found.copied().ok_or_else(|| {
-            format!(
-                "unknown type \"{}\": define it before its first use, or add a reference",
-                shown(&name.0)
-            )
-        })
+        let [own, plain] = [&*name.0, written].map(|name| self.types.by_name.get(name).copied());
+        let mut defined = own
+            .into_iter()
+            .chain(plain)
+            .filter(|id| !self.undefined.contains_key(id));
+        if let Some(id) = defined.next().or(own) {
+            return Ok(id);
+        }
+        name::check_length(&name.0)?;
+        let reason = format!(
+            "unknown type \"{}\": define it, or add a reference",
+            shown(&name.0)
+        );
+        if self.undefined.len() == UNDEFINED_MAX {
+            return Err(reason);
+        }
+        let named = Box::new(Named {
+            name: name.clone(),
+            doc: None,
+            aliases: Vec::new(),
+        });
+        let id = self.add(Kind::Record(named, Box::default()), &Value::Null);
+        self.types.by_name.insert(name.0, id);
+        self.undefined.insert(id, SchemaError(self.path.locate(&reason)));
+        self.has_forward_names = true;
+        Ok(id)
     }
 
     fn union(&mut self, branches: &'a [Value], namespace: &str) -> Result<TypeId, String> {
@@ -121,7 +168,6 @@ impl<'a> Parser<'a> {
             {
                 return Err(format!("the union has \"{}\" twice", shown(&label)));
             }
-            union.shape_counts[self.types[branch].shape() as usize] += 1;
             union.branches.push(branch);
         }
         Ok(self.add(Kind::Union(Box::new(union)), &Value::Null))
@@ -131,7 +177,9 @@ impl<'a> Parser<'a> {
         let namespace = json.get("namespace").and_then(Value::as_str).unwrap_or(enclosing);
         let name = Name::resolve(text(json, "name")?, namespace);
         name.check(self.strictness)?;
-        if let Some(known) = self.types.by_name.get(&name.0) {
+        let known = self.types.by_name.get(&name.0).copied();
+        let stand_in = known.filter(|id| self.undefined.remove(id).is_some());
+        if let (Some(known), None) = (&known, stand_in) {
             // Two references may each bring their own copy of a shared type.
             if self.definitions.get(known) == Some(&json) {
                 return Ok(*known);
@@ -153,7 +201,11 @@ impl<'a> Parser<'a> {
             _ => Kind::Record(named, Box::default()),
         };
         // The name is known before the fields are, because a field may refer to its record.
-        let id = self.add(kind, json);
+        let mut id = self.add(kind, json);
+        if let Some(stand_in) = stand_in {
+            self.types.all.swap_remove(stand_in.0);
+            id = stand_in;
+        }
         self.types.by_name.insert(name.0.clone(), id);
         self.definitions.insert(id, json);
         if matches!(keyword, "record" | "error") {

@@ -28,9 +28,14 @@ pub(super) fn print(types: &Types, root: TypeId, first_own: TypeId, style: Style
 
 /// Defines every type at its first use, also those from references. `None` if that nests too deep to be printed.
 pub(super) fn print_resolved(types: &Types, root: TypeId) -> Option<String> {
-    // A chain of references can be far deeper than any one text. This walk has the printer's order.
+    print_if_shallow(types, root, TypeId(0))
+}
+
+/// Like [`print()`], for types whose first uses may nest far deeper than their texts did.
+pub(super) fn print_if_shallow(types: &Types, root: TypeId, first_own: TypeId) -> Option<String> {
+    // This walk has the printer's order.
     const MAX_DEPTH: usize = 256;
-    let mut is_seen = vec![false; types.all.len()];
+    let mut is_seen = Vec::from_iter((0..types.all.len()).map(|index| index < first_own.0));
     let mut rest = vec![(root, 0)];
     while let Some((id, depth)) = rest.pop() {
         if depth > MAX_DEPTH {
@@ -46,10 +51,10 @@ pub(super) fn print_resolved(types: &Types, root: TypeId) -> Option<String> {
             _ => {}
         }
     }
-    Some(print(types, root, TypeId(0), Style::Stored))
+    Some(print(types, root, first_own, Style::Stored))
 }
 
-/// A type is defined where the parsed text defined it, so the recursion is no deeper than that text.
+/// A type is defined at its first use. The recursion is as deep as the parsed text, or [`print_if_shallow`] has checked it.
 struct Printer<'a> {
     types: &'a Types,
     style: Style,

@@ -49,6 +49,15 @@ impl AvroSchema {
         }
         let first_own = parser.types.next_id();
         let root = parser.document(&own, strictness)?;
+        // The stored text has each definition at its first use, and must be readable again.
+        if parser.has_forward_names
+            && printer::print_if_shallow(&parser.types, root, first_own)
+                .is_none_or(|text| Value::parse(&text).is_err())
+        {
+            return Err(SchemaError(
+                "the types are nested too deeply when each is defined at its first use: define inner types first".to_owned(),
+            ));
+        }
         Ok(Self {
             types: parser.types,
             root,

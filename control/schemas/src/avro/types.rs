@@ -12,7 +12,7 @@ use crate::value::Value;
 
 #[derive(Default)]
 pub(super) struct Types {
-    /// In the order in which their definitions begin, except that unnamed types follow their parts.
+    /// In the order in which the texts first name them, except that unnamed types follow their parts.
     pub all: Vec<Type>,
     pub by_name: BTreeMap<Arc<str>, TypeId>,
 }

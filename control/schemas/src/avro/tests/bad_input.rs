@@ -179,3 +179,23 @@ fn findings_are_limited() {
         100
     );
 }
+
+#[test]
+fn names_before_their_definitions_cannot_nest_deeper_than_a_text() {
+    let list = |count: usize| {
+        let link = |at: usize| {
+            format!(
+                "{{'type':'record','name':'T{at}','fields':[{{'name':'a','type':'T{}'}}]}}",
+                at + 1
+            )
+        };
+        format!(
+            "[{},{{'type':'fixed','name':'T{count}','size':1}}]",
+            joined(count, link)
+        )
+    };
+    schema(&schema(&list(80)).stored_text());
+    for count in [100, 10_000] {
+        assert!(rejection(&list(count)).contains("nested too deeply"));
+    }
+}

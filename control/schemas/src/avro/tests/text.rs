@@ -170,3 +170,26 @@ fn invalid_schemas_are_rejected_with_the_reason() {
         assert!(error.contains(reason), "{text}: {error}");
     }
 }
+
+/// Breaks in production: a list of types in the order of their files is refused, or gets another text than in Confluent's registry.
+#[test]
+fn a_name_before_its_definition_is_defined_at_its_first_use() {
+    let state = "{'type':'enum','name':'E','symbols':['A']}";
+    let fields = |first: &str, second: &str| {
+        record(&format!(
+            "{{'name':'a','type':['string',{first}]}},{{'name':'b','type':{second}}}"
+        ))
+    };
+    let (early, usual) = (schema(&fields("'E'", state)), schema(&fields(state, "'E'")));
+    assert_eq!(early.stored_text(), json(&fields(state, "'E'")));
+    assert_eq!(
+        early.decode(b"\x02\0\0").unwrap(),
+        json("{'a':{'E':'A'},'b':'A'}")
+    );
+    assert_eq!(early.normalized_text(), usual.normalized_text());
+
+    let inner = "{'type':'record','name':'S','fields':[{'name':'r','type':['null','R']}]}";
+    let outer = |inner: &str| record(&format!("{{'name':'s','type':{inner}}}"));
+    let list = schema(&format!("[{},{inner}]", outer("'S'")));
+    assert_eq!(list.stored_text(), json(&format!("[{},'S']", outer(inner))));
+}
