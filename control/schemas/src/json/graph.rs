@@ -120,6 +120,8 @@ pub(super) struct Combined {
     pub distinct: Vec<usize>,
     /// Whether the text has this keyword. Otherwise paths in messages leave the step out.
     pub written: bool,
+    /// From draft 2019-09 on, Confluent merges the shapes of a branch such as `{"type":"string","enum":["a"]}` into this list.
+    pub is_flattened: bool,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]

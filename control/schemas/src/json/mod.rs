@@ -5,6 +5,7 @@
 
 mod budget;
 mod compatibility;
+mod ecma;
 mod graph;
 mod load;
 mod pattern;

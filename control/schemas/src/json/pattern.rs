@@ -6,9 +6,9 @@
 use std::collections::BTreeMap;
 
 use regex_automata::nfa::thompson::{self, pikevm};
-use regex_syntax::ast::{ErrorKind, parse::Parser};
 
 use super::budget::{Budget, steps_for};
+use super::ecma::{Untranslatable, translate};
 
 /// Compiled patterns by their text; none for a pattern that is not supported.
 #[derive(Default)]
@@ -37,19 +37,14 @@ impl Patterns {
 }
 
 /// The fault of a pattern, if every dialect of regular expressions rejects it.
-pub(super) fn fault(pattern: &str) -> Option<String> {
+pub(super) fn fault(pattern: &str) -> Option<&'static str> {
     if pattern.len() > MAX_PATTERN_BYTES {
         return None;
     }
-    let error = Parser::new().parse(pattern).err()?;
-    let everywhere = matches!(
-        error.kind(),
-        ErrorKind::GroupUnclosed
-            | ErrorKind::GroupUnopened
-            | ErrorKind::ClassUnclosed
-            | ErrorKind::RepetitionMissing
-    );
-    everywhere.then(|| error.kind().to_string())
+    match translate(pattern) {
+        Err(Untranslatable::Invalid(reason)) => Some(reason),
+        Ok(_) | Err(Untranslatable::Unsupported) => None,
+    }
 }
 
 fn compile(pattern: &str) -> Option<(pikevm::PikeVM, pikevm::Cache)> {
@@ -58,31 +53,10 @@ fn compile(pattern: &str) -> Option<(pikevm::PikeVM, pikevm::Cache)> {
         .which_captures(thompson::WhichCaptures::Implicit);
     let machine = pikevm::PikeVM::builder()
         .thompson(config)
-        .build(&translate(pattern))
+        .build(&translate(pattern).ok()?)
         .ok()?;
     let cache = machine.create_cache();
     Some((machine, cache))
-}
-
-/// In JavaScript and Java, `\d` and `\w` are ASCII, and `\<` is a plain character.
-fn translate(pattern: &str) -> String {
-    let mut out = String::new();
-    let mut characters = pattern.chars();
-    while let Some(character) = characters.next() {
-        if character != '\\' {
-            out.push(character);
-            continue;
-        }
-        match characters.next() {
-            Some('d') => out.push_str("[0-9]"),
-            Some('D') => out.push_str("[^0-9]"),
-            Some('w') => out.push_str("[0-9A-Za-z_]"),
-            Some('W') => out.push_str("[^0-9A-Za-z_]"),
-            Some(plain @ ('<' | '>')) => out.push(plain),
-            other => out.extend(['\\'].into_iter().chain(other)),
-        }
-    }
-    out
 }
 
 /// The longest patterns in common use, for IPv6 addresses and URLs, have about 1,000 bytes.

@@ -38,6 +38,9 @@ impl Check<'_, '_> {
     }
 
     pub fn combinations(&mut self, reader: &Combined, writer: &Combined) {
+        if writer.criterion == Criterion::All && self.flattened_branch_reads(reader) {
+            return;
+        }
         let criterion_fits = reader.criterion == writer.criterion
             || reader.criterion == Criterion::Any
             || (writer.branches.len() == 1
@@ -120,6 +123,22 @@ impl Check<'_, '_> {
                 ),
             }
         }
+    }
+
+    /// Whether one branch with several shapes reads the whole writer, as in an enum with a type that becomes nullable.
+    ///
+    /// Confluent also matches the shapes of such a branch one by one. That would let an enum read any string, so it is not copied.
+    fn flattened_branch_reads(&mut self, reader: &Combined) -> bool {
+        let is_one_enough = match reader.criterion {
+            Criterion::Any => true,
+            Criterion::All => reader.branches.len() == 1,
+            Criterion::One => false,
+        };
+        let (readers, writer) = (self.readers, self.pair.writer);
+        let has_several_shapes = |branch: NodeId| matches!(&readers[branch].shape, Shape::Combined(parts) if parts.criterion == Criterion::All && !parts.written);
+        reader.is_flattened
+            && is_one_enough
+            && (reader.branches.iter()).any(|&branch| has_several_shapes(branch) && self.fits(branch, writer))
     }
 
     fn alike(&self, reader: NodeId, writer: NodeId) -> bool {

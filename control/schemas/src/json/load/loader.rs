@@ -5,6 +5,7 @@ use std::fmt;
 
 use super::draft::Draft;
 use super::resolver::{Address, Resolver};
+use super::scopes::{ScopeId, Scopes};
 use crate::json::budget::Budget;
 use crate::json::graph::{Graph, Node, NodeId, Shape};
 use crate::value::Value;
@@ -37,10 +38,13 @@ pub(in crate::json) fn load(
         ids,
         queue,
         references,
+        scopes: Scopes::new(),
+        scope: ScopeId::default(),
         fault: None,
     };
     loader.schema(root, draft);
-    while let Some(source) = loader.queue.pop_front() {
+    while let Some((source, scope)) = loader.queue.pop_front() {
+        loader.scope = scope;
         let node = loader.node(source);
         loader.nodes[source.id.0] = node;
         if loader.budget.is_spent() {
@@ -63,8 +67,11 @@ pub(super) struct Loader<'a> {
     pub resolver: Resolver<'a>,
     pub budget: Budget,
     nodes: Vec<Node>,
-    ids: BTreeMap<Address, NodeId>,
-    queue: VecDeque<Source<'a>>,
+    ids: BTreeMap<(Address, ScopeId), NodeId>,
+    queue: VecDeque<(Source<'a>, ScopeId)>,
+    pub scopes: Scopes<'a>,
+    /// The scope of the schema that is being loaded.
+    pub scope: ScopeId,
     /// The text of the `$ref` that first named each target, for the message about a circle.
     pub references: BTreeMap<NodeId, &'a Value>,
     fault: Option<SchemaError>,
@@ -81,12 +88,17 @@ pub(super) struct Source<'a> {
 impl<'a> Loader<'a> {
     /// The node of a schema. It is filled in later.
     pub fn schema(&mut self, value: &'a Value, draft: Draft) -> NodeId {
-        if let Some(&id) = self.ids.get(&Address::from(value)) {
+        let scope = match self.resolver.dynamic_anchors_around(value) {
+            Some((resource, anchors)) => self.scopes.enter(self.scope, resource, anchors, &mut self.budget),
+            None => self.scope,
+        };
+        let key = (Address::from(value), scope);
+        if let Some(&id) = self.ids.get(&key) {
             return id;
         }
         let id = self.add(Node::default());
-        self.ids.insert(value, id);
-        self.queue.push_back(Source { value, draft, id });
+        self.ids.insert(key, id);
+        self.queue.push_back((Source { value, draft, id }, scope));
         id
     }
 

@@ -5,6 +5,7 @@ mod keywords;
 mod loader;
 mod resolver;
 mod rules;
+mod scopes;
 mod shapes;
 mod uri;
 

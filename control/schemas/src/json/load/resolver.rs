@@ -1,6 +1,6 @@
 //! Finds the target of a `$ref` in the schema and its registered references, and nowhere else.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::draft::Draft;
 use super::uri;
@@ -13,6 +13,9 @@ pub(super) type Address = *const Value;
 
 pub(super) const REFERENCE_KEYWORDS: [&str; 3] = ["$ref", "$dynamicRef", "$recursiveRef"];
 
+/// `"$recursiveAnchor":true` works as a dynamic anchor with this name, which no valid anchor has.
+const RECURSIVE_ANCHOR: &str = "#";
+
 pub(super) struct Resolver<'a> {
     root: &'a Value,
     referenced: &'a [(&'a str, Value)],
@@ -20,8 +23,12 @@ pub(super) struct Resolver<'a> {
     resources: Vec<Resource<'a>>,
     by_uri: BTreeMap<String, usize>,
     anchors: BTreeMap<(usize, &'a str), &'a Value>,
-    /// The resource around each schema that has a reference.
+    /// The resource around each schema that has a reference or begins a resource.
     surrounding: BTreeMap<Address, usize>,
+    /// The dynamic anchors of each resource that has any.
+    dynamic_anchors: BTreeMap<usize, Vec<&'a str>>,
+    /// The anchors that dynamic references name. No other anchor may make a new scope, with its copies of nodes.
+    dynamic_names: BTreeSet<&'a str>,
 }
 
 struct Resource<'a> {
@@ -38,7 +45,7 @@ impl<'a> Resolver<'a> {
         referenced: &'a [(&'a str, Value)],
         budget: &mut Budget,
     ) -> Self {
-        let (by_uri, anchors, surrounding) = Default::default();
+        let (by_uri, anchors, surrounding, dynamic_anchors, dynamic_names) = Default::default();
         let mut resolver = Resolver {
             root,
             referenced,
@@ -46,6 +53,8 @@ impl<'a> Resolver<'a> {
             by_uri,
             anchors,
             surrounding,
+            dynamic_anchors,
+            dynamic_names,
         };
         let base = uri::split(
             root.get(draft.id_keyword())
@@ -80,6 +89,9 @@ impl<'a> Resolver<'a> {
         }
         for position in 0..resolver.resources.len() {
             resolver.index(resolver.resources[position].schema, position, budget);
+        }
+        for anchors in resolver.dynamic_anchors.values_mut() {
+            anchors.retain(|name| resolver.dynamic_names.contains(name));
         }
         resolver
     }
@@ -128,6 +140,19 @@ impl<'a> Resolver<'a> {
         target
             .map(|target| (target, draft))
             .ok_or_else(|| format!("{} does not exist", quoted(reference)))
+    }
+
+    /// The resource that a record enters with this schema, and its dynamic anchors.
+    pub fn dynamic_anchors_around(&self, schema: &Value) -> Option<(usize, &[&'a str])> {
+        let resource = *self.surrounding.get(&Address::from(schema))?;
+        Some((resource, self.dynamic_anchors.get(&resource)?.as_slice()))
+    }
+
+    pub fn dynamic_target(&self, resource: usize, anchor: &'a str) -> Option<(&'a Value, Draft)> {
+        Some((
+            self.anchors.get(&(resource, anchor))?,
+            self.resources[resource].draft,
+        ))
     }
 
     /// The place of a value, for messages: `#/properties/id`, or `customer.json#/type`.
@@ -182,15 +207,23 @@ impl<'a> Resolver<'a> {
                 position = self.add(resource, budget);
             }
         }
-        for anchor in [Some(anchor), text("$anchor"), text("$dynamicAnchor")]
-            .into_iter()
-            .flatten()
-        {
+        let begins_resource = std::ptr::eq(value, self.resources[position].schema);
+        let recursive = (begins_resource && is_recursive_anchor(value)).then_some(RECURSIVE_ANCHOR);
+        let dynamic = [text("$dynamicAnchor"), recursive].into_iter().flatten();
+        for anchor in dynamic.clone() {
+            self.dynamic_anchors.entry(position).or_default().push(anchor);
+        }
+        self.dynamic_names
+            .extend(text("$dynamicRef").map(|reference| uri::split(reference).1));
+        self.dynamic_names
+            .extend(text("$recursiveRef").map(|_| RECURSIVE_ANCHOR));
+        for anchor in [anchor].into_iter().chain(text("$anchor")).chain(dynamic) {
             self.anchors.entry((position, anchor)).or_insert(value);
         }
-        if REFERENCE_KEYWORDS
-            .into_iter()
-            .any(|keyword| text(keyword).is_some())
+        if begins_resource
+            || REFERENCE_KEYWORDS
+                .into_iter()
+                .any(|keyword| text(keyword).is_some())
         {
             self.surrounding.insert(value, position);
         }
@@ -198,6 +231,20 @@ impl<'a> Resolver<'a> {
             self.index(member, position, budget);
         }
     }
+}
+
+/// The anchor to look for in the dynamic scope. A reference is dynamic only if the schema that it names has that anchor, too.
+pub(super) fn dynamic_anchor<'a>(keyword: &str, reference: &'a str, named: &Value) -> Option<&'a str> {
+    let fragment = uri::split(reference).1;
+    match keyword {
+        "$dynamicRef" => (named.get("$dynamicAnchor")?.as_str()? == fragment).then_some(fragment),
+        "$recursiveRef" => is_recursive_anchor(named).then_some(RECURSIVE_ANCHOR),
+        _ => None,
+    }
+}
+
+fn is_recursive_anchor(schema: &Value) -> bool {
+    schema.get("$recursiveAnchor").and_then(Value::as_bool) == Some(true)
 }
 
 /// Follows a JSON pointer. As in Confluent, `#/$defs/a` also finds a member of `definitions`.

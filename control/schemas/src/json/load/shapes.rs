@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::draft::Draft;
 use super::loader::{Loader, Source};
-use super::resolver::REFERENCE_KEYWORDS;
+use super::resolver::{REFERENCE_KEYWORDS, dynamic_anchor};
 use crate::json::budget::steps_for;
 use crate::json::graph::{Combined, Conditional, Criterion, Node, NodeId, Shape};
 use crate::json::place::quoted;
@@ -66,7 +66,13 @@ impl<'a> Loader<'a> {
     fn reference(&mut self, source: Source<'a>, keyword: &str) -> Option<NodeId> {
         let (value, text) = (source.get(keyword)?, self.text(source, keyword)?);
         match self.resolver.target(source.value, text, &mut self.budget) {
-            Ok((target, draft)) => {
+            Ok(named) => {
+                let anchor = dynamic_anchor(keyword, text, named.0);
+                let outermost = anchor.and_then(|anchor| {
+                    self.resolver
+                        .dynamic_target(self.scopes.outermost(self.scope, anchor)?, anchor)
+                });
+                let (target, draft) = outermost.unwrap_or(named);
                 let id = self.schema(target, draft);
                 self.references.entry(id).or_insert(value);
                 Some(id)
@@ -105,6 +111,7 @@ impl<'a> Loader<'a> {
                 branches,
                 distinct,
                 written: true,
+                is_flattened: source.draft >= Draft::V2019,
             })));
         }
         shapes.extend(self.subschema(source, "not").map(Shape::Not));
@@ -179,6 +186,7 @@ impl<'a> Loader<'a> {
             branches,
             distinct,
             written: false,
+            is_flattened: false,
         })))
     }
 

@@ -155,3 +155,19 @@ fn patterns_and_exponents_take_bounded_time() {
     assert!(encode(&schema("{'pattern':'((a{1000}){1000}){1000}'}"), "'b'").is_ok());
     assert!(encode(&schema("{'multipleOf':1e-999999999,'minimum':1}"), "1e999999999").is_ok());
 }
+
+#[test]
+fn dynamic_scopes_that_double_at_each_level_end() {
+    let resource = |level: usize, side: &str| {
+        let next = level + 1;
+        format!(
+            "'{side}{level}':{{'$id':'{side}{level}','$dynamicAnchor':'n{level}','items':{{'$dynamicRef':'#n{level}'}},
+              'anyOf':[{{'$ref':'a{next}'}},{{'$ref':'b{next}'}}]}},"
+        )
+    };
+    let levels: String = (0..40)
+        .flat_map(|level| [resource(level, "a"), resource(level, "b")])
+        .collect();
+    let text = format!("{{@2020,'$ref':'a0','$defs':{{{levels}'a':{{'$id':'a40'}},'b':{{'$id':'b40'}}}}}}");
+    assert!(refusal(&text).contains("too complex"));
+}

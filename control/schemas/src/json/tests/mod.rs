@@ -1,5 +1,6 @@
 mod bad_input;
 mod parsing;
+mod patterns;
 mod records;
 mod verdicts;
 

@@ -1,7 +1,6 @@
 //! Checks a record against a schema before it is produced.
 //!
-//! `format` and the `content` keywords are annotations, and are not checked. `$dynamicRef` and `$recursiveRef`
-//! count as `$ref`.
+//! `format` and the `content` keywords are annotations, and are not checked.
 
 mod containers;
 mod scalars;
