@@ -74,8 +74,8 @@ impl Schema {
         }
     }
 
-    /// Fails if the default of an Avro field does not fit its type. Many schemas in use have such a default,
-    /// for example `null` for a string, and Confluent refuses a new one only with `normalize`.
+    /// Fails if the default of an Avro field does not fit its type. Many stored schemas have such a default,
+    /// for example `null` for a string, so a subject's config can allow it in new ones.
     pub fn check_defaults(&self) -> Result<(), SchemaError> {
         match &self.0 {
             Parsed::Avro(schema) => schema.check_defaults(),
