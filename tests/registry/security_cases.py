@@ -89,6 +89,13 @@ def permissions(t, shell, registry):
         ]:
             assert user.refused(method, target, body) == 40301, (method, target)
 
+    with t.case("the subject of a topic's record follows that topic, and no other"):
+        paid = writer.register("shop.orders-com.shop.Paid", record("com.shop.Paid"))
+        assert "Paid" in reader.get(f"/schemas/ids/{paid}")["schema"] and stranger.refused("GET", f"/schemas/ids/{paid}") == 40301
+        assert writer.refused("POST", "/subjects/salaries-com.shop.Paid/versions", request(record("com.shop.Paid"))) == 40301
+        for query in ["", "?permanent=true"]:
+            root.delete(f"/subjects/shop.orders-com.shop.Paid{query}")
+
     with t.case("a permission ends with its ACL, also for a remembered login"):
         entry = "--allow-principal User:stranger --operation describe --topic salaries"
         shell.text(f"acl add {entry}")

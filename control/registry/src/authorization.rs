@@ -1,4 +1,5 @@
-//! Authorization for subjects. Kafka has no resource type for them: `T-key` and `T-value` follow topic T, and all else follows the cluster.
+//! Authorization for subjects. Kafka has no resource type for them: `T-key`, `T-value` and `T-RECORD` follow topic T, and all
+//! else follows the cluster.
 
 use types::AclOperation;
 

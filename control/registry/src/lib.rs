@@ -10,11 +10,14 @@
 
 mod answer;
 mod authorization;
+mod coercion;
 mod content;
 mod error;
 mod http;
+mod inspection;
 mod known_id;
 mod limits;
+mod naming;
 mod outcome;
 mod parsed;
 pub mod planted;
@@ -29,8 +32,10 @@ mod tests;
 pub use authorization::{AllowAll, Authorizer, Denial, Resource};
 pub use error::Code;
 pub use http::{CONTENT_TYPE, Request, Response};
+pub use inspection::{Finding, Impact, Inspection, Report};
 pub use known_id::{IdChanges, KnownId};
 pub use limits::{MAX_ANSWER_BYTES, MAX_BATCH_BYTES, MAX_BODY_BYTES};
+pub use naming::{Naming, SubjectGroup};
 pub use outcome::{Action, Change, Outcome, Server};
 pub use record::{Record, TOPIC, Unreadable};
 pub use route::Route;

@@ -4,6 +4,7 @@ use schemas::Policy;
 use serde::Deserialize;
 use serde_json::{Map, Value};
 
+use crate::coercion::{optional_boolean, optional_text};
 use crate::content::{Metadata, RuleSet};
 use crate::error::{Code, Refusal};
 
@@ -62,8 +63,17 @@ impl Config {
         }
     }
 
+    pub fn flag(&self, name: &str) -> Option<bool> {
+        self.0.get(name)?.as_bool()
+    }
+
     pub fn normalizes(&self) -> bool {
-        self.0.get("normalize") == Some(&Value::Bool(true))
+        self.flag("normalize") == Some(true)
+    }
+
+    /// Whether the defaults of a new Avro schema must fit their types.
+    pub fn validates_new_schemas(&self) -> bool {
+        self.flag("validateNewSchemas") != Some(false)
     }
 
     pub fn metadata(&self, name: &str) -> Option<Box<Metadata>> {
@@ -106,14 +116,10 @@ fn checked_member(name: &str, value: Value) -> Result<Option<Value>, Refusal> {
     let checked = match name {
         "compatibility" => return one_of(&LEVELS).map(Some),
         "compatibilityPolicy" => return one_of(&["STRICT", "LENIENT"]).map(Some),
-        "normalize" | "validateFields" | "validateNewSchemas" | "validateRules" => match value.as_str() {
-            Some("true") => Ok(Value::Bool(true)),
-            Some("false") => Ok(Value::Bool(false)),
-            _ => Option::<bool>::deserialize(&value).map(Value::from),
-        },
-        "alias" | "aliasForDeks" | "compatibilityGroup" => {
-            Option::<String>::deserialize(&value).map(Value::from)
+        "normalize" | "validateFields" | "validateNewSchemas" | "validateRules" => {
+            optional_boolean(&value).map(Value::from)
         }
+        "alias" | "aliasForDeks" | "compatibilityGroup" => optional_text(&value).map(Value::from),
         "defaultMetadata" | "overrideMetadata" => {
             Option::<Metadata>::deserialize(&value).and_then(serde_json::to_value)
         }

@@ -55,14 +55,13 @@ pub(crate) fn parse_context(text: &str) -> Result<String, Refusal> {
     Ok(format!(".{}", name.strip_prefix('.').unwrap_or(name)))
 }
 
-/// The topic whose permissions apply to the subject.
-pub(crate) fn topic_of(subject: &str) -> Option<&str> {
-    let name = split(subject).1;
-    let topic = name
-        .strip_suffix("-value")
-        .or_else(|| name.strip_suffix("-key"))?;
+/// The topic and the rest of `TOPIC-key`, `TOPIC-value` or `TOPIC-RECORD`.
+///
+/// Only the last dash can end the topic. Otherwise `orders-eu-Paid` would belong to both `orders` and `orders-eu`.
+pub(crate) fn split_topic(subject: &str) -> Option<(&str, &str)> {
+    let (topic, rest) = split(subject).1.rsplit_once('-')?;
     let is_legal = |byte: u8| byte.is_ascii_alphanumeric() || b"._-".contains(&byte);
-    (!topic.is_empty() && topic.bytes().all(is_legal)).then_some(topic)
+    (!topic.is_empty() && !rest.is_empty() && topic.bytes().all(is_legal)).then_some((topic, rest))
 }
 
 /// Checks the name under which a config or a mode is stored.

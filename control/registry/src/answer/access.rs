@@ -7,6 +7,9 @@
 //! | config, mode | ALTER_CONFIGS | ALTER |
 //! | delete | DELETE | ALTER |
 //!
+//! `T-RECORD` takes either column. The topic's column counts only while every version has a record of that name: many subjects have a
+//! dash and belong to no topic.
+//!
 //! A client that may read a schema may also read the versions that it refers to, or else it could not decode records. Therefore a
 //! client may refer only to versions that it may read.
 
@@ -16,7 +19,9 @@ use types::AclOperation;
 
 use super::call::Call;
 use crate::authorization::{Denial, Resource};
+use crate::content::Content;
 use crate::error::{Code, Refusal};
+use crate::naming::Naming;
 use crate::state::{SchemaId, Version};
 use crate::subject;
 
@@ -28,11 +33,45 @@ pub(super) enum Act {
     Delete,
 }
 
+impl Act {
+    fn on_topic(self) -> AclOperation {
+        match self {
+            Act::Read => AclOperation::Describe,
+            Act::Register => AclOperation::Write,
+            Act::Configure => AclOperation::AlterConfigs,
+            Act::Delete => AclOperation::Delete,
+        }
+    }
+}
+
 impl Call<'_> {
     pub fn may(&self, act: Act, subject: &str) -> bool {
+        self.may_by_name(act, subject) || self.may_as_record_subject(act, subject)
+    }
+
+    /// The permission of a topic does not cover a new version that would take `T-RECORD` away from the topic.
+    pub fn authorize_content(&self, subject: &str, content: &Content) -> Result<(), Refusal> {
+        if self.may_by_name(Act::Register, subject)
+            || Naming::of(subject, content) == Some(Naming::TopicRecord)
+        {
+            Ok(())
+        } else {
+            Err(denied(Act::Register, subject))
+        }
+    }
+
+    fn may_by_name(&self, act: Act, subject: &str) -> bool {
         let (operation, topic) = needed(act, subject);
         self.authorizer
             .allows(operation, topic.map_or(Resource::Cluster, Resource::Topic))
+    }
+
+    fn may_as_record_subject(&self, act: Act, subject: &str) -> bool {
+        let names_record = |version: &Version| version.naming == Some(Naming::TopicRecord);
+        split_record(subject).is_some_and(|(topic, _)| {
+            self.authorizer.allows(act.on_topic(), Resource::Topic(topic))
+                && self.state.versions(subject).iter().all(names_record)
+        })
     }
 
     pub fn authorize(&self, act: Act, subject: &str) -> Result<(), Refusal> {
@@ -93,26 +132,33 @@ impl Call<'_> {
 pub(super) fn denied(act: Act, subject: &str) -> Refusal {
     let (operation, topic) = needed(act, subject);
     let resource = topic.map_or("the cluster".to_owned(), |topic| format!("topic '{topic}'"));
+    let alternative = split_record(subject).map_or(String::new(), |(topic, record)| {
+        format!(
+            ", or {} on topic '{topic}' if the schema's record is named '{record}'",
+            act.on_topic().name()
+        )
+    });
     Refusal {
         denial: Some(Denial {
             operation,
             topic: topic.map(str::to_owned),
         }),
         ..Code::Forbidden.because(format!(
-            "Not authorized: the request needs {} on {resource}",
+            "Not authorized: the request needs {} on {resource}{alternative}",
             operation.name()
         ))
     }
 }
 
 fn needed(act: Act, subject: &str) -> (AclOperation, Option<&str>) {
-    let topic = subject::topic_of(subject);
-    let operation = match (act, topic) {
-        (Act::Read, _) => AclOperation::Describe,
-        (_, None) => AclOperation::Alter,
-        (Act::Register, Some(_)) => AclOperation::Write,
-        (Act::Configure, Some(_)) => AclOperation::AlterConfigs,
-        (Act::Delete, Some(_)) => AclOperation::Delete,
-    };
-    (operation, topic)
+    match (act, subject::split_topic(subject)) {
+        (_, Some((topic, "key" | "value"))) => (act.on_topic(), Some(topic)),
+        (Act::Read, _) => (AclOperation::Describe, None),
+        _ => (AclOperation::Alter, None),
+    }
+}
+
+/// The topic and the record of a subject that has the form `T-RECORD`.
+fn split_record(subject: &str) -> Option<(&str, &str)> {
+    subject::split_topic(subject).filter(|(_, rest)| !matches!(*rest, "key" | "value"))
 }

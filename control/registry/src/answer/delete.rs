@@ -22,6 +22,7 @@ impl Call<'_> {
             number,
             schema,
             is_deleted,
+            ..
         } = version;
         let refusal =
             |code: Code, fact| code.because(format!("Version {number} of subject '{subject}' {fact}"));

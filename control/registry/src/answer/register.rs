@@ -10,7 +10,7 @@ use crate::error::{Code, Refusal};
 use crate::limits::MAX_CONTEXTS;
 use crate::outcome::Action;
 use crate::record::{Key, value};
-use crate::route::Draft;
+use crate::route::{Draft, Tagging};
 use crate::settings::Mode;
 use crate::state::Version;
 use crate::subject::{self, DEFAULT_CONTEXT};
@@ -30,6 +30,11 @@ impl Call<'_> {
             return Err(denied(Act::Register, subject));
         }
         subject::check_subject(subject)?;
+        if draft.tagging == Tagging::Edit {
+            return Err(no_tagging(
+                "schemaTagsToAdd and schemaTagsToRemove are not supported",
+            ));
+        }
         let candidate = self.candidate(subject, draft)?;
         if let Some(version) = self.registered_version(&candidate, draft)?
             && (may_register || self.is_referenced_for(Act::Register, vec![(subject, version.number)]))
@@ -41,6 +46,15 @@ impl Call<'_> {
         }
         self.authorize(Act::Register, subject)?;
         self.check_writable(subject)?;
+        let latest = self.state.version(subject, LATEST);
+        if draft.tagging == Tagging::Propagate
+            && !draft.text.is_empty()
+            && latest.is_some_and(|latest| self.state.content(latest.schema).may_have_tags())
+        {
+            return Err(no_tagging(
+                "The latest version has tags, and propagateSchemaTags is not supported",
+            ));
+        }
         let addition = match (self.state.mode(subject), draft.id) {
             (Mode::Import, Some(id)) => self.import(&candidate, id, draft.version)?,
             (Mode::Import, None) => {
@@ -57,6 +71,7 @@ impl Call<'_> {
             }
             (_, None) => self.evolve(&candidate, draft.version)?,
         };
+        self.authorize_content(subject, &addition.content)?;
         self.add(subject, &addition, self.parsed(&candidate)?)
     }
 
@@ -226,6 +241,13 @@ pub(super) fn not_permitted(scope: &str, reason: &str) -> Refusal {
         (context, "") => format!("Context '{context}' {reason}"),
         _ => format!("Subject '{scope}' {reason}"),
     })
+}
+
+/// Rules for encryption find their fields by tags, so a registration must not succeed without them.
+fn no_tagging(reason: &str) -> Refusal {
+    Code::OperationNotPermitted.because(format!(
+        "{reason}: write the tags into the schema (confluent:tags, or Protobuf's confluent.field_meta), or into metadata.tags"
+    ))
 }
 
 /// Only an import can bring a number this far.

@@ -3,13 +3,13 @@
 mod metadata;
 mod rule_set;
 
-use std::collections::BTreeMap;
 use std::sync::atomic::AtomicU32;
 
 use md5::{Digest, Md5};
 use schemas::Format;
-use serde::{Deserialize, Deserializer, Serialize};
-use serde_json::Value;
+use serde::{Deserialize, Serialize};
+
+use crate::coercion::{integer, text};
 
 pub(crate) use metadata::Metadata;
 pub(crate) use rule_set::RuleSet;
@@ -43,11 +43,11 @@ pub(crate) struct Extras {
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) struct Reference {
-    #[serde(default, deserialize_with = "or_default")]
+    #[serde(default, deserialize_with = "text")]
     pub name: Box<str>,
-    #[serde(default, deserialize_with = "or_default")]
+    #[serde(default, deserialize_with = "text")]
     pub subject: Box<str>,
-    #[serde(default, deserialize_with = "or_default")]
+    #[serde(default, deserialize_with = "integer")]
     pub version: i32,
 }
 
@@ -79,6 +79,15 @@ impl Content {
 
     pub fn extras(&self) -> &Extras {
         self.extras.as_deref().unwrap_or(&NO_EXTRAS)
+    }
+
+    /// Whether the text has the words with which a schema tags a record or a field.
+    pub fn may_have_tags(&self) -> bool {
+        let has = |word| self.text.contains(word);
+        match self.format {
+            Format::Avro | Format::Json => has("\"confluent:tags\""),
+            Format::Protobuf => (has("field_meta") || has("message_meta")) && has("tags"),
+        }
     }
 
     pub fn references(&self) -> &[Reference] {
@@ -117,24 +126,4 @@ pub(crate) fn guid_of(text: &str, extras: &Extras) -> Guid {
         rule_set.hash(&mut hash);
     }
     hash.finalize().into()
-}
-
-/// Clients write `null` for members that they leave out.
-pub(crate) fn or_default<'de, D: Deserializer<'de>, T: Deserialize<'de> + Default>(
-    input: D,
-) -> Result<T, D::Error> {
-    Ok(Option::deserialize(input)?.unwrap_or_default())
-}
-
-/// A map of strings. Numbers and booleans count as their text, as they do for Confluent's server.
-fn string_map<'de, D: Deserializer<'de>>(input: D) -> Result<BTreeMap<String, String>, D::Error> {
-    let members: BTreeMap<String, Value> = or_default(input)?;
-    let as_text = |(name, value)| match value {
-        Value::String(text) => Ok((name, text)),
-        Value::Number(_) | Value::Bool(_) => Ok((name, value.to_string())),
-        _ => Err(serde::de::Error::custom(format!(
-            "the value of \"{name}\" is not a string"
-        ))),
-    };
-    members.into_iter().map(as_text).collect()
 }

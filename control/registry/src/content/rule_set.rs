@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use md5::{Digest, Md5};
 use serde::{Deserialize, Serialize};
 
-use super::{or_default, string_map};
+use crate::coercion::{boolean, or_default, string_map, text};
 use crate::error::{Code, Refusal};
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -17,34 +17,34 @@ pub(crate) struct RuleSet {
     domain_rules: Vec<Rule>,
     #[serde(deserialize_with = "or_default", skip_serializing_if = "Vec::is_empty")]
     encoding_rules: Vec<Rule>,
-    #[serde(deserialize_with = "or_default", skip_serializing_if = "String::is_empty")]
+    #[serde(deserialize_with = "text", skip_serializing_if = "String::is_empty")]
     enable_at: String,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 struct Rule {
-    #[serde(deserialize_with = "or_default")]
+    #[serde(deserialize_with = "text")]
     name: String,
-    #[serde(deserialize_with = "or_default", skip_serializing_if = "String::is_empty")]
+    #[serde(deserialize_with = "text", skip_serializing_if = "String::is_empty")]
     doc: String,
-    #[serde(deserialize_with = "or_default", skip_serializing_if = "String::is_empty")]
+    #[serde(deserialize_with = "text", skip_serializing_if = "String::is_empty")]
     kind: String,
-    #[serde(deserialize_with = "or_default", skip_serializing_if = "String::is_empty")]
+    #[serde(deserialize_with = "text", skip_serializing_if = "String::is_empty")]
     mode: String,
-    #[serde(deserialize_with = "or_default", rename = "type")]
+    #[serde(deserialize_with = "text", rename = "type")]
     executor: String,
     #[serde(deserialize_with = "or_default", skip_serializing_if = "BTreeSet::is_empty")]
     tags: BTreeSet<String>,
     #[serde(deserialize_with = "string_map", skip_serializing_if = "BTreeMap::is_empty")]
     params: BTreeMap<String, String>,
-    #[serde(deserialize_with = "or_default", skip_serializing_if = "String::is_empty")]
+    #[serde(deserialize_with = "text", skip_serializing_if = "String::is_empty")]
     expr: String,
-    #[serde(deserialize_with = "or_default", skip_serializing_if = "String::is_empty")]
+    #[serde(deserialize_with = "text", skip_serializing_if = "String::is_empty")]
     on_success: String,
-    #[serde(deserialize_with = "or_default", skip_serializing_if = "String::is_empty")]
+    #[serde(deserialize_with = "text", skip_serializing_if = "String::is_empty")]
     on_failure: String,
-    #[serde(deserialize_with = "or_default")]
+    #[serde(deserialize_with = "boolean")]
     disabled: bool,
 }
 
@@ -92,6 +92,12 @@ impl RuleSet {
             self.enable_at = above.enable_at;
         }
         self
+    }
+
+    /// Whether a rule encrypts fields or whole records.
+    pub fn encrypts(&self) -> bool {
+        let mut rules = self.domain_rules.iter().chain(&self.encoding_rules);
+        rules.any(|rule| !rule.disabled && matches!(rule.executor.as_str(), "ENCRYPT" | "ENCRYPT_PAYLOAD"))
     }
 
     pub(super) fn hash(&self, hash: &mut Md5) {

@@ -67,6 +67,11 @@ impl Key {
         }))
     }
 
+    /// Whether the key is that of an association between a topic and a subject, which the replay ignores.
+    pub fn is_association(bytes: &[u8]) -> bool {
+        serde_json::from_slice(bytes).is_ok_and(|members: Members| members.keytype == "ASSOC")
+    }
+
     /// Confluent's spelling, which is the only one that gets new values.
     pub fn to_bytes(&self) -> Vec<u8> {
         let members = |keytype: &str, scope: &str| Members {

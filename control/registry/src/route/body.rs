@@ -2,8 +2,11 @@
 
 use schemas::Format;
 use serde::Deserialize;
+use serde::de::{DeserializeOwned, IgnoredAny};
 use serde_json::{Map, Value};
 
+use super::encoding;
+use crate::coercion::{boolean, optional_integer, optional_text};
 use crate::content::{Extras, LATEST, Metadata, Reference, RuleSet};
 use crate::error::{Code, Refusal};
 use crate::limits::{MAX_REFERENCES, MAX_SCHEMA_BYTES};
@@ -19,22 +22,39 @@ pub(crate) struct Draft {
     pub id: Option<i32>,
     /// A number, or [`LATEST`] for the next one.
     pub version: Option<i32>,
+    pub tagging: Tagging,
+}
+
+/// What a registration asks the registry to do with the tags inside the schema.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Tagging {
+    None,
+    /// Copy the tags of the latest version.
+    Propagate,
+    /// Add or remove tags.
+    Edit,
 }
 
 pub(super) fn draft(body: &[u8]) -> Result<Box<Draft>, Refusal> {
     #[derive(Deserialize)]
     #[serde(rename_all = "camelCase")]
     struct Members {
+        #[serde(default, deserialize_with = "optional_text")]
         schema: Option<String>,
         schema_type: Option<String>,
         references: Option<Vec<Reference>>,
         metadata: Option<Box<Metadata>>,
         rule_set: Option<Box<RuleSet>>,
+        #[serde(default, deserialize_with = "optional_integer")]
         id: Option<i32>,
+        #[serde(default, deserialize_with = "optional_integer")]
         version: Option<i32>,
+        schema_tags_to_add: Option<Vec<IgnoredAny>>,
+        schema_tags_to_remove: Option<Vec<IgnoredAny>>,
+        #[serde(default, deserialize_with = "boolean")]
+        propagate_schema_tags: bool,
     }
-    check_object(body)?;
-    let mut members: Members = serde_json::from_slice(body).map_err(malformed)?;
+    let mut members: Members = object(body)?;
     let text = members
         .schema
         .filter(|text| !text.trim().is_empty())
@@ -57,7 +77,16 @@ pub(super) fn draft(body: &[u8]) -> Result<Box<Draft>, Refusal> {
     if members.version.is_some_and(|version| version < LATEST) {
         return Err(Code::InvalidVersion.because("Invalid version: expected a positive number or -1"));
     }
+    let edits = [members.schema_tags_to_add, members.schema_tags_to_remove];
+    let tagging = if edits.iter().flatten().any(|tags| !tags.is_empty()) {
+        Tagging::Edit
+    } else if members.propagate_schema_tags {
+        Tagging::Propagate
+    } else {
+        Tagging::None
+    };
     Ok(Box::new(Draft {
+        tagging,
         format,
         text,
         extras: Extras {
@@ -71,7 +100,7 @@ pub(super) fn draft(body: &[u8]) -> Result<Box<Draft>, Refusal> {
 }
 
 pub(super) fn mode(body: &[u8]) -> Result<Mode, Refusal> {
-    let mode = object(body)?
+    let mode = object::<Map<String, Value>>(body)?
         .get("mode")
         .and_then(Value::as_str)
         .and_then(Mode::from_name);
@@ -80,9 +109,10 @@ pub(super) fn mode(body: &[u8]) -> Result<Mode, Refusal> {
     })
 }
 
-pub(super) fn object(body: &[u8]) -> Result<Map<String, Value>, Refusal> {
-    check_object(body)?;
-    serde_json::from_slice(body).map_err(malformed)
+pub(super) fn object<T: DeserializeOwned>(body: &[u8]) -> Result<T, Refusal> {
+    let body = encoding::to_utf_8(body)?;
+    check_object(&body)?;
+    serde_json::from_slice(&body).map_err(malformed)
 }
 
 /// serde would also fill a struct from an array.

@@ -1,10 +1,11 @@
 //! The routes of the REST API: what a request asks for, checked as far as that needs no state.
 
 mod body;
+mod encoding;
 mod query;
 mod table;
 
-pub(crate) use body::Draft;
+pub(crate) use body::{Draft, Tagging};
 pub(crate) use query::{Deleted, Page, Spelling};
 
 use crate::content::Guid;

@@ -15,10 +15,11 @@ use std::sync::Arc;
 
 use crate::content::{Content, Guid};
 use crate::known_id::KnownId;
+use crate::naming::{Naming, SubjectGroup};
 use crate::parsed::Cache;
 use crate::record::Key;
 use crate::settings::{Config, Mode};
-use crate::subject::DEFAULT_CONTEXT;
+use crate::subject::{self, DEFAULT_CONTEXT};
 
 /// A copy of the registry.
 pub struct State {
@@ -50,6 +51,7 @@ pub(crate) struct Version {
     pub number: i32,
     pub schema: SchemaId,
     pub is_deleted: bool,
+    pub naming: Option<Naming>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -117,6 +119,15 @@ impl State {
 
     pub fn known_ids(&self) -> impl Iterator<Item = KnownId> {
         self.schemas.iter().map(|(schema, content)| schema.known(content))
+    }
+
+    /// `None` if no serializer names a subject so.
+    fn grouped_id(&self, subject: &str, version: Version) -> Option<(SubjectGroup, KnownId)> {
+        let topic = subject::split_topic(subject).map_or("", |(topic, _)| topic);
+        Some((
+            version.naming?.group(topic),
+            version.schema.known(self.content(version.schema)),
+        ))
     }
 }
 

@@ -8,6 +8,7 @@ use std::sync::Arc;
 use super::{Context, SchemaId, State, Version, guid_prefix};
 use crate::content::Content;
 use crate::known_id::IdChanges;
+use crate::naming::Naming;
 use crate::parsed::Parser;
 use crate::planted::{self, Bug};
 use crate::record::value::{self, SchemaValue};
@@ -85,8 +86,10 @@ impl State {
             content, is_deleted, ..
         } = read?;
         let schema = SchemaId { context: index, id };
-        let former = self.version(subject, number).map(|version| version.schema);
-        if former != Some(schema) {
+        let former = self
+            .version(subject, number)
+            .filter(|version| version.schema == schema);
+        if former.is_none() {
             if self
                 .schemas
                 .get(&schema)
@@ -107,7 +110,14 @@ impl State {
             number,
             schema,
             is_deleted,
+            naming: former.map_or_else(
+                || Naming::of(subject, self.content(schema)),
+                |former| former.naming,
+            ),
         };
+        if former.is_none() {
+            changes.added_to_group = self.grouped_id(subject, version);
+        }
         self.change_versions(subject, |versions| {
             match versions.binary_search_by_key(&number, |v| v.number) {
                 Ok(index) => versions[index] = version,
@@ -154,9 +164,12 @@ impl State {
     }
 
     fn remove_version(&mut self, subject: &Arc<str>, number: i32, changes: &mut IdChanges) {
-        let Some(Version { schema, .. }) = self.version(subject, number) else {
+        let Some(version @ Version { schema, .. }) = self.version(subject, number) else {
             return;
         };
+        changes
+            .removed_from_groups
+            .extend(self.grouped_id(subject, version));
         self.change_versions(subject, |versions| {
             versions.remove(versions.partition_point(|version| version.number < number));
         });

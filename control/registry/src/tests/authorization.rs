@@ -134,3 +134,60 @@ fn a_producer_repeats_the_registration_of_its_references_but_cannot_change_them(
     assert_eq!(post("/subjects/Base", record("Base", &[])), 40301);
     assert_eq!(post("/subjects/Middle/versions", record("Middle", &[])), 40301);
 }
+
+/// Breaks in production: a producer with `TopicRecordNameStrategy` needs ALTER on the cluster, which also changes ACLs.
+#[test]
+fn the_subject_of_a_topics_record_follows_the_topic_and_the_cluster() {
+    let mut registry = Registry::default();
+    let proto = json!({ "schemaType": "PROTOBUF", "schema": "syntax = 'proto3'; package shop; message A {} message Sent {}" });
+    let titled = json!({ "schemaType": "JSON", "schema": r#"{"title":"Lost"}"# });
+    for (id, (name, body)) in (1..).zip([
+        ("shop.Paid", record("shop.Paid", &[])),
+        ("shop.Sent", proto),
+        ("Lost", titled),
+    ]) {
+        let path = format!("/subjects/orders-{name}");
+        let mut ask = |held, line: String| registry.send_as(&on_orders(held), &line, &body);
+        assert_eq!(ask(Describe, format!("POST {path}")), 40401);
+        assert_eq!(ask(Describe, format!("POST {path}/versions")), 40301);
+        assert_eq!(ask(Write, format!("POST {path}/versions"))["id"], id);
+        assert_eq!(ask(Describe, format!("GET /schemas/ids/{id}"))["version"], 1);
+        assert_eq!(ask(Write, format!("DELETE {path}")), 40301);
+        assert_eq!(ask(Delete, format!("DELETE {path}")), json!([1]));
+        let on_cluster = |_, resource: Resource<'_>| resource == Resource::Cluster;
+        assert_eq!(
+            registry.send_as(&on_cluster, &format!("POST {path}/versions"), &body)["version"],
+            2
+        );
+    }
+    registry.check();
+}
+
+#[test]
+fn a_dash_gives_no_rights_on_the_subjects_of_others() {
+    let mut registry = Registry::default();
+    let owner = |_, resource: Resource<'_>| resource == Resource::Topic("orders");
+    // The record of another topic, a shared type, and a record whose namespace has a dash.
+    for (id, (subject, name)) in (1..).zip([
+        ("orders-eu-shop.Paid", "eu-shop.Paid"),
+        ("orders-types", "Money"),
+        ("orders-db.Row", "orders-db.Row"),
+    ]) {
+        let registration = format!("POST /subjects/{subject}/versions");
+        assert_eq!(registry.send_as(&owner, &registration, &record(name, &[])), 40301);
+        assert_eq!(registry.register(subject, &record(name, &[])), id);
+        for line in [
+            registration,
+            format!("GET /schemas/ids/{id}"),
+            format!("PUT /config/{subject}"),
+            format!("DELETE /subjects/{subject}"),
+        ] {
+            assert_eq!(
+                registry.send_as(&owner, &line, &record("types", &[])),
+                40301,
+                "{line}"
+            );
+        }
+    }
+    assert_eq!(registry.send_as(&owner, "GET /subjects", &Value::Null), json!([]));
+}

@@ -139,13 +139,11 @@ fn a_text_that_another_server_has_printed_is_found_and_stays_as_it_is() {
     );
     assert_eq!(registry.register("twin", &json!({ "schema": ours })), 4);
     assert_eq!(
-        registry.send(
-            "POST /subjects/new/versions?normalize=true",
-            &json!({ "schema": ours })
-        ),
+        registry.register("new", &json!({ "schema": ours })),
         42201,
-        "only `normalize` needs valid defaults"
+        "a new version needs valid defaults"
     );
+    registry.send("PUT /config/new", &json!({ "validateNewSchemas": false }));
     assert_eq!(registry.register("new", &json!({ "schema": ours })), 5);
 }
 

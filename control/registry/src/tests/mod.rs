@@ -3,6 +3,8 @@
 mod authorization;
 mod evolution;
 mod harness;
+mod inspection;
 mod log;
 mod references;
+mod requests;
 mod scopes;

@@ -1,0 +1,32 @@
+//! The encodings of a body. Windows saves JSON with a byte order mark, or as UTF-16.
+
+use std::borrow::Cow;
+
+use crate::error::{Code, Refusal};
+
+/// The body in UTF-8, without a byte order mark. JSON begins with an ASCII character, so the zeros beside it show the encoding.
+pub(super) fn to_utf_8(body: &[u8]) -> Result<Cow<'_, [u8]>, Refusal> {
+    let (text, name) = match body {
+        [0, 0, ..] => (utf_32(body, u32::from_be_bytes), "UTF-32"),
+        [0xff, 0xfe, 0, 0, ..] | [_, 0, 0, 0, ..] => (utf_32(body, u32::from_le_bytes), "UTF-32"),
+        [0xfe, 0xff, ..] | [0, _, ..] => (utf_16(body, u16::from_be_bytes), "UTF-16"),
+        [0xff, 0xfe, ..] | [_, 0, ..] => (utf_16(body, u16::from_le_bytes), "UTF-16"),
+        [0xef, 0xbb, 0xbf, rest @ ..] | rest => return Ok(rest.into()),
+    };
+    let text =
+        text.ok_or_else(|| Code::BadRequest.because(format!("Invalid body: it is not valid {name}")))?;
+    Ok(text.trim_start_matches('\u{feff}').as_bytes().to_vec().into())
+}
+
+fn utf_16(body: &[u8], unit: fn([u8; 2]) -> u16) -> Option<String> {
+    let units = body.chunks_exact(2);
+    let is_whole = units.remainder().is_empty();
+    let characters = char::decode_utf16(units.map(|pair| unit([pair[0], pair[1]])));
+    characters.collect::<Result<_, _>>().ok().filter(|_| is_whole)
+}
+
+fn utf_32(body: &[u8], unit: fn([u8; 4]) -> u32) -> Option<String> {
+    body.chunks(4)
+        .map(|bytes| char::from_u32(unit(bytes.try_into().ok()?)))
+        .collect()
+}
