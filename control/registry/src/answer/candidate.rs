@@ -99,7 +99,12 @@ impl<'a> Call<'a> {
         let (schema, fault) = match parse(Strictness::New) {
             Ok(schema) if candidate.config.validates_new_schemas() => {
                 let error = schema.check_defaults().err();
-                let fault = error.map(|error| format!("Invalid {format} schema: {error}. Correct it, or set validateNewSchemas to false in the subject's config"));
+                let fault = error.map(|error| {
+                    format!(
+                        "Invalid {format} schema: {error}. Correct it, or set validateNewSchemas to false in the \
+                         subject's config"
+                    )
+                });
                 (schema, fault)
             }
             Ok(schema) => (schema, None),

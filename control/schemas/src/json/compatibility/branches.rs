@@ -135,7 +135,10 @@ impl Check<'_, '_> {
             Criterion::One => false,
         };
         let (readers, writer) = (self.readers, self.pair.writer);
-        let has_several_shapes = |branch: NodeId| matches!(&readers[branch].shape, Shape::Combined(parts) if parts.criterion == Criterion::All && !parts.written);
+        let has_several_shapes = |branch: NodeId| match &readers[branch].shape {
+            Shape::Combined(parts) => parts.criterion == Criterion::All && !parts.written,
+            _ => false,
+        };
         reader.is_flattened
             && is_one_enough
             && (reader.branches.iter()).any(|&branch| has_several_shapes(branch) && self.fits(branch, writer))
