@@ -80,6 +80,7 @@ def run(t):
         known = prefix(broker.registry.register("values-value", record("Known")))
         forms(t, broker, connection, known)
         changes(t, broker, connection, known)
+        strategies(t, broker, connection)
     foreign_clients(t, "one broker:", broker.bootstrap, [broker])
     restarts(t, broker, known)
     with three_brokers() as cluster:
@@ -148,6 +149,29 @@ def changes(t, broker, connection, known):
             change = wire.string("confluent.value.schema.validation") + wire.int8(0) + wire.string(value)
             connection.call(44, 0, wire.int32(1) + wire.int8(2) + wire.string("free") + wire.int32(1) + change + wire.int8(0))
             wait_until(lambda error=error: error_of(b"plain", "free") == error, f"the value {value}")
+
+
+def strategies(t, broker, connection):
+    with t.case("with a strategy, a topic takes only the schemas of its own subjects"):
+        subjects = {"t-key": "K", "t-value": "V", "tr-shop.Paid": "shop.Paid", "shop.Sent": "shop.Sent", "tr-eu-Lost": "Lost", "tr-types": "T"}
+        ids = {subject: prefix(broker.registry.register(subject, record(name))) for subject, name in subjects.items()}
+        for topic, strategy, own_key, own_value in [("t", "Topic", "t-key", "t-value"), ("tr", "TopicRecord", "tr-shop.Paid", "tr-shop.Paid"),
+                                                    ("r", "Record", "shop.Sent", "shop.Sent")]:
+            configs = {f"confluent.{part}.subject.name.strategy": f"io.confluent.kafka.serializers.subject.{strategy}NameStrategy"
+                       for part in ["key", "value"]}
+            assert connection.create_topic(topic, **KEYS, **VALUES, **configs) == 0
+            for part, own in [("key", own_key), ("value", own_value)]:
+                answer = settled(broker, topic, batch(*({"key": None, "value": None, part: one} for one in ids.values())))
+                assert [subject for index, subject in enumerate(ids) if index not in answer.records] == [own], (topic, part, answer)
+                assert f"confluent.{part}.subject.name.strategy" in answer.message, answer
+
+    with t.case("a known id passes from its registration under the topic's subject until its permanent deletion there"):
+        broker.registry.put("/config/t-value", {"compatibility": "NONE"})
+        assert prefix(broker.registry.register("t-value", record("K"))) == ids["t-key"]
+        guid = b"\1" + uuid.UUID(broker.registry.get("/subjects/t-value/versions/2")["guid"]).bytes
+        for query, rejected in [("", []), ("?permanent=true", [0, 1])]:
+            broker.registry.delete(f"/subjects/t-value/versions/2{query}")
+            assert list(settled(broker, "t", batch(ids["t-key"], guid)).records) == rejected
 
 
 def restarts(t, broker, known):

@@ -122,7 +122,7 @@ pub use table::{rows, sections};
 pub use text::{TextError, decode_text, decode_text_lossy};
 pub use throttled::ThrottledReplicas;
 pub use tls::{ClientAuth, KeyStore, ListenerTls, Secret, TlsSettings, TrustStore};
-pub use topic::{CleanupPolicy, Compression, Durability, TimestampType, TopicConfig};
+pub use topic::{CleanupPolicy, Compression, Durability, SubjectStrategy, TimestampType, TopicConfig};
 pub use url::{HttpUrl, Url, UrlError};
 pub(crate) use value::EMPTY_ELEMENT;
 pub use value::{Kind, Value};

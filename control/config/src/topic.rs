@@ -23,6 +23,10 @@ pub struct TopicConfig {
     pub validates_key_schema: bool,
     /// Whether each value that is not null must name a schema of the registry.
     pub validates_value_schema: bool,
+    /// `None`: the schema of a key may belong to any subject.
+    pub key_subject_strategy: Option<SubjectStrategy>,
+    /// `None`: the schema of a value may belong to any subject.
+    pub value_subject_strategy: Option<SubjectStrategy>,
     pub message_timestamp_type: TimestampType,
     pub message_timestamp_before_max_ms: u64,
     pub message_timestamp_after_max_ms: u64,
@@ -100,6 +104,31 @@ pub enum TimestampType {
     LogAppendTime,
 }
 
+/// How serializers name the subjects of a topic's schemas.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum SubjectStrategy {
+    Topic,
+    Record,
+    TopicRecord,
+}
+
+impl SubjectStrategy {
+    /// Confluent's classes, in the order of the variants.
+    pub(crate) const CLASSES: &[&str] = &[
+        "io.confluent.kafka.serializers.subject.TopicNameStrategy",
+        "io.confluent.kafka.serializers.subject.RecordNameStrategy",
+        "io.confluent.kafka.serializers.subject.TopicRecordNameStrategy",
+    ];
+
+    fn read(reader: &Reader<'_>, name: &'static str) -> Option<SubjectStrategy> {
+        let class = reader.text(name)?;
+        let mut all = Self::CLASSES
+            .iter()
+            .zip([Self::Topic, Self::Record, Self::TopicRecord]);
+        all.find_map(|(known, strategy)| (*known == class).then_some(strategy))
+    }
+}
+
 impl TopicConfig {
     pub(super) fn read(reader: &Reader<'_>, remote: RemoteTopic) -> TopicConfig {
         let policies = reader.list("cleanup.policy").unwrap_or_default();
@@ -118,6 +147,8 @@ impl TopicConfig {
             takes_dead_letters: reader.boolean("errors.deadletterqueue.group.enable"),
             validates_key_schema: reader.boolean("confluent.key.schema.validation"),
             validates_value_schema: reader.boolean("confluent.value.schema.validation"),
+            key_subject_strategy: SubjectStrategy::read(reader, "confluent.key.subject.name.strategy"),
+            value_subject_strategy: SubjectStrategy::read(reader, "confluent.value.subject.name.strategy"),
             message_timestamp_type: match reader.text("message.timestamp.type").as_deref() {
                 Some("LogAppendTime") => TimestampType::LogAppendTime,
                 _ => TimestampType::CreateTime,

@@ -120,6 +120,8 @@ mod tests {
             takes_dead_letters: false,
             validates_key_schema: false,
             validates_value_schema: false,
+            key_subject_strategy: None,
+            value_subject_strategy: None,
             message_timestamp_type: TimestampType::CreateTime,
             message_timestamp_before_max_ms: i64::MAX as u64,
             message_timestamp_after_max_ms: 3_600_000,

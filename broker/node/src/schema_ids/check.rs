@@ -4,7 +4,9 @@
 
 use std::fmt;
 
+use config::{SubjectStrategy, TopicConfig};
 use engine::batch::{Headers, Inspector};
+use registry::{Naming, SubjectGroup};
 use schemas::frame::{self, SchemaKey};
 
 use super::known::Known;
@@ -15,8 +17,31 @@ const REFUSED_RECORDS_MAX: usize = 100;
 /// The parts of a record that must name a known schema.
 #[derive(Clone, Copy, Debug)]
 pub struct Demand {
-    pub key: bool,
-    pub value: bool,
+    key: bool,
+    value: bool,
+    /// The subjects to which the schema of a key and of a value must belong. `None`: any.
+    subjects: [Option<(Naming, SubjectGroup)>; 2],
+}
+
+impl Demand {
+    pub fn of(topic: &str, config: &TopicConfig) -> Demand {
+        let subjects = |strategy: Option<SubjectStrategy>, by_topic| {
+            let naming = match strategy? {
+                SubjectStrategy::Topic => by_topic,
+                SubjectStrategy::Record => Naming::Record,
+                SubjectStrategy::TopicRecord => Naming::TopicRecord,
+            };
+            Some((naming, naming.group(topic)))
+        };
+        Demand {
+            key: config.validates_key_schema,
+            value: config.validates_value_schema,
+            subjects: [
+                subjects(config.key_subject_strategy, Naming::TopicKey),
+                subjects(config.value_subject_strategy, Naming::TopicValue),
+            ],
+        }
+    }
 }
 
 /// One pass over the records of a batch.
@@ -67,10 +92,14 @@ impl<'a> Check<'a> {
         let last_found = &mut self.last_found[part as usize];
         let fault = match (self.known, frame::split(header.unwrap_or(data))) {
             (None, _) => Fault::RegistryOff,
-            (Some(known), Some((id, _))) if Some(id) == *last_found || known.contains(id) => {
-                *last_found = Some(id);
-                return true;
-            }
+            (Some(_), Some((id, _))) if Some(id) == *last_found => return true,
+            (Some(known), Some((id, _))) if known.contains(id) => match self.demand.subjects[part as usize] {
+                Some((naming, group)) if !known.is_in_group(group, id) => Fault::OtherSubject(id, naming),
+                _ => {
+                    *last_found = Some(id);
+                    return true;
+                }
+            },
             (Some(_), Some((id, _))) => Fault::Unknown(id),
             (Some(_), None) if header.is_some() => Fault::InvalidHeader,
             (Some(_), None) => Fault::NoId,
@@ -105,7 +134,7 @@ impl Refused {
     pub fn has_unknown_id(&self) -> bool {
         self.0
             .iter()
-            .any(|record| matches!(record.fault, Fault::Unknown(_)))
+            .any(|record| matches!(record.fault, Fault::Unknown(_) | Fault::OtherSubject(..)))
     }
 }
 
@@ -139,6 +168,18 @@ impl fmt::Display for RefusedRecord {
             Fault::InvalidHeader => write!(f, "the header {header} holds no schema id or guid"),
             Fault::Unknown(SchemaKey::Id(id)) => write!(f, "schema id {id} of the {part} is not registered"),
             Fault::Unknown(guid) => write!(f, "schema guid {guid} of the {part} is not registered"),
+            Fault::OtherSubject(id, naming) => {
+                let subject = match naming {
+                    Naming::TopicKey => "this topic's subject TOPIC-key",
+                    Naming::TopicValue => "this topic's subject TOPIC-value",
+                    Naming::TopicRecord => "this topic's subject TOPIC-RECORD",
+                    Naming::Record => "the name of its record",
+                };
+                write!(
+                    f,
+                    "schema {id} of the {part} is not registered under {subject}, as confluent.{part}.subject.name.strategy demands"
+                )
+            }
             Fault::RegistryOff => write!(
                 f,
                 "cannot check the {part}: this broker runs without ringlog.schema.registry=true"
@@ -153,6 +194,8 @@ enum Fault {
     NoId,
     InvalidHeader,
     Unknown(SchemaKey),
+    /// The schema is known, but under no subject that the topic's strategy names.
+    OtherSubject(SchemaKey, Naming),
     RegistryOff,
 }
 

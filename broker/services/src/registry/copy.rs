@@ -132,6 +132,16 @@ impl LogCopy {
                 for key in changes.added.into_iter().flat_map(keys_of) {
                     self.known.insert(key);
                 }
+                for (group, id) in changes.removed_from_groups {
+                    for key in keys_of(id) {
+                        self.known.remove_from_group(group, key);
+                    }
+                }
+                if let Some((group, id)) = changes.added_to_group {
+                    for key in keys_of(id) {
+                        self.known.add_to_group(group, key);
+                    }
+                }
             }
             Ok(Err(unreadable)) => self.warn(offset, &unreadable.to_string()),
             Err(_) => {

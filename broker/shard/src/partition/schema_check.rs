@@ -75,10 +75,7 @@ impl Partition {
         known: Option<&Known>,
     ) -> Result<(BatchInfo, Result<(), Refused>), ProduceError> {
         let config = self.config();
-        let demand = Demand {
-            key: config.validates_key_schema,
-            value: config.validates_value_schema,
-        };
+        let demand = Demand::of(&self.topic, &config);
         let limits = self.limits(&config, Timestamp(reactor::wall_ms()), Origin::Client);
         let mut check = Check::new(demand, known);
         let info = batch::validate_with(records, &limits, &mut check)?;

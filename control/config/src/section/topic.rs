@@ -3,6 +3,7 @@
 use super::reason;
 use super::synonym;
 use crate::property::{Owner, Section, boolean, double, int, list, long, same, string};
+use crate::topic::SubjectStrategy;
 
 pub(super) const SECTION: Section = Section {
     title: "Topic configuration",
@@ -256,6 +257,18 @@ pub(super) const SECTION: Section = Section {
         boolean("confluent.value.schema.validation")
             .default("false")
             .doc("Reject records whose value names no schema of the registry. Tombstones pass. Needs ringlog.schema.registry."),
+        string("confluent.key.subject.name.strategy")
+            .one_of(SubjectStrategy::CLASSES)
+            .doc(
+                "With confluent.key.schema.validation, accept only the schemas of the subjects that this \
+                 strategy names. Unset: of any subject.",
+            ),
+        string("confluent.value.subject.name.strategy")
+            .one_of(SubjectStrategy::CLASSES)
+            .doc(
+                "With confluent.value.schema.validation, accept only the schemas of the subjects that this \
+                 strategy names. Unset: of any subject.",
+            ),
         boolean("errors.deadletterqueue.group.enable")
             .default("false")
             .doc("Let share groups use this topic as their dead-letter queue. New in Kafka 4.4."),
