@@ -45,7 +45,7 @@ pub enum CliError {
     Bucket(String),
     #[error("{0}")]
     Operation(operations::Error),
-    /// The verdict of `schema check`.
+    /// The verdict of `schema check` or `schema verify`.
     #[error("the schema is not compatible")]
     Incompatible,
     #[error("interrupted")]

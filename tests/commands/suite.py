@@ -88,7 +88,7 @@ OTHERS |= {"transaction describe", "transaction abort", "token create", "token l
 # Commands that need a bucket: see tests/tiered.
 OTHERS |= {"topic restore", "cluster restore", "cluster upload"}
 # Commands that need the schema registry: see tests/registry.
-OTHERS |= {f"schema {verb}" for verb in ["list", "show", "diff", "register", "check", "compatibility", "delete"]}
+OTHERS |= {f"schema {verb}" for verb in ["list", "show", "diff", "register", "check", "compatibility", "delete", "verify"]}
 # Only the broker or the build of a package starts them, so `--help` does not list them.
 HIDDEN = {"watchdog", "manual"}
 WITHOUT_BROKER = {"probe", "log dump", "log verify", "bench disk", "profile list", "profile use", "profile delete", "completion"}

@@ -84,7 +84,7 @@ def subjects(t, shell, folder):
     with t.case("each command fails if the disk for its output is full"):
         file = saved("full.avsc", FIRST)
         changes = [f"register full {file}", f"check full {file}", "delete full"]
-        for words in ["list", "show orders-value", "diff orders-value", "compatibility", *changes]:
+        for words in ["list", "show orders-value", "diff orders-value", "compatibility", "verify", *changes]:
             with open("/dev/full", "wb") as full:
                 done = subprocess.run(shell.line(f"schema {words}"), stdout=full, stderr=subprocess.PIPE, timeout=TIMEOUT_SECONDS)
             assert done.returncode == 1 and b"standard output" in done.stderr, done
@@ -167,6 +167,68 @@ def records(t, shell, broker):
         assert [found["value"]["n"] for found in shell.records("wide --decode")] == list(range(7))
 
 
+def imports(t, shell, folder):
+    def save(name, body, *imported):
+        (folder / name).parent.mkdir(parents=True, exist_ok=True)
+        (folder / name).write_text('syntax = "proto3";\n' + "".join(f'import "{one}";\n' for one in imported) + body)
+
+    def register(subject="carts-value"):
+        return f"schema register {subject} {folder}/own/cart.proto -I {folder}/own -I {folder}/vendor"
+
+    def created(done):
+        return [(one["subject"], one["version"], one["created"]) for one in [*done["imports"], done]]
+
+    with t.case("a missing import and a cycle are named, and register nothing"):
+        save("own/cart.proto", "message Cart { Line line = 1; Coin tip = 2; google.protobuf.Timestamp at = 3; }", "base/coin.proto",
+             "shop/line.proto", "google/protobuf/timestamp.proto")
+        save("vendor/base/coin.proto", "message Coin { int32 cents = 1; }")
+        assert 'cart.proto: the import "shop/line.proto" is not in' in shell.refused(register())
+        save("own/shop/line.proto", "message Line {}", "cart.proto")
+        assert "cycle: shop/line.proto -> cart.proto -> shop/line.proto" in shell.refused(register())
+        assert shell.json("schema list base/") == []
+
+    with t.case("a file is registered with its imports, and again only where it has changed"):
+        save("own/shop/line.proto", "message Line { Coin price = 1; }", "base/coin.proto")
+        names = ["base/coin.proto", "shop/line.proto", "carts-value"]
+        for is_new in [True, False]:
+            assert created(shell.json(register())) == [(name, 1, is_new) for name in names]
+        save("own/shop/line.proto", "message Line { Coin price = 1; int32 count = 2; }", "base/coin.proto")
+        assert created(shell.json(register())) == [(names[0], 1, False), (names[1], 2, True), (names[2], 2, True)]
+        cart = {"line": {"price": {"cents": 5}, "count": 2}}
+        shell.feed("produce carts --encode", cart)
+        assert shell.records("carts --decode")[0]["value"] == cart
+        assert created(shell.json(register(":.eu:carts-value"))) == [(f":.eu:{name}", 1, True) for name in names]
+
+    with t.case("a rejected import is named, and --reference replaces a file"):
+        save("vendor/base/coin.proto", "message Coin { string cents = 1; }")
+        assert "vendor/base/coin.proto: " in shell.refused(register()) and shell.code(register()) == "INCOMPATIBLE_SCHEMA"
+        done = shell.json(register(), "--reference", "base/coin.proto=base/coin.proto")
+        assert created(done) == [(names[1], 2, False), (names[2], 2, False)]
+
+    with t.case("verify finds nothing in what the registry has written itself"):
+        assert shell.json("schema verify")["findings"] == []
+
+
+def verification(t, shell):
+    def stored(subject, schema_id, schema):
+        key = {"keytype": "SCHEMA", "subject": subject, "version": 1, "magic": 1}
+        return json.dumps(key) + "\t" + json.dumps({"id": schema_id, "schema": json.dumps(schema)})
+
+    with t.case("verify needs no registry, changes nothing, and names what a takeover would break"):
+        assert shell.code("schema verify") == "UNKNOWN_TOPIC_OR_PARTITION" and "_schemas" not in shell.text("topic list --internal")
+        shell.text("topic create _schemas -p 1 -c cleanup.policy=compact")
+        shell.feed(r"produce _schemas -K \t", stored("fine", 1, FIRST))
+        assert shell.text("schema verify").startswith("ready: ")
+        shell.feed(r"produce _schemas -K \t", stored("twin", 1, SECOND), stored("\x1b[2J", 2, "Missing"))
+        shell.text("config set --topic _schemas cleanup.policy=compact,delete")
+        code, out, _ = shell.run("schema verify --json")
+        found = [(one["impact"], one["offset"], one["subject"], one["id"]) for one in json.loads(out)["findings"]]
+        assert (code, found) == (3, [("evolve", None, None, None), ("serve", 1, "twin", 1), ("decode", None, "\x1b[2J", 2)]), out
+        code, out, _ = shell.run("schema verify")
+        assert code == 3 and "cannot serve: offset 1, subject twin, version 1, id 1: " in out and "\x1b" not in out, out
+        assert len(shell.records("_schemas")) == 3
+
+
 def run(t):
     broker = one_broker(t, {"offsets.topic.num.partitions": "1", "group.initial.rebalance.delay.ms": "0"})
     shell = Commands(broker.bootstrap)
@@ -174,8 +236,11 @@ def run(t):
         subjects(t, shell, Path(folder))
     serializers(t, shell, broker)
     records(t, shell, broker)
+    with tempfile.TemporaryDirectory() as folder:
+        imports(t, shell, Path(folder))
 
     with t.case("without the registry, the commands say how to switch it on"):
         shell = Commands(t.broker().bootstrap)
         for words in ["schema list", "consume orders --decode", "produce orders --encode"]:
             assert "--schema-registry" in shell.refused(words) and shell.code(words) == "NO_SCHEMA_REGISTRY"
+    verification(t, shell)

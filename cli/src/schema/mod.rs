@@ -9,11 +9,13 @@ pub mod delete;
 pub mod diff;
 
 pub mod file;
+mod imports;
 
 pub mod list;
 pub mod register;
 
 pub mod show;
+mod verify;
 
 use clap::{Args, Subcommand};
 
@@ -42,6 +44,11 @@ enum Action {
     Delete(delete::Delete),
     /// Show or change the compatibility level of a subject, or the default of all subjects.
     Compatibility(compatibility::Compatibility),
+    /// Check the topic of another registry before ringlog takes it over. The exit code is 3 if there are problems.
+    ///
+    /// Only reads, from Kafka or ringlog, and needs no running registry. It names each record, version and feature that ringlog could
+    /// not serve, decode or evolve. Needs READ on the topic.
+    Verify(verify::Verify),
 }
 
 impl Schema {
@@ -54,6 +61,7 @@ impl Schema {
             Action::Check(action) => action.run(),
             Action::Delete(action) => action.run(),
             Action::Compatibility(action) => action.run(),
+            Action::Verify(action) => action.run(),
         }
     }
 }

@@ -22,7 +22,8 @@ pub struct Registered {
 }
 
 impl Register {
-    async fn ask(&self, cluster: &Cluster) -> Result<Answer<Registered>, Error> {
+    /// Registers the schema. It asks no question and reports no step, so it needs no [`Context`](crate::Context).
+    pub async fn ask(&self, cluster: &Cluster) -> Result<Answer<Registered>, Error> {
         let registry = Registry(cluster);
         let request = self.candidate.request(registry).await?;
         let (subject, query) = (&self.candidate.subject, self.candidate.query());
