@@ -101,6 +101,16 @@ impl Schema {
         }
     }
 
+    /// The text that ringlog 0.3.0 stored instead of [`Self::stored_text`], if it is another one. Only Protobuf has one.
+    ///
+    /// It equals the `stored_text` of that version, which can differ from the version's own bytes in blanks and escapes.
+    pub fn former_text(&self) -> Option<String> {
+        match &self.0 {
+            Parsed::Avro(_) | Parsed::Json(_) => None,
+            Parsed::Protobuf(schema) => schema.former_text(),
+        }
+    }
+
     /// The answer to `format=resolved`: the text with the definitions of its references. Only Avro has one.
     pub fn resolved_text(&self) -> Option<String> {
         match &self.0 {

@@ -1,42 +1,52 @@
 //! The files that a schema may import without a reference. Serializers register none of them.
 
+use std::sync::LazyLock;
+
 use prost::Message as _;
 use prost_reflect::DescriptorPool;
 
 use super::limits::Budget;
-use super::model::File;
-use super::source;
+use super::link::link;
+use super::types::Types;
+use super::{descriptor, text};
+use crate::Strictness;
 
-pub(super) const DESCRIPTOR_PROTO: &str = "google/protobuf/descriptor.proto";
+pub(super) const META_PROTO: &str = "confluent/meta.proto";
 
-/// A file of `google/protobuf/`. A reference cannot replace it: options and JSON rely on its fields.
-pub(super) fn well_known(name: &str) -> Option<File> {
-    let file = DescriptorPool::global().get_file_by_name(name)?;
-    File::decode(&file.file_descriptor_proto().encode_to_vec()[..]).ok()
+/// The types of all built-in files.
+pub(super) fn types() -> &'static Types {
+    static TYPES: LazyLock<Types> = LazyLock::new(|| load().expect("the built-in files are valid"));
+    &TYPES
 }
 
-/// A file of `google/type/` or `confluent/`.
-pub(super) fn common(name: &str, budget: &mut Budget) -> Option<Result<File, String>> {
-    let (_, body) = COMMON.iter().find(|(path, _)| *path == name)?;
-    let package = name.rsplit_once('/')?.0.replace('/', ".");
-    Some(source::read(
-        &format!("syntax = 'proto3'; package {package}; {body}"),
-        budget,
-    ))
+/// Whether it is a built-in file of `google/protobuf/`. A reference cannot replace it: options and JSON rely on its fields.
+pub(super) fn is_well_known(name: &str) -> bool {
+    name.starts_with("google/protobuf/") && types().file(name).is_some()
 }
 
-pub(super) fn names() -> Vec<String> {
-    let pool = DescriptorPool::global();
-    let well_known = pool.files().map(|file| file.name().to_owned());
-    well_known
-        .chain(COMMON.iter().map(|(path, _)| (*path).to_owned()))
-        .collect()
+fn load() -> Result<Types, String> {
+    let budget = &mut Budget::for_schema(Strictness::Stored);
+    let mut files = Vec::new();
+    for file in DescriptorPool::global().files() {
+        let encoded = file.file_descriptor_proto().encode_to_vec();
+        files.push((file.name().to_owned(), descriptor::read(&encoded, budget)?));
+    }
+    for (path, body) in COMMON {
+        let package = path
+            .rsplit_once('/')
+            .map_or("", |(folder, _)| folder)
+            .replace('/', ".");
+        let file = text::parse(&format!("syntax = 'proto3'; package {package}; {body}"), budget)?;
+        files.push((path.to_owned(), file));
+    }
+    let files: Vec<_> = files.iter().map(|(name, file)| (name.as_str(), file)).collect();
+    link(&files, None, budget)
 }
 
 /// Names, numbers and types are those of the published files. The folder gives the package.
 const COMMON: [(&str, &str); 20] = [
     (
-        "confluent/meta.proto",
+        META_PROTO,
         "import 'google/protobuf/descriptor.proto';
         message Meta {
             string doc = 1; map<string, string> params = 2; repeated string tags = 3; repeated Rule rules = 4;

@@ -1,28 +1,21 @@
 //! Limits on schemas and records.
 
+use super::tree::Name;
 use crate::Strictness;
 
-/// Twice what fits into a record of Confluent's `_schemas`. It also limits the printed text.
-pub(super) const MAX_TEXT_BYTES: usize = 2 << 20;
-/// Messages inside messages of a schema: the limit of protoc and protox.
+/// Four times what fits into a record of Confluent's `_schemas`, because `normalize` lengthens names. It also limits the printed text.
+pub(super) const MAX_TEXT_BYTES: usize = 4 << 20;
+/// Messages inside messages of a schema: the limit of protoc.
 pub(super) const MAX_MESSAGE_DEPTH: usize = 31;
-/// Open brackets in a text: nested messages, and the values of options inside them.
-pub(super) const MAX_BRACKET_DEPTH: usize = 64;
+/// Messages inside messages of an option's value.
+pub(super) const MAX_OPTION_DEPTH: usize = 64;
 /// Messages inside messages of a record: the limit of Protobuf's libraries.
 pub(super) const MAX_RECORD_DEPTH: usize = 100;
-/// Files in one chain of imports.
-pub(super) const MAX_IMPORT_DEPTH: usize = 256;
-/// A full name, with its package. Every declaration holds a copy of its own.
+/// A full name, with its package. Every type holds a copy of its own.
 pub(super) const MAX_NAME_BYTES: usize = 512;
-/// Values of one enum. The pool sorts them by insertion.
-pub(super) const MAX_ENUM_VALUES: usize = 32_768;
-/// Extension ranges of one message. The pool searches them for every field.
-pub(super) const MAX_EXTENSION_RANGES: usize = 256;
 
-/// The cost of a token or of a part of a descriptor: about the bytes that the parsers allocate for it.
-pub(super) const TOKEN_COST: usize = 64;
-/// The cost of declaring an extension. The pool searches extensions one by one, so a few thousand must do.
-pub(super) const EXTENSION_COST: usize = 8 << 10;
+/// What the allocator adds to a small block, on average.
+const BLOCK_BYTES: usize = 8;
 
 /// The work and memory that one operation may still use, in about bytes.
 pub(super) struct Budget {
@@ -31,13 +24,12 @@ pub(super) struct Budget {
 }
 
 impl Budget {
-    /// Enough for about 60,000 fields, in a schema and its imports together.
+    /// Enough for about 100,000 fields, in a schema and its references together. The broker's memory plan counts two such schemas.
     /// A stored text gets more, because `normalize` has lengthened its names.
     pub(super) fn for_schema(strictness: Strictness) -> Self {
-        let left = if strictness == Strictness::New {
-            48 << 20
-        } else {
-            192 << 20
+        let left = match strictness {
+            Strictness::New => 28 << 20,
+            Strictness::Stored => 40 << 20,
         };
         Self {
             left,
@@ -55,6 +47,23 @@ impl Budget {
 
     pub(super) fn spend(&mut self, cost: usize) -> Result<(), String> {
         self.left = self.left.checked_sub(cost).ok_or(self.exhausted)?;
+        Ok(())
+    }
+
+    /// Copies a text, and pays for the copy.
+    pub(super) fn copy(&mut self, text: &str) -> Result<Name, String> {
+        self.spend(BLOCK_BYTES + text.len())?;
+        Ok(text.into())
+    }
+
+    /// Appends to a list, and pays for its growth. It grows by a quarter: most lists of a schema have one or two items.
+    pub(super) fn push<T>(&mut self, list: &mut Vec<T>, item: T) -> Result<(), String> {
+        if list.len() == list.capacity() {
+            let more = list.len() / 4 + 1;
+            self.spend(more * size_of::<T>())?;
+            list.reserve_exact(more);
+        }
+        list.push(item);
         Ok(())
     }
 }

@@ -1,35 +1,35 @@
 //! Protobuf schemas.
 //!
 //! ```text
-//! text or base64 -> guard -> source -> imports -> link -> pool -> options -> print
-//!                                                          \-> reads, decode, encode
+//! text ------> text -------\             /-> print, former, descriptor
+//!                           +-> tree ---+
+//! base64 ----> descriptor -/             \-> link -> types -> rules, reads, decode, encode
 //! ```
 //!
-//! protox parses the text, and prost-reflect holds the linked types. Neither bounds its memory, so `guard`
-//! and `link` limit all that they get. The text and the descriptor of one file print alike.
+//! Confluent's registry identifies a schema by the text that it prints. So the tree keeps names, order and options as they were
+//! written, and the parser accepts what Confluent's does, which is more than protoc accepts.
 
 mod builtin;
 mod decode;
+mod descriptor;
 mod encode;
-mod guard;
-mod imports;
-mod layout;
+mod former;
 mod limits;
 mod link;
-mod model;
+mod literal;
+mod names;
 mod options;
-mod pool;
 mod print;
 mod reads;
 mod record;
-mod scalar;
+mod rules;
 mod schema;
-mod settings;
 mod source;
-mod spelling;
-mod symbols;
 #[cfg(test)]
 mod tests;
+mod text;
+mod tree;
+mod types;
 mod well_known;
 mod wire;
 

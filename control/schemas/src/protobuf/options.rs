@@ -1,235 +1,209 @@
-//! Encodes the options of a text as a descriptor has them.
-//!
-//! An option without a fitting declaration stays uninterpreted, and is printed as its author wrote it.
+//! Encodes options as a descriptor has them, by their declarations, and reads them back.
 
-use prost::Message as _;
-use prost_reflect::prost_types::UninterpretedOption;
-use prost_reflect::{DescriptorPool, DynamicMessage, MessageDescriptor, ReflectMessage as _, Value};
+use super::encode::scalar;
+use super::limits::{Budget, MAX_OPTION_DEPTH};
+use super::literal::{float, float_literal, integer};
+use super::record::{Datum, Record};
+use super::tree::{Literal, Name, Owner, Setting};
+use super::types::{Kind, Member, MessageType, Types, in_brackets};
+use super::wire::Raw;
+use crate::value::Value;
 
-use super::builtin::DESCRIPTOR_PROTO;
-use super::limits::Budget;
-use super::model::{Enum, Field, File, Message, UNINTERPRETED, join};
-use super::symbols::candidates;
-use super::wire::{Raw, Reader};
-use super::{guard, scalar};
+/// The field in which a descriptor has options that its compiler did not know.
+const UNINTERPRETED: u32 = 999;
 
-/// Called with the kind of a declaration, as in `FieldOptions`, its scope, and its options.
-type Visitor<'a> = dyn FnMut(&str, &str, &mut Vec<u8>) -> Result<(), String> + 'a;
-
-pub(super) fn interpret(file: &mut File, pool: &DescriptorPool, budget: &mut Budget) -> Result<(), String> {
-    visit_file(file, &mut |kind, scope, options| {
-        let declaration = declaration(pool, kind)?;
-        let (mut known, written) = split(options)?;
-        for option in written {
-            // Text that is too deep or too long is an error, also if the option is unknown.
-            let value = guard::text(&written_value(&option), budget)?;
-            let text = as_text_format(&option, &value, scope, pool, budget)?;
-            match text.and_then(|text| DynamicMessage::parse_text_format(declaration.clone(), &text).ok()) {
-                Some(message) => write_sorted(&message, &mut known),
-                None => Raw::Bytes(&option.encode_to_vec()).write_field(UNINTERPRETED, &mut known),
-            }
-        }
-        *options = known;
-        Ok(())
-    })
+/// `None` if the option has no declaration, or if its value does not fit.
+pub(super) fn encode(types: &Types, owner: Owner, scope: &str, setting: &Setting) -> Option<Vec<u8>> {
+    let mut out = Vec::new();
+    Encoder { types, scope }.setting(declaration(types, owner)?, setting, &mut out)?;
+    Some(out)
 }
 
-/// Clients cannot load a descriptor that has uninterpreted options.
-pub(super) fn drop_uninterpreted(file: &mut File) -> Result<(), String> {
-    visit_file(file, &mut |_, _, options| {
-        split(options).map(|(known, _)| *options = known)
-    })
-}
-
-/// The message `google.protobuf.{kind}Options`, with the extensions that the schema knows.
-pub(super) fn declaration(pool: &DescriptorPool, kind: &str) -> Result<MessageDescriptor, String> {
-    let name = format!("google.protobuf.{kind}Options");
-    let pool = pool
-        .get_file_by_name(DESCRIPTOR_PROTO)
-        .map_or_else(DescriptorPool::global, |_| pool.clone());
-    pool.get_message_by_name(&name)
-        .ok_or_else(|| format!("unknown type {name}"))
-}
-
-/// The encoded options, and the uninterpreted ones.
-pub(super) fn split(options: &[u8]) -> Result<(Vec<u8>, Vec<UninterpretedOption>), String> {
-    let (mut known, mut written) = (Vec::new(), Vec::new());
-    let mut reader = Reader::new(options);
-    while let Some(field) = reader.field()? {
-        match field {
-            (UNINTERPRETED, Raw::Bytes(bytes)) => {
-                written.push(UninterpretedOption::decode(bytes).map_err(|error| error.to_string())?);
-            }
-            (number, raw) => raw.write_field(number, &mut known),
-        }
-    }
-    Ok((known, written))
-}
-
-pub(super) fn written_value(option: &UninterpretedOption) -> String {
-    match option {
-        UninterpretedOption {
-            positive_int_value: Some(value),
-            ..
-        } => value.to_string(),
-        UninterpretedOption {
-            negative_int_value: Some(value),
-            ..
-        } => value.to_string(),
-        UninterpretedOption {
-            double_value: Some(value),
-            ..
-        } => scalar::float_literal(format!("{value:?}")),
-        UninterpretedOption {
-            string_value: Some(value),
-            ..
-        } => scalar::quoted(value),
-        UninterpretedOption {
-            aggregate_value: Some(value),
-            ..
-        } => format!("{{ {} }}", value.trim()),
-        _ => option.identifier_value().to_owned(),
-    }
-}
-
-/// Turns `(a).b = 1` into `[full.a] { b: 1 }`. Returns `None` if an extension is unknown.
-fn as_text_format(
-    option: &UninterpretedOption,
-    value: &str,
-    scope: &str,
-    pool: &DescriptorPool,
+/// The declared options, by number. A repeated option occurs once for each value.
+pub(super) fn decode(
+    types: &Types,
+    owner: Owner,
+    encoded: &[u8],
     budget: &mut Budget,
-) -> Result<Option<String>, String> {
-    let mut path = Vec::new();
-    for part in &option.name {
-        if !part.is_extension {
-            path.push(part.name_part.clone());
+) -> Result<Vec<Setting>, String> {
+    let mut settings = Vec::new();
+    let Some(declaration) = declaration(types, owner) else {
+        return Ok(settings);
+    };
+    let mut record = Record::read(types, declaration, &[encoded], budget)?;
+    record.0.remove(&UNINTERPRETED);
+    for (member, values) in record.0.values() {
+        for value in literals(types, member, values, 0, budget)? {
+            let name = budget.copy(member.extension_name().unwrap_or(&member.name))?;
+            budget.push(
+                &mut settings,
+                Setting {
+                    name,
+                    is_custom: member.extension_name().is_some(),
+                    value,
+                },
+            )?;
+        }
+    }
+    Ok(settings)
+}
+
+/// A string of these bytes, as Confluent reads it from a text that has octal escapes for all that is not UTF-8.
+pub(super) fn text_of(bytes: &[u8]) -> Literal {
+    let chunks = bytes.utf8_chunks();
+    let text: String = chunks
+        .flat_map(|chunk| {
+            chunk
+                .valid()
+                .chars()
+                .chain(chunk.invalid().iter().copied().map(char::from))
+        })
+        .collect();
+    Literal::text(&text)
+}
+
+fn declaration(types: &Types, owner: Owner) -> Option<&MessageType> {
+    types
+        .builtin?
+        .find_message(&format!("google.protobuf.{owner:?}Options"))
+}
+
+struct Encoder<'a> {
+    types: &'a Types,
+    scope: &'a str,
+}
+
+impl Encoder<'_> {
+    fn setting(&self, message: &MessageType, setting: &Setting, out: &mut Vec<u8>) -> Option<()> {
+        let member = match setting.is_custom {
+            true => self.types.extension_by_name(message, self.scope, &setting.name),
+            false => message.field_by_name(&setting.name),
+        };
+        self.value(member?, &setting.value, out)
+    }
+
+    fn value(&self, member: &Member, value: &Literal, out: &mut Vec<u8>) -> Option<()> {
+        let mut inner = Vec::new();
+        let raw = match (value, member.kind) {
+            (Literal::List(items), _) if member.is_repeated() => {
+                return items.iter().try_for_each(|item| self.value(member, item, out));
+            }
+            (_, Kind::Message(id)) => {
+                self.message(&self.types[id], value, &mut inner)?;
+                if member.is_group {
+                    Raw::Group(&inner)
+                } else {
+                    Raw::Bytes(&inner)
+                }
+            }
+            (Literal::Text(..), Kind::String | Kind::Bytes) => Raw::Bytes(value.as_bytes()?),
+            (Literal::Word(word), kind) => self.word(kind, word)?,
+            _ => return None,
+        };
+        raw.write_field(member.number, out);
+        Some(())
+    }
+
+    fn message(&self, message: &MessageType, value: &Literal, out: &mut Vec<u8>) -> Option<()> {
+        match value {
+            Literal::Member(setting) => self.setting(message, setting, out),
+            Literal::Message(entries) => entries.iter().try_for_each(|(key, value)| {
+                let member = match in_brackets(key) {
+                    Some(name) => self.types.extension_by_name(message, self.scope, name),
+                    // A group goes by the name of its message.
+                    None => (message.field_by_name(key)).or_else(|| {
+                        message
+                            .field_by_name(&key.to_ascii_lowercase())
+                            .filter(|field| field.is_group)
+                    }),
+                };
+                self.value(member?, value, out)
+            }),
+            _ => None,
+        }
+    }
+
+    fn word(&self, kind: Kind, word: &str) -> Option<Raw<'static>> {
+        match (kind, word) {
+            (Kind::Bool, "true" | "True" | "t" | "1") => Some(Raw::Varint(1)),
+            (Kind::Bool, "false" | "False" | "f" | "0") => Some(Raw::Varint(0)),
+            (Kind::Float, _) => Some(Raw::Fixed32((float(word)? as f32).to_bits())),
+            (Kind::Double, _) => Some(Raw::Fixed64(float(word)?.to_bits())),
+            _ => {
+                let decimal = integer(word).map(|value| value.to_string());
+                scalar(
+                    self.types,
+                    kind,
+                    &Value::String(decimal.as_deref().unwrap_or(word).into()),
+                )
+            }
+        }
+    }
+}
+
+fn literals(
+    types: &Types,
+    member: &Member,
+    values: &[Datum<'_>],
+    depth: usize,
+    budget: &mut Budget,
+) -> Result<Vec<Literal>, String> {
+    let mut literals = Vec::new();
+    for datum in values {
+        let mut word = |word: &str| budget.copy(word).map(Literal::Word);
+        let literal = match (datum, member.kind) {
+            (Datum::Message(parts), Kind::Message(id)) => {
+                Literal::Message(entries(types, &types[id], parts, depth + 1, budget)?)
+            }
+            (Datum::Message(_), _) => continue,
+            (Datum::Integer(number), Kind::Enum(id)) => {
+                word(types[id].name_of(*number as i32).unwrap_or(&number.to_string()))?
+            }
+            (Datum::Integer(number), _) => word(&number.to_string())?,
+            (Datum::Bool(value), _) => word(&value.to_string())?,
+            (Datum::Float(value), _) => word(&float_literal(format!("{value:?}")))?,
+            (Datum::Double(value), _) => word(&float_literal(format!("{value:?}")))?,
+            (Datum::Bytes(bytes), _) => text_of(bytes),
+        };
+        budget.push(&mut literals, literal)?;
+    }
+    if types.map_parts(member.kind).is_some() {
+        literals.sort();
+    }
+    Ok(literals)
+}
+
+fn entries(
+    types: &Types,
+    message: &MessageType,
+    parts: &[&[u8]],
+    depth: usize,
+    budget: &mut Budget,
+) -> Result<Vec<(Name, Literal)>, String> {
+    if depth > MAX_OPTION_DEPTH {
+        return Err(format!(
+            "an option is nested deeper than {MAX_OPTION_DEPTH} levels"
+        ));
+    }
+    let mut entries = Vec::new();
+    for (member, values) in Record::read(types, message, parts, budget)?.0.values() {
+        // Libraries differ in whether they write a value that is the default, above all in a map's entry.
+        if !member.is_repeated() && !member.has_presence && values[..] == [Datum::absent(member.kind)] {
             continue;
         }
-        budget.spend(candidates(scope, &part.name_part).map(|name| name.len()).sum())?;
-        match candidates(scope, &part.name_part).find(|name| pool.get_extension_by_name(name).is_some()) {
-            Some(name) => path.push(format!("[{name}]")),
-            None => return Ok(None),
-        }
-    }
-    let text = format!(
-        "{}: {value}{}",
-        path.join(" { "),
-        " }".repeat(path.len().saturating_sub(1))
-    );
-    guard::text(&text, budget).map(Some)
-}
-
-/// prost-reflect writes the entries of a map in random order, but every broker must answer alike.
-fn write_sorted(message: &DynamicMessage, out: &mut Vec<u8>) {
-    let mut scalars = DynamicMessage::new(message.descriptor());
-    for (field, value) in message.fields() {
-        if let (Value::Map(entries), Some(entry_type)) = (value, field.kind().as_message()) {
-            let mut entries: Vec<_> = entries.iter().collect();
-            entries.sort_unstable_by_key(|(key, _)| *key);
-            for (key, value) in entries {
-                let mut entry = DynamicMessage::new(entry_type.clone());
-                entry.set_field_by_number(1, key.clone().into());
-                entry.set_field_by_number(2, value.clone());
-                write_messages(field.number(), false, &Value::Message(entry), out);
-            }
-        } else if field.kind().as_message().is_some() {
-            write_messages(field.number(), field.is_group(), value, out);
+        let group = types
+            .identity(member.kind)
+            .filter(|_| member.is_group && member.extension_name().is_none());
+        let name = budget.copy(group.map_or(&*member.name, |group| group.name()))?;
+        let mut literals = literals(types, member, values, depth, budget)?;
+        let value = if member.is_repeated() {
+            Some(Literal::List(literals))
         } else {
-            scalars.set_field(&field, value.clone());
-        }
+            literals.pop()
+        };
+        value
+            .into_iter()
+            .try_for_each(|value| budget.push(&mut entries, (name.clone(), value)))?;
     }
-    for (extension, value) in message.extensions() {
-        if extension.kind().as_message().is_some() {
-            write_messages(extension.number(), extension.is_group(), value, out);
-        } else {
-            scalars.set_extension(&extension, value.clone());
-        }
-    }
-    out.extend(scalars.encode_to_vec());
-}
-
-fn write_messages(number: u32, is_group: bool, value: &Value, out: &mut Vec<u8>) {
-    let values = value.as_list().unwrap_or(std::slice::from_ref(value));
-    for message in values.iter().filter_map(Value::as_message) {
-        let mut bytes = Vec::new();
-        write_sorted(message, &mut bytes);
-        if is_group {
-            Raw::Group(&bytes)
-        } else {
-            Raw::Bytes(&bytes)
-        }
-        .write_field(number, out);
-    }
-}
-
-fn visit_file(file: &mut File, visitor: &mut Visitor<'_>) -> Result<(), String> {
-    let package = file.package().to_owned();
-    visit("File", &package, &mut file.options, visitor)?;
-    for service in &mut file.services {
-        visit("Service", &package, &mut service.options, visitor)?;
-        service
-            .methods
-            .iter_mut()
-            .try_for_each(|method| visit("Method", &package, &mut method.options, visitor))?;
-    }
-    visit_scope(
-        &package,
-        &mut file.messages,
-        &mut file.enums,
-        &mut file.extensions,
-        visitor,
-    )
-}
-
-fn visit_scope(
-    scope: &str,
-    messages: &mut [Message],
-    enums: &mut [Enum],
-    extensions: &mut [Field],
-    visitor: &mut Visitor<'_>,
-) -> Result<(), String> {
-    extensions
-        .iter_mut()
-        .try_for_each(|field| visit("Field", scope, &mut field.options, visitor))?;
-    for declared in enums {
-        visit("Enum", scope, &mut declared.options, visitor)?;
-        declared
-            .values
-            .iter_mut()
-            .try_for_each(|value| visit("EnumValue", scope, &mut value.options, visitor))?;
-    }
-    for message in messages {
-        let name = join(scope, &message.name);
-        visit("Message", &name, &mut message.options, visitor)?;
-        message
-            .fields
-            .iter_mut()
-            .try_for_each(|field| visit("Field", &name, &mut field.options, visitor))?;
-        message
-            .oneofs
-            .iter_mut()
-            .try_for_each(|oneof| visit("Oneof", &name, &mut oneof.options, visitor))?;
-        for range in &mut message.extension_ranges {
-            visit("ExtensionRange", &name, &mut range.options, visitor)?;
-        }
-        visit_scope(
-            &name,
-            &mut message.messages,
-            &mut message.enums,
-            &mut message.extensions,
-            visitor,
-        )?;
-    }
-    Ok(())
-}
-
-fn visit(
-    kind: &str,
-    scope: &str,
-    options: &mut Option<Vec<u8>>,
-    visitor: &mut Visitor<'_>,
-) -> Result<(), String> {
-    let Some(options) = options else { return Ok(()) };
-    visitor(kind, scope, options).map_err(|reason| format!("an option in {scope:?}: {reason}"))
+    Ok(entries)
 }

@@ -4,9 +4,9 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use prost_reflect::{Cardinality, FieldDescriptor, FileDescriptor, Kind, MessageDescriptor, Syntax};
-
-use super::record::type_name;
+use super::names::join;
+use super::tree::Label;
+use super::types::{Kind, Member, MessageId, MessageType, Types};
 use crate::Incompatibility;
 
 /// Nobody reads more reasons than these.
@@ -16,18 +16,18 @@ const MAX_STEPS: usize = 2_000_000;
 /// A pair also takes memory, from the moment that it is found.
 const STEPS_PER_PAIR: usize = 8;
 
-pub(super) fn reads(reader: &FileDescriptor, writer: &FileDescriptor) -> Vec<Incompatibility> {
-    let mut comparison = Comparison::default();
-    let (reader_package, writer_package) = (reader.package_name(), writer.package_name());
+pub(super) fn reads(reader: &Types, writer: &Types) -> Vec<Incompatibility> {
+    let mut comparison = Comparison::new(reader, writer);
+    let (reader_package, writer_package) = (&reader.own_file().package, &writer.own_file().package);
     if reader_package != writer_package {
         let message =
             format!("the reader's package is {reader_package:?}, but the writer's is {writer_package:?}");
         comparison.report("package", message);
     }
-    comparison.pair_by_name(reader.messages().collect(), writer.messages().collect());
+    comparison.pair_by_name(&reader.own_file().messages, &writer.own_file().messages);
     while let Some((reader, writer)) = comparison.pending.pop_front() {
-        comparison.steps += reader.fields().len() + writer.fields().len();
-        comparison.steps += reader.child_messages().len() + writer.child_messages().len();
+        comparison.steps +=
+            reader.fields.len() + writer.fields.len() + reader.nested.len() + writer.nested.len();
         if comparison.steps > MAX_STEPS {
             comparison.report(
                 writer.full_name(),
@@ -35,95 +35,133 @@ pub(super) fn reads(reader: &FileDescriptor, writer: &FileDescriptor) -> Vec<Inc
             );
             break;
         }
-        comparison.fields(&reader, &writer);
-        comparison.oneofs(&reader, &writer);
-        comparison.pair_by_name(
-            reader.child_messages().collect(),
-            writer.child_messages().collect(),
-        );
+        comparison.fields(reader, writer);
+        comparison.oneofs(reader, writer);
+        comparison.pair_by_name(&reader.nested, &writer.nested);
     }
     comparison.findings
 }
 
-#[derive(Default)]
-struct Comparison {
+struct Comparison<'a> {
+    reader: &'a Types,
+    writer: &'a Types,
     /// The reader's and the writer's messages. A queue, because fields can form long chains of messages.
-    pending: VecDeque<(MessageDescriptor, MessageDescriptor)>,
-    /// A pool holds each full name once, so its address stands for the message without a copy.
-    seen: BTreeSet<[*const u8; 2]>,
+    pending: VecDeque<(&'a MessageType, &'a MessageType)>,
+    seen: BTreeSet<(MessageId, MessageId)>,
     steps: usize,
     findings: Vec<Incompatibility>,
 }
 
-impl Comparison {
-    fn pair_by_name(&mut self, readers: Vec<MessageDescriptor>, writers: Vec<MessageDescriptor>) {
-        let readers: BTreeMap<_, _> = readers.iter().map(|reader| (reader.name(), reader)).collect();
-        for writer in writers.iter().filter(|writer| !writer.is_map_entry()) {
-            match readers.get(writer.name()) {
-                Some(reader) => self.pair(reader, writer),
-                None => self.report(
-                    writer.full_name(),
-                    format!("the reader lacks the message {}", writer.name()),
-                ),
+impl<'a> Comparison<'a> {
+    fn new(reader: &'a Types, writer: &'a Types) -> Self {
+        Self {
+            reader,
+            writer,
+            pending: VecDeque::new(),
+            seen: BTreeSet::new(),
+            steps: 0,
+            findings: Vec::new(),
+        }
+    }
+
+    fn pair_by_name(&mut self, readers: &[MessageId], writers: &[MessageId]) {
+        let (reader_types, writer_types) = (self.reader, self.writer);
+        let readers: BTreeMap<_, _> = readers
+            .iter()
+            .map(|&id| (reader_types[id].identity.name(), id))
+            .collect();
+        for writer in writers
+            .iter()
+            .map(|&id| &writer_types[id])
+            .filter(|writer| !writer.is_map_entry)
+        {
+            let name = writer.identity.name();
+            match readers.get(name) {
+                Some(&reader) => self.pair(reader, writer.id),
+                None => self.report(writer.full_name(), format!("the reader lacks the message {name}")),
             }
         }
     }
 
-    fn pair(&mut self, reader: &MessageDescriptor, writer: &MessageDescriptor) {
-        let key = [reader, writer].map(|message| message.full_name().as_ptr());
-        if self.seen.insert(key) {
+    fn pair(&mut self, reader: MessageId, writer: MessageId) {
+        if self.seen.insert((reader, writer)) {
             self.steps += STEPS_PER_PAIR;
-            self.pending.push_back((reader.clone(), writer.clone()));
+            self.pending
+                .push_back((&self.reader[reader], &self.writer[writer]));
         }
     }
 
-    fn fields(&mut self, reader: &MessageDescriptor, writer: &MessageDescriptor) {
-        for field in reader.fields() {
-            match writer.get_field(field.number()) {
-                Some(written) => self.field(&field, &written),
-                None if field.cardinality() == Cardinality::Required => {
-                    self.report_field(&field, "is required by the reader, but the writer lacks it");
+    /// Confluent compares two fields only if both are outside of oneofs, or in oneofs of the same name.
+    fn fields(&mut self, reader: &MessageType, writer: &MessageType) {
+        for field in &reader.fields {
+            let home = reader.oneof_name(field);
+            match writer
+                .field(field.number)
+                .filter(|written| writer.oneof_name(written) == home)
+            {
+                Some(written) => self.field(reader, field, written),
+                None if field.label == Some(Label::Required) => {
+                    self.report_field(
+                        reader,
+                        field,
+                        "is required by the reader, but the writer may lack it",
+                    );
                 }
                 None => {}
             }
         }
-        for written in writer.fields() {
-            if written.cardinality() == Cardinality::Required && reader.get_field(written.number()).is_none()
-            {
-                self.report_field(&written, "is required by the writer, but the reader lacks it");
+        for written in &writer.fields {
+            if written.label == Some(Label::Required) && reader.field(written.number).is_none() {
+                self.report_field(
+                    writer,
+                    written,
+                    "is required by the writer, but the reader lacks it",
+                );
             }
         }
     }
 
-    fn field(&mut self, reader: &FieldDescriptor, writer: &FieldDescriptor) {
-        let fits = match (map_parts(reader), map_parts(writer)) {
+    fn field(&mut self, message: &MessageType, reader: &Member, writer: &Member) {
+        let fits = match (
+            self.reader.map_parts(reader.kind),
+            self.writer.map_parts(writer.kind),
+        ) {
             (Some([key, value]), Some([written_key, written_value])) => {
-                self.fits(&key, &written_key) && self.fits(&value, &written_value)
+                self.fits(key.kind, written_key.kind) && self.fits(value.kind, written_value.kind)
             }
-            (None, None) => self.fits(&reader.kind(), &writer.kind()),
+            (None, None) => self.fits(reader.kind, writer.kind),
             _ => false,
         };
         if !fits {
-            let (read, written) = (field_type(reader), field_type(writer));
+            let (read, written) = (field_type(self.reader, reader), field_type(self.writer, writer));
             self.report_field(
+                message,
                 reader,
                 &format!("has the type {read} in the reader, but {written} in the writer"),
             );
-        } else if !matches!(reader.kind(), Kind::String | Kind::Bytes | Kind::Message(_))
-            && let (Some(read), Some(written)) = (written_label(reader), written_label(writer))
+        } else if reader.kind.is_packable()
+            // Confluent compares only written labels, so a plain field of proto3 may become repeated.
+            && let (Some(read), Some(written)) = (reader.label, writer.label)
             && read != written
         {
             self.report_field(
+                message,
                 reader,
-                &format!("is {read} in the reader, but {written} in the writer"),
+                &format!(
+                    "is {} in the reader, but {} in the writer",
+                    read.name(),
+                    written.name()
+                ),
             );
         }
     }
 
     /// Messages fit if their names do. Their fields are compared later, and reported where they differ.
-    fn fits(&mut self, reader: &Kind, writer: &Kind) -> bool {
+    fn fits(&mut self, reader: Kind, writer: Kind) -> bool {
         match (reader, writer) {
-            (Kind::Message(reader), Kind::Message(writer)) if local_name(reader) == local_name(writer) => {
+            (Kind::Message(reader), Kind::Message(writer))
+                if self.reader[reader].identity.local_name() == self.writer[writer].identity.local_name() =>
+            {
                 self.pair(reader, writer);
                 true
             }
@@ -131,43 +169,54 @@ impl Comparison {
         }
     }
 
-    fn oneofs(&mut self, reader: &MessageDescriptor, writer: &MessageDescriptor) {
-        // Fields that the writer can set together must not exclude each other in the reader.
-        let read_oneofs = oneofs(reader);
-        for (name, members) in &read_oneofs {
-            let mut written = members
-                .iter()
-                .filter_map(|field| writer.get_field(field.number()));
-            let Some(first) = written.next() else { continue };
-            let home = oneof_name(&first);
-            if let Some(other) = written.find(|other| home.is_none() || oneof_name(other) != home) {
-                let (first, other) = (first.name(), other.name());
-                let message = format!(
-                    "the writer can set both {first} and {other}, but the reader has them in the oneof {name}"
-                );
-                self.report(&format!("{}.{name}", reader.full_name()), message);
+    fn oneofs(&mut self, reader: &MessageType, writer: &MessageType) {
+        // The writer's fields, by the oneof that has them in the reader.
+        let mut read_oneofs: BTreeMap<&str, Vec<&Member>> =
+            reader.oneofs.iter().map(|name| (&**name, Vec::new())).collect();
+        self.steps += reader.oneofs.len();
+        for field in &reader.fields {
+            if let Some(name) = reader.oneof_name(field) {
+                read_oneofs
+                    .entry(name)
+                    .or_default()
+                    .extend(writer.field(field.number));
             }
         }
-        // A oneof may go as a whole, but not in part.
-        for (name, members) in oneofs(writer) {
-            let (kept, lost): (Vec<_>, Vec<_>) = members
-                .iter()
-                .partition(|field| reader.get_field(field.number()).is_some());
-            if !kept.is_empty() || read_oneofs.contains_key(&name) {
-                for field in lost {
-                    self.report_field(
-                        field,
-                        &format!("is in the writer's oneof {name}, but the reader lacks it"),
-                    );
-                }
+        // A field that moves into a oneof must not exclude one that the writer can set with it.
+        for (name, written) in &read_oneofs {
+            if let Some(moved) = written.iter().find(|field| field.oneof.is_none())
+                && let Some(other) = written.iter().find(|other| other.number != moved.number)
+            {
+                let message = format!(
+                    "the writer can set both {} and {}, but the reader has them in the oneof {name}",
+                    moved.name, other.name
+                );
+                self.report(&join(reader.full_name(), name), message);
+            }
+        }
+        // A oneof may go as a whole, but no field may leave one that stays.
+        for written in &writer.fields {
+            if let Some(name) = writer
+                .oneof_name(written)
+                .filter(|name| read_oneofs.contains_key(name))
+                && reader
+                    .field(written.number)
+                    .and_then(|field| reader.oneof_name(field))
+                    != Some(name)
+            {
+                self.report_field(
+                    writer,
+                    written,
+                    &format!("is in the writer's oneof {name}, but not in the reader's"),
+                );
             }
         }
     }
 
-    fn report_field(&mut self, field: &FieldDescriptor, problem: &str) {
+    fn report_field(&mut self, message: &MessageType, field: &Member, problem: &str) {
         self.report(
-            field.full_name(),
-            format!("the field {} (number {}) {problem}", field.name(), field.number()),
+            &join(message.full_name(), &field.name),
+            format!("the field {} (number {}) {problem}", field.name, field.number),
         );
     }
 
@@ -182,7 +231,7 @@ impl Comparison {
 }
 
 /// Scalars with the same encoding read each other.
-fn encoding(kind: &Kind) -> Option<&'static str> {
+fn encoding(kind: Kind) -> Option<&'static str> {
     Some(match kind {
         Kind::Int32 | Kind::Int64 | Kind::Uint32 | Kind::Uint64 | Kind::Bool | Kind::Enum(_) => "varint",
         Kind::Sint32 | Kind::Sint64 => "zigzag",
@@ -195,69 +244,29 @@ fn encoding(kind: &Kind) -> Option<&'static str> {
     })
 }
 
-/// The label in the text. Confluent compares no others, so a plain field of proto3 may become repeated.
-fn written_label(field: &FieldDescriptor) -> Option<&'static str> {
-    let is_plain =
-        field.parent_file().syntax() == Syntax::Proto3 && !field.field_descriptor_proto().proto3_optional();
-    match field.cardinality() {
-        Cardinality::Repeated => Some("repeated"),
-        Cardinality::Required => Some("required"),
-        Cardinality::Optional if is_plain || oneof_name(field).is_some() => None,
-        Cardinality::Optional => Some("optional"),
+fn field_type(types: &Types, field: &Member) -> String {
+    match types.map_parts(field.kind) {
+        Some([key, value]) => format!(
+            "map<{}, {}>",
+            types.type_name(key.kind),
+            types.type_name(value.kind)
+        ),
+        None => types.type_name(field.kind).to_owned(),
     }
-}
-
-/// The oneofs of the text, without those that only mark a field as `optional`.
-fn oneofs(message: &MessageDescriptor) -> BTreeMap<String, Vec<FieldDescriptor>> {
-    let mut oneofs: BTreeMap<_, Vec<_>> = BTreeMap::new();
-    for field in message.fields() {
-        if let Some(name) = oneof_name(&field) {
-            oneofs.entry(name).or_default().push(field);
-        }
-    }
-    oneofs
-}
-
-fn oneof_name(field: &FieldDescriptor) -> Option<String> {
-    let oneof = field
-        .containing_oneof()
-        .filter(|_| !field.field_descriptor_proto().proto3_optional())?;
-    Some(oneof.name().to_owned())
-}
-
-fn map_parts(field: &FieldDescriptor) -> Option<[Kind; 2]> {
-    let kind = field.kind();
-    let entry = kind.as_message().filter(|_| field.is_map())?;
-    Some([entry.get_field(1)?.kind(), entry.get_field(2)?.kind()])
-}
-
-fn field_type(field: &FieldDescriptor) -> String {
-    match map_parts(field) {
-        Some([key, value]) => format!("map<{}, {}>", type_name(&key), type_name(&value)),
-        None => type_name(&field.kind()),
-    }
-}
-
-fn local_name(message: &MessageDescriptor) -> &str {
-    message.full_name()[message.package_name().len()..].trim_start_matches('.')
 }
 
 #[cfg(test)]
 mod tests {
-    use prost_reflect::DescriptorPool;
-
     use super::{Comparison, STEPS_PER_PAIR};
+    use crate::protobuf::builtin;
 
     #[test]
     fn each_pair_is_queued_and_charged_once() {
-        let pool = DescriptorPool::global();
-        let message = |name| {
-            pool.get_message_by_name(&format!("google.protobuf.{name}"))
-                .unwrap()
-        };
-        let mut comparison = Comparison::default();
+        let types = builtin::types();
+        let message = |name| types.find_message(&format!("google.protobuf.{name}")).unwrap().id;
+        let mut comparison = Comparison::new(types, types);
         for (reader, writer) in [("Any", "Empty"), ("Empty", "Any"), ("Any", "Empty")] {
-            comparison.pair(&message(reader), &message(writer));
+            comparison.pair(message(reader), message(writer));
         }
         assert_eq!(
             (comparison.pending.len(), comparison.steps),

@@ -2,19 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use prost_reflect::{ExtensionDescriptor, FieldDescriptor, Kind, MessageDescriptor};
-
 use super::limits::Budget;
+use super::types::{Kind, Member, MessageType, Types};
 use super::wire::{Raw, Reader, unzigzag};
 
 /// The fields of a message that have a value, by number. Unknown fields are left out.
-pub(super) struct Record<'a>(pub BTreeMap<u32, (Member, Vec<Datum<'a>>)>);
-
-/// A field or an extension.
-pub(super) enum Member {
-    Field(FieldDescriptor),
-    Extension(ExtensionDescriptor),
-}
+pub(super) struct Record<'a>(pub BTreeMap<u32, (&'a Member, Vec<Datum<'a>>)>);
 
 #[derive(Clone, PartialEq, PartialOrd)]
 pub(super) enum Datum<'a> {
@@ -34,12 +27,13 @@ const DATUM_COST: usize = size_of::<Datum<'_>>();
 
 impl<'a> Record<'a> {
     pub(super) fn read(
-        message: &MessageDescriptor,
+        types: &'a Types,
+        message: &'a MessageType,
         parts: &[&'a [u8]],
         budget: &mut Budget,
     ) -> Result<Self, String> {
         let mut members = BTreeMap::new();
-        let mut chosen: BTreeMap<Vec<i32>, u32> = BTreeMap::new();
+        let mut chosen: BTreeMap<u32, u32> = BTreeMap::new();
         for part in parts {
             let mut reader = Reader::new(part);
             while let Some((number, raw)) = reader.field()? {
@@ -52,28 +46,20 @@ impl<'a> Record<'a> {
                             0
                         },
                 )?;
-                let member = match message.get_field(number) {
-                    Some(field) => Member::Field(field),
-                    None => {
-                        budget.spend(message.extensions().len())?;
-                        let Some(extension) = message.get_extension(number) else {
-                            continue;
-                        };
-                        Member::Extension(extension)
-                    }
+                let Some(member) = message.field(number).or_else(|| types.extension(message, number)) else {
+                    continue;
                 };
                 // The last member of a oneof wins.
-                if let Member::Field(field) = &member
-                    && let Some(oneof) = field.containing_oneof()
-                    && let Some(earlier) = chosen.insert(oneof.path().to_vec(), number)
+                if let Some(oneof) = member.oneof
+                    && let Some(earlier) = chosen.insert(oneof, number)
                     && earlier != number
                 {
                     members.remove(&earlier);
                 }
                 let (member, values) = members.entry(number).or_insert((member, Vec::new()));
                 member
-                    .add(raw, values, budget)
-                    .map_err(|reason| format!("field {}: {reason}", member.name()))?;
+                    .add(types, raw, values, budget)
+                    .map_err(|reason| format!("field {}: {reason}", member.name))?;
             }
         }
         Ok(Self(members))
@@ -90,65 +76,30 @@ impl<'a> Record<'a> {
 }
 
 impl Member {
-    /// A field's name, or an extension's full name in brackets.
-    pub(super) fn name(&self) -> &str {
-        match self {
-            Self::Field(field) => field.name(),
-            Self::Extension(extension) => extension.json_name(),
-        }
-    }
-
-    pub(super) fn json_name(&self) -> &str {
-        match self {
-            Self::Field(field) => field.json_name(),
-            Self::Extension(extension) => extension.json_name(),
-        }
-    }
-
-    pub(super) fn number(&self) -> u32 {
-        match self {
-            Self::Field(field) => field.number(),
-            Self::Extension(extension) => extension.number(),
-        }
-    }
-
-    pub(super) fn kind(&self) -> Kind {
-        match self {
-            Self::Field(field) => field.kind(),
-            Self::Extension(extension) => extension.kind(),
-        }
-    }
-
-    /// Whether it is a list or a map.
-    pub(super) fn is_repeated(&self) -> bool {
-        match self {
-            Self::Field(field) => field.is_list() || field.is_map(),
-            Self::Extension(extension) => extension.is_list() || extension.is_map(),
-        }
-    }
-
-    /// The type of a map's entries.
-    pub(super) fn map_entry(&self) -> Option<MessageDescriptor> {
-        self.kind()
-            .as_message()
-            .filter(|entry| self.is_repeated() && entry.is_map_entry())
-            .cloned()
-    }
-
-    fn add<'a>(&self, raw: Raw<'a>, values: &mut Vec<Datum<'a>>, budget: &mut Budget) -> Result<(), String> {
-        let kind = self.kind();
-        if let (Raw::Bytes(packed), Some(like), true) = (raw, packed_element(&kind), self.is_repeated()) {
+    fn add<'a>(
+        &self,
+        types: &Types,
+        raw: Raw<'a>,
+        values: &mut Vec<Datum<'a>>,
+        budget: &mut Budget,
+    ) -> Result<(), String> {
+        let read = |raw| {
+            Datum::read(self.kind, raw).ok_or_else(|| {
+                format!(
+                    "the wire type does not fit the type {}",
+                    types.type_name(self.kind)
+                )
+            })
+        };
+        if let (Raw::Bytes(packed), Some(like), true) = (raw, packed_element(self.kind), self.is_repeated()) {
             let mut reader = Reader::new(packed);
             while !reader.rest.is_empty() {
                 budget.spend(DATUM_COST)?;
-                values.push(Datum::read(&kind, reader.element(like)?)?);
+                values.push(read(reader.element(like)?)?);
             }
             return Ok(());
         }
-        match (
-            Datum::read(&kind, raw)?,
-            values.last_mut().filter(|_| !self.is_repeated()),
-        ) {
+        match (read(raw)?, values.last_mut().filter(|_| !self.is_repeated())) {
             (Datum::Message(part), Some(Datum::Message(parts))) => parts.extend(part),
             (datum, Some(earlier)) => *earlier = datum,
             (datum, None) => values.push(datum),
@@ -159,7 +110,7 @@ impl Member {
 
 impl<'a> Datum<'a> {
     /// The value of a field that a record leaves out.
-    pub(super) fn absent(kind: &Kind) -> Self {
+    pub(super) fn absent(kind: Kind) -> Self {
         match kind {
             Kind::Bool => Self::Bool(false),
             Kind::Float => Self::Float(0.0),
@@ -171,8 +122,8 @@ impl<'a> Datum<'a> {
     }
 
     /// The casts truncate, as Protobuf's libraries do when a field was written with a wider type.
-    fn read(kind: &Kind, raw: Raw<'a>) -> Result<Self, String> {
-        Ok(match (kind, raw) {
+    fn read(kind: Kind, raw: Raw<'a>) -> Option<Self> {
+        Some(match (kind, raw) {
             (Kind::Bool, Raw::Varint(value)) => Self::Bool(value != 0),
             (Kind::Int32 | Kind::Enum(_), Raw::Varint(value)) => Self::Integer((value as i32).into()),
             (Kind::Uint32, Raw::Varint(value)) => Self::Integer((value as u32).into()),
@@ -190,22 +141,13 @@ impl<'a> Datum<'a> {
             (Kind::Double, Raw::Fixed64(bits)) => Self::Double(f64::from_bits(bits)),
             (Kind::String | Kind::Bytes, Raw::Bytes(bytes)) => Self::Bytes(bytes),
             (Kind::Message(_), Raw::Bytes(bytes) | Raw::Group(bytes)) => Self::Message(vec![bytes]),
-            _ => return Err(format!("the wire type does not fit the type {}", type_name(kind))),
+            _ => return None,
         })
     }
 }
 
-/// A type as a schema names it.
-pub(super) fn type_name(kind: &Kind) -> String {
-    match kind {
-        Kind::Message(message) => message.full_name().to_owned(),
-        Kind::Enum(declared) => declared.full_name().to_owned(),
-        scalar => format!("{scalar:?}").to_ascii_lowercase(),
-    }
-}
-
 /// A value with the wire type of `kind`, if lists of it can be packed.
-fn packed_element(kind: &Kind) -> Option<Raw<'static>> {
+fn packed_element(kind: Kind) -> Option<Raw<'static>> {
     match kind {
         Kind::String | Kind::Bytes | Kind::Message(_) => None,
         Kind::Float | Kind::Fixed32 | Kind::Sfixed32 => Some(Raw::Fixed32(0)),

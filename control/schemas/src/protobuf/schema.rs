@@ -2,28 +2,25 @@
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use prost::Message as _;
-use prost_reflect::FileDescriptor;
 
-use super::layout::Style;
-use super::limits::Budget;
-use super::model::File;
-use super::pool::Linked;
-use super::print::print;
-use super::{builtin, decode, encode, imports, options, pool, reads, source};
+use super::former::Meta;
+use super::limits::{Budget, excerpt};
+use super::link::link;
+use super::tree::File;
+use super::types::{FileTypes, Types};
+use super::{builtin, decode, descriptor, encode, former, print, reads, rules, source, text};
 use crate::{DataError, Incompatibility, Referenced, SchemaError, Strictness};
 
 pub(crate) struct ProtobufSchema {
     stored_text: String,
     normalized_text: String,
-    descriptor: Vec<u8>,
-    types: FileDescriptor,
-    /// The file whose messages records name by position.
-    record_types: FileDescriptor,
+    file: File,
+    /// The last of its files is the schema's own.
+    types: Types,
+    /// The file whose messages records name by position. A schema that has no message and one public import stands for that import.
+    record_file: FileTypes,
+    meta: Meta,
 }
-
-/// Confluent's name for a schema's file. Deserializers look its messages up under this name.
-const FILE_NAME: &str = "default";
 
 impl ProtobufSchema {
     pub(crate) fn parse(
@@ -34,14 +31,7 @@ impl ProtobufSchema {
         if strictness == Strictness::New && text.trim().is_empty() {
             return Err(SchemaError("the schema is empty".to_owned()));
         }
-        let schema = Self::compile(text, references, strictness).map_err(SchemaError)?;
-        // A descriptor can say things that no text can, and only the text is stored. Printing also adds
-        // brackets to options. So what is stored must be shown to parse, before it gets an id.
-        if source::is_descriptor(text) || (strictness == Strictness::New && schema.stored_text != text) {
-            return Self::compile(&schema.stored_text, references, strictness)
-                .map_err(|reason| SchemaError(format!("the schema has no valid .proto text: {reason}")));
-        }
-        Ok(schema)
+        Self::compile(text, references, strictness).map_err(SchemaError)
     }
 
     pub(crate) fn stored_text(&self) -> String {
@@ -52,8 +42,14 @@ impl ProtobufSchema {
         self.normalized_text.clone()
     }
 
+    pub(crate) fn former_text(&self) -> Option<String> {
+        former::text(&self.file, &self.types, self.meta)
+            .ok()
+            .filter(|text| *text != self.stored_text)
+    }
+
     pub(crate) fn serialized(&self) -> String {
-        STANDARD.encode(&self.descriptor)
+        STANDARD.encode(descriptor::write(&self.file, &self.types))
     }
 
     pub(crate) fn reads(&self, writer: &Self) -> Vec<Incompatibility> {
@@ -61,7 +57,7 @@ impl ProtobufSchema {
     }
 
     pub(crate) fn decode(&self, payload: &[u8]) -> Result<String, DataError> {
-        decode::decode(&self.record_types, payload).map_err(DataError)
+        decode::decode(&self.types, &self.record_file, payload).map_err(DataError)
     }
 
     pub(crate) fn message_name(&self, payload: &[u8]) -> Option<String> {
@@ -69,51 +65,76 @@ impl ProtobufSchema {
     }
 
     pub(crate) fn encode(&self, json: &str, message: Option<&str>) -> Result<Vec<u8>, DataError> {
-        encode::encode(&self.record_types, json, message).map_err(DataError)
+        encode::encode(&self.types, &self.record_file, json, message).map_err(DataError)
     }
 
-    fn compile(text: &str, references: &[Referenced<'_>], strictness: Strictness) -> Result<Self, String> {
+    fn compile(source: &str, references: &[Referenced<'_>], strictness: Strictness) -> Result<Self, String> {
         let budget = &mut Budget::for_schema(strictness);
-        let file = source::read(text, budget)?;
-        let mut linked = link(file, references, strictness, budget)?;
-        options::interpret(&mut linked.file, linked.types.parent_pool(), budget)?;
-        let stored_text = print(&linked, Style::Stored, budget)?;
-        let normalized_text = print(&linked, Style::Normalized, budget)?;
-        let Linked {
-            mut file,
-            types,
-            record_types,
-            ..
-        } = linked;
-        options::drop_uninterpreted(&mut file)?;
-        file.name = Some(FILE_NAME.to_owned());
+        let file = source::read(source, budget)?;
+        let stored_text = print::stored(&file)?;
+        budget.spend(stored_text.len())?;
+        if source::is_descriptor(source) {
+            check_text(&stored_text, strictness)
+                .map_err(|reason| format!("the schema has no valid .proto text: {reason}"))?;
+        }
+        let (types, meta) = link_with_references(&file, references, budget)?;
+        let normalized_text = print::normalized(&file, &types, budget)?;
+        budget.spend(normalized_text.len())?;
+        if strictness == Strictness::New {
+            rules::check(&file, &types)?;
+        }
+        let stands_for = match &file.public_imports[..] {
+            [path] if file.body.messages.is_empty() => types.file(path),
+            _ => None,
+        };
+        let record_file = stands_for.unwrap_or(types.own_file()).clone();
         Ok(Self {
             stored_text,
             normalized_text,
-            descriptor: file.encode_to_vec(),
+            file,
             types,
-            record_types,
+            record_file,
+            meta,
         })
     }
 }
 
-fn link(
-    file: File,
+/// A descriptor can say things that no text can, and only the text is stored. So that text must be shown to parse, before it gets an id.
+fn check_text(stored_text: &str, strictness: Strictness) -> Result<(), String> {
+    let parsed = text::parse(stored_text, &mut Budget::for_schema(strictness))?;
+    if print::stored(&parsed)? != stored_text {
+        return Err("one of its names is a keyword".to_owned());
+    }
+    Ok(())
+}
+
+/// Imports play no part: Confluent needs no reference for an import whose types are unused, and no import for a type that it knows.
+fn link_with_references(
+    file: &File,
     references: &[Referenced<'_>],
-    strictness: Strictness,
     budget: &mut Budget,
-) -> Result<Linked, String> {
-    let mut link_with = |names: &[String]| {
-        let imports = imports::load(names, references, strictness, budget)?;
-        pool::build(file.clone(), imports, strictness, budget)
+) -> Result<(Types, Meta), String> {
+    let mut referenced = Vec::new();
+    for reference in references
+        .iter()
+        .filter(|reference| !builtin::is_well_known(reference.name))
+    {
+        let file = source::read(reference.text, budget)
+            .map_err(|reason| format!("import {}: {reason}", excerpt(reference.name)))?;
+        budget.push(&mut referenced, (reference.name, file))?;
+    }
+    let files: Vec<_> = referenced
+        .iter()
+        .map(|(name, file)| (*name, file))
+        .chain([("", file)])
+        .collect();
+    let mut imports = files
+        .iter()
+        .flat_map(|(_, file)| file.imports.iter().chain(&file.public_imports));
+    let meta = if imports.any(|path| **path == *builtin::META_PROTO) {
+        Meta::Imported
+    } else {
+        Meta::Unknown
     };
-    link_with(&file.imports).or_else(|error| match strictness {
-        Strictness::New => Err(error),
-        // Confluent finds the types of built-in files and of references even without an import.
-        Strictness::Stored => {
-            let mut names = builtin::names();
-            names.extend(references.iter().map(|reference| reference.name.to_owned()));
-            link_with(&names).map_err(|_| error)
-        }
-    })
+    Ok((link(&files, Some(builtin::types()), budget)?, meta))
 }

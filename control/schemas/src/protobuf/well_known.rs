@@ -1,7 +1,8 @@
 //! The messages of `google/protobuf/` that have a JSON form of their own.
 
 use prost_reflect::prost_types::{Duration, Timestamp};
-use prost_reflect::{Kind, MessageDescriptor};
+
+use super::types::{Kind, MessageType, Types};
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum WellKnown {
@@ -15,17 +16,15 @@ pub(super) enum WellKnown {
 }
 
 impl WellKnown {
-    pub(super) fn of(message: &MessageDescriptor) -> Option<Self> {
-        let name = message.full_name().strip_prefix("google.protobuf.")?;
-        // A user's file can declare the same name with other fields.
-        let file = message.parent_file();
-        Some(match (file.name().strip_prefix("google/protobuf/")?, name) {
-            ("any.proto", _) => Self::Any,
-            ("duration.proto", _) => Self::Duration,
-            ("field_mask.proto", _) => Self::FieldMask,
-            ("timestamp.proto", _) => Self::Timestamp,
-            ("struct.proto", "Value") => Self::Value,
-            ("struct.proto", "Struct" | "ListValue") | ("wrappers.proto", _) => Self::Wrapper,
+    pub(super) fn named(full_name: &str) -> Option<Self> {
+        Some(match full_name.strip_prefix("google.protobuf.")? {
+            "Any" => Self::Any,
+            "Duration" => Self::Duration,
+            "FieldMask" => Self::FieldMask,
+            "Timestamp" => Self::Timestamp,
+            "Value" => Self::Value,
+            "Struct" | "ListValue" | "DoubleValue" | "FloatValue" | "Int64Value" | "UInt64Value"
+            | "Int32Value" | "UInt32Value" | "BoolValue" | "StringValue" | "BytesValue" => Self::Wrapper,
             _ => return None,
         })
     }
@@ -64,16 +63,16 @@ impl WellKnown {
     }
 }
 
-/// The message that the type URL of an `Any` names, if the schema or an import declares it.
-pub(super) fn any_type(any: &MessageDescriptor, url: &str) -> Option<MessageDescriptor> {
-    any.parent_pool().get_message_by_name(url.rsplit('/').next()?)
+/// The message that the type URL of an `Any` names, if the schema, a reference or a built-in file declares it.
+pub(super) fn any_type<'t>(types: &'t Types, url: &str) -> Option<&'t MessageType> {
+    types.find_message(url.rsplit('/').next()?)
 }
 
 /// Whether JSON's `null` is a value of this type. For other types it means that the field is absent.
-pub(super) fn holds_null(kind: &Kind) -> bool {
+pub(super) fn holds_null(types: &Types, kind: Kind) -> bool {
     match kind {
-        Kind::Enum(declared) => declared.full_name() == "google.protobuf.NullValue",
-        Kind::Message(message) => WellKnown::of(message) == Some(WellKnown::Value),
+        Kind::Enum(_) => types.type_name(kind) == "google.protobuf.NullValue",
+        Kind::Message(id) => types[id].well_known == Some(WellKnown::Value),
         _ => false,
     }
 }

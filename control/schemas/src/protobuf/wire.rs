@@ -1,5 +1,7 @@
 //! Protobuf's binary format, without a schema.
 
+use std::borrow::Cow;
+
 use prost::encoding::{decode_varint, encode_varint};
 
 /// The value of a field as its wire type gives it.
@@ -98,6 +100,77 @@ impl<'a> Reader<'a> {
                 (_, wire_type) => _ = self.value(wire_type)?,
             }
         }
+    }
+}
+
+/// An encoded message whose fields are all complete, read by number. A field with another wire type counts as absent.
+#[derive(Clone, Copy)]
+pub(super) struct Parts<'a>(&'a [u8]);
+
+impl<'a> Parts<'a> {
+    pub(super) fn new(bytes: &'a [u8]) -> Result<Self, String> {
+        let mut reader = Reader::new(bytes);
+        while reader.field()?.is_some() {}
+        Ok(Self(bytes))
+    }
+
+    pub(super) fn all_bytes(self, number: u32) -> impl Iterator<Item = &'a [u8]> {
+        self.values(number).filter_map(|raw| {
+            if let Raw::Bytes(bytes) = raw {
+                Some(bytes)
+            } else {
+                None
+            }
+        })
+    }
+
+    /// A singular message that occurs several times is the merge of all its parts.
+    pub(super) fn merged(self, number: u32) -> Vec<u8> {
+        self.all_bytes(number).flatten().copied().collect()
+    }
+
+    pub(super) fn text(self, number: u32) -> Option<Cow<'a, str>> {
+        self.all_bytes(number).last().map(String::from_utf8_lossy)
+    }
+
+    /// The integers of a repeated field, packed or not.
+    pub(super) fn varints(self, number: u32) -> impl Iterator<Item = u64> {
+        self.values(number).flat_map(|raw| {
+            let (single, mut packed): (_, &[u8]) = match raw {
+                Raw::Varint(value) => (Some(value), &[]),
+                Raw::Bytes(bytes) => (None, bytes),
+                _ => (None, &[]),
+            };
+            single
+                .into_iter()
+                .chain(std::iter::from_fn(move || decode_varint(&mut packed).ok()))
+        })
+    }
+
+    pub(super) fn varint(self, number: u32) -> Option<u64> {
+        self.values(number)
+            .filter_map(|raw| {
+                if let Raw::Varint(value) = raw {
+                    Some(value)
+                } else {
+                    None
+                }
+            })
+            .last()
+    }
+
+    pub(super) fn int32(self, number: u32) -> i32 {
+        self.varint(number).unwrap_or(0) as i32
+    }
+
+    pub(super) fn flag(self, number: u32) -> bool {
+        self.varint(number).is_some_and(|value| value != 0)
+    }
+
+    fn values(self, number: u32) -> impl Iterator<Item = Raw<'a>> {
+        let mut reader = Reader::new(self.0);
+        std::iter::from_fn(move || reader.field().ok()?)
+            .filter_map(move |(found, raw)| (found == number).then_some(raw))
     }
 }
 

@@ -4,3 +4,4 @@ mod message;
 mod number;
 
 pub(super) use message::encode;
+pub(super) use number::encode as scalar;

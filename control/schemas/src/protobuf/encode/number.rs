@@ -1,13 +1,12 @@
 //! Numbers, booleans and enums from JSON.
 
-use prost_reflect::Kind;
-
+use crate::protobuf::types::{Kind, Types};
 use crate::protobuf::well_known::holds_null;
 use crate::protobuf::wire::{Raw, zigzag};
 use crate::value::Value;
 
 /// Returns `None` if the value does not fit the type. A number may stand in a string.
-pub(super) fn encode(kind: &Kind, value: &Value) -> Option<Raw<'static>> {
+pub(in crate::protobuf) fn encode(types: &Types, kind: Kind, value: &Value) -> Option<Raw<'static>> {
     let text = value
         .as_str()
         .or(value.as_number().map(|number| number.as_str()))
@@ -20,14 +19,8 @@ pub(super) fn encode(kind: &Kind, value: &Value) -> Option<Raw<'static>> {
     let is_special = matches!(text, "NaN" | "Infinity" | "-Infinity");
     Some(match kind {
         Kind::Bool => Raw::Varint(value.as_bool()?.into()),
-        Kind::Enum(_) if matches!(value, Value::Null) && holds_null(kind) => Raw::Varint(0),
-        Kind::Enum(declared) => signed(
-            declared
-                .get_value_by_name(text)
-                .map(|value| value.number())
-                .or_else(int32)?
-                .into(),
-        ),
+        Kind::Enum(_) if matches!(value, Value::Null) && holds_null(types, kind) => Raw::Varint(0),
+        Kind::Enum(id) => signed(types[id].number_of(text).or_else(int32)?.into()),
         Kind::Int32 => signed(int32()?.into()),
         Kind::Int64 => signed(int64()?),
         Kind::Uint32 => Raw::Varint(uint32()?.into()),

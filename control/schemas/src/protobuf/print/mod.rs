@@ -1,6 +1,7 @@
-//! Prints a linked schema as a `.proto` text in Confluent's layout, without comments.
+//! Prints a tree as Confluent's registry does. A text that differs by one byte has another guid, and that registry does not find it.
 
-mod file;
-mod message;
+mod layout;
+mod normalizer;
+mod printer;
 
-pub(super) use file::print;
+pub(super) use printer::{normalized, stored};

@@ -3,20 +3,13 @@
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 
-use super::{LEGACY_DESCRIPTOR, SHOP, assert_fails, parse, proto3, try_parse};
+use super::{LEGACY, LEGACY_DESCRIPTOR, SHOP, assert_fails, field, parse, proto3, try_parse};
 use crate::Strictness;
 use crate::protobuf::record::Datum;
-use crate::protobuf::wire::Raw;
 
 #[track_caller]
 fn assert_rejected(text: &str, expected: &str) {
     assert_fails(try_parse(text, &[], Strictness::New), expected);
-}
-
-fn field(number: u32, bytes: &[u8]) -> Vec<u8> {
-    let mut out = Vec::new();
-    Raw::Bytes(bytes).write_field(number, &mut out);
-    out
 }
 
 fn nest(depth: usize, wrap: impl Fn(&[u8]) -> Vec<u8>) -> Vec<u8> {
@@ -38,6 +31,14 @@ fn mistakes_are_named() {
             "message A { option map_entry = true; }",
             "needs exactly the fields",
         ),
+        ("message A { int32 a = 0; }", "A.a: the number 0 is not between"),
+        ("message A { map<string, B> m = 1; }", "A.m: unknown type"),
+        ("message A { map<float, A> m = 1; }", "the key of a map"),
+        ("enum E {}", "the enum E has no value"),
+        (
+            "import 'money.proto'; message A { Money m = 1; }",
+            "A.m: unknown type",
+        ),
         ("/* open", "the comment has no end"),
         ("import 'open", "the string has no end"),
     ] {
@@ -50,10 +51,7 @@ fn mistakes_are_named() {
     assert_rejected(" ", "empty");
     assert_rejected("nonsense", "not a .proto text");
     assert_rejected("// new\nedition = \"2023\";", "editions are not supported");
-    assert_rejected(
-        &STANDARD.encode(field(12, b"editions")),
-        "editions are not supported",
-    );
+    assert_rejected(&STANDARD.encode(field(12, b"proto4")), "unknown syntax");
     assert_rejected(
         &STANDARD.encode(field(4, &field(1, b"A {} message B"))),
         "invalid name",
@@ -64,11 +62,37 @@ fn mistakes_are_named() {
 fn large_schemas_are_rejected() {
     assert_rejected(&"message A {}".repeat(900_000), "the limit is");
     assert_rejected(&"A".repeat(10 << 20), "the limit is");
-    assert_rejected(&STANDARD.encode(field(4, b"").repeat(400_000)), "too large");
+    assert_rejected(
+        &STANDARD.encode(field(4, &field(1, b"A")).repeat(400_000)),
+        "too large",
+    );
     assert_rejected(&format!("package a{};", " . a".repeat(10_000)), "longer than 512");
     let (ranges, options) = ("1, ".repeat(10_000), "(a) = 1, ".repeat(10_000));
     assert_rejected(
         &format!("message A {{ extensions {ranges} 2 [{options} (a) = 1]; }}"),
+        "too large",
+    );
+}
+
+/// The limit on memory must lie above the largest text that `_schemas` can hold.
+#[test]
+fn a_schema_of_one_megabyte_is_accepted() {
+    let fields: String = (1..=25)
+        .map(|number| format!("int32 f_{number} = {number};"))
+        .collect();
+    let messages: String = (0..2_400)
+        .map(|index| format!("message M{index} {{ {fields} }}"))
+        .collect();
+    assert!(parse(&proto3(&messages)).stored_text().len() > 1 << 20);
+}
+
+#[test]
+fn references_count_towards_the_limit() {
+    let large = "message A {}".repeat(40_000);
+    let references = ["a", "b", "c", "d"].map(|name| (name, large.as_str()));
+    try_parse("message B {}", &references[..1], Strictness::New).unwrap();
+    assert_fails(
+        try_parse("message B {}", &references, Strictness::Stored),
         "too large",
     );
 }
@@ -91,7 +115,10 @@ fn deep_schemas_are_rejected() {
     assert_rejected(&nested(32), "nested");
     assert_rejected(&nested(10_000), "nested deeper");
     assert_rejected(
-        &STANDARD.encode(field(4, &nest(10_000, |inner| field(3, inner)))),
+        &STANDARD.encode(field(
+            4,
+            &nest(10_000, |inner| [field(1, b"A"), field(3, inner)].concat()),
+        )),
         "nested deeper",
     );
 }
@@ -116,13 +143,19 @@ fn deep_options_are_rejected() {
 
     let file = STANDARD.decode(parse(declaration).serialized().unwrap()).unwrap();
     let with_options = |options: Vec<u8>| STANDARD.encode([file.clone(), field(8, &options)].concat());
-    assert_rejected(
-        &with_options(field(5000, &nest(10_000, |inner| field(1, inner)))),
-        "nested deeper",
+    // The text of a descriptor has neither custom nor uninterpreted options, however deep they are.
+    let plain = parse(&STANDARD.encode(&file)).stored_text();
+    let custom = parse(&with_options(field(5000, &nest(10_000, |inner| field(1, inner)))));
+    assert_eq!(
+        (custom.stored_text(), custom.former_text()),
+        (plain.clone(), None)
     );
     let name = field(2, b"\x0a\x01r\x10\x01");
     let uninterpreted = [name, field(8, "r {".repeat(10_000).as_bytes())].concat();
-    assert_rejected(&with_options(field(999, &uninterpreted)), "nested deeper");
+    assert_eq!(
+        parse(&with_options(field(999, &uninterpreted))).stored_text(),
+        plain
+    );
 }
 
 #[test]
@@ -136,12 +169,9 @@ fn imports_end() {
         .map(|(name, text)| (name.as_str(), text.as_str()))
         .collect();
     for strictness in [Strictness::New, Strictness::Stored] {
-        assert_fails(
-            try_parse("import 'a';", &circle, strictness),
-            r#"a circle: "a" -> "b" -> "a""#,
-        );
+        try_parse("import 'a';", &circle, strictness).unwrap();
+        try_parse("import '0';", &chain, strictness).unwrap();
     }
-    assert_fails(try_parse("import '0';", &chain, Strictness::New), "nested deeper");
 }
 
 #[test]
@@ -152,11 +182,11 @@ fn an_import_never_opens_a_file() {
         "src/protobuf/tests/shop.proto",
         &format!("file://{existing}"),
     ] {
-        assert!(try_parse(&format!("import '{path}';"), &[], Strictness::New).is_err());
         let user = format!("import '{path}'; message A {{ optional acme.shop.Line line = 1; }}");
-        assert!(try_parse(&user, &[], Strictness::Stored).is_err());
+        for strictness in [Strictness::New, Strictness::Stored] {
+            assert_fails(try_parse(&user, &[], strictness), "unknown type");
+        }
     }
-    assert_rejected("import 'shop.proto';", "has no reference with this name");
 }
 
 #[test]
@@ -228,8 +258,13 @@ fn damaged_input_never_panics() {
     let record = STANDARD.decode(record).unwrap();
     let damaged =
         |bytes: &[u8], at: usize| [&bytes[..at], &[bytes[at] ^ (1 << (at % 8))], &bytes[at + 1..]].concat();
-    for at in (0..descriptor.len()).step_by(11) {
-        _ = try_parse(&STANDARD.encode(damaged(&descriptor, at)), &[], Strictness::New);
+    let descriptors = (0..descriptor.len()).map(|at| STANDARD.encode(damaged(&descriptor, at)));
+    let texts =
+        (0..LEGACY.len()).map(|at| String::from_utf8_lossy(&damaged(LEGACY.as_bytes(), at)).into_owned());
+    for source in descriptors.chain(texts) {
+        if let Ok(schema) = try_parse(&source, &[], Strictness::Stored) {
+            _ = (schema.serialized(), schema.former_text());
+        }
     }
     for at in 0..record.len() {
         _ = (shop.decode(&damaged(&record, at)), shop.decode(&record[..at]));

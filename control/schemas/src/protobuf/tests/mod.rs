@@ -1,8 +1,10 @@
 mod bad_input;
 mod pairs;
+mod recorded;
 mod records;
 mod texts;
 
+use super::wire::Raw;
 use crate::{Format, Referenced, Schema, Strictness};
 
 /// `shop.proto` uses every part of proto3. protoc's descriptor of it,
@@ -27,6 +29,12 @@ fn parse(text: &str) -> Schema {
 
 fn proto3(body: &str) -> String {
     format!("syntax = \"proto3\";\n{body}")
+}
+
+fn field(number: u32, bytes: &[u8]) -> Vec<u8> {
+    let mut out = Vec::new();
+    Raw::Bytes(bytes).write_field(number, &mut out);
+    out
 }
 
 #[track_caller]

@@ -79,7 +79,7 @@ const PROTO3: &[Pair] = &[
         "int32 a = 1;",
         "oneof o { int32 a = 1; int32 b = 2; }",
         true,
-        false,
+        true,
     ),
     (
         "int32 a = 1; int32 b = 2;",
@@ -91,7 +91,7 @@ const PROTO3: &[Pair] = &[
         "oneof o { int32 a = 1; } int32 b = 2;",
         "oneof o { int32 a = 1; int32 b = 2; }",
         false,
-        true,
+        false,
     ),
     (
         "oneof o { int32 a = 1; int32 b = 2; }",
@@ -102,8 +102,20 @@ const PROTO3: &[Pair] = &[
     (
         "oneof o { int32 a = 1; } oneof p { int32 b = 2; }",
         "oneof o { int32 a = 1; int32 b = 2; }",
-        false,
         true,
+        false,
+    ),
+    (
+        "oneof o { int32 a = 1; int32 b = 2; }",
+        "int32 a = 1;",
+        true,
+        true,
+    ),
+    (
+        "oneof o { int32 a = 1; }",
+        "int32 a = 1; oneof o { int32 b = 2; }",
+        false,
+        false,
     ),
     (
         "oneof o { int32 a = 1; }",
@@ -133,6 +145,7 @@ const PROTO2: &[Pair] = &[
         true,
     ),
     ("optional int32 a = 1;", "oneof o { int32 a = 1; }", true, true),
+    ("required int32 a = 1;", "oneof o { int32 a = 1; }", true, false),
     ("", "extensions 5 to 9;", true, true),
 ];
 

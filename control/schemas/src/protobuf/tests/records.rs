@@ -3,7 +3,7 @@
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 
-use super::{LEGACY, SHOP, assert_fails, parse, proto3, try_parse};
+use super::{LEGACY, SHOP, assert_fails, field, parse, proto3, try_parse};
 use crate::Strictness;
 use crate::value::Value;
 
@@ -114,6 +114,59 @@ fn a_nested_message_keeps_its_position_beside_a_map() {
         );
         assert_eq!(schema.normalized_text(), text.normalized_text());
     }
+}
+
+/// A descriptor counts the message of a group, so its text must give that message a position.
+#[test]
+fn a_nested_message_keeps_its_position_after_a_group() {
+    let nested = |name: &[u8], member: &[u8]| field(3, &[field(1, name), declared(member, 5, b"")].concat());
+    let events = [
+        field(1, b"Events"),
+        declared(b"head", 10, &field(6, b".Events.Head")),
+        nested(b"Head", b"n"),
+        nested(b"Paid", b"paid"),
+        nested(b"Refunded", b"refunded"),
+    ];
+    let schema = parse(&parse(&STANDARD.encode(field(4, &events.concat()))).stored_text());
+    assert_eq!(schema.decode(&[4, 0, 2, 8, 5]).unwrap(), r#"{"paid":5}"#);
+    assert_eq!(
+        schema.decode(b"\0\x0b\x08\x01\x0c").unwrap(),
+        r#"{"head":{"n":1}}"#
+    );
+}
+
+#[test]
+fn the_features_of_an_edition_decide_how_fields_are_encoded() {
+    let features = |settings: &[u8]| field(8, &field(21, settings));
+    let message = |name: &[u8], member: Vec<u8>| field(4, &[field(1, name), member].concat());
+    let file = [
+        message(b"Explicit", declared(b"n", 5, b"")),
+        message(b"Implicit", declared(b"n", 5, &features(b"\x08\x02"))),
+        message(
+            b"Delimited",
+            declared(
+                b"e",
+                11,
+                &[field(6, b".Explicit"), features(b"\x28\x02")].concat(),
+            ),
+        ),
+        field(12, b"editions"),
+    ];
+    let schema = parse(&parse(&STANDARD.encode(file.concat())).stored_text());
+    assert_eq!(schema.decode(&[0]).unwrap(), "{}");
+    assert_eq!(schema.decode(&[2, 2]).unwrap(), r#"{"n":0}"#);
+    assert_eq!(
+        schema.encode(r#"{"e":{"n":0}}"#, Some("Delimited")).unwrap(),
+        b"\x02\x04\x0b\x08\0\x0c"
+    );
+}
+
+/// The optional field 1 in the descriptor of a message. `kind` is the number of its type.
+fn declared(name: &[u8], kind: u8, more: &[u8]) -> Vec<u8> {
+    field(
+        2,
+        &[&field(1, name)[..], &[0x18, 1, 0x20, 1, 0x28, kind][..], more].concat(),
+    )
 }
 
 #[test]
