@@ -6,6 +6,7 @@ import socket
 import uuid
 from urllib.parse import quote
 
+from protobuf_cases import inherited
 from registries import CONTENT_TYPE, one_broker, record, request
 
 ORDER = record("Order", id="long", note="string")
@@ -18,6 +19,7 @@ def run(t):
     broker = one_broker(t)
     for cases in (schemas, references, deletion, settings, contexts, requests, bad_schemas):
         cases(t, broker.registry)
+    inherited(t, broker.registry)
     restart(t, broker)
 
 

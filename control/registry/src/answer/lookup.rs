@@ -2,15 +2,17 @@
 //!
 //! `_schemas` may hold texts that another server has printed. So if the bytes differ, both sides are parsed and printed here.
 
-use schemas::Format;
+use schemas::{Format, Strictness};
 
 use super::access::{Act, denied};
 use super::call::{Answer, Call, Reply};
 use super::candidate::{Candidate, Parsed};
 use crate::content::{Extras, Metadata, Reference};
 use crate::error::{Code, Refusal};
+use crate::parsed::fingerprint;
 use crate::route::Draft;
 use crate::state::Version;
+use crate::subject;
 
 impl Call<'_> {
     pub fn look_up(&self, subject: &str, draft: &Draft) -> Answer {
@@ -85,12 +87,12 @@ impl Call<'_> {
             return Ok(Some(version));
         }
         let parsed = self.parsed(candidate)?;
-        for (version, content) in alike {
+        for (version, content) in alike.clone() {
             let is_same = if has_same_references(content.references()) {
                 if *content.text == *parsed.text {
                     Ok(true)
                 } else {
-                    self.prints_alike(candidate, parsed, version)
+                    self.prints_as(candidate, &parsed.text, parsed.fingerprint, version)
                 }
             } else if extras.references.is_empty() && candidate.format == Format::Avro {
                 self.resolves_to(parsed, version)
@@ -104,20 +106,58 @@ impl Call<'_> {
                 Ok(false) | Err(_) => {}
             }
         }
-        Ok(None)
+        let same_references = alike.filter(|(_, content)| has_same_references(content.references()));
+        self.find_former(candidate, parsed, same_references.map(|(version, _)| version))
     }
 
-    fn prints_alike(
+    /// The first of `versions` that has the text which ringlog 0.3.0 stored for the client's Protobuf schema.
+    fn find_former(
         &self,
         candidate: &Candidate<'_>,
         parsed: &Parsed,
+        versions: impl Iterator<Item = Version>,
+    ) -> Result<Option<Version>, Refusal> {
+        let mut versions = versions.peekable();
+        let Some(text) = versions.peek().and_then(|_| parsed.schema.former_text()) else {
+            return Ok(None);
+        };
+        let (context, references) = (
+            subject::context_of(candidate.subject),
+            &candidate.extras.references,
+        );
+        let normalized =
+            match self
+                .parser
+                .parse(context, candidate.format, &text, references, Strictness::Stored)
+            {
+                Ok(former) => former.normalized_text(),
+                Err(refusal) if refusal.code != Code::InvalidSchema => return Err(refusal),
+                Err(_) => return Ok(None),
+            };
+        let print = fingerprint(&normalized);
+        let text = if candidate.normalize { normalized } else { text };
+        for version in versions {
+            match self.prints_as(candidate, &text, print, version) {
+                Ok(true) => return Ok(Some(version)),
+                Err(refusal) if refusal.code != Code::InvalidSchema => return Err(refusal),
+                Ok(false) | Err(_) => {}
+            }
+        }
+        Ok(None)
+    }
+
+    fn prints_as(
+        &self,
+        candidate: &Candidate<'_>,
+        text: &str,
+        fingerprint: u32,
         version: Version,
     ) -> Result<bool, Refusal> {
-        if self.parser.stored_fingerprint(version.schema)? != parsed.fingerprint {
+        if self.parser.stored_fingerprint(version.schema)? != fingerprint {
             return Ok(false);
         }
         let stored = self.parser.stored(version.schema)?;
-        Ok(parsed.text
+        Ok(text
             == if candidate.normalize {
                 stored.normalized_text()
             } else {
