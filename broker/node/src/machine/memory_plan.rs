@@ -13,6 +13,8 @@ const MIB: u64 = 1 << 20;
 
 /// The program, the image of the cluster, and the threads that are no shards. An idle broker takes half of it.
 const PROCESS_BYTES: u64 = 32 * MIB;
+/// The schema registry works on one request at a time. It holds the client's schema and a stored one, of at most 40 MiB each.
+const REGISTRY_BYTES: u64 = 80 * MIB;
 /// Memory that a shard needs whatever its size: receive buffers (8 MiB), and 16 MiB each for cold reads, one decompressed batch and
 /// dead letters.
 const FIXED_BYTES: u64 = 56 * MIB;
@@ -76,7 +78,8 @@ pub struct MemoryPlan {
 impl MemoryPlan {
     pub fn new(config: &BrokerConfig, memory_bytes: u64, shard_count: usize, dir_count: usize) -> MemoryPlan {
         let (shard_count, dir_count) = (shard_count.max(1) as u64, dir_count.max(1) as u64);
-        let of_shard = memory_bytes.saturating_sub(PROCESS_BYTES) / shard_count;
+        let registry_bytes = config.registry.as_ref().map_or(0, |_| REGISTRY_BYTES);
+        let of_shard = memory_bytes.saturating_sub(PROCESS_BYTES + registry_bytes) / shard_count;
         let remote_min = config
             .remote
             .as_ref()
@@ -231,6 +234,24 @@ mod tests {
                     );
                 }
             }
+        }
+    }
+
+    /// Breaks in production: the kernel kills a busy broker when a client registers a large schema.
+    #[test]
+    fn the_schema_registry_fits_beside_the_shards() {
+        for (memory_mib, shard_count) in [(256, 1), (512, 2), (2048, 8), (16_384, 8)] {
+            let (plan, _) = plan(
+                "ringlog.schema.registry=true\n",
+                memory_mib,
+                shard_count as usize,
+                1,
+            );
+            let shards = plan.others_bytes(shard_count, 1) * shard_count + with_pinned(plan.cache_bytes);
+            assert!(
+                PROCESS_BYTES + REGISTRY_BYTES + shards <= memory_mib * MIB,
+                "{memory_mib} MiB: {plan:?}"
+            );
         }
     }
 
