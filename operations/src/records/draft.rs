@@ -87,9 +87,9 @@ mod tests {
         for (bytes, notation) in [
             (None, Notation::Null),
             (Some(&b""[..]), Notation::Text),
-            (Some(b"\na\\n\t"), Notation::Text),
-            (Some(b"first\r\nsecond\\n"), Notation::Escaped),
-            (Some(&all), Notation::Hex),
+            (Some(&b"\na\\n\t"[..]), Notation::Text),
+            (Some(&b"first\r\nsecond\\n"[..]), Notation::Escaped),
+            (Some(&all[..]), Notation::Hex),
         ] {
             let draft = Draft::of(bytes, None);
             assert_eq!(draft.notation, notation);

@@ -131,8 +131,8 @@ fn a_wrong_filter_says_what_is_wrong() {
         ("a[0=1", "expected ]"),
         ("a=1 or", "after \"or\""),
         ("(a=1)", "parentheses"),
-        (&"a=1 ".repeat(33), "more than 32"),
-        (&"a.".repeat(40), "more than 32"),
+        ("a=1 ".repeat(33).as_str(), "more than 32"),
+        ("a.".repeat(40).as_str(), "more than 32"),
     ] {
         let why = filter.parse::<FieldFilter>().unwrap_err();
         assert!(why.contains(reason), "{filter}: {why}");
