@@ -4,6 +4,7 @@ import hashlib
 import json
 import socket
 import uuid
+from pathlib import Path
 from urllib.parse import quote
 
 from protobuf_cases import inherited
@@ -214,7 +215,9 @@ def bad_schemas(t, registry):
     with t.case("a $ref to a URL or a file is refused, and nothing is fetched"), socket.create_server(("127.0.0.1", 0)) as server:
         for place in (f"http://127.0.0.1:{server.getsockname()[1]}/a.json", f"file://{__file__}"):
             assert registry.refused("POST", target, request({"properties": {"a": {"$ref": place}}}, "JSON")) == 42201
-        assert registry.refused("POST", target, request(f'syntax = "proto3"; import "{__file__}";', "PROTOBUF")) == 42201
+        local = Path(__file__).with_name("clients") / "schemas/protobuf/address.proto"
+        user = f'syntax = "proto3"; import "{local}"; message M {{ shop.Address home = 1; }}'
+        assert registry.refused("POST", target, request(user, "PROTOBUF")) == 42201
         server.setblocking(False)
         try:
             server.accept()[0].close()

@@ -56,10 +56,14 @@ impl Budget {
         Ok(text.into())
     }
 
-    /// Appends to a list, and pays for its growth. It grows by a quarter: most lists of a schema have one or two items.
+    /// Appends to a list, and pays for its growth. A short list grows by a quarter, because most have one or two items.
+    /// A long one doubles, because the allocator keeps each block that it outgrows for a while.
     pub(super) fn push<T>(&mut self, list: &mut Vec<T>, item: T) -> Result<(), String> {
         if list.len() == list.capacity() {
-            let more = list.len() / 4 + 1;
+            let more = match list.len() {
+                short @ ..256 => short / 4 + 1,
+                long => long,
+            };
             self.spend(more * size_of::<T>())?;
             list.reserve_exact(more);
         }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"encoding/base64"
 	"encoding/json"
 	"os"
 	"path/filepath"
@@ -83,9 +84,19 @@ func protobufCodec(order, address string, path []int) codec {
 	}
 }
 
+// compile takes the order as a text, or as a descriptor in base64.
 func compile(order, address string) protoreflect.FileDescriptor {
 	sources := protocompile.SourceAccessorFromMap(map[string]string{"order.proto": order, "address.proto": address})
-	compiler := protocompile.Compiler{Resolver: protocompile.WithStandardImports(&protocompile.SourceResolver{Accessor: sources})}
+	resolver := protocompile.ResolverFunc(func(path string) (protocompile.SearchResult, error) {
+		if encoded, err := base64.StdEncoding.DecodeString(order); err == nil && path == "order.proto" {
+			var file descriptorpb.FileDescriptorProto
+			check(proto.Unmarshal(encoded, &file))
+			file.Name = &path
+			return protocompile.SearchResult{Proto: &file}, nil
+		}
+		return (&protocompile.SourceResolver{Accessor: sources}).FindFileByPath(path)
+	})
+	compiler := protocompile.Compiler{Resolver: protocompile.WithStandardImports(resolver)}
 	return must(compiler.Compile(ctx, "order.proto"))[0]
 }
 

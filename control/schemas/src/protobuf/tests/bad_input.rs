@@ -88,7 +88,7 @@ fn a_schema_of_one_megabyte_is_accepted() {
 
 #[test]
 fn references_count_towards_the_limit() {
-    let large = "message A {}".repeat(40_000);
+    let large = "message A {}".repeat(30_000);
     let references = ["a", "b", "c", "d"].map(|name| (name, large.as_str()));
     try_parse("message B {}", &references[..1], Strictness::New).unwrap();
     assert_fails(
