@@ -95,14 +95,14 @@ impl Target {
             return Ok(Addresses::of_brokers(typed));
         }
         let of_variable = variable.as_deref().map(Addresses::of_brokers);
-        // Scripts rely on the variable, and people on the file. Either choice could delete a topic of the wrong cluster.
+        // Scripts for earlier releases rely on the variable, but a person who names a file may have forgotten it.
         if let (Some(path), Some(of_file), Some(of_variable)) = (&self.command_config, &of_file, &of_variable)
             && !of_file.overlaps(of_variable)
         {
-            return Err(CliError::Usage(format!(
-                "{} names the brokers {of_file}, and RINGLOG_BOOTSTRAP names {of_variable}: choose with --bootstrap",
+            output::warn(&format!(
+                "RINGLOG_BOOTSTRAP takes precedence: the command goes to {of_variable}, although {} names {of_file}",
                 path.display()
-            )));
+            ));
         }
         let named = match self.profile {
             Some(_) => of_file.or(of_variable),

@@ -143,12 +143,13 @@ def causes(t, broker, at):
 
 def addresses(t, broker, at, other):
     file = broker.home / "other.properties"
-    with t.case("--command-config goes to the address in its file, and refuses if the variable names another"):
+    with t.case("--command-config goes to the address in its file, and warns if the variable overrides it"):
         file.write_text(f"bootstrap.servers={other.bootstrap}\n")
         assert topics("--command-config", file) == {"other"}
         with variables(RINGLOG_BOOTSTRAP=broker.bootstrap):
-            assert "choose with --bootstrap" in failure("topic", "delete", "secured", "--command-config", file)[1]
-            assert topics("--command-config", file, "-b", broker.bootstrap) == {"secured"}
+            _, out, err = ringlog("topic", "list", "--command-config", file)
+            assert "secured" in out and "RINGLOG_BOOTSTRAP takes precedence" in err, (out, err)
+            assert topics("--command-config", file, "-b", other.bootstrap) == {"other"}
 
     with t.case("profile use and profile list name the variable that beats the profile"):
         for words in [["use", "prod"], ["list"]]:
