@@ -34,8 +34,8 @@ pub(super) fn decode(types: &Types, file: &FileTypes, payload: &[u8]) -> Result<
     }
 }
 
-pub(super) fn message_name(file: &FileDescriptor, payload: &[u8]) -> Option<String> {
-    let message = find_message(file, &mut Reader::new(payload)).ok()?;
+pub(super) fn message_name(types: &Types, file: &FileTypes, payload: &[u8]) -> Option<String> {
+    let message = find_message(types, file, &mut Reader::new(payload)).ok()?;
     Some(message.full_name().to_owned())
 }
 

@@ -61,7 +61,7 @@ impl ProtobufSchema {
     }
 
     pub(crate) fn message_name(&self, payload: &[u8]) -> Option<String> {
-        decode::message_name(&self.record_types, payload)
+        decode::message_name(&self.types, &self.record_file, payload)
     }
 
     pub(crate) fn encode(&self, json: &str, message: Option<&str>) -> Result<Vec<u8>, DataError> {
