@@ -82,7 +82,7 @@ fn table(visit: &Visit, found: &[ProducerState]) -> Markup {
             |row| row.producer_id.try_into().ok(),
             |row| html! { (row.producer_id) },
         )
-        .moment("Last record", |row| last_record(row))
+        .moment("Last record", last_record)
         .column("", button)
         .render(visit, html::empty("No transaction hangs", advice))
 }
