@@ -42,3 +42,22 @@ def run(t, image):
         assert "node.id=0" in (one.root / "bitnami/kafka/data/meta.properties").read_text()
         said = one.said()
         assert "KAFKA_CONTROLLER_PASSWORD: has no effect" in said and not any(word in said for word in ["horse", "staple", "sesame"]), said
+
+    with t.case("a volume that had no SASL gets Bitnami's users for SCRAM, too"), Containers(image(), ["kafka"]) as [one]:
+        address = f"{one.address}:9092"
+        one.env = LONG_TIMEOUTS | {
+            "KAFKA_CFG_LISTENERS": "CLIENT://:9092",
+            "KAFKA_CFG_ADVERTISED_LISTENERS": f"CLIENT://{address}",
+            "KAFKA_CFG_LISTENER_SECURITY_PROTOCOL_MAP": "CLIENT:PLAINTEXT",
+            "KAFKA_CFG_INTER_BROKER_LISTENER_NAME": "CLIENT",
+            "KAFKA_CFG_GROUP_INITIAL_REBALANCE_DELAY_MS": "0",
+        }
+        one.start().ready().stop()
+        one.env |= {
+            "KAFKA_CFG_LISTENER_SECURITY_PROTOCOL_MAP": "CLIENT:SASL_PLAINTEXT",
+            "KAFKA_CLIENT_USERS": "shop,billing",
+            "KAFKA_CLIENT_PASSWORDS": "horse,staple",
+        }
+        one.start().ready()
+        round_trip(address, *login("SCRAM-SHA-512", "shop", "horse"), topic="orders")
+        round_trip(address, *login("SCRAM-SHA-256", "billing", "staple"), topic="invoices")

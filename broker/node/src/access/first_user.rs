@@ -20,11 +20,19 @@ const RETRY_DELAY: Duration = Duration::from_secs(1);
 /// The credentials of the first users for all SCRAM mechanisms, for the first records of a new cluster.
 pub fn records(config: &BrokerConfig) -> Vec<Record> {
     let credentials = |user| ScramHash::ALL.map(|hash| Record::from(credential(user, hash)));
-    let users = config.users_of_variables().iter().chain(&config.first_user);
-    users.flat_map(credentials).collect()
+    users(config).flat_map(|(_, user)| credentials(user)).collect()
 }
 
-/// Creates the user if this broker switches SASL on in an existing cluster. Waits as long as no controller answers.
+/// Each first user, with the name of its setting for the log. If two have the same name, the later one counts.
+fn users(config: &BrokerConfig) -> impl Iterator<Item = (&'static str, &FirstUser)> {
+    let of_variables = config.users_of_variables().iter();
+    let of_property = config.first_user.iter();
+    of_variables
+        .map(|user| ("KAFKA_CLIENT_USERS", user))
+        .chain(of_property.map(|user| ("ringlog.first.user", user)))
+}
+
+/// Creates the users if this broker switches SASL on in an existing cluster. Waits as long as no controller answers.
 ///
 /// The broker must register its `endpoints` only afterwards. Otherwise a crash in between would leave a cluster that has
 /// SASL and no user.
@@ -34,20 +42,30 @@ pub async fn create_in_existing_cluster(
     image: &ClusterImage,
     controller: &ControllerHandle,
 ) {
-    let Some(user) = &config.first_user else { return };
-    let is_new_cluster = image.brokers().is_empty();
-    if is_new_cluster || image.scram_credentials().any(|stored| stored.name == user.name) {
-        return;
+    if image.brokers().is_empty() {
+        return; // A new cluster has them in its first records.
     }
-    let reason = if !(has_sasl(endpoints) && offers_scram(config)) {
-        "no listener of this broker offers SCRAM"
+    let obstacle = if !(has_sasl(endpoints) && offers_scram(config)) {
+        Some("no listener of this broker offers SCRAM")
     } else if image.brokers().values().any(|broker| has_sasl(&broker.endpoints)) {
-        "the cluster already has SASL, so the user may have been deleted on purpose. If you are locked out, see \
-         docs/operate/secure-cluster.md"
+        Some(
+            "the cluster already has SASL, so the user may have been deleted on purpose. If you are locked out, see \
+             docs/operate/secure-cluster.md",
+        )
     } else {
-        return create(user, controller).await;
+        None
     };
-    tracing::warn!(user = user.name, "ringlog.first.user is not created: {reason}");
+    for (setting, user) in users(config) {
+        if image.scram_credentials().any(|stored| stored.name == user.name) {
+            continue;
+        }
+        match obstacle {
+            Some(reason) => {
+                tracing::warn!(user = user.name, "the user of {setting} is not created: {reason}")
+            }
+            None => create(setting, user, controller).await,
+        }
+    }
 }
 
 fn has_sasl(endpoints: &[BrokerEndpoint]) -> bool {
@@ -64,7 +82,7 @@ fn offers_scram(config: &BrokerConfig) -> bool {
         .any(|mechanism| matches!(mechanism, SaslMechanism::Scram(_)))
 }
 
-async fn create(user: &FirstUser, controller: &ControllerHandle) {
+async fn create(setting: &str, user: &FirstUser, controller: &ControllerHandle) {
     let changes = ScramHash::ALL.map(|hash| {
         let credential = credential(user, hash);
         let change = ScramCredentialChange::Set {
@@ -83,16 +101,16 @@ async fn create(user: &FirstUser, controller: &ControllerHandle) {
         match controller.call(request.clone()).await {
             Ok(response) => break response,
             Err(CallError::Fault(_) | CallError::Stopped) => return,
-            Err(error) => tracing::warn!(%error, "ringlog.first.user is not created yet; retrying"),
+            Err(error) => tracing::warn!(%error, "the user of {setting} is not created yet; retrying"),
         }
         reactor::sleep(RETRY_DELAY).await;
     };
     if let Response::AlterUserScramCredentials(users) = response
         && let Some(error) = users.into_iter().find_map(|user| user.result.err())
     {
-        tracing::error!(user = user.name, %error, "the controller has rejected ringlog.first.user");
+        tracing::error!(user = user.name, %error, "the controller has rejected the user of {setting}");
     } else {
-        tracing::info!(user = user.name, "user created from ringlog.first.user");
+        tracing::info!(user = user.name, "user created from {setting}");
     }
 }
 
