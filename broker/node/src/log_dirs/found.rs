@@ -217,13 +217,14 @@ pub(super) fn read(
 ) -> Found {
     let is_known = directory.has_checkpoints_of(&partition.topic, topic.id);
     let known = &directory.directory;
+    let state = if is_known {
+        known.open_state(partition)
+    } else {
+        OpenState::default()
+    };
     Found {
         dir: index,
-        state: with_log_start(if is_known {
-            known.open_state(partition)
-        } else {
-            OpenState::default()
-        }),
+        state: with_log_start(state, known.was_clean()),
         high_watermark: known.high_watermark(partition).filter(|_| is_known),
         replay: TailFindings::default(),
     }
@@ -233,10 +234,11 @@ pub(super) fn read(
 /// during the crash. The log seems complete from its next segment, or from the journal's first record. It leads, and the followers adopt
 /// its log start.
 ///
-/// After a clean stop the first segment is the log start: Kafka leaves such partitions out of the checkpoint.
-fn with_log_start(state: OpenState) -> OpenState {
+/// After a clean stop the first segment is the log start: Kafka leaves such partitions out of the checkpoint, and a folder may have been
+/// moved here from a disk that is gone. `state.clean` is false for such a folder, so `was_clean` is that of the log directory.
+fn with_log_start(state: OpenState, was_clean: bool) -> OpenState {
     OpenState {
-        log_start: state.log_start.or((!state.clean).then_some(Offset::ZERO)),
+        log_start: state.log_start.or((!was_clean).then_some(Offset::ZERO)),
         ..state
     }
 }
@@ -390,13 +392,12 @@ mod tests {
     /// Breaks in production: a replica that loses its first segment before its first checkpoint stays in the ISR without those records.
     #[test]
     fn a_log_without_a_checkpoint_began_at_zero_unless_the_stop_was_clean() {
-        let start = |clean, log_start| {
+        let start = |was_clean, log_start| {
             let state = OpenState {
-                clean,
                 log_start,
                 ..OpenState::default()
             };
-            with_log_start(state).log_start
+            with_log_start(state, was_clean).log_start
         };
         assert_eq!(start(false, None), Some(Offset::ZERO));
         assert_eq!(start(false, Some(Offset(7))), Some(Offset(7)));
