@@ -23,8 +23,8 @@ class Release:
         """Asked in each case, so that each is skipped on a machine without Kubernetes."""
         return self._server()
 
-    def helm(self, verb, *settings, chart=None, check=True):
-        flags = [flag for setting in settings for flag in ["--set", setting]]
+    def helm(self, verb, *settings, chart=None, flags=(), check=True):
+        flags = [*flags, *(flag for setting in settings for flag in ["--set", setting])]
         # This flag also withholds the defaults of new values from a release of an earlier chart.
         reuse = ["--reuse-values"] if verb == "upgrade" else []
         return self.server.helm(verb, "ringlog", chart or self.chart, "--namespace=depot", *reuse, *flags, check=check)
@@ -169,6 +169,12 @@ def run(t, server, chart):
         release.await_verdict(ACCEPTED)
         server().patch(SET, RESTART)
         release.roll(before, [2, 1, 0])
+
+    with t.case("an extra volume with the name tls is not taken for a switch of TLS"):
+        before = release.uids()
+        release.helm("upgrade", "extraVolumes[0].name=tls", "extraVolumes[0].secret.secretName=own")
+        release.roll(before, [2, 1, 0])
+        release.helm("upgrade", "podLabels.round=fourth", flags=["--dry-run=server"])
 
     with t.case("the policy holds up no removal of all brokers"):
         release.report(0, False)

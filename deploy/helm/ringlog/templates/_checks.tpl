@@ -74,6 +74,11 @@
 {{- $replicas := int $.Values.replicas }}
 {{- $ready := list }}
 {{- $down := list }}
+{{- /* The chart's volume `tls` shows that a pod has TLS, unless an extra volume has that name. */}}
+{{- $hasExtraTls := false }}
+{{- range $.Values.extraVolumes }}
+{{- $hasExtraTls = or $hasExtraTls (eq .name "tls") }}
+{{- end }}
 {{- range until (min $replicas (dig "spec" "replicas" $replicas $set) | int) }}
 {{- $podName := printf "%s-%d" $name . }}
 {{- $pod := lookup "v1" "Pod" $.Release.Namespace $podName }}
@@ -87,7 +92,7 @@
 {{- range $pod.spec.volumes }}
 {{- $hasTls = or $hasTls (eq .name "tls") }}
 {{- end }}
-{{- if and (eq $hasTls (empty $.Values.tls.secretName)) (gt $replicas 1) }}
+{{- if and (eq $hasTls (empty $.Values.tls.secretName)) (gt $replicas 1) (not $hasExtraTls) }}
 {{- fail (join "\n" (list
   "tls.secretName switches TLS on or off, and brokers with TLS cannot reach those without. Upgrade with --set updateStrategy=OnDelete, and restart all of them at once:"
   (printf "  kubectl --namespace %s delete pods --selector app.kubernetes.io/name=ringlog,app.kubernetes.io/instance=%s" $.Release.Namespace $.Release.Name)
