@@ -106,7 +106,7 @@ def run(t, image, server):
         helm("upgrade", NODE_PORTS)
         switch_authentication_on(image(), server(), lambda: helm("upgrade", NODE_PORTS | {"login": {"secretName": "first"}}))
 
-    # The policy of the first release goes, and that of the next one must still see current pods.
+    # The cases of chart_updates follow, and so show that a new policy works after an earlier one was deleted.
     with t.case("helm uninstall removes the chart's admission policy"):
         helm("upgrade", NODE_PORTS | {"login": {"secretName": "first"}, "admissionPolicy": True})
         assert server().call("GET", PATHS["ValidatingAdmissionPolicy"])["items"]

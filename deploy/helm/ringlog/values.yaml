@@ -21,8 +21,8 @@ extraVolumeMounts: []
 
 # RollingUpdate restarts the brokers one by one. With OnDelete, a pod is updated only when you delete it.
 updateStrategy: RollingUpdate
-# From Kubernetes 1.30 on, a ValidatingAdmissionPolicy holds up rolling updates while a broker is not ready. It is an
-# object of the whole cluster. Switch it on if your rights allow that.
+# A ValidatingAdmissionPolicy that holds up rolling updates while a broker is not ready. Without it, only the start of
+# `helm upgrade` checks the brokers. It needs Kubernetes 1.30, and the right to create cluster-scoped objects.
 admissionPolicy: false
 
 # The identity of the pods, for IRSA and workload identities. Without `create` and `name` it is the namespace's default.
