@@ -8,7 +8,7 @@
 //! | delete | DELETE | ALTER |
 //!
 //! `T-RECORD` takes either column. The topic's column counts only while every version has a record of that name: many subjects have a
-//! dash and belong to no topic.
+//! dash and belong to no topic. For config and mode it also needs a version, because an alias has none.
 //!
 //! A client that may read a schema may also read the versions that it refers to, or else it could not decode records. Therefore a
 //! client may refer only to versions that it may read.
@@ -69,8 +69,10 @@ impl Call<'_> {
     fn may_as_record_subject(&self, act: Act, subject: &str) -> bool {
         let names_record = |version: &Version| version.naming == Some(Naming::TopicRecord);
         split_record(subject).is_some_and(|(topic, _)| {
+            let versions = self.state.versions(subject);
             self.authorizer.allows(act.on_topic(), Resource::Topic(topic))
-                && self.state.versions(subject).iter().all(names_record)
+                && (act != Act::Configure || !versions.is_empty())
+                && versions.iter().all(names_record)
         })
     }
 
@@ -134,7 +136,7 @@ pub(super) fn denied(act: Act, subject: &str) -> Refusal {
     let resource = topic.map_or("the cluster".to_owned(), |topic| format!("topic '{topic}'"));
     let alternative = split_record(subject).map_or(String::new(), |(topic, record)| {
         format!(
-            ", or {} on topic '{topic}' if the schema's record is named '{record}'",
+            ", or {} on topic '{topic}' if the subject holds a record named '{record}'",
             act.on_topic().name()
         )
     });
@@ -159,6 +161,9 @@ fn needed(act: Act, subject: &str) -> (AclOperation, Option<&str>) {
 }
 
 /// The topic and the record of a subject that has the form `T-RECORD`.
+///
+/// The import `shop-types.proto` is none, although a file can have the message `proto` in the package `types`.
 fn split_record(subject: &str) -> Option<(&str, &str)> {
-    subject::split_topic(subject).filter(|(_, rest)| !matches!(*rest, "key" | "value"))
+    subject::split_topic(subject)
+        .filter(|(_, rest)| !matches!(*rest, "key" | "value") && !rest.ends_with(".proto"))
 }

@@ -191,3 +191,24 @@ fn a_dash_gives_no_rights_on_the_subjects_of_others() {
     }
     assert_eq!(registry.send_as(&owner, "GET /subjects", &Value::Null), json!([]));
 }
+
+/// Breaks in production: the owner of a topic redirects an alias of the cluster, or takes the subject of a shared import.
+#[test]
+fn a_subject_without_versions_is_not_the_topics_to_configure() {
+    let mut registry = registry();
+    let owner = |_, resource: Resource<'_>| resource == Resource::Topic("orders");
+    registry.send("PUT /config/orders-legacy", &json!({ "alias": "Secret" }));
+    let (alias, mode) = (json!({ "alias": "orders-value" }), json!({ "mode": "READONLY" }));
+    let import = record("types.proto", &[]);
+    for (line, body) in [
+        ("PUT /config/orders-legacy", &alias),
+        ("DELETE /config/orders-legacy", &Value::Null),
+        ("PUT /config/orders-types", &alias),
+        ("PUT /mode/orders-types", &mode),
+        ("POST /subjects/orders-types.proto/versions", &import),
+    ] {
+        assert_eq!(registry.send_as(&owner, line, body), 40301, "{line}");
+    }
+    registry.register("orders-Paid", &record("Paid", &[]));
+    assert_eq!(registry.send_as(&owner, "PUT /mode/orders-Paid", &mode), mode);
+}
