@@ -78,7 +78,7 @@ fn for_each_statement<'a>(mut proto: &'a str, mut visit: impl FnMut(usize, &[&'a
                 depth = depth.saturating_sub(1);
                 words.clear();
             }
-            _ if words.len() == WORDS_MAX || token.starts_with('/') => {}
+            _ if words.len() == WORDS_MAX || token.starts_with(['/', '#']) => {}
             _ => words.push(token),
         }
     }
@@ -89,6 +89,8 @@ fn next_token<'a>(rest: &mut &'a str) -> Option<&'a str> {
     let text = rest.trim_start_matches(|next: char| next.is_whitespace() || next == '\u{feff}');
     let is_name = |next: char| next.is_alphanumeric() || matches!(next, '_' | '.' | '-');
     let length = match text.chars().next()? {
+        // protoc rejects such a comment, but the registry's parser skips it.
+        '#' => text.find('\n'),
         '/' if text.starts_with("//") => text.find('\n'),
         '/' if text.starts_with("/*") => text[2..].find("*/").map(|end| end + 4),
         quote @ ('"' | '\'') => {
@@ -118,6 +120,7 @@ mod tests {
 
     const SHOP: &str = r#"
         syntax = "proto3"; // import "comment.proto";
+        # It's a comment, too.
         import public 'public.proto'; /* import "block.proto"; */
         import /* between */ "a/b.proto" ;import weak"weak.proto";
         option note = "\"; import \"string.proto\"; message Quoted {";
