@@ -175,12 +175,26 @@ mod tests {
         }
     }
 
-    /// Breaks in production: the command skips a file that the registry lacks.
+    /// Breaks in production: the command skips a file that the registry lacks. An unused import always passes, so a type is used.
     #[test]
     fn the_registry_has_each_built_in_file() {
+        let capitalized = |word: &str| word[..1].to_uppercase() + &word[1..];
         for (folder, stems) in BUILT_IN {
+            let package = folder.replace("/types", "/type").replace('/', ".");
             for stem in stems.split(' ') {
-                let text = format!("syntax = 'proto3'; import '{folder}/{stem}.proto'; message M {{}}");
+                let words = match stem {
+                    "descriptor" => "file_options",
+                    "wrappers" => "bool_value",
+                    "datetime" => "date_time",
+                    "dayofweek" => "day_of_week",
+                    "latlng" => "lat_lng",
+                    "timeofday" => "time_of_day",
+                    other => other,
+                };
+                let name = String::from_iter(words.split('_').map(capitalized));
+                let text = format!(
+                    "syntax = 'proto3'; import '{folder}/{stem}.proto'; message M {{ {package}.{name} a = 1; }}"
+                );
                 Schema::parse(Format::Protobuf, &text, &[], Strictness::New).unwrap();
             }
         }
