@@ -111,6 +111,14 @@ impl Schema {
         }
     }
 
+    /// [`Self::stored_text`] with `map<key, value>` in place of declared entries, if it has any. Only Protobuf has one.
+    pub fn text_with_maps(&self) -> Option<String> {
+        match &self.0 {
+            Parsed::Avro(_) | Parsed::Json(_) => None,
+            Parsed::Protobuf(schema) => schema.text_with_maps(),
+        }
+    }
+
     /// The answer to `format=resolved`: the text with the definitions of its references. Only Avro has one.
     pub fn resolved_text(&self) -> Option<String> {
         match &self.0 {

@@ -24,11 +24,15 @@ pub fn run(bytes: &[u8]) {
             let again = parse(&printed, Strictness::Stored).expect("the printed text is valid");
             assert_eq!(print(&again), printed);
         }
+        if let Some(served) = schema.text_with_maps() {
+            parse(&served, Strictness::Stored).expect("the text for consumers is valid");
+        }
     }
     let Ok(schema) = parse(&text, Strictness::Stored) else {
         return;
     };
     let _descriptor = schema.serialized();
+    let _former = schema.former_text();
     if let Ok(other) = parse(&other_text, Strictness::Stored) {
         let _backward = schema.reads(&other, Policy::Strict);
         let _forward = other.reads(&schema, Policy::Lenient);

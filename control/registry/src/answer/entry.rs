@@ -66,6 +66,22 @@ impl<'a> Call<'a> {
         Ok(entry)
     }
 
+    /// The schema for a deserializer. Those for Go compile the text, and reject one that declares the entry of a map.
+    pub fn consumer_entry(&self, schema: SchemaId) -> Result<Entry<'a>, Refusal> {
+        let content = self.state.content(schema);
+        let mut entry = self.schema_entry(schema)?;
+        // A text that cannot be parsed here may still serve the client.
+        if content.format == Format::Protobuf
+            && self.options.spelling != Spelling::Serialized
+            && content.text.contains("map_entry")
+            && let Ok(parsed) = self.parser.stored(schema)
+            && let Some(text) = parsed.text_with_maps()
+        {
+            entry.schema = text.into();
+        }
+        Ok(entry)
+    }
+
     pub fn respell(&self, entry: &mut Entry<'_>, parsed: &schemas::Schema) {
         let text = match self.options.spelling {
             Spelling::Stored => None,

@@ -34,7 +34,7 @@ impl Call<'_> {
         let listed = || readable_uses().filter(|(_, version)| self.options.deleted.shows(version));
         match part {
             IdPart::Entry { with_max_id } => {
-                let mut entry: Entry<'_> = self.schema_entry(schema)?;
+                let mut entry: Entry<'_> = self.consumer_entry(schema)?;
                 entry.subject = shown.map(|(subject, _)| subject);
                 entry.version = shown.map(|(_, version)| version.number);
                 if with_max_id {
@@ -50,7 +50,7 @@ impl Call<'_> {
             }
             IdPart::Text => Ok(Reply {
                 is_final,
-                ..Reply::bytes(self.schema_entry(schema)?.schema.as_bytes().into())
+                ..Reply::bytes(self.consumer_entry(schema)?.schema.as_bytes().into())
             }),
             IdPart::Subjects => {
                 let mut subjects: Vec<&str> = listed().map(|(subject, _)| subject).collect();
@@ -67,7 +67,7 @@ impl Call<'_> {
         let schema = self.readable_with_guid(guid)?[0];
         Ok(Reply {
             is_final: true,
-            ..Reply::json(&self.schema_entry(schema)?)
+            ..Reply::json(&self.consumer_entry(schema)?)
         })
     }
 

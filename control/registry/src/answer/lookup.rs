@@ -2,7 +2,7 @@
 //!
 //! `_schemas` may hold texts that another server has printed. So if the bytes differ, both sides are parsed and printed here.
 
-use schemas::{Format, Strictness};
+use schemas::{Format, Schema, Strictness};
 
 use super::access::{Act, denied};
 use super::call::{Answer, Call, Reply};
@@ -107,7 +107,35 @@ impl Call<'_> {
             }
         }
         let same_references = alike.filter(|(_, content)| has_same_references(content.references()));
-        self.find_former(candidate, parsed, same_references.map(|(version, _)| version))
+        let versions: Vec<Version> = same_references.map(|(version, _)| version).collect();
+        if let Some(version) = self.find_with_maps(candidate, parsed, &versions) {
+            return Ok(Some(version));
+        }
+        self.find_former(candidate, parsed, versions.into_iter())
+    }
+
+    /// The first of `versions` that differs from the client's Protobuf schema only in declaring the entries of maps, or in not doing so.
+    /// Clients look up and copy the text that they have got by its id.
+    fn find_with_maps(
+        &self,
+        candidate: &Candidate<'_>,
+        parsed: &Parsed,
+        versions: &[Version],
+    ) -> Option<Version> {
+        if candidate.format != Format::Protobuf {
+            return None;
+        }
+        let with_maps = |schema: &Schema| schema.text_with_maps().unwrap_or_else(|| schema.stored_text());
+        let mut alike = (versions.iter().copied())
+            .filter(|version| self.parser.stored_fingerprint(version.schema).ok() == Some(parsed.fingerprint))
+            .peekable();
+        alike.peek()?;
+        let text = with_maps(&parsed.schema);
+        alike.find(|version| {
+            self.parser
+                .stored(version.schema)
+                .is_ok_and(|stored| with_maps(&stored) == text)
+        })
     }
 
     /// The first of `versions` that has the text which ringlog 0.3.0 stored for the client's Protobuf schema.

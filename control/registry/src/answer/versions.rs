@@ -22,7 +22,12 @@ impl Call<'_> {
 
     pub fn version_entry(&self, subject: &str, number: i32) -> Answer {
         let (subject, version) = self.readable_version(subject, number)?;
-        Ok(Reply::json(&self.entry(&subject, version)?))
+        let mut entry = self.entry(&subject, version)?;
+        // Deserializers get references this way. Other versions keep their stored text for the tools that copy a registry.
+        if self.state.referrers_of(&subject, version.number).next().is_some() {
+            entry.schema = self.consumer_entry(version.schema)?.schema;
+        }
+        Ok(Reply::json(&entry))
     }
 
     pub fn version_text(&self, subject: &str, number: i32) -> Answer {

@@ -5,6 +5,7 @@ mod evolution;
 mod harness;
 mod inspection;
 mod log;
+mod maps;
 mod references;
 mod requests;
 mod scopes;

@@ -1,7 +1,7 @@
 //! Protobuf schemas.
 //!
 //! ```text
-//! text ------> text -------\             /-> print, former, descriptor
+//! text ------> text -------\             /-> print, maps, former, descriptor
 //!                           +-> tree ---+
 //! base64 ----> descriptor -/             \-> link -> types -> rules, reads, decode, encode
 //! ```
@@ -17,6 +17,7 @@ mod former;
 mod limits;
 mod link;
 mod literal;
+mod maps;
 mod names;
 mod options;
 mod print;

@@ -8,7 +8,7 @@ use super::limits::{Budget, excerpt};
 use super::link::link;
 use super::tree::File;
 use super::types::{FileTypes, Types};
-use super::{builtin, decode, descriptor, encode, former, print, reads, rules, source, text};
+use super::{builtin, decode, descriptor, encode, former, maps, print, reads, rules, source, text};
 use crate::{DataError, Incompatibility, Referenced, SchemaError, Strictness};
 
 pub(crate) struct ProtobufSchema {
@@ -46,6 +46,12 @@ impl ProtobufSchema {
         former::text(&self.file, &self.types, self.meta)
             .ok()
             .filter(|text| *text != self.stored_text)
+    }
+
+    pub(crate) fn text_with_maps(&self) -> Option<String> {
+        // The tree of a descriptor also holds options that are not printed.
+        let file = text::parse(&self.stored_text, &mut Budget::for_schema(Strictness::Stored)).ok()?;
+        maps::text(file, &self.types)
     }
 
     pub(crate) fn serialized(&self) -> String {

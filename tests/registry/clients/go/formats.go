@@ -1,7 +1,6 @@
 package main
 
 import (
-	"encoding/base64"
 	"encoding/json"
 	"os"
 	"path/filepath"
@@ -84,15 +83,9 @@ func protobufCodec(order, address string, path []int) codec {
 	}
 }
 
-// compile takes the order as a text, or as a descriptor in base64.
 func compile(order, address string) protoreflect.FileDescriptor {
 	sources := protocompile.SourceAccessorFromMap(map[string]string{"order.proto": order, "address.proto": address})
 	compiler := protocompile.Compiler{Resolver: protocompile.WithStandardImports(&protocompile.SourceResolver{Accessor: sources})}
-	if encoded, err := base64.StdEncoding.DecodeString(order); err == nil {
-		var file descriptorpb.FileDescriptorProto
-		check(proto.Unmarshal(encoded, &file))
-		return must(protodesc.NewFile(&file, must(compiler.Compile(ctx, file.Dependency...)).AsResolver()))
-	}
 	return must(compiler.Compile(ctx, "order.proto"))[0]
 }
 

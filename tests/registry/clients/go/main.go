@@ -111,12 +111,7 @@ func decode(format format, value []byte) []byte {
 
 // codecOf uses only the texts that the registry returns.
 func codecOf(format format, id int, path []int) codec {
-	form := ctx
-	if format.kind == sr.TypeProtobuf {
-		// The text of a descriptor declares the entries of its maps, as in Confluent's registry, and protocompile rejects that.
-		form = sr.WithParams(ctx, sr.Format("serialized"))
-	}
-	schema := must(registry.SchemaByID(form, id))
+	schema := must(registry.SchemaByID(ctx, id))
 	expect(schema.Type == format.kind && len(schema.References) == 1, "schema %d is %v", id, schema)
 	reference := schema.References[0]
 	expect(reference.Name == format.reference, "schema %d refers to %s", id, reference.Name)
