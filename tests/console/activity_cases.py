@@ -15,12 +15,12 @@ HOSTILE = [b"", b"\xff\x00", b"null", b"{}", b'{"about":"nothing"}', b'{"about":
 
 
 def ask(wire, question):
-    """The error code, and the JSON of the answer if there is one."""
+    """The error code, and the first JSON object of the answer if there is one."""
     field = uvarint(1) + uvarint(TAG) + uvarint(len(question)) + question
     # The tags of the header, no authorized operations, the field. The response begins with tags and the throttle time.
     response = wire.call(DESCRIBE_CLUSTER, 0, uvarint(0) + int8(0) + field)
     start = response.find(b'{"')
-    return struct.unpack(">h", response[5:7])[0], json.loads(response[start:]) if start > 0 else None
+    return struct.unpack(">h", response[5:7])[0], json.JSONDecoder().raw_decode(response[start:].decode())[0] if start > 0 else None
 
 
 def run(t, consoles, bob):

@@ -54,11 +54,14 @@ def prepare(c, shell):
     shell.text("group reset-offsets workers --share --topic entries --to-earliest")
     # A member that hangs on its first records has committed nothing.
     speakers.join_classic(c.cluster.nodes, "hanging", "entries", [0, 1, 2], "speaker")
+    speakers.join(c.cluster.nodes, "streams", "counters", "entries")
 
 
 def history(t, c, shell):
     with t.case("lag: the history is there when a page opens for the first time"):
         prepare(c, shell)
+        # First, because its member sends no heartbeats and expires.
+        wait_until(lambda: 5 in sampled(c.cluster, "counters"), "a sample of a streams group without a commit")
         wait_until(lambda: 103 in sampled(c.cluster, "ledger"), "a sample of the group")
         wait_until(lambda: 5 in sampled(c.cluster, "hanging"), "a sample of the partitions without a commit")
         wait_until(lambda: any(sampled(c.cluster, "workers")), "a sample of the share group")
@@ -113,6 +116,11 @@ def permissions(t, c, shell):
             assert "7" not in map(hours, charted(page, "#time-chart"))
             page.goto("topic?name=entries")
             expect(page.locator("#retention")).to_contain_text("Not allowed")
+
+    with t.case("lag: a broker that may only replicate learns the ends of partitions"):
+        shell.text("acl add --allow-principal User:carol --operation cluster-action --cluster")
+        question = {"about": "unread", "cursors": cursors, "lookup": "offsets"}
+        assert wait_until(lambda: as_carol(c.cluster[2], question)[1], "the answer of the leader")["end"] == 100
 
 
 def narrow(t, c):

@@ -5,17 +5,18 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
+use coordinator::group::GroupCoordinator;
 use coordinator::share::Progress;
 use kafka_protocol::messages::DescribeClusterRequest;
 use net::activity::{self, Question, TAG};
 use net::lag::{CURSORS_MAX, Cursor, GROUP_BYTES_MAX, GROUPS_MAX, Lookup, Sample, Unread};
 use node::Node;
 use node::access::RequestContext;
-use node::cluster::connection_pool::Purpose;
+use node::cluster::connection_pool::{Purpose, QUORUM_TIMEOUT};
 use node::metrics::{Backlog, GroupBacklog};
 use shard::coordinators::share_states::ask_broker;
 use shard::{Router, Shard, ShardGone, ShardId, TimeSlice, join_all};
-use types::{AclOperation, BrokerId, PartitionId, ResourceType};
+use types::{AclOperation, BrokerId, CLUSTER_NAME, PartitionId, ResourceType};
 
 const INTERVAL: Duration = Duration::from_secs(10);
 /// The interval while no lag changes and this broker gets neither records nor commits. Other leaders may still get records.
@@ -24,8 +25,8 @@ const IDLE_INTERVAL: Duration = Duration::from_secs(60);
 const POSITIONS_MAX: usize = 20_000;
 /// Bounds an answer to about a megabyte. Further groups are left out.
 const SAMPLES_MAX: usize = 20_000;
-/// For the connection and the answer together.
-const LEADER_TIMEOUT: Duration = Duration::from_secs(2);
+/// For the connection and the answer together. The pool's own timeout must come first: only that replaces a dead connection.
+const LEADER_TIMEOUT: Duration = QUORUM_TIMEOUT.saturating_add(Duration::from_secs(1));
 
 /// A group in one partition.
 struct Position {
@@ -55,13 +56,15 @@ pub async fn keep_history(node: Arc<Node>, main: Rc<Router>) -> Result<(), Shard
     }
 }
 
-/// Changes when the shard gets records or commits, or loads a coordinator.
+/// Changes when the shard gets records, commits or members, or loads a coordinator.
 fn event_count(shard: &Shard) -> u64 {
+    let of_groups = |coordinator: &GroupCoordinator| {
+        let member_count: usize = coordinator.member_counts().map(|(_, count)| count).sum();
+        1 + coordinator.counters().offset_commits + member_count as u64
+    };
     let hosts = shard.coordinators.groups.all();
-    let commits = hosts
-        .iter()
-        .map(|host| 1 + host.inspect(|coordinator| coordinator.counters().offset_commits));
-    shard.partitions.traffic().records_in + commits.sum::<u64>()
+    let of_hosts = hosts.iter().map(|host| host.inspect(of_groups));
+    shard.partitions.traffic().records_in + of_hosts.sum::<u64>()
 }
 
 async fn sample(main: &Router) -> Result<Vec<(String, GroupBacklog)>, ShardGone> {
@@ -164,10 +167,18 @@ async fn positions(shard: Rc<Shard>) -> BTreeMap<String, Vec<Position>> {
             let ids = coordinator.reader_ids().filter(|id| id.len() <= GROUP_BYTES_MAX);
             ids.take(room).map(str::to_owned).collect()
         });
+        let mut subscribed = host.inspect(subscribed_topics);
         for id in ids {
             slice.pause_if_over().await;
+            let topics = subscribed.remove(&id).unwrap_or_default();
             let found: Vec<Position> = host.inspect(|coordinator| {
-                let positions = coordinator.positions(&id);
+                let mut positions = coordinator.positions(&id);
+                // Those lack the topics without a commit while a group rebalances, and always in a streams group.
+                for topic in topics.iter().filter_map(|name| image.topic_by_name(name)) {
+                    for index in 0..topic.partition_count() as i32 {
+                        positions.entry((&*topic.name, index)).or_default();
+                    }
+                }
                 let known = positions.into_iter().filter_map(|((topic, partition), offset)| {
                     position(topic, partition, offset.map(|offset| offset.0), 0)
                 });
@@ -202,6 +213,17 @@ async fn positions(shard: Rc<Shard>) -> BTreeMap<String, Vec<Position>> {
     groups
 }
 
+/// By group.
+fn subscribed_topics(coordinator: &GroupCoordinator) -> BTreeMap<String, Vec<String>> {
+    let mut by_group: BTreeMap<String, Vec<String>> = BTreeMap::new();
+    for (id, topic) in coordinator.subscriptions() {
+        if id.len() <= GROUP_BYTES_MAX {
+            by_group.entry(id.to_owned()).or_default().push(topic.to_owned());
+        }
+    }
+    by_group
+}
+
 /// `None`: the leader did not answer, or is too old for the question.
 async fn ask_leader(shard: Rc<Shard>, leader: BrokerId, cursors: Vec<Cursor>) -> Option<Vec<Option<Unread>>> {
     let lookup = Lookup::OpenLogs;
@@ -223,8 +245,10 @@ pub async fn unread(
     lookup: Lookup,
 ) -> Result<Vec<Option<Unread>>, ShardGone> {
     cursors.truncate(CURSORS_MAX);
+    // In a cluster without a secret, other brokers may have only the right to replicate.
+    let may_replicate = context.allows(AclOperation::ClusterAction, ResourceType::Cluster, CLUSTER_NAME);
     for cursor in &mut cursors {
-        if !context.allows(AclOperation::Describe, ResourceType::Topic, &cursor.topic) {
+        if !may_replicate && !context.allows(AclOperation::Describe, ResourceType::Topic, &cursor.topic) {
             cursor.topic.clear();
         }
     }
