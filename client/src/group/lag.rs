@@ -104,10 +104,18 @@ pub(super) async fn bounds(
     Ok((offsets(unread, OffsetSpec::Earliest).await?, ends))
 }
 
+/// A member's pattern is among them. It names no topic, unless it matches that topic.
 fn topic_names<'a>(members: &'a [Member], commits: &'a Commits) -> BTreeSet<&'a str> {
     let assigned = members.iter().flat_map(|member| member.assigned.keys());
     let committed = commits.keys().map(|(topic, _)| topic);
-    assigned.chain(committed).map(String::as_str).collect()
+    let subscribed = members
+        .iter()
+        .flat_map(|member| member.subscribed.iter().flatten());
+    assigned
+        .chain(subscribed)
+        .chain(committed)
+        .map(String::as_str)
+        .collect()
 }
 
 /// `topics` are in the order of their names.
@@ -289,5 +297,12 @@ mod tests {
         assert_eq!(running, [(0, Some(6)), (1, Some(900)), (2, Some(0)), (3, None)]);
         assert_eq!(lags("consumer", &[]), [(0, Some(6)), (1, Some(900)), (3, None)]);
         assert_eq!(lags("", &[]), [(0, Some(6))]);
+
+        let joining = [Member {
+            subscribed: Some(vec!["orders".to_owned()]),
+            ..Member::default()
+        }];
+        let progress = Progress::new(GroupType::Classic, "consumer", &joining, &Commits::new(), &topics);
+        assert_eq!(progress.keys().count(), 4, "before the first assignment");
     }
 }
