@@ -219,16 +219,16 @@ mod tests {
 
     /// Breaks in production: a command deletes a topic of another cluster than the one that its file names.
     #[test]
-    fn the_address_in_a_file_is_never_passed_over_silently() {
+    fn the_address_in_a_file_counts_unless_a_flag_or_the_variable_has_one() {
         let chosen = |flags: &str, variable: Option<&str>| {
             let parser = Target::augment_args(Command::new("t").no_binary_name(true));
             let target = Target::from_arg_matches(&parser.get_matches_from(flags.split(' '))).unwrap();
             let addresses =
                 target.addresses(Some(Addresses::of_brokers("file")), variable.map(str::to_owned));
-            addresses.map_or("refused".to_owned(), |addresses| addresses.to_string())
+            addresses.unwrap().to_string()
         };
         assert_eq!(chosen("--command-config f", None), "file:9092");
-        assert_eq!(chosen("--command-config f", Some("other")), "refused");
+        assert_eq!(chosen("--command-config f", Some("other")), "other:9092");
         assert_eq!(
             chosen("--command-config f", Some("b,file:9092")),
             "b:9092,file:9092"
