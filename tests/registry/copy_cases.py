@@ -69,6 +69,13 @@ def translation(t, source, destination, here, there):
         assert there.text("consume binary -e -f %k{hex}%v{hex}") == here.text("consume binary -e -f %k{hex}%v{hex}")
         assert not [name for name in destination.registry.get("/subjects") if name.startswith("binary")]
 
+    with t.case("keys that are numbers stay as they are, although some decode by the key schema of another topic"):
+        here.text("topic create numbers")
+        keys = [struct.pack(">q", key_id << 24 | low).hex() for low in [0xFFFFFF, 0x808001, 0x818102]]
+        here.feed("produce numbers -f %k{hex},%v", *(f"{key},x" for key in keys))
+        assert here.json("copy numbers", *to_there)["schemas"] == []
+        assert there.text("consume numbers -e -f %k{hex},").split(",")[:-1] == keys
+
     with t.case("a schema of another topic is registered for the copy, and not for that topic"):
         here.text("copy orders again")
         here.text("copy again --until 2001", *to_there)

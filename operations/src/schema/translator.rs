@@ -60,6 +60,8 @@ struct Found {
     /// Its subject in the destination's registry.
     subject: String,
     evidence: Evidence,
+    /// A key of eight bytes has not decoded. Such keys are then numbers, also those that decode by chance.
+    has_numbers: bool,
     /// `None` until a record needs the schema in the destination.
     translated: Option<SchemaKey>,
 }
@@ -113,6 +115,7 @@ impl<'a> Translator<'a> {
     pub async fn prepare(&mut self, batch: &FetchedBatch<'_>) -> Result<bool, Error> {
         loop {
             let (mut unknown, mut missing, mut doubted) = (BTreeSet::new(), BTreeSet::new(), BTreeSet::new());
+            let mut numbers = BTreeSet::<Name>::new();
             let mut changes = false;
             let walked = batch.for_each_record(|record| {
                 for mention in mentions(record) {
@@ -120,7 +123,12 @@ impl<'a> Translator<'a> {
                         None => _ = unknown.insert(mention.name),
                         Some(None) => {}
                         Some(Some(found)) if found.translated == Some(mention.name.1) => {}
-                        Some(Some(found)) if !found.is_meant_by(&mention) => _ = doubted.insert(mention.name),
+                        Some(Some(found)) if !found.is_meant_by(&mention) => {
+                            doubted.insert(mention.name);
+                            if mention.may_be_number() && !found.has_numbers {
+                                numbers.insert(mention.name);
+                            }
+                        }
                         Some(Some(found)) if found.translated.is_none() => _ = missing.insert(mention.name),
                         Some(Some(_)) => changes = true,
                     }
@@ -136,6 +144,15 @@ impl<'a> Translator<'a> {
                     "some {}s begin like schema id {key}, but do not seem to have that schema; they are copied as they are",
                     part.word()
                 ));
+            }
+            for name in &numbers {
+                if let Some(Some(found)) = self.known.get_mut(name) {
+                    found.has_numbers = true;
+                }
+            }
+            if !numbers.is_empty() {
+                // Some of the keys that were believed in this round may be numbers.
+                continue;
             }
             if unknown.is_empty() && missing.is_empty() {
                 return Ok(changes);
@@ -252,6 +269,7 @@ impl<'a> Translator<'a> {
             place,
             subject,
             evidence,
+            has_numbers: false,
             translated: None,
         }))
     }
@@ -291,9 +309,17 @@ impl Found {
         match &self.evidence {
             _ if mention.header.is_some() => true,
             Evidence::OwnSubject => true,
+            Evidence::Decoding(_) if self.has_numbers && mention.may_be_number() => false,
             Evidence::Decoding(schema) => guarded(|| schema.decode(mention.rest)).is_ok(),
             Evidence::None => false,
         }
+    }
+}
+
+impl Mention<'_> {
+    /// Kafka's `LongSerializer` writes the numbers from 2^24 on like an id and three bytes.
+    fn may_be_number(&self) -> bool {
+        matches!(self.name, (Part::Key, SchemaKey::Id(_))) && self.rest.len() == 3
     }
 }
 
