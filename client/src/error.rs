@@ -56,6 +56,10 @@ pub enum AskError {
     ReplicationFactor(i16),
     #[error("the broker does not tell its activity: it is no ringlog, or an earlier version")]
     NoActivity,
+    #[error(
+        "this cluster has no mirrors: it is not ringlog, or an earlier version; -b names the ringlog cluster that gets the copy"
+    )]
+    NoMirrors,
     #[error(transparent)]
     NoRegistry(NoRegistry),
     #[error("{0}; an earlier try may have succeeded all the same")]

@@ -17,6 +17,7 @@
 //! | transactions | `transactions`, `transaction`, `producers` | [`ListedTransaction`], [`Transaction`], [`ProducerState`] |
 //! | a glance, also while brokers fail | `survey_groups`, `known_lag`, `known_offsets`, `open_transactions` | [`Survey`], [`OpenTransactions`] |
 //! | delegation tokens | `tokens` | [`DelegationToken`] |
+//! | mirrors of other clusters | `mirror` | the types of the crate `mirror` |
 //!
 //! [`Producer`], [`Reader`] and [`Membership`] write and read records.
 
@@ -41,6 +42,7 @@ mod group;
 mod health;
 mod http;
 mod membership;
+mod mirror;
 mod mismatch;
 mod new_topic;
 mod numbering;
@@ -80,6 +82,7 @@ pub use group::{LagPoint, TimeLags};
 pub use health::{Broker, Directory, Health, MetadataLog, Observation, Reason, Status, Verdict};
 pub use http::{AdminPort, PageError};
 pub use membership::{Membership, MembershipConfig};
+pub use mirror::link_statuses;
 pub use mismatch::Mismatch;
 pub use new_topic::NewTopic;
 pub use numbering::Numbering;

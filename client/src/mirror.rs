@@ -1,0 +1,98 @@
+//! The admin API of mirrors, which travels as a question of [`net::activity`].
+
+use kafka_protocol::messages::{DescribeClusterRequest, DescribeClusterResponse};
+use mirror::{LinkStatus, MirrorRequest, MirrorResponse, Refusal};
+use net::activity::{self, Question, TAG};
+
+use super::{AskError, Cluster, refused};
+
+/// The subject of errors.
+const WHAT: &str = "mirror";
+
+impl Cluster {
+    /// Asks any broker, once. That broker asks the others itself.
+    pub async fn mirror(&self, request: &MirrorRequest) -> Result<MirrorResponse, AskError> {
+        if !self.is_ringlog().await? {
+            return Err(AskError::NoMirrors);
+        }
+        response(self.ask_any(&question(request)).await?)
+    }
+
+    /// Asks one broker of a ringlog cluster, within [`Cluster::broker_timeout`]. The request may be sent twice.
+    pub async fn mirror_at(&self, broker: i32, request: &MirrorRequest) -> Result<MirrorResponse, AskError> {
+        response(self.ask_broker_briefly(broker, &question(request)).await?)
+    }
+}
+
+/// The response to [`MirrorRequest::Status`] or [`MirrorRequest::Create`].
+pub fn link_statuses(response: MirrorResponse) -> Result<Vec<LinkStatus>, AskError> {
+    match response {
+        MirrorResponse::Status(links) => Ok(links),
+        _ => Err(AskError::Incomplete {
+            what: WHAT,
+            lacks: "the status".to_owned(),
+        }),
+    }
+}
+
+fn question(request: &MirrorRequest) -> DescribeClusterRequest {
+    // Only a map with keys other than strings can fail, and no request has one.
+    let request = serde_json::to_value(request).unwrap_or_default();
+    DescribeClusterRequest::default()
+        .with_endpoint_type(1)
+        .with_unknown_tagged_field(TAG, activity::encode(&Question::Mirror { request }))
+}
+
+fn response(answer: DescribeClusterResponse) -> Result<MirrorResponse, AskError> {
+    // An earlier version skips the question, or rejects it as invalid.
+    let Some(bytes) = answer.unknown_tagged_fields.get(&TAG) else {
+        if answer.error_code != types::ErrorCode::InvalidRequest.code() {
+            refused(WHAT, answer.error_code, answer.error_message.as_ref())?;
+        }
+        return Err(AskError::NoMirrors);
+    };
+    match activity::decode::<Result<MirrorResponse, Refusal>>(bytes) {
+        Some(Ok(response)) => Ok(response),
+        Some(Err(refusal)) => Err(AskError::Refused {
+            what: WHAT.to_owned(),
+            code: refusal.code,
+            message: Some(refusal.message).filter(|message| !message.is_empty()),
+        }),
+        None => Err(AskError::Incomplete {
+            what: WHAT,
+            lacks: "a form that this version of ringlog can read".to_owned(),
+        }),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use types::ErrorCode;
+
+    use super::*;
+
+    fn answered(answer: &Result<MirrorResponse, Refusal>) -> Result<MirrorResponse, AskError> {
+        response(DescribeClusterResponse::default().with_unknown_tagged_field(TAG, activity::encode(answer)))
+    }
+
+    /// Breaks in production: a promotion seems to have begun on a broker that has ignored or rejected the request.
+    #[test]
+    fn only_a_response_of_the_mirror_api_is_a_success() {
+        assert_eq!(answered(&Ok(MirrorResponse::Done)).unwrap(), MirrorResponse::Done);
+        let refusal = Refusal {
+            code: ErrorCode::PolicyViolation,
+            message: "The link has mirrors.".to_owned(),
+        };
+        assert_eq!(
+            answered(&Err(refusal)).unwrap_err().to_string(),
+            "mirror: POLICY_VIOLATION: The link has mirrors"
+        );
+        let bare =
+            |code: ErrorCode| response(DescribeClusterResponse::default().with_error_code(code.code()));
+        for code in [ErrorCode::None, ErrorCode::InvalidRequest] {
+            assert!(matches!(bare(code), Err(AskError::NoMirrors)));
+        }
+        let denied = ErrorCode::ClusterAuthorizationFailed;
+        assert_eq!(bare(denied).unwrap_err().code(), Some(denied));
+    }
+}
