@@ -133,8 +133,8 @@ class Broker:
                                         stderr=subprocess.STDOUT, cwd=self.home)
         return self
 
-    def await_ready(self):
-        marker = "Kafka Server started" if self.target == "kafka" else READY
+    def await_ready(self, marker=None):
+        marker = marker or ("Kafka Server started" if self.target == "kafka" else READY)
         while time.monotonic() - self._began < READY_SECONDS:
             if self.process.poll() is not None:
                 raise StartFailed(f"{self.name} ended with {self.process.returncode}:\n{self.tail(self._seen)}")

@@ -52,6 +52,7 @@ pub fn all() -> Done {
     registry_clients()?;
     java()?;
     java_applications()?;
+    kafka_on_zookeeper()?;
     kerberos()?;
     prometheus()?;
     seaweedfs()?;
@@ -420,6 +421,7 @@ fn go() -> Done {
             "./tokens",
             "./logins",
             "./replay",
+            "./mover",
         ]);
     shell::run(&mut build)
         .map_err(|why| format!("{why} (tests/clients/go/go.mod names the required version of Go)"))
@@ -440,6 +442,7 @@ fn java() -> Done {
     archive_classes(&console_tools()?)?;
     let mut sources = java_files(&clients().join("java/src"))?;
     sources.push(shell::root().join("tests/cluster/Load.java"));
+    sources.push(shell::root().join("tests/mirror/Mover.java"));
     compile(
         "java",
         &sources,
@@ -466,6 +469,16 @@ fn java_applications() -> Done {
         )?;
     }
     Ok(())
+}
+
+/// Installs Kafka 3.9, a source of the suite `mirror`.
+fn kafka_on_zookeeper() -> Done {
+    let pom = shell::root().join("tests/mirror/kafka/pom.xml");
+    let jars = shell::cache().join("java/kafka-3.9");
+    once("java-kafka-3.9", std::slice::from_ref(&pom), &jars, || {
+        let _ = fs::remove_dir_all(&jars); // or the former versions stay in the class path
+        copy_dependencies(&pom, &jars, &[])
+    })
 }
 
 fn java_files(folder: &Path) -> Done<Vec<PathBuf>> {
