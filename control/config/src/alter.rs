@@ -4,6 +4,7 @@ use super::describe::ConfigSource;
 use super::error::ConfigError;
 use super::formerly_ignored;
 use super::layers::{Layers, Overrides};
+use super::mirror_rules;
 use super::property::{Applies, Owner, Property, Update};
 use super::providers::PROVIDERS;
 use super::read::Reader;
@@ -113,8 +114,12 @@ impl ConfigView<'_> {
     ) -> Result<Vec<Write>, ConfigError> {
         reject_duplicates(configs.iter().map(|(name, _)| *name))?;
         let mut new = not_null(configs, |name| ConfigError::NullValue { name })?;
+        let follows_source = resource == Resource::Topic && mirror_rules::is_read_only(current);
         for (name, value) in current {
-            if remote_rules::outlives_replacement(name) {
+            if remote_rules::outlives_replacement(name)
+                || mirror_rules::is_mirror_state(name)
+                || (follows_source && !mirror_rules::is_local_to_mirror(name))
+            {
                 new.entry(name.clone()).or_insert_with(|| value.clone());
             }
         }
@@ -155,6 +160,7 @@ impl ConfigView<'_> {
             .filter(|(name, value)| current.get(*name) != Some(value))
             .map(|(name, value)| (name.as_str(), value.as_str()))
             .collect();
+        mirror_rules::state_is_unchanged(resource, current, new)?;
         match resource {
             Resource::Topic => {
                 check_known(Owner::Topic, "topic", &changed)?;

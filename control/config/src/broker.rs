@@ -11,6 +11,7 @@ use super::control_tls::{self, ControlTls};
 use super::delegation_tokens::DelegationTokenSettings;
 use super::inter_broker;
 use super::layers::Layers;
+use super::mirror_config::MirrorConfig;
 use super::read::Reader;
 use super::registry::{REGISTRY_LISTEN, REGISTRY_LISTENER, RegistryConfig};
 use super::remote_store::{RemoteConfig, SYSTEM_ENABLE};
@@ -73,6 +74,7 @@ pub struct BrokerConfig {
     pub replication: Replication,
     /// `None`: the broker has no `ringlog.remote.url`.
     pub remote: Option<RemoteConfig>,
+    pub mirror: MirrorConfig,
     /// Bytes of metadata records after which a snapshot is written.
     pub metadata_snapshot_bytes: u64,
     settings: Settings,
@@ -630,6 +632,7 @@ pub(super) fn read(settings: Settings) -> BrokerConfig {
         },
         // checked by the rules for the start
         remote: RemoteConfig::read(&reader).unwrap_or_default(),
+        mirror: MirrorConfig::read(&reader),
         metadata_snapshot_bytes: reader.amount("metadata.log.max.record.bytes.between.snapshots"),
         settings,
     }

@@ -5,6 +5,7 @@
 //! correct.
 
 use super::layers::{Layers, Overrides};
+use super::mirror::{MIRROR, MIRROR_STATE_PREFIX};
 use super::property::{Owner, Property, Update};
 use super::remote_topic::RESTORED;
 use super::scope;
@@ -132,7 +133,9 @@ impl ConfigView<'_> {
             .iter()
             .flat_map(|(_, overrides)| overrides.keys())
             .collect();
-        unknown.retain(|name| table::find(Owner::Broker, name).is_none());
+        unknown.retain(|name| {
+            !name.starts_with(MIRROR_STATE_PREFIX) && table::find(Owner::Broker, name).is_none()
+        });
         unknown.sort_unstable();
         unknown.dedup();
         rows.extend(unknown.into_iter().map(|name| unknown_row(&self.layers, name)));
@@ -156,7 +159,10 @@ impl ConfigView<'_> {
             row.source = ConfigSource::DynamicDefaultBroker;
             row
         };
-        detail.finish(overrides.keys().map(row).collect())
+        let names = overrides
+            .keys()
+            .filter(|name| !name.starts_with(MIRROR_STATE_PREFIX));
+        detail.finish(names.map(row).collect())
     }
 
     fn describe_inheriting(
@@ -197,7 +203,7 @@ impl ConfigView<'_> {
                 );
             }
             // MirrorMaker copies no read-only config to another cluster.
-            described(row, value, row.name == RESTORED, synonyms)
+            described(row, value, [RESTORED, MIRROR].contains(&row.name), synonyms)
         };
         detail.finish(known.map(describe).collect())
     }

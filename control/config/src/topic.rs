@@ -1,5 +1,6 @@
 //! Typed configuration of a topic: its overrides, then the values of its broker.
 
+use super::mirror::{MIRROR, MirrorTopic};
 use super::read::Reader;
 use super::remote_topic::RemoteTopic;
 use super::throttled::ThrottledReplicas;
@@ -49,6 +50,8 @@ pub struct TopicConfig {
     pub retention_bytes: Option<u64>,
     pub file_delete_delay_ms: u64,
     pub remote: RemoteTopic,
+    /// The mark of a topic that is or was a mirror. An unreadable mark is read-only, and names no link.
+    pub mirror: Option<MirrorTopic>,
 
     pub min_cleanable_dirty_ratio: f64,
     pub min_compaction_lag_ms: u64,
@@ -174,6 +177,7 @@ impl TopicConfig {
             retention_bytes: reader.limit("retention.bytes"),
             file_delete_delay_ms: reader.amount("file.delete.delay.ms"),
             remote,
+            mirror: reader.text(MIRROR).map(|text| MirrorTopic::read(&text)),
             min_cleanable_dirty_ratio: reader.ratio("min.cleanable.dirty.ratio"),
             min_compaction_lag_ms: reader.amount("min.compaction.lag.ms"),
             max_compaction_lag_ms: reader.limit_below_max("max.compaction.lag.ms"),

@@ -147,6 +147,7 @@ mod tests {
                 has_backup: false,
                 restored: None,
             },
+            mirror: None,
             min_cleanable_dirty_ratio: 0.5,
             min_compaction_lag_ms: 0,
             max_compaction_lag_ms: None,

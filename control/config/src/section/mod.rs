@@ -15,6 +15,7 @@ mod listeners;
 mod log;
 mod metadata;
 mod metrics;
+mod mirror;
 mod node;
 mod oauthbearer;
 mod offsets;
@@ -60,6 +61,7 @@ pub(super) const ALL: &[&Section] = &[
     &oauthbearer::SECTION,
     &tiered::SECTION,
     &registry::SECTION,
+    &mirror::SECTION,
     &metrics::SECTION,
     &topic::SECTION,
     &group::SECTION,

@@ -251,6 +251,9 @@ pub(super) const SECTION: Section = Section {
             .restored()
             .internal()
             .doc("Where a restored topic continues in the bucket. ringlog topic restore sets it, and it never changes."),
+        string("ringlog.mirror")
+            .internal()
+            .doc("The link and the phase of a topic that is or was a mirror. Only the ringlog mirror commands change it."),
         boolean("confluent.key.schema.validation")
             .default("false")
             .doc("Reject records whose key names no schema of the registry. Null keys pass. Needs ringlog.schema.registry."),
