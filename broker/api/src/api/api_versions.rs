@@ -4,7 +4,10 @@ use std::rc::Rc;
 
 use bytes::Bytes;
 use kafka_protocol::messages::api_versions_response::{ApiVersion, FinalizedFeatureKey, SupportedFeatureKey};
-use metadata::controller::{FEATURE_RANGES, REMOTE_VERSION_FEATURE, SERVED_FEATURES, serves_tiering};
+use metadata::controller::{
+    FEATURE_RANGES, MIRROR_VERSION_FEATURE, REMOTE_VERSION_FEATURE, SERVED_FEATURES, serves_mirrors,
+    serves_tiering,
+};
 use metadata::image::ClusterImage;
 use net::connection::{Reply, Request};
 use net::message;
@@ -52,7 +55,9 @@ pub fn respond(shard: &Shard, request: &ApiVersionsRequest, version: i16) -> Api
 fn add_features(image: &ClusterImage, response: &mut ApiVersionsResponse) {
     // `group.version` and the like would advertise APIs that this broker lacks, and clients would use them.
     let supported = FEATURE_RANGES.iter().filter(|(name, ..)| {
-        SERVED_FEATURES.contains(name) || *name == REMOTE_VERSION_FEATURE && serves_tiering(image)
+        SERVED_FEATURES.contains(name)
+            || *name == REMOTE_VERSION_FEATURE && serves_tiering(image)
+            || *name == MIRROR_VERSION_FEATURE && serves_mirrors(image)
     });
     let supported = supported.map(|(name, min, max)| {
         SupportedFeatureKey::default()

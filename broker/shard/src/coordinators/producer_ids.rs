@@ -6,7 +6,9 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use config::StoreUrl;
-use metadata::controller::{AllocateProducerIds, Request, Response, least_new_producer_id, serves_tiering};
+use metadata::controller::{
+    AllocateProducerIds, Request, Response, least_new_producer_id, least_unshared_producer_id, serves_tiering,
+};
 use reactor::sync::Notify;
 use types::{ErrorCode, ProducerId};
 
@@ -59,14 +61,14 @@ impl ProducerIds {
         }
     }
 
-    /// A block from before a restore may have ids that the restored logs know from the old cluster.
+    /// A block from before a restore or the first link may have ids that the logs know from the other cluster.
     fn least(&self, shard: &Shard) -> i64 {
         let image = shard.image();
         let next = image.next_producer_id().0;
         if serves_tiering(&image) && self.checked_at.replace(next) != next {
             self.least.set(least_new_producer_id(&image).0);
         }
-        self.least.get()
+        self.least.get().max(least_unshared_producer_id(&image).0)
     }
 }
 

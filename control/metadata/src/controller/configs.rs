@@ -6,14 +6,14 @@ use super::decider::{Context, Controller, Decision};
 use super::error::ApiError;
 use super::request::{AlterConfigs, IncrementalAlterConfigs, IncrementalOperation};
 use super::response::{AlteredResource, Response};
-use super::{tiering, topic_name};
+use super::{mirrors, tiering, topic_name};
 use crate::image::{ClusterImage, ConfigResource, ResourceKind};
 use crate::record::{ConfigRecord, Record};
 use config::{Change, Overrides, Resource, Write};
 use types::{BrokerId, ErrorCode};
 
 /// Kafka's limit: the largest length that fits a string's 16-bit length field.
-const VALUE_BYTES_MAX: usize = i16::MAX as usize;
+pub(super) const VALUE_BYTES_MAX: usize = i16::MAX as usize;
 
 impl Controller {
     pub(super) fn alter_configs(
@@ -162,6 +162,7 @@ impl Controller {
             .try_for_each(check_length)?;
         check_exists(judged_as, name, image)?;
         if judged_as == Resource::Topic {
+            mirrors::check_writes(name, &writes, image)?;
             self.check_schemas_writes(name, &writes, image)?;
             for Write { name, value } in &writes {
                 tiering::check_brokers(name, value.as_deref().unwrap_or_default(), image)?;

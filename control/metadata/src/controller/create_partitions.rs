@@ -9,7 +9,7 @@ use super::error::ApiError;
 use super::placement::{self, Placement};
 use super::request::{CreatePartitions, NewPartitions};
 use super::response::{NamedResult, Response};
-use super::tiering;
+use super::{mirrors, tiering};
 use crate::image::{ClusterImage, ConfigResource, PartitionImage};
 use crate::record::Record;
 use types::{ErrorCode, LeaderEpoch, PartitionId};
@@ -50,6 +50,7 @@ impl Controller {
             }
             let result = self
                 .check_schemas_partitions(&topic.name, usize::try_from(topic.count).unwrap_or(0))
+                .and_then(|()| mirrors::check_new_partitions(&topic.name, image))
                 .and_then(|()| {
                     add_partitions(
                         context,
@@ -75,7 +76,7 @@ impl Controller {
     }
 }
 
-fn add_partitions(
+pub(super) fn add_partitions(
     context: &mut Context<'_>,
     request: &NewPartitions,
     image: &ClusterImage,
@@ -131,10 +132,11 @@ fn add_partitions(
     };
     // Leaders of a restored topic forget the producers of earlier epochs, because those were of the old cluster.
     let configs = image.config(&ConfigResource::topic(&topic.name));
-    if let Some(restored) = configs.and_then(|configs| tiering::restored(configs)) {
-        for partition in &mut partitions {
-            partition.leader_epoch = LeaderEpoch(restored.leader_epoch);
-        }
+    let restored = configs.and_then(|configs| tiering::restored(configs));
+    let leader_epoch = LeaderEpoch(restored.map_or(0, |restored| restored.leader_epoch));
+    let leader_epoch = leader_epoch.max(mirrors::least_writable_epoch(&topic.name, image));
+    for partition in &mut partitions {
+        partition.leader_epoch = leader_epoch;
     }
     context.pay_for(additional)?;
     let numbered = numbers(existing).zip(&partitions);

@@ -5,13 +5,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::decider::{Context, Controller, Decision, PARTITIONS_PER_REQUEST_MAX};
 use super::directories::DirectoryChoice;
 use super::error::ApiError;
+use super::mirrors::ReservedNames;
 use super::placement::{self, Placement};
 use super::request::{AutoCreateTopics, CreateTopics, NewTopic};
 use super::response::{CreatedTopic, NamedResult, Response};
 use super::{configs, tiering, topic_name};
 use crate::image::{ClusterImage, ConfigMap, ConfigResource, PartitionImage};
 use crate::record::{Record, TopicRecord};
-use config::Resource;
+use config::{MIRROR, MirrorTopic, Resource};
 use types::{BrokerId, ErrorCode, PartitionId};
 
 /// The metadata log has a topic's name, but is not a topic.
@@ -39,7 +40,7 @@ impl Controller {
             if twice.contains(&topic.name) {
                 continue;
             }
-            let result = self.create_topic(context, &topic, image, &mut taken, &mut records);
+            let result = self.create_topic(context, &topic, None, image, &mut taken, &mut records);
             results.push(NamedResult {
                 name: topic.name,
                 result,
@@ -75,6 +76,7 @@ impl Controller {
             .map(|name| self.shape_on_demand(name, broker_count))
             .collect();
         self.check_partition_count(&topics)?;
+        let reserved = ReservedNames::of(image);
         let mut taken = Taken::default();
         let mut results = Vec::with_capacity(topics.len());
         let mut records = Vec::new();
@@ -82,7 +84,9 @@ impl Controller {
             // If two clients need the same topic at the same time, both get it.
             let result = match existing(&topic.name, image) {
                 Some(existing) => Ok(existing),
-                None => self.create_topic(context, &topic, image, &mut taken, &mut records),
+                None => reserved
+                    .check(&topic.name)
+                    .and_then(|()| self.create_topic(context, &topic, None, image, &mut taken, &mut records)),
             };
             results.push(NamedResult {
                 name: topic.name,
@@ -121,10 +125,12 @@ impl Controller {
         check_total(total)
     }
 
-    fn create_topic(
+    /// With a `mark`, the topic becomes a mirror.
+    pub(super) fn create_topic(
         &self,
         context: &mut Context<'_>,
         topic: &NewTopic,
+        mark: Option<&MirrorTopic>,
         image: &ClusterImage,
         taken: &mut Taken,
         records: &mut Vec<Record>,
@@ -152,8 +158,12 @@ impl Controller {
                 format!("Topic '{}' collides with existing topic: {other}", topic.name),
             ));
         }
-        let configs = self.check_configs(topic, image)?;
-        self.check_schemas_configs(&topic.name, &configs, image)?;
+        let mut configs = self.check_configs(topic, image)?;
+        match mark {
+            // A mirror of `_schemas` has the retention of its source, whatever that is.
+            Some(mark) => drop(configs.insert(MIRROR.to_owned(), mark.to_json())),
+            None => self.check_schemas_configs(&topic.name, &configs, image)?,
+        }
         let restored = tiering::restored(&configs);
         if let Some(restored) = &restored {
             tiering::check_folder(restored, image, records)?;
@@ -249,10 +259,10 @@ impl Controller {
 
 /// Names and directories taken earlier in the same request.
 #[derive(Default)]
-struct Taken {
+pub(super) struct Taken {
     /// Names, indexed by their form with underscores in place of dots.
     names: BTreeMap<String, String>,
-    directories: DirectoryChoice,
+    pub(super) directories: DirectoryChoice,
 }
 
 impl Taken {

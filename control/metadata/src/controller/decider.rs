@@ -15,6 +15,7 @@ use super::features::{
 };
 use super::internal_topics::InternalTopic;
 use super::liveness::Liveness;
+use super::mirrors;
 use super::mutation_quota::MutationQuota;
 use super::request::Request;
 use super::response::Response;
@@ -138,7 +139,7 @@ impl Controller {
         image: &ClusterImage,
     ) -> Result<Decision, ApiError> {
         // No bound for these: their records follow from a broker that joins or leaves, and cannot be
-        // rejected.
+        // rejected. Commands for mirrors have limits of their own: a failover changes all partitions of a link at once.
         let is_bounded = !matches!(
             request,
             Request::RegisterBroker(_)
@@ -149,6 +150,7 @@ impl Controller {
                 | Request::AlterPartition(_)
                 | Request::ReportDamage(_)
                 | Request::ReportLogs(_)
+                | Request::Mirror(_)
         );
         let decision = match request {
             Request::CreateTopics(request) => self.create_topics(context, request, image),
@@ -183,8 +185,13 @@ impl Controller {
             Request::CreateDelegationToken(request) => self.create_delegation_token(context, request, image),
             Request::RenewDelegationToken(request) => self.renew_delegation_token(context, &request, image),
             Request::ExpireDelegationToken(request) => self.expire_delegation_token(context, &request, image),
+            Request::Mirror(command) => self.change_mirrors(context, command, image),
         }?;
-        if decision.records.len() > RECORDS_PER_REQUEST_MAX && is_bounded {
+        let counted = decision
+            .records
+            .iter()
+            .filter(|record| !mirrors::removes_state(record));
+        if is_bounded && counted.count() > RECORDS_PER_REQUEST_MAX {
             return Err(ApiError::new(
                 ErrorCode::PolicyViolation,
                 "Unable to perform excessively large batch operation.",

@@ -6,9 +6,10 @@ use uuid::Uuid;
 
 use super::decider::{Context, Controller, Decision};
 use super::error::ApiError;
+use super::mirrors;
 use super::request::DeleteTopics;
 use super::response::{DeletedTopic, Response};
-use crate::image::{ClusterImage, ConfigResource, ResourceKind};
+use crate::image::{ClusterImage, ConfigResource, ResourceKind, TopicImage};
 use crate::record::{Record, RemoveTopicRecord};
 use config::Overrides;
 use types::ErrorCode;
@@ -83,7 +84,7 @@ impl Controller {
             }
         }
         let mut records = Vec::with_capacity(found.len());
-        let mut deleted = Vec::with_capacity(found.len());
+        let mut deleted: Vec<&TopicImage> = Vec::with_capacity(found.len());
         for (id, name) in found {
             if self.is_protected(&name, image) {
                 answer(Some(name), id, Err(protected()));
@@ -101,6 +102,8 @@ impl Controller {
             deleted.extend(image.topic(id).map(|topic| &**topic));
             answer(Some(name), id, Ok(()));
         }
+        let deleted_ids: BTreeSet<Uuid> = deleted.iter().map(|topic| topic.id).collect();
+        records.extend(mirrors::forget_topics(&deleted_ids, image));
         records.extend(self.order_deletions(deleted.into_iter(), image));
         Ok(Decision {
             response: Response::DeleteTopics(results),

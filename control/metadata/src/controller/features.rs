@@ -4,6 +4,7 @@ use std::ops::RangeInclusive;
 
 use super::decider::{Controller, Decision};
 use super::error::ApiError;
+use super::mirrors::{self, MIRROR_VERSION, MIRROR_VERSION_FEATURE};
 use super::request::{FeatureUpdate, RegisterBroker, UpdateFeatures};
 use super::response::{NamedResult, Response};
 use super::tiering::{self, REMOTE_VERSION, REMOTE_VERSION_FEATURE};
@@ -48,7 +49,7 @@ const WITH_LOG_REPORTS: i16 = 8;
 /// Feature levels that this version supports: feature, minimum, maximum. Besides `metadata.version`, these
 /// are levels that an adopted Kafka 4 cluster may have. Support for a level does not mean that the feature's
 /// APIs are served.
-pub const FEATURE_RANGES: [(&str, i16, i16); 9] = [
+pub const FEATURE_RANGES: [(&str, i16, i16); 10] = [
     (
         METADATA_VERSION_FEATURE,
         METADATA_VERSION_MIN,
@@ -61,6 +62,7 @@ pub const FEATURE_RANGES: [(&str, i16, i16); 9] = [
     (STREAMS_VERSION_FEATURE, 0, 1),
     (TRANSACTION_VERSION_FEATURE, 0, 2),
     (RINGLOG_FEATURE, 0, WITH_LOG_REPORTS),
+    (MIRROR_VERSION_FEATURE, 0, MIRROR_VERSION),
     // A broker registers it only if it has a bucket.
     (REMOTE_VERSION_FEATURE, 0, REMOTE_VERSION),
 ];
@@ -155,6 +157,11 @@ impl Controller {
                 ..FeatureLevelRecord::default()
             }));
         }
+        let ends_mirrors =
+            |update: &FeatureUpdate| update.name == MIRROR_VERSION_FEATURE && update.level == 0;
+        if request.updates.iter().any(ends_mirrors) {
+            records.extend(mirrors::forget_all(image));
+        }
         if request.validate_only {
             records.clear();
         }
@@ -188,9 +195,10 @@ impl Controller {
         }
         let controller = format!("Local controller {}", self.config.node_id);
         let is_of_tiering = name == REMOTE_VERSION_FEATURE;
-        let own = FEATURE_RANGES
-            .iter()
-            .find(|(feature, ..)| feature == name && (SERVED_FEATURES.contains(feature) || is_of_tiering));
+        let is_of_mirrors = name == MIRROR_VERSION_FEATURE;
+        let own = FEATURE_RANGES.iter().find(|(feature, ..)| {
+            feature == name && (SERVED_FEATURES.contains(feature) || is_of_tiering || is_of_mirrors)
+        });
         let own = own.map(|(_, min, max)| (*min, *max));
         if let Some(reason) = not_supported(*level, &controller, own) {
             return invalid(&reason);
@@ -229,6 +237,9 @@ impl Controller {
             return invalid("Can't downgrade to a newer version.");
         }
         if is_of_tiering && let Err(reason) = tiering::check_level(*level, image) {
+            return invalid(&reason);
+        }
+        if is_of_mirrors && let Err(reason) = mirrors::check_level(*level, image) {
             return invalid(&reason);
         }
         let loses_metadata = name == METADATA_VERSION_FEATURE
@@ -298,6 +309,7 @@ pub(super) fn check_registration(request: &RegisterBroker, image: &ClusterImage)
         let message = format!("Unable to register because {}.", tiering::bucket_needed());
         return Err(ApiError::new(ErrorCode::UnsupportedVersion, message));
     }
+    mirrors::check_registration(&request.features, image)?;
     // ringlog's own brokers list no features.
     if request.features.is_empty() {
         return Ok(());

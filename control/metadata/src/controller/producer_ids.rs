@@ -30,6 +30,19 @@ pub fn first_producer_ids(random: u64) -> Record {
     continue_at(FIRST_IDS.start + below(FIRST_IDS.end - FIRST_IDS.start, random))
 }
 
+/// The record that moves a cluster which began at 0 into the random range, before it gets the batches of a mirror.
+pub(super) fn leave_shared_ids(image: &ClusterImage, random: u64) -> Option<Record> {
+    (image.next_producer_id().0 < FIRST_IDS.start).then(|| first_producer_ids(random))
+}
+
+/// The least id that brokers may issue from their blocks. Once a cluster has left the ids that Kafka issues too, it never uses them again.
+pub fn least_unshared_producer_id(image: &ClusterImage) -> ProducerId {
+    match image.next_producer_id().0 < FIRST_IDS.start {
+        true => ProducerId(0),
+        false => ProducerId(FIRST_IDS.start),
+    }
+}
+
 /// The record after which the cluster issues no id below `least`. The step beyond it is random, since other clusters may skip
 /// the same ids and write to the same logs, as after two restores from one backup.
 pub(super) fn skip_below(least: ProducerId, image: &ClusterImage, random: u64) -> Record {

@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 use types::{BrokerEpoch, BrokerId, DirectoryId, LeaderEpoch, Offset, PartitionEpoch, PartitionId};
 use uuid::Uuid;
 
+use super::mirrors::MirrorCommand;
 use super::mutation_quota::Payer;
 use super::number;
 use crate::acl::{AclBinding, AclFilter};
@@ -43,6 +44,7 @@ pub enum Request {
     ExpireDelegationToken(ExpireDelegationToken),
     ReportDamage(ReportDamage),
     ReportLogs(ReportLogs),
+    Mirror(MirrorCommand),
 }
 
 #[derive(Clone, Debug, PartialEq, Default, Serialize, Deserialize)]

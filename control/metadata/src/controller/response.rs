@@ -45,6 +45,8 @@ pub enum Response {
     /// Whether each replica is now neither leader, nor in sync, nor eligible.
     ReportDamage(Vec<bool>),
     ReportLogs,
+    /// By topic.
+    Mirror(Vec<NamedResult<()>>),
 }
 
 impl Response {

@@ -25,6 +25,8 @@ pub struct Delta {
     pub features: BTreeSet<String>,
     /// The list of deleted topics' folders changed. It lies among the configs of all brokers, but configures nothing.
     pub deleted_folders: bool,
+    /// A link or its notes changed. They lie among the configs of all brokers, too.
+    pub mirror_links: bool,
     pub producer_ids: bool,
     /// Access control entries changed.
     pub acls: bool,
@@ -114,6 +116,7 @@ impl Delta {
         self.brokers.extend(later.brokers);
         self.features.extend(later.features);
         self.deleted_folders |= later.deleted_folders;
+        self.mirror_links |= later.mirror_links;
         self.producer_ids |= later.producer_ids;
         self.acls |= later.acls;
         self.security |= later.security;

@@ -340,6 +340,7 @@ fn can_be_repeated(request: &Request) -> bool {
             | Request::AlterPartition(_)
             | Request::ReportDamage(_)
             | Request::ReportLogs(_)
+            | Request::Mirror(_)
             | Request::AllocateProducerIds(_)
             | Request::AutoCreateTopics(_)
     )

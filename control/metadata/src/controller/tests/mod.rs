@@ -25,6 +25,7 @@ mod elections;
 mod features;
 mod heartbeats;
 mod log_comparison;
+mod mirrors;
 mod placement;
 mod reassignments;
 mod tiering;
@@ -232,7 +233,10 @@ impl Cluster {
     }
 
     fn register(&mut self, id: i32, incarnation: u128, previous_shutdown: PreviousShutdown) -> BrokerEpoch {
-        let request = registration(id, incarnation, previous_shutdown);
+        let mut request = registration(id, incarnation, previous_shutdown);
+        if serves_mirrors(&self.image) {
+            request.features.push(mirrors::feature());
+        }
         match self.call(Request::RegisterBroker(request)) {
             Ok(Response::RegisterBroker(registered)) => registered.broker_epoch,
             other => panic!("{other:?}"),

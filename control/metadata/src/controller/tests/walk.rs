@@ -8,6 +8,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use config::MirrorPhase;
 use types::{BrokerEpoch, BrokerId, ErrorCode, LeaderEpoch, PartitionId};
 
 use super::*;
@@ -363,6 +364,29 @@ impl Walk {
             .expect("answered");
     }
 
+    /// A command of the link whose mirror the topic is. Most of them replace the records of all its partitions.
+    fn change_mirror(&mut self) {
+        let before: Vec<PartitionImage> = (0..PARTITIONS).map(|number| self.state(number)).collect();
+        let change = match self.below(10) {
+            0..4 => MirrorChange::RaiseEpochs {
+                topic_id: self.cluster.id("t"),
+                least: LeaderEpoch(before[0].leader_epoch.0 + 7),
+            },
+            4..6 => MirrorChange::BeginPromotion(Vec::new()),
+            6..8 => MirrorChange::CancelPromotion(Vec::new()),
+            8 => MirrorChange::BeginFailover(Vec::new()),
+            _ => MirrorChange::Complete(vec![self.cluster.evidence("t")]),
+        };
+        // Many changes do not fit the phase.
+        let _rejected = self.cluster.mirror(change);
+        for (number, before) in (0..).zip(&before) {
+            self.check(number, before);
+            if let MirrorPhase::Promoted { leader_epoch, .. } = self.cluster.mark("t").phase {
+                assert!(self.state(number).leader_epoch >= leader_epoch);
+            }
+        }
+    }
+
     fn check(&mut self, number: i32, before: &PartitionImage) {
         let after = self.state(number);
         let at = format!("partition {number}: {before:?} -> {after:?}");
@@ -467,4 +491,22 @@ fn no_acknowledged_record_is_lost_with_reliable_disks() {
 #[test]
 fn losses_of_unreliable_disks_are_marked() {
     walk(Disks::MayForget, 100);
+}
+
+/// Breaks in production: a promotion during an election or a reassignment gives an epoch two leaders, or elects a short log.
+#[test]
+fn the_commands_of_mirrors_keep_these_invariants() {
+    let mut promotion_count = 0;
+    for seed in 0..30 {
+        let mut walk = Walk::new(seed, Disks::KeepAll);
+        walk.cluster.adopt("t");
+        for step in 0..600 {
+            walk.step();
+            if step % 30 == 0 {
+                walk.change_mirror();
+            }
+        }
+        promotion_count += usize::from(!walk.cluster.mark("t").phase.is_read_only());
+    }
+    assert!(promotion_count > 0);
 }

@@ -1,0 +1,31 @@
+//! Links to other clusters, and the mirrors that copy their topics.
+//!
+//! All state is in configs, so no new kind of record exists. A link and its notes are configs of all brokers, and the mark of a mirror
+//! is a config of its topic. Only a [`MirrorCommand`] changes them.
+
+mod acls;
+mod command;
+mod decision;
+mod draft;
+mod epochs;
+mod feature;
+mod guards;
+mod links;
+mod notes;
+mod phases;
+mod source_checks;
+mod state;
+mod stops;
+mod topics;
+
+pub use command::{Completion, LedPartition, MirrorChange, MirrorCommand, SYNC_PARTITIONS_MAX, SourceTopic};
+pub(super) use feature::{MIRROR_VERSION, check_level, check_registration, forget_all};
+pub use feature::{MIRROR_VERSION_FEATURE, serves_mirrors};
+pub(super) use guards::{ReservedNames, check_new_partitions, check_writes, least_writable_epoch};
+pub use notes::NOTE_BYTES_MAX;
+pub(super) use notes::forget_topics;
+pub(super) use state::removes_state;
+pub use state::{
+    RecordedStop, mirror_link, mirror_links, mirror_mark, mirror_notes, mirror_stop, mirror_topics,
+    promotion_ends,
+};
