@@ -1,6 +1,6 @@
 //! Takes from a cluster image what a restore needs, and leaves out all secrets.
 
-use config::{DELETING_PREFIX, Owner, TopicConfig};
+use config::{DELETING_PREFIX, Owner, TopicConfig, is_mirror_state};
 use metadata::controller::DeletedFolder;
 use metadata::image::{ClusterImage, ConfigMap, ConfigResource, ResourceKind, TopicImage};
 use node::Node;
@@ -107,7 +107,7 @@ fn retention(config: &TopicConfig) -> Configs {
 fn saved_configs(resource: &ConfigResource, configs: &ConfigMap) -> SavedConfigs {
     let kept = configs
         .iter()
-        .filter(|(name, _)| !name.starts_with(DELETING_PREFIX));
+        .filter(|(name, _)| !name.starts_with(DELETING_PREFIX) && !is_mirror_state(name));
     let (omitted, values): (Configs, Configs) = kept
         .map(|(name, value)| (name.clone(), value.clone()))
         .partition(|(name, _)| may_be_secret(resource.kind, name));
@@ -136,13 +136,18 @@ mod tests {
 
     /// Breaks in production: everybody who may read the bucket has the passwords of the brokers.
     #[test]
-    fn secrets_and_orders_to_delete_are_left_out() {
+    fn secrets_orders_to_delete_and_links_are_left_out() {
         let secrets = [
             "listener.name.a.plain.sasl.jaas.config",
             "listener.name.a.ssl.keystore.key",
             "plugin.token",
         ];
-        let others = ["log.retention.ms", "ringlog.remote.deleting.x"];
+        let others = [
+            "log.retention.ms",
+            "ringlog.remote.deleting.x",
+            "ringlog.mirror",
+            "ringlog.mirror.state.link.old",
+        ];
         let names = secrets.iter().chain(&others);
         let configs: ConfigMap = names.map(|name| (name.to_string(), "1".to_owned())).collect();
         let saved = saved_configs(&ConfigResource::all_brokers(), &configs);

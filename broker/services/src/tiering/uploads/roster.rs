@@ -49,7 +49,9 @@ impl Roster {
                 .is_none_or(|before| identity(before) != identity(&image))
         };
         let own = ConfigResource::new(ResourceKind::Broker, &shard.node.id.0.to_string());
-        let have_defaults_changed = has_changed(&own) || has_changed(&ConfigResource::all_brokers());
+        let differs = |before: &Arc<ClusterImage>| cluster_defaults(before).ne(cluster_defaults(&image));
+        let have_defaults_changed = has_changed(&own)
+            || (has_changed(&ConfigResource::all_brokers()) && before.as_ref().is_none_or(differs));
         let (mut leaderships, mut topics) = (BTreeMap::new(), BTreeMap::new());
         for topic in image.topics().filter(|topic| !topic.is_internal()) {
             let is_reconfigured = have_defaults_changed || has_changed(&ConfigResource::topic(&topic.name));
@@ -129,4 +131,10 @@ fn uses_bucket(shard: &Shard, image: &ClusterImage, topic: &TopicImage) -> bool 
         || is("ringlog.remote.backup", "false")
         // The listing lacks the folder of a restored topic. Only a policy of its own shows that a user has ended its compaction.
         || (overrides.contains_key(config::RESTORED) && overrides.contains_key("cleanup.policy"))
+}
+
+/// The configs of all brokers, without the links of mirrors and their notes.
+fn cluster_defaults(image: &ClusterImage) -> impl Iterator<Item = (&String, &String)> {
+    let configs = topic_config::overrides(image, &ConfigResource::all_brokers());
+    configs.iter().filter(|(name, _)| !config::is_mirror_state(name))
 }
