@@ -235,4 +235,10 @@ types::planted_bugs! {
         /// An upload has only the aborted transactions whose markers are in its own segment.
         LaterMarkersNotUploaded,
     }
+
+    /// The scenario `mirror` of clusters finds these.
+    OF_MIRROR_REPLICA {
+        /// A mirror accepts the records of producers.
+        MirrorTakesWrites,
+    }
 }

@@ -84,6 +84,16 @@ pub enum AppendError {
         expected: LeaderEpoch,
         found: LeaderEpoch,
     },
+    /// The leader of a mirror needs a higher epoch first.
+    #[error(
+        "{partition} at offset {offset}: the source's leader epoch {found} has reached the mirror's, {own}"
+    )]
+    EpochAhead {
+        partition: std::sync::Arc<str>,
+        offset: Offset,
+        own: LeaderEpoch,
+        found: LeaderEpoch,
+    },
     /// Retriable. Reads and deletes still work, and appends work again once there is room.
     #[error("{partition} at offset {offset}: no space left for {size_bytes} bytes")]
     DiskFull {

@@ -54,6 +54,8 @@ pub(crate) struct FlushState {
     are_epochs_dirty: bool,
     /// The epochs have changed, but checkpoints do not write them yet: see [`FlushState::let_epochs_wait`].
     are_epochs_deferred: bool,
+    /// The epoch checkpoint may still name an epoch that the log has withdrawn.
+    has_withdrawn_epoch: bool,
     /// The epoch checkpoint exists, so it must not fall behind the log.
     has_epoch_file: bool,
     /// The running sync includes the directory.
@@ -197,6 +199,17 @@ impl FlushState {
 
     pub(crate) fn epochs_changed(&mut self) {
         self.are_epochs_dirty = true;
+    }
+
+    pub(crate) fn epoch_withdrawn(&mut self) {
+        self.epochs_changed();
+        self.has_withdrawn_epoch = true;
+    }
+
+    /// Whether the disk may still have a withdrawn epoch. It has none once the epochs are written and no sync runs.
+    pub(crate) fn may_have_withdrawn_epoch(&mut self) -> bool {
+        self.has_withdrawn_epoch &= self.are_epochs_dirty || self.is_running;
+        self.has_withdrawn_epoch
     }
 
     pub(crate) fn note_epoch_file(&mut self) {

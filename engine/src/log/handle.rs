@@ -430,12 +430,11 @@ impl Log {
         Ok(())
     }
 
-    /// Removes the producers of the cluster from which the log was restored: their ids are below `id`, and their records are
-    /// before `epoch`. A producer of this cluster may have the same id, and its first records would count as duplicates.
+    /// Removes the producers of the cluster from which the log was restored or mirrored: their ids are below `id`, and their records
+    /// are before `epoch`. A producer of this cluster may have the same id, and its first records would count as duplicates.
     pub fn forget_restored_producers(&self, id: ProducerId, epoch: LeaderEpoch) {
         let mut state = self.inner.state.borrow_mut();
-        let first = state.epochs.entries().iter().find(|entry| entry.epoch >= epoch);
-        let offset = first.map_or(state.end_offset, |entry| entry.start_offset);
+        let offset = state.start_of_epoch(epoch);
         state.producers.forget_before(id, offset);
     }
 

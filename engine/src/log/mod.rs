@@ -26,6 +26,7 @@ mod flush_state;
 pub(crate) mod handle;
 pub mod integrity;
 pub mod leftovers;
+mod mirrored;
 mod notes;
 pub mod offset_index;
 mod open;

@@ -299,6 +299,20 @@ impl ProducerStates {
         entry.is_some_and(|entry| entry.epoch == epoch && entry.current_transaction_start.is_some())
     }
 
+    pub fn has_open_transactions(&self) -> bool {
+        !self.open_transactions.is_empty()
+    }
+
+    /// The producers whose open transactions have no batch from `offset` on, oldest first.
+    pub fn open_before(&self, offset: Offset) -> Vec<(ProducerId, ProducerEpoch)> {
+        let open = self.open_transactions.values().filter_map(|id| {
+            let entry = self.producers.get(id)?;
+            let is_before = entry.last_batch().is_none_or(|batch| batch.last_offset < offset);
+            is_before.then_some((*id, entry.epoch))
+        });
+        open.collect()
+    }
+
     /// Whether a later coordinator has ended a transaction of this producer. The earlier one may not know that it was
     /// replaced, and must not end the transactions of its successor.
     pub fn had_later_coordinator(&self, producer: ProducerId, coordinator_epoch: i32) -> bool {

@@ -126,7 +126,7 @@ pub struct FollowerLag {
 pub const ASK_AGAIN_AFTER: Duration = Duration::from_millis(200);
 
 /// Invariants, asserted:
-/// - high watermark <= own durable end <= own end; the high watermark never falls;
+/// - high watermark <= own durable end <= own end; the high watermark never falls, unless an empty log starts over;
 /// - the high watermark only rises to an offset that all members of the ISR, and all requested members, have reached;
 /// - one change of the ISR is pending at a time, and it names the partition epoch of the state that it changes.
 #[derive(Debug)]
@@ -368,6 +368,20 @@ impl Leader {
             }
         }
         self.log = log;
+    }
+
+    /// The empty log of a mirror begins again at another offset, which may be lower. No record was committed, so the high watermark
+    /// moves with the log.
+    pub fn handle_start_over(&mut self, now: Instant, log: LogEnds) {
+        debug_assert_eq!(log.start, log.end);
+        (self.log, self.epoch_start, self.high_watermark) = (log, log.end, log.end);
+        for follower in &mut self.followers {
+            follower.fetched.take_if(|fetched| fetched.offset > log.end);
+            follower.last_fetch = None;
+            if self.state.isr.contains(&follower.broker.id) {
+                follower.caught_up_at = Some(now);
+            }
+        }
     }
 
     /// The durable end of the leader's log has advanced.

@@ -320,3 +320,21 @@ fn lag_time_starts_when_the_follower_last_had_all_records() {
     leader.handle_state(at(5000), ends(15, 15), grown);
     assert_eq!(lags(&leader, 5100)[2], (4, 15, 100), "4 has just been added");
 }
+
+/// Breaks in production: the empty log of a mirror starts over lower, and its first records count as replicated before they are.
+#[test]
+fn positions_from_before_a_start_over_do_not_count() {
+    let log = |start, end| LogEnds {
+        start: Offset(start),
+        ..ends(end, end)
+    };
+    let mut leader = leader(&[1, 2]);
+    leader.handle_start_over(at(1), log(150, 150));
+    leader.handle_fetch(at(2), log(150, 150), fetch(2, 150));
+    leader.handle_start_over(at(60_000), log(100, 100));
+    leader.handle_timer(at(60_001), log(100, 120));
+    assert_eq!(actions(&mut leader), "");
+    assert_eq!(leader.high_watermark(), Offset(100));
+    leader.handle_fetch(at(60_002), log(100, 120), fetch(2, 120));
+    assert_eq!(actions(&mut leader), "hw 120\n");
+}
