@@ -90,7 +90,7 @@ async fn delete_before(
     }
     let policy = partition.config().cleanup_policy;
     let holds_schemas = shard.node.registry.is_some() && *partition.topic == *InternalTopic::SCHEMAS;
-    if holds_schemas || (policy.compact && !policy.delete) {
+    if holds_schemas || partition.is_mirror() || (policy.compact && !policy.delete) {
         return Err(ErrorCode::PolicyViolation);
     }
     let high_watermark = partition.log.high_watermark();

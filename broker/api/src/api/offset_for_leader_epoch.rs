@@ -73,7 +73,11 @@ async fn end_of_epoch(
 ) -> Result<(i32, i64), ErrorCode> {
     let partition = shard.led_partition(&key).await?;
     check_leader_epoch(known, partition.leader_epoch())?;
-    Ok(match partition.log.offset_for_leader_epoch(LeaderEpoch(wanted)) {
+    // The request does not name the client's position, which may lie beyond the end of a mirror that lags.
+    if partition.is_epoch_open(LeaderEpoch(wanted)) {
+        return Ok((wanted, i64::MAX));
+    }
+    Ok(match partition.end_of_epoch(LeaderEpoch(wanted)) {
         Some((epoch, end)) => (epoch.0, end.0),
         None => (-1, -1),
     })

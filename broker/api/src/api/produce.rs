@@ -275,6 +275,7 @@ async fn append(shard: Rc<Shard>, key: TopicIdPartition, work: Work) -> Result<D
         .ok_or(ProduceError::NoRecords)?;
     let validated = match work.client {
         Some(client) if partition.checks_schema_ids() => {
+            partition.check_writable(&records)?;
             // boxed: other topics must not pay for the size of this future
             Some(Box::pin(check_schema_ids(&shard, &partition, &records, client)).await?)
         }
@@ -284,6 +285,7 @@ async fn append(shard: Rc<Shard>, key: TopicIdPartition, work: Work) -> Result<D
         None => None,
         Some(producer) => {
             let claim = work.claim.as_ref().ok_or(ProduceError::NoTransactionalId)?;
+            partition.check_writable(&records)?;
             // boxed: few batches are transactional
             let confirmed = Box::pin(confirmation::confirm(&shard, &partition, claim, &producer)).await;
             confirmed.map_err(ProduceError::Transaction)?

@@ -9,6 +9,7 @@ use kafka_protocol::messages::WriteTxnMarkersResponse as Response;
 use kafka_protocol::messages::write_txn_markers_response::{
     WritableTxnMarkerPartitionResult, WritableTxnMarkerResult, WritableTxnMarkerTopicResult,
 };
+use metadata::controller::mirror_mark;
 use net::messages::{WriteTxnMarkersRequest, WriteTxnMarkersResponse};
 use shard::Shard;
 use shard::coordinators::markers;
@@ -46,7 +47,10 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
         }
         let mut topics: BTreeMap<String, Vec<WritableTxnMarkerPartitionResult>> = BTreeMap::new();
         let results = match permitted {
-            Ok(()) => markers::write_here(&shard, marker, partitions).await,
+            Ok(()) if call.context.principal.is_member() => {
+                markers::write_here(&shard, marker, partitions).await
+            }
+            Ok(()) => write_for_operator(&shard, marker, partitions).await,
             Err(code) => refuse(partitions, code),
         };
         for (topic, partition, code) in results {
@@ -69,6 +73,21 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
     call.reply(&WriteTxnMarkersResponse(
         Response::default().with_markers(written),
     ))
+}
+
+/// A mirror drops markers. An operator must not believe that the transaction has ended there.
+async fn write_for_operator(
+    shard: &Rc<Shard>,
+    marker: Marker,
+    partitions: Partitions,
+) -> Vec<(String, i32, ErrorCode)> {
+    let image = shard.image();
+    let is_mirror = |topic: &str| mirror_mark(&image, topic).is_some_and(|mark| mark.phase.is_read_only());
+    let (mirrors, others): (Partitions, Partitions) =
+        partitions.into_iter().partition(|(topic, _)| is_mirror(topic));
+    let mut results = markers::write_here(shard, marker, others).await;
+    results.extend(refuse(mirrors, ErrorCode::PolicyViolation));
+    results
 }
 
 /// The response has no field for an error of the whole request.

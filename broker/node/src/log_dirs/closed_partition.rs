@@ -22,6 +22,11 @@ pub struct LastState {
     /// End offset and last epoch, if the log was open in this run. If a follower has the same end as its
     /// leader, neither needs to open the log.
     pub end: Option<(Offset, LeaderEpoch)>,
+    /// The epoch of the last record, or `NONE`. The epoch in `end` may have no record. Valid if `end` is known.
+    pub last_record_epoch: LeaderEpoch,
+    /// Valid if `end` is known.
+    pub has_open_transactions: bool,
+    pub truncated: Option<Truncated>,
     /// `None`: not measured yet.
     pub size_bytes: Option<u64>,
     /// `None` if the log is not tiered, or was not open in this run. Leader and follower compare it without opening the log.
@@ -41,6 +46,15 @@ pub struct LastState {
     pub absent_consumer: Option<AbsentConsumer>,
 }
 
+/// The last truncation of a mirror by its leader. It matters until the log grows again.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Truncated {
+    /// The end of the log after the truncation.
+    pub end: Offset,
+    /// The epoch of the last record that it removed.
+    pub last_epoch: LeaderEpoch,
+}
+
 /// A directory that may exist, with unknown content.
 impl Default for LastState {
     fn default() -> LastState {
@@ -48,6 +62,9 @@ impl Default for LastState {
             state: OpenState::default(),
             high_watermark: None,
             end: None,
+            last_record_epoch: LeaderEpoch::NONE,
+            has_open_transactions: false,
+            truncated: None,
             size_bytes: None,
             remote_part: None,
             visit_ms: i64::MAX,

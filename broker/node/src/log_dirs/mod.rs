@@ -25,7 +25,7 @@ mod store_mark;
 
 pub use adoption::adopt_node_id;
 pub use checkpoints::{Checkpoint, keep_checkpoints, write_checkpoints};
-pub use closed_partition::{ClosedPartition, LastState};
+pub use closed_partition::{ClosedPartition, LastState, Truncated};
 pub use directories::{Directories, Unclean};
 pub use error::DirectoryError;
 pub use first_release::{excuse_earlier_release, is_of_earlier_release};

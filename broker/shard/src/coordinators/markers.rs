@@ -148,7 +148,7 @@ pub async fn write_here(
     results
 }
 
-/// Runs on the partition's shard. Resolves when all in-sync replicas have the marker.
+/// Runs on the partition's shard. Resolves when all in-sync replicas have the marker. A mirror drops it.
 async fn write_one(shard: Rc<Shard>, key: TopicIdPartition, marker: Marker) -> Result<(), ErrorCode> {
     let partition = shard.led_partition_to_write(&key).await?;
     if shard.coordinators.use_topic(&partition.topic) {
@@ -160,6 +160,12 @@ async fn write_one(shard: Rc<Shard>, key: TopicIdPartition, marker: Marker) -> R
             ErrorCode::InvalidProducerEpoch | ErrorCode::TransactionCoordinatorFenced => code,
             _ => ErrorCode::NotLeaderOrFollower,
         });
+    }
+    if partition.is_mirror() {
+        // The marker would take an offset of the source. Open transactions end with the source's markers, or at the promotion. Without a
+        // session, the topic may be promoted already, and another leader may have records that need the marker.
+        let is_live = shard.node.session.is_live(reactor::now());
+        return is_live.then_some(()).ok_or(ErrorCode::NotLeaderOrFollower);
     }
     let end = partition
         .append_marker(&marker)

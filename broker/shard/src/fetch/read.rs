@@ -186,6 +186,7 @@ pub fn read_here(
     let last_epoch = LeaderEpoch(spec.last_fetched_epoch);
     match diverging_from(partition, last_epoch, Offset(spec.fetch_offset)) {
         Ok(None) => {}
+        Ok(_) if partition.lags_behind(Offset(spec.fetch_offset)) && partition.is_epoch_open(last_epoch) => {}
         Ok(diverging) => return Ok(PartitionRead { diverging, ..read }),
         Err(code) => return Ok(PartitionRead { code, ..read }),
     }
@@ -268,6 +269,12 @@ pub fn read_here(
             }
         }
         Err(ReadError::Absent(absent)) => return Err(absent),
+        // The consumer has read further on the source. With an error, it would reset its position.
+        Err(ReadError::OffsetOutOfRange { .. }) if partition.lags_behind(from) => {
+            if let Some(waiter) = waiter {
+                partition.watch(waiter);
+            }
+        }
         Err(ReadError::OffsetOutOfRange { .. }) => read.code = ErrorCode::OffsetOutOfRange,
         Err(error) => {
             tracing::error!(topic = %partition.topic, partition = partition.id.partition.0, %error, "cannot read records");
@@ -304,7 +311,7 @@ pub fn diverging_from(
     if !last_epoch.is_some() {
         return Ok(None);
     }
-    match partition.log.offset_for_leader_epoch(last_epoch) {
+    match partition.end_of_epoch(last_epoch) {
         None => Err(ErrorCode::OffsetOutOfRange),
         Some(_) if offset < partition.log.start_offset() => Err(ErrorCode::OffsetOutOfRange),
         Some((epoch, end)) if epoch < last_epoch || end < offset => Ok(Some((epoch.0, end.0))),

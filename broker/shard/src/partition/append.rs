@@ -5,7 +5,7 @@ use config::TopicConfig;
 use engine::batch::{self, BatchError, BatchInfo};
 use engine::log::{AppendContext, Appended, FollowerAppendError};
 use engine::replica::Leader;
-use types::{ErrorCode, LeaderEpoch, Offset, Timestamp};
+use types::{LeaderEpoch, Offset, Timestamp};
 
 use super::batch_rules::{batch_limits, recompression};
 use super::partition::{Partition, add};
@@ -43,8 +43,8 @@ impl Partition {
         validated: Option<&BatchInfo>,
         origin: Origin,
     ) -> Result<Appended, ProduceError> {
-        if !self.leads() {
-            return Err(ProduceError::Unavailable(ErrorCode::NotLeaderOrFollower));
+        if !self.takes_writes.get() {
+            self.admit(&records)?;
         }
         let config = self.config();
         let now = Timestamp(reactor::wall_ms());
@@ -63,23 +63,26 @@ impl Partition {
         };
         let appended = self.log.append(records, &info, &context)?;
         if !appended.duplicate {
-            self.unreadable
-                .borrow_mut()
-                .push_back((appended.commit_offset(), size as i64));
-            add(&self.metrics.bytes_in, size as u64);
-            add(
-                &self.metrics.messages_in,
-                u64::try_from(info.record_count).unwrap_or(0),
-            );
-            if self.leading(Leader::is_alone) == Some(false) {
-                let (now, ends) = (reactor::now(), self.ends());
-                self.as_leader(|leader| leader.handle_append(now, ends));
-                // Wake them before the local write ends, so that the disks of all replicas write at the same
-                // time.
-                self.notify_followers();
-            }
+            self.appended_as_leader(appended.commit_offset(), size, info.record_count);
         }
         Ok(appended)
+    }
+
+    /// Counts a batch that ends at `end`, and offers it to the followers.
+    #[inline]
+    pub(super) fn appended_as_leader(&self, end: Offset, size: usize, record_count: i32) {
+        self.unreadable.borrow_mut().push_back((end, size as i64));
+        add(&self.metrics.bytes_in, size as u64);
+        add(
+            &self.metrics.messages_in,
+            u64::try_from(record_count).unwrap_or(0),
+        );
+        if self.leading(Leader::is_alone) == Some(false) {
+            let (now, ends) = (reactor::now(), self.ends());
+            self.as_leader(|leader| leader.handle_append(now, ends));
+            // Wake them before the local write ends, so that the disks of all replicas write at the same time.
+            self.notify_followers();
+        }
     }
 
     /// Appends one batch from the leader of `epoch`. `None` if this replica no longer follows in that epoch.
@@ -121,10 +124,16 @@ impl Partition {
         }
     }
 
-    /// Updates the partition after its log was truncated.
+    /// Updates the partition after its log was truncated. Of leaders, only a mirror with an empty log does that.
     pub fn after_truncation(&self) {
         let end = self.log.end_offset();
         self.unreadable.borrow_mut().retain(|(to, _)| *to <= end);
+        if self.leads() {
+            let (now, ends) = (reactor::now(), self.ends());
+            self.as_leader(|leader| leader.handle_start_over(now, ends));
+            self.acknowledgements.reached(self.log.high_watermark());
+            self.notify_followers();
+        }
         self.wake_waiters();
     }
 

@@ -49,7 +49,8 @@ impl Partition {
             Role::Follower => return, // the leader decides what is committed
         };
         match alone {
-            Some(committed) => self.move_high_watermark(committed),
+            // The empty log of a mirror may be starting over at a lower offset.
+            Some(committed) => self.move_high_watermark(committed.min(ends.end)),
             None => self.as_leader(|leader| leader.handle_durable(reactor::now(), ends)),
         }
     }

@@ -44,13 +44,15 @@ impl Partition {
 
     /// Takes the role that the image gives to this replica. Ignores images older than the current leader
     /// epoch.
-    pub fn take_role(&self, facts: RoleFacts) -> RoleChange {
+    pub fn take_role(&self, mut facts: RoleFacts) -> RoleChange {
         let epoch = facts.state.leader_epoch;
         if epoch.0 < self.leader_epoch.get() {
             return RoleChange::None;
         }
         let is_same_epoch = epoch.0 == self.leader_epoch.replace(epoch.0);
-        let (led, leads) = (self.leads(), facts.leads);
+        self.mirror.mark.replace(facts.mirror.take());
+        self.mirror.is_withdrawn.set(is_same_epoch && self.is_withdrawn());
+        let (led, leads) = (self.leads(), facts.leads && !self.is_withdrawn());
         tracing::debug!(topic = %self.topic, partition = self.id.partition.0, leads, epoch = epoch.0, isr = ?facts.state.isr,
             high_watermark = %self.log.high_watermark(), end = %self.log.end_offset(), "new role");
         if leads && led && is_same_epoch {
@@ -74,6 +76,8 @@ impl Partition {
     /// Ends the current role. All waiting requests fail.
     pub fn retire(&self) {
         *self.role.borrow_mut() = Role::Follower;
+        self.takes_writes.set(false);
+        self.mirror.leadership_ended();
         self.followers.borrow_mut().clear();
         self.acknowledgements.leadership_ended(self.log.high_watermark());
         self.low_watermark_moved.notify_waiters();
@@ -82,7 +86,10 @@ impl Partition {
 
     pub(super) fn lead(&self, facts: RoleFacts) {
         let epoch = facts.state.leader_epoch;
-        self.log.begin_epoch(epoch);
+        match self.is_mirror() {
+            true => self.log.withdraw_empty_epoch(),
+            false => self.log.begin_epoch(epoch),
+        }
         if let Some(restored) = &self.config.borrow().remote.restored {
             let (id, first_epoch) = (
                 ProducerId(restored.producer_id),
@@ -102,6 +109,7 @@ impl Partition {
             self.log.high_watermark(),
         );
         *self.role.borrow_mut() = Role::Leader(Box::new(leader));
+        self.begin_writes();
         self.acknowledgements.reached(self.log.high_watermark());
         self.watchers.borrow_mut().fire_all();
         self.advance();

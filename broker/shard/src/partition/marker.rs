@@ -1,6 +1,7 @@
 //! Appends the markers that end transactions (KIP-98).
 
-use engine::batch::{BatchBuilder, ControlRecordType, EndTransactionMarker};
+use bytes::BytesMut;
+use engine::batch::{BatchBuilder, BuildError, ControlRecordType, EndTransactionMarker};
 use types::{ErrorCode, Offset, ProducerEpoch, ProducerId, Sequence, Timestamp};
 
 use super::append::Origin;
@@ -19,6 +20,25 @@ pub struct Marker {
     pub coordinator_epoch: i32,
     /// The marker has a greater epoch than the records of its transaction (KIP-890).
     pub has_own_epoch: bool,
+}
+
+impl Marker {
+    pub(super) fn to_batch(self) -> Result<BytesMut, BuildError> {
+        let kind = match self.is_committed {
+            true => ControlRecordType::Commit,
+            false => ControlRecordType::Abort,
+        };
+        let value = EndTransactionMarker {
+            coordinator_epoch: self.coordinator_epoch,
+        };
+        let now = Timestamp(reactor::wall_ms());
+        let mut batch = BatchBuilder::new(Offset(0))
+            .producer(self.producer_id, self.producer_epoch, Sequence::NONE)
+            .transactional()
+            .control();
+        batch.append(now, Some(&kind.key()), Some(&value.value()));
+        batch.build()
+    }
 }
 
 impl Partition {
@@ -41,20 +61,7 @@ impl Partition {
         if is_late {
             return Err(ProduceError::Transaction(ErrorCode::InvalidProducerEpoch));
         }
-        let kind = match marker.is_committed {
-            true => ControlRecordType::Commit,
-            false => ControlRecordType::Abort,
-        };
-        let value = EndTransactionMarker {
-            coordinator_epoch: marker.coordinator_epoch,
-        };
-        let now = Timestamp(reactor::wall_ms());
-        let mut batch = BatchBuilder::new(Offset(0))
-            .producer(marker.producer_id, marker.producer_epoch, Sequence::NONE)
-            .transactional()
-            .control();
-        batch.append(now, Some(&kind.key()), Some(&value.value()));
-        let appended = self.append(batch.build()?, Origin::Coordinator)?;
+        let appended = self.append(marker.to_batch()?, Origin::Coordinator)?;
         // A batch that waits for the answer of the coordinator came before the marker.
         self.transaction_queues.void(marker.producer_id);
         Ok(appended.commit_offset())

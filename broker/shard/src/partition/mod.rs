@@ -10,9 +10,11 @@ mod isr_changes;
 mod leader_epoch;
 mod leadership;
 mod marker;
+mod mirror;
 #[allow(clippy::module_inception)] // why: the noun is "partition" on both levels
 mod partition;
 mod produce_error;
+mod promotion;
 mod purgatory;
 mod remote_tier;
 mod role;
@@ -35,6 +37,7 @@ pub use purgatory::{FetchWaiter, Watchers};
 pub use remote_tier::RemoteTier;
 pub use role::RoleFacts;
 pub use transaction_queues::AppendTicket;
+pub use usage::Busy;
 
 #[cfg(test)]
 pub use partition::tests;

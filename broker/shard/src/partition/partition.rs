@@ -20,6 +20,7 @@ use types::{LeaderEpoch, Offset, TopicIdPartition};
 use super::acknowledgements::Acknowledgements;
 use super::follower::Follower;
 use super::isr_changes::IsrChanges;
+use super::mirror::MirrorState;
 use super::purgatory::Watchers;
 use super::role::Role;
 use super::schema_queues::SchemaQueues;
@@ -70,6 +71,9 @@ pub struct Partition {
     pub(super) max_decompressed_bytes: usize,
     pub(super) committing_unawaited: Cell<bool>,
     pub(super) role: RefCell<Role>,
+    /// This replica leads, and no rule of mirrors applies to its appends. Other topics test only this flag.
+    pub(super) takes_writes: Cell<bool>,
+    pub(super) mirror: MirrorState,
     pub(super) acknowledgements: Acknowledgements,
     pub(super) transaction_queues: Rc<TransactionQueues>,
     pub(super) schema_queues: SchemaQueues,
@@ -130,6 +134,8 @@ impl Partition {
             max_decompressed_bytes,
             committing_unawaited: Cell::new(false),
             role: RefCell::new(Role::Follower),
+            takes_writes: Cell::new(false),
+            mirror: MirrorState::default(),
             acknowledgements: Acknowledgements::default(),
             transaction_queues: Rc::default(),
             schema_queues: SchemaQueues::default(),
@@ -161,6 +167,9 @@ impl Partition {
             },
             high_watermark: Some(log.high_watermark()),
             end: Some((log.end_offset(), log.latest_epoch().unwrap_or(LeaderEpoch::NONE))),
+            last_record_epoch: self.last_record_epoch(),
+            has_open_transactions: log.has_open_transactions(),
+            truncated: self.mirror.truncated.get(),
             size_bytes: Some(log.size_bytes()),
             remote_part: self.remote_tier().map(|tier| Box::new(tier.part)),
             visit_ms: i64::MAX,
@@ -210,6 +219,13 @@ impl Partition {
         self.log.is_replicated() && (self.log.has_suspect() || is_known)
     }
 
+    /// `NONE` if the log has no record. The log's latest epoch may be a later one without records.
+    pub fn last_record_epoch(&self) -> LeaderEpoch {
+        self.log
+            .epoch_before(self.log.end_offset())
+            .unwrap_or(LeaderEpoch::NONE)
+    }
+
     pub fn dir(&self) -> DirIndex {
         self.dir
     }
@@ -220,6 +236,7 @@ impl Partition {
 
     pub fn set_config(&self, config: Arc<TopicConfig>, log_config: Rc<engine::log::LogConfig>) {
         let min_insync = config.min_insync_replicas as usize;
+        self.mirror.follow_config(&config);
         if self.config.replace(config.clone()) != config {
             self.cleaner_due_ms.set(0);
         }

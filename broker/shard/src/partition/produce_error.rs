@@ -47,6 +47,12 @@ pub enum ProduceError {
     RegistryUnavailable,
     #[error("an earlier batch of this producer was rejected, and has to be sent first")]
     AfterRejected,
+    #[error(
+        "the topic is a read-only mirror of the link {0}: write to its source, or run `ringlog mirror promote {0}`"
+    )]
+    Mirror(Box<str>),
+    #[error("the topic is a mirror of the link {0}, and is being promoted; retry")]
+    Promoting(Box<str>),
 }
 
 impl From<Unacknowledged> for ProduceError {
@@ -71,7 +77,9 @@ impl ProduceError {
                     ErrorCode::KafkaStorageError
                 }
                 AppendError::LargerThanSegment { .. } => ErrorCode::RecordListTooLarge,
-                AppendError::UnexpectedOffset { .. } => ErrorCode::UnknownServerError,
+                AppendError::UnexpectedOffset { .. } | AppendError::EpochAhead { .. } => {
+                    ErrorCode::UnknownServerError
+                }
                 AppendError::StaleEpoch { .. } => ErrorCode::NotLeaderOrFollower,
                 AppendError::Producer { source, .. } => match source {
                     ProducerError::OutOfOrderSequence { .. } => ErrorCode::OutOfOrderSequenceNumber,
@@ -91,7 +99,8 @@ impl ProduceError {
             ProduceError::Transaction(code) => *code,
             ProduceError::SchemaIds(_) => ErrorCode::InvalidRecord,
             // All producers retry this code, and know that nothing was stored. Kafka uses it for a coordinator that loads.
-            ProduceError::RegistryUnavailable => ErrorCode::NotEnoughReplicas,
+            ProduceError::RegistryUnavailable | ProduceError::Promoting(_) => ErrorCode::NotEnoughReplicas,
+            ProduceError::Mirror(_) => ErrorCode::PolicyViolation,
             ProduceError::AfterRejected => ErrorCode::OutOfOrderSequenceNumber,
         }
     }

@@ -2,7 +2,9 @@
 
 use std::time::Duration;
 
+use config::MirrorTopic;
 use engine::replica::{Leader, PartitionState, Replica};
+use metadata::controller::mirror_mark;
 use metadata::image::{ClusterImage, PartitionImage};
 use types::{BrokerId, DirectoryId};
 
@@ -26,6 +28,8 @@ pub struct RoleFacts {
     pub own: BrokerId,
     pub lag_max: Duration,
     pub leads: bool,
+    /// The mark of a topic that is or was a mirror. It decides whether this leader epoch is read-only.
+    pub mirror: Option<MirrorTopic>,
     pub state: PartitionState,
 }
 
@@ -41,6 +45,7 @@ impl RoleFacts {
     pub fn of(
         own: BrokerId,
         image: &ClusterImage,
+        topic: &str,
         partition: &PartitionImage,
         lag_max: Duration,
         min_insync: u32,
@@ -57,6 +62,7 @@ impl RoleFacts {
             own,
             lag_max,
             leads: partition.leader == Some(own),
+            mirror: mirror_mark(image, topic),
             state: PartitionState {
                 leader_epoch: partition.leader_epoch,
                 partition_epoch: partition.partition_epoch,
@@ -75,6 +81,7 @@ impl RoleFacts {
             own,
             lag_max: Duration::MAX,
             leads: true,
+            mirror: None,
             state: PartitionState {
                 leader_epoch: types::LeaderEpoch(leader_epoch),
                 partition_epoch: types::PartitionEpoch(0),

@@ -57,6 +57,10 @@ impl TransactionQueues {
         }
     }
 
+    pub(super) fn has_rejected(&self) -> bool {
+        !self.rejected.borrow().is_empty()
+    }
+
     /// A marker has ended the producer's transaction.
     pub(super) fn void(&self, producer: ProducerId) {
         if let Some(queue) = self.queues.borrow().get(&producer) {
@@ -93,7 +97,7 @@ impl Partition {
         self.transaction_queues.rejected.borrow_mut().remove(&producer);
     }
 
-    /// The coordinator did not confirm the transaction of this batch, or its schema ids could not be looked up.
+    /// The coordinator did not confirm the transaction of this batch, its schema ids could not be looked up, or a promotion is under way.
     pub fn note_rejected(&self, batch: &BatchProducer) {
         if !batch.base_sequence.is_some() || self.log.has_producer(batch.id) {
             return;

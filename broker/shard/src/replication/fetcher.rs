@@ -466,7 +466,10 @@ fn append(
             partition,
         }),
         Err(error) => {
-            tracing::error!(topic = %partition.topic, partition = key.partition.0, %error, "cannot append replicated records");
+            // A mirror has the gaps of its source. The next fetch has the leader verify them.
+            if !(partition.is_mirror() && matches!(error, ReplicateError::Gap { .. })) {
+                tracing::error!(topic = %partition.topic, partition = key.partition.0, %error, "cannot append replicated records");
+            }
             shard.disk_failed(&partition);
             fetcher.with(&key, |follower| follower.handle_failed(reactor::now()));
             None

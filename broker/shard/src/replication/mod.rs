@@ -23,10 +23,13 @@ mod link;
 mod log_reports;
 mod log_start;
 mod loss;
+pub mod mirror;
 mod recoveries;
 mod refetch;
 mod repair;
+mod role_changes;
 mod room;
+mod saved_records;
 mod serve;
 mod session;
 mod signal;
@@ -59,6 +62,7 @@ pub struct Replication {
     bootstraps: bootstrap::Bootstraps,
     credit: room::Credit,
     pub recoveries: recoveries::Recoveries,
+    pub role_changes: role_changes::RoleChanges,
     pub throttles: Throttles,
     pub damaged: damage::DamagedReplicas,
     pub log_reports: log_reports::LogReports,

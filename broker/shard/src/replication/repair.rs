@@ -16,7 +16,7 @@ use node::log_dirs::{DirIndex, DirectoryError};
 use tiered::format::Indexes;
 use types::{LeaderEpoch, Offset, TopicIdPartition, TopicPartition};
 
-use crate::partition::Partition;
+use crate::partition::{Busy, Partition};
 use crate::shard::Shard;
 
 #[derive(Debug, thiserror::Error)]
@@ -25,6 +25,15 @@ pub enum RepairError {
     Log(#[from] TruncateError),
     #[error("{0}")]
     Checkpoint(#[from] DirectoryError),
+    /// This error and the following ones are those of a mirror's leader. Its log is unchanged after them.
+    #[error("this replica no longer copies the source in that leader epoch")]
+    Superseded,
+    #[error("the log has records, so it cannot begin at another offset")]
+    NotEmpty,
+    #[error("cannot save the records before their truncation: {0}")]
+    Save(std::io::Error),
+    #[error("the records below offset {tiered_end} are in object storage, and cannot be truncated")]
+    Uploaded { tiered_end: Offset },
 }
 
 impl RepairError {
@@ -84,35 +93,15 @@ pub async fn apply(
     epoch: LeaderEpoch,
     change: Change<'_>,
 ) -> Result<(), RepairError> {
-    let key = partition.id;
-    // The journal of the last run would bring the truncated records back after a crash.
-    while shard.node.log_dirs.get(partition.dir()).replay().is_pending() {
-        wait_for_room(partition).await?;
-    }
-    while partition.is_busy() {
-        reactor::sleep(BUSY_CHECK_EVERY).await;
-    }
-    let _busy = partition.mark_busy();
-    let log = &partition.log;
-    // On a full disk this waits for room. New images must be applied meanwhile: one of them may delete the topic that
-    // fills the disk.
-    log.sync().await.map_err(TruncateError::from)?;
+    let _busy = acquire(shard, partition).await?;
     if partition.leads() || partition.leader_epoch() != epoch.0 {
         return Ok(());
     }
     let _no_new_role = partition.begin_truncation();
-    shard.moves.truncation_begins(&key);
+    let log = &partition.log;
     let (end, high_watermark) = (log.end_offset(), log.high_watermark());
     let had_records = log.start_offset() < end;
-    let truncated_to = match change {
-        Change::TruncateTo(to) => log.truncate(to).await?,
-        Change::StartOverAt(start) => log.start_over(start).await?,
-        Change::AtTieredEnd { start, part, indexes } => {
-            let (snapshot, epochs) = (&indexes.producer_snapshot, &indexes.leader_epochs);
-            log.start_over_at_tiered_end(start, part, snapshot, epochs)
-                .await?
-        }
-    };
+    let truncated_to = change_log(shard, partition, change).await?;
     let (topic, index) = (&partition.topic, partition.id.partition);
     if had_records && truncated_to < high_watermark {
         tracing::warn!(%topic, partition = index.0, %end, %high_watermark, %truncated_to,
@@ -122,8 +111,45 @@ pub async fn apply(
     } else {
         tracing::info!(%topic, partition = index.0, %end, %truncated_to, "truncated to the leader's log");
     }
-    partition.after_truncation();
     write_checkpoint(shard, partition).await
+}
+
+/// Waits until no other task uses the log, and syncs it. The replica's role may change meanwhile.
+pub(super) async fn acquire<'p>(shard: &Shard, partition: &'p Partition) -> Result<Busy<'p>, RepairError> {
+    // The journal of the last run would bring the truncated records back after a crash.
+    while shard.node.log_dirs.get(partition.dir()).replay().is_pending() {
+        wait_for_room(partition).await?;
+    }
+    while partition.is_busy() {
+        reactor::sleep(BUSY_CHECK_EVERY).await;
+    }
+    let busy = partition.mark_busy();
+    // On a full disk this waits for room. New images must be applied meanwhile: one of them may delete the topic that
+    // fills the disk.
+    partition.log.sync().await.map_err(TruncateError::from)?;
+    Ok(busy)
+}
+
+/// Returns the new end of the log. The caller holds the guards of [`acquire`] and [`Partition::begin_truncation`] until it has written
+/// the checkpoint.
+pub(super) async fn change_log(
+    shard: &Shard,
+    partition: &Partition,
+    change: Change<'_>,
+) -> Result<Offset, RepairError> {
+    shard.moves.truncation_begins(&partition.id);
+    let log = &partition.log;
+    let end = match change {
+        Change::TruncateTo(to) => log.truncate(to).await?,
+        Change::StartOverAt(start) => log.start_over(start).await?,
+        Change::AtTieredEnd { start, part, indexes } => {
+            let (snapshot, epochs) = (&indexes.producer_snapshot, &indexes.leader_epochs);
+            log.start_over_at_tiered_end(start, part, snapshot, epochs)
+                .await?
+        }
+    };
+    partition.after_truncation();
+    Ok(end)
 }
 
 /// Waits for space on a full disk, because the log must take no records before its checkpoint is written.

@@ -246,6 +246,7 @@ async fn change_partition(
     if shard.owner(&key) != shard.id() {
         return;
     }
+    shard.replication.role_changes.note(key);
     if !is_replica(shard, partition) {
         // A reassignment removed the replica from this broker.
         shard.replication.fetchers.unfollow(&key);
@@ -265,12 +266,11 @@ async fn change_partition(
             return apply_newest_image(shard, opened);
         }
         opened.log.set_replicated(damage::can_repair(image, partition));
-        let minimum = opened.config().min_insync_replicas;
         // Another broker may have led in between, and its coordinator may have written records.
         if partition.leader_epoch.0 > opened.leader_epoch() + 1 {
             shard.coordinators.unload(&topic.name, key.partition);
         }
-        opened.take_role(shard.role_facts(image, partition, minimum));
+        give_role(shard, image, &opened, partition);
     }
     open_for_returning_follower(shard, image, key, partition);
     if partition.leader != Some(shard.node.id) {
@@ -280,6 +280,12 @@ async fn change_partition(
     if shard.coordinators.use_topic(&topic.name) {
         change_coordinator(shard, &topic.name, &key, partition);
     }
+}
+
+fn give_role(shard: &Shard, image: &ClusterImage, opened: &Rc<Partition>, partition: &PartitionImage) {
+    let minimum = opened.config().min_insync_replicas;
+    opened.take_role(shard.role_facts(image, &opened.topic, partition, minimum));
+    opened.complete_promotion();
 }
 
 /// Applies the newest image to the partition when its truncation has ended. On a full disk that can take until other logs are
@@ -352,9 +358,11 @@ fn brokers_changed(shard: &Rc<Shard>, image: &ClusterImage, delta: &Delta) {
             .log
             .set_replicated(reports_logs && partition.replicas.len() > 1);
         let is_touched = partition.replicas.iter().any(|id| delta.brokers.contains(id));
-        if is_touched && partition.leader == Some(shard.node.id) && !opened.is_truncating() {
-            let minimum = opened.config().min_insync_replicas;
-            opened.take_role(shard.role_facts(image, partition, minimum));
+        if is_touched && partition.leader == Some(shard.node.id) {
+            match opened.is_truncating() {
+                true => apply_newest_image(shard, opened),
+                false => give_role(shard, image, &opened, partition),
+            }
         }
     }
     for broker in delta.brokers.iter().filter(|id| is_active(image, **id)) {
@@ -404,6 +412,7 @@ fn add_new(shard: &Rc<Shard>, topic: &TopicImage, index: PartitionId) {
         Assigned::Unknown => None,
     };
     add(shard, key, dir.map(ClosedPartition::new));
+    shard.replication.role_changes.note(key);
     follow_leader(shard, key, partition);
 }
 
@@ -427,6 +436,7 @@ async fn delete_partitions(
         let slot = shard.partitions.slots.borrow_mut().remove(&key);
         if slot.is_some() {
             shard.coordinators.unload(&topic.name, index);
+            shard.replication.role_changes.note(key);
         }
         closed.extend(delete_slot(shard, topic, index, slot).await);
         shard.share_partitions.leave(&key);

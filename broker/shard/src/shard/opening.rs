@@ -98,7 +98,8 @@ impl Shard {
             let found = image.partition(key.topic_id, key.partition);
             found.is_some_and(|found| self.is_recovering(found))
         };
-        match self.node.session.is_live(reactor::now()) && (partition.leads() || !is_recovering()) {
+        let serves = partition.leads() || !(partition.is_withdrawn() || is_recovering());
+        match serves && self.node.session.is_live(reactor::now()) {
             true => Ok(partition),
             false => Err(ErrorCode::NotLeaderOrFollower),
         }
@@ -324,10 +325,14 @@ async fn open(
     let facts = topic
         .partitions
         .get(&key.partition)
-        .map(|partition| shard.role_facts(&image, partition, config.min_insync_replicas))
+        .map(|partition| shard.role_facts(&image, &topic.name, partition, config.min_insync_replicas))
         .ok_or(OpenFailure::Deleted)?;
-    // A new epoch is written when the log is closed.
-    let knew_epoch = !facts.leads || log.latest_epoch() >= Some(facts.state.leader_epoch);
+    // A new epoch is written when the log is closed. The leader of a mirror begins none.
+    let is_mirror = facts
+        .mirror
+        .as_ref()
+        .is_some_and(|mark| mark.phase.is_read_only());
+    let knew_epoch = !facts.leads || is_mirror || log.latest_epoch() >= Some(facts.state.leader_epoch);
     let metrics = shard.partitions.metrics(topic.id, &topic.name);
     let max_decompressed_bytes = shard.node.config.requests.decompressed_batch_bytes as usize;
     let partition = Partition::without_role(*key, topic.name.clone(), log, config, max_decompressed_bytes)
@@ -335,11 +340,14 @@ async fn open(
         .with_metrics(metrics)
         .with_high_watermark(high_watermark)
         .with_isr_changes(shard.replication.isr_changes.clone());
+    partition.set_truncated(last.truncated);
     partition.take_role(facts);
     let partition =
         partition.with_clean_files(state.clean && knew_epoch && !needs_reset && report.segments_checked == 0);
     shard.replication.followers.attach(&partition);
-    Ok(Rc::new(partition))
+    let partition = Rc::new(partition);
+    partition.complete_promotion();
+    Ok(partition)
 }
 
 /// Fails if the log has lost records that another replica may have. Timeline of the loss otherwise: the shortened log leads, and

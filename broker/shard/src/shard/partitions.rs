@@ -21,7 +21,7 @@ use std::time::Duration;
 use engine::directory::PartitionCheckpoint;
 use hashbrown::HashMap;
 use node::log_dirs::ClosedPartition;
-use node::log_dirs::{DirIndex, LogDirs, Unclean};
+use node::log_dirs::{DirIndex, LastState, LogDirs, Unclean};
 use node::metrics::Traffic;
 use reactor::Instant;
 use reactor::sync::Budget;
@@ -210,6 +210,18 @@ impl Partitions {
         }
     }
 
+    /// Passes the last state of a closed log to `look`. `None` if the log is open, or has nothing on disk.
+    pub(crate) fn with_last_state<T>(
+        &self,
+        key: &TopicIdPartition,
+        look: impl FnOnce(&LastState) -> T,
+    ) -> Option<T> {
+        match self.slots.borrow().get(key)? {
+            Slot::Closed(closed) => closed.last_state.as_deref().map(look),
+            _ => None,
+        }
+    }
+
     /// The remote part of a closed log, if it is tiered and was open in this run.
     pub fn known_remote_part(&self, key: &TopicIdPartition) -> Option<engine::log::RemotePart> {
         match self.slots.borrow().get(key)? {
@@ -219,7 +231,7 @@ impl Partitions {
     }
 
     /// The end of a closed log, if that is known and all its records are below the high watermark.
-    pub(super) fn settled_end(&self, key: &TopicIdPartition, dirs: &LogDirs) -> Option<Offset> {
+    pub(crate) fn settled_end(&self, key: &TopicIdPartition, dirs: &LogDirs) -> Option<Offset> {
         let (end, ..) = self.known_end(key)?;
         let is_settled = |closed: &ClosedPartition| {
             let (dir, last_state) = (dirs.get(closed.dir), closed.last_state.as_ref());

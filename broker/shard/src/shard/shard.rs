@@ -167,11 +167,12 @@ impl Shard {
     pub(super) fn role_facts(
         &self,
         image: &ClusterImage,
+        topic: &str,
         partition: &PartitionImage,
         min_insync: u32,
     ) -> RoleFacts {
         let lag_max = Duration::from_millis(self.node.config.replication.lag_max_ms);
-        let mut facts = RoleFacts::of(self.node.id, image, partition, lag_max, min_insync);
+        let mut facts = RoleFacts::of(self.node.id, image, topic, partition, lag_max, min_insync);
         facts.leads &= !self.is_recovering(partition);
         facts
     }

@@ -150,11 +150,12 @@ impl Recovery<'_> {
         self.change(Change::AtTieredEnd { start, part, indexes }).await
     }
 
-    /// Also for a log that has the tiered end: it may lack a later marker.
+    /// Also for a log that has the tiered end: it may lack a later marker. A mirror copies the markers from its source, because one of
+    /// its own would take an offset of the source.
     async fn end_transactions(&self, manifest: &Manifest) -> Result<(), RecoveryError> {
         let log = &self.partition.log;
         let open = markers::open_below(log, manifest.end);
-        if open.is_empty() {
+        if open.is_empty() || self.partition.is_mirror() {
             return Ok(());
         }
         let Some(last) = self.catalog.last_entry(manifest).await? else {

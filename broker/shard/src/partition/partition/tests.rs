@@ -84,6 +84,7 @@ fn facts(leader_epoch: i32, leads: bool, isr: &[i32]) -> RoleFacts {
         own: BrokerId(1),
         lag_max: Duration::from_secs(30),
         leads,
+        mirror: None,
         state: engine::replica::PartitionState {
             leader_epoch: LeaderEpoch(leader_epoch),
             partition_epoch: types::PartitionEpoch(0),
