@@ -21,6 +21,7 @@
 //!
 //! [`Producer`], [`Reader`] and [`Membership`] write and read records.
 
+mod access;
 mod activity;
 mod assignment;
 mod batches;
@@ -41,6 +42,7 @@ mod glance;
 mod group;
 mod health;
 mod http;
+mod listing;
 mod membership;
 mod mirror;
 mod mismatch;
@@ -60,6 +62,7 @@ mod topic;
 mod transaction;
 mod usage;
 
+pub use access::ClientQuota;
 pub use activity::{Activity, BrokerActivity, Flow, Report, Store, Throttled};
 pub use assignment::{TopicPartitions, decode_assignment, encode_assignment, encode_subscription};
 pub use batches::FetchedBatch;
@@ -78,11 +81,12 @@ pub use group::{
     Member, MemberName, Offsets, Participant, PartitionLag, Rebalance, Subtopology, Survey, SurveyedGroup,
     TargetAssignment,
 };
-pub use group::{LagPoint, TimeLags};
-pub use health::{Broker, Directory, Health, MetadataLog, Observation, Reason, Status, Verdict};
+pub use group::{Commits, FoundCommits, GroupListing, LagPoint, TimeLags};
+pub use health::{Broker, Directory, Health, MetadataLog, MirrorLag, Observation, Reason, Status, Verdict};
 pub use http::{AdminPort, PageError};
+pub use listing::TopicListing;
 pub use membership::{Membership, MembershipConfig};
-pub use mirror::link_statuses;
+pub use mirror::{is_lasting_stop, link_statuses, problem_name};
 pub use mismatch::Mismatch;
 pub use new_topic::NewTopic;
 pub use numbering::Numbering;

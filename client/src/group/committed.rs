@@ -1,12 +1,19 @@
-//! Reads the committed offsets of groups.
+//! Reads the committed offsets of groups, and stores them unchanged in another cluster.
 
 use std::collections::BTreeMap;
 
+use futures_util::future::join_all;
+use kafka_protocol::messages::offset_commit_request::{
+    OffsetCommitRequestPartition, OffsetCommitRequestTopic,
+};
 use kafka_protocol::messages::offset_fetch_request::OffsetFetchRequestGroup;
 use kafka_protocol::messages::offset_fetch_response::{
     OffsetFetchResponseGroup, OffsetFetchResponsePartitions, OffsetFetchResponseTopics,
 };
-use kafka_protocol::messages::{GroupId, OffsetFetchRequest, OffsetFetchResponse};
+use kafka_protocol::messages::{
+    GroupId, OffsetCommitRequest, OffsetFetchRequest, OffsetFetchResponse, TopicName,
+};
+use types::ErrorCode;
 
 use super::{GroupType, share_offsets};
 use crate::{AskError, Cluster, refused, retry, text};
@@ -17,12 +24,20 @@ const VERSION_OF_MANY: i16 = 8;
 pub(super) const GROUPS_PER_REQUEST: usize = 200;
 /// The last version with topic names in the response.
 const VERSION_BY_NAME_MAX: i16 = 9;
+/// The first version with `RequireStable` (KIP-447).
+const VERSION_OF_STABLE: i16 = 7;
+/// Requests in flight to a broker that takes one group at a time. A guess: enough to hide the round trip between regions.
+const PIPELINED_MAX: usize = 50;
+/// The records of one OffsetCommit are one batch. This is half of Kafka's default for `max.message.bytes`.
+const COMMIT_BYTES_MAX: usize = 512 << 10;
+/// The most that a record of `__consumer_offsets` takes beside its texts.
+const COMMIT_FRAMING_BYTES: usize = 96;
 
 /// Offsets by topic and partition.
 pub type Offsets = BTreeMap<(String, i32), i64>;
 
 /// Commits by topic and partition.
-pub(super) type Commits = BTreeMap<(String, i32), Committed>;
+pub type Commits = BTreeMap<(String, i32), Committed>;
 
 /// The id of a group with its commits, or with the coordinator's refusal.
 pub(super) type GroupCommits = (String, Result<Commits, AskError>);
@@ -36,6 +51,32 @@ pub struct Committed {
     pub metadata: String,
     /// As the broker computed it. `None`: the distance to the end of the partition.
     pub(super) lag: Option<i64>,
+}
+
+/// The commits of a group, as one question found them.
+#[derive(Debug)]
+pub struct FoundCommits {
+    pub commits: Commits,
+    /// A commit is in an open transaction or is not replicated yet. It may soon replace one of these.
+    pub has_pending: bool,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Stability {
+    /// A pending commit fails the group with UNSTABLE_OFFSET_COMMIT.
+    Required,
+    Ignored,
+}
+
+impl Committed {
+    pub fn new(offset: i64, leader_epoch: Option<i32>, metadata: String) -> Committed {
+        Committed {
+            offset,
+            leader_epoch,
+            metadata,
+            lag: None,
+        }
+    }
 }
 
 impl Cluster {
@@ -54,6 +95,106 @@ impl Cluster {
             _ => retry(self.timeout(), async || commits_now(self, group).await).await,
         }
     }
+
+    /// One try for groups with the same coordinator, which are all share groups or none. Each group can fail by itself.
+    pub async fn find_commits(
+        &self,
+        coordinator: i32,
+        kind: GroupType,
+        groups: &[&str],
+    ) -> Result<BTreeMap<String, Result<FoundCommits, AskError>>, AskError> {
+        let found = |answers: Vec<GroupCommits>, has_pending: bool| {
+            answers.into_iter().map(move |(group, commits)| {
+                (
+                    group,
+                    commits.map(|commits| FoundCommits { commits, has_pending }),
+                )
+            })
+        };
+        let stable = match kind {
+            GroupType::Share => share_offsets::start_offsets_at(self, coordinator, groups).await?,
+            _ => fetch(self, coordinator, groups, Stability::Required).await?,
+        };
+        let is_unstable = |error: &AskError| error.code() == Some(ErrorCode::UnstableOffsetCommit);
+        let unstable = stable
+            .iter()
+            .filter(|(_, commits)| commits.as_ref().is_err_and(is_unstable));
+        let unstable: Vec<&str> = unstable.map(|(group, _)| group.as_str()).collect();
+        let pending = match unstable.is_empty() {
+            true => Vec::new(),
+            false => commits_at(self, coordinator, &unstable).await?,
+        };
+        let mut answers: BTreeMap<_, _> = found(stable, false).collect();
+        answers.extend(found(pending, true));
+        Ok(answers)
+    }
+
+    /// One try to store commits with their epochs and metadata. A group with members rejects them with NON_EMPTY_GROUP. After another
+    /// error, any of them may be stored: an error of one partition does not stop the others.
+    pub async fn store_commits(
+        &self,
+        coordinator: i32,
+        kind: GroupType,
+        group: &str,
+        commits: &Commits,
+    ) -> Result<(), AskError> {
+        if kind == GroupType::Share {
+            let offsets = commits
+                .iter()
+                .map(|(partition, committed)| (partition.clone(), committed.offset));
+            return share_offsets::set_at(self, coordinator, group, &offsets.collect()).await;
+        }
+        let mut result = Ok(());
+        for request in commit_requests(group, commits) {
+            for topic in self.ask_broker(coordinator, &request).await?.topics {
+                for partition in &topic.partitions {
+                    let code = match ErrorCode::from_code(partition.error_code) {
+                        ErrorCode::None => continue,
+                        ErrorCode::UnknownMemberId => ErrorCode::NonEmptyGroup,
+                        code => code,
+                    };
+                    let what = format!("group {group}, {}-{}", &*topic.name.0, partition.partition_index);
+                    result = result.and(refused(what, code.code(), None));
+                }
+            }
+        }
+        result
+    }
+}
+
+fn commit_requests(group: &str, commits: &Commits) -> Vec<OffsetCommitRequest> {
+    let (mut requests, mut bytes) = (Vec::new(), 0);
+    let mut topics: Vec<OffsetCommitRequestTopic> = Vec::new();
+    for ((topic, index), committed) in commits {
+        let record_bytes = COMMIT_FRAMING_BYTES + group.len() + topic.len() + committed.metadata.len();
+        if bytes > 0 && bytes + record_bytes > COMMIT_BYTES_MAX {
+            requests.push(std::mem::take(&mut topics));
+            bytes = 0;
+        }
+        bytes += record_bytes;
+        let partition = OffsetCommitRequestPartition::default()
+            .with_partition_index(*index)
+            .with_committed_offset(committed.offset)
+            .with_committed_leader_epoch(committed.leader_epoch.unwrap_or(-1))
+            .with_committed_metadata(Some(text(&committed.metadata)));
+        match topics.last_mut() {
+            Some(last) if &*last.name.0 == topic.as_str() => last.partitions.push(partition),
+            _ => topics.push(
+                OffsetCommitRequestTopic::default()
+                    .with_name(TopicName(text(topic)))
+                    .with_partitions(vec![partition]),
+            ),
+        }
+    }
+    requests.push(topics);
+    let requests = requests.into_iter().map(|topics| {
+        OffsetCommitRequest::default()
+            .with_group_id(GroupId(text(group)))
+            .with_generation_id_or_member_epoch(-1)
+            .with_retention_time_ms(-1)
+            .with_topics(topics)
+    });
+    requests.collect()
 }
 
 async fn commits_now(cluster: &Cluster, group: &str) -> Result<Commits, AskError> {
@@ -72,18 +213,33 @@ pub(super) async fn commits_at(
     coordinator: i32,
     groups: &[&str],
 ) -> Result<Vec<GroupCommits>, AskError> {
+    fetch(cluster, coordinator, groups, Stability::Ignored).await
+}
+
+async fn fetch(
+    cluster: &Cluster,
+    coordinator: i32,
+    groups: &[&str],
+    stability: Stability,
+) -> Result<Vec<GroupCommits>, AskError> {
     let client = cluster.broker(coordinator).await?;
     let version = client
         .version_of::<OffsetFetchRequest>()?
         .min(VERSION_BY_NAME_MAX);
     let mut answers = Vec::with_capacity(groups.len());
+    let requires_stable = stability == Stability::Required && version >= VERSION_OF_STABLE;
     if version < VERSION_OF_MANY {
-        for group in groups {
-            let request = OffsetFetchRequest::default()
-                .with_group_id(GroupId(text(group)))
-                .with_topics(None);
-            let answer = cluster.ask_broker_at(coordinator, version, &request).await?;
-            answers.push(((*group).to_owned(), commits(in_newer_form(group, answer))));
+        for groups in groups.chunks(PIPELINED_MAX) {
+            let asked = groups.iter().map(|group| async move {
+                let request = OffsetFetchRequest::default()
+                    .with_group_id(GroupId(text(group)))
+                    .with_topics(None)
+                    .with_require_stable(requires_stable);
+                cluster.ask_broker_at(coordinator, version, &request).await
+            });
+            for (group, answer) in groups.iter().zip(join_all(asked).await) {
+                answers.push(((*group).to_owned(), commits(in_newer_form(group, answer?))));
+            }
         }
         return Ok(answers);
     }
@@ -94,7 +250,9 @@ pub(super) async fn commits_at(
                 .with_member_epoch(-1)
                 .with_topics(None)
         });
-        let request = OffsetFetchRequest::default().with_groups(asked.collect());
+        let request = OffsetFetchRequest::default()
+            .with_groups(asked.collect())
+            .with_require_stable(requires_stable);
         let found = cluster
             .ask_broker_at(coordinator, version, &request)
             .await?
@@ -149,4 +307,31 @@ fn in_newer_form(group: &str, answer: OffsetFetchResponse) -> OffsetFetchRespons
         .with_group_id(GroupId(text(group)))
         .with_error_code(answer.error_code)
         .with_topics(topics.collect())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Breaks in production: the commits of a large group exceed `max.message.bytes`, or lose their epochs on the way.
+    #[test]
+    fn large_commits_are_split_and_stay_unchanged() {
+        let committed = |index: i32| Committed::new(index.into(), Some(7), "m".repeat(4_000));
+        let topic = |index: i32| format!("t{}", index / 100);
+        let commits: Commits = (0..300)
+            .map(|index| ((topic(index), index), committed(index)))
+            .collect();
+        let requests = commit_requests("g", &commits);
+        assert_eq!(requests.len(), 3);
+        let mut sent = Commits::new();
+        for topic in requests.iter().flat_map(|request| &request.topics) {
+            for partition in &topic.partitions {
+                let metadata = partition.committed_metadata.clone().unwrap().to_string();
+                let epoch = Some(partition.committed_leader_epoch);
+                let committed = Committed::new(partition.committed_offset, epoch, metadata);
+                sent.insert((topic.name.to_string(), partition.partition_index), committed);
+            }
+        }
+        assert_eq!(sent, commits);
+    }
 }

@@ -1,5 +1,8 @@
 //! Lists the groups of all brokers.
 
+use std::collections::BTreeMap;
+
+use futures_util::future::join_all;
 use kafka_protocol::messages::{ListGroupsRequest, ListGroupsResponse};
 
 use crate::{AskError, Cluster, refused, retry, text};
@@ -16,7 +19,43 @@ pub struct ListedGroup {
     pub coordinator: i32,
 }
 
+/// The groups of the brokers that have answered.
+#[derive(Debug, Default)]
+pub struct GroupListing {
+    pub groups: BTreeMap<String, ListedGroup>,
+    /// By broker.
+    pub failures: BTreeMap<i32, AskError>,
+}
+
+impl ListedGroup {
+    /// False if the broker is too old to tell.
+    pub fn has_members(&self) -> bool {
+        !matches!(self.state.as_str(), "" | "Empty" | "Dead")
+    }
+
+    pub fn is_share(&self) -> bool {
+        self.protocol_type == "share"
+    }
+}
+
 impl Cluster {
+    /// One try. A broker that does not answer in time does not hide the groups of the others.
+    pub async fn list_groups(&self) -> Result<GroupListing, AskError> {
+        self.metadata(Some(&[])).await?;
+        let request = ListGroupsRequest::default();
+        let ask = async |broker| (broker, self.ask_broker_briefly(broker, &request).await);
+        let mut listing = GroupListing::default();
+        for (broker, answer) in join_all(self.brokers().into_keys().map(ask)).await {
+            match answer.and_then(|answer| listed(broker, answer)) {
+                Ok(groups) => listing
+                    .groups
+                    .extend(groups.into_iter().map(|group| (group.id.clone(), group))),
+                Err(error) => _ = listing.failures.insert(broker, error),
+            }
+        }
+        Ok(listing)
+    }
+
     /// Groups in the order of their ids. The filters have Kafka's spelling, and an empty one selects all.
     pub async fn groups(&self, states: &[String], types: &[String]) -> Result<Vec<ListedGroup>, AskError> {
         retry(self.timeout(), async || {

@@ -14,12 +14,12 @@ mod survey;
 mod time_lag;
 
 pub use application::{Application, Instance, Subtopology};
-pub use committed::{Committed, Offsets};
+pub use committed::{Commits, Committed, FoundCommits, Offsets};
 pub use described::{Epochs, Group, GroupType, Member, TargetAssignment};
 pub use explanation::{Explanation, Participant, Rebalance};
 pub use lag::PartitionLag;
 pub use lags::{GroupLag, Lags};
-pub use list::ListedGroup;
+pub use list::{GroupListing, ListedGroup};
 pub use removal::MemberName;
 pub use survey::{Survey, SurveyedGroup};
 pub use time_lag::{LagPoint, TimeLags};

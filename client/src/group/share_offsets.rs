@@ -72,6 +72,19 @@ pub async fn start_offsets_at(
 
 /// Sets start offsets. Creates the group if it does not exist.
 pub async fn set(cluster: &Cluster, group: &str, offsets: &Offsets) -> Result<(), AskError> {
+    retry(cluster.timeout(), async || {
+        set_at(cluster, cluster.coordinator(group).await?, group, offsets).await
+    })
+    .await
+}
+
+/// One try of [`set`].
+pub async fn set_at(
+    cluster: &Cluster,
+    coordinator: i32,
+    group: &str,
+    offsets: &Offsets,
+) -> Result<(), AskError> {
     let mut topics: BTreeMap<&str, Vec<AlterShareGroupOffsetsRequestPartition>> = BTreeMap::new();
     for ((topic, partition), offset) in offsets {
         let partition = AlterShareGroupOffsetsRequestPartition::default()
@@ -87,23 +100,20 @@ pub async fn set(cluster: &Cluster, group: &str, offsets: &Offsets) -> Result<()
     let request = AlterShareGroupOffsetsRequest::default()
         .with_group_id(GroupId(text(group)))
         .with_topics(topics.collect());
-    retry(cluster.timeout(), async || {
-        let answer = cluster.ask_coordinator(group, &request).await?;
-        refused(
-            format!("group {group}"),
-            answer.error_code,
-            answer.error_message.as_ref(),
-        )?;
-        for topic in &answer.responses {
-            for partition in &topic.partitions {
-                let index = partition.partition_index;
-                let what = format!("group {group}, {}-{index}", &*topic.topic_name.0);
-                refused(what, partition.error_code, partition.error_message.as_ref())?;
-            }
+    let answer = cluster.ask_broker(coordinator, &request).await?;
+    refused(
+        format!("group {group}"),
+        answer.error_code,
+        answer.error_message.as_ref(),
+    )?;
+    for topic in &answer.responses {
+        for partition in &topic.partitions {
+            let index = partition.partition_index;
+            let what = format!("group {group}, {}-{index}", &*topic.topic_name.0);
+            refused(what, partition.error_code, partition.error_message.as_ref())?;
         }
-        Ok(())
-    })
-    .await
+    }
+    Ok(())
 }
 
 impl Cluster {
