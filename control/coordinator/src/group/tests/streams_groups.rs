@@ -7,6 +7,7 @@ use wire::messages::{
 };
 
 use super::TestHost;
+use super::consumers::Consumer;
 use crate::group::record::{StreamsTopic, Subtopology, Topology};
 use crate::group::*;
 
@@ -456,4 +457,25 @@ fn a_classic_member_cannot_join_a_running_application() {
     host.version = 9;
     let refused = host.join("");
     assert_eq!(host.join_error(refused), ErrorCode::InconsistentGroupProtocol);
+}
+
+/// Breaks in production: an application that moves from another cluster cannot join the group that has its copied offsets, or the
+/// copy overwrites the offsets of a running one.
+#[test]
+fn commits_from_outside_create_a_group_for_any_protocol_and_wait_for_its_members() {
+    let joins: [fn(&mut TestHost); 3] = [
+        |host| _ = host.stable_group(1),
+        |host| assert_eq!(host.beat(&mut Consumer::new("a")), ErrorCode::None),
+        |host| _ = host.run(&mut Instance::new("a")),
+    ];
+    for join in joins {
+        let mut host = TestHost::with_application(2);
+        let copied = host.commit_offset("", -1, 42);
+        assert_eq!(host.committed(copied), ErrorCode::None);
+        join(&mut host);
+        let rejected = host.commit_offset("", -1, 7);
+        assert_eq!(host.committed(rejected), ErrorCode::UnknownMemberId);
+        host.restart();
+        assert_eq!(host.fetched(), 42);
+    }
 }
