@@ -1,0 +1,191 @@
+//! Lowers the offsets of this cluster's groups to the ends of the logs, before a failover makes the topics writable.
+//!
+//! Timeline otherwise: a group has committed 120 on the source, and the mirror ends at 100. Producers write 100 to 130 here, the group
+//! starts at 120, and it never reads 20 records.
+
+use std::cell::RefCell;
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use client::{AskError, Cluster, Commits, Committed, GroupType, ListedGroup};
+use mirror::{Clamp, Problem};
+use types::{ErrorCode, Offset, PartitionId};
+
+use super::lanes::{Lane, Lanes};
+use super::outcome::local_problem;
+use super::source_groups::batches;
+
+/// Outlasts the load of a coordinator. The caller repeats the clamp after a longer failure.
+const RETRY_TIMEOUT: Duration = Duration::from_secs(3);
+const RETRY_AFTER: Duration = Duration::from_millis(100);
+/// Few enough to keep all lanes busy.
+const GROUPS_PER_READ: usize = 32;
+
+type Ends = BTreeMap<(String, PartitionId), Offset>;
+
+/// Returns the offsets that this call has changed, and logs each. A group with members rejects the change, and is skipped.
+pub async fn clamp(local: &Cluster, ends: &Ends) -> Result<Vec<Clamp>, Problem> {
+    let clamping = Clamping {
+        ends,
+        clamps: RefCell::default(),
+        failure: RefCell::default(),
+    };
+    let (lanes, deadline) = (Lanes::beside(local), reactor::now() + RETRY_TIMEOUT);
+    loop {
+        // Boxed, because the compiler limits the depth of types.
+        Box::pin(clamping.pass(local, &lanes)).await;
+        match clamping.failure.take() {
+            None => return Ok(clamping.clamps.take().into_values().flatten().collect()),
+            Some(error) if reactor::now() >= deadline => return Err(local_problem(&error)),
+            Some(_) => {}
+        }
+        reactor::sleep(RETRY_AFTER).await;
+    }
+}
+
+struct Clamping<'a> {
+    ends: &'a Ends,
+    /// By group.
+    clamps: RefCell<BTreeMap<String, Vec<Clamp>>>,
+    failure: RefCell<Option<AskError>>,
+}
+
+impl Clamping<'_> {
+    async fn pass(&self, local: &Cluster, lanes: &Lanes) {
+        let mut listing = match local.list_groups().await {
+            Ok(listing) => listing,
+            Err(error) => return self.fail(error),
+        };
+        if let Some((_, error)) = listing.failures.pop_first() {
+            self.fail(error);
+        }
+        let batches = batches(listing.groups.values());
+        let mut reads: Vec<(i32, GroupType, &[&ListedGroup])> = Vec::new();
+        for batch in &batches {
+            let chunks = batch.groups.chunks(GROUPS_PER_READ);
+            reads.extend(chunks.map(|groups| (batch.coordinator, batch.kind, groups)));
+        }
+        let lower = async |lane: &Lane, (broker, kind, groups): (i32, GroupType, &[&ListedGroup])| {
+            self.lower_all(lane, broker, kind, groups).await
+        };
+        lanes.for_each(reads, lower).await;
+    }
+
+    async fn lower_all(&self, lane: &Lane, broker: i32, kind: GroupType, groups: &[&ListedGroup]) {
+        let ids: Vec<&str> = groups.iter().map(|group| group.id.as_str()).collect();
+        let answers = match lane.cluster.find_commits(broker, kind, &ids).await {
+            Ok(answers) => answers,
+            Err(error) => return self.fail(error),
+        };
+        for (group, found) in answers {
+            let lowered = match found {
+                Ok(found) => self.lower(lane, broker, kind, &group, &found.commits).await,
+                Err(error) => Err(error),
+            };
+            if let Err(error) = lowered {
+                return self.fail(error);
+            }
+        }
+    }
+
+    async fn lower(
+        &self,
+        lane: &Lane,
+        broker: i32,
+        kind: GroupType,
+        group: &str,
+        commits: &Commits,
+    ) -> Result<(), AskError> {
+        let clamps = beyond(self.ends, group, commits);
+        if clamps.is_empty() {
+            return Ok(());
+        }
+        // Without an epoch and metadata, as `Commit::at_end` explains.
+        let lowered = clamps.iter().map(|clamp| {
+            let committed = Committed::new(clamp.to.0, None, String::new());
+            ((clamp.topic.clone(), clamp.partition.0), committed)
+        });
+        let lowered: Commits = lowered.collect();
+        let stored = lane.commit(broker, kind, group, &lowered).await;
+        if stored
+            .as_ref()
+            .is_err_and(|error| error.code() == Some(ErrorCode::NonEmptyGroup))
+        {
+            tracing::warn!(
+                group,
+                "cannot clamp the offsets of a group with members: it may skip records"
+            );
+            return Ok(());
+        }
+        // Also after an error: the commit may be stored, and then the next pass finds nothing to report.
+        let mut known = self.clamps.borrow_mut();
+        let known = known.entry(group.to_owned()).or_default();
+        for clamp in clamps {
+            if !known.contains(&clamp) {
+                let (topic, partition) = (clamp.topic.as_str(), clamp.partition.0);
+                tracing::warn!(
+                    group,
+                    topic,
+                    partition,
+                    from = clamp.from.0,
+                    to = clamp.to.0,
+                    "offset clamped for the failover"
+                );
+                known.push(clamp);
+            }
+        }
+        stored
+    }
+
+    fn fail(&self, error: AskError) {
+        self.failure.replace(Some(error));
+    }
+}
+
+fn beyond(ends: &Ends, group: &str, commits: &Commits) -> Vec<Clamp> {
+    let clamps = commits.iter().filter_map(|((topic, partition), committed)| {
+        let key = (topic.clone(), PartitionId(*partition));
+        let (from, to) = (Offset(committed.offset), *ends.get(&key)?);
+        (to.is_some() && from > to).then(|| Clamp {
+            group: group.to_owned(),
+            topic: key.0,
+            partition: key.1,
+            from,
+            to,
+        })
+    });
+    clamps.collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Breaks in production: a failover moves a group that is behind, or one that reads another topic.
+    #[test]
+    fn only_offsets_above_a_known_end_are_clamped() {
+        let ends = [(0, 100), (1, 100), (2, 100), (3, -1)];
+        let ends = Ends::from(ends.map(|(index, end)| (("t".to_owned(), PartitionId(index)), Offset(end))));
+        let commits = [
+            ("t", 0, 99),
+            ("t", 1, 100),
+            ("t", 2, 120),
+            ("t", 3, 5),
+            ("other", 2, 120),
+        ];
+        let commits = commits.map(|(topic, index, offset)| {
+            (
+                (topic.to_owned(), index),
+                Committed::new(offset, Some(1), String::new()),
+            )
+        });
+        let expected = Clamp {
+            group: "g".to_owned(),
+            topic: "t".to_owned(),
+            partition: PartitionId(2),
+            from: Offset(120),
+            to: Offset(100),
+        };
+        assert_eq!(beyond(&ends, "g", &Commits::from(commits)), [expected]);
+    }
+}

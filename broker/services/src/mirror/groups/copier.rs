@@ -1,0 +1,155 @@
+//! The steps of a round, and the memory between rounds.
+
+use std::cell::{OnceCell, RefCell};
+use std::collections::{BTreeMap, BTreeSet};
+use std::rc::Rc;
+use std::time::Duration;
+
+use client::{AskError, Cluster, GroupListing};
+use config::MirrorLink;
+use metadata::controller::InternalTopic;
+use mirror::offsets::GroupState;
+use reactor::Instant;
+use shard::Router;
+use uuid::Uuid;
+
+use super::configs::ConfigCopier;
+use super::lanes::Lanes;
+use super::notes;
+use super::outcome::GroupsOutcome;
+use super::round::Round;
+use super::source_groups::{self, SourceGroup};
+use super::writer::Writer;
+use crate::mirror::local;
+
+/// A shorter outage belongs to any election.
+const QUIET_TIME: Duration = Duration::from_secs(10);
+
+/// Copies the groups of one link. A new one must guess who has written the local offsets, so its owner keeps it as long as it can.
+#[derive(Default)]
+pub struct GroupCopier {
+    states: RefCell<BTreeMap<String, GroupState>>,
+    lanes: OnceCell<Lanes>,
+    configs: ConfigCopier,
+    incomplete_since: Option<Instant>,
+}
+
+impl GroupCopier {
+    /// One pass over all groups. It may be dropped at any `await`.
+    pub async fn round(
+        &mut self,
+        main: &Rc<Router>,
+        source: &Cluster,
+        local: &Cluster,
+        link: &MirrorLink,
+    ) -> GroupsOutcome {
+        let began = reactor::now();
+        let mut outcome = match Round::begin(main, link).await {
+            Ok(round) => {
+                // Boxed, because the compiler limits the depth of types.
+                Box::pin(self.run(&round, source, local)).await;
+                round.end()
+            }
+            Err(problem) => GroupsOutcome {
+                problems: vec![problem],
+                ..GroupsOutcome::default()
+            },
+        };
+        self.incomplete_since = (!outcome.is_complete).then_some(self.incomplete_since.unwrap_or(began));
+        let delays = std::mem::take(&mut outcome.delays);
+        let is_long = |since: Instant| reactor::now().saturating_since(since) >= QUIET_TIME;
+        if self.incomplete_since.is_some_and(is_long) {
+            outcome.problems.extend(delays);
+        }
+        outcome
+    }
+
+    /// Waits for the commits that a dropped round has sent. Otherwise one of them could replace a clamped offset.
+    pub async fn settle(&self) {
+        if let Some(lanes) = self.lanes.get() {
+            lanes.settle().await;
+        }
+    }
+
+    async fn run(&mut self, round: &Round<'_>, source: &Cluster, local: &Cluster) {
+        let copied: BTreeSet<Uuid> = round.targets.values().map(|target| target.id).collect();
+        for state in self.states.get_mut().values_mut() {
+            state.retain_topics(|id| copied.contains(&id));
+        }
+        if copied.is_empty() {
+            return;
+        }
+        let listed = source.list_groups().await;
+        let mut existing = None;
+        if let Ok(listing) = &listed {
+            existing = self.copy_offsets(round, source, local, listing).await;
+        }
+        if let Some(existing) = &existing {
+            self.states.get_mut().retain(|group, _| existing.contains(group));
+        }
+        let mut moved = round.notes.moved_now(self.states.get_mut(), existing.as_ref());
+        if let Err(error) = &listed {
+            round.outcome().fail_at_source(error);
+        }
+        notes::save(round, &moved).await;
+        moved.extend(std::mem::take(&mut round.outcome().moved));
+        if let Ok(listing) = &listed {
+            self.configs.copy_if_due(round, source, listing, &moved).await;
+        }
+        round.outcome().moved = moved.into_iter().collect();
+    }
+
+    /// Returns the groups of both clusters, if all brokers have listed theirs.
+    async fn copy_offsets(
+        &self,
+        round: &Round<'_>,
+        source: &Cluster,
+        local: &Cluster,
+        at_source: &GroupListing,
+    ) -> Option<BTreeSet<String>> {
+        for error in at_source.failures.values() {
+            round.outcome().fail_at_source(error);
+        }
+        let groups = source_groups::read(round, source, at_source).await;
+        let listed = list_here(round, local, &groups).await;
+        let here = listed
+            .inspect_err(|error| round.outcome().fail_here(error))
+            .ok()?;
+        for error in here.failures.values() {
+            round.outcome().fail_here(error);
+        }
+        let is_running_here =
+            |group: &&SourceGroup| here.groups.get(&group.id).is_some_and(|here| here.has_members());
+        for group in groups.iter().filter(is_running_here) {
+            let mut outcome = round.outcome();
+            outcome.moved.push(group.id.clone());
+            if group.has_members {
+                outcome.in_both_clusters.push(group.id.clone());
+            }
+        }
+        round.outcome().in_both_clusters.sort();
+        let image = local::image(round.main)
+            .await
+            .unwrap_or_else(|| round.image.clone());
+        let lanes = self.lanes.get_or_init(|| Lanes::beside(local));
+        Writer::new(round, &here, &self.states)
+            .copy(lanes, &image, &groups)
+            .await;
+        let ids = at_source.groups.keys().chain(here.groups.keys());
+        (at_source.failures.is_empty() && here.failures.is_empty()).then(|| ids.cloned().collect())
+    }
+}
+
+async fn list_here(
+    round: &Round<'_>,
+    local: &Cluster,
+    groups: &[SourceGroup],
+) -> Result<GroupListing, AskError> {
+    if let Some(first) = groups.first()
+        && round.image.topic_by_name(InternalTopic::OFFSETS).is_none()
+    {
+        // The first question for a coordinator creates the topic.
+        local.coordinator(&first.id).await?;
+    }
+    local.list_groups().await
+}

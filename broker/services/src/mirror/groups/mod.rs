@@ -1,0 +1,26 @@
+//! Copies the offsets and configs of the source's groups. The rules are in `mirror::offsets`.
+//!
+//! | file | content |
+//! |---|---|
+//! | `copier`, `round`, `outcome` | the steps of a round, the facts that they share, and the result |
+//! | `target` | the topics whose offsets may be written |
+//! | `source_groups` | reads the groups of the source |
+//! | `writer`, `lanes` | reads the local offsets, asks the rules, and commits through several connections |
+//! | `notes` | the facts that survive a change of controller |
+//! | `configs` | group configs |
+//! | `clamp` | lowers offsets to the ends of the logs, for a failover |
+
+mod clamp;
+mod configs;
+mod copier;
+mod lanes;
+mod notes;
+mod outcome;
+mod round;
+mod source_groups;
+mod target;
+mod writer;
+
+pub use clamp::clamp;
+pub use copier::GroupCopier;
+pub use outcome::GroupsOutcome;

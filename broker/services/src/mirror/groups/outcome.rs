@@ -1,0 +1,117 @@
+//! The result of one round.
+
+use std::fmt::Display;
+
+use client::AskError;
+use mirror::{Omission, Problem, ProblemKind};
+use types::ErrorCode;
+
+use crate::mirror::source::problem_of;
+
+/// One cause can hit thousands of groups.
+pub(super) const OMISSIONS_MAX: usize = 20;
+
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct GroupsOutcome {
+    /// Every group that has not moved has the offsets that the source had when the round began.
+    pub is_complete: bool,
+    /// Groups whose offsets follow the source.
+    pub copied_count: u32,
+    /// Groups that have run on this cluster, by id.
+    pub moved: Vec<String>,
+    /// Groups with members in both clusters, by id.
+    pub in_both_clusters: Vec<String>,
+    /// Why the round is not complete, with one example for each remedy. An election is not reported unless it lasts.
+    pub problems: Vec<Problem>,
+    /// Group configs and metadata strings that this cluster does not accept.
+    pub omissions: Vec<Omission>,
+    /// A connection to the source has failed, so the caller connects anew.
+    pub has_lost_source: bool,
+    /// Problems that usually end by themselves.
+    pub(super) delays: Vec<Problem>,
+}
+
+impl GroupsOutcome {
+    pub(super) fn fail(&mut self, problem: Problem) {
+        self.is_complete = false;
+        add(&mut self.problems, problem);
+    }
+
+    pub(super) fn delay(&mut self, problem: Problem) {
+        self.is_complete = false;
+        add(&mut self.delays, problem);
+    }
+
+    pub(super) fn fail_at_source(&mut self, error: &AskError) {
+        self.has_lost_source |= error.code().is_none();
+        match error.is_retriable() {
+            true => self.delay(problem_of(error)),
+            false => self.fail(problem_of(error)),
+        }
+    }
+
+    pub(super) fn fail_here(&mut self, error: &AskError) {
+        let problem = local_problem(error);
+        match error.code() {
+            // A member has just joined. The next round finds that the group has moved.
+            Some(ErrorCode::NonEmptyGroup) => self.is_complete = false,
+            Some(ErrorCode::GroupIdNotFound) => self.fail(Problem {
+                remedy: "Only one of the clusters has a share group of this name. Delete the group here with `ringlog group delete`."
+                    .to_owned(),
+                ..problem
+            }),
+            _ if error.is_retriable() => self.delay(problem),
+            _ => self.fail(problem),
+        }
+    }
+
+    pub(super) fn omit(&mut self, omission: Omission) {
+        if self.omissions.len() < OMISSIONS_MAX && !self.omissions.contains(&omission) {
+            self.omissions.push(omission);
+        }
+    }
+}
+
+pub(super) fn local_problem(error: &impl Display) -> Problem {
+    let error = error.to_string();
+    Problem::new(
+        ProblemKind::Other,
+        format!(
+            "This cluster cannot read or store the offsets of groups: {}.",
+            error.trim_end_matches('.')
+        ),
+        "The link retries by itself. If the problem stays, run `ringlog cluster health`.",
+    )
+}
+
+fn add(problems: &mut Vec<Problem>, problem: Problem) {
+    if problems.iter().all(|known| known.remedy != problem.remedy) {
+        problems.push(problem);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Breaks in production: a missing ACL fills the status with thousands of lines, or each election raises an alert.
+    #[test]
+    fn one_cause_is_one_problem_and_an_election_is_none() {
+        let refusal = |group: usize, code: ErrorCode| {
+            client::refused(format!("group {group}"), code.code(), None).unwrap_err()
+        };
+        let mut outcome = GroupsOutcome {
+            is_complete: true,
+            ..GroupsOutcome::default()
+        };
+        outcome.fail_here(&refusal(0, ErrorCode::NotCoordinator));
+        outcome.fail_here(&refusal(0, ErrorCode::NonEmptyGroup));
+        assert!(!outcome.is_complete && outcome.problems.is_empty());
+        for group in 0..100 {
+            outcome.fail_at_source(&refusal(group, ErrorCode::GroupAuthorizationFailed));
+        }
+        let kinds: Vec<ProblemKind> = outcome.problems.iter().map(|problem| problem.kind).collect();
+        assert_eq!(kinds, [ProblemKind::Denied]);
+        assert!(!outcome.has_lost_source);
+    }
+}

@@ -1,0 +1,237 @@
+//! Reads the local offsets of the source's groups, asks the rules, and commits.
+//!
+//! The coordinator rejects the commit if the group has members. Only the comparison protects a consumer without membership, so the local
+//! offsets are read right before they are replaced.
+
+use std::cell::RefCell;
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use client::{AskError, Committed, FoundCommits, GroupListing, GroupType};
+use coordinator::partition_for;
+use metadata::controller::InternalTopic;
+use metadata::image::ClusterImage;
+use mirror::offsets::{Commits, GroupState, LocalMembers, Look, TopicOffsets};
+use types::{PartitionId, Timestamp};
+use uuid::Uuid;
+
+use super::lanes::{Lane, Lanes};
+use super::outcome::local_problem;
+use super::round::Round;
+use super::source_groups::{SourceGroup, by_topic};
+use super::target::Target;
+use crate::mirror::local;
+
+/// Few enough to keep all lanes busy.
+const GROUPS_PER_READ: usize = 32;
+/// Older local offsets are read again. A guess: about ten commits.
+const READ_AGE_MAX: Duration = Duration::from_millis(50);
+/// A coordinator that fails so slowly gets no further request in this round. Otherwise each of its groups would wait for a timeout.
+const SLOW_FAILURE: Duration = Duration::from_secs(1);
+
+pub struct Writer<'a> {
+    round: &'a Round<'a>,
+    /// The groups of this cluster.
+    listing: &'a GroupListing,
+    states: &'a RefCell<BTreeMap<String, GroupState>>,
+    failed_brokers: RefCell<BTreeSet<i32>>,
+}
+
+impl<'a> Writer<'a> {
+    pub fn new(
+        round: &'a Round<'a>,
+        listing: &'a GroupListing,
+        states: &'a RefCell<BTreeMap<String, GroupState>>,
+    ) -> Writer<'a> {
+        Writer {
+            round,
+            listing,
+            states,
+            // The members of their groups are unknown.
+            failed_brokers: RefCell::new(listing.failures.keys().copied().collect()),
+        }
+    }
+
+    pub async fn copy(&self, lanes: &Lanes, image: &ClusterImage, groups: &[SourceGroup]) {
+        let mut by_coordinator: BTreeMap<(i32, bool), Vec<&SourceGroup>> = BTreeMap::new();
+        for group in groups {
+            match coordinator_of(image, &group.id) {
+                Some(broker) => {
+                    let key = (broker, group.kind == GroupType::Share);
+                    by_coordinator.entry(key).or_default().push(group);
+                }
+                None => {
+                    let cause = format!("group {} has no coordinator", group.id);
+                    self.round.outcome().delay(local_problem(&cause));
+                }
+            }
+        }
+        let mut batches: Vec<(i32, &[&SourceGroup])> = Vec::new();
+        for ((broker, _), groups) in &by_coordinator {
+            batches.extend(groups.chunks(GROUPS_PER_READ).map(|groups| (*broker, groups)));
+        }
+        let copy = async |lane: &Lane, (broker, groups): (i32, &[&SourceGroup])| {
+            self.copy_batch(lane, broker, groups).await
+        };
+        lanes.for_each(batches, copy).await;
+    }
+
+    async fn copy_batch(&self, lane: &Lane, broker: i32, mut groups: &[&SourceGroup]) {
+        while !groups.is_empty() && !self.has_failed(broker) {
+            let ids: Vec<&str> = groups.iter().map(|group| group.id.as_str()).collect();
+            let mut answers = match lane.cluster.find_commits(broker, groups[0].kind, &ids).await {
+                Ok(answers) => answers,
+                Err(error) => return self.give_up(lane, broker, &error).await,
+            };
+            let read_at = reactor::now();
+            while let Some((group, rest)) = groups.split_first() {
+                groups = rest;
+                let began = reactor::now();
+                let copied = match answers.remove(&group.id) {
+                    Some(Ok(found)) => self.copy_group(lane, broker, group, found).await,
+                    Some(Err(error)) => Err(error),
+                    None => Err(AskError::Incomplete {
+                        what: "OffsetFetch",
+                        lacks: group.id.clone(),
+                    }),
+                };
+                if let Err(error) = copied {
+                    if error.is_lost_connection() || reactor::now().saturating_since(began) >= SLOW_FAILURE {
+                        return self.give_up(lane, broker, &error).await;
+                    }
+                    self.round.outcome().fail_here(&error);
+                }
+                if reactor::now().saturating_since(read_at) > READ_AGE_MAX {
+                    break;
+                }
+            }
+        }
+    }
+
+    fn has_failed(&self, broker: i32) -> bool {
+        self.failed_brokers.borrow().contains(&broker)
+    }
+
+    async fn give_up(&self, lane: &Lane, broker: i32, error: &AskError) {
+        self.failed_brokers.borrow_mut().insert(broker);
+        self.round.outcome().fail_here(error);
+        let _broker_may_have_a_new_address = lane.cluster.refresh().await;
+    }
+
+    async fn copy_group(
+        &self,
+        lane: &Lane,
+        broker: i32,
+        group: &SourceGroup,
+        found: FoundCommits,
+    ) -> Result<(), AskError> {
+        let (round, mut writes) = (self.round, self.decide(group, found));
+        if writes.is_empty() {
+            return Ok(());
+        }
+        // A failover or a promotion may have begun since the round's image.
+        let image = local::image(round.main).await;
+        let is_unchanged = |name: &str, target: &Target| {
+            image.as_ref().is_some_and(|image| {
+                image.position().offset == round.image.position().offset
+                    || Target::named(image, round.link, name).as_ref() == Some(target)
+            })
+        };
+        let (mut commits, mut topic_ids) = (client::Commits::new(), Vec::new());
+        for name in group.offsets.keys() {
+            let target = &round.targets[name];
+            let Some(due) = writes.remove(&target.id) else {
+                continue;
+            };
+            if !is_unchanged(name, target) {
+                round.outcome().is_complete = false;
+                continue;
+            }
+            topic_ids.push(target.id);
+            for (partition, commit) in due {
+                let epoch = commit.leader_epoch.is_some().then_some(commit.leader_epoch.0);
+                commits.insert(
+                    (name.clone(), partition.0),
+                    Committed::new(commit.offset.0, epoch, commit.metadata),
+                );
+            }
+        }
+        if commits.is_empty() {
+            return Ok(());
+        }
+        lane.commit(broker, group.kind, &group.id, &commits).await?;
+        if let Some(state) = self.states.borrow_mut().get_mut(&group.id) {
+            for id in topic_ids {
+                state.confirm(id, Timestamp(reactor::wall_ms()));
+            }
+        }
+        Ok(())
+    }
+
+    fn decide(&self, group: &SourceGroup, found: FoundCommits) -> BTreeMap<Uuid, Commits> {
+        let round = self.round;
+        let mut local = by_topic(group.kind, found.commits);
+        let topics = group.offsets.iter().map(|(name, source)| {
+            let target = &round.targets[name];
+            let offsets = TopicOffsets {
+                is_adopted: round.notes.is_just_adopted(target),
+                source: source.clone(),
+                local: local.remove(name).unwrap_or_default(),
+            };
+            (target.id, offsets)
+        });
+        let look = Look {
+            now: Timestamp(reactor::wall_ms()),
+            retention_ms: (group.kind != GroupType::Share).then_some(round.retention_ms),
+            members: self.members_of(&group.id),
+            has_pending_commit: found.has_pending,
+            topics: topics.collect(),
+        };
+        let mut states = self.states.borrow_mut();
+        let state = states.entry(group.id.clone());
+        let state = state.or_insert_with(|| GroupState::new(round.notes.names(&group.id)));
+        let was_moved = state.is_moved();
+        let writes = state.decide(&look);
+        let (link, id) = (round.link.name.as_str(), group.id.as_str());
+        match (was_moved, state.is_moved()) {
+            (false, true) => tracing::info!(
+                link,
+                group = id,
+                "the group has moved: its offsets no longer follow the source"
+            ),
+            (true, false) => tracing::info!(
+                link,
+                group = id,
+                "the group has returned: its offsets follow the source"
+            ),
+            _ => {}
+        }
+        if look.members != LocalMembers::Present && !state.is_moved() {
+            let mut outcome = round.outcome();
+            outcome.copied_count += 1;
+            if look.has_pending_commit {
+                outcome.delay(local_problem(&format!(
+                    "group {id} has a commit that has not ended"
+                )));
+            }
+        }
+        writes
+    }
+
+    fn members_of(&self, group: &str) -> LocalMembers {
+        match self.listing.groups.get(group) {
+            Some(listed) if listed.has_members() => LocalMembers::Present,
+            // A copied commit creates a group without a protocol type, unless it is a share group.
+            Some(listed) if !listed.protocol_type.is_empty() && !listed.is_share() => LocalMembers::Former,
+            _ if self.round.notes.are_full() => LocalMembers::Former,
+            _ => LocalMembers::Never,
+        }
+    }
+}
+
+/// From the image, because FindCoordinator would take a round trip for each group.
+fn coordinator_of(image: &ClusterImage, group: &str) -> Option<i32> {
+    let topic = image.topic_by_name(InternalTopic::OFFSETS)?;
+    let index = partition_for(group, i32::try_from(topic.partition_count()).ok()?);
+    Some(image.partition(topic.id, PartitionId(index))?.leader?.0)
+}
