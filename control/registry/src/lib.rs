@@ -7,6 +7,7 @@
 //! 3. [`State::answer`] decides. Append its records in one batch, at the log end at which they were decided. Send the response, and decide
 //!    the next write, only after they are committed and replayed.
 //! 4. If [`Outcome::may_be_stale`], catch up with the leader and ask once more.
+//! 5. If the topic is a mirror that has failed over, commit the record of [`State::skip_ids`] before any other.
 
 mod answer;
 mod authorization;
@@ -14,6 +15,7 @@ mod coercion;
 mod content;
 mod error;
 mod http;
+mod id_skip;
 mod inspection;
 mod known_id;
 mod limits;

@@ -56,6 +56,17 @@ pub enum RegistryError {
     TooLarge(String),
     #[error("The topic _schemas does not take the change: {0}")]
     NotAppended(String),
+    #[error(
+        "The schema registry is read-only, because _schemas is a mirror of link {0}: make the change in the source's registry, or run \
+         `ringlog mirror promote {0}`"
+    )]
+    Mirror(String),
+    #[error("The schema registry is read-only until link {0} has promoted the topic _schemas: try again")]
+    Promoting(String),
+    #[error(
+        "The topic _schemas was deleted, and link {0} copies it anew: try again, or exclude it with `ringlog mirror alter {0}`"
+    )]
+    MirrorAwaited(String),
     #[error("{0}. The change may have been made")]
     Uncertain(Box<RegistryError>),
 }
@@ -116,7 +127,11 @@ impl RegistryError {
             | RegistryError::DiskFull(_)
             | RegistryError::NotAppended(_) => Code::Store,
             RegistryError::TooLarge(_) => Code::TooLarge,
-            RegistryError::Busy => Code::Unavailable,
+            RegistryError::Mirror(_) => Code::OperationNotPermitted,
+            // These do not wait in the broker: a forwarded write would delay the registrations of known schemas behind it.
+            RegistryError::Busy | RegistryError::Promoting(_) | RegistryError::MirrorAwaited(_) => {
+                Code::Unavailable
+            }
         }
     }
 }

@@ -41,6 +41,7 @@ pub async fn run(host: Rc<Host>) {
 
 async fn step(host: &Host, link: &Link) -> Result<(), RegistryError> {
     let topic_id = host.topic_id();
+    host.note_link();
     if host.copy.borrow().position().next.topic_id != topic_id.unwrap_or_default() {
         host.copy
             .replace(topic_id.map_or_else(LogCopy::default, LogCopy::empty));

@@ -4,6 +4,7 @@ use std::cell::RefCell;
 use std::sync::Arc;
 use std::time::Duration;
 
+use config::MirrorTopic;
 use node::{Caller, Node, RegistryHandle};
 use reactor::Instant;
 use reactor::sync::{Budget, Notify, Reservation};
@@ -41,6 +42,8 @@ pub struct Host {
     /// Held for one write at a time, from its decision to its replay, or while it is forwarded.
     pub write_turn: Budget,
     pub write_link: Link,
+    /// The mark of the topic when it last existed, if it was a read-only mirror then.
+    pub last_mark: RefCell<Option<MirrorTopic>>,
     commit: &'static str,
     slow_turn: Budget,
     waiting: Budget,
@@ -58,6 +61,7 @@ impl Host {
             probes: Probes::default(),
             write_turn: Budget::new(1),
             write_link: Link::default(),
+            last_mark: RefCell::default(),
             commit,
             slow_turn: Budget::new(1),
             waiting: Budget::new(WAITING_BYTES),

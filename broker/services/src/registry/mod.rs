@@ -11,6 +11,7 @@
 //! | `read`, `write` | the way of a request |
 //! | `topic`, `link`, `shards` | the leader of the topic, connections to it, and tasks for this broker's shards |
 //! | `log_append`, `shard::schemas_log` | the work of the leader's shard |
+//! | `mirrored` | the topic as a mirror of another cluster |
 //! | `access`, `error` | authorization and audit events; errors |
 
 mod access;
@@ -23,6 +24,7 @@ mod http;
 mod link;
 mod log_append;
 mod metrics;
+mod mirrored;
 mod read;
 mod shards;
 mod thread;

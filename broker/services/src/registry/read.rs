@@ -1,11 +1,16 @@
 //! Answers a request that changes nothing, from this broker's copy.
 
+use std::time::Duration;
+
 use node::Caller;
 use registry::planted::{self, Bug};
 use registry::{Outcome, Request, Response, Route};
 
 use super::error::RegistryError;
 use super::host::{Host, WAITER_BYTES};
+
+/// How long a mirror waits for an unknown id. A guess: twice the lag that a mirror has at most in good times.
+const MIRROR_LAG: Duration = Duration::from_secs(2);
 
 pub async fn answer(
     host: &Host,
@@ -49,9 +54,31 @@ pub async fn answer(
         }
     };
     // Boxed, so that the task of a read by id stays small.
-    let outcome = Box::pin(host.persist(host.deadline(), attempt)).await?;
+    let mut outcome = Box::pin(host.persist(host.deadline(), attempt)).await?;
+    if outcome.response.status == 404 && route.is_by_id() && host.is_mirror() {
+        outcome = Box::pin(await_schema(host, route, caller, outcome)).await;
+    }
     drop(room);
     Ok(host.conclude(outcome, caller).await)
+}
+
+/// Mirrors copy their topics independently, so a record can arrive before its schema. Its consumer would stop at a 404.
+async fn await_schema(host: &Host, route: &Route, caller: &Caller, mut outcome: Outcome) -> Outcome {
+    let deadline = reactor::now() + MIRROR_LAG;
+    let position = || host.copy.borrow().position();
+    let mut decided_at = position();
+    while outcome.response.status == 404 && reactor::now() < deadline {
+        let left = deadline.saturating_since(reactor::now());
+        if !host.wait_until(left, || position() != decided_at).await {
+            break;
+        }
+        let _turn = host.turn_of(route).await;
+        decided_at = position();
+        if host.is_copy_usable() {
+            outcome = host.decide(route, caller);
+        }
+    }
+    outcome
 }
 
 /// Whether the answer needs no word of the leader. While there is none, nothing can change, and clients get what the copy has. But they

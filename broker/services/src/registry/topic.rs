@@ -80,7 +80,11 @@ impl Host {
     /// Called for the first write, not at the start: until then, a copy or a restore can bring the topic.
     pub async fn create_topic(&self) -> Result<(), RegistryError> {
         let _turn = self.write_turn.reserve(1).await;
-        if self.topic_id().is_none() && self.ask_to_create(self.creation()).await? == Creation::Accepted {
+        if self.topic_id().is_some() {
+            return Ok(());
+        }
+        self.check_not_awaited()?;
+        if self.ask_to_create(self.creation()).await? == Creation::Accepted {
             tracing::info!(topic = TOPIC, "topic created for the schema registry");
         }
         Ok(())

@@ -3,12 +3,12 @@
 use std::cell::Cell;
 use std::time::Duration;
 
-use net::registry::{Forwarded, LogMark, REGISTRY_REST, RestAnswer, RestRequest};
+use net::registry::{Forwarded, LogMark, Position, REGISTRY_REST, RestAnswer, RestRequest};
 use node::audit::shortened;
 use node::{Caller, RegistryUnavailable, Written};
 use reactor::Instant;
 use registry::planted::{self, Bug};
-use registry::{Request, Response, Route};
+use registry::{Record, Request, Response, Route, TOPIC};
 
 use super::error::RegistryError;
 use super::host::Host;
@@ -158,7 +158,13 @@ impl<'a> Write<'a> {
         if outcome.records.is_empty() {
             return Ok((host.conclude(outcome, self.caller).await, Some(position.next)));
         }
+        let skip = host.before_change()?;
         host.check_retention()?;
+        if let Some(skip) = skip {
+            self.skip_ids(leader, position, skip).await?;
+            // The next attempt decides with the new ids.
+            return Err(RegistryError::Behind);
+        }
         let batch = batch_of(&outcome.records)?;
         let (change, caller) = (outcome.change, self.caller.clone());
         let was_uncertain = self.is_uncertain.replace(true);
@@ -177,6 +183,18 @@ impl<'a> Write<'a> {
         };
         let _next_write_catches_up = host.reach(end).await;
         Ok((outcome.response, Some(end)))
+    }
+
+    /// This is no part of the request's change, so its outcome leaves that of the request certain.
+    async fn skip_ids(&self, leader: Leader, position: Position, skip: Record) -> Result<(), RegistryError> {
+        let shards = &self.host.shards;
+        let (batch, caller) = (batch_of(&[skip])?, self.caller.clone());
+        let appended = shards.run(shards.owner(&leader.key()), async move |shard| {
+            append(&shard, position, batch, None, &caller).await
+        });
+        let _end = appended.await???;
+        tracing::info!(topic = TOPIC, "schema ids skipped after the failover");
+        Ok(())
     }
 
     async fn forward(&self, leader: Leader) -> Result<Decided, RegistryError> {

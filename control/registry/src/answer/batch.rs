@@ -111,7 +111,7 @@ impl<'a> Batch<'a> {
         let ids: BTreeMap<&str, i32> = used.map(|context| (&*context.name, context.highest_id)).collect();
         Some(Record {
             key: Key::HighestIds.to_bytes(),
-            value: Some(value::write_highest_ids(&ids)),
+            value: Some(value::write_highest_ids(&ids, self.state.id_skip.as_ref())),
         })
     }
 }

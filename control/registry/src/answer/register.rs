@@ -212,12 +212,7 @@ impl Call<'_> {
             .find(|&it| self.state.context_name(it) == context && self.state.content(it) == content)
         {
             Some(schema) => Ok(schema.id),
-            None => successor(
-                self.state
-                    .context(context)
-                    .map_or(0, |context| context.highest_id),
-                "id of the context",
-            ),
+            None => successor(self.state.highest_taken_id(context), "id of the context"),
         }
     }
 

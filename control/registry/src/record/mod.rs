@@ -8,6 +8,8 @@
 //! | `CLEAR_SUBJECT`, subject if any | removes soft-deleted versions; read, but never written |
 //! | `CONTEXT`, tenant, context | the same names |
 //! | `NOOP` | `{"highestIds":{".":17}}`, our own. Confluent's server skips this key, whereas a new key type would stop it |
+//!
+//! After a failover of a mirror, the value of `NOOP` also has `"skip":{"failover":"...","floor":100000}`.
 
 mod key;
 pub(crate) mod value;

@@ -8,6 +8,7 @@ use serde_json::{Map, Value, json};
 
 use super::{TENANT, Unreadable};
 use crate::content::{Content, Extras, Guid, Metadata, Reference, RuleSet, guid_of};
+use crate::id_skip::IdSkip;
 use crate::settings::{Config, Mode};
 
 pub(crate) struct SchemaValue {
@@ -148,8 +149,16 @@ pub(crate) fn read_highest_ids(bytes: &[u8]) -> BTreeMap<String, i32> {
         .unwrap_or_default()
 }
 
-pub(crate) fn write_highest_ids(ids: &BTreeMap<&str, i32>) -> Vec<u8> {
-    to_json(&json!({ "highestIds": ids }))
+/// The skip that the record of the highest ids names.
+pub(crate) fn read_id_skip(bytes: &[u8]) -> Option<IdSkip> {
+    IdSkip::deserialize(read_member(bytes, "skip").ok()?).ok()
+}
+
+pub(crate) fn write_highest_ids(ids: &BTreeMap<&str, i32>, skip: Option<&IdSkip>) -> Vec<u8> {
+    match skip {
+        Some(skip) => to_json(&json!({ "highestIds": ids, "skip": skip })),
+        None => to_json(&json!({ "highestIds": ids })),
+    }
 }
 
 /// Serialising fails only for maps whose keys are not strings, and this crate has none.

@@ -133,6 +133,11 @@ impl Route {
         }
     }
 
+    /// Whether it asks for the id or the guid that a record carries.
+    pub fn is_by_id(&self) -> bool {
+        matches!(self.operation, Operation::ById { .. } | Operation::ByGuid(_))
+    }
+
     /// Whether the answer parses schemas or walks all subjects. The other routes take microseconds.
     pub fn may_be_slow(&self) -> bool {
         self.options.spelling != Spelling::Stored

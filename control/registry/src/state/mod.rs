@@ -14,6 +14,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use crate::content::{Content, Guid};
+use crate::id_skip::IdSkip;
 use crate::known_id::KnownId;
 use crate::naming::{Naming, SubjectGroup};
 use crate::parsed::Cache;
@@ -43,6 +44,8 @@ pub struct State {
     cleared: BTreeSet<(Arc<str>, i32)>,
     live_subject_count: usize,
     unreadable_records: u64,
+    /// From the latest record of highest ids.
+    pub(crate) id_skip: Option<IdSkip>,
     pub(crate) cache: RefCell<Cache>,
 }
 
@@ -100,6 +103,7 @@ impl Default for State {
             cleared: BTreeSet::new(),
             live_subject_count: 0,
             unreadable_records: 0,
+            id_skip: None,
             cache: RefCell::default(),
         };
         state.open_context(DEFAULT_CONTEXT);

@@ -230,6 +230,7 @@ impl State {
         self.contexts
             .iter_mut()
             .for_each(|context| context.stored_highest_id = 0);
+        self.id_skip = value::read_id_skip(bytes);
         for (name, id) in value::read_highest_ids(bytes) {
             let context = self.open_context(&name).1;
             context.stored_highest_id = id;

@@ -70,6 +70,43 @@ fn any_write_stores_the_highest_ids_again_after_another_server_has_erased_them()
     assert_new_ids(registry.compacted());
 }
 
+/// Breaks in production: after a failover, an id that the source has given denotes another schema.
+#[test]
+fn a_failover_skips_ids_once_in_every_context() {
+    let mut registry = Registry::default();
+    for subject in ["a", ":.c:a"] {
+        registry.register(subject, &record("Old", &[]));
+    }
+    registry.append(registry.state.skip_ids("first").unwrap());
+    let mut registry = registry.compacted();
+    assert_eq!(registry.register("b", &record("Old", &[])), 1);
+    let ids =
+        ["new", ":.c:new", ":.unseen:new"].map(|subject| registry.register(subject, &record("New", &[])));
+    assert_eq!(ids, [100_002, 100_002, 100_001]);
+
+    // This replaces the record of the highest ids.
+    registry.ask("DELETE /subjects/new");
+    registry.ask("DELETE /subjects/new?permanent=true");
+    let mut registry = registry.compacted();
+    assert_eq!(registry.state.skip_ids("first"), None);
+    registry.append(registry.state.skip_ids("second").unwrap());
+    let ids = ["later", ":.other:later"].map(|subject| registry.register(subject, &record("Later", &[])));
+    assert_eq!(ids, [200_003, 200_001]);
+    registry.check();
+}
+
+/// Breaks in production: a registry with an imported id near the limit takes no schema after a failover.
+#[test]
+fn a_skip_leaves_ids() {
+    let mut registry = Registry::default();
+    registry.append_foreign(
+        &schema_key("s", 1),
+        json!({ "id": i32::MAX - 10, "schema": r#""int""# }),
+    );
+    registry.append(registry.state.skip_ids("first").unwrap());
+    assert_eq!(registry.register("new", &record("New", &[])), i32::MAX - 4);
+}
+
 #[test]
 fn a_deletion_reaches_every_spelling_of_a_key() {
     let mut registry = Registry::default();
