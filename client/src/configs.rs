@@ -1,5 +1,7 @@
 //! The configs of a resource, and where their values come from.
 
+use std::collections::BTreeMap;
+
 use futures_util::stream::{FuturesUnordered, StreamExt};
 use kafka_protocol::messages::DescribeConfigsRequest;
 use kafka_protocol::messages::describe_configs_request::DescribeConfigsResource;
@@ -98,6 +100,32 @@ impl Cluster {
                 lacks: "brokers".to_owned(),
             })
         })
+    }
+
+    /// One request for the configs of several topics, each with its own result. `keys`: `None` for all configs.
+    pub async fn topic_configs(
+        &self,
+        topics: &[&str],
+        keys: Option<&[&str]>,
+    ) -> Result<BTreeMap<String, Result<Vec<ConfigEntry>, AskError>>, AskError> {
+        let keys: Option<Vec<_>> = keys.map(|keys| keys.iter().map(|key| text(key)).collect());
+        let type_code = Resource::Topic(String::new()).type_code();
+        let asked = topics.iter().map(|name| {
+            DescribeConfigsResource::default()
+                .with_resource_type(type_code)
+                .with_resource_name(text(name))
+                .with_configuration_keys(keys.clone())
+        });
+        let request = DescribeConfigsRequest::default().with_resources(asked.collect());
+        let results = self.ask_any(&request).await?.results.into_iter().map(|result| {
+            let outcome = refused("configs", result.error_code, result.error_message.as_ref());
+            let configs = result.configs.into_iter().map(ConfigEntry::from_answer);
+            (
+                result.resource_name.to_string(),
+                outcome.map(|()| configs.collect()),
+            )
+        });
+        Ok(results.collect())
     }
 
     /// All configs of a resource, by name.

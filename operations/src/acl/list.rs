@@ -1,6 +1,6 @@
 //! `ringlog acl list`.
 
-use client::{AskError, Cluster, refused, retry, text};
+use client::{AskError, Cluster, text};
 use kafka_protocol::messages::DescribeAclsRequest;
 use metadata::acl::{ANY, AclBinding};
 use types::ResourceType;
@@ -64,16 +64,7 @@ fn filter(
 }
 
 async fn describe(cluster: &Cluster, request: &DescribeAclsRequest) -> Result<Vec<AclBinding>, AskError> {
-    let answer = retry(cluster.timeout(), async || {
-        let answer = cluster.ask_any(request).await?;
-        refused(
-            "access control entries",
-            answer.error_code,
-            answer.error_message.as_ref(),
-        )?;
-        Ok(answer)
-    });
-    let resources = answer.await?.resources.into_iter();
+    let resources = cluster.acls(request).await?.into_iter();
     let entries = resources.flat_map(|resource| {
         let acls = resource.acls.into_iter();
         acls.map(|acl| AclBinding {

@@ -1,16 +1,10 @@
 //! `ringlog quota list`.
 
-use client::{AskError, Cluster, refused, retry, text};
-use kafka_protocol::messages::DescribeClientQuotasRequest;
-use kafka_protocol::messages::describe_client_quotas_request::ComponentData;
+use client::{AskError, Cluster};
 use serde_json::{Value, json};
 
 use super::entity::{CLIENT_ID, Entity, IP, USER};
 use crate::{Answer, Error, FLATTEN, Table, request};
-
-/// Kafka's codes of a filter.
-const EXACT: i8 = 0;
-const DEFAULT: i8 = 1;
 
 request! {
     #[derive(Default)]
@@ -66,30 +60,10 @@ pub fn number(value: f64) -> Value {
 
 /// The quotas of `wanted`, or all if it is empty.
 async fn describe(cluster: &Cluster, wanted: &Entity) -> Result<Vec<Quota>, AskError> {
-    let components = wanted.0.iter().map(|(kind, name)| {
-        ComponentData::default()
-            .with_entity_type(text(kind))
-            .with_match_type(if name.is_some() { EXACT } else { DEFAULT })
-            .with_match(name.as_deref().map(text))
+    let quotas = cluster.quotas(&wanted.0).await?.into_iter().map(|quota| Quota {
+        entity: Entity(quota.entity),
+        key: quota.key,
+        value: quota.value,
     });
-    let request = DescribeClientQuotasRequest::default()
-        .with_components(components.collect())
-        .with_strict(!wanted.0.is_empty());
-    let answer = retry(cluster.timeout(), async || cluster.ask_any(&request).await).await?;
-    refused("quotas", answer.error_code, answer.error_message.as_ref())?;
-    let mut quotas = Vec::new();
-    for entry in answer.entries.unwrap_or_default() {
-        let parts = entry.entity.into_iter().map(|part| {
-            let name = part.entity_name.map(|name| name.to_string());
-            (part.entity_type.to_string(), name)
-        });
-        let entity = Entity(parts.collect());
-        quotas.extend(entry.values.into_iter().map(|value| Quota {
-            entity: entity.clone(),
-            key: value.key.to_string(),
-            value: value.value,
-        }));
-    }
-    quotas.sort_by(|a, b| (&a.entity, &a.key).cmp(&(&b.entity, &b.key)));
-    Ok(quotas)
+    Ok(quotas.collect())
 }

@@ -1,8 +1,6 @@
 //! `ringlog user list`.
 
-use client::{AskError, Cluster, refused, retry, text};
-use kafka_protocol::messages::DescribeUserScramCredentialsRequest;
-use kafka_protocol::messages::describe_user_scram_credentials_request::UserName;
+use client::{AskError, Cluster};
 use kafka_protocol::messages::describe_user_scram_credentials_response::CredentialInfo;
 use serde_json::json;
 use types::{SaslMechanism, ScramHash};
@@ -55,23 +53,8 @@ pub fn table(users: &[User]) -> Table {
 
 /// The credentials of one user, or of all.
 pub async fn credentials(cluster: &Cluster, user: Option<&str>) -> Result<Vec<User>, AskError> {
-    let users = user.map(|user| vec![UserName::default().with_name(text(user))]);
-    let request = DescribeUserScramCredentialsRequest::default().with_users(users);
-    retry(cluster.timeout(), async || {
-        let answer = cluster.ask_any(&request).await?;
-        refused("users", answer.error_code, answer.error_message.as_ref())?;
-        let results = answer.results.into_iter().map(|result| {
-            refused(
-                format!("user {}", &*result.user),
-                result.error_code,
-                result.error_message.as_ref(),
-            )?;
-            Ok(User {
-                name: result.user.to_string(),
-                credentials: result.credential_infos,
-            })
-        });
-        results.collect()
-    })
-    .await
+    let users = cluster.scram_users(user).await?.into_iter();
+    Ok(users
+        .map(|(name, credentials)| User { name, credentials })
+        .collect())
 }
