@@ -1,0 +1,284 @@
+//! The configs of a mirror, from those of the source's topic.
+//!
+//! | config | what the mirror gets |
+//! |---|---|
+//! | [`EFFECTIVE`] | the source's value, also an inherited one, unless this cluster has the same default |
+//! | `unclean.leader.election.enable` | the topic's override. An inherited `true` is a choice about the source's brokers |
+//! | `flush.*` | the source's value, only with `ringlog.durability=page-cache`. Otherwise each record is fsynced anyway |
+//! | `confluent.*` | the topic's override, if the schema registry is on |
+//! | [`is_local_to_mirror`] | nothing, except [`ConfigRules::local_of_new`] |
+//! | others | the topic's override. Inherited values only tune the source's brokers |
+
+use config::{ConfigView, Detail, Overrides, Owner, REMOTE_STORAGE_ENABLE, Value, is_local_to_mirror};
+
+use crate::Omission;
+
+/// One row of the source's DescribeConfigs.
+#[derive(Clone, Debug)]
+pub struct SourceConfig {
+    pub name: String,
+    /// `None`: unset or sensitive.
+    pub value: Option<String>,
+    /// The topic itself has the value.
+    pub is_override: bool,
+    /// The topic or a broker has the value, so it is not the built-in default.
+    pub is_set: bool,
+}
+
+/// The local topic that gets the configs.
+#[derive(Clone, Copy, Debug)]
+pub enum Target<'a> {
+    New {
+        replication_factor: i16,
+        source_replication_factor: usize,
+        is_tiered: bool,
+    },
+    /// With its overrides.
+    Existing(&'a Overrides),
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Carried {
+    /// All overrides that follow the source.
+    pub followed: Overrides,
+    /// Only for a new mirror.
+    pub local: Overrides,
+    pub omissions: Vec<Omission>,
+}
+
+/// The defaults and the features of this cluster.
+pub struct ConfigRules {
+    defaults: Overrides,
+    has_registry: bool,
+}
+
+/// These decide which records are kept and for how long, which are accepted, or how they are stored. `segment.ms` bounds how late a
+/// record is deleted or compacted. Kafka 3 accepts any timestamp in the future by default, and its producers may rely on that.
+const EFFECTIVE: [&str; 12] = [
+    "cleanup.policy",
+    "compression.type",
+    "delete.retention.ms",
+    "max.compaction.lag.ms",
+    "max.message.bytes",
+    "message.timestamp.after.max.ms",
+    "message.timestamp.before.max.ms",
+    "message.timestamp.type",
+    "min.compaction.lag.ms",
+    "retention.bytes",
+    "retention.ms",
+    "segment.ms",
+];
+
+/// The values that delete nothing. If the source's value is missing or invalid, a local default could delete what the source keeps.
+const KEEPING: [(&str, &str); 3] = [
+    ("cleanup.policy", ""),
+    ("retention.bytes", "-1"),
+    ("retention.ms", "-1"),
+];
+
+const MIN_INSYNC: &str = "min.insync.replicas";
+const UNCLEAN: &str = "unclean.leader.election.enable";
+/// The value of a local limit that means: as the whole log.
+const AS_WHOLE_LOG: i64 = -2;
+
+impl ConfigRules {
+    pub fn new(view: ConfigView<'_>, has_registry: bool) -> ConfigRules {
+        let rows = view.describe_topic(&Overrides::new(), Detail::default());
+        let defaults = rows.into_iter().filter_map(|row| Some((row.name, row.value?)));
+        ConfigRules {
+            defaults: defaults.collect(),
+            has_registry,
+        }
+    }
+
+    /// The omission of an unknown config lacks its value, which may be a secret.
+    pub fn carry(&self, topic: &str, source: &[SourceConfig], target: Target<'_>) -> Carried {
+        let none = Overrides::new();
+        let existing = match target {
+            Target::Existing(overrides) => overrides,
+            Target::New { .. } => &none,
+        };
+        let (mut followed, mut omissions) = (Overrides::new(), Vec::new());
+        let mut omit = |name: &str, reason: &str| {
+            omissions.push(Omission::of_topic(topic, format!("config {name}"), reason));
+        };
+        let is_journaled = self.effective(existing, "ringlog.durability") != Some("page-cache");
+        for config in source.iter().filter(|config| !is_local_to_mirror(&config.name)) {
+            match self.follow(config, is_journaled) {
+                Ok(value) => followed.extend(value.map(|value| (config.name.clone(), value.to_owned()))),
+                Err(reason) => omit(&config.name, &reason),
+            }
+        }
+        for (name, keeping) in KEEPING {
+            let is_known = value_of(source, name).is_some_and(|value| parse(name, value).is_some());
+            if !is_known && !self.is_default(name, keeping) {
+                followed.insert(name.to_owned(), keeping.to_owned());
+                omit(
+                    name,
+                    "The source has no usable value, so the mirror gets the one that deletes nothing.",
+                );
+            }
+        }
+        let local = self.local_of_new(source, &followed, target);
+        let here = if local.is_empty() { existing } else { &local };
+        for config in source.iter().filter(|config| is_local_to_mirror(&config.name)) {
+            if let Some(reason) = self.why_local(config, here) {
+                omit(&config.name, reason);
+            }
+        }
+        Carried {
+            followed,
+            local,
+            omissions,
+        }
+    }
+
+    /// The override that the mirror gets, or the reason of an omission.
+    fn follow<'a>(&self, config: &'a SourceConfig, is_journaled: bool) -> Result<Option<&'a str>, String> {
+        let name = config.name.as_str();
+        let is_flush = name.starts_with("flush.");
+        let matters = EFFECTIVE.contains(&name) || name == UNCLEAN || (is_flush && !is_journaled);
+        if !config.is_override && !matters {
+            return Ok(None);
+        }
+        let Some(row) = config::find(Owner::Topic, name) else {
+            return Err("This cluster has no such topic config.".to_owned());
+        };
+        let Some(text) = config.value.as_deref() else {
+            return match config.is_override {
+                true => Err("The source does not show its value. Set it after the promotion.".to_owned()),
+                false => Ok(None),
+            };
+        };
+        let value = row
+            .parse(text)
+            .map_err(|error| format!("This cluster rejects it: {error}."))?;
+        if is_flush && is_journaled {
+            return Err("This cluster fsyncs each record before it acknowledges it, so the config would only cost throughput.".to_owned());
+        }
+        if name.starts_with("confluent.") && !self.has_registry {
+            return match value == Value::Boolean(false) {
+                true => Ok(None),
+                false => {
+                    Err("The schema registry is off. Set ringlog.schema.registry on all brokers.".to_owned())
+                }
+            };
+        }
+        match config.is_override {
+            true => Ok(Some(text)),
+            false if self.is_default(name, text) => Ok(None),
+            false if name == UNCLEAN && value == Value::Boolean(true) => Err(
+                "The source's brokers allow unclean elections by default, which can lose records. Set it here if you want that."
+                    .to_owned(),
+            ),
+            false => Ok(Some(text)),
+        }
+    }
+
+    /// `min.insync.replicas` and tiered storage of a new mirror. Afterwards they belong to this cluster's operator.
+    fn local_of_new(&self, source: &[SourceConfig], followed: &Overrides, target: Target<'_>) -> Overrides {
+        let mut local = Overrides::new();
+        let Target::New {
+            replication_factor,
+            source_replication_factor,
+            is_tiered,
+        } = target
+        else {
+            return local;
+        };
+        let of_source = |name: &str| value_of(source, name).and_then(number);
+        let here = |name: &str| self.effective(followed, name).and_then(number);
+        if let Some(minimum) = of_source(MIN_INSYNC) {
+            // A topic that took writes with one broker down must still do so.
+            let has_spare = usize::try_from(minimum).is_ok_and(|minimum| minimum < source_replication_factor);
+            let fitted = minimum
+                .min(i64::from(replication_factor) - i64::from(has_spare))
+                .max(1);
+            let is_override = source
+                .iter()
+                .any(|config| config.name == MIN_INSYNC && config.is_override);
+            if is_override || Some(fitted) > here(MIN_INSYNC) {
+                local.insert(MIN_INSYNC.to_owned(), fitted.to_string());
+            }
+        }
+        let policy = self.effective(followed, "cleanup.policy").unwrap_or_default();
+        if !is_tiered || policy.contains("compact") {
+            return local;
+        }
+        local.insert(REMOTE_STORAGE_ENABLE.to_owned(), "true".to_owned());
+        let is_source_tiered = value_of(source, REMOTE_STORAGE_ENABLE) == Some("true");
+        for (name, whole) in [
+            ("local.retention.bytes", "retention.bytes"),
+            ("local.retention.ms", "retention.ms"),
+        ] {
+            let default = here(name).unwrap_or(AS_WHOLE_LOG);
+            // Without a local limit, the disks would keep everything that the source has only in object storage.
+            let limit = match of_source(name) {
+                Some(limit) if is_source_tiered && default == AS_WHOLE_LOG && limit >= 0 => limit,
+                _ => default,
+            };
+            // The controller rejects a local limit beyond that of the whole log.
+            let exceeds = here(whole).is_some_and(|whole| whole >= 0 && (limit == -1 || limit > whole));
+            let limit = if exceeds { AS_WHOLE_LOG } else { limit };
+            if limit != default {
+                local.insert(name.to_owned(), limit.to_string());
+            }
+        }
+        local
+    }
+
+    /// The reason to list a local config of the source. `here` are the mirror's overrides.
+    fn why_local(&self, config: &SourceConfig, here: &Overrides) -> Option<&'static str> {
+        let (name, value) = (config.name.as_str(), config.value.as_deref());
+        let own = self.effective(here, name);
+        if value
+            .zip(own)
+            .is_some_and(|(value, own)| is_same(name, value, own))
+        {
+            return None;
+        }
+        match name {
+            MIN_INSYNC if value.and_then(number) > own.and_then(number) => Some(
+                "The mirror has a lower value, which fits its replication factor or was set here. `ringlog config set` changes it.",
+            ),
+            REMOTE_STORAGE_ENABLE if value == Some("true") => Some(
+                "The source keeps old records only in object storage, but the mirror keeps all of them on the disks. Create the link \
+                 with --tiered, or make sure that the disks have room.",
+            ),
+            _ if config.is_override => {
+                Some("It describes the source's brokers and storage, so each cluster has its own.")
+            }
+            _ => None,
+        }
+    }
+
+    fn effective<'a>(&'a self, overrides: &'a Overrides, name: &str) -> Option<&'a str> {
+        let value = overrides.get(name).or_else(|| self.defaults.get(name));
+        value.map(String::as_str)
+    }
+
+    fn is_default(&self, name: &str, text: &str) -> bool {
+        self.defaults
+            .get(name)
+            .is_some_and(|default| is_same(name, text, default))
+    }
+}
+
+fn value_of<'a>(source: &'a [SourceConfig], name: &str) -> Option<&'a str> {
+    source.iter().find(|config| config.name == name)?.value.as_deref()
+}
+
+fn number(text: &str) -> Option<i64> {
+    text.trim().parse().ok()
+}
+
+fn parse(name: &str, text: &str) -> Option<Value> {
+    config::find(Owner::Topic, name)?.parse(text).ok()
+}
+
+fn is_same(name: &str, one: &str, other: &str) -> bool {
+    one == other || parse(name, one).is_some_and(|one| parse(name, other) == Some(one))
+}
+
+#[cfg(test)]
+mod tests;

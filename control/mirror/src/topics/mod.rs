@@ -1,0 +1,12 @@
+//! Which topics of the source become mirrors, and which configs they get. No rule here deletes a topic.
+
+mod configs;
+mod verdict;
+
+pub use configs::{Carried, ConfigRules, SourceConfig, Target};
+pub use verdict::{
+    Shape, Taken, Verdict, judge, judge_taken, name_collides, replication_factor, source_deleted,
+};
+
+/// The topic of the schema registry.
+pub const SCHEMAS: &str = "_schemas";
