@@ -33,7 +33,7 @@ impl Host {
     }
 
     /// Checks the host of a new entry, as Kafka does. Earlier versions have stored any text, and such entries can still be removed.
-    pub(crate) fn check(text: &str) -> Result<(), String> {
+    pub fn check(text: &str) -> Result<(), String> {
         match Host::read(text) {
             Host::Other(_) if text.is_empty() => Err("The host must not be empty".to_owned()),
             Host::Other(_) if text.contains('/') => Err(format!(

@@ -1,0 +1,165 @@
+//! Copies the source's ACLs, and runs the copy of its quotas.
+
+use std::collections::BTreeMap;
+use std::rc::Rc;
+use std::sync::Arc;
+
+use client::Cluster;
+use config::MirrorLink;
+use kafka_protocol::messages::DescribeAclsRequest;
+use metadata::acl::{ANY, AclBinding, Host};
+use metadata::controller::{MirrorChange, mirror_topics};
+use mirror::access::{Acl, AclScope, AclVerdict};
+use mirror::{Omission, Problem, ProblemKind, listed};
+use node::Node;
+use shard::Router;
+use types::{AclOperation, ErrorCode, PatternType, PermissionType, ResourceType};
+
+use super::submit::{rejected, submit};
+use super::survey::selection;
+use super::{AccessOutcome, quotas};
+use crate::mirror::local;
+
+/// The ACLs that a link copies.
+pub(super) struct SourceAcls {
+    pub bindings: Vec<AclBinding>,
+    /// Those among them that also apply to topics that the link does not select.
+    pub beyond_selection: Vec<AclBinding>,
+}
+
+/// One pass. It follows [`super::sync_topics`], because the link's mirrors decide which prefixed ACLs it copies.
+pub async fn sync_access(
+    main: &Rc<Router>,
+    node: &Arc<Node>,
+    source: &Cluster,
+    link: &MirrorLink,
+) -> AccessOutcome {
+    let mut outcome = AccessOutcome::default();
+    let Some(image) = local::image(main).await else {
+        return outcome;
+    };
+    outcome.is_complete = true;
+    let mirrors = || mirror_topics(&image, &link.name);
+    if link.is_closed && !mirrors().any(|(_, mark)| mark.phase.is_read_only()) {
+        return outcome;
+    }
+    match selection(link) {
+        Ok(selection) => {
+            let scope = AclScope {
+                link,
+                selection: &selection,
+                topics: mirrors().map(|(topic, _)| topic.name.to_string()).collect(),
+            };
+            if let Some(acls) = read_acls(node, source, &scope, &mut outcome).await
+                && let Err(error) = submit(main, link, MirrorChange::SyncAcls(acls.bindings)).await
+            {
+                outcome.fail(rejected("the source's ACLs", &error));
+            }
+        }
+        Err(problem) => outcome.fail(problem),
+    }
+    Box::pin(quotas::sync(main, source, link, &mut outcome)).await;
+    outcome
+}
+
+/// `None`: the link's ACLs stay as they are.
+pub(super) async fn read_acls(
+    node: &Node,
+    source: &Cluster,
+    scope: &AclScope<'_>,
+    outcome: &mut AccessOutcome,
+) -> Option<SourceAcls> {
+    if scope.link.skips_acls {
+        return None;
+    }
+    let all = DescribeAclsRequest::default()
+        .with_resource_type_filter(ANY)
+        .with_resource_name_filter(None)
+        .with_pattern_type_filter(ANY)
+        .with_principal_filter(None)
+        .with_host_filter(None)
+        .with_operation(ANY)
+        .with_permission_type(ANY);
+    let resources = match source.acls(&all).await {
+        Ok(resources) => resources,
+        Err(error) if error.code() == Some(ErrorCode::SecurityDisabled) => return None,
+        Err(error) if error.code() == Some(ErrorCode::ClusterAuthorizationFailed) => {
+            outcome.fail(Problem::new(
+                ProblemKind::Denied,
+                "The link may not list the source's ACLs.",
+                "On the source, allow the link's principal DESCRIBE on the cluster. A link with --no-acls does not need that.",
+            ));
+            return None;
+        }
+        Err(error) => {
+            outcome.fail_to_list("ACLs", &error);
+            return None;
+        }
+    };
+    let mut bindings = Vec::new();
+    for resource in resources {
+        bindings.extend(resource.acls.iter().map(|acl| AclBinding {
+            resource_type: resource.resource_type,
+            resource_name: resource.resource_name.to_string(),
+            pattern_type: resource.pattern_type,
+            principal: acl.principal.to_string(),
+            host: acl.host.to_string(),
+            operation: acl.operation,
+            permission_type: acl.permission_type,
+        }));
+    }
+    let acls = select(bindings, scope, &mut outcome.omissions);
+    if node.config.authorization.is_some() {
+        return Some(acls);
+    }
+    outcome.omissions.push(Omission::of_link(
+        "ACLs",
+        "The source has an authorizer and this cluster has none, so every client may read all mirrors. Set authorizer.class.name on \
+         all brokers. The link then copies the ACLs.",
+    ));
+    None
+}
+
+fn select(mut bindings: Vec<AclBinding>, scope: &AclScope<'_>, omissions: &mut Vec<Omission>) -> SourceAcls {
+    // Kafka lists them in the order of a hash table.
+    bindings.sort_by_cached_key(AclBinding::to_string);
+    let mut acls = SourceAcls {
+        bindings: Vec::new(),
+        beyond_selection: Vec::new(),
+    };
+    let mut omitted: BTreeMap<&str, Vec<AclBinding>> = BTreeMap::new();
+    for binding in bindings {
+        let unknown = AclVerdict::Omit(
+            "This cluster does not know its resource type, operation or form of principal or host.",
+        );
+        match valid(&binding).map_or(unknown, |acl| scope.judge(acl)) {
+            AclVerdict::Copy => acls.bindings.push(binding),
+            AclVerdict::CopyBeyondSelection => {
+                acls.beyond_selection.push(binding.clone());
+                acls.bindings.push(binding);
+            }
+            AclVerdict::Unrelated => {}
+            AclVerdict::Omit(reason) => omitted.entry(reason).or_default().push(binding),
+        }
+    }
+    for (reason, bindings) in omitted {
+        omissions.push(Omission::of_link(
+            format!("the ACLs {}", listed(bindings)),
+            reason,
+        ));
+    }
+    acls
+}
+
+/// `None`: the controller would reject the ACL.
+fn valid(binding: &AclBinding) -> Option<Acl<'_>> {
+    binding.check().and_then(|()| Host::check(&binding.host)).ok()?;
+    Some(Acl {
+        resource_type: ResourceType::from_code(binding.resource_type)?,
+        name: &binding.resource_name,
+        pattern: PatternType::from_code(binding.pattern_type)?,
+        principal: &binding.principal,
+        operation: AclOperation::from_code(binding.operation)?,
+        permission: PermissionType::from_code(binding.permission_type)?,
+    })
+}

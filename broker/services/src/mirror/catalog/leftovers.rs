@@ -1,0 +1,55 @@
+//! Asks the source for the state that no link can carry.
+
+use std::collections::BTreeSet;
+
+use client::Cluster;
+use futures_util::future::join3;
+use metadata::image::ClusterImage;
+use mirror::Leftovers;
+use reactor::Instant;
+use types::ErrorCode;
+
+use super::check::until;
+use super::plan::source_config;
+
+/// What the source refuses, or does not answer before the deadline, stays unknown.
+pub(super) async fn find(source: &Cluster, image: &ClusterImage, deadline: Instant) -> Leftovers {
+    let (configs, users, transactions) = join3(
+        until(deadline, source.configs_of_any_broker()),
+        until(deadline, source.scram_users(None)),
+        until(deadline, source.transactions(&[], None)),
+    )
+    .await;
+    let local_users: BTreeSet<&str> = image.scram_credentials().map(|user| user.name.as_str()).collect();
+    let mut leftovers = Leftovers {
+        // Kafka denies broker configs with an error, so an empty list comes from a source that has no such configs to show.
+        broker_configs: configs
+            .and_then(Result::ok)
+            .filter(|configs| !configs.is_empty())
+            .map(|configs| configs.into_iter().map(source_config).collect()),
+        scram_users: users.and_then(Result::ok).map(|users| {
+            let names = users.into_iter().map(|(name, _)| name);
+            let mut missing: Vec<String> = names
+                .filter(|name| !local_users.contains(name.as_str()))
+                .collect();
+            missing.sort();
+            missing
+        }),
+        transactional_ids: transactions.and_then(Result::ok).map(|transactions| {
+            let ids = transactions.into_iter();
+            ids.map(|one| (one.transactional_id, one.state == "Ongoing"))
+                .collect()
+        }),
+        ..Leftovers::default()
+    };
+    leftovers.has_tokens = match leftovers.allows_tokens() {
+        Some(false) => Some(false),
+        _ => match until(deadline, source.tokens()).await {
+            Some(Err(error)) if error.code() == Some(ErrorCode::DelegationTokenAuthDisabled) => Some(false),
+            // The source lists only the tokens that this principal may see, so an empty list proves nothing.
+            Some(Ok(tokens)) if !tokens.is_empty() => Some(true),
+            _ => None,
+        },
+    };
+    leftovers
+}

@@ -1,0 +1,21 @@
+//! The catalog of a link's source: its topics, partitions, configs, ACLs and quotas, and their copies in this cluster.
+//!
+//! The rules are `mirror::topics`, `mirror::access` and `mirror::CheckReport`. No function here keeps state between two passes.
+
+mod access;
+mod check;
+mod leftovers;
+mod outcome;
+mod plan;
+mod quotas;
+mod sample;
+mod sizes;
+mod submit;
+mod survey;
+mod topics;
+
+pub use access::sync_access;
+pub use check::check;
+pub use outcome::{AccessOutcome, TopicsOutcome};
+pub use survey::{SourceTopics, survey};
+pub use topics::{ConfigRefresh, sync_topics};
