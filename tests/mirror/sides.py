@@ -36,10 +36,10 @@ class Side(ExitStack):
     def json(self, *words):
         return json.loads(self.run(*words, "--json")[1])
 
-    def refusal(self, *words):
+    def refusal(self, *words, codes=(1,)):
         """The text of a command that must fail."""
         code, out, err = self.run(*words, check=False)
-        assert code == 1, f"{' '.join(map(str, words))} -> {code}: {out}{err}"
+        assert code in codes, f"{' '.join(map(str, words))} -> {code}: {out}{err}"
         return out + err
 
     def output(self):

@@ -2,8 +2,10 @@
 
 from broker import Broker, free_port, java
 from certificates import Certificates
-from cluster import Cluster
+from cluster import Cluster, Metadata
 from store import ZooKeeper
+from suite import wait_until
+from wire import Wire
 
 AUTHORIZER = {"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users": "User:ANONYMOUS"}
 SCRAM_MODULE = "org.apache.kafka.common.security.scram.ScramLoginModule"
@@ -49,7 +51,10 @@ class KafkaOnZooKeeper(Broker):
         return [word.replace("LogLevel=warn", "LogLevel=info") for word in java("kafka-3.9", "kafka.Kafka", properties)]
 
     def await_ready(self):
-        return super().await_ready("[KafkaServer id=1] started")
+        super().await_ready("[KafkaServer id=1] started")
+        with Wire(self.address) as wire:
+            wait_until(lambda: Metadata.of(wire).brokers, "the controller to announce the broker")
+        return self
 
     def remove(self):
         super().remove()
