@@ -44,6 +44,7 @@ impl AskError {
             AskError::UnknownPartition { .. } => Cause::named(ErrorCode::UnknownTopicOrPartition.name()),
             AskError::NoLeader { .. } => Cause::named(ErrorCode::LeaderNotAvailable.name()),
             AskError::Records { .. } => Cause::named(ErrorCode::CorruptMessage.name()),
+            AskError::NoMirrors => Cause::named("NO_MIRRORS"),
             AskError::OutcomeUnknown(_) => Cause::named("OUTCOME_UNKNOWN"),
             _ => Cause::named("FAILED"),
         }

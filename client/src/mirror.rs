@@ -1,7 +1,7 @@
 //! The admin API of mirrors, which travels as a question of [`net::activity`].
 
 use kafka_protocol::messages::{DescribeClusterRequest, DescribeClusterResponse};
-use mirror::{LinkStatus, MirrorRequest, MirrorResponse, Refusal};
+use mirror::{LinkStatus, MirrorRequest, MirrorResponse, ProblemKind, Refusal};
 use net::activity::{self, Question, TAG};
 
 use super::{AskError, Cluster, refused};
@@ -20,7 +20,8 @@ impl Cluster {
 
     /// Asks one broker of a ringlog cluster, within [`Cluster::broker_timeout`]. The request may be sent twice.
     pub async fn mirror_at(&self, broker: i32, request: &MirrorRequest) -> Result<MirrorResponse, AskError> {
-        response(self.ask_broker_briefly(broker, &question(request)).await?)
+        // Boxed, because the compiler limits the depth of types.
+        response(Box::pin(self.ask_broker_briefly(broker, &question(request))).await?)
     }
 }
 
@@ -33,6 +34,19 @@ pub fn link_statuses(response: MirrorResponse) -> Result<Vec<LinkStatus>, AskErr
             lacks: "the status".to_owned(),
         }),
     }
+}
+
+/// Whether the partition cannot continue without losing records, so that an operator must decide.
+pub fn is_lasting_stop(kind: ProblemKind) -> bool {
+    matches!(
+        kind,
+        ProblemKind::Diverged | ProblemKind::Gap | ProblemKind::Stale
+    )
+}
+
+/// As in JSON, such as `source_deleted`.
+pub fn problem_name(kind: ProblemKind) -> String {
+    serde_json::json!(kind).as_str().unwrap_or_default().to_owned()
 }
 
 fn question(request: &MirrorRequest) -> DescribeClusterRequest {

@@ -2,12 +2,13 @@
 
 use std::collections::BTreeMap;
 
-use futures_util::future::{join, join_all};
+use futures_util::future::{join, join_all, join3};
 use kafka_protocol::messages::describe_configs_request::DescribeConfigsResource;
 use kafka_protocol::messages::describe_quorum_request::{PartitionData, TopicData};
 use kafka_protocol::messages::{
     DescribeConfigsRequest, DescribeLogDirsRequest, DescribeQuorumRequest, MetadataRequest, TopicName,
 };
+use mirror::{LinkStatus, MirrorRequest};
 use net::activity::{self, Question};
 use net::client::ClientError;
 use net::damage::MissingOffsets;
@@ -15,7 +16,7 @@ use net::tiers::Bucket;
 
 use super::summary::{brokers, controller, may_describe, metadata_log};
 use super::{Broker, MetadataLog};
-use crate::{AskError, Cluster, Partition, Resource, Topic, refused, retry, text};
+use crate::{AskError, Cluster, Partition, Resource, Topic, link_statuses, refused, retry, text};
 
 /// A broker refuses records below 16 MiB plus 8 MiB for each core. This covers 62 cores.
 const FULL_BYTES: u64 = 512 << 20;
@@ -46,6 +47,8 @@ pub struct Observation {
     pub buckets: Vec<(i32, Bucket)>,
     /// By broker.
     pub missing_offsets: Vec<(i32, MissingOffsets)>,
+    /// Empty also while a broker does not answer.
+    pub links: Vec<LinkStatus>,
     pub topics: Vec<Topic>,
     /// `min.insync.replicas` of the topics that have an under-replicated partition.
     pub min_insync_replicas: BTreeMap<String, usize>,
@@ -145,8 +148,8 @@ impl Observation {
         }
     }
 
-    /// Asks about buckets and damaged replicas. Asks only brokers that have just described their directories, so that a broker that
-    /// hangs costs no second timeout.
+    /// Asks about buckets, damaged replicas and mirrors. Asks only brokers that have just described their directories, so that a broker
+    /// that hangs costs no second timeout.
     async fn ask_ringlog(&mut self, cluster: &Cluster) {
         let mut brokers: Vec<i32> = self.directories.iter().map(|dir| dir.broker).collect();
         brokers.dedup();
@@ -156,12 +159,28 @@ impl Observation {
             let missing: Vec<MissingOffsets> = activity::decode(&answer)?;
             Some(missing.into_iter().map(move |missing| (broker, missing)))
         };
-        let brokers = brokers.iter().copied();
-        let (buckets, damage) = join(
-            join_all(brokers.clone().map(bucket)),
-            join_all(brokers.map(damage)),
+        // The asked broker asks all others, and would wait for one that hangs.
+        let is_asked = self.metadata_log != MetadataLog::Unknown && self.unreachable_brokers.is_empty();
+        let links = async {
+            let broker = *brokers.first().filter(|_| is_asked)?;
+            let request = MirrorRequest::Status {
+                link: None,
+                topics: Vec::new(),
+                with_partitions: false,
+            };
+            cluster
+                .mirror_at(broker, &request)
+                .await
+                .and_then(link_statuses)
+                .ok()
+        };
+        let (buckets, damage, links) = join3(
+            join_all(brokers.iter().copied().map(bucket)),
+            join_all(brokers.iter().copied().map(damage)),
+            links,
         )
         .await;
+        self.links = links.unwrap_or_default();
         self.buckets = buckets.into_iter().flatten().collect();
         self.missing_offsets = damage.into_iter().flatten().flatten().collect();
     }

@@ -6,15 +6,17 @@ use net::damage::MissingOffsets;
 use net::tiers::Bucket;
 use serde_json::{Value, json};
 
-use super::{Directory, MetadataLog, Observation};
+use super::{Directory, MetadataLog, MirrorLag, Observation, mirrors};
 use crate::{Partition, Topic};
 
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq)]
 pub struct Verdict {
     /// That of the worst reason.
     pub status: Status,
     /// The worst first.
     pub reasons: Vec<Reason>,
+    /// One for each link.
+    pub mirrors: Vec<MirrorLag>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -60,7 +62,11 @@ impl Verdict {
                 "action": reason.action,
             })
         });
-        json!({"status": self.status.name(), "reasons": reasons.collect::<Vec<_>>()})
+        let mut object = json!({"status": self.status.name(), "reasons": reasons.collect::<Vec<_>>()});
+        if !self.mirrors.is_empty() {
+            object["mirrors"] = self.mirrors.iter().map(MirrorLag::to_json).collect();
+        }
+        object
     }
 
     pub fn of(seen: &Observation) -> Verdict {
@@ -77,6 +83,7 @@ impl Verdict {
         Verdict {
             status: reasons.first().map_or(Status::Healthy, |worst| worst.status),
             reasons,
+            mirrors: seen.links.iter().map(MirrorLag::of).collect(),
         }
     }
 }
@@ -124,7 +131,7 @@ fn obstacle_to_drain(seen: &Observation) -> Option<&'static str> {
 }
 
 /// The worst first, and within a status causes before their effects.
-const RULES: [Rule; 19] = [
+const RULES: [Rule; 23] = [
     Rule {
         code: "no_controller",
         status: Status::Unavailable,
@@ -265,11 +272,41 @@ const RULES: [Rule; 19] = [
         },
     },
     Rule {
+        code: "mirrors_stopped",
+        status: Status::Degraded,
+        problem: "mirrors that cannot continue without losing records, and wait for a decision",
+        action: "`ringlog mirror status` has the cause; `ringlog mirror resume --truncate` follows the source, and \
+                 `ringlog mirror failover` keeps the records here",
+        find: |seen| any(mirrors::stopped(&seen.links)),
+    },
+    Rule {
         code: "records_lost",
         status: Status::Healthy,
         problem: "records that a disk has lost, and that no other replica has supplied",
         action: "produce them again, or restore them from a backup; the partition's folder keeps damaged bytes as *.damaged",
         find: |seen| missing_offsets(seen, |missing| missing.is_lost),
+    },
+    // These three are notes: a rolling restart must wait neither for another cluster nor for a first copy.
+    Rule {
+        code: "mirror_stray_writes",
+        status: Status::Healthy,
+        problem: "promoted topics whose source has records that this cluster lacks",
+        action: "move the producers that still write to the source; `ringlog mirror status` has the offsets",
+        find: |seen| any(mirrors::stray_writes(&seen.links)),
+    },
+    Rule {
+        code: "mirror_problems",
+        status: Status::Healthy,
+        problem: "links that cannot copy everything now",
+        action: "`ringlog mirror status` has the causes and the remedies; the copy continues by itself",
+        find: |seen| any(mirrors::troubled(&seen.links)),
+    },
+    Rule {
+        code: "mirrors_behind",
+        status: Status::Healthy,
+        problem: "links that are more than 5 minutes behind their source, so a failover would lose that much",
+        action: "wait for a first copy, resume a paused link, or raise its limit with `ringlog mirror alter --throttle`",
+        find: |seen| any(mirrors::behind(&seen.links)),
     },
     Rule {
         code: "log_dirs_low",
@@ -375,6 +412,10 @@ fn any(subjects: impl Iterator<Item = String>) -> Option<Vec<String>> {
 #[cfg(test)]
 mod tests {
     use std::time::Duration;
+
+    use config::{MirrorLink, MirrorPhase};
+    use mirror::{GroupsStatus, LinkStatus, Problem, ProblemKind, State, StrayWrite, TopicStatus};
+    use types::{Offset, PartitionId};
 
     use super::*;
 
@@ -523,6 +564,82 @@ mod tests {
         assert_eq!(
             with(true),
             "healthy records_lost[t-0 on broker 2 (offsets 7 to 19)]"
+        );
+    }
+
+    /// A link with one topic, after `change`.
+    fn link(change: impl FnOnce(&mut TopicStatus)) -> LinkStatus {
+        let mut topic = TopicStatus {
+            name: "t".to_owned(),
+            state: State::Copying,
+            phase: MirrorPhase::Copying,
+            partition_count: 1,
+            lag_records: 7,
+            lag_seconds: 0.5,
+            is_partial: false,
+            stopped_count: 0,
+            problem: None,
+            waits_for: None,
+            stray_writes: Vec::new(),
+            failover: None,
+            partitions: Vec::new(),
+        };
+        change(&mut topic);
+        LinkStatus {
+            link: MirrorLink {
+                name: "old".to_owned(),
+                ..MirrorLink::default()
+            },
+            state: topic.state,
+            lag_records: topic.lag_records,
+            lag_seconds: topic.lag_seconds,
+            is_partial: false,
+            problems: Vec::new(),
+            topics: vec![topic],
+            groups: GroupsStatus::default(),
+            omissions: Vec::new(),
+        }
+    }
+
+    /// Breaks in production: a rolling restart waits for a source that is down, or a diverged standby passes for healthy.
+    #[test]
+    fn only_a_mirror_that_waits_for_an_operator_degrades_a_cluster() {
+        let with = |status: LinkStatus| verdict(|seen| seen.links = vec![status]);
+        let failing = |kind| link(|topic| topic.problem = Some(Problem::new(kind, "", "")));
+        assert_eq!(with(link(|_| {})), "healthy");
+        assert_eq!(
+            with(failing(ProblemKind::Diverged)),
+            "degraded mirrors_stopped[t of link old]"
+        );
+        assert_eq!(
+            with(failing(ProblemKind::Unreachable)),
+            "healthy mirror_problems[old (unreachable)]"
+        );
+        assert_eq!(
+            with(link(|topic| topic.lag_seconds = 301.0)),
+            "healthy mirrors_behind[old]"
+        );
+        let stray = StrayWrite {
+            partition: PartitionId(0),
+            promoted_at: Offset(5),
+            source_end: Offset(6),
+        };
+        assert_eq!(
+            with(link(|topic| topic.stray_writes = vec![stray])),
+            "healthy mirror_stray_writes[t of link old]"
+        );
+    }
+
+    /// Breaks in production: monitoring cannot read the lag, or the JSON of a cluster without links changes.
+    #[test]
+    fn only_a_cluster_with_links_has_their_lag_in_its_json() {
+        assert_eq!(
+            after(|_| {}).to_json(),
+            json!({"status": "healthy", "reasons": []})
+        );
+        assert_eq!(
+            after(|seen| seen.links = vec![link(|_| {})]).to_json()["mirrors"],
+            json!([{"link": "old", "state": "copying", "lag_records": 7, "lag_seconds": 0.5, "is_partial": false}])
         );
     }
 
