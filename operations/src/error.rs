@@ -20,6 +20,9 @@ pub enum Error {
     /// The registry has answered with a schema that cannot be used.
     #[error("{0}")]
     Schema(String),
+    /// A link or its topics are in a state that only an operator can change.
+    #[error("{0}")]
+    Mirror(String),
     #[error("{failed} of {total} partitions failed; the first is {first}")]
     Partitions {
         failed: usize,
@@ -40,6 +43,7 @@ impl Error {
             Error::Confirmation(_) => "CANNOT_READ",
             Error::Registry(error) => error.name(),
             Error::Schema(_) => "INVALID_SCHEMA",
+            Error::Mirror(_) => "CANNOT_MIRROR",
         })
     }
 }

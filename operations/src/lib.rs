@@ -4,6 +4,7 @@
 //! [`Answer`] has the typed result and the JSON of that command. `cli` builds a request from flags, and the console from a form.
 
 pub mod acl;
+pub mod addresses;
 pub mod arguments;
 pub mod audit;
 pub mod bare_time;
@@ -13,6 +14,7 @@ pub mod configs;
 pub mod duration;
 mod error;
 pub mod group;
+pub mod mirror;
 pub mod number;
 mod operation;
 pub mod quota;

@@ -1,6 +1,8 @@
 //! `ringlog topic describe`.
 
 use client::{Cluster, DescribedTopic, Partition};
+use config::{MIRROR, MirrorPhase, MirrorTopic};
+use mirror::State;
 use serde_json::{Value, json};
 
 use crate::{Answer, Error, OPERAND, Table, number, request};
@@ -28,9 +30,7 @@ impl Describe {
 }
 
 pub fn to_json(described: &DescribedTopic) -> Value {
-    let configs = described
-        .configs
-        .iter()
+    let configs = configs(described)
         .map(|(name, value)| (name.clone(), json!(value)))
         .collect();
     let mut object = json!({
@@ -43,7 +43,29 @@ pub fn to_json(described: &DescribedTopic) -> Value {
     if !described.tiers.is_empty() {
         object["tiers"] = tiers(described).to_json();
     }
+    if let Some(mark) = mark(described) {
+        let state = match mark.phase {
+            MirrorPhase::Copying => State::Copying,
+            MirrorPhase::Promoting => State::Promoting,
+            MirrorPhase::FailingOver => State::FailingOver,
+            MirrorPhase::Promoted { .. } => State::Promoted,
+        };
+        object["mirror"] = json!({"link": mark.link, "state": state, "read_only": mark.phase.is_read_only()});
+    }
     object
+}
+
+/// The configs that are set on the topic, without the mark of a mirror.
+pub fn configs(described: &DescribedTopic) -> impl Iterator<Item = &(String, String)> {
+    // A mark that this version cannot read still tells more than nothing.
+    let is_mark = |(name, value): &(String, String)| name == MIRROR && MirrorTopic::parse(value).is_ok();
+    described.configs.iter().filter(move |config| !is_mark(config))
+}
+
+/// The mark of a topic that is or was a mirror.
+pub fn mark(described: &DescribedTopic) -> Option<MirrorTopic> {
+    let (_, value) = described.configs.iter().find(|(name, _)| name == MIRROR)?;
+    MirrorTopic::parse(value).ok()
 }
 
 pub fn tiers(described: &DescribedTopic) -> Table {

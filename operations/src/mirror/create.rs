@@ -1,0 +1,76 @@
+//! `ringlog mirror create`, and `ringlog mirror check`, its preview.
+
+use client::{AskError, Cluster};
+use config::MirrorLink;
+use mirror::{CheckReport, LinkStatus, MirrorRequest, MirrorResponse};
+use serde_json::json;
+
+use super::Source;
+use super::ask::{ask, change, only_link};
+use crate::{Answer, Error, FLATTEN, OPERAND, request};
+
+request! {
+    pub struct Check: "mirror check" -> CheckReport {
+        source: Source => FLATTEN,
+    }
+}
+
+request! {
+    pub struct Create: "mirror create" -> LinkStatus {
+        name: String => OPERAND,
+        source: Source => FLATTEN,
+        groups: Vec<String> => "group",
+        replication_factor: Option<i16> => "replication-factor",
+        tiered: bool => "tiered",
+        no_acls: bool => "no-acls",
+        no_quotas: bool => "no-quotas",
+        follow_truncation: bool => "follow-truncation",
+    }
+}
+
+impl Check {
+    async fn ask(&self, cluster: &Cluster) -> Result<Answer<CheckReport>, Error> {
+        let link = self.source.link(self.suggested_name())?;
+        match ask(cluster, &MirrorRequest::Check(Box::new(link))).await? {
+            MirrorResponse::Check(report) => Ok(Answer::new(json!(report), *report)),
+            _ => Err(Error::Ask(AskError::Incomplete {
+                what: "mirror",
+                lacks: "the report".to_owned(),
+            })),
+        }
+    }
+
+    /// The request that creates the checked link.
+    pub fn creation(&self) -> Create {
+        Create {
+            name: self.suggested_name().to_owned(),
+            source: self.source.clone(),
+            groups: Vec::new(),
+            replication_factor: None,
+            tiered: false,
+            no_acls: false,
+            no_quotas: false,
+            follow_truncation: false,
+        }
+    }
+
+    fn suggested_name(&self) -> &'static str {
+        if self.source.failback { "back" } else { "old" }
+    }
+}
+
+impl Create {
+    async fn ask(&self, cluster: &Cluster) -> Result<Answer<LinkStatus>, Error> {
+        let link = MirrorLink {
+            groups: self.groups.clone(),
+            replication_factor: self.replication_factor,
+            is_tiered: self.tiered,
+            skips_acls: self.no_acls,
+            skips_quotas: self.no_quotas,
+            follows_truncation: self.follow_truncation,
+            ..self.source.link(&self.name)?
+        };
+        let status = only_link(change(cluster, &MirrorRequest::Create(Box::new(link))).await?)?;
+        Ok(Answer::new(json!({"links": [&status]}), status))
+    }
+}

@@ -1,0 +1,217 @@
+//! `ringlog mirror alter`, `pause`, `resume` and `delete`.
+
+use client::{Cluster, is_lasting_stop};
+use mirror::{LinkChange, LinkStatus, MirrorRequest, ProblemKind};
+use serde_json::json;
+use types::ErrorCode;
+
+use super::Status;
+use super::ask::change;
+use super::settings::reject_tls_without_file;
+use super::text::{capped, counted};
+use crate::addresses::Addresses;
+use crate::{Answer, Context, Error, OPERAND, Parsed, listed, request};
+
+request! {
+    pub struct Alter: "mirror alter" -> () {
+        link: String => OPERAND,
+        source: Option<Parsed<Addresses>> => "source",
+        /// Empty: no file.
+        source_config: Option<String> => "source-config",
+        /// 0: no limit.
+        throttle: Option<Parsed<u64>> => "throttle",
+        topics: Vec<String> => "topic",
+        excluded_topics: Vec<String> => "exclude",
+    }
+}
+
+request! {
+    pub struct Pause: "mirror pause" -> () {
+        link: String => OPERAND,
+    }
+}
+
+request! {
+    /// Returns the topics that may truncate.
+    pub struct Resume: "mirror resume" -> Vec<String> {
+        link: String => OPERAND,
+        truncate: bool => "truncate",
+        topics: Vec<String> => "topic",
+    }
+}
+
+request! {
+    pub struct Delete: "mirror delete" -> () {
+        link: String => OPERAND,
+    }
+}
+
+impl Alter {
+    async fn ask(&self, cluster: &Cluster) -> Result<Answer<()>, Error> {
+        if let Some(addresses) = self.source.as_deref().filter(|typed| typed.tls_scheme.is_some()) {
+            let file = match &self.source_config {
+                Some(file) => Some(file.clone()),
+                None => {
+                    Status::of(&self.link, &[])
+                        .only_link(cluster)
+                        .await?
+                        .link
+                        .config_file
+                }
+            };
+            if file.is_none_or(|file| file.is_empty()) {
+                reject_tls_without_file(addresses)?;
+            }
+        }
+        let request = MirrorRequest::Alter {
+            link: self.link.clone(),
+            change: LinkChange {
+                source: self.source.as_deref().map(Addresses::to_string),
+                config_file: self.source_config.clone(),
+                bytes_per_second: self.throttle.as_deref().copied(),
+                topics: replacement(&self.topics),
+                excluded_topics: replacement(&self.excluded_topics),
+            },
+        };
+        change(cluster, &request).await?;
+        Ok(Answer::new(json!({"altered": self.link}), ()))
+    }
+}
+
+/// No flag keeps the link's patterns, and an empty one removes them.
+fn replacement(typed: &[String]) -> Option<Vec<String>> {
+    let patterns = typed.iter().filter(|pattern| !pattern.is_empty());
+    (!typed.is_empty()).then(|| patterns.cloned().collect())
+}
+
+impl Pause {
+    async fn ask(&self, cluster: &Cluster) -> Result<Answer<()>, Error> {
+        let link = self.link.clone();
+        change(cluster, &MirrorRequest::Pause { link }).await?;
+        Ok(Answer::new(json!({"paused": self.link}), ()))
+    }
+}
+
+impl Resume {
+    async fn ask(&self, context: &Context<'_>) -> Result<Answer<Vec<String>>, Error> {
+        let topics = match self.truncate {
+            true => self.confirm_truncation(context).await?,
+            false => Vec::new(),
+        };
+        // Only the topics of the preview: another one may stop while the user reads it.
+        let request = MirrorRequest::Resume {
+            link: self.link.clone(),
+            truncates: !topics.is_empty(),
+            topics: topics.clone(),
+        };
+        change(context, &request).await?;
+        let is_needless = self.truncate && topics.is_empty();
+        let warning =
+            is_needless.then(|| "no partition waits for a truncation, so nothing is truncated".to_owned());
+        Ok(Answer::new(json!({"resumed": self.link, "truncated": topics}), topics).warning(warning))
+    }
+
+    async fn confirm_truncation(&self, context: &Context<'_>) -> Result<Vec<String>, Error> {
+        let request = Status {
+            partitions: true,
+            ..Status::of(&self.link, &self.topics)
+        };
+        let (topics, lines) = truncations(&request.only_link(context).await?);
+        if !topics.is_empty() {
+            let count = counted(lines.len() as u64, "stopped partition");
+            for line in capped(lines) {
+                (context.report)(&line);
+            }
+            (context.confirm)(&format!(
+                "Remove records from {count} of {}",
+                listed("topic", &topics)
+            ))?;
+        }
+        Ok(topics)
+    }
+}
+
+/// The topics that wait for a truncation, and a line for each of their stopped partitions.
+fn truncations(status: &LinkStatus) -> (Vec<String>, Vec<String>) {
+    let (mut topics, mut anew, mut lines) = (Vec::new(), Vec::new(), Vec::new());
+    for topic in &status.topics {
+        for partition in &topic.partitions {
+            let Some(problem) = partition
+                .problem
+                .as_ref()
+                .filter(|found| is_lasting_stop(found.kind))
+            else {
+                continue;
+            };
+            let (list, effect) = match problem.kind {
+                ProblemKind::Stale => (
+                    &mut anew,
+                    "The whole topic will be deleted here, and copied anew.",
+                ),
+                ProblemKind::Gap => (
+                    &mut lines,
+                    "Its records will move to a file, and it will start over at the source's log start.",
+                ),
+                _ => (
+                    &mut lines,
+                    "The records that the source lacks will move to a file.",
+                ),
+            };
+            list.push(format!(
+                "{}-{}: {} {effect}",
+                topic.name, partition.partition, problem.cause
+            ));
+            topics.push(topic.name.clone());
+        }
+    }
+    topics.dedup();
+    // A long preview shows only its first lines, and a deletion matters most.
+    anew.append(&mut lines);
+    (topics, anew)
+}
+
+impl Delete {
+    async fn ask(&self, context: &Context<'_>) -> Result<Answer<()>, Error> {
+        (context.confirm)(&format!("Delete the link {} (its topics stay)", self.link))?;
+        let request = MirrorRequest::Delete {
+            link: self.link.clone(),
+        };
+        let delete = async || context.mirror(&request).await.map(drop);
+        client::change(context.timeout(), ErrorCode::ResourceNotFound, delete).await?;
+        Ok(Answer::new(json!({"deleted": self.link}), ()))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::mirror::fixtures::{link, stopped, topic};
+
+    /// Breaks in production: an operator confirms a truncation without learning that a whole topic is deleted.
+    #[test]
+    fn the_preview_names_each_loss_and_deletions_first() {
+        let status = link(vec![
+            stopped("a", ProblemKind::Diverged),
+            topic("b"),
+            stopped("c", ProblemKind::Denied),
+            stopped("d", ProblemKind::Stale),
+        ]);
+        let (topics, lines) = truncations(&status);
+        assert_eq!(topics, ["a", "d"]);
+        assert_eq!(
+            lines,
+            [
+                "d-0: Stale. The whole topic will be deleted here, and copied anew.",
+                "a-0: Diverged. The records that the source lacks will move to a file."
+            ]
+        );
+    }
+
+    /// Breaks in production: a change of the throttle makes a link copy all topics.
+    #[test]
+    fn only_a_flag_replaces_patterns() {
+        assert_eq!(replacement(&[]), None);
+        assert_eq!(replacement(&[String::new()]), Some(Vec::new()));
+        assert_eq!(replacement(&["a".to_owned()]), Some(vec!["a".to_owned()]));
+    }
+}

@@ -1,0 +1,18 @@
+//! Mirrors: read-only topics that copy another cluster, and the links to such clusters. The brokers do the work.
+
+mod ask;
+mod create;
+pub mod findings;
+#[cfg(test)]
+mod fixtures;
+mod link;
+mod promotion;
+mod settings;
+mod status;
+pub mod text;
+
+pub use create::{Check, Create};
+pub use link::{Alter, Delete, Pause, Resume};
+pub use promotion::{CancelPromotion, Failover, Progress, Promote, Transition, obstacle};
+pub use settings::{Source, parse_config_name, parse_source, parse_throttle};
+pub use status::Status;

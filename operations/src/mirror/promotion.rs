@@ -1,0 +1,238 @@
+//! `ringlog mirror promote` and `ringlog mirror failover`. The requests begin the change, and the controller completes it.
+
+use client::{Cluster, is_lasting_stop};
+use config::MirrorPhase;
+use mirror::{LinkStatus, MirrorRequest, Problem, ProblemKind, State, TopicStatus};
+use serde_json::{Value, json};
+
+use super::Status;
+use super::ask::change;
+use super::findings::{self, Finding};
+use crate::{Always, Answer, Context, Error, OPERAND, listed, request};
+
+request! {
+    pub struct Promote: "mirror promote" -> Transition {
+        link: String => OPERAND,
+        /// Empty: the whole link.
+        topics: Vec<String> => "topic",
+        no_wait: Always => "no-wait",
+    }
+}
+
+request! {
+    pub struct CancelPromotion: "mirror promote" -> () {
+        link: String => OPERAND,
+        topics: Vec<String> => "topic",
+        cancel: Always => "cancel",
+    }
+}
+
+request! {
+    pub struct Failover: "mirror failover" -> Transition {
+        link: String => OPERAND,
+        topics: Vec<String> => "topic",
+    }
+}
+
+/// A promotion or a failover that has begun.
+#[derive(Debug, Clone)]
+pub struct Transition {
+    pub link: String,
+    /// As the user has named them. Empty: the whole link.
+    pub named: Vec<String>,
+    /// The topics that were read-only when it began.
+    pub topics: Vec<String>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Progress {
+    Done,
+    Waiting,
+    /// These topics only copy again.
+    Cancelled(Vec<String>),
+    /// The status lacks these topics, which the user has named.
+    Missing(Vec<String>),
+}
+
+impl Promote {
+    async fn ask(&self, context: &Context<'_>) -> Result<Answer<Transition>, Error> {
+        let status = Status::of(&self.link, &self.topics).only_link(context).await?;
+        if let Some(obstacle) = obstacle(&status) {
+            return Err(Error::Mirror(obstacle));
+        }
+        let transition = Transition::of(&status, &self.topics);
+        if let Some(subject) = transition.subject(&status) {
+            // Among them are topics of the source that have not become mirrors, and so stay behind.
+            for line in findings::of_wait(&status).iter().flat_map(Finding::lines) {
+                (context.report)(&line);
+            }
+            (context.confirm)(&format!(
+                "Stop the producers of {} first: records that they write after the promotion are not copied. Promote {subject}",
+                status.link.source
+            ))?;
+        }
+        let (link, topics) = (self.link.clone(), self.topics.clone());
+        change(context, &MirrorRequest::Promote { link, topics }).await?;
+        Ok(Answer::new(transition.to_json(State::Promoting), transition))
+    }
+}
+
+impl CancelPromotion {
+    async fn ask(&self, cluster: &Cluster) -> Result<Answer<()>, Error> {
+        let (link, topics) = (self.link.clone(), self.topics.clone());
+        change(cluster, &MirrorRequest::CancelPromotion { link, topics }).await?;
+        // The promotion may have ended a moment earlier, and the user must not take such topics for mirrors.
+        let status = Status::of(&self.link, &self.topics).only_link(cluster).await?;
+        let writable = names(&status, |topic| !topic.phase.is_read_only());
+        let warning = format!(
+            "too late for {}: a completed promotion stays",
+            listed("topic", &writable)
+        );
+        let json = Transition::of(&status, &self.topics).to_json(State::Copying);
+        Ok(Answer::new(json, ()).warning((!writable.is_empty()).then_some(warning)))
+    }
+}
+
+impl Failover {
+    async fn ask(&self, context: &Context<'_>) -> Result<Answer<Transition>, Error> {
+        let status = Status::of(&self.link, &self.topics).only_link(context).await?;
+        let transition = Transition::of(&status, &self.topics);
+        if let Some(subject) = transition.subject(&status) {
+            for line in findings::loss(&status).lines() {
+                (context.report)(&line);
+            }
+            (context.confirm)(&format!(
+                "Records that are not copied yet are lost. Fail over {subject}"
+            ))?;
+        }
+        let (link, topics) = (self.link.clone(), self.topics.clone());
+        change(context, &MirrorRequest::Failover { link, topics }).await?;
+        Ok(Answer::new(transition.to_json(State::FailingOver), transition))
+    }
+}
+
+impl Transition {
+    pub fn of(status: &LinkStatus, named: &[String]) -> Transition {
+        Transition {
+            link: status.link.name.clone(),
+            named: named.to_vec(),
+            topics: names(status, |topic| topic.phase.is_read_only()),
+        }
+    }
+
+    /// What the user must confirm, unless all is writable already. A whole link may have topics that the user may not describe.
+    fn subject(&self, status: &LinkStatus) -> Option<String> {
+        match self.named.is_empty() {
+            true => (status.state != State::Promoted).then(|| format!("all topics of link {}", self.link)),
+            false => (!self.topics.is_empty()).then(|| listed("topic", &self.topics)),
+        }
+    }
+
+    pub fn to_json(&self, state: State) -> Value {
+        json!({"link": self.link, "state": state, "topics": self.topics})
+    }
+
+    /// The request whose result [`Transition::progress`] judges.
+    pub fn status(&self) -> Status {
+        Status::of(&self.link, &self.named)
+    }
+
+    pub fn progress(&self, status: &LinkStatus) -> Progress {
+        let is_shown = |name: &&String| status.topics.iter().any(|topic| topic.name == **name);
+        let missing: Vec<String> = self
+            .named
+            .iter()
+            .filter(|name| !is_shown(name))
+            .cloned()
+            .collect();
+        let copying = names(status, |topic| topic.phase == MirrorPhase::Copying);
+        // The link's state also covers the topics that the user may not describe.
+        let has_hidden_work =
+            self.named.is_empty() && matches!(status.state, State::Promoting | State::FailingOver);
+        if !missing.is_empty() {
+            Progress::Missing(missing)
+        } else if !copying.is_empty() {
+            Progress::Cancelled(copying)
+        } else if has_hidden_work || status.topics.iter().any(|topic| topic.phase.is_read_only()) {
+            Progress::Waiting
+        } else {
+            Progress::Done
+        }
+    }
+}
+
+/// Why a promotion of the topics in `status` would never end without an operator.
+pub fn obstacle(status: &LinkStatus) -> Option<String> {
+    let is_final = |problem: &&Problem| match problem.kind {
+        ProblemKind::Diverged | ProblemKind::Gap if status.link.follows_truncation => false,
+        ProblemKind::SourceDeleted | ProblemKind::SourceReplaced | ProblemKind::OldFormat => true,
+        kind => is_lasting_stop(kind),
+    };
+    let copying = status.topics.iter().filter(|topic| topic.phase.copies());
+    let stopped = copying.filter_map(|topic| Some((&topic.name, topic.problem.as_ref().filter(is_final)?)));
+    let (topics, problems): (Vec<&String>, Vec<&Problem>) = stopped.unzip();
+    let first = problems.first()?;
+    Some(format!(
+        "{} cannot be promoted. {}: {} {}",
+        listed("topic", &topics),
+        topics[0],
+        first.cause,
+        first.remedy
+    ))
+}
+
+fn names(status: &LinkStatus, is_meant: impl Fn(&TopicStatus) -> bool) -> Vec<String> {
+    let found = status.topics.iter().filter(|topic| is_meant(topic));
+    found.map(|topic| topic.name.clone()).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::mirror::fixtures::{PROMOTED, link, stopped, topic};
+
+    fn progress(named: &[&str], state: State, phases: &[(&str, MirrorPhase)]) -> Progress {
+        let topics = phases.iter().map(|(name, phase)| TopicStatus {
+            phase: *phase,
+            ..topic(name)
+        });
+        let status = LinkStatus {
+            state,
+            ..link(topics.collect())
+        };
+        let named: Vec<String> = named.iter().map(|name| (*name).to_owned()).collect();
+        Transition::of(&status, &named).progress(&status)
+    }
+
+    /// Breaks in production: a script starts the producers while a topic is still read-only, or waits for a cancelled promotion.
+    #[test]
+    fn a_promotion_is_done_only_when_each_topic_is_writable() {
+        let (a, b) = (("a", PROMOTED), vec!["b".to_owned()]);
+        assert_eq!(progress(&[], State::Promoted, &[a]), Progress::Done);
+        assert_eq!(progress(&["a"], State::Promoting, &[a]), Progress::Done);
+        assert_eq!(progress(&[], State::Promoting, &[a]), Progress::Waiting);
+        assert_eq!(
+            progress(&[], State::Stopped, &[a, ("b", MirrorPhase::Promoting)]),
+            Progress::Waiting
+        );
+        assert_eq!(
+            progress(&[], State::Copying, &[a, ("b", MirrorPhase::Copying)]),
+            Progress::Cancelled(b.clone())
+        );
+        assert_eq!(progress(&["a", "b"], State::Promoted, &[a]), Progress::Missing(b));
+    }
+
+    /// Breaks in production: the command waits forever for a diverged topic, or gives up while the source restarts.
+    #[test]
+    fn only_a_stop_that_needs_an_operator_is_an_obstacle() {
+        let mut status = link(vec![stopped("a", ProblemKind::Unreachable), topic("b")]);
+        assert_eq!(obstacle(&status), None);
+        status.topics.push(stopped("c", ProblemKind::Diverged));
+        assert_eq!(
+            obstacle(&status).as_deref(),
+            Some("topic c cannot be promoted. c: Diverged. Mend it.")
+        );
+        status.link.follows_truncation = true;
+        assert_eq!(obstacle(&status), None);
+    }
+}

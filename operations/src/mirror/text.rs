@@ -1,0 +1,196 @@
+//! Facts of links and mirrors as short texts, which the commands and the console share.
+
+use client::MirrorLag;
+use config::{MirrorLink, MirrorPhase, MirrorTopic};
+use mirror::{CheckReport, GroupsStatus, PartitionProgress, State, TopicStatus};
+
+use crate::{Style, number};
+
+/// A longer list would bury what follows it. JSON has all entries.
+const LINES_MAX: usize = 10;
+
+pub fn state(state: State) -> (Style, &'static str) {
+    match state {
+        State::Copying => (Style::Good, "copying"),
+        State::Paused => (Style::Warning, "paused"),
+        State::Stopped => (Style::Bad, "stopped"),
+        State::Promoting => (Style::Warning, "promoting"),
+        State::FailingOver => (Style::Warning, "failing over"),
+        State::Promoted => (Style::Plain, "promoted"),
+    }
+}
+
+pub fn mark(mark: &MirrorTopic) -> String {
+    let link = &mark.link;
+    match mark.phase {
+        MirrorPhase::Copying => format!("a read-only mirror of link {link}"),
+        MirrorPhase::Promoting => format!("a read-only mirror of link {link}, which is being promoted"),
+        MirrorPhase::FailingOver => format!("a read-only mirror of link {link}, which is failing over"),
+        MirrorPhase::Promoted {
+            is_failover: false, ..
+        } => format!("writable since its promotion from link {link}"),
+        MirrorPhase::Promoted {
+            is_failover: true, ..
+        } => format!("writable since its failover from link {link}"),
+    }
+}
+
+/// `copying, lag 1,200 records and 3 s`.
+pub fn link(lag: &MirrorLag) -> String {
+    match lag.state {
+        State::Promoted => state(lag.state).1.to_owned(),
+        other => format!(
+            "{}, lag {}",
+            state(other).1,
+            self::lag(lag.records, lag.seconds, lag.is_partial)
+        ),
+    }
+}
+
+pub fn lag(records: u64, seconds: f64, is_partial: bool) -> String {
+    let bound = if is_partial { "at least " } else { "" };
+    match records {
+        0 if is_partial => "unknown".to_owned(),
+        _ => format!("{bound}{} and {}", counted(records, "record"), duration(seconds)),
+    }
+}
+
+/// `None` if it is unknown, or the topic is writable.
+pub fn topic_lag(topic: &TopicStatus) -> Option<u64> {
+    let is_unknown = topic.is_partial && topic.lag_records == 0;
+    (topic.phase.is_read_only() && !is_unknown).then_some(topic.lag_records)
+}
+
+pub fn partition_lag(partition: &PartitionProgress) -> Option<u64> {
+    let lag = partition.source_end?.0.saturating_sub(partition.end.0);
+    Some(u64::try_from(lag).unwrap_or(0))
+}
+
+pub fn groups(groups: &GroupsStatus) -> String {
+    let Some(age) = groups.age_seconds else {
+        return "the offsets of groups have not been copied yet".to_owned();
+    };
+    let copied = counted(groups.copied_count.into(), "group");
+    let moved = match groups.moved.len() {
+        0 => String::new(),
+        count => format!("; {} moved to this cluster", counted(count as u64, "group")),
+    };
+    format!("the offsets of {copied} were copied {} ago{moved}", duration(age))
+}
+
+/// The settings that differ from the defaults.
+pub fn settings(link: &MirrorLink) -> Vec<String> {
+    let patterns =
+        |label: &str, all: &[String]| (!all.is_empty()).then(|| format!("{label} {}", all.join(" or ")));
+    let flag = |is_set: bool, text: &str| is_set.then(|| text.to_owned());
+    let settings = [
+        patterns("only topics", &link.topics),
+        patterns("not topics", &link.excluded_topics),
+        patterns("only groups", &link.groups),
+        link.config_file
+            .as_ref()
+            .map(|file| format!("client properties in {file}")),
+        link.bytes_per_second
+            .map(|rate| format!("at most {}/s on each broker", number::bytes(rate))),
+        link.replication_factor
+            .map(|factor| format!("replication factor {factor}")),
+        flag(link.is_tiered, "tiered storage"),
+        flag(link.skips_acls, "no ACLs"),
+        flag(link.skips_quotas, "no quotas"),
+        flag(link.follows_truncation, "follows truncations"),
+        flag(link.is_failback, "failback"),
+        flag(link.is_closed, "takes no new topics"),
+    ];
+    settings.into_iter().flatten().collect()
+}
+
+/// What a link would copy.
+pub fn carried(report: &CheckReport) -> String {
+    let partition_count = report
+        .topics
+        .iter()
+        .map(|topic| u64::from(topic.partition_count))
+        .sum();
+    format!(
+        "{} with {}, the offsets of {}, {} and {}",
+        counted(report.topics.len() as u64, "topic"),
+        counted(partition_count, "partition"),
+        counted(report.group_count.into(), "group"),
+        counted(report.acl_count.into(), "ACL"),
+        counted(report.quota_count.into(), "quota"),
+    )
+}
+
+/// The bytes to read from the source, and the disk space that they take here.
+pub fn size(report: &CheckReport) -> String {
+    let replicated = report.topics.iter().fold(0_u64, |sum, topic| {
+        let factor = u64::try_from(topic.replication_factor).unwrap_or(1);
+        sum.saturating_add(topic.bytes.saturating_mul(factor))
+    });
+    let estimate = if report.is_size_estimated {
+        " (estimated from a sample)"
+    } else {
+        ""
+    };
+    format!(
+        "{}{estimate}; {} with all replicas",
+        number::bytes(report.bytes),
+        number::bytes(replicated)
+    )
+}
+
+/// The duration of the first copy.
+pub fn copy_time(report: &CheckReport) -> String {
+    let time = match report.copy_seconds {
+        Some(0) => "less than a second".to_owned(),
+        Some(seconds) => format!("about {}", duration(seconds as f64)),
+        None => "unknown".to_owned(),
+    };
+    match report.measured_bytes_per_second {
+        Some(rate) => format!(
+            "{time}; a short read from the source reached {}/s",
+            number::bytes(rate)
+        ),
+        None => time,
+    }
+}
+
+pub fn duration(seconds: f64) -> String {
+    const UNITS: [(&str, f64); 3] = [("d", 86_400.0), ("h", 3_600.0), ("min", 60.0)];
+    let fitting = UNITS.into_iter().find(|(_, size)| seconds >= 2.0 * size);
+    let (unit, size) = fitting.unwrap_or(("s", 1.0));
+    match seconds / size {
+        count if count < 10.0 => format!("{} {unit}", (count * 10.0).round() / 10.0),
+        count => format!("{count:.0} {unit}"),
+    }
+}
+
+/// `1 topic`, `2 topics`.
+pub fn counted(count: u64, noun: &str) -> String {
+    let ending = if count == 1 { "" } else { "s" };
+    format!("{} {noun}{ending}", number::grouped(count))
+}
+
+/// The first lines, and the number of the others.
+pub(super) fn capped(lines: impl IntoIterator<Item = String>) -> Vec<String> {
+    let mut lines = lines.into_iter();
+    let mut shown: Vec<String> = lines.by_ref().take(LINES_MAX).collect();
+    let more = lines.count() as u64;
+    shown.extend((more > 0).then(|| format!("and {} more", number::grouped(more))));
+    shown
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Breaks in production: a link without a source seems to have no lag, and an operator fails over without knowing the loss.
+    #[test]
+    fn an_incomplete_lag_says_so() {
+        assert_eq!(lag(0, 0.0, false), "0 records and 0 s");
+        assert_eq!(lag(1, 0.26, false), "1 record and 0.3 s");
+        assert_eq!(lag(1200, 330.0, true), "at least 1,200 records and 5.5 min");
+        assert_eq!(lag(0, 0.0, true), "unknown");
+        assert_eq!([45.2, 9000.0, 1e6].map(duration), ["45 s", "2.5 h", "12 d"]);
+    }
+}
