@@ -1,4 +1,4 @@
-//! Decides by the definition of the command line whether a topic belongs at the cursor, and of which cluster.
+//! Decides by the definition of the command line whether a topic or a link belongs at the cursor, and of which cluster.
 //!
 //! clap's parser stops at the first error, and an unfinished line has some. It would then miss a later `-b`.
 
@@ -13,6 +13,8 @@ const TIMEOUT: &str = "--timeout-ms=2000";
 #[derive(Debug, PartialEq, Eq)]
 pub struct TopicAtCursor {
     pub prefix: String,
+    /// The name is that of a mirror's link.
+    pub is_link: bool,
     /// The flags that name the cluster. `None` if only the shell knows the value of one.
     pub flags: Option<Vec<String>>,
 }
@@ -65,9 +67,11 @@ impl TopicAtCursor {
                 operands += 1;
             }
         }
-        let (_, prefix) = at_cursor.filter(|(argument, _)| names_topic(command, argument))?;
-        Some(TopicAtCursor {
+        let (argument, prefix) = at_cursor?;
+        let is_link = value_name(argument) == "LINK";
+        (is_link || names_topic(command, argument)).then(|| TopicAtCursor {
             prefix: prefix.to_owned(),
+            is_link,
             flags: (!flags.iter().any(|flag| flag.contains(UNKNOWN))).then_some(flags),
         })
     }
@@ -106,10 +110,14 @@ fn operand(command: &Command, index: usize) -> Option<&Arg> {
     command.get_positionals().nth(index).or(last)
 }
 
+fn value_name(argument: &Arg) -> &str {
+    let name = argument.get_value_names().and_then(<[_]>::first);
+    name.map_or("", |name| name.as_str())
+}
+
 /// The topics of `create` and `restore` do not exist in the cluster yet.
 fn names_topic(command: &Command, argument: &Arg) -> bool {
-    let name = argument.get_value_names().and_then(<[_]>::first);
-    let name = name.map_or("", |name| name.as_str());
+    let name = value_name(argument);
     match command.get_name() {
         "create" | "restore" => false,
         "copy" => name == "SOURCE",
@@ -153,6 +161,19 @@ mod tests {
                 prefix,
                 "{typed}"
             );
+        }
+    }
+
+    /// Breaks in production: the shell offers topics in place of a link, or local topics for a pattern of the source.
+    #[test]
+    fn links_complete_where_a_command_takes_an_existing_one() {
+        for (typed, is_link) in [
+            ("ringlog mirror promote o|", Some(true)),
+            ("ringlog mirror promote old --topic |", Some(false)),
+            ("ringlog mirror alter old --topic |", None),
+            ("ringlog mirror create |", None),
+        ] {
+            assert_eq!(find(typed).map(|found| found.is_link), is_link, "{typed}");
         }
     }
 

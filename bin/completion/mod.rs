@@ -14,7 +14,7 @@ use cli::{CliError, output};
 use self::cursor::TopicAtCursor;
 use crate::error::CommandError;
 
-/// Print the script with which a shell completes commands and flags. bash, zsh and fish also complete the names of topics.
+/// Print the script with which a shell completes commands and flags. bash, zsh and fish also complete the names of topics and links.
 #[derive(Debug, Args)]
 pub struct Completion {
     shell: Shell,
@@ -43,7 +43,7 @@ fn script(shell: Shell, mut line: Command) -> String {
     }
 }
 
-/// Print the topics that complete a command line. The exit code is 1 if no topic belongs at the cursor.
+/// Print the topics or links that complete a command line. The exit code is 1 if neither belongs at the cursor.
 #[derive(Debug, Args)]
 pub struct SuggestTopics {
     /// The line up to the cursor.
@@ -59,7 +59,11 @@ impl SuggestTopics {
         let names = found.flags.and_then(|flags| {
             let parser = Target::augment_args(Command::new("ringlog").no_binary_name(true));
             let matches = parser.args_override_self(true).try_get_matches_from(flags).ok()?;
-            Target::from_arg_matches(&matches).ok()?.topic_names().ok()
+            let target = Target::from_arg_matches(&matches).ok()?;
+            match found.is_link {
+                true => target.link_names().ok(),
+                false => target.topic_names().ok(),
+            }
         });
         let fitting = names.iter().flatten().filter(|name| fits(name, &found.prefix));
         fitting.for_each(|name| output::line(name));

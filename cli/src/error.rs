@@ -48,6 +48,9 @@ pub enum CliError {
     /// The verdict of `schema check` or `schema verify`.
     #[error("the schema is not compatible")]
     Incompatible,
+    /// The command's time is over, and the brokers continue the work.
+    #[error("{0}")]
+    Unfinished(String),
     #[error("interrupted")]
     Interrupted,
     /// A failure with its circumstances. The text includes that of the cause.
@@ -91,6 +94,7 @@ impl CliError {
             CliError::Copy(_) => "CANNOT_COPY",
             CliError::Restore(_) => "CANNOT_RESTORE",
             CliError::Operation(error) => return error.cause(),
+            CliError::Unfinished(_) => "UNFINISHED",
             CliError::Interrupted => "INTERRUPTED",
             CliError::Some { .. } => "SOME_FAILED",
             CliError::Damaged { .. } => "DAMAGED",

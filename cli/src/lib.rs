@@ -6,7 +6,6 @@
 //! Each command's `run` is neither generic nor async, so its code is generated here and not again in the program.
 
 mod acl;
-mod addresses;
 pub mod arguments;
 mod audit;
 mod bucket;
@@ -19,6 +18,7 @@ mod error;
 mod format;
 mod group;
 mod log;
+mod mirror;
 pub mod output;
 mod probe;
 mod produce;
@@ -37,6 +37,7 @@ mod transaction;
 mod user;
 
 pub use self::config::Config;
+pub use self::mirror::Mirror;
 pub use acl::Acl;
 pub use audit::Audit;
 pub use cluster::ClusterAction;

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use clap::{Args, ValueEnum};
 use client::{AdminPort, Security};
+use operations::addresses::Addresses;
 
-use crate::addresses::Addresses;
 use crate::target::on_reactor;
 use crate::{CliError, output};
 

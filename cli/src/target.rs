@@ -4,11 +4,11 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::Args;
-use client::{ClientConfig, Cluster};
-use operations::{Answer, Context, Operation};
+use client::{AskError, ClientConfig, Cluster};
+use operations::addresses::Addresses;
+use operations::{Answer, Context, Operation, Quoted};
 use reactor::BackendChoice;
 
-use super::addresses::Addresses;
 use super::confirm::Confirm;
 use super::profile::{self, ProfileFile};
 use super::{CliError, output};
@@ -140,16 +140,49 @@ impl Target {
         Ok(Cluster::connect(self.config()?).await?)
     }
 
-    /// For the completion in a shell: there is one attempt, and the timeout covers all of it.
+    /// A command for the user to run next, with the flags that have named this cluster.
+    pub(crate) fn suggest(&self, command: impl std::fmt::Display) -> String {
+        let path = self
+            .command_config
+            .as_ref()
+            .map(|path| path.display().to_string());
+        let flags = [
+            ("-b", &self.bootstrap),
+            ("--profile", &self.profile),
+            ("--command-config", &path),
+        ];
+        let given = flags
+            .into_iter()
+            .filter_map(|(flag, value)| Some((flag, value.as_deref()?)));
+        given.fold(command.to_string(), |line, (flag, value)| {
+            format!("{line} {flag} {}", Quoted(value))
+        })
+    }
+
     pub fn topic_names(&self) -> Result<Vec<String>, CliError> {
+        let topics = self.glance(async |cluster| cluster.topics(None).await)?;
+        Ok(topics.into_iter().map(|topic| topic.name).collect())
+    }
+
+    pub fn link_names(&self) -> Result<Vec<String>, CliError> {
+        let request = operations::mirror::Status::default();
+        let links = self.glance(async |cluster| request.links(&cluster).await)?;
+        Ok(links.into_iter().map(|status| status.link.name).collect())
+    }
+
+    /// For the completion in a shell: there is one attempt to connect, and the timeout covers all of it.
+    fn glance<T>(
+        &self,
+        ask: impl AsyncFnOnce(Cluster) -> Result<Vec<T>, AskError>,
+    ) -> Result<Vec<T>, CliError> {
         let config = ClientConfig {
             retry_timeout: Duration::ZERO,
             ..self.config()?
         };
         let timeout = config.timeout;
-        let ask = async { Cluster::connect(config).await?.topics(None).await };
-        let topics = on_reactor(async { reactor::timeout(timeout, ask).await })?.unwrap_or(Ok(Vec::new()))?;
-        Ok(topics.into_iter().map(|topic| topic.name).collect())
+        let asking = async { ask(Cluster::connect(config).await?).await };
+        let found = on_reactor(async { reactor::timeout(timeout, asking).await })?;
+        Ok(found.unwrap_or(Ok(Vec::new()))?)
     }
 
     /// Runs an operation that needs no confirmation.
@@ -163,18 +196,26 @@ impl Target {
         operation: &O,
         confirm: &Confirm,
     ) -> Result<Answer<O::Output>, CliError> {
-        self.run(async |cluster| {
-            let context = Context {
-                cluster: &cluster,
-                confirm: &|change| confirm.ask(&cluster, change),
-                report: &|step| {
-                    if !self.json {
-                        output::line(step)
-                    }
-                },
-            };
-            Ok(operation.run(context).await?)
-        })
+        self.run(async |cluster| self.change_on(&cluster, operation, confirm).await)
+    }
+
+    /// Like [`Target::change`], for a command that goes on asking the same cluster.
+    pub(crate) async fn change_on<O: Operation>(
+        &self,
+        cluster: &Cluster,
+        operation: &O,
+        confirm: &Confirm,
+    ) -> Result<Answer<O::Output>, CliError> {
+        let context = Context {
+            cluster,
+            confirm: &|change| confirm.ask(cluster, change),
+            report: &|step| {
+                if !self.json {
+                    output::line(step)
+                }
+            },
+        };
+        Ok(operation.run(context).await?)
     }
 
     /// Prints the warnings of an answer, and its JSON or its text.

@@ -16,6 +16,7 @@ from suite import ROOT, TARGET, TIMEOUT_SECONDS, Skip, closed_pipe, command, wai
 sys.path.append(str(Path(__file__).resolve().parent))
 
 import groups
+import mirrors
 import texts
 import trouble
 
@@ -67,6 +68,7 @@ PRINTING = {
     "completion": ["fish"],
     "consume": ["numbers", "--to-end"],
     "produce": ["numbers", "--json"],
+    "mirror status": [],
     "probe": ["in-sync", "--admin", "{admin}"],
     "copy": ["numbers", "numbers-again"],
     "log dump": ["{data}/numbers-0"],
@@ -87,6 +89,8 @@ OTHERS = {"serve", "bench ceiling", "cluster quorum", "cluster unregister", "clu
 OTHERS |= {"transaction describe", "transaction abort", "token create", "token list", "token renew", "token expire"}
 # Commands that need a bucket: see tests/tiered.
 OTHERS |= {"topic restore", "cluster restore", "cluster upload"}
+# Commands that need a second cluster: see mirrors.py.
+OTHERS |= {f"mirror {verb}" for verb in ["check", "create", "alter", "pause", "resume", "promote", "failover", "delete"]}
 # Commands that need the schema registry: see tests/registry.
 OTHERS |= {f"schema {verb}" for verb in ["list", "show", "diff", "register", "check", "compatibility", "delete", "verify"]}
 # Only the broker or the build of a package starts them, so `--help` does not list them.
@@ -258,4 +262,5 @@ def run(t):
 
     texts.run(t, broker)
     groups.run(t)
+    mirrors.run(t)
     trouble.run(t)

@@ -65,7 +65,10 @@ impl Health {
             match &outcome {
                 Ok(verdict) if self.watch.watch => {
                     let view = self.view(verdict);
-                    if Watch::redraws(&view) || previous != Some(verdict) {
+                    // The lag of mirrors changes all the time, so it is no change of the verdict.
+                    if Watch::redraws(&view)
+                        || previous.is_none_or(|previous| previous.reasons != verdict.reasons)
+                    {
                         self.watch.show(&view)?;
                     }
                 }
@@ -104,6 +107,10 @@ impl Health {
         }
         let mut view = View::text();
         view.line(&[(style(verdict.status), verdict.status.name())]);
+        for lag in &verdict.mirrors {
+            let line = format!("link {}: {}", lag.link, operations::mirror::text::link(lag));
+            view.line(&[(Style::Plain, &line)]);
+        }
         for reason in &verdict.reasons {
             view.line(&[]);
             match reason.status {

@@ -49,6 +49,11 @@ impl View {
         self.lines.push(line);
     }
 
+    /// Adds a table below the lines so far.
+    pub fn add_table(&mut self, table: &Table) {
+        self.lines.extend(table.lines(self.medium));
+    }
+
     /// A number with its unit for a terminal, and exact for a pipe.
     pub fn number(&self, number: u64, with_unit: fn(u64) -> String) -> String {
         match self.medium {
@@ -65,5 +70,18 @@ impl View {
     pub fn print(&self) {
         standard::print(&self.lines.join("\n"));
         self.warnings.iter().for_each(|text| standard::warn(text));
+    }
+}
+
+#[cfg(test)]
+impl View {
+    /// The lines that `fill` adds, as a pipe gets them.
+    pub fn lines_of(fill: impl FnOnce(&mut View)) -> Vec<String> {
+        let mut view = View {
+            medium: Medium::Pipe,
+            ..View::text()
+        };
+        fill(&mut view);
+        view.lines
     }
 }

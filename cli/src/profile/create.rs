@@ -4,10 +4,10 @@ use std::fmt::Write;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
+use operations::addresses::Addresses;
 use serde_json::json;
 
 use super::{ProfileFile, folder};
-use crate::addresses::Addresses;
 use crate::user::password;
 use crate::{CliError, output};
 

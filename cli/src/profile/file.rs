@@ -5,10 +5,10 @@ use std::path::{Path, PathBuf};
 
 use client::{Partitioner, Security, SecurityError};
 use config::{Environment, Overrides, SecurityProtocol};
+use operations::addresses::Addresses;
 
 use super::folder;
 use crate::CliError;
-use crate::addresses::Addresses;
 
 /// No `Debug`: the values have passwords. The default stands for a command without a file.
 #[derive(Default)]

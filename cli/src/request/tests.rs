@@ -2,7 +2,7 @@
 
 use clap::{CommandFactory, FromArgMatches, Parser};
 
-use crate::{acl, cluster, config, group, quota, schema, topic, transaction, user};
+use crate::{acl, cluster, config, group, mirror, quota, schema, topic, transaction, user};
 
 #[derive(Parser)]
 enum Command {
@@ -12,6 +12,7 @@ enum Command {
     Cluster(crate::ClusterAction),
     Config(crate::Config),
     Group(crate::Group),
+    Mirror(crate::Mirror),
     Quota(crate::Quota),
     Reassign(crate::Reassign),
     Schema(crate::Schema),
@@ -72,6 +73,19 @@ fn every_field_of_a_request_survives_its_command_line() {
             "group reset-offsets g --to-datetime=-1h", "group reset-offsets g --by-duration PT1H",
             "group reset-offsets g --shift-by=-5", "group reset-offsets g --to-current",
             "group reset-offsets g --to-offsets t:0=5,1=6 --to-offsets u:0=7";
+        mirror::check::Check:
+            "mirror check --source kafka",
+            "mirror check --source SSL://a:1,b --source-config f --topic 'o.*' --exclude x --throttle 50MB --failback";
+        mirror::create::Create:
+            "mirror create old --source kafka:9092",
+            "mirror create old --source a --group g --replication-factor 2 --tiered --no-acls --no-quotas --follow-truncation";
+        mirror::link::Alter: "mirror alter old --source a --source-config '' --throttle none --topic t --exclude ''";
+        mirror::link::Delete: "mirror delete old";
+        mirror::link::Pause: "mirror pause old";
+        mirror::promote::Failover: "mirror failover old", "mirror failover old --topic t --topic u";
+        mirror::promote::Promote: "mirror promote old --no-wait", "mirror promote old --topic t --no-wait";
+        mirror::resume::Resume: "mirror resume old", "mirror resume old --truncate --topic t";
+        mirror::status::Status: "mirror status", "mirror status old --topic t --partitions";
         quota::alter::Set: "quota set producer_byte_rate=10MB --default-user --client-id ''";
         quota::alter::Remove: "quota remove q --user u --default-client-id", "quota remove q --default-ip";
         quota::list::List: "quota list", "quota list --ip ::1";

@@ -2,7 +2,7 @@
 
 use clap::Args;
 use client::{DescribedTopic, Partition};
-use operations::topic::describe::{COLUMNS, cells, partitions, tiers, to_json};
+use operations::topic::describe::{COLUMNS, cells, configs, mark, partitions, tiers, to_json};
 use serde_json::json;
 
 use crate::CliError;
@@ -93,7 +93,11 @@ fn to_text(described: &DescribedTopic) -> String {
         engine::log::partition_metadata::to_base64(described.topic.id),
         described.topic.partitions.len()
     );
-    for (name, value) in &described.configs {
+    if let Some(mark) = mark(described) {
+        let role = operations::mirror::text::mark(&mark);
+        text.push_str(&format!("\n  {}", types::printable::line(&role)));
+    }
+    for (name, value) in configs(described) {
         text.push_str(&format!("\n  {name}={}", types::printable::line(value)));
     }
     text.push_str(&format!("\n{}", partitions(described)));
