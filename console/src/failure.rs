@@ -62,9 +62,10 @@ impl From<Error> for Failure {
             "INCOMPATIBLE_SCHEMA" => StatusCode::CONFLICT,
             "REGISTRY_UNAVAILABLE" => StatusCode::SERVICE_UNAVAILABLE,
             _ if code.ends_with("AUTHORIZATION_FAILED") => StatusCode::FORBIDDEN,
-            "UNKNOWN_TOPIC_OR_PARTITION" | "GROUP_ID_NOT_FOUND" | "TRANSACTIONAL_ID_NOT_FOUND" => {
-                StatusCode::NOT_FOUND
-            }
+            "UNKNOWN_TOPIC_OR_PARTITION"
+            | "GROUP_ID_NOT_FOUND"
+            | "TRANSACTIONAL_ID_NOT_FOUND"
+            | "RESOURCE_NOT_FOUND" => StatusCode::NOT_FOUND,
             _ if matches!(&error, Error::Ask(cause) if cause.is_retriable())
                 && code != "INVALID_REPLICATION_FACTOR" =>
             {

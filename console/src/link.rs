@@ -32,6 +32,10 @@ impl Link {
         Link::to("group").with("name", name)
     }
 
+    pub fn mirror(link: &str) -> Link {
+        Link::to("mirror").with("name", link)
+    }
+
     pub fn subject(name: &str) -> Link {
         Link::to("subject").with("name", name)
     }

@@ -78,7 +78,8 @@ def run(t, browser):
             assert "through the proxy" in download.value.path().read_text()
 
         with t.case("no link, form or asset leaves the prefix"):
-            for path in ["./", "broker?id=1", "topics", "topic?name=orders", "records?topic=orders", "groups", "transactions", "balance", "access"]:
+            for path in ["./", "broker?id=1", "topics", "topic?name=orders", "records?topic=orders", "groups", "transactions", "balance", "mirrors",
+                         "access"]:
                 assert page.goto(path).status == 200, path
                 targets = page.evaluate("""[...document.querySelectorAll("[href], [src], [action]")].map(element =>
                     new URL(["href", "src", "action"].map(name => element.getAttribute(name)).find(to => to !== null), location).href)""")

@@ -38,6 +38,11 @@ pub fn paragraphs(text: &str) -> Markup {
     html! { (printable::lines(text)) }
 }
 
+/// Like [`name`], for a text that has its commands between backticks.
+pub fn advice(text: &str) -> Markup {
+    html! { @for (at, part) in text.split('`').enumerate() { @if at % 2 == 1 { code { (name(part)) } } @else { (name(part)) } } }
+}
+
 pub fn link(to: &Link, text: &str) -> Markup {
     html! { a href=(to) { (name(text)) } }
 }

@@ -3,6 +3,7 @@
 mod access;
 mod balance;
 mod groups;
+mod mirrors;
 mod overview;
 mod records;
 mod schemas;
@@ -11,7 +12,7 @@ mod transactions;
 
 use crate::route::Section;
 
-pub const SECTIONS: [&Section; 8] = [
+pub const SECTIONS: [&Section; 9] = [
     &overview::SECTION,
     &topics::SECTION,
     &records::SECTION,
@@ -19,5 +20,6 @@ pub const SECTIONS: [&Section; 8] = [
     &groups::SECTION,
     &transactions::SECTION,
     &balance::SECTION,
+    &mirrors::SECTION,
     &access::SECTION,
 ];

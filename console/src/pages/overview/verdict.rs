@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use client::{Reason, Status, Verdict};
 use maud::{Markup, html};
+use operations::mirror::text;
 use operations::number;
 
 use super::broker;
@@ -25,11 +26,14 @@ pub fn show(verdict: &Verdict) -> Markup {
     html! {
         section class={ "verdict " (tone(verdict.status).class()) } aria-label="Health" {
             header { h2 { (title) } span { (meaning) } }
+            @for lag in &verdict.mirrors {
+                div.reason { p { "Link " (html::link(&Link::mirror(&lag.link), &lag.link)) ": " (text::link(lag)) } }
+            }
             @for reason in &verdict.reasons {
                 @let tone = if reason.status == Status::Healthy { Tone::Plain } else { tone(reason.status) };
                 div class={ "reason " (tone.class()) } {
                     div { h3 { (reason.problem) } (subjects(reason)) }
-                    p.action { (with_code(reason.action)) }
+                    p.action { (html::advice(reason.action)) }
                 }
             }
         }
@@ -79,9 +83,4 @@ fn listed<T>(subjects: &[T], show: impl Fn(&T) -> Markup) -> Markup {
             }
         }
     }
-}
-
-/// The advice has its commands between backticks.
-fn with_code(text: &str) -> Markup {
-    html! { @for (at, part) in text.split('`').enumerate() { @if at % 2 == 1 { code { (part) } } @else { (part) } } }
 }

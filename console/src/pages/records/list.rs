@@ -14,6 +14,7 @@ use super::schemas::Subjects;
 use super::{markup, produce, toolbar, topics};
 use crate::html::{self, Tone};
 use crate::link::Link;
+use crate::pages::mirrors::marks;
 use crate::pages::topics::frame::tabs;
 use crate::reply::{Outcome, Page};
 use crate::visit::Visit;
@@ -25,7 +26,7 @@ pub async fn show(visit: &Visit) -> Outcome {
     if visit.query.get("topic").is_none() {
         return topics::show(visit).await;
     }
-    let query = Query::of(visit)?;
+    let query = Query::of_page(visit).await?;
     let listing = Listing::of(visit, &query).await?;
     let is_paged = visit.query.has("before") || visit.query.has("after");
     let is_live = visit.query.has("live") && query.from.is_none() && !is_paged;
@@ -54,8 +55,11 @@ pub async fn show(visit: &Visit) -> Outcome {
     let command = command.flag_if(is_decoded, "decode");
     let topic = &listing.extent.topic;
     let page = Page::new(&query.topic, command, as_json(&query, &listing), body)
-        .summary(html! { (html::counted(topic.partitions.len(), "partition")) })
-        .actions(produce::dialog(visit, topic, subjects))
+        .summary(html! {
+            (html::counted(topic.partitions.len(), "partition"))
+            @if let Some(link) = &query.mirror_link { " " (marks::badge(link)) }
+        })
+        .actions(html! { @if query.mirror_link.is_none() { (produce::dialog(visit, topic, subjects)) } })
         .tabs(tabs(visit, &query.topic));
     Ok(page.into())
 }
@@ -194,8 +198,12 @@ fn nothing(query: &Query, listing: &Listing, is_live: bool) -> Markup {
         } @else if listing.continuation(query).is_some() {
         } @else if is_empty && is_whole && query.isolation == Isolation::ReadUncommitted {
             (html::empty("This topic has no records", html! {
-                p { "Write the first one:" }
-                (html::command_line(&format!("echo hello | {first_record}")))
+                @if query.mirror_link.is_some() {
+                    p { "It is a mirror, and gets its records from the source." }
+                } @else {
+                    p { "Write the first one:" }
+                    (html::command_line(&format!("echo hello | {first_record}")))
+                }
             }))
         } @else if query.is_search() {
             (html::empty("No record matches", html! {

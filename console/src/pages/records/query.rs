@@ -13,6 +13,7 @@ use super::schemas::Schemas;
 use crate::failure::Failure;
 use crate::fields::Fields;
 use crate::link::Link;
+use crate::pages::mirrors::marks;
 use crate::reply::{Outcome, Page};
 use crate::visit::Visit;
 
@@ -52,6 +53,8 @@ pub struct Query {
     pub schemas: Option<Rc<Schemas>>,
     /// Whether the rows offer to send their records again.
     pub may_resend: bool,
+    /// The link of a read-only mirror. Only [`Query::of_page`] looks it up.
+    pub mirror_link: Option<String>,
 }
 
 impl Query {
@@ -94,8 +97,17 @@ impl Query {
             value_as: decoder("value-as")?,
             schemas: Schemas::of(visit).map(Rc::new),
             may_resend: visit.rights.may_change,
+            mirror_link: None,
             fields: fields.clone(),
         })
+    }
+
+    /// Like [`Query::of`], for a page that shows records. Those of a mirror offer no writes.
+    pub async fn of_page(visit: &Visit) -> Result<Query, Failure> {
+        let mut query = Query::of(visit)?;
+        query.mirror_link = marks::link_of(visit, &query.topic).await;
+        query.may_resend &= query.mirror_link.is_none();
+        Ok(query)
     }
 
     /// A field as the user has typed it.

@@ -24,7 +24,7 @@ pub struct Address {
 
 impl Address {
     pub async fn of(visit: &Visit) -> Result<Address, Failure> {
-        let query = Query::of(visit)?;
+        let query = Query::of_page(visit).await?;
         let place = query.partition.zip(visit.query.number("offset")?);
         let (partition, offset) =
             place.ok_or_else(|| Failure::usage("a record needs a partition and an offset"))?;

@@ -36,7 +36,7 @@ struct Tail {
 
 pub async fn follow(visit: &Visit) -> Outcome {
     let turn = turns::tail(visit)?;
-    let query = Query::of(visit)?;
+    let query = Query::of_page(visit).await?;
     let extent = Extent::of(&visit.cluster, &query).await?;
     // A paused tail comes back with the offsets of its topic.
     extent.require_id(visit.query.get("topic-id"))?;

@@ -9,6 +9,7 @@ use operations::topic;
 
 use crate::failure::Failure;
 use crate::fields::{argument, parsed};
+use crate::html;
 use crate::html::form::{self, Action};
 use crate::link::Link;
 use crate::reply::{Outcome, Reply};
@@ -71,8 +72,8 @@ pub async fn create(visit: &Visit) -> Outcome {
         .await
 }
 
-/// The coordinators rely on the partitions and the records of internal topics.
-pub fn of_topic(visit: &Visit, topic: &Topic) -> Markup {
+/// The coordinators rely on the partitions and the records of internal topics. Those of a mirror follow the source of its `link`.
+pub fn of_topic(visit: &Visit, topic: &Topic, link: Option<&str>) -> Markup {
     if topic.is_internal {
         return html! {};
     }
@@ -112,12 +113,17 @@ pub fn of_topic(visit: &Visit, topic: &Topic) -> Markup {
     };
     let deletion = html! {
         p { "All its records are deleted, and the offsets that groups have committed for it. This cannot be undone." }
+        @if let Some(link) = link { p { "If the link " (html::name(link)) " still selects the topic, it copies it anew." } }
         (typed_name())
     };
     html! {
-        (Action::new("Add partitions", to("topic-add-partitions")).dialog(visit, &format!("Add partitions to {name}"), growth))
+        @if link.is_none() {
+            (Action::new("Add partitions", to("topic-add-partitions")).dialog(visit, &format!("Add partitions to {name}"), growth))
+        }
         (Action::new("Change replicas", plan).previewed().dialog(visit, &format!("Change the replication factor of {name}"), replication))
-        (Action::new("Delete records", to("topic-delete-records")).destructive().dialog(visit, &format!("Delete records of {name}"), truncation))
+        @if link.is_none() {
+            (Action::new("Delete records", to("topic-delete-records")).destructive().dialog(visit, &format!("Delete records of {name}"), truncation))
+        }
         (Action::new("Delete topic", to("topic-delete")).destructive().dialog(visit, &format!("Delete {name}"), deletion))
     }
 }

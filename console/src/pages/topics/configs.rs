@@ -44,7 +44,7 @@ pub async fn show(visit: &Visit) -> Outcome {
     };
     Ok(Page {
         json,
-        ..frame::page(visit, &topic, command, body)
+        ..frame::page(visit, &topic, command, body).await
     }
     .into())
 }

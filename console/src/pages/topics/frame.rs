@@ -9,6 +9,7 @@ use serde_json::Value;
 use super::changes;
 use crate::html::{self, Tone};
 use crate::link::Link;
+use crate::pages::mirrors::marks;
 use crate::reply::Page;
 use crate::visit::Visit;
 
@@ -22,12 +23,16 @@ pub fn tabs(visit: &Visit, topic: &str) -> Vec<(&'static str, Link)> {
     tabs
 }
 
-pub(super) fn page(visit: &Visit, topic: &Topic, command: impl Display, body: Markup) -> Page {
+pub(super) async fn page(visit: &Visit, topic: &Topic, command: impl Display, body: Markup) -> Page {
+    let link = marks::link_of(visit, &topic.name).await;
+    let summary = html! {
+        @if topic.is_internal { (html::badge(Tone::Plain, "internal")) " " }
+        @if let Some(link) = &link { (marks::badge(link)) " " }
+        (trouble(topic))
+    };
     Page::new(&topic.name, command, Value::Null, body)
-        .summary(
-            html! { @if topic.is_internal { (html::badge(Tone::Plain, "internal")) " " } (trouble(topic)) },
-        )
-        .actions(changes::of_topic(visit, topic))
+        .summary(summary)
+        .actions(changes::of_topic(visit, topic, link.as_deref()))
         .tabs(tabs(visit, &topic.name))
         .live()
 }

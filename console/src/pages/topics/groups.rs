@@ -55,5 +55,5 @@ pub async fn show(visit: &Visit) -> Outcome {
         .sorted_by("Lag")
         .render(visit, empty);
     let body = html! { (table) div #remarks data-live { (recent::remark("Lag", answer.as_deref())) } };
-    Ok(frame::page(visit, &topic, command, body).into())
+    Ok(frame::page(visit, &topic, command, body).await.into())
 }

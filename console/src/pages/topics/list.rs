@@ -3,7 +3,7 @@
 use std::rc::Rc;
 
 use client::Topic;
-use futures_util::future::join3;
+use futures_util::future::join4;
 use http::StatusCode;
 use maud::{Markup, html};
 use operations::{number, topic};
@@ -16,6 +16,7 @@ use crate::html::list::List;
 use crate::html::{self, Tone, form};
 use crate::link::Link;
 use crate::pages::groups::lags::{AllLags, Lag};
+use crate::pages::mirrors::marks::{self, Marks};
 use crate::recent::{self, Question};
 use crate::reply::{Outcome, Page};
 use crate::visit::Visit;
@@ -38,6 +39,8 @@ impl Question for Topics {
 struct Row<'a> {
     topic: &'a Topic,
     is_stale: bool,
+    /// The link of a read-only mirror.
+    link: Option<&'a str>,
     traffic: Option<&'a TopicTraffic>,
     /// `None` until the lags are known.
     readers: Option<&'a [(String, Lag)]>,
@@ -58,10 +61,11 @@ pub async fn show(visit: &Visit) -> Outcome {
             outcome => outcome,
         };
     }
-    let (topics, traffic, lags) = join3(
+    let (topics, traffic, lags, mirrors) = join4(
         recent::required::<Topics>(visit),
         recent::optional::<Traffic>(visit),
         recent::optional::<AllLags>(visit),
+        recent::optional::<Marks>(visit),
     )
     .await;
     let known = topics.result.clone()?;
@@ -72,6 +76,7 @@ pub async fn show(visit: &Visit) -> Outcome {
     let rows = shown.map(|topic| Row {
         topic,
         is_stale: known.stale.is_some(),
+        link: recent::value(&mirrors).and_then(|mirrors| mirrors.link_of(&topic.name)),
         traffic: recent::value(&traffic).and_then(|traffic| traffic.topics.get(&topic.name)),
         readers: recent::value(&lags).map(|lags| lags.of_topic(&topic.name)),
     });
@@ -171,6 +176,7 @@ fn name(row: &Row<'_>) -> Markup {
     html! {
         (html::link(&Link::topic(&row.topic.name), &row.topic.name))
         @if row.topic.is_internal { " " (html::badge(Tone::Plain, "internal")) }
+        @if let Some(link) = row.link { " " (marks::badge(link)) }
     }
 }
 

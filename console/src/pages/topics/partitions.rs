@@ -71,7 +71,7 @@ pub async fn show(visit: &Visit) -> Outcome {
             }
         }
     };
-    Ok(frame::page(visit, &topic, command, body).into())
+    Ok(frame::page(visit, &topic, command, body).await.into())
 }
 
 /// The first offsets of the partitions that ever had a record, unless they are too many, and all ends.

@@ -1,0 +1,53 @@
+//! Tells the pages of topics which ones are read-only mirrors.
+
+use std::collections::BTreeMap;
+use std::rc::Rc;
+
+use maud::{Markup, html};
+use operations::mirror::Status;
+
+use crate::failure::Failure;
+use crate::html::{self, Tone};
+use crate::link::Link;
+use crate::recent::{self, Question};
+use crate::visit::Visit;
+
+/// The link of each read-only topic.
+#[derive(Default)]
+pub struct Marks(BTreeMap<String, String>);
+
+impl Question for Marks {
+    async fn ask(visit: &Visit, _: Option<Rc<Marks>>) -> Result<Marks, Failure> {
+        let mut marks = Marks::default();
+        // Otherwise an open page would add a denial to the audit trail every few seconds.
+        if visit.cluster.may_describe().await? {
+            for status in Status::default().links(&visit.cluster).await? {
+                let mirrors = status
+                    .topics
+                    .into_iter()
+                    .filter(|topic| topic.phase.is_read_only());
+                marks
+                    .0
+                    .extend(mirrors.map(|topic| (topic.name, status.link.name.clone())));
+            }
+        }
+        Ok(marks)
+    }
+}
+
+impl Marks {
+    pub fn link_of(&self, topic: &str) -> Option<&str> {
+        self.0.get(topic).map(String::as_str)
+    }
+}
+
+/// `None` also if the cluster does not tell. A page then offers writes, and the brokers reject them with the link's name.
+pub async fn link_of(visit: &Visit, topic: &str) -> Option<String> {
+    let answer = recent::required::<Marks>(visit).await;
+    answer.result.as_ref().ok()?.link_of(topic).map(str::to_owned)
+}
+
+pub fn badge(link: &str) -> Markup {
+    let title = format!("A read-only mirror of link {link}");
+    html! { a href=(Link::mirror(link)) title=(html::name(&title)) { (html::badge(Tone::Plain, "mirror")) } }
+}
