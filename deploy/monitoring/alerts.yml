@@ -211,3 +211,30 @@ groups:
     annotations:
       summary: "{{ $labels.instance }} has written no backup of the metadata or the offsets for {{ $value | humanizeDuration }}"
       runbook: docs/operate/runbooks.md#ringlogbackupslate
+  - alert: RinglogMirrorStopped
+    expr: sum by (job, link) (ringlog_mirror_stopped_partitions or ringlog_mirror_problems) > 0
+    for: 5m
+    labels: {severity: warning}
+    annotations:
+      summary: "The link {{ $labels.link }} of {{ $labels.job }} cannot copy everything from its source"
+      runbook: docs/operate/runbooks.md#ringlogmirrorstopped
+  - alert: RinglogMirrorBehind
+    expr: max by (job, link) (ringlog_mirror_lag_seconds) > 300
+    for: 5m
+    labels: {severity: warning}
+    annotations:
+      summary: "The link {{ $labels.link }} of {{ $labels.job }} is {{ $value | humanizeDuration }} behind its source"
+      runbook: docs/operate/runbooks.md#ringlogmirrorbehind
+  - alert: RinglogMirrorStrayWrites
+    expr: max by (job, link) (ringlog_mirror_stray_records) > 0
+    labels: {severity: critical}
+    annotations:
+      summary: "Records on the source of the link {{ $labels.link }} that the promoted topics of {{ $labels.job }} lack: {{ $value }}"
+      runbook: docs/operate/runbooks.md#ringlogmirrorstraywrites
+  - alert: RinglogMirrorGroupOffsetsOld
+    expr: max by (job, link) (ringlog_mirror_group_offsets_age_seconds) > 300
+    for: 5m
+    labels: {severity: warning}
+    annotations:
+      summary: "The group offsets that the link {{ $labels.link }} of {{ $labels.job }} has copied are {{ $value | humanizeDuration }} old"
+      runbook: docs/operate/runbooks.md#ringlogmirrorgroupoffsetsold

@@ -41,6 +41,11 @@ FAULTS = {
     "RinglogBucketNotWritable": {"ringlog_remote_writable": (ONE, ZERO)},
     "RinglogUploadsLate": {'ringlog_remote_copy_lag_seconds{topic="orders"}': ("30x30", "0+60x30")},
     "RinglogBackupsLate": {"ringlog_remote_backup_lag_seconds": ("30x30", "0+60x30")},
+    "RinglogMirrorStopped": {'ringlog_mirror_stopped_partitions{link="old",topic="orders"}': (ZERO, ZERO),
+                             'ringlog_mirror_problems{link="old"}': (ZERO, ONE)},
+    "RinglogMirrorBehind": {'ringlog_mirror_lag_seconds{link="old",topic="orders"}': (ONE, "0+60x30")},
+    "RinglogMirrorStrayWrites": {'ringlog_mirror_stray_records{link="old"}': (ZERO, ONE)},
+    "RinglogMirrorGroupOffsetsOld": {'ringlog_mirror_group_offsets_age_seconds{link="old"}': ("3x30", "0+60x30")},
 }
 # These faults outlast the process that reports them. After its death, the other alerts leave it to those about missing brokers.
 LASTING = {"RinglogClusterDown", "RinglogNoController", "RinglogMetadataLogRefusesWrites", "RinglogOfflinePartitions", "RinglogUnderMinIsr",

@@ -1,6 +1,7 @@
 """Probes, metrics, the dashboard and the alert rules, with Prometheus and three brokers."""
 
 import sys
+from contextlib import contextmanager
 from pathlib import Path
 
 sys.path.append(str(Path(__file__).resolve().parent))  # after the harness, which also has a suite.py
@@ -41,7 +42,7 @@ def run(t):
         probes.protected(t, home, keystore)
         notify.run(t)
         alerts.offline(t, home)
-        with steady_load(cluster) as producer:
+        with steady_load(cluster) as producer, mirror(t, cluster):
             def work():
                 producer.lines()  # fails if it has ended
                 some_work(cluster)
@@ -61,6 +62,18 @@ def steady_load(cluster):
              "--bootstrap", cluster.bootstrap])
     return Client(cluster[1].home, "producer", [RINGLOG, "bench", "produce", "--topic", TOPIC, "--rate", 100, "--batch-records", 1,
                                                 "--seconds", 3600, "--bootstrap", cluster.bootstrap])
+
+
+@contextmanager
+def mirror(t, cluster):
+    """Only a cluster with a link has the metrics of mirrors."""
+    source, target = t.broker(), ["--bootstrap", cluster.bootstrap]
+    command([RINGLOG, "produce", "legacy", "--bootstrap", source.bootstrap], input=b"first\n")
+    command([RINGLOG, "mirror", "create", "old", "--source", source.bootstrap, "--topic", "legacy", "--replication-factor", "3", *target])
+    yield
+    command([RINGLOG, "mirror", "failover", "old", *target])
+    command([RINGLOG, "mirror", "delete", "old", *target])
+    source.stop()
 
 
 def some_work(cluster):
