@@ -110,13 +110,11 @@ impl Socket {
         self.0.peer
     }
 
-    /// # Errors
-    /// `Unsupported` on a simulated network.
     pub fn local_addr(&self) -> io::Result<SocketAddr> {
         match &self.0.kind {
             Kind::Uring(stream) => sys::socket::local_address(stream.fd()),
             Kind::Epoll(stream) => sys::socket::local_address(stream.fd()),
-            Kind::Sim(_) => Err(io::ErrorKind::Unsupported.into()),
+            Kind::Sim(socket) => socket.local_addr(),
         }
     }
 

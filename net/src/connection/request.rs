@@ -121,6 +121,12 @@ pub struct ConnectionContext {
 }
 
 impl ConnectionContext {
+    /// The client is a broker of this cluster: it has proved that, or it is this process.
+    pub fn admit_as_member(&self) {
+        self.principal.replace(Principal::member());
+        self.memory.grant_to_broker();
+    }
+
     /// Makes it a client like any other, for good. It keeps no right of a member.
     pub fn act_as(&self, actor: &Actor) {
         self.has_actor.set(true);

@@ -96,19 +96,24 @@ impl<S: Service> Connections<S> {
     /// Starts a task that serves a connection until it ends, and then drops `slot`. While draining, new connections
     /// are closed at once.
     pub fn serve(&self, transport: Transport, listener: &Rc<str>, slot: impl Sized + 'static) {
-        self.start(transport, listener, None, slot);
+        self.start(transport, listener, &|_| {}, slot);
     }
 
     /// Like [`Connections::serve`], for a connection from this process on behalf of a user.
     pub fn serve_actor(&self, transport: Transport, listener: &Rc<str>, actor: &Actor) {
-        self.start(transport, listener, Some(actor), ());
+        self.start(transport, listener, &|context| context.act_as(actor), ());
+    }
+
+    /// Like [`Connections::serve`], for a connection from this process with the rights of a broker.
+    pub fn serve_member(&self, transport: Transport, listener: &Rc<str>) {
+        self.start(transport, listener, &ConnectionContext::admit_as_member, ());
     }
 
     fn start(
         &self,
         transport: Transport,
         listener: &Rc<str>,
-        actor: Option<&Actor>,
+        identify: &dyn Fn(&ConnectionContext),
         slot: impl Sized + 'static,
     ) {
         let shared = &self.0;
@@ -133,9 +138,7 @@ impl<S: Service> Connections<S> {
             member_proof: Default::default(),
             produce_refusals: Default::default(),
         };
-        if let Some(actor) = actor {
-            context.act_as(actor);
-        }
+        identify(&context);
         let connection = Rc::new(Connection::new(
             shared.service.clone(),
             Rc::downgrade(shared),

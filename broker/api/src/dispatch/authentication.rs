@@ -43,8 +43,8 @@ pub async fn authenticate(
     transport: Transport,
     connection: Rc<ConnectionContext>,
 ) -> Result<(), CloseReason> {
-    // The console of this broker has authenticated the user.
-    if connection.has_actor.get() {
+    // The connection comes from this process: from its console, which has authenticated the user, or from its mirrors.
+    if connection.has_actor.get() || connection.principal.borrow().is_member() {
         return Ok(());
     }
     let authentication = match shard.node.listeners.authentication(&connection.listener) {

@@ -52,8 +52,7 @@ pub(super) fn answer_proof(shard: &Shard, request: &Request) -> Reply {
     {
         Judged::Unproven(answer) => answer.into(),
         Judged::Proven(answer) => {
-            connection.principal.replace(Principal::member());
-            connection.memory.grant_to_broker();
+            connection.admit_as_member();
             answer.into()
         }
         Judged::Refused(why) => Reply::refuse(why),

@@ -24,6 +24,9 @@ pub trait Clients {
     /// Serves a connection of this broker's console, which has its own limits.
     fn serve_actor(&self, transport: Transport, listener: &Rc<str>, actor: &Actor);
 
+    /// Serves a connection of this broker itself, with the rights of a member of the cluster.
+    fn serve_member(&self, transport: Transport, listener: &Rc<str>);
+
     /// Answers the requests already received, then closes. After `timeout`, closes the connections anyway.
     fn drain(&self, timeout: Duration) -> LocalBoxFuture<'_, ()>;
 
@@ -52,6 +55,10 @@ impl<S: Service> Clients for Connections<S> {
 
     fn serve_actor(&self, transport: Transport, listener: &Rc<str>, actor: &Actor) {
         Connections::serve_actor(self, transport, listener, actor);
+    }
+
+    fn serve_member(&self, transport: Transport, listener: &Rc<str>) {
+        Connections::serve_member(self, transport, listener);
     }
 
     fn drain(&self, timeout: Duration) -> LocalBoxFuture<'_, ()> {

@@ -88,6 +88,13 @@ impl SimSocket {
         Ok(socket)
     }
 
+    pub(crate) fn local_addr(&self) -> io::Result<SocketAddr> {
+        let local = |state: &mut State| state.side(self.connection, self.side).map(|side| side.local);
+        self.net
+            .with(local)
+            .ok_or_else(|| io::ErrorKind::NotConnected.into())
+    }
+
     pub(crate) async fn recv(&self, buf: &mut BytesMut) -> io::Result<usize> {
         poll_fn(|cx| self.poll_recv(cx, buf, RECV_BYTES_MAX)).await
     }
