@@ -1,0 +1,371 @@
+//! Merges what the metadata, the leaders and the controller's broker know into the status of a link.
+//!
+//! A broker that has not answered makes the status partial, and never wrong.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use config::{MirrorLink, MirrorPhase};
+use types::Offset;
+use uuid::Uuid;
+
+use crate::{
+    FailoverReport, LinkStatus, ObservedMirror, ObservedPartition, PartitionProgress, Problem, ProblemKind,
+    State, StrayWrite, TopicStatus, UpkeepStatus,
+};
+
+pub struct LinkFacts {
+    pub link: MirrorLink,
+    /// Of all topics of the link.
+    pub phases: Vec<MirrorPhase>,
+    /// The topics that the status lists.
+    pub mirrors: Vec<ObservedMirror>,
+    /// By topic. A failover that has changed nothing has none.
+    pub failovers: BTreeMap<Uuid, FailoverReport>,
+    pub upkeep: UpkeepStatus,
+}
+
+/// Which partitions a status lists.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Partitions {
+    All,
+    /// For each topic, the one whose problem the topic shows.
+    Worst,
+}
+
+/// Whether the link has nothing left to copy.
+pub fn is_promoted(link: &MirrorLink, phases: &[MirrorPhase]) -> bool {
+    (link.is_closed || !phases.is_empty()) && !phases.iter().any(|phase| phase.is_read_only())
+}
+
+pub fn merge(facts: LinkFacts, listed: Partitions) -> LinkStatus {
+    let LinkFacts {
+        link,
+        phases,
+        mirrors,
+        mut failovers,
+        upkeep,
+    } = facts;
+    let mut known: BTreeMap<&str, Known> = BTreeMap::new();
+    for mirror in &mirrors {
+        let known = known.entry(&mirror.name).or_default();
+        known.failover = failovers.remove(&mirror.id);
+    }
+    let mut problems = Vec::new();
+    for found in BTreeSet::from_iter(upkeep.problems) {
+        match found.topic.as_deref().and_then(|topic| known.get_mut(topic)) {
+            Some(known) => known.problems.push(found.problem),
+            None => problems.push(found),
+        }
+    }
+    for (topic, sentence) in upkeep.waits_for {
+        if let Some(known) = known.get_mut(topic.as_str()) {
+            known.waits_for = Some(sentence);
+        }
+    }
+    for (topic, stray) in upkeep.stray_writes {
+        if let Some(known) = known.get_mut(topic.as_str()) {
+            known.stray_writes.push(stray);
+        }
+    }
+    let topics = mirrors.iter().map(|mirror| {
+        let known = known.remove(mirror.name.as_str()).unwrap_or_default();
+        topic_status(&link, mirror, known, listed)
+    });
+    let topics: Vec<TopicStatus> = topics.collect();
+    // A problem with a topic is one that keeps a topic of the source from becoming a mirror.
+    let is_stopped = topics.iter().any(|topic| topic.state == State::Stopped)
+        || problems
+            .iter()
+            .any(|found| found.topic.is_some() || phases.is_empty());
+    let state = if phases.contains(&MirrorPhase::FailingOver) {
+        State::FailingOver
+    } else if phases.contains(&MirrorPhase::Promoting) {
+        State::Promoting
+    } else if is_promoted(&link, &phases) {
+        State::Promoted
+    } else {
+        copying_state(&link, is_stopped)
+    };
+    let lags = topics.iter().map(|topic| topic.lag_records);
+    LinkStatus {
+        state,
+        lag_records: lags.fold(0, u64::saturating_add),
+        lag_seconds: topics.iter().map(|topic| topic.lag_seconds).fold(0.0, f64::max),
+        is_partial: topics.iter().any(|topic| topic.is_partial),
+        link,
+        problems,
+        topics,
+        groups: upkeep.groups,
+        omissions: Vec::from_iter(BTreeSet::from_iter(upkeep.omissions)),
+    }
+}
+
+/// Removes the topics and groups that a user may not describe. The link's state and lag still cover them.
+pub fn hide(status: &mut LinkStatus, shows_topic: impl Fn(&str) -> bool, shows_group: impl Fn(&str) -> bool) {
+    let is_shown = |topic: &Option<String>| topic.as_deref().is_none_or(&shows_topic);
+    status.problems.retain(|found| is_shown(&found.topic));
+    status.omissions.retain(|omission| is_shown(&omission.topic));
+    status.topics.retain(|topic| shows_topic(&topic.name));
+    status.groups.moved.retain(|group| shows_group(group));
+    status.groups.in_both_clusters.retain(|group| shows_group(group));
+    for report in status
+        .topics
+        .iter_mut()
+        .filter_map(|topic| topic.failover.as_mut())
+    {
+        report.clamps.retain(|clamp| shows_group(&clamp.group));
+    }
+}
+
+/// The facts of one topic that do not come from its leaders.
+#[derive(Default)]
+struct Known {
+    problems: Vec<Problem>,
+    waits_for: Option<String>,
+    stray_writes: Vec<StrayWrite>,
+    failover: Option<FailoverReport>,
+}
+
+fn topic_status(link: &MirrorLink, mirror: &ObservedMirror, known: Known, listed: Partitions) -> TopicStatus {
+    let phase = mirror.mark.phase;
+    let mut status = TopicStatus {
+        name: mirror.name.clone(),
+        state: State::Promoted,
+        phase,
+        partition_count: mirror.partitions.len() as u32,
+        lag_records: 0,
+        lag_seconds: 0.0,
+        is_partial: false,
+        stopped_count: 0,
+        problem: None,
+        waits_for: None,
+        stray_writes: Vec::new(),
+        failover: None,
+        partitions: Vec::new(),
+    };
+    // The controller's broker may still tell of the phase before.
+    if let MirrorPhase::Promoted { is_failover, .. } = phase {
+        status.stray_writes = known.stray_writes;
+        status.failover = is_failover.then(|| known.failover.unwrap_or_default());
+        return status;
+    }
+    for partition in &mirror.partitions {
+        let progress = partition.progress.as_ref();
+        match progress.and_then(|progress| Some(progress.source_end?.0.saturating_sub(progress.end.0))) {
+            Some(lag) => status.lag_records = status.lag_records.saturating_add(lag.max(0).unsigned_abs()),
+            None => status.is_partial = true,
+        }
+        status.lag_seconds = progress
+            .map_or(0.0, |one| one.lag_seconds)
+            .max(status.lag_seconds);
+        status.partitions.extend(partition_status(mirror.id, partition));
+    }
+    let problems = || {
+        status
+            .partitions
+            .iter()
+            .filter_map(|one| Some((one, one.problem.as_ref()?)))
+    };
+    let stopped_count = problems().count() as u32;
+    let worst = problems().min_by_key(|(_, problem)| rank(problem));
+    let worst = worst.map(|(partition, _)| partition.clone());
+    let of_partition = worst.as_ref().and_then(|worst| worst.problem.clone());
+    let is_stopped = of_partition
+        .as_ref()
+        .is_some_and(|problem| rank(problem) < Rank::Slows)
+        || known.problems.iter().any(|problem| rank(problem) == Rank::Lasts);
+    status.stopped_count = stopped_count;
+    status.problem = of_partition.into_iter().chain(known.problems).min_by_key(rank);
+    if listed == Partitions::Worst {
+        status.partitions = Vec::from_iter(worst);
+    }
+    (status.state, status.waits_for) = match phase {
+        MirrorPhase::Promoting if link.is_paused => (State::Promoting, Some(PAUSED.to_owned())),
+        MirrorPhase::Promoting => (State::Promoting, known.waits_for),
+        MirrorPhase::FailingOver => (State::FailingOver, known.waits_for),
+        MirrorPhase::Copying | MirrorPhase::Promoted { .. } => (copying_state(link, is_stopped), None),
+    };
+    status
+}
+
+/// `None`: nothing is known about the partition.
+fn partition_status(topic_id: Uuid, partition: &ObservedPartition) -> Option<PartitionProgress> {
+    let problem = partition.problem();
+    match &partition.progress {
+        Some(progress) => Some(PartitionProgress {
+            problem,
+            ..progress.clone()
+        }),
+        None => Some(PartitionProgress {
+            topic_id,
+            partition: partition.index,
+            leader_epoch: partition.leader_epoch,
+            end: Offset::NONE,
+            high_watermark: Offset::NONE,
+            source_end: None,
+            is_verified: false,
+            lag_seconds: 0.0,
+            problem: Some(problem?),
+            open_transactions: Vec::new(),
+        }),
+    }
+}
+
+fn copying_state(link: &MirrorLink, is_stopped: bool) -> State {
+    match (link.is_paused, is_stopped) {
+        (true, _) => State::Paused,
+        (false, true) => State::Stopped,
+        (false, false) => State::Copying,
+    }
+}
+
+/// A topic shows one problem. An outage of the source must not hide one that needs the operator.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Rank {
+    Lasts,
+    Passes,
+    Slows,
+}
+
+fn rank(problem: &Problem) -> Rank {
+    use ProblemKind::{Diverged, Gap, OldFormat, SourceDeleted, SourceReplaced, Stale, Throttled};
+    match problem.kind {
+        Diverged | Gap | Stale | SourceDeleted | SourceReplaced | OldFormat => Rank::Lasts,
+        Throttled => Rank::Slows,
+        _ => Rank::Passes,
+    }
+}
+
+const PAUSED: &str = "The link is paused. Continue it with `ringlog mirror resume`.";
+
+#[cfg(test)]
+mod tests {
+    use types::{LeaderEpoch, PartitionId};
+
+    use super::*;
+    use crate::observed::fixtures::*;
+    use crate::{Clamp, TopicProblem};
+
+    const FAILED_OVER: MirrorPhase = MirrorPhase::Promoted {
+        leader_epoch: LeaderEpoch(1_001),
+        is_failover: true,
+    };
+
+    fn facts(mirrors: Vec<ObservedMirror>) -> LinkFacts {
+        LinkFacts {
+            link: MirrorLink::default(),
+            phases: mirrors.iter().map(|mirror| mirror.mark.phase).collect(),
+            mirrors,
+            failovers: BTreeMap::new(),
+            upkeep: UpkeepStatus::default(),
+        }
+    }
+
+    fn of_topic(topic: &str, kind: ProblemKind) -> TopicProblem {
+        TopicProblem {
+            topic: Some(topic.to_owned()),
+            problem: problem(kind),
+        }
+    }
+
+    /// Breaks in production: a dead broker makes the lag look like 0, and the operator fails over without knowing the loss.
+    #[test]
+    fn a_silent_leader_makes_the_lag_partial() {
+        let mut topic = mirror("a", MirrorPhase::Copying, &[10, 20, 30]);
+        progress(&mut topic, 0).source_end = Some(Offset(15));
+        progress(&mut topic, 0).lag_seconds = 2.0;
+        progress(&mut topic, 1).source_end = Some(Offset(18));
+        let whole = merge(facts(vec![topic.clone()]), Partitions::All);
+        assert_eq!(
+            (whole.lag_records, whole.lag_seconds, whole.is_partial),
+            (5, 2.0, false)
+        );
+        topic.partitions[2].progress = None;
+        let partial = merge(facts(vec![topic]), Partitions::All);
+        assert_eq!(
+            (partial.lag_records, partial.is_partial, partial.state),
+            (5, true, State::Copying)
+        );
+        assert_eq!(partial.topics[0].partitions.len(), 2);
+    }
+
+    /// Breaks in production: a diverged partition disappears from the status with its leader, or behind an outage of the source.
+    #[test]
+    fn a_recorded_stop_is_shown_first_and_without_a_leader() {
+        let mut topic = mirror("a", MirrorPhase::Copying, &[10, 20, 30]);
+        progress(&mut topic, 0).problem = Some(problem(ProblemKind::Unreachable));
+        topic.partitions[1].progress = None;
+        topic.partitions[1].stop = Some(problem(ProblemKind::Diverged));
+        let status = merge(facts(vec![topic]), Partitions::Worst);
+        let topic = &status.topics[0];
+        assert_eq!((status.state, topic.stopped_count), (State::Stopped, 2));
+        assert_eq!(topic.problem, Some(problem(ProblemKind::Diverged)));
+        let listed = Vec::from_iter(topic.partitions.iter().map(|one| (one.partition, one.end)));
+        assert_eq!(listed, [(PartitionId(1), Offset::NONE)]);
+    }
+
+    /// Breaks in production: a topic that has no mirror is not mentioned, or a quota on the source looks like an outage.
+    #[test]
+    fn problems_go_to_their_topic_or_to_the_link() {
+        let mut topic = mirror("a", MirrorPhase::Copying, &[10]);
+        progress(&mut topic, 0).problem = Some(problem(ProblemKind::Throttled));
+        assert_eq!(
+            merge(facts(vec![topic.clone()]), Partitions::Worst).state,
+            State::Copying
+        );
+        let mut facts = facts(vec![topic]);
+        let taken = of_topic("b", ProblemKind::NameTaken);
+        facts.upkeep.problems = vec![taken.clone(), of_topic("a", ProblemKind::Denied), taken.clone()];
+        let status = merge(facts, Partitions::Worst);
+        assert_eq!(
+            (status.state, status.topics[0].state),
+            (State::Stopped, State::Copying)
+        );
+        assert_eq!(status.topics[0].problem, Some(problem(ProblemKind::Denied)));
+        assert_eq!(status.problems, [taken]);
+    }
+
+    /// Breaks in production: a writable topic shows a lag or a wait, or a script takes a paused promotion for a finished one.
+    #[test]
+    fn the_phase_decides_what_is_shown() {
+        let mut promoted = mirror("a", FAILED_OVER, &[10]);
+        promoted.partitions[0].progress = None;
+        let mut alone = facts(vec![promoted.clone()]);
+        alone.upkeep.waits_for = vec![("a".to_owned(), "A clamp.".to_owned())];
+        let status = merge(alone, Partitions::All);
+        assert_eq!((status.state, status.is_partial), (State::Promoted, false));
+        assert_eq!(status.topics[0].waits_for, None);
+        assert_eq!(status.topics[0].failover, Some(FailoverReport::default()));
+        let mut both = facts(vec![promoted, mirror("b", MirrorPhase::Promoting, &[10])]);
+        both.link.is_paused = true;
+        let status = merge(both, Partitions::All);
+        assert_eq!(status.state, State::Promoting);
+        assert_eq!(status.topics[1].waits_for.as_deref(), Some(PAUSED));
+    }
+
+    /// Breaks in production: DESCRIBE on the cluster reveals the names of all topics and groups.
+    #[test]
+    fn hidden_names_appear_nowhere() {
+        let shown = mirror("a", FAILED_OVER, &[10]);
+        let clamp = Clamp {
+            group: "secret".to_owned(),
+            topic: "a".to_owned(),
+            partition: PartitionId(0),
+            from: Offset(12),
+            to: Offset(10),
+        };
+        let report = FailoverReport {
+            clamps: vec![clamp],
+            ..FailoverReport::default()
+        };
+        let mut facts = facts(vec![shown.clone(), mirror("secret", MirrorPhase::Copying, &[10])]);
+        facts.failovers.insert(shown.id, report);
+        facts.upkeep.problems = vec![of_topic("secret-2", ProblemKind::NameTaken)];
+        facts.upkeep.groups.moved = vec!["secret".to_owned()];
+        facts.upkeep.groups.in_both_clusters = vec!["secret".to_owned()];
+        let mut status = merge(facts, Partitions::All);
+        hide(&mut status, |topic| topic == "a", |_| false);
+        assert_eq!(status.topics.len(), 1);
+        assert!(!serde_json::to_string(&status).unwrap().contains("secret"));
+    }
+}
