@@ -42,6 +42,8 @@ pub enum Question {
     Unread { cursors: Vec<Cursor>, lookup: Lookup },
     /// Gets the [`Sample`](crate::lag::Sample)s of the last `span_ms`, by group. Groups and topics without DESCRIBE are left out.
     LagHistory { groups: Vec<String>, span_ms: u64 },
+    /// Holds a `mirror::MirrorRequest`, and gets a `Result<mirror::MirrorResponse, mirror::Refusal>`. The ACLs depend on the request.
+    Mirror { request: serde_json::Value },
 }
 
 impl Question {
@@ -131,7 +133,12 @@ mod tests {
     #[test]
     fn a_question_reads_back_and_other_bytes_are_none() {
         let group = "\u{1}".repeat(i16::MAX as usize);
-        for question in [Question::Broker { with_history: true }, Question::Group { group }] {
+        let request = serde_json::json!({ "alter": { "bytes_per_second": u64::MAX, "source": null } });
+        for question in [
+            Question::Broker { with_history: true },
+            Question::Group { group },
+            Question::Mirror { request },
+        ] {
             assert_eq!(Question::decode(&encode(&question)), Some(question));
         }
         let nested = format!("{{\"a\":{}", "[".repeat(100_000));

@@ -43,7 +43,7 @@ use node::machine::withheld_cpu::WithheldCpu;
 use node::metrics::History;
 use node::remote::RemoteStorage;
 use node::tls::{self, Certificates, ListenerTlsError};
-use node::{Node, RegistryHandle};
+use node::{MirrorHandle, Node, RegistryHandle};
 use reactor::{BackendChoice, Task, oneshot};
 use services::{Broker, Services};
 use shard::{Mesh, Router, Setup, topic_config};
@@ -296,6 +296,7 @@ async fn run_under<G>(
         history: History::default(),
         remote: remote.map(Arc::new),
         registry,
+        mirrors: MirrorHandle::default(),
         memory,
         cache_limit: CacheLimit::new(memory.cache_bytes, cores.len()),
         config: config.clone(),

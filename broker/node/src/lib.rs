@@ -13,6 +13,7 @@ pub mod log_dirs;
 pub mod logging;
 pub mod machine;
 pub mod metrics;
+mod mirror_handle;
 mod node;
 pub mod quotas;
 mod registry_handle;
@@ -20,6 +21,7 @@ pub mod remote;
 pub mod schema_ids;
 pub mod tls;
 
+pub use mirror_handle::{MirrorHandle, MirrorJob};
 pub use node::Node;
 pub use registry_handle::{
     Caller, RegistryHandle, RegistryJob, RegistryStatus, RegistryUnavailable, Written,

@@ -8,7 +8,6 @@ use metadata::service::{ControlMetrics, Session};
 use metadata::store::ClusterSecret;
 use types::BrokerId;
 
-use crate::RegistryHandle;
 use crate::admission::{Admissions, RejectionLog};
 use crate::client_metrics::ClientMetrics;
 use crate::cluster::connector::Connector;
@@ -20,6 +19,7 @@ use crate::machine::withheld_cpu::WithheldCpu;
 use crate::metrics::History;
 use crate::remote::RemoteStorage;
 use crate::tls::Certificates;
+use crate::{MirrorHandle, RegistryHandle};
 
 /// Only the listeners and what is measured or counted change while the broker runs.
 #[derive(Debug)]
@@ -53,4 +53,5 @@ pub struct Node {
     pub remote: Option<Arc<RemoteStorage>>,
     /// `None` while the schema registry is off.
     pub registry: Option<RegistryHandle>,
+    pub mirrors: MirrorHandle,
 }

@@ -104,7 +104,7 @@ impl VisibleTopics {
         VisibleTopics(Some(Arc::new(is_visible)))
     }
 
-    pub(crate) fn has(&self, topic: &str) -> bool {
+    pub fn has(&self, topic: &str) -> bool {
         self.0.as_ref().is_none_or(|is_visible| is_visible(topic))
     }
 }

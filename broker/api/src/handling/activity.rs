@@ -86,6 +86,9 @@ pub async fn answer(
         Some(Question::LagHistory { groups, span_ms }) => Ok(activity::encode(
             &lag::history(shard, context, groups, span_ms).await,
         )),
+        Some(Question::Mirror { request }) => Ok(activity::encode(
+            &super::mirror::answer(shard, context, request).await,
+        )),
         Some(Question::Group { group }) => {
             match context.require(AclOperation::Describe, ResourceType::Group, &group) {
                 Err(code) => Err(code),

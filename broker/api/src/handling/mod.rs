@@ -16,6 +16,7 @@ pub mod group_explanation;
 pub mod known_users;
 mod lag;
 pub mod locate;
+mod mirror;
 pub mod quorum;
 pub mod reachable_brokers;
 pub mod read_partitions;

@@ -92,6 +92,13 @@ pub enum Change {
         subject: Option<String>,
         details: String,
     },
+    MirrorChanged {
+        /// `promote`, for example.
+        action: &'static str,
+        operation: AclOperation,
+        link: String,
+        details: String,
+    },
 }
 
 /// A change of the cluster, for the audit topic.
@@ -204,6 +211,15 @@ impl Change {
                 let details = format!("{action} {details}").trim_end().to_owned();
                 (*operation, resource_type, resource, details)
             }
+            Change::MirrorChanged {
+                action,
+                operation,
+                link,
+                details,
+            } => {
+                let details = format!("{action} {details}").trim_end().to_owned();
+                (*operation, "MIRROR", link.as_str(), details)
+            }
         };
         ChangeRecord {
             operation,
@@ -284,6 +300,14 @@ impl Change {
             } => {
                 let subject = subject.as_deref();
                 tracing::info!(target: AUDIT, action, subject, details, %client, client_id, principal, "schema registry changed");
+            }
+            Change::MirrorChanged {
+                action,
+                link,
+                details,
+                ..
+            } => {
+                tracing::info!(target: AUDIT, action, link, details, %client, client_id, principal, "mirror changed");
             }
         }
     }

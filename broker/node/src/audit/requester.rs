@@ -64,9 +64,9 @@ impl Requester<'_> {
 
     /// Records offsets that a client has committed without being a member of the group, if that is wanted. Tools reset offsets
     /// in this way. Consumers that assign their partitions themselves send the same request all the time, so a connection's
-    /// further commits are only counted, and the log gets none.
+    /// further commits are only counted, and the log gets none. Offsets that a mirror copies are not changes of a client.
     pub fn committed_without_member(&self, group: &str, offsets: impl FnOnce() -> String) {
-        if !self.audit.selected().changes {
+        if !self.audit.selected().changes || self.principal.is_member() {
             return;
         }
         let client_id = self.connection.client_id.borrow();
