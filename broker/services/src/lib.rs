@@ -1,5 +1,6 @@
 //! The optional services of a broker. Each is a [`Service`] and a line in [`Services::new`]. Shards and handlers do not depend on this crate.
 
+mod mirror;
 mod registry;
 mod service;
 mod tiering;

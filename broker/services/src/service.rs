@@ -10,6 +10,7 @@ use node::metrics::Snapshot;
 use reactor::BackendChoice;
 use shard::Router;
 
+use crate::mirror::Mirrors;
 use crate::registry::{PortError, SchemaRegistry};
 use crate::tiering::TieredStorage;
 
@@ -55,7 +56,7 @@ pub trait Service: Send + Sync {
     fn stop(&self) {}
 }
 
-/// The services that the configuration enables.
+/// The services that the configuration enables, and the mirrors, which need no configuration.
 #[derive(Clone)]
 pub struct Services(Arc<[Box<dyn Service>]>);
 
@@ -63,7 +64,8 @@ impl Services {
     pub fn new(node: &Node) -> Services {
         let tiering = node.remote.clone().map(TieredStorage::boxed);
         let registry = node.registry.clone().map(SchemaRegistry::boxed);
-        Services([tiering, registry].into_iter().flatten().collect())
+        let mirrors = Some(Mirrors::boxed());
+        Services([tiering, registry, mirrors].into_iter().flatten().collect())
     }
 
     pub fn iter(&self) -> impl Iterator<Item = &dyn Service> {

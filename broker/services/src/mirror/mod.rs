@@ -1,0 +1,26 @@
+//! Runs the mirrors, whose rules are in the crate `mirror`. A broker without a link has no timer here, and answers only the admin API.
+//!
+//! | file | where it runs | work |
+//! |---|---|---|
+//! | `service`, `host` | main thread | starts the tasks, and holds the state that they share |
+//! | `requests`, `status`, `truncation`, `refusals` | main thread | the admin API |
+//! | `upkeep/` | main thread of the controller's broker | one task for each link: runs `catalog` and `groups`, promotions and failovers |
+//! | `catalog/` | main thread | copies topics, configs, ACLs and quotas |
+//! | `groups/` | main thread | copies the offsets of groups |
+//! | `copy/` | each shard | fetches the records from the source, and appends them |
+//! | `source`, `local` | | connections to the source, and to this cluster |
+
+mod catalog;
+mod copy;
+mod groups;
+mod host;
+mod local;
+mod refusals;
+mod requests;
+mod service;
+mod source;
+mod status;
+mod truncation;
+mod upkeep;
+
+pub use service::Mirrors;

@@ -1,0 +1,71 @@
+//! The mirrors as a [`Service`] of the broker.
+
+use std::rc::Rc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, PoisonError};
+
+use metadata::controller::mirror_links;
+use metadata::image::ClusterImage;
+use node::metrics::Snapshot;
+use reactor::mailbox;
+use shard::Shard;
+
+use super::copy::Copiers;
+use super::host::Host;
+use super::requests;
+use super::upkeep::{self, Board};
+use crate::{Broker, Ready, Service};
+
+#[derive(Default)]
+pub struct Mirrors {
+    copiers: Arc<Copiers>,
+    board: Arc<Board>,
+    /// Tells the main thread of a new image. `None` before the start.
+    images: Mutex<Option<mailbox::Sender<()>>>,
+    /// Whether the previous image had a link.
+    had_links: AtomicBool,
+}
+
+impl Mirrors {
+    pub fn boxed() -> Box<dyn Service> {
+        Box::new(Mirrors::default())
+    }
+}
+
+impl Service for Mirrors {
+    /// Is ready at once: a broker serves while a source is unreachable.
+    fn start(&self, broker: &Broker<'_>) -> Ready {
+        // This thread's clients must not write to standard error, which is the broker's log.
+        client::wait_silently();
+        let copiers = self.copiers.clone();
+        let start = move |shard: Rc<Shard>| async move { copiers.start(shard) };
+        drop(broker.main.everywhere(start));
+        let host = Rc::new(Host::new(broker, self.copiers.clone(), self.board.clone()));
+        let (sender, images) = mailbox::channel(1);
+        *self.images.lock().unwrap_or_else(PoisonError::into_inner) = Some(sender);
+        reactor::spawn(upkeep::supervise(host.clone(), images)).detach();
+        reactor::spawn(requests::serve(host, broker.node.mirrors.connect())).detach();
+        Box::pin(async { Ok(None) })
+    }
+
+    fn follow(&self, image: &Arc<ClusterImage>) {
+        self.copiers.follow(image);
+        let has_links = mirror_links(image).next().is_some();
+        let had_links = self.had_links.swap(has_links, Ordering::Relaxed);
+        if has_links || had_links {
+            let mut images = self.images.lock().unwrap_or_else(PoisonError::into_inner);
+            if let Some(images) = images.as_mut() {
+                let _one_message_stands_for_all = images.try_send(());
+            }
+        }
+    }
+
+    fn collect(&self, out: &mut Snapshot) {
+        self.copiers.collect(out);
+        self.board.collect(out);
+    }
+
+    fn warnings(&self) -> String {
+        self.board.warnings()
+    }
+}

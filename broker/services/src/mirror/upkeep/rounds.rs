@@ -1,0 +1,169 @@
+//! The loops that copy everything but the records. A loop keeps its client of the source only after a round in which that has worked.
+
+use std::time::Duration;
+
+use client::Cluster;
+use mirror::{GroupsStatus, Problem, TopicProblem};
+use reactor::sync::Notify;
+
+use super::board::Part;
+use super::task::{Upkeep, View};
+use crate::mirror::catalog::{self, AccessOutcome, ConfigRefresh, TopicsOutcome};
+use crate::mirror::groups::{GroupCopier, GroupsOutcome};
+use crate::mirror::host::Host;
+
+/// Offsets are younger than 10 s even if one round fails.
+const GROUPS_INTERVAL: Duration = Duration::from_secs(3);
+/// For new topics and partitions, which cost the source one Metadata request.
+pub(super) const METADATA_INTERVAL: Duration = Duration::from_secs(5);
+/// For configs, ACLs and quotas. Redpanda's mirror has the same.
+const SETTINGS_INTERVAL: Duration = Duration::from_secs(30);
+
+pub async fn copy_topics(host: &Host, upkeep: &Upkeep) {
+    let (mut kept, mut last) = (None, TopicsOutcome::default());
+    let mut configs_due_at = reactor::now();
+    loop {
+        let (view, began) = (upkeep.view(), reactor::now());
+        if upkeep.are_configs_due.take() {
+            configs_due_at = began;
+        }
+        let are_configs_due = began >= configs_due_at;
+        let configs = match (are_configs_due, view.promoting.is_empty()) {
+            (true, _) => ConfigRefresh::All,
+            (false, true) => ConfigRefresh::None,
+            (false, false) => ConfigRefresh::Named(view.promoting.clone()),
+        };
+        let failure = match topics_round(host, &view, &mut kept, configs).await {
+            Ok(mut outcome) => {
+                if are_configs_due && !outcome.has_lost_source {
+                    configs_due_at = began + host.interval(SETTINGS_INTERVAL);
+                }
+                let refreshed = outcome.current.intersection(&view.promoting);
+                upkeep.rounds.borrow_mut().configs = refreshed.map(|name| (name.clone(), began)).collect();
+                outcome.inherit(&last);
+                last = outcome;
+                None
+            }
+            Err(problem) => Some(of_link(problem)),
+        };
+        // The problems of single topics outlast an outage of the source. Those of the link are older than the failure.
+        let mut problems = last.problems();
+        problems.retain(|found| failure.is_none() || found.topic.is_some());
+        problems.extend(failure);
+        host.board
+            .report(&view.link, Part::Topics, problems, Some(last.omissions()));
+        pause(host, &upkeep.topics_due, METADATA_INTERVAL).await;
+    }
+}
+
+async fn topics_round(
+    host: &Host,
+    view: &View,
+    kept: &mut Option<Cluster>,
+    configs: ConfigRefresh,
+) -> Result<TopicsOutcome, Problem> {
+    let source = host.source(&view.link, kept.take()).await?;
+    let topics = catalog::survey(&source, &view.link).await?;
+    let syncing = catalog::sync_topics(&host.main, &host.node, &source, &view.link, &topics, configs);
+    let outcome = Box::pin(syncing).await;
+    *kept = (!outcome.has_lost_source).then_some(source);
+    Ok(outcome)
+}
+
+pub async fn copy_access(host: &Host, upkeep: &Upkeep) {
+    let mut kept = None;
+    loop {
+        let (view, began) = (upkeep.view(), reactor::now());
+        let (problems, omissions, is_complete) = match access_round(host, &view, &mut kept).await {
+            Ok(outcome) => (outcome.problems, Some(outcome.omissions), outcome.is_complete),
+            Err(problem) => (vec![of_link(problem)], None, false),
+        };
+        // An outage is no result: a promotion would end without the last changes of ACLs.
+        if kept.is_some() {
+            upkeep.rounds.borrow_mut().access = Some(began);
+        }
+        host.board.report(&view.link, Part::Access, problems, omissions);
+        let interval = if is_complete {
+            SETTINGS_INTERVAL
+        } else {
+            METADATA_INTERVAL
+        };
+        pause(host, &upkeep.access_due, interval).await;
+    }
+}
+
+async fn access_round(
+    host: &Host,
+    view: &View,
+    kept: &mut Option<Cluster>,
+) -> Result<AccessOutcome, Problem> {
+    let source = host.source(&view.link, kept.take()).await?;
+    let outcome = Box::pin(catalog::sync_access(&host.main, &host.node, &source, &view.link)).await;
+    *kept = (!outcome.has_lost_source).then_some(source);
+    Ok(outcome)
+}
+
+/// A failover interrupts the running round, and clamps only when the round's commits have ended. Timeline of the loss otherwise: a round
+/// reads offset 120 from the source. The failover finds offset 90 here, and the log ends at 100. The round commits 120, and the group
+/// skips the first 20 new records. A later round knows of the failover, and writes nothing for its topics.
+pub async fn copy_groups(host: &Host, upkeep: &Upkeep) {
+    let (mut copier, mut local) = (GroupCopier::default(), None);
+    loop {
+        copier.settle().await;
+        let before = upkeep.view();
+        upkeep.settled.replace(before.failing_over.clone());
+        let is_outdated =
+            |view: &View| !view.reads_as(&before) || !view.failing_over.is_subset(&before.failing_over);
+        let rounds = groups_rounds(host, upkeep, &mut copier, &mut local);
+        upkeep.read_until(is_outdated, rounds).await;
+    }
+}
+
+async fn groups_rounds(host: &Host, upkeep: &Upkeep, copier: &mut GroupCopier, local: &mut Option<Cluster>) {
+    let mut kept = None;
+    loop {
+        let (view, began) = (upkeep.view(), reactor::now());
+        let (problems, omissions) = match groups_round(host, &view, copier, local, &mut kept).await {
+            Ok(outcome) => {
+                if outcome.is_complete {
+                    upkeep.rounds.borrow_mut().groups = Some(began);
+                }
+                let groups = GroupsStatus {
+                    copied_count: outcome.copied_count,
+                    age_seconds: None,
+                    moved: outcome.moved,
+                    in_both_clusters: outcome.in_both_clusters,
+                };
+                host.board
+                    .set_groups(&view.link, groups, outcome.is_complete.then_some(began));
+                (outcome.problems, Some(outcome.omissions))
+            }
+            Err(problem) => (vec![problem], None),
+        };
+        let problems = problems.into_iter().map(of_link).collect();
+        host.board.report(&view.link, Part::Groups, problems, omissions);
+        pause(host, &upkeep.groups_due, GROUPS_INTERVAL).await;
+    }
+}
+
+async fn groups_round(
+    host: &Host,
+    view: &View,
+    copier: &mut GroupCopier,
+    local: &mut Option<Cluster>,
+    kept: &mut Option<Cluster>,
+) -> Result<GroupsOutcome, Problem> {
+    let source = host.source(&view.link, kept.take()).await?;
+    let local = host.local(local).await?;
+    let outcome = Box::pin(copier.round(&host.main, &source, local, &view.link)).await;
+    *kept = (!outcome.has_lost_source).then_some(source);
+    Ok(outcome)
+}
+
+async fn pause(host: &Host, due: &Notify, interval: Duration) {
+    let _due_or_timeout = reactor::timeout(host.interval(interval), due.notified()).await;
+}
+
+fn of_link(problem: Problem) -> TopicProblem {
+    TopicProblem { topic: None, problem }
+}

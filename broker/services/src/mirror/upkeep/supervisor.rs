@@ -1,0 +1,85 @@
+//! Runs one task for each link while this broker is the controller.
+
+use std::collections::BTreeMap;
+use std::rc::Rc;
+use std::time::Duration;
+
+use config::MirrorLink;
+use metadata::controller::mirror_links;
+use metadata::image::ClusterImage;
+use reactor::{Task, mailbox};
+use types::Offset;
+
+use super::task::{Upkeep, View};
+use crate::mirror::host::Host;
+use crate::mirror::local;
+
+/// The session and the controller can change without a new image.
+const CONTROLLER_POLL: Duration = Duration::from_millis(500);
+/// Each look reads the marks of all topics. Images that arrive during this pause are looked at together.
+const IMAGE_PAUSE: Duration = Duration::from_millis(50);
+
+struct Running {
+    upkeep: Rc<Upkeep>,
+    task: Task<()>,
+    /// Of the image that the upkeep knows.
+    offset: Offset,
+}
+
+/// Runs until the shards end. `images` has a message when there is a new image, but only while there is a link.
+pub async fn supervise(host: Rc<Host>, mut images: mailbox::Receiver<()>) {
+    let mut running = BTreeMap::new();
+    while let Some(image) = local::image(&host.main).await {
+        let mut links = Vec::from_iter(mirror_links(&image));
+        let has_links = !links.is_empty();
+        if !host.is_controller() {
+            links.clear();
+        }
+        end_others(&host, &mut running, &links);
+        for link in links {
+            follow(&host, &mut running, &image, link);
+        }
+        drop(image);
+        if has_links {
+            reactor::sleep(IMAGE_PAUSE).await;
+            let _image_or_timeout = reactor::timeout(CONTROLLER_POLL, images.recv()).await;
+        } else {
+            host.disconnect();
+            if images.recv().await.is_none() {
+                break;
+            }
+        }
+    }
+    end_others(&host, &mut running, &[]);
+}
+
+/// Ends the tasks of all other links. A task that has panicked is removed, too, so that it starts again.
+fn end_others(host: &Host, running: &mut BTreeMap<String, Running>, links: &[MirrorLink]) {
+    running.retain(|name, one| {
+        let id = one.upkeep.view().link.id;
+        let stays = !one.task.is_finished() && links.iter().any(|link| link.id == id);
+        if !stays {
+            one.task.abort();
+            host.upkeeps.borrow_mut().remove(name);
+            host.board.remove(name);
+        }
+        stays
+    });
+}
+
+fn follow(host: &Rc<Host>, running: &mut BTreeMap<String, Running>, image: &ClusterImage, link: MirrorLink) {
+    let (name, offset) = (link.name.clone(), image.position().offset);
+    if running.get(&name).is_some_and(|one| one.offset == offset) {
+        return;
+    }
+    let view = View::of(image, link);
+    host.board.follow(&view);
+    if let Some(one) = running.get_mut(&name) {
+        one.offset = offset;
+        return one.upkeep.follow(view);
+    }
+    let upkeep = Rc::new(Upkeep::new(view));
+    let task = reactor::spawn(upkeep.clone().run(host.clone()));
+    host.upkeeps.borrow_mut().insert(name.clone(), upkeep.clone());
+    running.insert(name, Running { upkeep, task, offset });
+}
