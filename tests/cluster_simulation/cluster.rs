@@ -1,6 +1,7 @@
 //! The simulated machines of a seed and their brokers.
 
 use std::net::SocketAddr;
+use std::rc::Rc;
 use std::time::Duration;
 
 use config::{BrokerConfig, Settings};
@@ -21,7 +22,9 @@ const CONTROL_PORT: u16 = 9093;
 const SHARDS_MAX: u64 = 3;
 
 pub struct Cluster {
-    pub world: World,
+    pub world: Rc<World>,
+    /// The start of the names of its brokers' machines.
+    name: &'static str,
     pub plan: Plan,
     pub model: Model,
     pub brokers: Vec<Broker>,
@@ -56,9 +59,18 @@ impl Cluster {
             trace: is_traced,
             ..WorldConfig::new(seed)
         });
+        Cluster::in_world(Rc::new(world), "broker", seed, plan)
+    }
+
+    /// Another cluster in the same world, with its own machines and its own store. Its brokers are not started yet.
+    pub fn beside(&self, name: &'static str, plan: Plan) -> Cluster {
+        Cluster::in_world(self.world.clone(), name, self.world.random_u64(), plan)
+    }
+
+    fn in_world(world: Rc<World>, name: &'static str, seed: u64, plan: Plan) -> Cluster {
         let brokers = (0..plan.brokers)
             .map(|index| Broker {
-                host: world.add_host(&format!("broker-{}", index + 1)),
+                host: world.add_host(&format!("{name}-{}", index + 1)),
                 process: None,
             })
             .collect();
@@ -69,6 +81,7 @@ impl Cluster {
             bucket: SimulatedBucket::new(!seed),
             model: Model::new(plan.partitions),
             world,
+            name,
             plan,
             brokers,
             absent: None,
@@ -129,7 +142,8 @@ impl Cluster {
             }
         };
         let host = self.brokers[index].host;
-        let process = self.world.start(host, &format!("broker-{}", index + 1), life);
+        let name = format!("{}-{}", self.name, index + 1);
+        let process = self.world.start(host, &name, life);
         self.brokers[index].process = Some(process);
         self.model.with(|state| state.figures.starts += 1);
     }
@@ -186,10 +200,11 @@ impl Cluster {
         let mut settings = Settings::default();
         let cores: Vec<String> = (0..shard_count).map(|core| core.to_string()).collect();
         let replication = self.plan.brokers.min(3);
+        let name = self.name;
         let pairs = [
             format!("node.id={}", index + 1),
             format!("listeners=PLAINTEXT://0.0.0.0:{PORT}"),
-            format!("advertised.listeners=PLAINTEXT://broker-{}:{PORT}", index + 1),
+            format!("advertised.listeners=PLAINTEXT://{name}-{}:{PORT}", index + 1),
             format!("ringlog.control.listener=0.0.0.0:{CONTROL_PORT}"),
             "log.dirs=/data".to_owned(),
             format!("ringlog.cores={}", cores.join(",")),
@@ -208,7 +223,7 @@ impl Cluster {
                 StoreKind::Embedded => "ringlog.store=embedded".to_owned(),
                 StoreKind::Memory => "ringlog.store=etcd://store:2379".to_owned(),
                 StoreKind::Quorum => {
-                    let voters = (1..=3).map(|id| format!("{id}@broker-{id}:{CONTROL_PORT}"));
+                    let voters = (1..=3).map(|id| format!("{id}@{name}-{id}:{CONTROL_PORT}"));
                     format!("ringlog.store=quorum://{}", voters.collect::<Vec<_>>().join(","))
                 }
             },

@@ -71,3 +71,15 @@ pub const ID_READABLE: &str = "an acknowledged id is readable on every broker";
 pub const ID_ACCEPTED: &str = "an acknowledged id passes schema validation on every broker";
 /// A batch does not overtake an earlier one of its connection that waits for the schema registry.
 pub const REQUEST_ORDER: &str = "batches are appended in the order of their requests";
+/// Each batch of a mirror has the offset, the leader epoch, the CRC and the predecessor that it has or had on the source.
+pub const MIRROR_PREFIX: &str = "a mirror is a prefix of its source";
+/// A read-only topic acknowledges no write, and no batch of the source follows a local one.
+pub const ONE_WRITER: &str = "a partition never has two writers";
+/// A promoted topic has every record of its source once and at the same offset, and its groups have the same offsets.
+pub const PROMOTION: &str = "a promotion loses nothing";
+/// Only an operator makes a mirror give up records that the source has lost.
+pub const MIRROR_KEEPS: &str = "a mirror never deletes because its source is missing or has changed";
+/// After a failover no transaction of the source is open, and no group's offset is beyond the end.
+pub const FAILOVER: &str = "consumers continue after a failover";
+/// Consumers ignore a leader whose epoch is below that of a batch which they have read.
+pub const EPOCH_LEAD: &str = "a mirror's leader epoch is above those of its batches";

@@ -20,6 +20,7 @@ mod isolation;
 mod late_fetch;
 mod logs;
 mod metadata;
+mod mirror;
 mod model;
 mod nemesis;
 mod plan;
@@ -50,7 +51,7 @@ use reactor::sim::seeds;
 use crate::scenario::Entry;
 
 /// The last one takes the most time.
-static SCENARIOS: [Entry; 18] = [
+static SCENARIOS: [Entry; 19] = [
     Entry::of::<first_requests::FirstRequests>(),
     Entry::of::<late_fetch::LateFetch>(),
     Entry::of::<checkpoint::Checkpoint>(),
@@ -67,6 +68,7 @@ static SCENARIOS: [Entry; 18] = [
     Entry::of::<tiering::LongOutage>(),
     Entry::of::<tiering::Tiered>(),
     Entry::of::<restore::Restore>(),
+    Entry::of::<mirror::Mirror>(),
     Entry::of::<damage::Damage>(),
     Entry::of::<faults::Faults>(),
 ];

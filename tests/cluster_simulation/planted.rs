@@ -6,6 +6,7 @@ use std::process::ExitCode;
 use coordinator::planted as coordinators;
 use engine::planted as broker;
 use metadata::quorum::planted as quorum;
+use mirror::planted as mirrors;
 use reactor::sim::seeds;
 use registry::planted as schemas;
 use tiered::planted as remote;
@@ -15,6 +16,7 @@ use crate::damage::Damage;
 use crate::faults::Faults;
 use crate::groups::Groups;
 use crate::late_fetch::LateFetch;
+use crate::mirror::Mirror;
 use crate::scenario::{Scenario, Simulated};
 use crate::schema_registry::Registry;
 use crate::shares::Shares;
@@ -52,6 +54,7 @@ const OF_OTHER_TESTS: (&[&[broker::Bug]], &[&[quorum::Bug]]) = (
 pub enum Planted {
     Broker(broker::Bug),
     Coordinator(coordinators::Bug),
+    Mirror(mirrors::Bug),
     Quorum(quorum::Bug),
     Registry(schemas::Bug),
     Tiered(remote::Bug),
@@ -62,6 +65,7 @@ impl fmt::Debug for Planted {
         match self {
             Planted::Broker(bug) => bug.fmt(f),
             Planted::Coordinator(bug) => bug.fmt(f),
+            Planted::Mirror(bug) => bug.fmt(f),
             Planted::Quorum(bug) => write!(f, "Quorum{bug:?}"),
             Planted::Registry(bug) => bug.fmt(f),
             Planted::Tiered(bug) => bug.fmt(f),
@@ -76,8 +80,9 @@ impl Planted {
         let quorum = quorum::Bug::ALL.iter().copied().map(Planted::Quorum);
         let tiered = remote::Bug::ALL.iter().copied().map(Planted::Tiered);
         let registry = schemas::Bug::ALL.iter().copied().map(Planted::Registry);
+        let mirrors = mirrors::Bug::ALL.iter().copied().map(Planted::Mirror);
         let bugs = brokers.chain(coordinators).chain(quorum);
-        bugs.chain(registry).chain(tiered).collect()
+        bugs.chain(registry).chain(tiered).chain(mirrors).collect()
     }
 
     /// Activates the bug on this thread.
@@ -85,6 +90,7 @@ impl Planted {
         match self {
             Planted::Broker(bug) => broker::plant(Some(bug)),
             Planted::Coordinator(bug) => coordinators::plant(Some(bug)),
+            Planted::Mirror(bug) => mirrors::plant(Some(bug)),
             Planted::Quorum(bug) => quorum::plant(Some(bug)),
             Planted::Registry(bug) => schemas::plant(Some(bug)),
             Planted::Tiered(bug) => remote::plant(Some(bug)),
@@ -121,6 +127,13 @@ fn of_registry() -> Hunt {
     hunt
 }
 
+fn of_mirror() -> Hunt {
+    let mut hunt = Hunt::of::<Mirror>(&[broker::Bug::OF_MIRROR_REPLICA], &[]);
+    let rules = mirrors::Bug::OF_MIRROR.iter().copied();
+    hunt.bugs.extend(rules.map(Planted::Mirror));
+    hunt
+}
+
 fn schedules() -> [Hunt; 2] {
     [
         Hunt::of::<LateFetch>(&[broker::Bug::OF_LATE_FETCH], &[]),
@@ -134,6 +147,7 @@ fn hunts() -> Vec<Hunt> {
     let searches = [
         faults,
         of_registry(),
+        of_mirror(),
         Hunt::of::<Damage>(&[broker::Bug::OF_DAMAGE], &[]),
         Hunt::of::<Tiered>(&[broker::Bug::OF_TIERED], &[]).and(remote::Bug::OF_TIERED),
         Hunt::of::<LongOutage>(&[], &[]).and(remote::Bug::OF_OUTAGE),

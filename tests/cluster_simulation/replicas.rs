@@ -22,9 +22,15 @@ type Log = BTreeMap<i64, (i64, Vec<u8>)>;
 
 /// Waits until every replica has the records below the high watermark, then compares them.
 pub fn check(cluster: &mut Cluster) -> Result<(), Violation> {
+    let model = cluster.model.clone();
+    check_below(cluster, |partition| model.with(|state| state.end_of(partition)))
+}
+
+/// As [`check`], with the high watermark of each partition from the caller.
+pub fn check_below(cluster: &mut Cluster, high_watermark: impl Fn(usize) -> i64) -> Result<(), Violation> {
     let deadline = cluster.world.now() + CATCH_UP_MAX;
     for partition in 0..cluster.plan.partitions {
-        let end = cluster.model.with(|state| state.end_of(partition));
+        let end = high_watermark(partition);
         loop {
             let logs = logs(cluster, partition);
             let wanted = cluster.brokers.len().min(3);

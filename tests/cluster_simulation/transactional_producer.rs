@@ -26,7 +26,7 @@ use crate::invariants::TRANSACTION_OFFSETS;
 pub const PARTITIONS: usize = 2;
 const ID: &str = "copier";
 /// The group whose records the producer copies.
-const GROUP: &str = "copied";
+pub const GROUP: &str = "copied";
 
 /// The outcome of each transaction, as it was reported to the producer. `None`: none yet.
 pub type Outcomes = Rc<RefCell<BTreeMap<u64, Option<bool>>>>;
@@ -142,7 +142,8 @@ impl TransactionalProducer {
         }
     }
 
-    async fn identify(&mut self) {
+    /// Gets a new identity, which aborts the open transaction of an earlier process.
+    pub async fn identify(&mut self) {
         let request = InitProducerIdRequest::default()
             .with_transactional_id(Some(id()))
             .with_transaction_timeout_ms(20_000)

@@ -15,6 +15,7 @@ mod topic;
 
 pub use audit::partition_of;
 pub use episodes::quick_bucket;
+pub use operator::{delete_records, delete_topic};
 pub use outage::LongOutage;
 pub use scenario::Tiered;
 pub use stage::directory;

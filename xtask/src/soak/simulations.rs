@@ -18,7 +18,7 @@ const FINDING: &str = "finding: ";
 const ENGINE_HUNT_SEEDS: &str = "3000";
 
 /// Each simulation with its seeds in one round, which take some seconds.
-const ROUND: [(&str, u64); 20] = [
+const ROUND: [(&str, u64); 21] = [
     ("engine", 500),
     ("quorum", 1000),
     ("faults", 200),
@@ -29,6 +29,7 @@ const ROUND: [(&str, u64); 20] = [
     ("registry", 20),
     ("tiered", 10),
     ("restore", 10),
+    ("mirror", 8),
     ("bucket-outage", 1),
     ("isolation", 10),
     ("suspension", 10),
