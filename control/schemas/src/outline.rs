@@ -1,6 +1,7 @@
 //! The names in the text of a schema. Unlike [`Schema::parse`](crate::Schema::parse), this needs no references, and checks nothing.
 
 use crate::Format;
+use crate::protobuf::tokens;
 use crate::value::Value;
 
 /// Whether serializers can call a record of this schema `name`: Avro's full name, JSON Schema's `title`, or the full name of any
@@ -64,10 +65,10 @@ fn has_message(proto: &str, name: &str) -> bool {
 }
 
 /// Shows the first tokens before each `;` and `{`, with the number of braces around them.
-fn for_each_statement<'a>(mut proto: &'a str, mut visit: impl FnMut(usize, &[&'a str])) {
+fn for_each_statement<'a>(proto: &'a str, mut visit: impl FnMut(usize, &[&'a str])) {
     const WORDS_MAX: usize = 4;
     let (mut depth, mut words) = (0_usize, Vec::new());
-    while let Some(token) = next_token(&mut proto) {
+    for token in tokens(proto) {
         match token {
             ";" | "{" => {
                 visit(depth, &words);
@@ -78,36 +79,10 @@ fn for_each_statement<'a>(mut proto: &'a str, mut visit: impl FnMut(usize, &[&'a
                 depth = depth.saturating_sub(1);
                 words.clear();
             }
-            _ if words.len() == WORDS_MAX || token.starts_with(['/', '#']) => {}
+            _ if words.len() == WORDS_MAX => {}
             _ => words.push(token),
         }
     }
-}
-
-/// A name with its dots, a string with its quotes, a comment, or any other character.
-fn next_token<'a>(rest: &mut &'a str) -> Option<&'a str> {
-    let text = rest.trim_start_matches(|next: char| next.is_whitespace() || next == '\u{feff}');
-    let is_name = |next: char| next.is_alphanumeric() || matches!(next, '_' | '.' | '-');
-    let length = match text.chars().next()? {
-        // protoc rejects such a comment, but the registry's parser skips it.
-        '#' => text.find('\n'),
-        '/' if text.starts_with("//") => text.find('\n'),
-        '/' if text.starts_with("/*") => text[2..].find("*/").map(|end| end + 4),
-        quote @ ('"' | '\'') => {
-            let mut is_escaped = false;
-            let end = text[1..].find(|next| {
-                let is_end = next == quote && !is_escaped;
-                is_escaped = next == '\\' && !is_escaped;
-                is_end
-            });
-            end.map(|end| end + 2)
-        }
-        first if is_name(first) => text.find(|next| !is_name(next)),
-        other => Some(other.len_utf8()),
-    };
-    let (token, after) = text.split_at(length.unwrap_or(text.len()));
-    *rest = after;
-    Some(token)
 }
 
 fn unquoted(token: &str) -> Option<&str> {

@@ -35,3 +35,4 @@ mod well_known;
 mod wire;
 
 pub(crate) use schema::ProtobufSchema;
+pub(crate) use text::tokens;

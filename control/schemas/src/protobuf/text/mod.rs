@@ -5,3 +5,4 @@ mod parser;
 mod scanner;
 
 pub(super) use parser::parse;
+pub(crate) use scanner::tokens;

@@ -2,6 +2,19 @@
 
 use crate::protobuf::literal::{integer, unescape, word_length};
 
+/// Each word, each string with its quotes, and each other character. A string or a comment without an end ends the tokens.
+pub(crate) fn tokens(text: &str) -> impl Iterator<Item = &str> {
+    let mut scanner = Scanner::new(text);
+    std::iter::from_fn(move || {
+        let length = match scanner.rest.chars().next()? {
+            _ if scanner.sees_string() => scanner.closing_quote()? + 1,
+            _ if scanner.rest.starts_with("/*") => return None,
+            first => word_length(scanner.rest).max(first.len_utf8()),
+        };
+        scanner.take(length).ok()
+    })
+}
+
 pub(super) struct Scanner<'a> {
     text: &'a str,
     /// Begins with the next token: blanks and comments are skipped after each token.
@@ -97,15 +110,9 @@ impl<'a> Scanner<'a> {
         }
         let (mut text, mut bytes) = (String::new(), Vec::new());
         while self.sees_string() {
-            let source = self.rest.as_bytes();
-            let mut end = 1;
-            while *source
-                .get(end)
-                .ok_or_else(|| self.error("the string has no end"))?
-                != source[0]
-            {
-                end += 1 + usize::from(source[end] == b'\\');
-            }
+            let end = self
+                .closing_quote()
+                .ok_or_else(|| self.error("the string has no end"))?;
             let (more_text, more_bytes) = unescape(&self.rest[1..end]);
             text.push_str(&more_text);
             bytes.extend(more_bytes);
@@ -135,6 +142,15 @@ impl<'a> Scanner<'a> {
             "line {}, column {column}: {reason}",
             before.matches('\n').count() + 1
         )
+    }
+
+    /// The position of the quote that ends the next token, which is a string.
+    fn closing_quote(&self) -> Option<usize> {
+        let (source, mut end) = (self.rest.as_bytes(), 1);
+        while *source.get(end)? != source[0] {
+            end += 1 + usize::from(source[end] == b'\\');
+        }
+        Some(end)
     }
 
     fn take(&mut self, length: usize) -> Result<&'a str, String> {
