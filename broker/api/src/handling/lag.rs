@@ -167,18 +167,10 @@ async fn positions(shard: Rc<Shard>) -> BTreeMap<String, Vec<Position>> {
             let ids = coordinator.reader_ids().filter(|id| id.len() <= GROUP_BYTES_MAX);
             ids.take(room).map(str::to_owned).collect()
         });
-        let mut subscribed = host.inspect(subscribed_topics);
         for id in ids {
             slice.pause_if_over().await;
-            let topics = subscribed.remove(&id).unwrap_or_default();
             let found: Vec<Position> = host.inspect(|coordinator| {
-                let mut positions = coordinator.positions(&id);
-                // Those lack the topics without a commit while a group rebalances, and always in a streams group.
-                for topic in topics.iter().filter_map(|name| image.topic_by_name(name)) {
-                    for index in 0..topic.partition_count() as i32 {
-                        positions.entry((&*topic.name, index)).or_default();
-                    }
-                }
+                let positions = coordinator.positions(&id);
                 let known = positions.into_iter().filter_map(|((topic, partition), offset)| {
                     position(topic, partition, offset.map(|offset| offset.0), 0)
                 });
@@ -211,17 +203,6 @@ async fn positions(shard: Rc<Shard>) -> BTreeMap<String, Vec<Position>> {
         });
     }
     groups
-}
-
-/// By group.
-fn subscribed_topics(coordinator: &GroupCoordinator) -> BTreeMap<String, Vec<String>> {
-    let mut by_group: BTreeMap<String, Vec<String>> = BTreeMap::new();
-    for (id, topic) in coordinator.subscriptions() {
-        if id.len() <= GROUP_BYTES_MAX {
-            by_group.entry(id.to_owned()).or_default().push(topic.to_owned());
-        }
-    }
-    by_group
 }
 
 /// `None`: the leader did not answer, or is too old for the question.

@@ -109,21 +109,29 @@ impl GroupCoordinator {
     /// The topics of which a group reads all partitions, also those without a commit, as (group, topic). Consumers that choose
     /// their partitions themselves never join their group, and share groups have no commits. Neither is listed.
     pub fn subscriptions(&self) -> BTreeSet<(&str, &str)> {
-        let mut subscriptions = BTreeSet::new();
-        let committed = |id| self.offsets.committed().topics_of(id).map(|(topic, _)| topic);
-        for (id, group) in self.groups.iter().filter(|(_, group)| group.is_consumer_group()) {
-            let topics = group.subscribed_topics().chain(committed(id));
-            subscriptions.extend(topics.map(|topic| (&**id, topic)));
-        }
-        for (id, group) in self
+        let ids = self.groups.keys().chain(self.modern.keys()).map(|id| &**id);
+        ids.flat_map(|id| {
+            self.subscriptions_of(id)
+                .into_iter()
+                .map(move |topic| (id, topic))
+        })
+        .collect()
+    }
+
+    /// The topics that [`Self::subscriptions`] lists for one group.
+    pub(super) fn subscriptions_of(&self, id: &str) -> BTreeSet<&str> {
+        let classic = self.groups.get(id).filter(|group| group.is_consumer_group());
+        let modern = self
             .modern
-            .iter()
-            .filter(|(_, group)| group.state.kind != GroupKind::Share)
-        {
-            let topics = group.state.input_topics().chain(committed(id));
-            subscriptions.extend(topics.map(|topic| (&**id, topic)));
+            .get(id)
+            .filter(|group| group.state.kind != GroupKind::Share);
+        let mut topics = BTreeSet::new();
+        topics.extend(classic.into_iter().flat_map(|group| group.subscribed_topics()));
+        topics.extend(modern.into_iter().flat_map(|group| group.state.input_topics()));
+        if classic.is_some() || modern.is_some() {
+            topics.extend(self.offsets.committed().topics_of(id).map(|(topic, _)| topic));
         }
-        subscriptions
+        topics
     }
 
     /// The partitions of a topic for which a group has committed, in ascending order.

@@ -1,10 +1,9 @@
 //! The partitions that a group reads, with its offsets, to compute its lag.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use types::Offset;
 
-use super::consumer_protocol::decode_assignment;
 use super::coordinator::GroupCoordinator;
 
 impl GroupCoordinator {
@@ -23,27 +22,9 @@ impl GroupCoordinator {
     /// the partitions with a commit.
     pub fn positions(&self, id: &str) -> BTreeMap<(&str, i32), Option<Offset>> {
         let (image, committed) = (&self.cluster.image, self.offsets.committed());
-        let (classic, modern) = (self.groups.get(id), self.modern.get(id));
-        let classic = classic.filter(|group| group.protocol_type.as_deref() == Some("consumer"));
-        let mut topics = BTreeSet::new();
-        for member in classic.into_iter().flat_map(|group| group.members().values()) {
-            let (assigned, _) = decode_assignment(&member.assignment).unwrap_or_default();
-            topics.extend(
-                assigned
-                    .iter()
-                    .filter_map(|(name, _)| Some(image.topic_by_name(name)?.id)),
-            );
-        }
-        topics.extend(modern.into_iter().flat_map(|group| group.state.owned_topics()));
-        if classic.is_some() || modern.is_some() {
-            topics.extend(
-                committed
-                    .topics_of(id)
-                    .filter_map(|(name, _)| Some(image.topic_by_name(name)?.id)),
-            );
-        }
+        let topics = self.subscriptions_of(id).into_iter();
         let mut positions = BTreeMap::new();
-        for topic in topics.into_iter().filter_map(|id| image.topic(id)) {
+        for topic in topics.filter_map(|name| image.topic_by_name(name)) {
             let indexes = 0..topic.partition_count() as i32;
             positions.extend(indexes.map(|index| ((&*topic.name, index), None)));
         }

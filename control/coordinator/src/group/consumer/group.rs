@@ -170,11 +170,6 @@ impl ConsumerGroup {
         self.static_members.get(instance_id)
     }
 
-    /// The topic of each partition that a member of a consumer group has, in no order.
-    pub(in crate::group) fn owned_topics(&self) -> impl Iterator<Item = Uuid> {
-        self.owners.keys().map(|(topic, _)| *topic)
-    }
-
     /// The epoch and partitions of a member. A new member has none.
     pub(in crate::group) fn current(&self, id: &str) -> CurrentAssignment {
         self.current.get(id).cloned().unwrap_or_default()
