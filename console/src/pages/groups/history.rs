@@ -60,11 +60,14 @@ impl History {
         }
     }
 
-    /// The session's points among those of the brokers. The last point is the session's, which the page also shows as a figure.
+    /// The session's points among those of the brokers. The session's last point, which the page also shows as a figure, stands for a
+    /// whole step. Later samples of the brokers continue the line, because the session records nothing while the lag is partial.
     pub fn of(&self, group: &str, past: &[LagPoint]) -> Vec<LagPoint> {
         let mut points = self.0.borrow().get(&key(group)).cloned().unwrap_or_default();
-        let end_ms = points.last().map_or(i64::MAX, |last| last.at_ms);
-        points.extend(past.iter().filter(|point| point.at_ms < end_ms));
+        let last_step = points
+            .last()
+            .map_or(0..0, |last| last.at_ms..last.at_ms + STEP_MS_MIN);
+        points.extend(past.iter().filter(|point| !last_step.contains(&point.at_ms)));
         points.sort_by_key(|point| point.at_ms);
         points
     }
@@ -142,6 +145,20 @@ mod tests {
         );
         history.record(1500 * 2000 + KEPT_MS, [].into_iter());
         assert!(history.0.borrow().is_empty());
+    }
+
+    /// Breaks in production: an open chart stops when the lag becomes partial, or ends with another value than the page's figure.
+    #[test]
+    fn the_samples_of_the_brokers_continue_the_line() {
+        let history = History::default();
+        history.record(5000, [("g", lag(7), TimeLag::UNKNOWN)].into_iter());
+        let past = [1000, 5500, 15_000].map(|at_ms| LagPoint {
+            at_ms,
+            records: 1,
+            age_ms: None,
+        });
+        let times = Vec::from_iter(history.of("g", &past).iter().map(|point| point.at_ms));
+        assert_eq!(times, [1000, 5000, 15_000]);
     }
 
     #[test]
