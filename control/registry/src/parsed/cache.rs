@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use schemas::Schema;
+use schemas::{Format, Schema};
 
 use crate::state::SchemaId;
 
@@ -15,21 +15,31 @@ pub(crate) struct Cache {
     young_bytes: usize,
 }
 
-/// The texts of one generation, with their references. A parsed schema takes about ten times its text.
+/// The texts of one generation, with their references.
 const GENERATION_BYTES: usize = 512 << 10;
+/// A parsed schema takes about this many times its text.
+const PARSED_FACTOR: usize = 10;
 /// Also the shortest text has a parsed form of some size.
 const MIN_ENTRY_BYTES: usize = 1 << 10;
 
 impl Cache {
     pub(super) fn get(&mut self, id: SchemaId) -> Option<Arc<Schema>> {
         if let Some((schema, bytes)) = self.old.remove(&id) {
-            self.insert(id, schema, bytes);
+            self.keep(id, schema, bytes);
         }
         self.young.get(&id).map(|entry| entry.0.clone())
     }
 
     pub(super) fn insert(&mut self, id: SchemaId, schema: Arc<Schema>, text_bytes: usize) {
-        let bytes = text_bytes.max(MIN_ENTRY_BYTES);
+        // A Protobuf schema may come to keep one more text: `Schema::text_with_maps`.
+        let later_bytes = match schema.format() {
+            Format::Protobuf => text_bytes / PARSED_FACTOR,
+            Format::Avro | Format::Json => 0,
+        };
+        self.keep(id, schema, (text_bytes + later_bytes).max(MIN_ENTRY_BYTES));
+    }
+
+    fn keep(&mut self, id: SchemaId, schema: Arc<Schema>, bytes: usize) {
         if bytes > GENERATION_BYTES {
             return;
         }

@@ -1,5 +1,7 @@
 //! A parsed Protobuf schema.
 
+use std::sync::OnceLock;
+
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 
@@ -14,6 +16,8 @@ use crate::{DataError, Incompatibility, Referenced, SchemaError, Strictness};
 pub(crate) struct ProtobufSchema {
     stored_text: String,
     normalized_text: String,
+    /// Printed at its first use, because only the registry needs it.
+    text_with_maps: OnceLock<Option<String>>,
     file: File,
     /// The last of its files is the schema's own.
     types: Types,
@@ -49,9 +53,12 @@ impl ProtobufSchema {
     }
 
     pub(crate) fn text_with_maps(&self) -> Option<String> {
-        // The tree of a descriptor also holds options that are not printed.
-        let file = text::parse(&self.stored_text, &mut Budget::for_schema(Strictness::Stored)).ok()?;
-        maps::text(file, &self.types)
+        let text = self.text_with_maps.get_or_init(|| {
+            // The tree of a descriptor also holds options that are not printed.
+            let file = text::parse(&self.stored_text, &mut Budget::for_schema(Strictness::Stored)).ok()?;
+            maps::text(file, &self.types)
+        });
+        text.clone()
     }
 
     pub(crate) fn serialized(&self) -> String {
@@ -97,6 +104,7 @@ impl ProtobufSchema {
         Ok(Self {
             stored_text,
             normalized_text,
+            text_with_maps: OnceLock::new(),
             file,
             types,
             record_file,
