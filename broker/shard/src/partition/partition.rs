@@ -14,6 +14,7 @@ use engine::log::{Log, OpenState, RemotePart};
 use engine::replica::Leader;
 use node::log_dirs::{ClosedPartition, DirIndex, LastState};
 use node::metrics::Traffic;
+use node::schema_ids::Demand;
 use reactor::sync::Notify;
 use types::{LeaderEpoch, Offset, TopicIdPartition};
 
@@ -77,6 +78,8 @@ pub struct Partition {
     pub(super) acknowledgements: Acknowledgements,
     pub(super) transaction_queues: Rc<TransactionQueues>,
     pub(super) schema_queues: SchemaQueues,
+    /// Derived from `config`, so that no batch has to hash the topic's name.
+    pub(super) schema_demand: Cell<Demand>,
     /// Fetch sessions of the followers, to notify them of appends. One per follower's connection.
     pub(super) followers: RefCell<Vec<Rc<dyn Follower>>>,
     pub(super) isr_changes: Rc<IsrChanges>,
@@ -119,6 +122,7 @@ impl Partition {
     ) -> Partition {
         Partition {
             id,
+            schema_demand: Cell::new(Demand::of(&topic, &config)),
             topic,
             cleaner_seen: Cell::new(log.cleanable_end()),
             log,
@@ -239,6 +243,7 @@ impl Partition {
         self.mirror.follow_config(&config);
         if self.config.replace(config.clone()) != config {
             self.cleaner_due_ms.set(0);
+            self.schema_demand.set(Demand::of(&self.topic, &config));
         }
         let start = self.log.start_offset();
         self.log.set_config(log_config);

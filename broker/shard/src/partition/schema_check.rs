@@ -2,7 +2,7 @@
 
 use engine::batch::{self, BatchInfo};
 use net::connection::ConnectionId;
-use node::schema_ids::{Check, Demand, Known, Refused, SchemaIds};
+use node::schema_ids::{Check, Known, Refused, SchemaIds};
 use registry::planted::{self, Bug};
 use types::Timestamp;
 
@@ -75,9 +75,8 @@ impl Partition {
         known: Option<&Known>,
     ) -> Result<(BatchInfo, Result<(), Refused>), ProduceError> {
         let config = self.config();
-        let demand = Demand::of(&self.topic, &config);
         let limits = self.limits(&config, Timestamp(reactor::wall_ms()), Origin::Client);
-        let mut check = Check::new(demand, known);
+        let mut check = Check::new(self.schema_demand.get(), known);
         let info = batch::validate_with(records, &limits, &mut check)?;
         Ok((info, check.finish()))
     }
