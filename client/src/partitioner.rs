@@ -45,8 +45,8 @@ impl Partitioner {
     /// The partition of a key among `count` of them. `None`: any partition will do.
     pub fn partition(self, key: Option<&[u8]>, count: usize) -> Option<usize> {
         let hash = match self {
-            Partitioner::Murmur2Random => return Some(partition_of_key(key?, count)),
-            Partitioner::Murmur2 => return Some(partition_of_key(key.unwrap_or_default(), count)),
+            Partitioner::Murmur2Random => murmur2(key?),
+            Partitioner::Murmur2 => murmur2(key.unwrap_or_default()),
             Partitioner::ConsistentRandom => crc32(key.filter(|key| !key.is_empty())?),
             Partitioner::Consistent => crc32(key.unwrap_or_default()),
             Partitioner::Fnv1aRandom => fnv1a(key?),
@@ -79,8 +79,9 @@ impl fmt::Display for Partitioner {
 
 /// The partition of a key among `count` of them, for Kafka's Java client.
 pub fn partition_of_key(key: &[u8], count: usize) -> usize {
-    // the sign bit is dropped, as `Utils.toPositive` does
-    (murmur2(key) & 0x7fff_ffff) as usize % count.max(1)
+    Partitioner::Murmur2
+        .partition(Some(key), count)
+        .unwrap_or_default()
 }
 
 /// The checksum of zlib, and not the CRC-32C of record batches.
@@ -96,7 +97,7 @@ fn fnv1a(bytes: &[u8]) -> u32 {
     bytes.iter().fold(0x811c_9dc5, step).cast_signed().unsigned_abs()
 }
 
-/// The 32-bit MurmurHash2 with the seed of Kafka's clients, over little-endian words.
+/// The 32-bit MurmurHash2 with the seed of Kafka's clients, over little-endian words. They drop the sign bit, in `Utils.toPositive`.
 fn murmur2(bytes: &[u8]) -> u32 {
     const SEED: u32 = 0x9747_b28c;
     const M: u32 = 0x5bd1_e995;
@@ -118,7 +119,7 @@ fn murmur2(bytes: &[u8]) -> u32 {
     }
     hash ^= hash >> 13;
     hash = hash.wrapping_mul(M);
-    hash ^ hash >> 15
+    (hash ^ hash >> 15) & 0x7fff_ffff
 }
 
 #[cfg(test)]
@@ -137,7 +138,7 @@ mod tests {
             (b"abc", 479_470_107),
         ];
         for (key, hash) in cases {
-            assert_eq!(murmur2(key) as i32, hash);
+            assert_eq!(murmur2(key) as i32, hash & i32::MAX);
         }
         assert!(partition_of_key(b"21", 7) < 7);
         assert_eq!(partition_of_key(b"21", 0), 0);
