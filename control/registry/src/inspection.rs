@@ -52,10 +52,10 @@ pub struct Finding {
     pub message: String,
 }
 
-/// What would not work after the takeover.
+/// The effect of a finding on clients once ringlog serves the schemas.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Impact {
-    /// Clients would not get what they get today.
+    /// Clients would get other answers than from their current registry.
     Serve,
     /// Clients get the text, but ringlog cannot parse it: it decodes no record, and compares no new version with it.
     Decode,

@@ -33,7 +33,8 @@ impl Draft {
         Draft { notation, text }
     }
 
-    /// `encode` converts JSON by the schema. An error continues the words "the value".
+    /// The bytes to produce, or `None` for null. `encode` serializes JSON with the schema.
+    /// An error message has no subject: the caller puts "the key" or "the value" before it.
     pub fn bytes(
         &self,
         encode: impl FnOnce(&str) -> Result<Vec<u8>, String>,

@@ -141,7 +141,8 @@ impl Decoder {
     }
 
     /// The reverse of [`Decoder::decode`]: new bytes for the key or the value of a record, with the same schema and the same message
-    /// of Protobuf. They name the schema as the record does. An error continues the words "the value".
+    /// of Protobuf. The new bytes carry the schema id or guid in the same way as the record.
+    /// An error message has no subject: the caller puts "the key" or "the value" before it.
     pub fn encode_like(&self, record: &Record<'_>, side: Side, json: &str) -> Result<Vec<u8>, String> {
         let frame = self.frames(record)[side as usize].take();
         let (

@@ -20,7 +20,7 @@ use crate::Error;
 
 /// A guess: more than the versions in one topic. Beyond it, schemas are looked up again.
 const SCHEMAS_MAX: usize = 1024;
-/// Of random keys, one in 128 looks like an id or a guid, and costs a request.
+/// Limits concurrent requests to the registry. One random key in 128 seems to begin with a schema id or guid, and needs a lookup.
 const LOOKUPS_AT_ONCE_MAX: usize = 32;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]

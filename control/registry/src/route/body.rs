@@ -25,7 +25,7 @@ pub(crate) struct Draft {
     pub tagging: Tagging,
 }
 
-/// What a registration asks the registry to do with the tags inside the schema.
+/// The change that a registration requests for the tags inside the schema.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Tagging {
     None,

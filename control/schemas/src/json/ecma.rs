@@ -40,7 +40,7 @@ struct Translator<'a> {
     groups: Vec<bool>,
 }
 
-/// What stands before a quantifier.
+/// The kind of term that precedes a quantifier.
 #[derive(Clone, Copy)]
 enum Term {
     None,
@@ -172,7 +172,7 @@ impl<'a> Translator<'a> {
         }
     }
 
-    /// What follows a backslash, apart from assertions and backreferences.
+    /// Translates the escape sequence after a backslash, unless it is an assertion or a backreference.
     fn escape(&mut self) -> Result<Member, Untranslatable> {
         let letter = self.next().ok_or(Invalid("a backslash at the end"))?;
         let class = |members: &str| {

@@ -14,7 +14,7 @@ pub(super) const MAX_RECORD_DEPTH: usize = 100;
 /// A full name, with its package. Every type holds a copy of its own.
 pub(super) const MAX_NAME_BYTES: usize = 512;
 
-/// What the allocator adds to a small block, on average.
+/// The allocator's average overhead for a small block.
 const BLOCK_BYTES: usize = 8;
 
 /// The work and memory that one operation may still use, in about bytes.
