@@ -1,5 +1,6 @@
 //! Limits on schemas and records.
 
+use super::names::join;
 use super::tree::Name;
 use crate::Strictness;
 
@@ -12,7 +13,7 @@ pub(super) const MAX_OPTION_DEPTH: usize = 64;
 /// Messages inside messages of a record: the limit of Protobuf's libraries.
 pub(super) const MAX_RECORD_DEPTH: usize = 100;
 /// A full name, with its package. Every type holds a copy of its own.
-pub(super) const MAX_NAME_BYTES: usize = 512;
+const MAX_NAME_BYTES: usize = 512;
 
 /// The allocator's average overhead for a small block.
 const BLOCK_BYTES: usize = 8;
@@ -70,6 +71,17 @@ impl Budget {
         list.push(item);
         Ok(())
     }
+}
+
+/// Fails if the full name of `name` in `scope` is too long.
+pub(super) fn check_length(scope: &str, name: &str) -> Result<(), String> {
+    if usize::from(!scope.is_empty()) + scope.len() + name.len() > MAX_NAME_BYTES {
+        return Err(format!(
+            "the name {} is longer than {MAX_NAME_BYTES} bytes",
+            excerpt(&join(scope, name))
+        ));
+    }
+    Ok(())
 }
 
 /// The start of a user's text, in quotes, for an error message.

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use super::limits::{Budget, MAX_NAME_BYTES, excerpt};
+use super::limits::{Budget, check_length};
 use super::names::{camel_case, entry_name, join, search_cost};
 use super::tree::{Enum, Field, FieldKind, File, JSON_NAME, Label, Literal, Message, Setting, option};
 use super::types::{
@@ -320,16 +320,6 @@ impl<'a> Linker<'a> {
             file: self.position,
         })
     }
-}
-
-fn check_length(scope: &str, name: &str) -> Result<(), String> {
-    if usize::from(!scope.is_empty()) + scope.len() + name.len() > MAX_NAME_BYTES {
-        return Err(format!(
-            "the name {} is longer than {MAX_NAME_BYTES} bytes",
-            excerpt(&join(scope, name))
-        ));
-    }
-    Ok(())
 }
 
 fn is_key_and_value(fields: &[Member]) -> bool {

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use super::layout::Layout;
 use super::normalizer::Normalizer;
-use crate::protobuf::limits::Budget;
+use crate::protobuf::limits::{Budget, check_length};
 use crate::protobuf::literal::quoted;
 use crate::protobuf::names::join;
 use crate::protobuf::tree::{
@@ -106,7 +106,7 @@ impl Printer<'_> {
     }
 
     fn message(&mut self, head: &str, outer: &str, message: &Message) -> Printed {
-        let scope = &join(outer, &message.name);
+        let scope = &inner_scope(outer, &message.name)?;
         self.block(head, |printer| {
             printer.ranges("reserved", scope, &message.reserved)?;
             printer.option_statements(scope, &message.options)?;
@@ -212,7 +212,7 @@ impl Printer<'_> {
 
     /// An enum has no empty lines.
     fn enumeration(&mut self, outer: &str, declared: &Enum) -> Printed {
-        let scope = &join(outer, &declared.name);
+        let scope = &inner_scope(outer, &declared.name)?;
         let options = self.options(scope, &declared.options)?;
         self.block(&format!("enum {}", declared.name), |printer| {
             printer.ranges("reserved", scope, &declared.reserved)?;
@@ -364,4 +364,10 @@ impl Printer<'_> {
         self.out.depth -= self.indent;
         Ok(())
     }
+}
+
+/// Each type copies the name of its scope, and the stored text is printed before the linker has checked any name.
+fn inner_scope(outer: &str, name: &str) -> Result<String, String> {
+    check_length(outer, name)?;
+    Ok(join(outer, name))
 }

@@ -5,7 +5,9 @@ use base64::engine::general_purpose::STANDARD;
 
 use super::{LEGACY, LEGACY_DESCRIPTOR, SHOP, assert_fails, field, parse, proto3, try_parse};
 use crate::Strictness;
+use crate::protobuf::limits::Budget;
 use crate::protobuf::record::Datum;
+use crate::protobuf::{print, text};
 
 #[track_caller]
 fn assert_rejected(text: &str, expected: &str) {
@@ -72,6 +74,16 @@ fn large_schemas_are_rejected() {
         &format!("message A {{ extensions {ranges} 2 [{options} (a) = 1]; }}"),
         "too large",
     );
+}
+
+/// Breaks in production: a package of a megabyte is copied for each of its types, which stalls the registry for seconds.
+#[test]
+fn printing_stops_at_the_first_long_name() {
+    for declaration in ["message A {}", "enum E { X = 0; }"] {
+        let source = format!("package {}; {declaration}", "a".repeat(511));
+        let file = text::parse(&source, &mut Budget::for_schema(Strictness::New)).unwrap();
+        assert_fails(print::stored(&file), "longer than 512");
+    }
 }
 
 /// The limit on memory must lie above the largest text that `_schemas` can hold.
