@@ -52,9 +52,7 @@ impl<'a> Normalizer<'a> {
         let value = match setting.value {
             // Only here a list of one item stays a list.
             Literal::List(items) => Literal::List(self.items(scope, items)?),
-            Literal::Word(word) if *setting.name == *DEFAULT && word.starts_with('.') => {
-                Literal::Word(number(word))
-            }
+            Literal::Word(word) if *setting.name == *DEFAULT && word.starts_with('.') => self.number(word)?,
             value => self.literal(scope, value)?,
         };
         Ok(Setting { value, ..setting })
@@ -63,7 +61,7 @@ impl<'a> Normalizer<'a> {
     fn literal(&mut self, scope: &str, literal: Literal) -> Result<Literal, String> {
         Ok(match literal {
             Literal::Word(word) if word.starts_with(|first: char| first.is_ascii_digit() || first == '-') => {
-                Literal::Word(number(word))
+                self.number(word)?
             }
             Literal::Member(setting) => Literal::Member(Box::new(self.setting(scope, *setting)?)),
             Literal::List(items) => match <[_; 1]>::try_from(self.items(scope, items)?) {
@@ -87,6 +85,14 @@ impl<'a> Normalizer<'a> {
             }
             other => other,
         })
+    }
+
+    /// Pays for the digits that a number gains: `1e308` has 309 without its exponent.
+    fn number(&mut self, word: Name) -> Result<Literal, String> {
+        let written_bytes = word.len();
+        let word = number(word);
+        self.budget.spend(word.len().saturating_sub(written_bytes))?;
+        Ok(Literal::Word(word))
     }
 
     fn items(&mut self, scope: &str, items: Vec<Literal>) -> Result<Vec<Literal>, String> {

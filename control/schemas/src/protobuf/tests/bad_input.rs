@@ -86,6 +86,14 @@ fn printing_stops_at_the_first_long_name() {
     }
 }
 
+/// Breaks in production: a list of large numbers takes more memory than the broker has planned for a schema.
+#[test]
+fn normalized_numbers_count_towards_the_limit() {
+    let list = |number: &str| format!("option (a) = [{}];", [number].repeat(70_000).join(","));
+    parse(&list("10308"));
+    assert_rejected(&list("1e308"), "too large");
+}
+
 /// The limit on memory must lie above the largest text that `_schemas` can hold.
 #[test]
 fn a_schema_of_one_megabyte_is_accepted() {
