@@ -36,6 +36,8 @@ use crate::target::{Target, on_reactor};
 /// Records keep their partition, order, key, headers and timestamp. They get new offsets. Aborted transactions are left out. A missing
 /// destination is created with the source's number of partitions and replicas, cleanup policy, retention and size limit.
 ///
+/// To keep the offsets of records and groups, use `ringlog mirror`.
+///
 /// If both clusters run ringlog's schema registry, the schemas of the records are registered in the destination's, and the records
 /// get its ids.
 ///
