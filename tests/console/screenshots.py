@@ -13,7 +13,7 @@ from suite import Suite
 # The charts need a past.
 WARM_UP_SECONDS = 100
 PAGES = ["./", "topics", "topic?name=orders", "topic-configs?name=orders", "records?topic=orders", "groups", "group?name=billing",
-         "group?name=warehouse-export", "transactions", "balance", "access"]
+         "group?name=warehouse-export", "transactions", "balance", "mirrors", "access"]
 LOOKS = {"light": (WIDE, "light"), "dark": (WIDE, "dark"), "narrow": (NARROW, "light")}
 
 

@@ -14,9 +14,9 @@ sys.path.append(str(Path(__file__).resolve().parent))  # after the harness, whic
 from lab import Lab
 from suite import TARGET, Skip
 
-PARTS = ["copy", "cutover", "groups", "stops", "access", "zookeeper"]
+PARTS = ["copy", "cutover", "groups", "stops", "access", "zookeeper", "manual", "failback", "secured", "schemas", "monitoring"]
 # These run only with --thorough, or by their names.
-LONG_PARTS = ["elections", "kills", "streams", "idle"]
+LONG_PARTS = ["elections", "kills", "streams", "idle", "tiered"]
 
 
 def run(t):
