@@ -13,7 +13,7 @@ use std::time::Duration;
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use kafka_protocol::messages::ProduceResponse;
 use kafka_protocol::protocol::{Decodable, HeaderVersion, Message, Request, StrBytes};
-use reactor::SendChunk;
+use reactor::{Instant, SendChunk};
 
 use crate::frame_receiver::LostConnection;
 use crate::header::RequestHeader;
@@ -116,6 +116,8 @@ pub struct Client {
     pipeline: Pipeline,
     options: ClientOptions,
     versions: BTreeMap<i16, (i16, i16)>,
+    /// See [`Client::is_expiring`].
+    expiring_from: Option<Instant>,
 }
 
 impl Client {
@@ -140,6 +142,7 @@ impl Client {
                 pipeline: Pipeline::new(transport, options.in_flight_max, options.answer_bytes_max),
                 options,
                 versions: BTreeMap::new(),
+                expiring_from: None,
             };
             client.versions = client.ask_versions().await?;
             Ok(client)
@@ -151,6 +154,21 @@ impl Client {
 
     pub fn is_lost(&self) -> bool {
         self.pipeline.is_lost()
+    }
+
+    /// `lifetime` is that of the login, see [`authenticate`](crate::sasl::authenticate).
+    pub fn with_lifetime(self, lifetime: Option<Duration>) -> Client {
+        // Java's client authenticates again after 85 to 95 % of the lifetime. A new connection takes longer.
+        let expiring_from = lifetime.map(|lifetime| reactor::now() + lifetime / 5 * 4);
+        Client {
+            expiring_from,
+            ..self
+        }
+    }
+
+    /// Whether the login ends soon. The broker closes the connection at the first request after that, so new requests need another one.
+    pub fn is_expiring(&self) -> bool {
+        self.expiring_from.is_some_and(|from| reactor::now() >= from)
     }
 
     /// Waits until the connection is lost.
@@ -335,6 +353,11 @@ impl<T> Pending<T> {
             frame.advance(header_bytes);
         }
         Ok(frame)
+    }
+
+    /// Waits for the answer's frame behind the correlation id, for a caller that decodes it without copying records.
+    pub async fn frame(self) -> Result<BytesMut, ClientError> {
+        Ok(self.answer.frame_mut().await?)
     }
 
     /// Waits for the answer.

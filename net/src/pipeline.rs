@@ -11,7 +11,7 @@ use std::future::Future;
 use std::io;
 use std::rc::Rc;
 
-use bytes::{Buf, Bytes};
+use bytes::{Buf, Bytes, BytesMut};
 use reactor::sync::Notify;
 use reactor::{SendChunk, Task, oneshot};
 
@@ -38,7 +38,7 @@ struct Shared {
     lost: Cell<Option<LostConnection>>,
 }
 
-type Waiting = oneshot::Sender<Result<Bytes, LostConnection>>;
+type Waiting = oneshot::Sender<Result<BytesMut, LostConnection>>;
 
 impl Pipeline {
     /// At most `in_flight_max` requests are sent and not answered; more wait for their turn.
@@ -148,11 +148,16 @@ impl RequestPermit {
 }
 
 /// The answer to a request that was sent. Dropped, the answer is thrown away when it arrives.
-pub struct Answer(oneshot::Receiver<Result<Bytes, LostConnection>>);
+pub struct Answer(oneshot::Receiver<Result<BytesMut, LostConnection>>);
 
 impl Answer {
     /// Waits for the answer: its frame behind the correlation id.
     pub async fn frame(self) -> Result<Bytes, LostConnection> {
+        self.frame_mut().await.map(BytesMut::freeze)
+    }
+
+    /// Like [`Answer::frame`], for records that a log takes without a copy.
+    pub async fn frame_mut(self) -> Result<BytesMut, LostConnection> {
         self.0
             .await
             .unwrap_or(Err(LostConnection::Io(io::ErrorKind::NotConnected)))
@@ -187,7 +192,7 @@ impl Shared {
         let lost = loop {
             match frames.receive().await {
                 Ok(frame) => {
-                    if let Err(lost) = self.answer(frame.freeze()) {
+                    if let Err(lost) = self.answer(frame) {
                         break lost;
                     }
                 }
@@ -197,7 +202,7 @@ impl Shared {
         self.fail(lost);
     }
 
-    fn answer(&self, mut frame: Bytes) -> Result<(), LostConnection> {
+    fn answer(&self, mut frame: BytesMut) -> Result<(), LostConnection> {
         let correlation_id = frame.try_get_i32().map_err(|_| io::ErrorKind::InvalidData)?;
         let sender = self.waiting.borrow_mut().remove(&correlation_id);
         let sender = sender.ok_or(LostConnection::UnknownAnswer { correlation_id })?;

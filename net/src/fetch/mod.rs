@@ -1,10 +1,12 @@
 //! Fetch without copying records: v4 to v18.
 
+mod consumer_response;
 mod replica_request;
 mod replica_response;
 mod request;
 mod response;
 
+pub use consumer_response::{ConsumerFetchResponse, ConsumerFetchedPartition};
 pub use replica_request::{REPLICA_FETCH_VERSION, ReplicaFetch, ReplicaFetchPartition};
 pub use replica_response::{ReplicaFetchResponse, ReplicaFetchedPartition};
 pub use request::{FetchPartition, FetchRequest, FetchTopic, ForgottenTopic};
@@ -16,4 +18,4 @@ pub use wire::messages::{LeaderIdAndEpoch, NodeEndpoint};
 /// The first flexible version.
 const FLEXIBLE_SINCE: i16 = 12;
 /// The first version that names topics by id.
-const TOPIC_ID_SINCE: i16 = 13;
+pub const TOPIC_ID_SINCE: i16 = 13;

@@ -1,8 +1,9 @@
 //! The client's side of SASL authentication, on a connection that nobody else uses yet.
 
 use std::io;
+use std::time::Duration;
 
-use bytes::{Buf, Bytes};
+use bytes::Buf;
 use kafka_protocol::messages::{
     SaslAuthenticateRequest, SaslAuthenticateResponse, SaslHandshakeRequest, SaslHandshakeResponse,
 };
@@ -55,11 +56,12 @@ impl From<AuthenticationError> for io::Error {
     }
 }
 
-/// Authenticates the connection. Returns when the broker accepts requests.
+/// Authenticates the connection. Returns when the broker accepts requests, with the lifetime of the login if the broker limits it
+/// (KIP-368).
 pub async fn authenticate(
     transport: &Transport,
     credentials: &SaslCredentials,
-) -> Result<(), AuthenticationError> {
+) -> Result<Option<Duration>, AuthenticationError> {
     let handshake = SaslHandshakeRequest::default().with_mechanism(text(credentials.mechanism.name()));
     let answer: SaslHandshakeResponse = ask(transport, &handshake).await?;
     match ErrorCode::from_code(answer.error_code) {
@@ -74,40 +76,46 @@ pub async fn authenticate(
         ErrorCode::IllegalSaslState => return Err(AuthenticationError::NotExpected),
         error => return Err(AuthenticationError::Refused(error.to_string())),
     }
-    match credentials.mechanism {
+    let last = match credentials.mechanism {
         SaslMechanism::Plain => {
             let token = format!("\0{}\0{}", credentials.user, credentials.password);
-            send_token(transport, token).await?;
+            send_token(transport, token).await?
         }
         SaslMechanism::Scram(hash) => {
             let mut scram = ScramClient::new(hash, &credentials.user, &credentials.password, new_nonce());
             if credentials.is_token {
                 scram = scram.with_token();
             }
-            let challenge = send_token(transport, scram.first()).await?;
+            let challenge = send_token(transport, scram.first()).await?.auth_bytes;
             let signature = send_token(transport, scram.prove(&challenge)?).await?;
-            scram.verify(&signature)?;
+            scram.verify(&signature.auth_bytes)?;
+            signature
         }
         SaslMechanism::Gssapi => return Err(AuthenticationError::NoPassword(credentials.mechanism)),
         SaslMechanism::OAuthBearer => {
-            let refusal = send_token(transport, first_message(&credentials.password)).await?;
-            if !refusal.is_empty() {
+            let answer = send_token(transport, first_message(&credentials.password)).await?;
+            if !answer.auth_bytes.is_empty() {
                 // The broker has refused the token, and waits for this to say so.
                 send_token(transport, "\u{1}".to_owned()).await?;
                 return Err(AuthenticationError::Refused(
-                    String::from_utf8_lossy(&refusal).into_owned(),
+                    String::from_utf8_lossy(&answer.auth_bytes).into_owned(),
                 ));
             }
+            answer
         }
-    }
-    Ok(())
+    };
+    let lifetime_ms = u64::try_from(last.session_lifetime_ms).unwrap_or(0);
+    Ok((lifetime_ms > 0).then(|| Duration::from_millis(lifetime_ms)))
 }
 
-async fn send_token(transport: &Transport, token: String) -> Result<Bytes, AuthenticationError> {
+async fn send_token(
+    transport: &Transport,
+    token: String,
+) -> Result<SaslAuthenticateResponse, AuthenticationError> {
     let request = SaslAuthenticateRequest::default().with_auth_bytes(token.into());
     let answer: SaslAuthenticateResponse = ask(transport, &request).await?;
     match ErrorCode::from_code(answer.error_code) {
-        ErrorCode::None => Ok(answer.auth_bytes),
+        ErrorCode::None => Ok(answer),
         error => Err(AuthenticationError::Refused(
             answer
                 .error_message
