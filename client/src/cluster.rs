@@ -256,10 +256,11 @@ impl Cluster {
 
     async fn open_now(&self, address: &str, resolved: SocketAddr) -> Result<Client, AskError> {
         let (host, _) = parse(address)?;
-        let mut refusal = None;
+        let (mut refusal, mut lifetime) = (None, None);
         let connecting = async {
-            let connected = self.config.security.connect(resolved, host).await;
-            connected.map_err(|error| {
+            let connected = self.config.security.log_in(resolved, host).await;
+            lifetime = connected.as_ref().ok().and_then(|(_, lifetime)| *lifetime);
+            connected.map(|(transport, _)| transport).map_err(|error| {
                 // other failures may pass, like those of a connection without TLS
                 let is_refusal = |cause: &&HandshakeError| {
                     matches!(cause, HandshakeError::Tls(_) | HandshakeError::NotTls)
@@ -274,7 +275,29 @@ impl Cluster {
                 address: address.to_owned(),
                 cause,
             }),
-            None => Ok(opened?),
+            None => self.check_cluster(address, opened?.with_lifetime(lifetime)).await,
+        }
+    }
+
+    /// See [`Security::only_for_cluster`].
+    async fn check_cluster(&self, address: &str, client: Client) -> Result<Client, AskError> {
+        let Some(expected) = &self.config.security.cluster_id else {
+            return Ok(client);
+        };
+        let request = MetadataRequest::default()
+            .with_topics(Some(Vec::new()))
+            .with_allow_auto_topic_creation(false);
+        match client.call(&request).await?.cluster_id {
+            Some(found) if found.as_str() == expected => Ok(client),
+            Some(found) => Err(AskError::OtherCluster {
+                address: address.to_owned(),
+                expected: expected.clone(),
+                found: found.to_string(),
+            }),
+            None => Err(AskError::Incomplete {
+                what: "Metadata",
+                lacks: "the cluster id".to_owned(),
+            }),
         }
     }
 
@@ -293,17 +316,22 @@ impl Cluster {
     }
 
     fn options(&self) -> ClientOptions {
-        ClientOptions {
+        let mut options = ClientOptions {
             timeout: self.config.timeout,
             answer_bytes_max: self.answer_bytes_max,
             ..ClientOptions::default()
+        };
+        if let Some(client_id) = self.config.security.client_id {
+            options.client_id = client_id.into();
         }
+        options
     }
 
     /// A connection that has closed meanwhile, because it was idle or its broker has restarted, is not worth a request.
     fn live(&self, node: Node) -> Option<Rc<Client>> {
         let connections = self.connections.borrow();
-        connections.get(&node).filter(|client| !client.is_lost()).cloned()
+        let is_live = |client: &&Rc<Client>| !client.is_lost() && !client.is_expiring();
+        connections.get(&node).filter(is_live).cloned()
     }
 
     /// Stores a new connection. If concurrent requests have each connected, the first one wins.

@@ -28,6 +28,12 @@ pub enum AskError {
     Handshake { address: String, cause: HandshakeError },
     #[error("{address}: {mismatch}")]
     Mismatch { address: String, mismatch: Mismatch },
+    #[error("{address} belongs to the cluster {found}, not to {expected}")]
+    OtherCluster {
+        address: String,
+        expected: String,
+        found: String,
+    },
     #[error("{what}: {}", explained(*.code, .message.as_deref()))]
     Refused {
         what: String,

@@ -5,6 +5,7 @@ use std::io;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::time::Duration;
 
 use config::{
     ConfigError, CredentialSource, Environment, Overrides, SecurityProtocol, SettingsError, TlsSettings,
@@ -25,6 +26,9 @@ pub struct Security {
     admin_tls: Option<TlsClient>,
     admin_user: Option<AdminUser>,
     dialer: Option<Arc<dyn Dialer>>,
+    pub(super) client_id: Option<&'static str>,
+    /// See [`Security::only_for_cluster`].
+    pub(super) cluster_id: Option<String>,
 }
 
 #[derive(Debug, Clone)]
@@ -107,7 +111,7 @@ impl Security {
             credentials,
             admin_tls,
             admin_user,
-            dialer: None,
+            ..Security::default()
         })
     }
 
@@ -116,6 +120,22 @@ impl Security {
         Security {
             dialer: Some(dialer),
             ..Security::default()
+        }
+    }
+
+    /// The client id of the requests of a [`Cluster`](crate::Cluster), for the quotas and the logs of its brokers.
+    pub fn with_client_id(self, client_id: &'static str) -> Security {
+        Security {
+            client_id: Some(client_id),
+            ..self
+        }
+    }
+
+    /// A [`Cluster`](crate::Cluster) asks each new connection for its cluster id, and rejects another one: a name can move.
+    pub fn only_for_cluster(self, cluster_id: &str) -> Security {
+        Security {
+            cluster_id: Some(cluster_id.to_owned()),
+            ..self
         }
     }
 
@@ -142,15 +162,24 @@ impl Security {
 
     /// `host`: the name that the user or the cluster gave this address.
     pub async fn connect(&self, address: SocketAddr, host: &str) -> io::Result<Transport> {
+        Ok(self.log_in(address, host).await?.0)
+    }
+
+    /// Like [`Security::connect`]. Also returns the lifetime of the login, if the broker limits it.
+    pub(super) async fn log_in(
+        &self,
+        address: SocketAddr,
+        host: &str,
+    ) -> io::Result<(Transport, Option<Duration>)> {
         let transport = self.open(address, host).await?;
-        match &self.credentials {
-            None => {}
+        let lifetime = match &self.credentials {
+            None => None,
             Some(Credentials::Password(credentials)) => authenticate(&transport, credentials).await?,
             Some(Credentials::Token(tokens)) => {
                 authenticate(&transport, &tokens.credentials().await?).await?
             }
-        }
-        Ok(transport)
+        };
+        Ok((transport, lifetime))
     }
 
     /// Connects to the admin port of a broker. Returns the header `Authorization`, if there is a user for it. A password

@@ -68,7 +68,10 @@ impl Tokens {
     pub async fn credentials(&self) -> Result<SaslCredentials, TokenError> {
         let token = match &self.0.source {
             // Something else renews the file.
-            TokenSource::File(path) => read(path.clone())?,
+            TokenSource::File(path) => {
+                let path = path.clone();
+                reactor::background(move || read(path)).await?
+            }
             TokenSource::Issuer(issuer) => self.issued(issuer).await?,
         };
         Ok(SaslCredentials {
