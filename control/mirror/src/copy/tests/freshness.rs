@@ -1,0 +1,119 @@
+//! The lag in seconds, and stale mirrors of compacted topics.
+
+use std::time::Duration;
+
+use config::MirrorStop;
+use types::Offset;
+
+use super::copied;
+use super::world::World;
+use crate::copy::problems;
+
+const SECOND: Duration = Duration::from_secs(1);
+const MINUTE: Duration = Duration::from_secs(60);
+
+/// Breaks in production: an idle mirror raises the alert for lag, or a mirror without a source reports none.
+#[test]
+fn the_lag_is_the_time_since_the_mirror_had_everything() {
+    let mut world = copied(1);
+    world.now += MINUTE;
+    world.copy.handle_silence(world.now);
+    assert_eq!(world.copy.lag(world.now + SECOND / 2), Duration::ZERO);
+    assert_eq!(world.copy.lag(world.now + MINUTE), MINUTE);
+    world.copy.handle_failure(world.now, problems::disk_full());
+    world.copy.handle_silence(world.now + MINUTE);
+    assert_eq!(world.copy.lag(world.now + MINUTE), MINUTE);
+    world.pause(2 * MINUTE);
+    assert_eq!(world.copy.lag(world.now), 2 * MINUTE);
+    world.run(2);
+    assert_eq!(world.copy.lag(world.now), Duration::ZERO);
+}
+
+/// Breaks in production: the lag of a mirror that is always a second behind grows for ever.
+#[test]
+fn a_steady_backlog_has_a_steady_lag() {
+    let mut world = copied(1);
+    world.produce(20);
+    for _ in 0..200 {
+        world.produce(2);
+        world.run(1);
+    }
+    let lag = world.copy.lag(world.now);
+    assert!((SECOND * 8 / 10..SECOND * 3 / 2).contains(&lag), "{lag:?}");
+}
+
+/// Breaks in production: a restart makes a mirror that has been without its source for an hour look fresh.
+#[test]
+fn a_new_leader_without_a_source_counts_from_the_last_batch() {
+    let mut world = copied(1);
+    world.now += 60 * MINUTE;
+    world.elect();
+    assert!(world.copy.lag(world.now + SECOND) <= SECOND);
+    assert!(world.copy.lag(world.now + MINUTE) >= 61 * MINUTE);
+}
+
+/// A compacted mirror that has copied a batch, which was written some time after the mirror's creation.
+fn compacted(delete_retention: Duration) -> World {
+    let mut world = World::new();
+    world.log.delete_retention = Some(delete_retention);
+    world.now += 60 * MINUTE;
+    world.produce(1);
+    world.run(3);
+    world
+}
+
+/// The source gets five batches and compacts the fourth away, so the first fetch has no hole. Returns the stop.
+fn continue_over_a_hole(world: &mut World) -> Option<MirrorStop> {
+    world.produce(5);
+    let fourth = world.source.batches.len() - 2;
+    world.source.batches.remove(fourth);
+    world.run(5);
+    world.copy.stop()
+}
+
+/// Breaks in production: a mirror keeps keys that were deleted while it was away.
+#[test]
+fn a_hole_after_a_long_absence_is_stale() {
+    let stale = Some(MirrorStop::Stale { end: Offset(30) });
+    let mut paused = compacted(MINUTE);
+    paused.pause(2 * MINUTE);
+    assert_eq!(continue_over_a_hole(&mut paused), stale);
+
+    let mut restarted = compacted(MINUTE);
+    restarted.now += 2 * MINUTE;
+    restarted.elect();
+    assert_eq!(continue_over_a_hole(&mut restarted), stale);
+
+    let mut throttled = compacted(MINUTE);
+    throttled.now += 2 * MINUTE;
+    assert_eq!(continue_over_a_hole(&mut throttled), stale);
+}
+
+/// Breaks in production: a compacted topic is copied anew after every restart, or can never be copied.
+#[test]
+fn a_hole_alone_is_not_stale() {
+    let mut restarted = compacted(MINUTE);
+    restarted.now += 10 * SECOND;
+    restarted.elect();
+    assert_eq!(continue_over_a_hole(&mut restarted), None);
+
+    let mut caught_up = compacted(MINUTE);
+    caught_up.pause(2 * MINUTE);
+    caught_up.run(2);
+    assert_eq!(continue_over_a_hole(&mut caught_up), None);
+
+    let mut first_copy = World::new();
+    first_copy.log.delete_retention = Some(Duration::from_millis(1));
+    first_copy.produce(2_000);
+    first_copy.source.batches = first_copy
+        .source
+        .batches
+        .iter()
+        .skip(1)
+        .step_by(2)
+        .cloned()
+        .collect();
+    first_copy.run(510);
+    first_copy.assert_equal();
+    assert_eq!(continue_over_a_hole(&mut first_copy), None);
+}
