@@ -1,0 +1,189 @@
+//! A look at all mirror partitions of a shard every second, for the metrics and the broker's log.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::rc::Rc;
+use std::sync::Arc;
+use std::time::Duration;
+
+use mirror::{Problem, ProblemKind};
+use node::metrics::Snapshot;
+use reactor::Task;
+use shard::{TimeSlice, close_if_unused};
+use types::printable;
+use uuid::Uuid;
+
+use super::entry::Entry;
+use super::log;
+use super::roster::Roster;
+
+/// The partitions of one topic that one shard leads.
+pub(super) struct Summary {
+    link: String,
+    topic: Arc<str>,
+    lag_records: u64,
+    lag: Duration,
+    copied_bytes: u64,
+    stopped_count: u32,
+}
+
+const LOOK_EVERY: Duration = Duration::from_secs(1);
+
+/// The name of a link, and a kind of problem that some of its partitions have.
+type Concern = (String, ProblemKind);
+
+#[derive(Default)]
+struct Look {
+    summaries: Vec<Summary>,
+    /// The first partition of each concern.
+    problems: BTreeMap<Concern, (Rc<Entry>, Problem)>,
+    /// Partitions whose lag only the timestamp of their last batch can tell.
+    undated: Vec<Rc<Entry>>,
+}
+
+impl Summary {
+    pub fn collect(&self, out: &mut Snapshot) {
+        let labels = [("link", self.link.as_str()), ("topic", &*self.topic)];
+        out.gauge(
+            "mirror_lag_records",
+            "Offsets that the source has and the mirror lacks, in the partitions that this broker leads.",
+            &labels,
+            self.lag_records as f64,
+        );
+        out.peak(
+            "mirror_lag_seconds",
+            "The longest time since a partition of the mirror had everything that its source had.",
+            &labels,
+            self.lag.as_secs_f64(),
+        );
+        out.counter(
+            "mirror_copied_bytes",
+            "Bytes of batches copied from the source.",
+            &labels,
+            self.copied_bytes,
+        );
+        out.gauge(
+            "mirror_stopped_partitions",
+            "Partitions of the mirror that have a problem.",
+            &labels,
+            f64::from(self.stopped_count),
+        );
+    }
+}
+
+/// The task runs while the cluster has a read-only mirror.
+pub(super) fn start_if_needed(roster: &Rc<Roster>) {
+    if has_mirrors(roster) && !roster.has_summary_task.replace(true) {
+        reactor::spawn(run(roster.clone())).detach();
+    }
+}
+
+fn has_mirrors(roster: &Roster) -> bool {
+    roster
+        .topics
+        .borrow()
+        .values()
+        .any(|topic| topic.mirror.is_some())
+}
+
+async fn run(roster: Rc<Roster>) {
+    let (shard_id, copiers) = (roster.worker.shard.id(), &roster.worker.copiers);
+    let mut logged = BTreeSet::new();
+    let mut dating: Option<Task<()>> = None;
+    while has_mirrors(&roster) {
+        let look = look(&roster).await;
+        copiers.publish(shard_id, look.summaries);
+        logged = log_changes(&logged, look.problems);
+        if !look.undated.is_empty() && dating.as_ref().is_none_or(Task::is_finished) {
+            dating = Some(reactor::spawn(read_timestamps(look.undated)));
+        }
+        reactor::sleep(LOOK_EVERY).await;
+    }
+    copiers.publish(shard_id, Vec::new());
+    roster.has_summary_task.set(false);
+}
+
+async fn look(roster: &Roster) -> Look {
+    let (mut look, mut slice) = (Look::default(), TimeSlice::begin());
+    let ids: Vec<Uuid> = roster.topics.borrow().keys().copied().collect();
+    for id in ids {
+        look.add_topic(roster, id);
+        slice.pause_if_over().await;
+    }
+    look
+}
+
+impl Look {
+    fn add_topic(&mut self, roster: &Roster, id: Uuid) {
+        let (now, topics) = (reactor::now(), roster.topics.borrow());
+        let Some(topic) = topics
+            .get(&id)
+            .filter(|topic| !topic.entries.is_empty() || topic.copied_bytes.get() > 0)
+        else {
+            return;
+        };
+        let Some((link, _)) = &topic.mirror else { return };
+        let mut summary = Summary {
+            link: link.settings.name.clone(),
+            topic: topic.name.clone(),
+            lag_records: 0,
+            lag: Duration::ZERO,
+            copied_bytes: topic.copied_bytes.get(),
+            stopped_count: 0,
+        };
+        for entry in topic.entries.values() {
+            let is_stopped = entry.with(|copy| {
+                let missing = copy
+                    .source_end()
+                    .map_or(0, |end| end.0.saturating_sub(copy.end().0));
+                summary.lag_records = summary
+                    .lag_records
+                    .saturating_add(u64::try_from(missing).unwrap_or(0));
+                summary.lag = summary.lag.max(copy.lag(now));
+                if copy.is_unheard(now) && copy.needs_last_timestamp() {
+                    self.undated.push(entry.clone());
+                }
+                copy.stop().is_some()
+            });
+            let Some(problem) = entry.problem(now) else {
+                continue;
+            };
+            summary.stopped_count += 1;
+            // The leader that decides a stop logs it.
+            if !is_stopped {
+                let concern = (summary.link.clone(), problem.kind);
+                self.problems
+                    .entry(concern)
+                    .or_insert_with(|| (entry.clone(), problem));
+            }
+        }
+        self.summaries.push(summary);
+    }
+}
+
+/// One line when a concern begins, and one when it ends, however many partitions have it. Returns the present concerns.
+fn log_changes(
+    logged: &BTreeSet<Concern>,
+    problems: BTreeMap<Concern, (Rc<Entry>, Problem)>,
+) -> BTreeSet<Concern> {
+    for (link, kind) in logged.iter().filter(|concern| !problems.contains_key(*concern)) {
+        tracing::info!(%link, ?kind, "a problem of a mirror has ended");
+    }
+    for ((link, kind), (entry, problem)) in problems.iter().filter(|(concern, _)| !logged.contains(*concern))
+    {
+        tracing::warn!(%link, ?kind, topic = %entry.topic, partition = entry.key.partition.0, cause = %printable::line(&problem.cause),
+            remedy = %problem.remedy, "a mirror has a problem; `ringlog mirror status` lists all its partitions");
+    }
+    problems.into_keys().collect()
+}
+
+/// Without this, a new leader of a paused link would report the time since its election as the lag. It opens one log at a time.
+async fn read_timestamps(entries: Vec<Rc<Entry>>) {
+    for entry in entries {
+        let is_needed = entry.with(|copy| copy.is_unheard(reactor::now())) && !entry.is_retired();
+        if is_needed && let Ok(partition) = log::open(&entry).await {
+            log::read_last_timestamp(&entry, &partition).await;
+            drop(partition);
+            close_if_unused(entry.shard(), &entry.key).await;
+        }
+    }
+}
