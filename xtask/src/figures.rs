@@ -1,4 +1,4 @@
-//! `cargo xtask tiered` and `cargo xtask registry`: their figures in docs/reference/performance.md, from a release build.
+//! `cargo xtask tiered`, `registry` and `mirror`: their figures in docs/reference/performance.md, from a release build.
 
 use crate::shell::{self, Done};
 use crate::{build, install};
@@ -10,6 +10,11 @@ pub fn tiered(rows: &[String]) -> Done {
 
 pub fn registry(rows: &[String]) -> Done {
     measure("registry", rows)
+}
+
+pub fn mirror(rows: &[String]) -> Done {
+    install::mirror()?;
+    measure("mirror", rows)
 }
 
 fn measure(suite: &str, rows: &[String]) -> Done {

@@ -100,6 +100,20 @@ pub fn tiered() -> Done {
     )
 }
 
+/// Installs Kafka with MirrorMaker 2, and librdkafka, for `mirror`.
+pub fn mirror() -> Done {
+    kafka()?;
+    python_with_clients()?;
+    let pom = shell::root().join("tests/mirror/mirrormaker/pom.xml");
+    let folder = shell::cache().join("java/mirrormaker");
+    once(
+        "java-mirrormaker",
+        std::slice::from_ref(&pom),
+        &folder.join("connect-mirror-4.3.1.jar"),
+        || copy_dependencies(&pom, &folder, &["-DexcludeTransitive=true"]),
+    )
+}
+
 /// Installs Python with the clients of the tests, for `powercut`.
 pub fn python_with_clients() -> Done<PathBuf> {
     programs(&[("python3", "python3")])?;
