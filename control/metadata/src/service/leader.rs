@@ -298,7 +298,7 @@ impl Runner {
             let decision = self.watch.decide(request, &group.image, next_offset);
             let result = decision.and_then(|decision| {
                 if !decision.records.is_empty() {
-                    self.check_space(&decision.records, &group.plan)?;
+                    self.check_space(&decision.records, &group)?;
                     let (image, delta) = group
                         .image
                         .apply(&decision.records)
@@ -319,11 +319,12 @@ impl Runner {
 
     /// Rejects new partitions that would use up the space of the log on a full disk. Otherwise clients that
     /// create topics could keep the operator from deleting any, and the broker from starting again.
-    fn check_space(&self, records: &[Record], before: &Plan) -> Result<(), ApiError> {
-        let creates = records
-            .iter()
-            .any(|record| matches!(record, Record::Partition(_)));
-        let bytes = (before.record_count() + records.len()) * CREATION_RECORD_BYTES;
+    fn check_space(&self, records: &[Record], before: &Group) -> Result<(), ApiError> {
+        // A failover raises the leader epochs of existing partitions with the same kind of record, and must not be rejected.
+        let creates = records.iter().any(|record| {
+            matches!(record, Record::Partition(new) if before.image.partition(new.topic_id, new.partition_id).is_none())
+        });
+        let bytes = (before.plan.record_count() + records.len()) * CREATION_RECORD_BYTES;
         if creates && !self.state.log.has_space_to_grow(bytes as u64) {
             return Err(rejected_write(&AppendError::NoSpace { bytes }));
         }
