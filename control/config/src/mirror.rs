@@ -69,7 +69,7 @@ pub struct MirrorTopic {
     pub generation: u64,
     /// When the topic became a mirror.
     pub created_ms: i64,
-    /// This cluster has issued ids below this one, which producers of the source may have, too.
+    /// Local producers may have ids below this one, which producers of the source may have, too.
     pub own_producer_ids_below: ProducerId,
 }
 

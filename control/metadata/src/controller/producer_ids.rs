@@ -12,6 +12,7 @@ use super::decider::{Controller, Decision};
 use super::error::ApiError;
 use super::request::AllocateProducerIds;
 use super::response::{ProducerIdBlock, Response};
+use super::tiering::least_new_producer_id;
 use crate::image::{BrokerImage, ClusterImage};
 use crate::record::{ProducerIdsRecord, Record};
 
@@ -33,6 +34,11 @@ pub fn first_producer_ids(random: u64) -> Record {
 /// The record that moves a cluster which began at 0 into the random range, before it gets the batches of a mirror.
 pub(super) fn leave_shared_ids(image: &ClusterImage, random: u64) -> Option<Record> {
     (image.next_producer_id().0 < FIRST_IDS.start).then(|| first_producer_ids(random))
+}
+
+/// Producers from before a restore may still write with ids below this one, which Kafka issues, too.
+pub(super) fn shared_before_restore(image: &ClusterImage) -> ProducerId {
+    ProducerId(least_new_producer_id(image).0.min(FIRST_IDS.start))
 }
 
 /// The least id that brokers may issue from their blocks. Once a cluster has left the ids that Kafka issues too, it never uses them again.

@@ -19,6 +19,7 @@ use super::command::Completion;
 use super::draft::{Draft, highest_epoch, invalid, next_epoch};
 use super::state::{ends_key, mirror_notes, mirror_topics, stops_key};
 use crate::controller::error::ApiError;
+use crate::controller::producer_ids::shared_before_restore;
 use crate::controller::response::NamedResult;
 use crate::image::TopicImage;
 
@@ -98,10 +99,11 @@ impl Draft<'_> {
 
     /// Any error rejects all topics: an application that writes to several of them must find all writable, or none.
     pub(super) fn complete(&mut self, completions: &[Completion]) -> Result<Vec<NamedResult<()>>, ApiError> {
+        let restored_ids_below = shared_before_restore(self.image);
         let mut seen = BTreeSet::new();
         let mut results = Vec::with_capacity(completions.len());
         for completion in completions {
-            let (topic, mark) = self.topic(completion.topic_id)?;
+            let (topic, mut mark) = self.topic(completion.topic_id)?;
             if !seen.insert(topic.id) {
                 return Err(invalid(format!("Topic {} is named twice.", topic.name)));
             }
@@ -109,6 +111,8 @@ impl Draft<'_> {
                 !mark.phase.is_read_only() && mark.generation.checked_sub(1) == Some(completion.generation);
             if !is_repeated {
                 self.check_evidence(topic, &mark, completion)?;
+                // A restore moves the cluster's producer ids without a link, and may also come after the mirror was created.
+                mark.own_producer_ids_below = mark.own_producer_ids_below.max(restored_ids_below);
                 self.promote(topic, mark, completion);
             }
             results.push(NamedResult {

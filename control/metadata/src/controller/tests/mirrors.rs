@@ -295,6 +295,26 @@ fn the_first_link_leaves_the_producer_ids_of_kafka() {
     assert_eq!(cluster.mark("t").own_producer_ids_below, ProducerId(1000));
 }
 
+/// Breaks in production: a producer from before a restore has the id of one of the source's, and its records are dropped as duplicates.
+#[test]
+fn a_promotion_counts_the_producer_ids_of_a_restore() {
+    for (restored, own) in [(5_000, 5_000), (1_i64 << 45, 1_i64 << 40)] {
+        let mut cluster = linked(&["t", "restored"]);
+        let value = format!(
+            "1,70,{restored},{CLUSTER}/topics/r-{}",
+            types::UuidText(SOURCE_TOPIC_ID)
+        );
+        let resource = ConfigResource::topic("restored");
+        cluster.replay(&[crate::controller::configs::record(
+            &resource,
+            RESTORED,
+            Some(value),
+        )]);
+        cluster.promote("t");
+        assert_eq!(cluster.mark("t").own_producer_ids_below, ProducerId(own));
+    }
+}
+
 /// Breaks in production: two commands overwrite each other's settings, or a task of a deleted link changes its successor.
 #[test]
 fn links_are_checked_and_fenced() {
