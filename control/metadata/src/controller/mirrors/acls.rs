@@ -2,16 +2,22 @@
 //!
 //! The id of a copied entry begins with the first half of the link's id. By that the link recognizes its own entries, and it removes
 //! no others.
+//!
+//! The entries that name a promoted topic no longer follow. Its clients have moved, and must not lose their access when an operator
+//! revokes it on the source.
 
-use types::ErrorCode;
+use std::collections::BTreeSet;
+
+use types::{ErrorCode, PatternType, ResourceType};
 use uuid::Uuid;
 
 use super::draft::{Draft, invalid};
+use super::state::mirror_topics;
 use crate::acl::{AclBinding, AclEntries, Host};
 use crate::controller::decider::Context;
 use crate::controller::error::ApiError;
 use crate::controller::response::NamedResult;
-use crate::record::{Record, RemoveAccessControlEntryRecord};
+use crate::record::{AccessControlEntryRecord, Record, RemoveAccessControlEntryRecord};
 
 /// A guess: ten times the entries of one CreateAcls. The set changes in one batch, so that no ALLOW is in force without its DENY.
 const ENTRIES_MAX: usize = 100_000;
@@ -29,6 +35,14 @@ impl Draft<'_> {
         }
         let existing = self.image.acls();
         let (owner, _) = self.link.id.as_u64_pair();
+        let promoted =
+            mirror_topics(self.image, &self.link.name).filter(|(_, mark)| !mark.phase.is_read_only());
+        let promoted: BTreeSet<&str> = promoted.map(|(topic, _)| &*topic.name).collect();
+        let follows = |entry: &AccessControlEntryRecord| {
+            ResourceType::from_code(entry.resource_type) != Some(ResourceType::Topic)
+                || PatternType::from_code(entry.pattern_type) != Some(PatternType::Literal)
+                || !promoted.contains(entry.resource_name.as_str())
+        };
         let mut wanted = AclEntries::default();
         let mut errors = Vec::new();
         for binding in bindings {
@@ -40,7 +54,7 @@ impl Draft<'_> {
                 continue;
             }
             let entry = binding.into_record(Uuid::from_u64_pair(owner, (context.random)()));
-            if wanted.has_equal(&entry) {
+            if !follows(&entry) || wanted.has_equal(&entry) {
                 continue;
             }
             wanted.insert(&entry);
@@ -48,7 +62,9 @@ impl Draft<'_> {
                 self.records.push(Record::from(entry));
             }
         }
-        let own = existing.iter().filter(|entry| entry.id.as_u64_pair().0 == owner);
+        let own = existing
+            .iter()
+            .filter(|entry| entry.id.as_u64_pair().0 == owner && follows(entry));
         self.records
             .extend(own.filter(|entry| !wanted.has_equal(entry)).map(|entry| {
                 Record::from(RemoveAccessControlEntryRecord {

@@ -691,18 +691,35 @@ fn a_topic_is_adopted_once() {
     );
 }
 
-/// Breaks in production: a link removes the operator's own ACLs, or keeps one that the source has revoked.
-#[test]
-fn a_link_removes_only_its_own_acls() {
-    let binding = |name: &str| AclBinding {
+fn binding(topic: &str) -> AclBinding {
+    AclBinding {
         resource_type: 2,
-        resource_name: name.to_owned(),
+        resource_name: topic.to_owned(),
         pattern_type: 3,
         principal: "User:alice".to_owned(),
         host: "*".to_owned(),
         operation: 3,
         permission_type: 3,
-    };
+    }
+}
+
+/// Breaks in production: an operator closes a topic on the source after it has moved, and its clients lose their access here.
+#[test]
+fn the_acls_of_a_promoted_topic_no_longer_follow() {
+    let mut cluster = linked(&["a", "b", "c"]);
+    cluster.mirror_twice(MirrorChange::SyncAcls(["a", "c"].map(binding).to_vec()));
+    cluster.promote("a");
+    cluster.promote("b");
+    cluster.mirror_twice(MirrorChange::SyncAcls(vec![binding("b")]));
+    assert_eq!(
+        ["a", "b", "c"].map(|name| cluster.image.acls().has(&binding(name))),
+        [true, false, false]
+    );
+}
+
+/// Breaks in production: a link removes the operator's own ACLs, or keeps one that the source has revoked.
+#[test]
+fn a_link_removes_only_its_own_acls() {
     let mut cluster = linked(&[]);
     let bindings = vec![binding("own")];
     cluster
