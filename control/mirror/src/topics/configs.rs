@@ -2,7 +2,8 @@
 //!
 //! | config | what the mirror gets |
 //! |---|---|
-//! | [`EFFECTIVE`] | the source's value, also an inherited one, unless this cluster has the same default |
+//! | [`KEEPING`]; [`COMPACTING`] of a compacted topic | the source's value as an override, so that no default of this cluster applies |
+//! | other [`EFFECTIVE`] ones | the source's value, also an inherited one, unless this cluster has the same default |
 //! | `unclean.leader.election.enable` | the topic's override. An inherited `true` is a choice about the source's brokers |
 //! | `flush.*` | the source's value, only with `ringlog.durability=page-cache`. Otherwise each record is fsynced anyway |
 //! | `confluent.*` | the topic's override, if the schema registry is on |
@@ -76,6 +77,9 @@ const KEEPING: [(&str, &str); 3] = [
     ("retention.ms", "-1"),
 ];
 
+/// These decide when compaction may remove a record.
+const COMPACTING: [&str; 2] = ["delete.retention.ms", "min.compaction.lag.ms"];
+
 const MIN_INSYNC: &str = "min.insync.replicas";
 const UNCLEAN: &str = "unclean.leader.election.enable";
 /// The value of a local limit that means: as the whole log.
@@ -109,10 +113,21 @@ impl ConfigRules {
                 Err(reason) => omit(&config.name, &reason),
             }
         }
+        // Without an override, a lowered default would delete records before the next pass, and brokers may have different defaults.
+        let usable = |name: &str| {
+            value_of(source, name)
+                .filter(|value| parse(name, value).is_some())
+                .map(str::trim)
+        };
+        if usable("cleanup.policy").is_some_and(|policy| policy.contains("compact")) {
+            for name in COMPACTING {
+                followed.extend(usable(name).map(|value| (name.to_owned(), value.to_owned())));
+            }
+        }
         for (name, keeping) in KEEPING {
-            let is_known = value_of(source, name).is_some_and(|value| parse(name, value).is_some());
-            if !is_known && !self.is_default(name, keeping) {
-                followed.insert(name.to_owned(), keeping.to_owned());
+            let value = usable(name);
+            followed.insert(name.to_owned(), value.unwrap_or(keeping).to_owned());
+            if value.is_none() && !self.is_default(name, keeping) {
                 omit(
                     name,
                     "The source has no usable value, so the mirror gets the one that deletes nothing.",

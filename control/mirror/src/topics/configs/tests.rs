@@ -29,6 +29,18 @@ fn overrides(pairs: Pairs<'_>) -> Overrides {
     owned.collect()
 }
 
+/// These overrides, and those that every mirror has.
+fn pinned(pairs: Pairs<'_>) -> Overrides {
+    let defaults = [
+        ("cleanup.policy", "delete"),
+        ("retention.bytes", "-1"),
+        ("retention.ms", "604800000"),
+    ];
+    let mut all = overrides(&defaults);
+    all.extend(overrides(pairs));
+    all
+}
+
 /// A topic whose brokers have Kafka's defaults, except for `inherited`.
 fn source(inherited: Pairs<'_>, own: Pairs<'_>) -> Vec<SourceConfig> {
     let (mut values, own) = (rules("").defaults, overrides(own));
@@ -52,7 +64,7 @@ fn omitted(carried: &Carried) -> Vec<&str> {
 
 /// Breaks in production: every mirror gets dozens of overrides, so the defaults of this cluster no longer apply to it.
 #[test]
-fn equal_values_and_tuning_make_no_override() {
+fn equal_values_and_tuning_make_no_override_but_for_retention() {
     let inherited = [
         ("message.format.version", "3.0-IV1"),
         ("segment.bytes", "104857600"),
@@ -61,7 +73,25 @@ fn equal_values_and_tuning_make_no_override() {
     ];
     assert_eq!(
         rules("").carry("t", &source(&inherited, &[]), NEW),
-        Carried::default()
+        Carried {
+            followed: pinned(&[]),
+            ..Carried::default()
+        }
+    );
+}
+
+/// Breaks in production: an operator lowers a default of this cluster, and a mirror removes tombstones that the source keeps.
+#[test]
+fn a_compacted_mirror_depends_on_no_default() {
+    let compact = ("cleanup.policy", "compact");
+    let kept = [
+        compact,
+        ("delete.retention.ms", "86400000"),
+        ("min.compaction.lag.ms", "0"),
+    ];
+    assert_eq!(
+        rules("").carry("t", &source(&[], &[compact]), NEW).followed,
+        pinned(&kept)
     );
 }
 
@@ -70,11 +100,11 @@ fn equal_values_and_tuning_make_no_override() {
 fn inherited_values_follow_if_the_defaults_differ() {
     let inherited = [("retention.ms", "-1"), ("max.message.bytes", "8388608")];
     let carried = rules("").carry("t", &source(&inherited, &[]), NEW);
-    assert_eq!(carried.followed, overrides(&inherited));
+    assert_eq!(carried.followed, pinned(&inherited));
     let carried =
         rules("log.retention.hours=1\nlog.cleanup.policy=compact").carry("t", &source(&[], &[]), NEW);
     let kept = [("retention.ms", "604800000"), ("cleanup.policy", "delete")];
-    assert_eq!(carried.followed, overrides(&kept));
+    assert_eq!(carried.followed, pinned(&kept));
 }
 
 /// Breaks in production: a source that hides its retention gets a mirror that deletes after seven days.
@@ -85,7 +115,7 @@ fn an_unknown_retention_deletes_nothing() {
     let carried = rules("").carry("t", &configs, NEW);
     assert_eq!(
         carried.followed,
-        overrides(&[("cleanup.policy", ""), ("retention.ms", "-1")])
+        pinned(&[("cleanup.policy", ""), ("retention.ms", "-1")])
     );
     assert!(omitted(&carried).contains(&"retention.ms"));
 }
@@ -107,7 +137,7 @@ fn overrides_follow_or_are_listed() {
     let kept = [("retention.ms", "604800000"), ("preallocate", "true")];
     let configs = source(&[], &[left_out.as_slice(), kept.as_slice()].concat());
     let carried = rules("").carry("t", &configs, NEW);
-    assert_eq!(carried.followed, overrides(&kept));
+    assert_eq!(carried.followed, pinned(&kept));
     assert_eq!(omitted(&carried), left_out.map(|(name, _)| name));
     assert!(carried.local.is_empty() && !format!("{carried:?}").contains("secret"));
     let with_registry = ConfigRules {
@@ -124,15 +154,18 @@ fn durability_is_never_weaker_than_on_the_source() {
     let page_cache = overrides(&[("ringlog.durability", "page-cache")]);
     let flushed = [("flush.messages", "1")];
     let carried = rules("").carry("t", &source(&flushed, &[]), Target::Existing(&page_cache));
-    assert_eq!(carried.followed, overrides(&flushed));
+    assert_eq!(carried.followed, pinned(&flushed));
     let carried = rules("unclean.leader.election.enable=true").carry("t", &source(&[], &[]), NEW);
-    assert_eq!(carried.followed, overrides(&[(UNCLEAN, "false")]));
+    assert_eq!(carried.followed, pinned(&[(UNCLEAN, "false")]));
     let unclean = [(UNCLEAN, "true")];
     let carried = rules("").carry("t", &source(&unclean, &[]), NEW);
-    assert_eq!((carried.followed.len(), omitted(&carried)), (0, vec![UNCLEAN]));
+    assert_eq!(
+        (&carried.followed, omitted(&carried)),
+        (&pinned(&[]), vec![UNCLEAN])
+    );
     assert_eq!(
         rules("").carry("t", &source(&[], &unclean), NEW).followed,
-        overrides(&unclean)
+        pinned(&unclean)
     );
 }
 
