@@ -253,6 +253,8 @@ impl ConfigRules {
             return None;
         }
         match name {
+            // The source was a mirror itself. Its mark is no setting that a user could miss.
+            config::MIRROR => None,
             MIN_INSYNC if value.and_then(number) > own.and_then(number) => Some(
                 "The mirror has a lower value, which fits its replication factor or was set here. `ringlog config set` changes it.",
             ),

@@ -130,12 +130,14 @@ fn overrides_follow_or_are_listed() {
         ("leader.replication.throttled.replicas", "0:1"),
         ("message.format.version", "2.8"),
         ("remote.storage.enable", "true"),
-        (MIRROR, "{}"),
         (RESTORED, "1,1,1,c/topics/t-i"),
         ("segment.bytes", "1024"),
     ];
     let kept = [("retention.ms", "604800000"), ("preallocate", "true")];
-    let configs = source(&[], &[left_out.as_slice(), kept.as_slice()].concat());
+    let configs = source(
+        &[],
+        &[left_out.as_slice(), kept.as_slice(), [(MIRROR, "{}")].as_slice()].concat(),
+    );
     let carried = rules("").carry("t", &configs, NEW);
     assert_eq!(carried.followed, pinned(&kept));
     assert_eq!(omitted(&carried), left_out.map(|(name, _)| name));
