@@ -68,7 +68,7 @@ def fail_over(link, topic, group):
 
     said = link.run("failover", "--yes")
     assert f"producer {producer}" in said and "from offset 14 to 11" in said, said
-    same(west.client.committed(group, topic)[0], 11)
+    same(west.committed(group, topic)[0], 11)
     same(west.write(topic, ["west"]), 12)
     link.wait(lambda: same(logs.values(west, topic), [*OLD, "west"]), "the end of the aborted transaction")
     west.client.set_offset(group, topic, 13)
@@ -90,7 +90,7 @@ def reverse_with_loss(back, topic, group):
     back.await_problem("diverged", topic)
     same(east.produce(topic, ["refused"])[0], POLICY_VIOLATION)
     same(logs.values(east, topic), [*OLD, "torn", "lost-1", "lost-2"])
-    back.wait(lambda: same(health(east), (3, ["mirrors_stopped"])), "a degraded cluster")
+    back.wait(lambda: same(health(east), (0, ["mirrors_stopped"])), "a note of the health")
     west.write(topic, ["continues"], 1)
     back.wait(lambda: same(east.end(topic, 1), 2), "the partition that has not diverged")
 

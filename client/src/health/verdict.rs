@@ -272,21 +272,21 @@ const RULES: [Rule; 23] = [
         },
     },
     Rule {
-        code: "mirrors_stopped",
-        status: Status::Degraded,
-        problem: "mirrors that cannot continue without losing records, and wait for a decision",
-        action: "`ringlog mirror status` has the cause; `ringlog mirror resume --truncate` follows the source, and \
-                 `ringlog mirror failover` keeps the records here",
-        find: |seen| any(mirrors::stopped(&seen.links)),
-    },
-    Rule {
         code: "records_lost",
         status: Status::Healthy,
         problem: "records that a disk has lost, and that no other replica has supplied",
         action: "produce them again, or restore them from a backup; the partition's folder keeps damaged bytes as *.damaged",
         find: |seen| missing_offsets(seen, |missing| missing.is_lost),
     },
-    // These three are notes: a rolling restart must wait neither for another cluster nor for a first copy.
+    // All reasons about mirrors are notes. None makes it unsafe to stop a broker, so a rolling restart must not wait for them.
+    Rule {
+        code: "mirrors_stopped",
+        status: Status::Healthy,
+        problem: "mirrors that cannot continue without losing records, and wait for a decision",
+        action: "`ringlog mirror status` has the cause; `ringlog mirror resume --truncate` follows the source, and \
+                 `ringlog mirror failover` keeps the records here",
+        find: |seen| any(mirrors::stopped(&seen.links)),
+    },
     Rule {
         code: "mirror_stray_writes",
         status: Status::Healthy,
@@ -601,15 +601,15 @@ mod tests {
         }
     }
 
-    /// Breaks in production: a rolling restart waits for a source that is down, or a diverged standby passes for healthy.
+    /// Breaks in production: a rolling restart waits for a source that is down, or the health says nothing of a diverged standby.
     #[test]
-    fn only_a_mirror_that_waits_for_an_operator_degrades_a_cluster() {
+    fn the_problems_of_mirrors_are_notes() {
         let with = |status: LinkStatus| verdict(|seen| seen.links = vec![status]);
         let failing = |kind| link(|topic| topic.problem = Some(Problem::new(kind, "", "")));
         assert_eq!(with(link(|_| {})), "healthy");
         assert_eq!(
             with(failing(ProblemKind::Diverged)),
-            "degraded mirrors_stopped[t of link old]"
+            "healthy mirrors_stopped[t of link old]"
         );
         assert_eq!(
             with(failing(ProblemKind::Unreachable)),
