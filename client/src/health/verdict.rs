@@ -291,7 +291,8 @@ const RULES: [Rule; 23] = [
         code: "mirror_stray_writes",
         status: Status::Healthy,
         problem: "promoted topics whose source has records that this cluster lacks",
-        action: "move the producers that still write to the source; `ringlog mirror status` has the offsets",
+        action: "`ringlog mirror status` has the offsets; a producer still writes to the source, or the records never arrived before a \
+                 failover",
         find: |seen| any(mirrors::stray_writes(&seen.links)),
     },
     Rule {

@@ -169,27 +169,18 @@ fn stray_writes(status: &LinkStatus) -> Vec<Finding> {
             })
         })
     };
-    let remedy = format!(
-        "Move any producer that still writes to {} to this cluster, and bring the records over with `ringlog copy`. The alarm ends \
-         with `ringlog mirror delete {}`.",
-        status.link.source, status.link.name
-    );
+    let (name, source) = (&status.link.name, &status.link.source);
+    let end = format!("The alarm ends with `ringlog mirror delete {name}`.");
     let found = [
-        Finding::new(
-            Style::Bad,
-            "stray writes: the source has got records after the promotion",
-            ranges(false),
-        ),
-        Finding::new(
-            Style::Bad,
-            "stray writes: the source has records that the failover has left behind",
-            ranges(true),
-        ),
+        Finding::new(Style::Bad, "stray writes: the source has got records after the promotion", ranges(false)).advising(format!(
+            "Move any producer that still writes to {source} to this cluster, and bring the records over with `ringlog copy`. {end}"
+        )),
+        Finding::new(Style::Bad, "records of the source that never arrived here, because of the failover", ranges(true)).advising(format!(
+            "Keep producers away from {source}. Bring the records over with `ringlog copy`, or let a link with --failback save them \
+             in a file there. {end}"
+        )),
     ];
-    found
-        .into_iter()
-        .filter_map(|found| found.advising(&remedy).if_detailed())
-        .collect()
+    found.into_iter().filter_map(Finding::if_detailed).collect()
 }
 
 fn pair(found: &TopicProblem) -> (Option<&str>, &Problem) {
