@@ -15,13 +15,13 @@ impl Cluster {
         if !self.is_ringlog().await? {
             return Err(AskError::NoMirrors);
         }
-        response(self.ask_any(&question(request)).await?)
+        response(self.ask_any(&question(request)?).await?)
     }
 
     /// Asks one broker of a ringlog cluster, within [`Cluster::broker_timeout`]. The request may be sent twice.
     pub async fn mirror_at(&self, broker: i32, request: &MirrorRequest) -> Result<MirrorResponse, AskError> {
         // Boxed, because the compiler limits the depth of types.
-        response(Box::pin(self.ask_broker_briefly(broker, &question(request))).await?)
+        response(Box::pin(self.ask_broker_briefly(broker, &question(request)?)).await?)
     }
 }
 
@@ -49,12 +49,21 @@ pub fn problem_name(kind: ProblemKind) -> String {
     serde_json::json!(kind).as_str().unwrap_or_default().to_owned()
 }
 
-fn question(request: &MirrorRequest) -> DescribeClusterRequest {
+fn question(request: &MirrorRequest) -> Result<DescribeClusterRequest, AskError> {
     // Only a map with keys other than strings can fail, and no request has one.
     let request = serde_json::to_value(request).unwrap_or_default();
-    DescribeClusterRequest::default()
+    let bytes = activity::encode(&Question::Mirror { request });
+    // A broker rejects a question above its size limit in the same way as a version without mirrors.
+    if Question::decode(&bytes).is_none() {
+        return Err(AskError::Refused {
+            what: WHAT.to_owned(),
+            code: types::ErrorCode::InvalidRequest,
+            message: Some("the request is too large; name fewer topics or patterns".to_owned()),
+        });
+    }
+    Ok(DescribeClusterRequest::default()
         .with_endpoint_type(1)
-        .with_unknown_tagged_field(TAG, activity::encode(&Question::Mirror { request }))
+        .with_unknown_tagged_field(TAG, bytes))
 }
 
 fn response(answer: DescribeClusterResponse) -> Result<MirrorResponse, AskError> {
@@ -87,6 +96,18 @@ mod tests {
 
     fn answered(answer: &Result<MirrorResponse, Refusal>) -> Result<MirrorResponse, AskError> {
         response(DescribeClusterResponse::default().with_unknown_tagged_field(TAG, activity::encode(answer)))
+    }
+
+    /// Breaks in production: a user who names too many topics is told that the cluster is not ringlog.
+    #[test]
+    fn a_request_above_the_limit_says_so() {
+        let promotion = |count| MirrorRequest::Promote {
+            link: "old".to_owned(),
+            topics: vec!["t".repeat(249); count],
+        };
+        assert!(question(&promotion(500)).is_ok());
+        let error = question(&promotion(1000)).unwrap_err().to_string();
+        assert!(error.contains("too large"), "{error}");
     }
 
     /// Breaks in production: a promotion seems to have begun on a broker that has ignored or rejected the request.

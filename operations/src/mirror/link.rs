@@ -12,6 +12,9 @@ use super::text::{capped, counted};
 use crate::addresses::Addresses;
 use crate::{Answer, Context, Error, OPERAND, Parsed, listed, request};
 
+/// So many of the longest names fit into a request. After a failover, all topics of a cluster may have diverged.
+const TOPICS_PER_REQUEST: usize = 500;
+
 request! {
     pub struct Alter: "mirror alter" -> () {
         link: String => OPERAND,
@@ -99,12 +102,19 @@ impl Resume {
             false => Vec::new(),
         };
         // Only the topics of the preview: another one may stop while the user reads it.
-        let request = MirrorRequest::Resume {
-            link: self.link.clone(),
-            truncates: !topics.is_empty(),
-            topics: topics.clone(),
-        };
-        change(context, &request).await?;
+        for start in (0..topics.len().max(1)).step_by(TOPICS_PER_REQUEST) {
+            let request = MirrorRequest::Resume {
+                link: self.link.clone(),
+                truncates: !topics.is_empty(),
+                topics: topics
+                    .iter()
+                    .skip(start)
+                    .take(TOPICS_PER_REQUEST)
+                    .cloned()
+                    .collect(),
+            };
+            change(context, &request).await?;
+        }
         let is_needless = self.truncate && topics.is_empty();
         let warning =
             is_needless.then(|| "no partition waits for a truncation, so nothing is truncated".to_owned());
