@@ -158,6 +158,11 @@ fn truncations(status: &LinkStatus) -> (Vec<String>, Vec<String>) {
                     &mut anew,
                     "The whole topic will be deleted here, and copied anew.",
                 ),
+                // Only the remedy tells whether the logs have a common end.
+                ProblemKind::Diverged if problem.remedy.contains("topic delete") => (
+                    &mut lines,
+                    "It will stay stopped, until its topic is deleted or failed over.",
+                ),
                 ProblemKind::Gap => (
                     &mut lines,
                     "Its records will move to a file, and it will start over at the source's log start.",
@@ -194,6 +199,9 @@ impl Delete {
 
 #[cfg(test)]
 mod tests {
+    use config::MirrorStop;
+    use types::Offset;
+
     use super::*;
     use crate::mirror::fixtures::{link, stopped, topic};
 
@@ -215,6 +223,20 @@ mod tests {
                 "a-0: Diverged. The records that the source lacks will move to a file."
             ]
         );
+    }
+
+    /// Breaks in production: the preview promises a file for a partition that cannot be truncated.
+    #[test]
+    fn the_preview_knows_a_divergence_without_a_common_end() {
+        let stays_stopped = |common_end| {
+            let (mut diverged, end) = (stopped("a", ProblemKind::Diverged), Offset(10));
+            diverged.partitions[0].problem = Some(mirror::copy::stop_problem(MirrorStop::Diverged {
+                end,
+                common_end,
+            }));
+            truncations(&link(vec![diverged])).1[0].contains("stay stopped")
+        };
+        assert!(stays_stopped(None) && !stays_stopped(Some(Offset(5))));
     }
 
     /// Breaks in production: a change of the throttle makes a link copy all topics.
