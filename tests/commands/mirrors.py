@@ -33,6 +33,9 @@ def run(t):
         described = new.json("topic describe orders")[0]
         assert described["mirror"] == {"link": "old", "state": "copying", "read_only": True} and "ringlog.mirror" not in described["configs"]
         assert "a read-only mirror of link old" in new.text("topic describe orders")
+        assert {topic["topic"]: topic["mirror"] for topic in new.json("topic list")}["orders"] == "old"
+        assert "MIRROR" not in old.text("topic list")
+        assert "read-only mirror" in new.refused("topic delete-records orders --before 1")
         assert link()["link"]["bytes_per_second"] == 50_000_000
         new.text("mirror alter old --throttle none")
         assert link()["link"]["bytes_per_second"] is None

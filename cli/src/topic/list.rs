@@ -45,7 +45,9 @@ impl List {
                     None => request.run(Context::unattended(&cluster)).await?.value,
                     Some(sample) => {
                         let rates = cluster.rates(sample).await?;
-                        request.listing(&sample.usage.topics, Some(&sample.usage), Some(&rates))
+                        request
+                            .listing(&cluster, &sample.usage.topics, Some(&sample.usage), Some(&rates))
+                            .await
                     }
                 });
                 if let Some(warning) = cluster.stale_metadata().await {

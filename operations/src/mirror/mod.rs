@@ -15,4 +15,4 @@ pub use create::{Check, Create};
 pub use link::{Alter, Delete, Pause, Resume};
 pub use promotion::{CancelPromotion, Failover, Progress, Promote, Transition, obstacle};
 pub use settings::{Source, parse_config_name, parse_source, parse_throttle};
-pub use status::Status;
+pub use status::{Status, read_only_topics};

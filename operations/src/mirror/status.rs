@@ -1,5 +1,7 @@
 //! `ringlog mirror status`.
 
+use std::collections::BTreeMap;
+
 use client::{AskError, Cluster, link_statuses};
 use mirror::{LinkStatus, MirrorRequest};
 use serde_json::json;
@@ -16,6 +18,23 @@ request! {
         topics: Vec<String> => "topic",
         partitions: bool => "partitions",
     }
+}
+
+/// The link of each read-only topic. Empty for a user who may not describe the cluster.
+pub async fn read_only_topics(cluster: &Cluster) -> Result<BTreeMap<String, String>, AskError> {
+    let mut found = BTreeMap::new();
+    // Otherwise each list of topics would add a denial to the audit trail.
+    if cluster.may_describe().await? {
+        // No retry, because a list of topics is useful without this.
+        for status in link_statuses(cluster.mirror(&Status::default().request()).await?)? {
+            let mirrors = status
+                .topics
+                .into_iter()
+                .filter(|topic| topic.phase.is_read_only());
+            found.extend(mirrors.map(|topic| (topic.name, status.link.name.clone())));
+        }
+    }
+    Ok(found)
 }
 
 impl Status {

@@ -6,6 +6,7 @@ use client::{AskError, Cluster, Isolation, refused, retry, text};
 use kafka_protocol::messages::delete_records_request::{DeleteRecordsPartition, DeleteRecordsTopic};
 use kafka_protocol::messages::{DeleteRecordsRequest, TopicName};
 use serde_json::json;
+use types::ErrorCode;
 
 use crate::arguments::TopicPartitions;
 use crate::records::{Filter, OffsetTarget};
@@ -97,7 +98,14 @@ async fn delete(
         let answer = cluster.ask_broker(leader, &request).await?;
         for partition in answer.topics.into_iter().flat_map(|topic| topic.partitions) {
             let index = partition.partition_index;
-            refused(format!("{}-{index}", topic.name), partition.error_code, None)?;
+            // The response has no field for a message.
+            let reason = (partition.error_code == ErrorCode::PolicyViolation.code())
+                .then(|| text("the topic is only compacted, is a read-only mirror, or holds the schemas"));
+            refused(
+                format!("{}-{index}", topic.name),
+                partition.error_code,
+                reason.as_ref(),
+            )?;
             low_watermarks.insert(index, partition.low_watermark);
         }
     }

@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use client::{Cluster, Rate, Size, Topic, Usage};
 use serde_json::json;
 
+use crate::mirror::read_only_topics;
 use crate::{Answer, Error, Table, choice, number, request};
 
 request! {
@@ -30,20 +31,25 @@ impl List {
     async fn ask(&self, cluster: &Cluster) -> Result<Answer<Listing>, Error> {
         let listing = if self.sizes || self.sort == Some(Sort::Size) {
             let usage = cluster.usage().await?;
-            self.listing(&usage.topics, Some(&usage), None)
+            self.listing(cluster, &usage.topics, Some(&usage), None).await
         } else {
-            self.listing(&cluster.topics(None).await?, None, None)
+            let topics = cluster.topics(None).await?;
+            self.listing(cluster, &topics, None, None).await
         };
         Ok(Answer::new(listing.table.to_json(), listing))
     }
 
     /// Rates need two looks at the cluster, so the caller measures them.
-    pub fn listing(
+    pub async fn listing(
         &self,
+        cluster: &Cluster,
         topics: &[Topic],
         usage: Option<&Usage>,
         rates: Option<&BTreeMap<String, Rate>>,
     ) -> Listing {
+        // Kafka has no mirrors, and a broker that hangs must not hold up the list. Boxed, because the compiler limits the depth of types.
+        let links = reactor::timeout(cluster.broker_timeout(), Box::pin(read_only_topics(cluster))).await;
+        let links = links.ok().and_then(Result::ok).unwrap_or_default();
         let shown = topics.iter().filter(|topic| self.internal || !topic.is_internal);
         let rows = shown.map(|topic| {
             let size = usage.map(|usage| usage.size(topic));
@@ -64,6 +70,7 @@ impl List {
         columns.extend(usage.iter().flat_map(|_| ["SIZE", "ON DISK"]));
         columns.extend(rates.iter().flat_map(|_| ["RECORDS/S", "BYTES/S"]));
         columns.push("ID");
+        columns.extend((!links.is_empty()).then_some("MIRROR"));
         let mut table = Table::new(columns)
             .with_unit(&["SIZE", "ON DISK", "BYTES/S"], number::bytes)
             .with_unit(&["RECORDS/S"], number::grouped);
@@ -84,6 +91,7 @@ impl List {
                 );
             }
             row.push(json!(engine::log::partition_metadata::to_base64(topic.id)));
+            row.extend(links.get(&topic.name).map(|link| json!(link)));
             table.row(row);
         }
         let unknown_count = rows.iter().map(|(_, size, _)| size.unknown_count).sum();

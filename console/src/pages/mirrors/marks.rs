@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 
 use maud::{Markup, html};
-use operations::mirror::Status;
+use operations::mirror::read_only_topics;
 
 use crate::failure::Failure;
 use crate::html::{self, Tone};
@@ -18,20 +18,7 @@ pub struct Marks(BTreeMap<String, String>);
 
 impl Question for Marks {
     async fn ask(visit: &Visit, _: Option<Rc<Marks>>) -> Result<Marks, Failure> {
-        let mut marks = Marks::default();
-        // Otherwise an open page would add a denial to the audit trail every few seconds.
-        if visit.cluster.may_describe().await? {
-            for status in Status::default().links(&visit.cluster).await? {
-                let mirrors = status
-                    .topics
-                    .into_iter()
-                    .filter(|topic| topic.phase.is_read_only());
-                marks
-                    .0
-                    .extend(mirrors.map(|topic| (topic.name, status.link.name.clone())));
-            }
-        }
-        Ok(marks)
+        Ok(Marks(read_only_topics(&visit.cluster).await?))
     }
 }
 
