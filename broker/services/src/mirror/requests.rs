@@ -143,6 +143,8 @@ async fn reach(host: &Host, link: MirrorLink) -> Result<(MirrorLink, Cluster), R
 
 /// The upkeep creates the same mirrors at the same time, and finishes what takes too long here.
 async fn create(host: &Host, link: MirrorLink) -> Answer {
+    // A controller of an earlier release cannot read the command, and the user would be told that there is no controller.
+    metadata::controller::check_mirror_support(&*current_image(host).await?).map_err(of_controller)?;
     let began = reactor::now();
     let (link, source) = reach(host, link).await?;
     let topics = catalog::survey(&source, &link).await.map_err(of_source)?;

@@ -28,11 +28,8 @@ fn knows_mirrors(features: &[FeatureRange]) -> bool {
         .any(|feature| feature.name == MIRROR_VERSION_FEATURE)
 }
 
-/// The records that precede a new link. None if the cluster has the level.
-pub(super) fn raise_level(context: &mut Context<'_>, image: &ClusterImage) -> Result<Vec<Record>, ApiError> {
-    if serves_mirrors(image) {
-        return Ok(Vec::new());
-    }
+/// Fails if a registered broker has an earlier release.
+pub fn check_mirror_support(image: &ClusterImage) -> Result<(), ApiError> {
     let older = image
         .brokers()
         .values()
@@ -45,6 +42,15 @@ pub(super) fn raise_level(context: &mut Context<'_>, image: &ClusterImage) -> Re
         );
         return Err(ApiError::new(ErrorCode::UnsupportedVersion, message));
     }
+    Ok(())
+}
+
+/// The records that precede a new link. None if the cluster has the level.
+pub(super) fn raise_level(context: &mut Context<'_>, image: &ClusterImage) -> Result<Vec<Record>, ApiError> {
+    if serves_mirrors(image) {
+        return Ok(Vec::new());
+    }
+    check_mirror_support(image)?;
     // Configs that a user has set under these names with an earlier release must not become links.
     let mut records = forget_all(image);
     records.push(Record::from(FeatureLevelRecord {
