@@ -61,6 +61,8 @@ impl Partition {
             return;
         }
         self.log.set_high_watermark(committed);
+        // In the same step, so that nobody reads records that a mirror's source has deleted.
+        self.advance_to_source_start();
         let mut readable = 0;
         let mut unreadable = self.unreadable.borrow_mut();
         while let Some((end, bytes)) = unreadable.front()

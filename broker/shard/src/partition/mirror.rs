@@ -93,21 +93,23 @@ impl Partition {
         if self.copies_in(epoch) && log_start > self.log.start_offset() && log_start <= self.log.end_offset()
         {
             self.mirror.source_start.set(Some(log_start));
-            self.advance_to_source_start();
+            if self.advance_to_source_start() {
+                self.log_start_moved();
+            }
         }
     }
 
-    pub(crate) fn advance_to_source_start(&self) {
+    /// Returns whether the log start has moved.
+    #[inline]
+    pub(super) fn advance_to_source_start(&self) -> bool {
         let Some(wanted) = self.mirror.source_start.get() else {
-            return;
+            return false;
         };
         let start = wanted.min(self.log.high_watermark());
         if start == wanted {
             self.mirror.source_start.set(None);
         }
-        if start > self.log.start_offset() && self.log.follow_log_start(start).is_ok() {
-            self.log_start_moved();
-        }
+        start > self.log.start_offset() && self.log.follow_log_start(start).is_ok()
     }
 
     /// The greatest epoch of the log at or below `epoch`, and its end offset. `None`: the epoch is unknown.

@@ -73,7 +73,6 @@ async fn upkeep(shard: Rc<Shard>) {
                 partition.log.expire_producers(Timestamp(reactor::wall_ms()));
             }
             partition.complete_promotion();
-            partition.advance_to_source_start();
             damage::check(&shard, &partition);
             drop(partition);
             failed_logs::close_if_failed(&shard, &key);

@@ -180,8 +180,6 @@ fn the_log_start_follows_the_source_within_the_log() {
         partition.follow_source_start(EPOCH, Offset(2));
         assert_eq!(partition.log.start_offset(), Offset(1));
         partition.commit(Offset(2)).await.unwrap();
-        assert!(!partition.is_at_rest());
-        partition.advance_to_source_start();
         assert_eq!(partition.log.start_offset(), Offset(2));
         assert!(partition.is_at_rest());
     })
