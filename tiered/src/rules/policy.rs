@@ -19,6 +19,8 @@ pub enum Mode {
 pub struct Policy {
     pub mode: Mode,
     pub is_copy_disabled: bool,
+    /// The log copies another cluster, and may have been truncated to follow it.
+    pub is_mirror: bool,
     /// The limits of the whole log. `None`: no limit.
     pub retention_ms: Option<u64>,
     pub retention_bytes: Option<u64>,
@@ -45,6 +47,10 @@ impl Policy {
         Policy {
             mode,
             is_copy_disabled: mode == Mode::Off || (is_tiered && topic.remote.is_copy_disabled),
+            is_mirror: topic
+                .mirror
+                .as_ref()
+                .is_some_and(|mark| mark.phase.is_read_only()),
             retention_ms: topic.retention_ms.filter(|_| expires),
             retention_bytes: topic.retention_bytes.filter(|_| expires),
             copy_lag_ms: if is_tiered {

@@ -17,6 +17,7 @@ pub(super) struct Summary {
     /// No uploaded record has a later epoch. The epochs of a compacted log alone do not show that: a replica that has copied it
     /// lacks those whose records are gone.
     pub(super) epoch_max: Option<LeaderEpoch>,
+    last_epoch: Option<LeaderEpoch>,
     pub(super) garbage_count: u64,
     pub(super) garbage_bytes: u64,
 }
@@ -29,6 +30,7 @@ impl Summary {
             part: manifest.remote_part(policy.delete_delay_ms),
             compacted_to: manifest.compacted_to,
             epoch_max: manifest.last_epoch().max(uploaded_in),
+            last_epoch: manifest.last_epoch(),
             garbage_count: manifest.garbage.len() as u64,
             garbage_bytes: sizes.fold(0, u64::saturating_add),
         }
@@ -40,6 +42,7 @@ impl Summary {
             part: part.unwrap_or(RemotePart::empty(Offset::ZERO)),
             compacted_to: None,
             epoch_max: None,
+            last_epoch: None,
             garbage_count: 0,
             garbage_bytes: 0,
         }
@@ -157,6 +160,7 @@ impl Schedule {
             (Mode::Tiered, None) => None,
             (Mode::Tiered, Some(_)) => (facts.log_start == facts.local_start).then_some(AT_ONCE),
             (Mode::Off, _) | (Mode::Backup, None) => Some(AT_ONCE),
+            (Mode::Backup, Some(_)) if has_truncated_records(facts, policy, summary) => Some(AT_ONCE),
             (Mode::Backup, Some(_)) => {
                 // The round of the cleaner began before its end was seen. Half of the time leaves room for that.
                 let unsafe_at = self
@@ -294,7 +298,25 @@ fn expiry_at(facts: &LogFacts<'_>, policy: &Policy, part: &RemotePart) -> Option
 /// their only copy (invariant 17).
 pub(super) fn is_behind_copy(facts: &LogFacts<'_>, policy: &Policy, summary: &Summary) -> bool {
     let is_copy = summary.compacted_to.is_some() && summary.part.segment_count > 0;
-    policy.mode == Mode::Backup && is_copy && facts.diverges(summary.part.end, summary.epoch_max)
+    policy.mode == Mode::Backup
+        && is_copy
+        && facts.diverges(summary.part.end, summary.epoch_max)
+        && !has_truncated_records(facts, policy, summary)
+}
+
+/// Whether the backup of a mirror has records that the log has replaced by those of its source. The leader saved them in a file before
+/// the truncation. A shorter log proves nothing, because it may have lost its files.
+///
+/// `epoch_max` cannot show this: it includes the uploader's epoch, which is above all epochs of a mirror's records.
+fn has_truncated_records(facts: &LogFacts<'_>, policy: &Policy, summary: &Summary) -> bool {
+    let end = summary.part.end;
+    if !policy.is_mirror || end <= facts.log_start || end > facts.end {
+        return false;
+    }
+    let own_epoch = facts.segments.epoch_at(end.saturating_add(-1));
+    own_epoch
+        .zip(summary.last_epoch)
+        .is_some_and(|(own, uploaded)| own != uploaded)
 }
 
 fn has_cleaner_passed(facts: &LogFacts<'_>, summary: &Summary) -> bool {

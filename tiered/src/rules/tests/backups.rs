@@ -1,4 +1,4 @@
-use types::Offset;
+use types::{LeaderEpoch, Offset};
 
 use super::world::{DELAY_MS, FakeLog, ROLL_MS, World};
 use crate::rules::{Mode, Refusal};
@@ -93,6 +93,21 @@ fn a_log_that_has_lost_records_does_not_replace_its_backup() {
     (world.policy.mode, world.policy.is_copy_disabled) = (Mode::Off, true);
     world.assert_becomes_clean();
     assert!(world.objects.is_empty());
+}
+
+/// Breaks in production: the backup of a truncated mirror continues after records that the log has replaced, and a restore mixes both.
+#[test]
+fn the_backup_of_a_truncated_mirror_is_replaced() {
+    let mut world = backed_up(2);
+    let old = world.named();
+    world.policy.is_mirror = true;
+    world.elect(1000);
+    assert_eq!(world.run(), "read");
+    world.stored.as_mut().unwrap().manifest.leader_epochs[0].epoch = LeaderEpoch(7);
+    world.elect(1001);
+    world.run();
+    assert!(world.named().is_disjoint(&old));
+    assert_eq!((world.range(), world.leader.refusal()), ((0, 20), None));
 }
 
 /// Breaks in production: the last leader lacked an epoch whose records compaction had removed, and the backups stop for good.

@@ -87,6 +87,7 @@ impl World {
             policy: Policy {
                 mode,
                 is_copy_disabled: false,
+                is_mirror: false,
                 retention_ms: None,
                 retention_bytes: None,
                 copy_lag_ms: Some(0),
