@@ -39,6 +39,7 @@ pub fn stop_problem(stop: MirrorStop) -> Problem {
                 "The source has deleted the records from offset {end} to its log start at {source_start} before they were copied."
             ),
             "`ringlog mirror resume --truncate` removes the mirror's records and continues there. \
+             It saves those on the leader's disk in a file, but not those that are only in object storage. \
              `ringlog mirror failover --topic` keeps them.",
         ),
         MirrorStop::Stale { end } => Problem::new(
