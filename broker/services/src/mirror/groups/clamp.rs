@@ -3,7 +3,7 @@
 //! Timeline otherwise: a group has committed 120 on the source, and the mirror ends at 100. Producers write 100 to 130 here, the group
 //! starts at 120, and it never reads 20 records.
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -12,6 +12,7 @@ use mirror::{Clamp, Problem};
 use types::{ErrorCode, Offset, PartitionId};
 
 use super::lanes::{Lane, Lanes};
+use super::listing;
 use super::outcome::local_problem;
 use super::source_groups::batches;
 
@@ -23,24 +24,27 @@ const GROUPS_PER_READ: usize = 32;
 
 type Ends = BTreeMap<(String, PartitionId), Offset>;
 
-/// Returns the offsets that this call has changed, and logs each. A group with members rejects the change, and is skipped.
-pub async fn clamp(local: &Cluster, ends: &Ends) -> Result<Vec<Clamp>, Problem> {
+/// Returns the offsets that this call has changed, also after a failure, and logs each. A group with members rejects the change, and is
+/// skipped. The result says whether all groups had a coordinator.
+pub async fn clamp(local: &Cluster, ends: &Ends) -> (Vec<Clamp>, Result<bool, Problem>) {
     let clamping = Clamping {
         ends,
         clamps: RefCell::default(),
         failure: RefCell::default(),
+        is_covered: Cell::new(false),
     };
     let (lanes, deadline) = (Lanes::beside(local), reactor::now() + RETRY_TIMEOUT);
-    loop {
+    let outcome = loop {
         // Boxed, because the compiler limits the depth of types.
         Box::pin(clamping.pass(local, &lanes)).await;
         match clamping.failure.take() {
-            None => return Ok(clamping.clamps.take().into_values().flatten().collect()),
-            Some(error) if reactor::now() >= deadline => return Err(local_problem(&error)),
+            None => break Ok(clamping.is_covered.get()),
+            Some(error) if reactor::now() >= deadline => break Err(local_problem(&error)),
             Some(_) => {}
         }
         reactor::sleep(RETRY_AFTER).await;
-    }
+    };
+    (clamping.clamps.take().into_values().flatten().collect(), outcome)
 }
 
 struct Clamping<'a> {
@@ -48,14 +52,17 @@ struct Clamping<'a> {
     /// By group.
     clamps: RefCell<BTreeMap<String, Vec<Clamp>>>,
     failure: RefCell<Option<AskError>>,
+    /// The last pass has seen the groups of all partitions of `__consumer_offsets`.
+    is_covered: Cell<bool>,
 }
 
 impl Clamping<'_> {
     async fn pass(&self, local: &Cluster, lanes: &Lanes) {
-        let mut listing = match local.list_groups().await {
-            Ok(listing) => listing,
+        let (mut listing, is_covered) = match listing::list(local).await {
+            Ok(listed) => listed,
             Err(error) => return self.fail(error),
         };
+        self.is_covered.set(is_covered);
         if let Some((_, error)) = listing.failures.pop_first() {
             self.fail(error);
         }

@@ -9,12 +9,14 @@ use client::{AskError, Cluster, GroupListing};
 use config::MirrorLink;
 use metadata::controller::InternalTopic;
 use mirror::offsets::GroupState;
+use mirror::{Problem, ProblemKind};
 use reactor::Instant;
 use shard::Router;
 use uuid::Uuid;
 
 use super::configs::ConfigCopier;
 use super::lanes::Lanes;
+use super::listing;
 use super::notes;
 use super::outcome::GroupsOutcome;
 use super::round::Round;
@@ -79,10 +81,18 @@ impl GroupCopier {
         if copied.is_empty() {
             return;
         }
-        let listed = source.list_groups().await;
+        let listed = listing::list(source).await;
         let mut existing = None;
-        if let Ok(listing) = &listed {
+        if let Ok((listing, is_covered)) = &listed {
             existing = self.copy_offsets(round, source, local, listing).await;
+            if !is_covered {
+                existing = None;
+                round.outcome().delay(Problem::new(
+                    ProblemKind::NoLeader,
+                    "A partition of __consumer_offsets has no leader on the source, so some groups are not copied.",
+                    "Start the source's brokers that have its replicas.",
+                ));
+            }
         }
         if let Some(existing) = &existing {
             self.states.get_mut().retain(|group, _| existing.contains(group));
@@ -93,7 +103,7 @@ impl GroupCopier {
         }
         notes::save(round, &moved).await;
         moved.extend(std::mem::take(&mut round.outcome().moved));
-        if let Ok(listing) = &listed {
+        if let Ok((listing, _)) = &listed {
             self.configs.copy_if_due(round, source, listing, &moved).await;
         }
         round.outcome().moved = moved.into_iter().collect();

@@ -14,6 +14,7 @@ mod clamp;
 mod configs;
 mod copier;
 mod lanes;
+mod listing;
 mod notes;
 mod outcome;
 mod round;

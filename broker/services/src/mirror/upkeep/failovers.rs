@@ -23,6 +23,8 @@ use crate::mirror::{groups, local, status};
 const PAUSE: Duration = Duration::from_millis(100);
 /// After a coordinator or the controller has failed. Kafka's `retry.backoff.max.ms`.
 const BACKOFF: Duration = Duration::from_secs(1);
+/// The wait for a partition of `__consumer_offsets` without a leader. It outlasts an election, and a region must not stay down for it.
+const COORDINATOR_TIMEOUT: Duration = Duration::from_secs(30);
 
 #[derive(Default)]
 struct Failovers {
@@ -30,6 +32,8 @@ struct Failovers {
     seen_at: BTreeMap<Uuid, Instant>,
     /// By topic: clamps that are made, and that no stored report has yet.
     clamps: BTreeMap<String, Vec<Clamp>>,
+    /// Since when some groups have had no coordinator.
+    uncovered_since: Option<Instant>,
     local: Option<Cluster>,
 }
 
@@ -100,8 +104,23 @@ impl Failovers {
         }
         let unclamped = |problem: Problem| format!("The offsets of groups cannot be clamped yet. {problem}");
         let local = host.local(&mut self.local).await.map_err(unclamped)?;
-        for clamp in Box::pin(groups::clamp(local, &ends)).await.map_err(unclamped)? {
-            self.clamps.entry(clamp.topic.clone()).or_default().push(clamp);
+        let began = reactor::now();
+        let (clamps, outcome) = Box::pin(groups::clamp(local, &ends)).await;
+        for clamp in clamps {
+            let known = self.clamps.entry(clamp.topic.clone()).or_default();
+            if !known.contains(&clamp) {
+                known.push(clamp);
+            }
+        }
+        if outcome.map_err(unclamped)? {
+            self.uncovered_since = None;
+        } else if began.saturating_since(*self.uncovered_since.get_or_insert(began)) < COORDINATOR_TIMEOUT {
+            return Err(NO_COORDINATOR.to_owned());
+        } else {
+            tracing::warn!(
+                link = link.name,
+                "the failover has not clamped the groups of an offline partition of __consumer_offsets: they may skip records"
+            );
         }
         self.store_reports(host, image, link, ended).await?;
         let completions = ended.iter().map(|topic| Completion {
@@ -175,5 +194,7 @@ fn log(link: &MirrorLink, mirror: &ObservedMirror) {
     tracing::info!(link, topic, "mirror failed over: the topic takes writes");
 }
 
+const NO_COORDINATOR: &str = "A partition of __consumer_offsets has no leader. Start the brokers that have its replicas. \
+    After 30 s the failover continues without clamping its groups, which may then skip records.";
 const COMMITS_IN_FLIGHT: &str =
     "The coordinators of groups have not yet answered the last copy of their offsets.";
