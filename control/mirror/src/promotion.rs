@@ -8,7 +8,7 @@
 //! `generation`, and each generation has its own [`Promotion`]. So a blocked topic delays only its own request, and a later request for
 //! some of its companions takes them out of it. Nothing here is persistent: a new controller begins at step 1.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use reactor::Instant;
@@ -47,8 +47,9 @@ pub struct Rounds {
     pub configs: BTreeMap<String, Instant>,
     /// With any result. An ACL that cannot be copied is a problem of the link, and loses no record.
     pub access: Option<Instant>,
-    /// A round that has copied all offsets.
+    /// A round that has copied all offsets, except those of the topics in `lacking_offsets`.
     pub groups: Option<Instant>,
+    pub lacking_offsets: BTreeSet<String>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -217,7 +218,8 @@ fn level_end(
 fn missing_copies(look: &Look<'_>, since: Instant) -> Option<Vec<String>> {
     let is_fresh = |began: Option<Instant>| began.is_some_and(|began| began >= since);
     let lacks_configs = |mirror: &ObservedMirror| !is_fresh(look.rounds.configs.get(&mirror.name).copied());
-    let common = if !is_fresh(look.rounds.groups) {
+    let lacks_offsets = |mirror: &ObservedMirror| look.rounds.lacking_offsets.contains(&mirror.name);
+    let common = if !is_fresh(look.rounds.groups) || look.mirrors.iter().any(lacks_offsets) {
         "the offsets of groups"
     } else if !is_fresh(look.rounds.access) {
         "the ACLs and quotas"
@@ -292,6 +294,7 @@ mod tests {
                 configs: self.source.keys().map(|name| (name.clone(), self.now)).collect(),
                 access: Some(self.now),
                 groups: Some(self.now),
+                lacking_offsets: self.rounds.lacking_offsets.clone(),
             };
         }
 
@@ -414,6 +417,18 @@ mod tests {
         let step = run.finish();
         assert_waits(&step, 0, "open transaction of producer 7 in partition 0");
         assert_waits(&step, 1, "waits for another topic");
+    }
+
+    /// Breaks in production: one broken group keeps all teams from moving, or its own topics move without its offsets.
+    #[test]
+    fn a_failed_group_blocks_only_its_topics() {
+        let finish = |names: &[&str]| {
+            let mut run = Run::of(names);
+            run.rounds.lacking_offsets.insert("b".to_owned());
+            run.finish()
+        };
+        assert!(matches!(finish(&["a"]), Step::Complete(_)));
+        assert_waits(&finish(&["a", "b"]), 0, "offsets of groups");
     }
 
     /// Breaks in production: a source with a quota, or without topic ids, can never be left.

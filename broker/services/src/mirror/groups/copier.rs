@@ -57,7 +57,7 @@ impl GroupCopier {
                 ..GroupsOutcome::default()
             },
         };
-        self.incomplete_since = (!outcome.is_complete).then_some(self.incomplete_since.unwrap_or(began));
+        self.incomplete_since = (!outcome.has_all_topics()).then_some(self.incomplete_since.unwrap_or(began));
         let delays = std::mem::take(&mut outcome.delays);
         let is_long = |since: Instant| reactor::now().saturating_since(since) >= QUIET_TIME;
         if self.incomplete_since.is_some_and(is_long) {

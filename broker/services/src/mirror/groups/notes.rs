@@ -94,7 +94,7 @@ pub async fn save(round: &Round<'_>, moved: &BTreeSet<String>) {
         .values()
         .filter(|target| round.notes.is_just_adopted(target));
     let until_ms = adopted.map(|target| target.mark.created_ms).max();
-    let is_complete = round.outcome().is_complete;
+    let is_complete = round.outcome().has_all_topics();
     if let Some(until_ms) = until_ms.filter(|_| is_complete) {
         changes.push((ADOPTED_UNTIL.to_owned(), Some(until_ms.to_string())));
     }

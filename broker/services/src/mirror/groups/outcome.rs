@@ -1,5 +1,6 @@
 //! The result of one round.
 
+use std::collections::BTreeSet;
 use std::fmt::Display;
 
 use client::AskError;
@@ -13,8 +14,10 @@ pub(super) const OMISSIONS_MAX: usize = 20;
 
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct GroupsOutcome {
-    /// Every group that has not moved has the offsets that the source had when the round began.
+    /// Every group that has not moved has the offsets that the source had when the round began, except for `lacking_topics`.
     pub is_complete: bool,
+    /// The topics of single groups that have failed. Other topics can be promoted.
+    pub lacking_topics: BTreeSet<String>,
     /// Groups whose offsets follow the source.
     pub copied_count: u32,
     /// Groups that have run on this cluster, by id.
@@ -32,6 +35,22 @@ pub struct GroupsOutcome {
 }
 
 impl GroupsOutcome {
+    pub fn has_all_topics(&self) -> bool {
+        self.is_complete && self.lacking_topics.is_empty()
+    }
+
+    /// Records the failure of one group, which has offsets only for these topics.
+    pub(super) fn confine<'a>(
+        &mut self,
+        topics: impl Iterator<Item = &'a String>,
+        fail: impl FnOnce(&mut GroupsOutcome),
+    ) {
+        let is_complete = self.is_complete;
+        fail(self);
+        self.is_complete = is_complete;
+        self.lacking_topics.extend(topics.cloned());
+    }
+
     pub(super) fn fail(&mut self, problem: Problem) {
         self.is_complete = false;
         add(&mut self.problems, problem);

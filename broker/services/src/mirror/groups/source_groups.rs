@@ -153,14 +153,17 @@ fn source_group(
     }
     // A running application nearly always has a commit under way. For one that has stopped, it is the last one.
     if found.has_pending && !listed.has_members() && !offsets.is_empty() {
-        round.outcome().delay(Problem::new(
+        let problem = Problem::new(
             ProblemKind::Other,
             format!(
                 "Group {} has offsets in an open transaction on the source.",
                 listed.id
             ),
             "Wait for the transaction's timeout, or let its producer end it.",
-        ));
+        );
+        round
+            .outcome()
+            .confine(offsets.keys(), |outcome| outcome.delay(problem));
     }
     (!offsets.is_empty()).then(|| SourceGroup {
         id: listed.id.clone(),

@@ -99,7 +99,9 @@ impl<'a> Writer<'a> {
                     if error.is_lost_connection() || reactor::now().saturating_since(began) >= SLOW_FAILURE {
                         return self.give_up(lane, broker, &error).await;
                     }
-                    self.round.outcome().fail_here(&error);
+                    self.round
+                        .outcome()
+                        .confine(group.offsets.keys(), |outcome| outcome.fail_here(&error));
                 }
                 if reactor::now().saturating_since(read_at) > READ_AGE_MAX {
                     break;
@@ -210,9 +212,8 @@ impl<'a> Writer<'a> {
             let mut outcome = round.outcome();
             outcome.copied_count += 1;
             if look.has_pending_commit {
-                outcome.delay(local_problem(&format!(
-                    "group {id} has a commit that has not ended"
-                )));
+                let problem = local_problem(&format!("group {id} has a commit that has not ended"));
+                outcome.confine(group.offsets.keys(), |outcome| outcome.delay(problem));
             }
         }
         writes

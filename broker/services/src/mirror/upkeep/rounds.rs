@@ -125,8 +125,11 @@ async fn groups_rounds(host: &Host, upkeep: &Upkeep, copier: &mut GroupCopier, l
         let (view, began) = (upkeep.view(), reactor::now());
         let (problems, omissions) = match groups_round(host, &view, copier, local, &mut kept).await {
             Ok(outcome) => {
+                let complete_since = outcome.has_all_topics().then_some(began);
                 if outcome.is_complete {
-                    upkeep.rounds.borrow_mut().groups = Some(began);
+                    let mut rounds = upkeep.rounds.borrow_mut();
+                    rounds.groups = Some(began);
+                    rounds.lacking_offsets = outcome.lacking_topics;
                 }
                 let groups = GroupsStatus {
                     copied_count: outcome.copied_count,
@@ -134,8 +137,7 @@ async fn groups_rounds(host: &Host, upkeep: &Upkeep, copier: &mut GroupCopier, l
                     moved: outcome.moved,
                     in_both_clusters: outcome.in_both_clusters,
                 };
-                host.board
-                    .set_groups(&view.link, groups, outcome.is_complete.then_some(began));
+                host.board.set_groups(&view.link, groups, complete_since);
                 (outcome.problems, Some(outcome.omissions))
             }
             Err(problem) => (vec![problem], None),
