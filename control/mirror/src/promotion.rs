@@ -190,8 +190,14 @@ fn level_end(
         return Ok(level);
     }
     if end != source_end {
+        let remedy = match end < source_end {
+            true => {
+                " If the copy does not advance, compaction has removed the last records: write one record to the partition there."
+            }
+            false => "",
+        };
         return Err(format!(
-            "Partition {index} ends at offset {end} here, and at {source_end} on the source."
+            "Partition {index} ends at offset {end} here, and at {source_end} on the source.{remedy}"
         ));
     }
     if progress.high_watermark != end {
