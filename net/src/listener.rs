@@ -1,7 +1,7 @@
 //! Accepting connections.
 
 use std::io;
-use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::sync::Arc;
 
 use reactor::{DetachedSocket, Socket};
@@ -78,7 +78,9 @@ pub fn machine_of(address: IpAddr) -> IpAddr {
 
 /// Both ends of a connection inside this process. No other process can get hold of either.
 pub async fn connect_to_self() -> io::Result<(Transport, Incoming)> {
-    let listener = Listener::bind((Ipv4Addr::LOCALHOST, 0).into())?;
+    // The loopback interface may have only an IPv6 address.
+    let listener = Listener::bind((Ipv4Addr::LOCALHOST, 0).into())
+        .or_else(|error| Listener::bind((Ipv6Addr::LOCALHOST, 0).into()).map_err(|_| error))?;
     let socket = Socket::connect(listener.local_addr()).await?;
     let own = socket.local_addr()?;
     loop {
