@@ -165,7 +165,8 @@ fn truncations(status: &LinkStatus) -> (Vec<String>, Vec<String>) {
                 ),
                 ProblemKind::Gap => (
                     &mut lines,
-                    "Its records will move to a file, and it will start over at the source's log start.",
+                    "Its records will move to a file, and it will start over at the source's log start. \
+                     Records that are only in object storage will be deleted without a copy.",
                 ),
                 _ => (
                     &mut lines,
