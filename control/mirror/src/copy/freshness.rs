@@ -34,9 +34,7 @@ pub(super) struct Freshness {
     interruption: Option<(Duration, Instant)>,
     /// The first response to a leader that has begun with records, until the mirror has the records of that time.
     takeover: Option<Instant>,
-    /// Earlier leaders have copied at least until then.
-    inherited_ms: Option<i64>,
-    /// The same, with the batches of this leader.
+    /// The mirror has the records up to this time, as far as their timestamps tell.
     newest_ms: Option<i64>,
 }
 
@@ -64,7 +62,6 @@ impl Freshness {
             is_interrupted: true,
             interruption: None,
             takeover: None,
-            inherited_ms: None,
             newest_ms: None,
         }
     }
@@ -152,11 +149,10 @@ impl Freshness {
     /// The timestamp of the last batch that earlier leaders have appended. The first copy has old records, which say nothing about it.
     pub fn handle_last_timestamp(&mut self, timestamp: Timestamp, terms: &Terms) {
         if self.newest_ms.is_none() {
-            self.inherited_ms = Some(match terms.may_be_adopted && timestamp.is_some() {
+            self.newest_ms = Some(match terms.may_be_adopted && timestamp.is_some() {
                 true => timestamp.0,
                 false => timestamp.0.max(terms.created_ms),
             });
-            self.newest_ms = self.inherited_ms;
         }
     }
 
@@ -180,12 +176,13 @@ impl Freshness {
     }
 
     /// Whether a hole in the next records may have had a tombstone or a marker that the mirror needs. The backlog of the first copy
-    /// does not count: a new copy would take as long.
-    pub fn may_be_stale(&self, now: Instant, delete_retention: Duration) -> bool {
+    /// does not count: a new copy would take as long. `before` is the timestamp of a batch of these records that precedes the hole.
+    pub fn may_be_stale(&self, now: Instant, delete_retention: Duration, before: Timestamp) -> bool {
+        // The missing records are younger than all before them. So the time for which the topic was idle does not count.
         let takeover = self
             .takeover
-            .zip(self.inherited_ms)
-            .map(|(at, since_ms)| self.age(since_ms, at));
+            .zip(self.newest_ms)
+            .map(|(at, newest_ms)| self.age(newest_ms.max(before.0), at));
         let interruption = self.interruption.map(|(longest, _)| longest).max(takeover);
         interruption > Some(delete_retention.max(INTERRUPTION_MIN))
             || (self.has_been_complete && self.lag(now) > delete_retention.max(BACKLOG_MIN))

@@ -14,6 +14,8 @@ pub(super) struct Run {
     pub first_end: Offset,
     /// Compaction has removed records between the fetch offset and the end of the run.
     pub has_holes: bool,
+    /// Of the last batch that begins before the first missing record. `NONE` without one.
+    pub timestamp_before_holes: Timestamp,
     pub last_epoch: LeaderEpoch,
     pub last_timestamp: Timestamp,
 }
@@ -57,11 +59,16 @@ impl Run {
                 base_offset: batch.base_offset(),
                 first_end: batch.next_offset(),
                 has_holes: false,
+                timestamp_before_holes: Timestamp::NONE,
                 last_epoch: LeaderEpoch::NONE,
                 last_timestamp: Timestamp::NONE,
             });
             let lacks_records = batch.record_count() <= batch.header().last_offset_delta();
-            run.has_holes |= batch.base_offset() > next || lacks_records;
+            run.has_holes |= batch.base_offset() > next;
+            if !run.has_holes {
+                run.timestamp_before_holes = batch.max_timestamp();
+            }
+            run.has_holes |= lacks_records;
             (run.bytes.end, next) = (at, batch.next_offset());
             (run.last_epoch, run.last_timestamp) = (batch.leader_epoch(), batch.max_timestamp());
         };

@@ -110,7 +110,9 @@ impl PartitionCopy {
             Ok(run) => {
                 self.is_verified = true;
                 self.confirm(now, high_watermark, log_start);
-                let may_be_stale = |retention| run.has_holes && self.freshness.may_be_stale(now, retention);
+                let before = run.timestamp_before_holes;
+                let may_be_stale =
+                    |retention| run.has_holes && self.freshness.may_be_stale(now, retention, before);
                 if delete_retention.is_some_and(may_be_stale) {
                     self.halt(MirrorStop::Stale { end });
                 } else {

@@ -80,13 +80,35 @@ fn a_hole_after_a_long_absence_is_stale() {
     assert_eq!(continue_over_a_hole(&mut paused), stale);
 
     let mut restarted = compacted(MINUTE);
+    restarted.produce(5);
+    restarted.source.batches.remove(4);
     restarted.now += 2 * MINUTE;
     restarted.elect();
-    assert_eq!(continue_over_a_hole(&mut restarted), stale);
+    restarted.run(5);
+    assert_eq!(restarted.copy.stop(), stale);
 
     let mut throttled = compacted(MINUTE);
     throttled.now += 2 * MINUTE;
     assert_eq!(continue_over_a_hole(&mut throttled), stale);
+}
+
+/// Breaks in production: an election here stops a topic that has been idle for a day, and has got records a moment ago.
+#[test]
+fn the_idle_time_before_an_election_does_not_count() {
+    for (removed, stop) in [
+        (2, None),
+        (4, None),
+        (1, Some(MirrorStop::Stale { end: Offset(10) })),
+    ] {
+        let mut world = compacted(MINUTE);
+        world.now += 60 * MINUTE;
+        world.elect();
+        world.produce(5);
+        // Without a batch before it, the hole may be an hour old.
+        world.source.batches.remove(removed);
+        world.run(5);
+        assert_eq!(world.copy.stop(), stop, "without batch {removed}");
+    }
 }
 
 /// Breaks in production: a compacted topic is copied anew after every restart, or can never be copied.
