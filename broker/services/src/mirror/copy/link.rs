@@ -85,7 +85,8 @@ impl Link {
 
     /// Asks the source for the partition's leader, not before `from`. A partition that has a fetcher continues meanwhile.
     pub fn find_leader(&self, entry: &Rc<Entry>, from: Instant) {
-        if !self.is_closed() && !self.settings.is_paused {
+        // A retired entry would take the place of its successor, which has the same key.
+        if !self.is_closed() && !self.settings.is_paused && !entry.is_retired() {
             self.waiting.borrow_mut().insert((from, entry.key), entry.clone());
             self.wake.notify_one();
         }
