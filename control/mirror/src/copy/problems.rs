@@ -128,6 +128,15 @@ pub fn disk_full() -> Problem {
     )
 }
 
+/// A fetch has waited for its response for seconds.
+pub fn silent(address: &str) -> Problem {
+    Problem::new(
+        ProblemKind::Unreachable,
+        format!("The source's broker at {address} does not answer a fetch in time."),
+        "Check that this broker runs, and that the network to it neither drops packets nor is overloaded.",
+    )
+}
+
 pub fn throttled() -> Problem {
     Problem::new(
         ProblemKind::Throttled,

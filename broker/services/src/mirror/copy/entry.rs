@@ -7,7 +7,7 @@ use std::sync::Arc;
 use config::MirrorTopic;
 use metadata::controller::RecordedStop;
 use mirror::Problem;
-use mirror::copy::{Ask, PartitionCopy, Terms, problems, stop_problem};
+use mirror::copy::{Ask, PartitionCopy, Terms, stop_problem};
 use reactor::Instant;
 use shard::Shard;
 use types::{LeaderEpoch, TopicIdPartition};
@@ -125,11 +125,10 @@ impl Entry {
             let failed = truncations.get(&(self.key, self.duty.epoch)).cloned().flatten();
             return Some(failed.unwrap_or_else(|| stop_problem(stop)));
         }
-        let is_throttled = self.fetcher().is_some_and(|fetcher| fetcher.is_throttled(now));
         let obstacle = self.obstacle.borrow().clone();
         obstacle
             .or_else(|| copy.problem(now).map(|problem| Problem::clone(problem)))
-            .or_else(|| is_throttled.then(problems::throttled))
+            .or_else(|| self.fetcher()?.problem(now))
     }
 
     pub fn fetcher(&self) -> Option<Rc<Fetcher>> {

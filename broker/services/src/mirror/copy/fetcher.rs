@@ -6,6 +6,8 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
+use mirror::Problem;
+use mirror::copy::problems;
 use reactor::Instant;
 use reactor::sync::Notify;
 
@@ -24,6 +26,8 @@ pub(super) struct Fetcher {
     /// Actions that have not ended. Only the next fetch can name their partitions again.
     pub busy_count: Cell<usize>,
     entries: RefCell<BTreeMap<SourceKey, Rc<Entry>>>,
+    /// The time at which the fetch in flight was sent, once the source counts as unreachable.
+    silent_since: Cell<Option<Instant>>,
     /// Partitions whose next request may differ from the one in the session.
     changed: RefCell<BTreeSet<SourceKey>>,
     wake: Notify,
@@ -42,6 +46,7 @@ impl Fetcher {
             heard_at: Cell::default(),
             busy_count: Cell::new(0),
             entries: RefCell::default(),
+            silent_since: Cell::new(None),
             changed: RefCell::default(),
             wake: Notify::new(),
             throttled_until: Cell::new(None),
@@ -75,10 +80,13 @@ impl Fetcher {
         self.wake.notify_one();
     }
 
-    pub fn is_throttled(&self, now: Instant) -> bool {
-        self.throttled_until
-            .get()
-            .is_some_and(|until| now < until + THROTTLE_SHOWN_FOR)
+    /// What delays all its partitions, although no request has failed.
+    pub fn problem(&self, now: Instant) -> Option<Problem> {
+        match (self.silent_since.get(), self.throttled_until.get()) {
+            (Some(_), _) => Some(problems::silent(&self.address)),
+            (None, Some(until)) if now < until + THROTTLE_SHOWN_FOR => Some(problems::throttled()),
+            (None, _) => None,
+        }
     }
 
     fn is_empty(&self) -> bool {
@@ -119,8 +127,11 @@ async fn run(link: Rc<Link>, fetcher: Rc<Fetcher>) {
     link.fetchers.borrow_mut().remove(&fetcher.address);
     if let Err(problem) = fetched {
         let problem = Arc::new(problem);
+        // The failure began with the silence. Otherwise the status would hide it again, as one that an election may explain.
+        let since = fetcher.silent_since.get().unwrap_or_else(reactor::now);
         for entry in fetcher.all_entries() {
-            actions::fail(&entry, problem.clone());
+            entry.with(|copy| copy.handle_failure(since, problem.clone()));
+            actions::execute(&entry);
         }
     }
 }

@@ -45,6 +45,8 @@ const RESPONSES_PER_SECOND: u64 = 8;
 const THROTTLED_BYTES_MIN: u64 = 1024;
 /// A machine that has died closes no connection. So Metadata must tell whether another broker leads when a response takes this long.
 const OVERDUE_AFTER: Duration = Duration::from_secs(3);
+/// The status then calls the source unreachable. The fetch goes on, because the network may only be slow.
+const SILENT_AFTER: Duration = Duration::from_secs(5);
 /// Kafka's `request.timeout.ms`.
 const FETCH_TIMEOUT: Duration = Duration::from_secs(30);
 /// A former leader without contact to its controller goes on answering. Only Metadata shows its successor.
@@ -123,7 +125,9 @@ impl Connection<'_> {
                 .with_max_wait_ms(if is_urgent { SHORT_WAIT_MS } else { WAIT_MS })
                 .with_min_bytes(1)
                 .with_max_bytes(to_i32(self.response_bytes_max()));
-            let Some(response) = self.exchange(client, version, &request).await? else {
+            let response = self.exchange(client, version, &request).await?;
+            self.fetcher.silent_since.set(None);
+            let Some(response) = response else {
                 return Ok(());
             };
             self.handle_response(response)?;
@@ -234,7 +238,11 @@ impl Connection<'_> {
                 Err(_) if reactor::now() >= self.sent_at + FETCH_TIMEOUT => {
                     return Err(lost(ClientError::Timeout(FETCH_TIMEOUT)));
                 }
-                Err(_) => self.check_routes(),
+                Err(_) => {
+                    let is_silent = reactor::now() >= self.sent_at + SILENT_AFTER;
+                    self.fetcher.silent_since.set(is_silent.then_some(self.sent_at));
+                    self.check_routes();
+                }
             }
         };
         let parsed = ConsumerFetchResponse::parse(version, frame);
