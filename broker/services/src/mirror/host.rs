@@ -33,6 +33,8 @@ pub struct Host {
     copiers: Arc<Copiers>,
     /// Only for short questions, because a connection answers in order.
     brokers: RefCell<Option<Rc<Cluster>>>,
+    /// The brokers that sources have named, by [`MirrorLink::source`]. So a new address must answer by itself.
+    source_brokers: RefCell<BTreeMap<String, BTreeMap<i32, String>>>,
 }
 
 impl Host {
@@ -44,6 +46,7 @@ impl Host {
             upkeeps: RefCell::default(),
             copiers,
             brokers: RefCell::default(),
+            source_brokers: RefCell::default(),
         }
     }
 
@@ -73,11 +76,17 @@ impl Host {
 
     /// Returns `kept`, or connects to the link's source. A caller keeps the client only while it works.
     pub async fn source(&self, link: &MirrorLink, kept: Option<Cluster>) -> Result<Cluster, Problem> {
-        if let Some(cluster) = kept {
-            return Ok(cluster);
-        }
-        let (file, id) = (link.config_file.as_deref(), link.source_cluster_id.as_str());
-        let (cluster, _) = Box::pin(source::connect(&self.node, &link.source, file, Some(id))).await?;
+        let cluster = match kept {
+            Some(cluster) => cluster,
+            None => {
+                let known = self.source_brokers.borrow().get(&link.source).cloned();
+                let addresses = source::addresses(link, &known.unwrap_or_default()).join(",");
+                Box::pin(source::connect_to_link(&self.node, link, &addresses)).await?
+            }
+        };
+        self.source_brokers
+            .borrow_mut()
+            .insert(link.source.clone(), cluster.brokers());
         Ok(cluster)
     }
 

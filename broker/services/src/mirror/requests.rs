@@ -131,7 +131,7 @@ async fn answer(host: &Host, request: MirrorRequest, visible: &VisibleTopics) ->
 /// Validates a user's settings, and connects to their source. Returns them with the source's cluster id.
 async fn reach(host: &Host, link: MirrorLink) -> Result<(MirrorLink, Cluster), Refusal> {
     link.validate().map_err(invalid)?;
-    let connecting = source::connect(&host.node, &link.source, link.config_file.as_deref(), None);
+    let connecting = source::connect(&host.node, &link.source, link.config_file.as_deref());
     let (source, source_cluster_id) = Box::pin(connecting).await.map_err(of_source)?;
     let link = MirrorLink {
         source_cluster_id,

@@ -1,5 +1,6 @@
 //! Connections to the source of a link, and what their failures mean to the operator.
 
+use std::collections::BTreeMap;
 use std::io::ErrorKind;
 use std::path::Path;
 use std::rc::Rc;
@@ -19,26 +20,39 @@ const CLIENT_ID: &str = "ringlog-mirror";
 /// The longest wait for a connection or a response without records. A guess: far above a round trip between continents.
 const TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Reads the file with the client properties, and connects. Returns the client and the source's cluster id. With `cluster_id`, every
-/// connection of the client verifies that id. The caller connects anew after an error, because the file may have changed.
+/// Reads the file with the client properties, and connects. Returns the client and the source's cluster id, for a new link.
 pub async fn connect(
     node: &Node,
     source: &str,
     config_file: Option<&str>,
-    cluster_id: Option<&str>,
 ) -> Result<(Cluster, String), Problem> {
     let security = security(node, source, config_file).await?;
-    let cluster = reach(node, source, security, cluster_id).await?;
-    let found = match cluster_id {
-        Some(verified) => verified.to_owned(),
-        None => ask_cluster_id(&cluster)
-            .await
-            .map_err(|error| problem_of(&error))?,
-    };
+    let cluster = reach(node, source, security, None).await?;
+    let found = ask_cluster_id(&cluster)
+        .await
+        .map_err(|error| problem_of(&error))?;
     match found == node.cluster_id {
         true => Err(same_cluster(source)),
         false => Ok((cluster, found)),
     }
+}
+
+/// The link's addresses, and then the brokers that its source has named: the former may be down.
+pub fn addresses<'a>(link: &'a MirrorLink, brokers: &'a BTreeMap<i32, String>) -> Vec<&'a str> {
+    let mut addresses: Vec<&str> = link.source.split(',').map(str::trim).collect();
+    for address in brokers.values() {
+        if !addresses.contains(&address.as_str()) {
+            addresses.push(address);
+        }
+    }
+    addresses
+}
+
+/// A client of the link's source, each of whose connections verifies the cluster id. `addresses` are separated by commas. The caller
+/// connects anew after an error, because the file with the client properties may have changed.
+pub async fn connect_to_link(node: &Node, link: &MirrorLink, addresses: &str) -> Result<Cluster, Problem> {
+    let security = security(node, &link.source, link.config_file.as_deref()).await?;
+    reach(node, addresses, security, Some(&link.source_cluster_id)).await
 }
 
 /// One verified connection to a broker of the link's source: the first of `addresses`, separated by commas, that answers.
@@ -47,8 +61,7 @@ pub async fn connect_to_broker(
     link: &MirrorLink,
     addresses: &str,
 ) -> Result<Rc<Client>, Problem> {
-    let security = security(node, &link.source, link.config_file.as_deref()).await?;
-    let cluster = reach(node, addresses, security, Some(&link.source_cluster_id)).await?;
+    let cluster = connect_to_link(node, link, addresses).await?;
     // This is the connection that has just answered.
     cluster.any().await.map_err(|error| problem_of(&error))
 }

@@ -20,7 +20,7 @@ use uuid::Uuid;
 use super::actions;
 use super::entry::Entry;
 use super::link::Link;
-use crate::mirror::source::{connect_to_broker, problem_of};
+use crate::mirror::source::{self, connect_to_broker, problem_of};
 
 /// The least time between two requests, as Kafka's `retry.backoff.ms`. It doubles while the requests fail.
 const REFRESH_AFTER: Duration = Duration::from_millis(100);
@@ -140,15 +140,9 @@ impl Router {
         Ok(response)
     }
 
-    /// The link's addresses, and all brokers that the source has named: the former may be down.
     fn addresses(&self) -> String {
         let brokers = self.link.brokers.borrow();
-        let mut addresses: Vec<&str> = self.link.settings.source.split(',').map(str::trim).collect();
-        for address in brokers.values() {
-            if !addresses.contains(&address.as_str()) {
-                addresses.push(address);
-            }
-        }
+        let mut addresses = source::addresses(&self.link.settings, &brokers);
         let first = self.first_address % addresses.len();
         addresses.rotate_left(first);
         addresses.join(",")
