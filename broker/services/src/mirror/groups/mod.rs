@@ -4,6 +4,7 @@
 //! |---|---|
 //! | `copier`, `round`, `outcome` | the steps of a round, the facts that they share, and the result |
 //! | `target` | the topics whose offsets may be written |
+//! | `listing` | lists the groups of either cluster, and notices missing coordinators |
 //! | `source_groups` | reads the groups of the source |
 //! | `writer`, `lanes` | reads the local offsets, asks the rules, and commits through several connections |
 //! | `notes` | the facts that survive a change of controller |
