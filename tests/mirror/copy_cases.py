@@ -152,7 +152,7 @@ def read_only(scene):
             same(target.client.configs(topic)[key], before)
         else:
             raise AssertionError(f"a user has changed {key}")
-    assert "promote" in target.refusal("mirror", "delete", link.name, "--yes")
+    assert "Promote" in target.refusal("mirror", "delete", link.name, "--yes")
     target.refusal("mirror", "create", link.name, *link.selection())
     link.await_equal(topic)
 

@@ -70,7 +70,7 @@ def failover(scene):
     link.await_state(topic, "promoted")
     same(link.target.write(topic, ["new"]), 4)
     link.wait(lambda: same(logs.values(link.target, topic), ["before", "after", "new"]), "a consumer of committed records to reach the end")
-    same(link.target.client.committed(group, topic)[0], 3)
+    same(link.target.committed(group, topic)[0], 3)
     report = link.topic(topic)["failover"]
     same(report["aborted"], [[0, producer]])
     same(report["clamps"], [{"group": group, "topic": topic, "partition": 0, "from": 50, "to": 3}])

@@ -189,7 +189,7 @@ def lag(scene):
             source.client.set_offset(group, topic, len(commits) + 1)
             commits.append(time.monotonic())
             # The mirror's offset is outdated since the commit that followed it.
-            copied = target.client.committed(group, topic)[0]
+            copied = target.committed(group, topic)[0]
             ages.append(time.monotonic() - commits[copied] if copied < len(commits) else 0)
             time.sleep(0.1)
         for task in tasks:

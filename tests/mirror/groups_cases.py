@@ -50,7 +50,7 @@ def protocols(scene):
         source.client.leave(group)
         target.client.leave(group)
         await_rounds()
-        same(target.client.committed(group, topic)[0], 20)
+        same(target.committed(group, topic)[0], 20)
         assert group in link.status()["groups"]["moved"], link.explain()
 
 

@@ -144,13 +144,6 @@ def leave(group):
     consumers.pop(group).close()
 
 
-def committed(group, topic, partition=0):
-    """Offset, leader epoch and metadata."""
-    asked = ConsumerGroupTopicPartitions(group, [TopicPartition(topic, partition)])
-    [found] = result(administrator().list_consumer_group_offsets([asked])).topic_partitions
-    return found.offset, found.leader_epoch, found.metadata
-
-
 def set_offset(group, topic, offset, metadata=""):
     asked = ConsumerGroupTopicPartitions(group, [TopicPartition(topic, 0, offset, metadata)])
     [found] = result(administrator().alter_consumer_group_offsets([asked])).topic_partitions

@@ -79,9 +79,9 @@ class Link:
 
     def await_offset(self, group, topic):
         """Waits until the target has the group's offset, leader epoch and metadata."""
-        expected = self.source.client.committed(group, topic)
+        expected = self.source.committed(group, topic)
         assert expected[0] >= 0, f"{group} has no offset on the source"
-        self.wait(lambda: same(self.target.client.committed(group, topic), expected), f"the offset of {group}")
+        self.wait(lambda: same(self.target.committed(group, topic), expected), f"the offset of {group}")
 
     def await_problem(self, kind, topic=None):
         """Waits until the status has such a problem, with a cause and a remedy. Returns it."""

@@ -12,7 +12,7 @@ from suite import CACHE, command
 from waiting import eventually, same
 from wire import Wire, batch, int8, int16, int32, int64, record, string, uvarint
 
-DELETE_RECORDS, INIT_PRODUCER_ID, ELECT_LEADERS, ALTER_REASSIGNMENTS = 21, 22, 43, 45
+OFFSET_FETCH, FIND_COORDINATOR, DELETE_RECORDS, INIT_PRODUCER_ID, ELECT_LEADERS, ALTER_REASSIGNMENTS = 9, 10, 21, 22, 43, 45
 POLICY_VIOLATION = 44
 
 
@@ -99,6 +99,21 @@ class Side(ExitStack):
             return answer.number(8)
 
         return eventually(attempt, "a producer id")
+
+    def committed(self, group, topic, partition=0):
+        """Offset, leader epoch and metadata. librdkafka's admin client appends random bytes to the metadata, and hangs after a kill."""
+        def attempt():
+            with self.wire() as wire:
+                answer = Reader(wire.call(FIND_COORDINATOR, 0, string(group)))
+            same(answer.number(2), 0)
+            with Wire(self.metadata(topic).brokers[answer.number(4)]) as wire:
+                asked = string(topic) + int32(1) + int32(partition)
+                answer = wire.call(OFFSET_FETCH, 5, string(group) + int32(1) + asked)
+            same(answer[-4:], bytes(4))  # the error codes of the partition and of the group
+            answer = Reader(answer[8 + len(asked):])
+            return answer.number(8), answer.number(4), answer.string()
+
+        return eventually(attempt, f"the coordinator of {group}")
 
     def delete_records(self, topic, offset):
         """Returns the error code for partition 0."""
