@@ -175,7 +175,13 @@ fn topic_status(link: &MirrorLink, mirror: &ObservedMirror, known: Known, listed
         .is_some_and(|problem| rank(problem) < Rank::Slows)
         || known.problems.iter().any(|problem| rank(problem) == Rank::Lasts);
     status.stopped_count = stopped_count;
-    status.problem = of_partition.into_iter().chain(known.problems).min_by_key(rank);
+    // Metadata leaves out a topic that the link may not describe, but a fetch names the missing ACL.
+    let is_denied = of_partition
+        .as_ref()
+        .is_some_and(|one| one.kind == ProblemKind::Denied);
+    let of_topic = known.problems.into_iter();
+    let of_topic = of_topic.filter(|one| !is_denied || one.kind != ProblemKind::SourceDeleted);
+    status.problem = of_partition.into_iter().chain(of_topic).min_by_key(rank);
     if listed == Partitions::Worst {
         status.partitions = Vec::from_iter(worst);
     }

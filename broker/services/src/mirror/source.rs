@@ -194,7 +194,7 @@ pub fn problem_of(error: &AskError) -> Problem {
             ) => (
                 Denied,
                 "On the source, allow the link's principal READ and DESCRIBE_CONFIGS on the topics, \
-                 and DESCRIBE on the groups and the cluster.",
+                 DESCRIBE on the groups, and DESCRIBE and DESCRIBE_CONFIGS on the cluster.",
             ),
             _ => (
                 Other,
