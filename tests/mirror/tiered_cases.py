@@ -21,7 +21,8 @@ def bucket(scene):
     """The directory, and the settings of brokers that keep only their active segments."""
     folder = Path(scene.enter_context(tempfile.TemporaryDirectory(prefix="ringlog-test-bucket-")))
     return folder, {"ringlog.remote.url": f"file://{folder}", "log.local.retention.bytes": 1, "log.segment.delete.delay.ms": 0,
-                    "ringlog.remote.delete.delay.ms": 0, "remote.log.manager.task.interval.ms": 500}
+                    "ringlog.remote.delete.delay.ms": 0, "remote.log.manager.task.interval.ms": 500,
+                    "log.retention.check.interval.ms": 200, "log.initial.task.delay.ms": 0}
 
 
 def fill(side, topic, mib):
