@@ -299,7 +299,7 @@ const RULES: [Rule; 23] = [
         code: "mirror_problems",
         status: Status::Healthy,
         problem: "links that cannot copy everything now",
-        action: "`ringlog mirror status` has the causes and the remedies; the copy continues by itself",
+        action: "`ringlog mirror status` has the causes and the remedies",
         find: |seen| any(mirrors::troubled(&seen.links)),
     },
     Rule {
