@@ -139,7 +139,9 @@ def copy(scene):
     for side in [source, pair]:
         fill(side, "copy", RECORDS)
         totals[side] = sum(side.end("copy", index) for index in range(PARTITIONS))
-    ways = {"mirror": (by_mirror, source), "follower": (by_follower, pair), "MirrorMaker 2": (by_mirrormaker, source)}
+    # Each pair reads the same source: Kafka serves from the page cache, and ringlog from its disk.
+    ways = {"mirror of Kafka": (by_mirror, source), "MirrorMaker 2": (by_mirrormaker, source),
+            "mirror of ringlog": (by_mirror, pair), "follower": (by_follower, pair)}
     rates = {name: [] for name in ways}
     for _ in range(ROUNDS):
         for name, (way, side) in ways.items():
@@ -147,9 +149,9 @@ def copy(scene):
             with Scene(scene.lab, "copy") as turn:
                 rates[name].append(way(turn, side, totals[side]) * RECORD_BYTES / 1e6)
     for name, found in rates.items():
-        ratios = [ours / other for ours, other in zip(rates["mirror"], found, strict=True)]
-        print(f"first copy of {RECORDS * RECORD_BYTES / 1e9:.1f} GB, {name}, MB/s: {listed(found)}"
-              + ("" if name == "mirror" else f"; the mirror's ratio: {listed(ratios, 2)}"))
+        print(f"first copy of {RECORDS * RECORD_BYTES / 1e9:.1f} GB, {name}, MB/s: {listed(found)}")
+    for ours, other in [("mirror of Kafka", "MirrorMaker 2"), ("mirror of ringlog", "follower")]:
+        print(f"{ours} / {other}: {listed([a / b for a, b in zip(rates[ours], rates[other], strict=True)], 2)}")
 
 
 def lag(scene):

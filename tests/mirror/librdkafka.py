@@ -17,6 +17,7 @@ from confluent_kafka import OFFSET_BEGINNING, Consumer, ConsumerGroupTopicPartit
 SECONDS = int(os.environ.get("RINGLOG_TEST_WAIT", 150))
 SETTINGS = {"bootstrap.servers": sys.argv[1], "reconnect.backoff.max.ms": 300, "retry.backoff.ms": 30, "log_level": 0}
 CONSUMER = SETTINGS | {"group.id": "unused", "enable.auto.commit": False, "fetch.wait.max.ms": 50, "check.crcs": True}
+NO_COORDINATOR = [KafkaError.NOT_COORDINATOR, KafkaError.COORDINATOR_NOT_AVAILABLE, KafkaError.COORDINATOR_LOAD_IN_PROGRESS]
 producers, consumers, loads = {}, {}, {}
 
 
@@ -146,7 +147,13 @@ def leave(group):
 
 def set_offset(group, topic, offset, metadata=""):
     asked = ConsumerGroupTopicPartitions(group, [TopicPartition(topic, 0, offset, metadata)])
-    [found] = result(administrator().alter_consumer_group_offsets([asked])).topic_partitions
+    end = time.monotonic() + SECONDS
+    while True:
+        [found] = result(administrator().alter_consumer_group_offsets([asked])).topic_partitions
+        # The first group of a cluster creates the topic of offsets. The admin client does not wait for its coordinator.
+        if not found.error or found.error.code() not in NO_COORDINATOR or time.monotonic() > end:
+            break
+        time.sleep(0.1)
     assert not found.error, found.error
 
 
