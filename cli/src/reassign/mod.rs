@@ -11,8 +11,8 @@ use balancer::Move;
 use clap::Args;
 use operations::Parsed;
 use operations::reassign::{
-    Cancel, Failures, Proposal, Propose, Running, Status, TOLERANCE_DEFAULT, Verify, begin,
-    elect_preferred_leaders, executed, parse_rate, throttle,
+    Cancel, Failures, Proposal, Propose, Status, TOLERANCE_DEFAULT, Verify, begin, elect_preferred_leaders,
+    executed, parse_rate, throttle,
 };
 
 use crate::request::{request, unless};
@@ -136,9 +136,8 @@ impl Reassign {
             }
             if !self.no_wait {
                 follow::until_done(&cluster, &begun.moves).await?;
-                // Another reassignment may still need its throttle, and all share the brokers' rates.
-                if self.throttle.is_some() && Running::ask(&cluster, None).await?.of_operators.is_empty() {
-                    throttle::clear(&cluster).await?;
+                if self.throttle.is_some() {
+                    throttle::clear_if_idle(&cluster).await?;
                 }
                 elect_preferred_leaders(&cluster, &begun.moves).await?;
             }

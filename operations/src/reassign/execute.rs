@@ -136,9 +136,7 @@ impl Cancel {
         }
         let balancer_count = keys.len() - operator_count;
         let failures = Failures::of(ongoing::cancel(cluster, &keys).await?);
-        if Running::ask(cluster, None).await?.of_operators.is_empty() {
-            throttle::clear(cluster).await?;
-        }
+        throttle::clear_if_idle(cluster).await?;
         let warning = (balancer_count > 0).then(|| {
             format!(
                 "this includes {} of the balancer, which will plan again; to stop it, set ringlog.balance=off or cancel the decommission",

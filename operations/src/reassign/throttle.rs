@@ -9,6 +9,7 @@ use kafka_protocol::messages::describe_configs_request::DescribeConfigsResource;
 use kafka_protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
 use kafka_protocol::messages::{DescribeConfigsRequest, IncrementalAlterConfigsRequest};
 
+use super::Running;
 use crate::balance;
 
 const RATES: [&str; 2] = [
@@ -59,6 +60,15 @@ pub async fn set(cluster: &Cluster, moves: &[Move], bytes_per_second: u64) -> Re
         let rate = bytes_per_second.to_string();
         let configs = RATES.map(|name| change(name, Some(rate.clone())));
         alter_broker(cluster, broker, configs).await?;
+    }
+    Ok(())
+}
+
+/// Removes the limits if no operator's move runs. Another reassignment may still need its throttle, and all
+/// share the brokers' rates.
+pub async fn clear_if_idle(cluster: &Cluster) -> Result<(), AskError> {
+    if Running::ask(cluster, None).await?.of_operators.is_empty() {
+        clear(cluster).await?;
     }
     Ok(())
 }
