@@ -122,10 +122,12 @@ pub enum Warning {
     BetweenBrokers(String),
     /// The settings ask for a protection between brokers that they cannot have. The text says why.
     Unmet(String),
-    /// `cordoned.log.dirs` has invalid entries. The text says why.
-    InvalidCordon(String),
-    /// A `log.remote.copy.lag.*` is invalid. The text says why.
-    InvalidLag(String),
+    /// A setting is invalid, in whole or in part.
+    Invalid {
+        why: String,
+        /// What the broker does with the setting.
+        effect: &'static str,
+    },
     /// `ssl.client.auth` has no effect on this listener, because its clients use SASL.
     NoCertificates {
         listener: String,
@@ -133,12 +135,14 @@ pub enum Warning {
 }
 
 impl Warning {
+    fn invalid(error: &ConfigError, effect: &'static str) -> Warning {
+        let why = error.to_string().trim_end_matches('.').to_owned();
+        Warning::Invalid { why, effect }
+    }
+
     /// Whether the setting is invalid, and only tolerated because earlier releases started with it.
     pub fn is_error(&self) -> bool {
-        matches!(
-            self,
-            Warning::Unmet(_) | Warning::InvalidCordon(_) | Warning::InvalidLag(_)
-        )
+        matches!(self, Warning::Unmet(_) | Warning::Invalid { .. })
     }
 }
 
@@ -282,14 +286,13 @@ impl Settings {
 
     pub(super) fn remove_invalid_cordon(&mut self) -> Option<Warning> {
         let error = cordon::remove_invalid_entries(&mut self.values)?;
-        let why = error.to_string().trim_end_matches('.').to_owned();
-        Some(Warning::InvalidCordon(why))
+        Some(Warning::invalid(&error, "Only the valid entries have an effect"))
     }
 
     pub(super) fn remove_invalid_lags(&mut self) -> Vec<Warning> {
         let errors = remote_rules::remove_invalid_lags(&mut self.values).into_iter();
         errors
-            .map(|error| Warning::InvalidLag(error.to_string().trim_end_matches('.').to_owned()))
+            .map(|error| Warning::invalid(&error, "The setting is ignored"))
             .collect()
     }
 
@@ -573,8 +576,7 @@ impl fmt::Display for Warning {
                 )
             }
             Warning::BetweenBrokers(text) | Warning::Unmet(text) => f.write_str(text),
-            Warning::InvalidLag(why) => write!(f, "{why}. The setting is ignored"),
-            Warning::InvalidCordon(why) => write!(f, "{why}. Only the valid entries have an effect"),
+            Warning::Invalid { why, effect } => write!(f, "{why}. {effect}"),
             Warning::NoCertificates { listener } => {
                 let prefix = scope::listener_prefix(listener);
                 write!(
