@@ -8,8 +8,8 @@ use crate::CliError;
 
 /// Brokers hear of a new topic one after the other, usually within milliseconds. A person does not notice these pauses.
 const PAUSES_MS: [u64; 4] = [25, 50, 125, 300];
-/// The share of equal characters from which a name is worth suggesting. A guess: two typos in six letters.
-const SIMILARITY_MIN: f64 = 0.6;
+/// What stands between the words of a name.
+const SEPARATORS: [char; 3] = ['-', '_', '.'];
 
 /// The reaction to a missing topic whose name does not look misspelled.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -55,24 +55,34 @@ fn is_same_series(name: &str, other: &str) -> bool {
     let stem = |name: &str| {
         let parts = name.split(|found: char| found.is_ascii_digit());
         parts
-            .map(|part| part.trim_end_matches(['-', '_', '.']))
+            .map(|part| part.trim_end_matches(SEPARATORS))
             .collect::<String>()
     };
     stem(name) == stem(other)
 }
 
 fn nearest<'a>(name: &str, names: impl Iterator<Item = &'a str>) -> Option<&'a str> {
-    let name = name.to_lowercase();
     names
-        .map(|other| {
-            (
-                strsim::normalized_damerau_levenshtein(&name, &other.to_lowercase()),
-                other,
-            )
-        })
-        .filter(|(similarity, _)| *similarity >= SIMILARITY_MIN)
-        .max_by(|a, b| a.0.total_cmp(&b.0))
-        .map(|(_, other)| other)
+        .filter(|other| is_near(name, other))
+        .min_by_key(|other| strsim::damerau_levenshtein(name, other))
+}
+
+/// Compares word by word, so that a long common prefix does not hide a different word. Case and separators do not count.
+fn is_near(name: &str, other: &str) -> bool {
+    let words = |name: &str| -> Vec<String> { name.split(SEPARATORS).map(str::to_lowercase).collect() };
+    let (ours, theirs) = (words(name), words(other));
+    ours.concat() == theirs.concat()
+        || (ours.len() == theirs.len() && ours.iter().zip(&theirs).all(|(a, b)| is_near_word(a, b)))
+}
+
+/// A typo is a wrong, missing or extra letter, or two swapped ones. The lengths are guesses.
+fn is_near_word(a: &str, b: &str) -> bool {
+    match a.len().max(b.len()) {
+        // Another letter makes another word: `eu` and `es`.
+        0..=2 => a == b || a.chars().rev().eq(b.chars()),
+        3..=7 => strsim::damerau_levenshtein(a, b) <= 1,
+        _ => strsim::damerau_levenshtein(a, b) <= 2,
+    }
 }
 
 #[cfg(test)]
@@ -84,6 +94,31 @@ mod tests {
         let meant = |name| nearest(name, ["orders", "orders-old", "payments"].into_iter());
         assert_eq!(["odrers", "ORDERS", "order"].map(meant), [Some("orders"); 3]);
         assert_eq!(meant("invoices"), None);
+    }
+
+    #[test]
+    fn a_common_prefix_is_no_typo() {
+        let topics = ["orders", "orders-failed", "orders-eu", "payments"];
+        let meant = |name| nearest(name, topics.into_iter());
+        for name in [
+            "orders-wide",
+            "orders-us",
+            "orders-es",
+            "orders-a",
+            "orders-failed-eu",
+        ] {
+            assert_eq!(meant(name), None, "{name}");
+        }
+        for (name, topic) in [
+            ("ordres", "orders"),
+            ("orders_failed", "orders-failed"),
+            ("OrdersFailed", "orders-failed"),
+            ("orders-faild", "orders-failed"),
+            ("orders-ue", "orders-eu"),
+            ("paymnet", "payments"),
+        ] {
+            assert_eq!(meant(name), Some(topic), "{name}");
+        }
     }
 
     #[test]
