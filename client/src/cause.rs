@@ -31,7 +31,7 @@ impl Cause {
 impl AskError {
     pub fn cause(&self) -> Cause {
         if let Some(code) = self.code() {
-            return Cause::named(code.name());
+            return of_code(code);
         }
         match self {
             AskError::Bootstrap { source, .. } => source.cause(),
@@ -49,6 +49,20 @@ impl AskError {
             AskError::OutcomeUnknown(_) => Cause::named("OUTCOME_UNKNOWN"),
             _ => Cause::named("FAILED"),
         }
+    }
+}
+
+fn of_code(code: ErrorCode) -> Cause {
+    match code {
+        ErrorCode::DelegationTokenAuthDisabled => Cause::advised(
+            code.name(),
+            "set delegation.token.secret.key to the same secret on every broker, and restart them",
+        ),
+        ErrorCode::DelegationTokenRequestNotAllowed => Cause::advised(
+            code.name(),
+            "connect to a listener with SASL or client certificates, and give a user's credentials with --profile or --command-config",
+        ),
+        _ => Cause::named(code.name()),
     }
 }
 
@@ -113,5 +127,34 @@ fn of_connection(error: &ClientError) -> Cause {
         }
         ClientError::VersionsRefused(code) => Cause::named(code.name()),
         ClientError::Encode { .. } | ClientError::Decode { .. } => Cause::named("FAILED"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::refused;
+
+    #[test]
+    fn a_refused_token_request_tells_the_cause_and_the_remedy() {
+        for (code, name, why, remedy) in [
+            (
+                61,
+                "DELEGATION_TOKEN_AUTH_DISABLED",
+                "are disabled",
+                "delegation.token.secret.key",
+            ),
+            (
+                64,
+                "DELEGATION_TOKEN_REQUEST_NOT_ALLOWED",
+                "PLAINTEXT",
+                "--command-config",
+            ),
+        ] {
+            let error = refused("tokens", code, None).unwrap_err();
+            assert!(error.to_string().contains(why), "{error}");
+            let cause = error.cause();
+            assert_eq!(cause.name, name);
+            assert!(cause.advice.is_some_and(|advice| advice.contains(remedy)));
+        }
     }
 }

@@ -210,12 +210,14 @@ fn meaning(code: ErrorCode) -> Option<&'static str> {
         ErrorCode::GroupIdNotFound => "there is no such group",
         ErrorCode::TransactionalIdNotFound => "there is no such transactional id",
         ErrorCode::TransactionalIdAuthorizationFailed => "not allowed on the transactional id",
-        ErrorCode::DelegationTokenAuthDisabled => "the brokers have no delegation.token.secret.key",
+        ErrorCode::DelegationTokenAuthDisabled => "delegation tokens are disabled in this cluster",
         ErrorCode::DelegationTokenNotFound => "there is no such token, or this user may not see it",
         ErrorCode::DelegationTokenOwnerMismatch => {
             "only its owner, its requester and its renewers may change it"
         }
-        ErrorCode::DelegationTokenRequestNotAllowed => "tokens require authentication, and not with a token",
+        ErrorCode::DelegationTokenRequestNotAllowed => {
+            "tokens require authentication as a user, and this connection is anonymous (as on a PLAINTEXT listener) or uses a token"
+        }
         ErrorCode::DelegationTokenAuthorizationFailed => {
             "a token for another user needs CREATE_TOKENS on that user"
         }

@@ -21,6 +21,11 @@ def run(t, cluster, admin, users):
         assert "expected User:NAME" in alice.refused("token create --renewer bob --output", file, code=2)
         assert not file.exists() and alice.json("token list") == []
 
+    with t.case("on a PLAINTEXT listener, the token commands tell the cause and the remedy"):
+        for action in ["list", "renew some-id", "expire --yes some-id"]:
+            said = admin.refused(f"token {action}")
+            assert "PLAINTEXT listener" in said and "--profile or --command-config" in said, said
+
     with t.case("token create writes a private login that works, prints no secret, and agrees with kafka-delegation-tokens"):
         made = alice.json("token create --renewer User:bob --max-lifetime 2d --output", file)
         token, hmac = made["token_id"], re.search(r'password="(.+)"', file.read_text())[1]
