@@ -7,16 +7,19 @@ use kafka_protocol::messages::create_delegation_token_request::CreatableRenewers
 use kafka_protocol::messages::describe_delegation_token_response::DescribedDelegationToken;
 use kafka_protocol::messages::{
     CreateDelegationTokenRequest, DescribeDelegationTokenRequest, ExpireDelegationTokenRequest,
-    RenewDelegationTokenRequest,
+    RenewDelegationTokenRequest, SaslHandshakeRequest,
 };
-use types::{ErrorCode, base64};
+use types::{ErrorCode, SaslMechanism, ScramHash, base64};
 
+use crate::mismatch::greet;
 use crate::{AskError, Cluster, change, refused, retry, text};
 
 /// The only type of principal that can authenticate.
 const USER: &str = "User";
 /// As a period: the broker's default, or at once for an expiry.
 const NO_PERIOD: i64 = -1;
+/// The wait for a listener's mechanisms. A token can be made without them.
+const MECHANISMS_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Has no `Debug`, because the HMAC is as secret as a password.
 #[derive(Clone)]
@@ -107,6 +110,40 @@ impl Cluster {
             max_ms: made.max_timestamp_ms,
             hmac: made.hmac,
         })
+    }
+
+    /// The hash of a SCRAM mechanism with which tokens can authenticate on this client's listener: that of the client itself,
+    /// else the strongest that the listener enables. `None` if it enables none, or does not tell.
+    pub async fn token_hash(&self) -> Option<ScramHash> {
+        if let SaslMechanism::Scram(hash) = self.security().mechanism()? {
+            return Some(hash);
+        }
+        // Boxed, because the compiler limits the depth of types.
+        let asking = Box::pin(async {
+            for broker in self.brokers().into_keys() {
+                if let Some(hash) = self.enabled_hash(broker).await {
+                    return Some(hash);
+                }
+            }
+            None
+        });
+        reactor::timeout(MECHANISMS_TIMEOUT, asking).await.ok().flatten()
+    }
+
+    /// Only a connection that has not authenticated yet is told the listener's mechanisms.
+    async fn enabled_hash(&self, broker: i32) -> Option<ScramHash> {
+        let endpoint = self.endpoint(broker).await.ok()?;
+        let open = |address| endpoint.security.open(address, &endpoint.host);
+        let transport = reactor::connect_to_any(&endpoint.addresses, open).await.ok()?;
+        let client = greet(transport).await.ok()?;
+        let name = |hash: ScramHash| SaslMechanism::Scram(hash).name();
+        // Brokers count the request for a mechanism that they lack as a failed authentication, so this names a likely one.
+        let request = SaslHandshakeRequest::default().with_mechanism(text(name(ScramHash::Sha512)));
+        let answer = client.call(&request).await.ok()?;
+        let enabled: Vec<&str> = answer.mechanisms.iter().map(|found| found.as_str()).collect();
+        [ScramHash::Sha512, ScramHash::Sha256]
+            .into_iter()
+            .find(|hash| enabled.contains(&name(*hash)))
     }
 
     /// The tokens that the client may see, the oldest first.

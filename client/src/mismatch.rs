@@ -60,7 +60,7 @@ pub(super) async fn find(security: &Security, address: SocketAddr, host: &str) -
 }
 
 /// Brokers tell their versions before authentication.
-async fn greet(transport: Transport) -> Result<Client, ClientError> {
+pub(super) async fn greet(transport: Transport) -> Result<Client, ClientError> {
     Client::begin(ClientOptions::default(), async { Ok(transport) }).await
 }
 

@@ -13,7 +13,7 @@ use config::{
 use net::sasl::authenticate;
 use net::tls::{ClientTlsError, HostNameCheck, TlsClient, client_tls};
 use net::transport::Transport;
-use types::{SaslCredentials, base64};
+use types::{SaslCredentials, SaslMechanism, base64};
 
 use super::Dialer;
 use super::token::Tokens;
@@ -149,6 +149,13 @@ impl Security {
 
     pub(super) fn has_credentials(&self) -> bool {
         self.credentials.is_some()
+    }
+
+    pub(super) fn mechanism(&self) -> Option<SaslMechanism> {
+        self.credentials.as_ref().map(|credentials| match credentials {
+            Credentials::Password(credentials) => credentials.mechanism,
+            Credentials::Token(_) => SaslMechanism::OAuthBearer,
+        })
     }
 
     /// Connects without authenticating.

@@ -48,3 +48,4 @@ def run(t):
         answers.run(t, cluster, admin, users["carol"])
         verdicts.run(t, cluster, admin, users["bob"])
     transactions.hanging(t)
+    tokens.mechanisms(t)

@@ -2,8 +2,8 @@
 
 import re
 
-from broker import RINGLOG
-from shell import Shell
+from broker import RINGLOG, Broker, free_port
+from shell import MODULES, Shell
 from suite import command, wait_until
 from transactions import ms
 
@@ -54,3 +54,22 @@ def run(t, cluster, admin, users):
         assert f"token {token} expired at " in bob.text("token expire --yes", token)
         wait_until(lambda: "invalid credentials" in job.run("topic list")[2], "a refused login")
         wait_until(lambda: alice.json("token list") == [], "the removal")
+
+
+def mechanisms(t):
+    secured = f"127.0.0.1:{free_port()}"
+    broker = Broker({"listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,CLIENTS:SASL_PLAINTEXT",
+                     "inter.broker.listener.name": "PLAINTEXT",
+                     "sasl.enabled.mechanisms": "PLAIN,SCRAM-SHA-256",
+                     "listener.name.clients.plain.sasl.jaas.config": f'{MODULES}.plain.PlainLoginModule required user_alice="alice";',
+                     "delegation.token.secret.key": "a key for this test"})
+    broker.settings["listeners"] = f"PLAINTEXT://{broker.bootstrap},CLIENTS://{secured}"
+    t.keep(broker)
+    with broker, t.case("token create names a mechanism that the listener enables, unless --mechanism names another"):
+        alice = Shell.of_user(secured, "alice", broker.home)
+        learnt, chosen = broker.home / "learnt.properties", broker.home / "chosen.properties"
+        alice.json("token create --output", learnt)
+        assert "sasl.mechanism=SCRAM-SHA-256" in learnt.read_text()
+        wait_until(lambda: Shell(secured, learnt).run("topic list")[0] == 0, "the token to log in")
+        alice.json("token create --mechanism SCRAM-SHA-512 --output", chosen)
+        assert "sasl.mechanism=SCRAM-SHA-512" in chosen.read_text()

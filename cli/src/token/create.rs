@@ -9,6 +9,7 @@ use std::time::Duration;
 use clap::Args;
 use client::{Cluster, DelegationToken};
 use operations::duration::parse_interval;
+use types::{SaslMechanism, ScramHash};
 
 use super::list::{parse_user, table};
 use crate::CliError;
@@ -31,9 +32,10 @@ pub struct Create {
     /// The time after which no renewal helps, like 12h or 3d. By default and at most delegation.token.max.lifetime.ms.
     #[arg(long, value_name = "DURATION", value_parser = parse_interval)]
     max_lifetime: Option<Duration>,
-    /// The mechanism that the file names. The token works with both.
-    #[arg(long, default_value = "SCRAM-SHA-512", ignore_case = true)]
-    mechanism: Mechanism,
+    /// The mechanism that the file names. By default this command's own if that is SCRAM, else one that the listener enables,
+    /// else SCRAM-SHA-512.
+    #[arg(long, ignore_case = true)]
+    mechanism: Option<Mechanism>,
     #[command(flatten)]
     target: Target,
 }
@@ -41,6 +43,10 @@ pub struct Create {
 impl Create {
     pub fn run(self) -> Result<(), CliError> {
         let token = self.target.run(async |cluster| {
+            let hash = match self.mechanism {
+                Some(mechanism) => mechanism.hash(),
+                None => cluster.token_hash().await.unwrap_or(ScramHash::Sha512),
+            };
             // The file comes first: a token that cannot be stored should not exist.
             let file = OpenOptions::new()
                 .write(true)
@@ -52,7 +58,7 @@ impl Create {
                 let token = cluster
                     .create_token(self.owner.as_deref(), &self.renewers, self.max_lifetime)
                     .await?;
-                if let Err(source) = self.write(file, &token, &cluster) {
+                if let Err(source) = Self::write(file, &token, hash, &cluster) {
                     if let Err(error) = cluster.expire_token(&token, None).await {
                         output::warn(&format!("the new token stays valid: {error}"));
                     }
@@ -73,16 +79,16 @@ impl Create {
         Ok(())
     }
 
-    fn write(&self, mut file: File, token: &DelegationToken, cluster: &Cluster) -> io::Result<()> {
+    fn write(mut file: File, token: &DelegationToken, hash: ScramHash, cluster: &Cluster) -> io::Result<()> {
         let protocol = if cluster.security().has_tls() {
             "SASL_SSL"
         } else {
             "SASL_PLAINTEXT"
         };
-        let mechanism = crate::group::list::names(&[self.mechanism]).concat();
+        let mechanism = SaslMechanism::Scram(hash).name();
         let properties = property("bootstrap.servers", cluster.bootstrap())
             + &property("security.protocol", protocol)
-            + &sasl_properties(&mechanism, " tokenauth=\"true\"", &token.id, &token.password());
+            + &sasl_properties(mechanism, " tokenauth=\"true\"", &token.id, &token.password());
         file.write_all(properties.as_bytes())?;
         file.sync_all()
     }

@@ -46,7 +46,7 @@ pub enum Mechanism {
 }
 
 impl Mechanism {
-    fn hash(self) -> ScramHash {
+    pub fn hash(self) -> ScramHash {
         match self {
             Mechanism::Sha256 => ScramHash::Sha256,
             Mechanism::Sha512 => ScramHash::Sha512,
