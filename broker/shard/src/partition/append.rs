@@ -95,6 +95,7 @@ impl Partition {
         if self.leads() || epoch.0 != self.leader_epoch.get() {
             return None;
         }
+        self.forget_foreign_producers_before(&batch);
         let size = batch.len() as i64;
         let appended = self.log.append_as_follower(batch, Timestamp(reactor::wall_ms()));
         if let Ok(appended) = &appended {

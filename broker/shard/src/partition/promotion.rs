@@ -6,9 +6,9 @@
 use std::rc::Rc;
 
 use config::MirrorPhase;
-use engine::batch::{Batch, BatchProducer};
+use engine::batch::{Batch, BatchHeader, BatchProducer};
 use engine::planted::{self, Bug};
-use types::{ErrorCode, LeaderEpoch};
+use types::{ErrorCode, LeaderEpoch, ProducerId};
 
 use super::append::Origin;
 use super::marker::Marker;
@@ -88,6 +88,30 @@ impl Partition {
         self.takes_writes.set(!self.transaction_queues.has_rejected());
     }
 
+    /// Lets a follower forget the producers that its leader forgot, if `batch` is this cluster's first in a promoted or restored log.
+    ///
+    /// Timeline otherwise: a producer with the id of one of the source's opens a transaction, and inherits the epoch of the source's
+    /// coordinator here. This replica is elected, and fences the coordinator that ends the transaction.
+    pub(super) fn forget_foreign_producers_before(&self, batch: &[u8]) {
+        let forget = |ids_below: ProducerId, first_epoch: LeaderEpoch| {
+            let is_own = BatchHeader::peek(batch).is_some_and(|header| header.leader_epoch() >= first_epoch);
+            if is_own && self.last_record_epoch() < first_epoch {
+                self.log.forget_restored_producers(ids_below, first_epoch);
+            }
+        };
+        if let Some(mark) = &*self.mirror.mark.borrow()
+            && let MirrorPhase::Promoted { leader_epoch, .. } = mark.phase
+        {
+            forget(mark.own_producer_ids_below, leader_epoch);
+        }
+        if let Some(restored) = &self.config.borrow().remote.restored {
+            forget(
+                ProducerId(restored.producer_id),
+                LeaderEpoch(restored.leader_epoch),
+            );
+        }
+    }
+
     /// The markers have the producers' own epochs and the lowest coordinator epoch. So they fence nobody on the way back.
     fn abort_transactions_before(&self, epoch: LeaderEpoch) -> Result<(), ProduceError> {
         for (producer_id, producer_epoch) in self.log.transactions_before(epoch) {
@@ -112,10 +136,14 @@ fn producer_of(records: &[u8]) -> Option<BatchProducer> {
 
 #[cfg(test)]
 mod tests {
-    use engine::batch::BatchBuilder;
-    use types::{Offset, ProducerEpoch, ProducerId, Sequence};
+    use std::sync::Arc;
+
+    use config::{Restored, TopicConfig};
+    use engine::batch::{BatchBuilder, assign};
+    use types::{Offset, ProducerEpoch, Sequence};
 
     use super::*;
+    use crate::partition::RoleFacts;
     use crate::partition::mirror::tests::{EPOCH, OWN_IDS_BELOW, copy, mirror, role, with_record};
 
     const PROMOTED: MirrorPhase = MirrorPhase::Promoted {
@@ -197,6 +225,67 @@ mod tests {
             assert_eq!(write(&partition, of(OWN_IDS_BELOW - 1, 0, 0)), Ok((2, false)));
             promote(&partition, 2001);
             assert_eq!(write(&partition, of(OWN_IDS_BELOW - 1, 0, 0)), Ok((2, true)));
+        })
+        .unwrap();
+    }
+
+    /// Follows in epoch 2000, where a colliding id opens a transaction. Then leads, and gets the marker that ends it.
+    async fn commit_after_election(
+        partition: &Rc<Partition>,
+        facts: fn(i32) -> RoleFacts,
+    ) -> Result<Offset, ErrorCode> {
+        let marker = |coordinator_epoch| Marker {
+            producer_id: ProducerId(OWN_IDS_BELOW - 1),
+            producer_epoch: ProducerEpoch(0),
+            is_committed: true,
+            coordinator_epoch,
+            has_own_epoch: false,
+        };
+        partition.take_role(RoleFacts {
+            leads: false,
+            ..facts(2000)
+        });
+        let of_source = marker(9).to_batch().unwrap();
+        let own = with_record(of(OWN_IDS_BELOW - 1, 0, 0).transactional());
+        for (mut batch, offset, epoch) in [(of_source, 0, 5), (own, 1, 2000)] {
+            assign(&mut batch, Offset(offset), LeaderEpoch(epoch));
+            let appended = partition.append_as_follower(LeaderEpoch(2000), batch);
+            appended.unwrap().unwrap();
+        }
+        partition.log.commit(Offset(2)).await.unwrap();
+        partition.take_role(facts(2001));
+        partition.complete_promotion();
+        partition.append_marker(&marker(0)).map_err(|error| error.code())
+    }
+
+    /// Breaks in production: after an election, the epoch of the source's coordinator fences this cluster's. The transaction stays open.
+    #[test]
+    fn a_follower_of_a_promoted_topic_forgets_colliding_ids() {
+        let temp = tempfile::tempdir().unwrap();
+        reactor::run(reactor::Config::default(), async {
+            let partition = mirror(temp.path()).await;
+            let committed = commit_after_election(&partition, |epoch| role(epoch, PROMOTED)).await;
+            assert_eq!(committed, Ok(Offset(3)));
+        })
+        .unwrap();
+    }
+
+    /// Breaks in production: the same with the coordinator of the cluster that wrote the bucket.
+    #[test]
+    fn a_follower_of_a_restored_topic_forgets_colliding_ids() {
+        let temp = tempfile::tempdir().unwrap();
+        reactor::run(reactor::Config::default(), async {
+            let partition = Rc::new(crate::partition::tests::partition(temp.path()).await);
+            let mut config = TopicConfig::clone(&partition.config());
+            config.remote.restored = Some(Restored {
+                generation: 1,
+                leader_epoch: 2000,
+                producer_id: OWN_IDS_BELOW,
+                prefix: "old/topics/t".to_owned(),
+            });
+            *partition.config.borrow_mut() = Arc::new(config);
+            let committed = commit_after_election(&partition, RoleFacts::alone).await;
+            assert_eq!(committed, Ok(Offset(3)));
         })
         .unwrap();
     }
