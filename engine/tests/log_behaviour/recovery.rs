@@ -424,6 +424,56 @@ fn what_a_failed_write_left_behind_a_segment_is_not_served() {
     });
 }
 
+/// A failed roll of 0.2.0 leaves such a file. It hid the later records, and their offsets were assigned again.
+#[test]
+fn an_empty_segment_inside_the_previous_one_hides_no_record() {
+    run(async {
+        let fixture = Fixture::new();
+        let log = fixture.open(small_config()).await;
+        let mut last_base = log.end_offset();
+        while log.segment_count() < 3 || log.end_offset().0 < last_base.0 + 3 {
+            let (count, end) = (log.segment_count(), log.end_offset());
+            produce(&log, batch(1, NOW.0, 20)).await;
+            if log.segment_count() > count {
+                last_base = end;
+            }
+        }
+        let (all, end) = (rows(&log), log.end_offset());
+        log.close().await.unwrap();
+        for strays in [&[2][..], &[2, 3], &[last_base.0 + 2]] {
+            for (clean, recovery_point) in [
+                (true, Some(end)),
+                (false, Some(end)),
+                (false, Some(Offset(1))),
+                (false, None),
+            ] {
+                let copy = fixture.copy();
+                for stray in strays {
+                    for extension in ["log", "index"] {
+                        std::fs::write(copy.path(&format!("{stray:020}.{extension}")), "").unwrap();
+                    }
+                }
+                let start = OpenState {
+                    clean,
+                    recovery_point,
+                    ..Default::default()
+                };
+                let (log, report) = copy.open_with(small_config(), start).await;
+                assert_eq!(
+                    (log.end_offset(), log.segment_count()),
+                    (end, 3),
+                    "{strays:?}, {start:?}"
+                );
+                assert_eq!(
+                    (rows(&log), report.missing),
+                    (all.clone(), None),
+                    "{strays:?}, {start:?}"
+                );
+            }
+        }
+    });
+}
+
 #[test]
 fn a_cut_below_the_log_start_gives_no_offset_out_twice() {
     // The log start is inside a batch that is truncated, and only this process knew the log start. After an

@@ -199,7 +199,7 @@ impl Recovery {
         Ok(())
     }
 
-    fn remove_segment(&self, base_offset: Offset, keep: bool) -> Result<(), OpenError> {
+    pub(super) fn remove_segment(&self, base_offset: Offset, keep: bool) -> Result<(), OpenError> {
         for kind in FileKind::OF_SEGMENT
             .into_iter()
             .chain([FileKind::ProducerSnapshot])
