@@ -13,7 +13,7 @@ use std::path::{Path, PathBuf};
 use crate::background::{background_low_priority, background_removal};
 use crate::clock::now;
 use crate::sim::current_disk;
-use crate::sync::{Budget, Reservation};
+use crate::sync::Budget;
 use crate::timers::sleep;
 use crate::{disk, sys};
 
@@ -50,22 +50,16 @@ pub async fn remove_dir_gently(dir: PathBuf, long: &str) -> io::Result<()> {
     let entries = background_removal(move || disk::read_dir(&own)).await?;
     for entry in entries.iter().filter(|entry| entry.name.contains(long)) {
         let path = dir.join(&entry.name);
-        let _turn = await_turn(path.clone()).await;
-        let _rest_is_removed_below = remove_gently(path).await;
+        let own = path.clone();
+        let _rest_is_removed_below = if background_removal(move || open_unshared(&own).is_some()).await {
+            // The file is opened again after the wait, in which a backup may have linked it.
+            let _turn = TURN.with(Budget::clone).reserve(1).await;
+            remove_gently(path).await
+        } else {
+            background_removal(move || disk::remove_file(&path)).await
+        };
     }
     background_removal(move || disk::remove_dir_all(&dir)).await
-}
-
-/// `None` for a file that is removed in one piece, and so does not wait.
-async fn await_turn(path: PathBuf) -> Option<Reservation> {
-    if current_disk().is_some() {
-        return None; // a simulated disk frees blocks at once
-    }
-    let length = background_removal(move || disk::stat(&path)).await.ok()?.len;
-    if length <= PIECE_BYTES {
-        return None;
-    }
-    Some(TURN.with(Budget::clone).reserve(1).await)
 }
 
 /// Opens a long file, and returns its length. `None` if others may use its content, or if the file is short.
@@ -145,8 +139,8 @@ mod tests {
         fs::write(small.join("00.log"), "x").unwrap();
         let path = long_file(&large);
         crate::run(crate::Config::default(), async move {
-            let turn = await_turn(path.clone()).await;
             let (own, line) = (large.clone(), TURN.with(Budget::clone));
+            let turn = line.reserve(1).await;
             crate::spawn(async move { remove_dir_gently(own, ".log").await.unwrap() }).detach();
             remove_dir_gently(small, ".log").await.unwrap();
             let pause = std::time::Duration::from_millis(1);
