@@ -90,12 +90,12 @@ pub fn run(arguments: &[String]) -> Done {
             stages.run(name, || match part {
                 Part::Hunts => simulations::hunt(),
                 Part::Instructions => instructions::count(&build::release_broker()?),
-                Part::Upgrade => upgrade(&build::release_broker()?),
-                Part::Damage => damage(&build::release_broker()?, *seed),
-                Part::Stores => stores(&build::release_broker()?),
-                Part::Mirrors => mirrors(&build::release_broker()?, *seed),
-                Part::Balance => balance(&build::release_broker()?),
-                Part::Story => story(&build::release_broker()?),
+                Part::Upgrade => whole_suite("released", "--thorough", *seed),
+                Part::Damage => whole_suite("storage/damage", "--long", *seed),
+                Part::Stores => whole_suite("tiered", "--thorough", *seed),
+                Part::Mirrors => whole_suite("mirror", "--thorough", *seed),
+                Part::Balance => whole_suite("balance", "--thorough", *seed),
+                Part::Story => whole_suite("story", "--thorough", *seed),
                 Part::Suites => run_suites(&build::release_broker()?, time, *seed),
                 Part::Fuzz => shell::all_of([properties(*seed), fuzz::search_for(time, *seed)]),
                 Part::Simulations => simulations::search(time, *seed),
@@ -189,31 +189,9 @@ fn without_stores() -> Done {
     ]))
 }
 
-fn upgrade(broker: &Path) -> Done {
-    shell::run(suites::command(broker).args(["--thorough", "--only", "released"]))
-}
-
-fn stores(broker: &Path) -> Done {
-    shell::run(suites::command(broker).args(["--thorough", "--only", "tiered"]))
-}
-
-fn mirrors(broker: &Path, seed: u64) -> Done {
-    let mut suite = suites::command(broker);
-    suite.args(["--thorough", "--only", "mirror"]);
-    shell::run(suite.env("RINGLOG_TEST_SEED", seed.to_string()))
-}
-
-fn balance(broker: &Path) -> Done {
-    shell::run(suites::command(broker).args(["--thorough", "--only", "balance"]))
-}
-
-fn story(broker: &Path) -> Done {
-    shell::run(suites::command(broker).args(["--thorough", "--only", "story"]))
-}
-
-fn damage(broker: &Path, seed: u64) -> Done {
-    let mut suite = suites::command(broker);
-    suite.args(["--long", "--only", "storage/damage"]);
+fn whole_suite(name: &str, pace: &str, seed: u64) -> Done {
+    let mut suite = suites::command(&build::release_broker()?);
+    suite.args([pace, "--only", name]);
     shell::run(suite.env("RINGLOG_TEST_SEED", seed.to_string()))
 }
 
