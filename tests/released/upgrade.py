@@ -88,13 +88,19 @@ def build(release):
     return program
 
 
-class Node(Broker):
-    def __init__(self, number, program):
-        super().__init__(name=f"upgrade-{number}")
-        self.number, self.program, self.tls_port = number, program, free_port()
+class StartsFromFile:
+    """A broker that gets all its settings from server.properties, so that its program can be exchanged."""
+
+    program = RINGLOG
 
     def ringlog_command(self):
         return [self.program, "serve", "--config", "server.properties"]
+
+
+class Node(StartsFromFile, Broker):
+    def __init__(self, number, program):
+        super().__init__(name=f"upgrade-{number}")
+        self.number, self.program, self.tls_port = number, program, free_port()
 
 
 def write_files(nodes, store, settings):

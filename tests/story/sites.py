@@ -6,6 +6,7 @@ from broker import RINGLOG, TARGET
 from round_trip import PASSWORD, append
 from scenes import MIB, shards
 from suite import command
+from upgrade import StartsFromFile
 from waiting import SECONDS, eventually, same
 
 USERS = ["shop", "guest", "mirror"]
@@ -16,15 +17,10 @@ SETTINGS = cluster.STEADY | shards(2) | {
     "leader.imbalance.check.interval.seconds": 1}
 
 
-class Node(cluster.Node):
-    program = RINGLOG
-
+class Node(StartsFromFile, cluster.Node):
     @property
     def voter(self):
         return f"{self.id}@{self.host}:{self.controller_port}"
-
-    def ringlog_command(self):
-        return [self.program, "serve", "--config", "server.properties"]
 
     def metric(self, name):
         return sum(value for series, value in self.metrics().items() if series.startswith(f"ringlog_{name}{{"))
