@@ -663,7 +663,6 @@ mod tests {
             stopped_count: 0,
             problem: None,
             waits_for: None,
-            clamp_problem: None,
             stray_writes: Vec::new(),
             failover: None,
             partitions: Vec::new(),

@@ -1,7 +1,5 @@
 //! What the commands ask a broker about mirrors, and its responses. The JSON of `ringlog mirror status` has these keys.
 
-use std::fmt;
-
 use config::{MirrorLink, MirrorPhase};
 use serde::{Deserialize, Serialize};
 pub use types::Refusal;
@@ -132,9 +130,6 @@ pub struct TopicStatus {
     pub problem: Option<Problem>,
     /// While the topic is promoted or failed over: a sentence about what is still missing.
     pub waits_for: Option<String>,
-    /// The problem that `waits_for` quotes, if a failover cannot clamp the offsets of groups.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub clamp_problem: Option<Problem>,
     pub stray_writes: Vec<StrayWrite>,
     pub failover: Option<FailoverReport>,
     /// A partition whose leader has not answered is listed only if it has a problem, and its offsets are -1.
@@ -179,37 +174,12 @@ pub struct PartitionProgress {
     pub open_transactions: Vec<ProducerId>,
 }
 
-/// What a promotion or a failover still lacks.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(untagged)]
-pub enum Wait {
-    /// Names no group.
-    Sentence(String),
-    /// Keeps a failover from clamping the offsets of groups.
-    Clamp(Problem),
-}
-
-impl From<String> for Wait {
-    fn from(sentence: String) -> Wait {
-        Wait::Sentence(sentence)
-    }
-}
-
-impl fmt::Display for Wait {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Wait::Sentence(sentence) => f.write_str(sentence),
-            Wait::Clamp(problem) => write!(f, "The offsets of groups cannot be clamped yet. {problem}"),
-        }
-    }
-}
-
 /// What only the controller's broker knows about a link.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct UpkeepStatus {
     pub problems: Vec<TopicProblem>,
     /// By topic.
-    pub waits_for: Vec<(String, Wait)>,
+    pub waits_for: Vec<(String, String)>,
     pub stray_writes: Vec<(String, StrayWrite)>,
     pub groups: GroupsStatus,
     pub omissions: Vec<Omission>,

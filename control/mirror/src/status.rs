@@ -10,7 +10,7 @@ use uuid::Uuid;
 
 use crate::{
     FailoverReport, LinkStatus, ObservedMirror, ObservedPartition, PartitionProgress, Problem, ProblemKind,
-    State, StrayWrite, TopicStatus, UpkeepStatus, Wait,
+    State, StrayWrite, TopicStatus, UpkeepStatus,
 };
 
 pub struct LinkFacts {
@@ -57,9 +57,9 @@ pub fn merge(facts: LinkFacts, listed: Partitions) -> LinkStatus {
             None => problems.push(found),
         }
     }
-    for (topic, wait) in upkeep.waits_for {
+    for (topic, sentence) in upkeep.waits_for {
         if let Some(known) = known.get_mut(topic.as_str()) {
-            known.waits_for = Some(wait);
+            known.waits_for = Some(sentence);
         }
     }
     for (topic, stray) in upkeep.stray_writes {
@@ -104,19 +104,10 @@ pub fn merge(facts: LinkFacts, listed: Partitions) -> LinkStatus {
 pub fn hide(status: &mut LinkStatus, shows_topic: impl Fn(&str) -> bool, shows_group: impl Fn(&str) -> bool) {
     let is_shown = |topic: &Option<String>| topic.as_deref().is_none_or(&shows_topic);
     status.problems.retain(|found| is_shown(&found.topic));
-    // Such a problem stays without the name, because it explains why a promotion or a failover waits.
-    let hide_group = |problem: &mut Problem, cause: &str| {
-        if problem.group.take_if(|group| !shows_group(group)).is_some() {
-            problem.cause = cause.to_owned();
-        }
-    };
+    // Such a problem stays without the name, because it explains why a promotion waits.
     for found in &mut status.problems {
-        hide_group(&mut found.problem, HIDDEN_GROUP);
-    }
-    for topic in &mut status.topics {
-        if let Some(problem) = &mut topic.clamp_problem {
-            hide_group(problem, HIDDEN_CLAMP);
-            topic.waits_for = Some(Wait::Clamp(problem.clone()).to_string());
+        if found.problem.group.take_if(|group| !shows_group(group)).is_some() {
+            found.problem.cause = HIDDEN_GROUP.to_owned();
         }
     }
     status
@@ -138,7 +129,7 @@ pub fn hide(status: &mut LinkStatus, shows_topic: impl Fn(&str) -> bool, shows_g
 #[derive(Default)]
 struct Known {
     problems: Vec<Problem>,
-    waits_for: Option<Wait>,
+    waits_for: Option<String>,
     stray_writes: Vec<StrayWrite>,
     failover: Option<FailoverReport>,
 }
@@ -156,7 +147,6 @@ fn topic_status(link: &MirrorLink, mirror: &ObservedMirror, known: Known, listed
         stopped_count: 0,
         problem: None,
         waits_for: None,
-        clamp_problem: None,
         stray_writes: Vec::new(),
         failover: None,
         partitions: Vec::new(),
@@ -203,19 +193,12 @@ fn topic_status(link: &MirrorLink, mirror: &ObservedMirror, known: Known, listed
     if listed == Partitions::Worst {
         status.partitions = Vec::from_iter(worst);
     }
-    let (state, wait) = match phase {
-        MirrorPhase::Promoting if link.is_paused => {
-            (State::Promoting, Some(Wait::Sentence(PAUSED.to_owned())))
-        }
+    (status.state, status.waits_for) = match phase {
+        MirrorPhase::Promoting if link.is_paused => (State::Promoting, Some(PAUSED.to_owned())),
         MirrorPhase::Promoting => (State::Promoting, known.waits_for),
         MirrorPhase::FailingOver => (State::FailingOver, known.waits_for),
         MirrorPhase::Copying | MirrorPhase::Promoted { .. } => (copying_state(link, is_stopped), None),
     };
-    status.state = state;
-    status.waits_for = wait.as_ref().map(Wait::to_string);
-    if let Some(Wait::Clamp(problem)) = wait {
-        status.clamp_problem = Some(problem);
-    }
     status
 }
 
@@ -268,7 +251,6 @@ fn rank(problem: &Problem) -> Rank {
 }
 
 const HIDDEN_GROUP: &str = "The link cannot copy the offsets of a group that this user may not describe.";
-const HIDDEN_CLAMP: &str = "A request about a group that this user may not describe has failed.";
 const PAUSED: &str = "The link is paused. Continue it with `ringlog mirror resume`.";
 
 #[cfg(test)]
@@ -364,7 +346,7 @@ mod tests {
         let mut promoted = mirror("a", FAILED_OVER, &[10]);
         promoted.partitions[0].progress = None;
         let mut alone = facts(vec![promoted.clone()]);
-        alone.upkeep.waits_for = vec![("a".to_owned(), Wait::Sentence("A clamp.".to_owned()))];
+        alone.upkeep.waits_for = vec![("a".to_owned(), "A clamp.".to_owned())];
         let status = merge(alone, Partitions::All);
         assert_eq!((status.state, status.is_partial), (State::Promoted, false));
         assert_eq!(status.topics[0].waits_for, None);
@@ -395,26 +377,6 @@ mod tests {
             status.problems[1].problem,
             Problem::new(ProblemKind::Other, HIDDEN_GROUP, "Wait.")
         );
-    }
-
-    /// Breaks in production: a failover waits, and its status reveals a group's name or lacks the remedy.
-    #[test]
-    fn a_failed_clamp_names_its_group_only_to_users_who_may_describe_it() {
-        let problem = Problem {
-            group: Some("secret".to_owned()),
-            ..Problem::new(ProblemKind::Other, "Group secret fails.", "Delete it.")
-        };
-        for is_shown in [true, false] {
-            let mut facts = facts(vec![mirror("a", MirrorPhase::FailingOver, &[10])]);
-            facts.upkeep.waits_for = vec![("a".to_owned(), Wait::Clamp(problem.clone()))];
-            let mut status = merge(facts, Partitions::All);
-            hide(&mut status, |_| true, |_| is_shown);
-            let json = serde_json::to_string(&status).unwrap();
-            assert_eq!(json.contains("secret"), is_shown, "{json}");
-            let sentence = status.topics[0].waits_for.as_deref().unwrap();
-            assert_eq!(sentence.contains("secret"), is_shown, "{sentence}");
-            assert!(sentence.ends_with("Delete it."), "{sentence}");
-        }
     }
 
     /// Breaks in production: DESCRIBE on the cluster reveals the names of all topics and groups.

@@ -39,7 +39,6 @@ pub fn topic(name: &str) -> TopicStatus {
         stopped_count: 0,
         problem: None,
         waits_for: None,
-        clamp_problem: None,
         stray_writes: Vec::new(),
         failover: None,
         partitions: Vec::new(),

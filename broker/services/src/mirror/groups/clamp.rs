@@ -38,9 +38,9 @@ pub async fn clamp(local: &Cluster, ends: &Ends) -> (Vec<Clamp>, Result<bool, Pr
         Box::pin(clamping.pass(local, &lanes)).await;
         match clamping.failure.take() {
             None => break Ok(clamping.is_covered.get()),
-            Some(failure) if reactor::now() >= deadline => {
-                tracing::warn!(error = %failure.error, "cannot clamp the offsets of groups: the failover waits");
-                break Err(failure.into_problem());
+            Some(error) if reactor::now() >= deadline => {
+                tracing::warn!(%error, "cannot clamp the offsets of groups: the failover waits");
+                break Err(problem_without_group(&error));
             }
             Some(_) => {}
         }
@@ -53,7 +53,7 @@ struct Clamping<'a> {
     ends: &'a Ends,
     /// By group.
     clamps: RefCell<BTreeMap<String, Vec<Clamp>>>,
-    failure: RefCell<Option<Failure>>,
+    failure: RefCell<Option<AskError>>,
     /// The last pass has seen the groups of all partitions of `__consumer_offsets`.
     is_covered: Cell<bool>,
 }
@@ -62,11 +62,11 @@ impl Clamping<'_> {
     async fn pass(&self, local: &Cluster, lanes: &Lanes) {
         let (mut listing, is_covered) = match listing::list(local).await {
             Ok(listed) => listed,
-            Err(error) => return self.fail(None, error),
+            Err(error) => return self.fail(error),
         };
         self.is_covered.set(is_covered);
         if let Some((_, error)) = listing.failures.pop_first() {
-            self.fail(None, error);
+            self.fail(error);
         }
         let batches = batches(listing.groups.values());
         let mut reads: Vec<(i32, GroupType, &[&ListedGroup])> = Vec::new();
@@ -84,7 +84,7 @@ impl Clamping<'_> {
         let ids: Vec<&str> = groups.iter().map(|group| group.id.as_str()).collect();
         let answers = match lane.cluster.find_commits(broker, kind, &ids).await {
             Ok(answers) => answers,
-            Err(error) => return self.fail(None, error),
+            Err(error) => return self.fail(error),
         };
         for (group, found) in answers {
             let lowered = match found {
@@ -92,7 +92,7 @@ impl Clamping<'_> {
                 Err(error) => Err(error),
             };
             if let Err(error) = lowered {
-                return self.fail(Some(group), error);
+                return self.fail(error);
             }
         }
     }
@@ -146,35 +146,24 @@ impl Clamping<'_> {
         stored
     }
 
-    fn fail(&self, group: Option<String>, error: AskError) {
-        self.failure.replace(Some(Failure { group, error }));
+    fn fail(&self, error: AskError) {
+        self.failure.replace(Some(error));
     }
 }
 
-struct Failure {
-    /// The group that the error may name.
-    group: Option<String>,
-    error: AskError,
-}
-
-impl Failure {
-    fn into_problem(self) -> Problem {
-        let Failure { group, error } = self;
-        // The text of a refusal can name a topic that the user may not describe.
-        let reason = error
-            .code()
-            .map_or_else(|| error.to_string(), |code| code.to_string());
-        let cause = match &group {
-            Some(group) => format!("A request about group {group} has failed ({reason})."),
-            None => format!("A request to this cluster has failed ({reason})."),
-        };
-        let remedy = "The failover retries, because a group beyond the end would skip records. If the error stays, run `ringlog cluster health`. \
-             If the controller's log names one group, note its offsets and delete it with `ringlog group delete`.";
-        Problem {
-            group,
-            ..Problem::new(ProblemKind::Other, cause, remedy)
-        }
-    }
+/// The status shows this problem to every user who may describe the topic, so it omits the texts that can name a group.
+fn problem_without_group(error: &AskError) -> Problem {
+    let cause = match (error.code(), error) {
+        (Some(code), _) => format!("A broker of this cluster answers {code}."),
+        (None, AskError::Incomplete { what, .. }) => format!("The response to {what} is incomplete."),
+        (None, _) => format!("A request to this cluster has failed ({error})."),
+    };
+    Problem::new(
+        ProblemKind::Other,
+        cause,
+        "The failover retries, because a group beyond the end would skip records. If the error stays, run `ringlog cluster health`. \
+         If the controller's log names one group, note its offsets and delete it with `ringlog group delete`.",
+    )
 }
 
 fn beyond(ends: &Ends, group: &str, commits: &Commits) -> Vec<Clamp> {
@@ -196,12 +185,12 @@ fn beyond(ends: &Ends, group: &str, commits: &Commits) -> Vec<Clamp> {
 mod tests {
     use super::*;
 
-    /// Breaks in production: a failover waits, and its status reveals a name or lacks the cause and the remedy.
+    /// Breaks in production: a failover waits, and its status reveals a group's name or lacks the cause and the remedy.
     #[test]
-    fn a_failed_clamp_names_its_cause_and_remedy_and_marks_its_group() {
+    fn a_failed_clamp_names_its_cause_and_remedy_but_no_group() {
         let code = ErrorCode::CoordinatorNotAvailable;
-        let refusal = || AskError::Refused {
-            what: "group secret, salaries-0".to_owned(),
+        let refusal = AskError::Refused {
+            what: "group secret, t-0".to_owned(),
             code,
             message: Some("Group secret fails.".to_owned()),
         };
@@ -209,22 +198,14 @@ mod tests {
             what: "OffsetFetch",
             lacks: "secret".to_owned(),
         };
-        for (group, error, cause) in [
-            (Some("secret"), refusal(), code.to_string()),
-            (None, refusal(), code.to_string()),
-            (Some("secret"), incomplete, "OffsetFetch".to_owned()),
-            (None, AskError::UnknownBroker { broker: 7 }, "broker 7".to_owned()),
+        for (error, cause) in [
+            (refusal, code.to_string()),
+            (incomplete, "OffsetFetch".to_owned()),
+            (AskError::UnknownBroker { broker: 7 }, "broker 7".to_owned()),
         ] {
-            let failure = Failure {
-                group: group.map(str::to_owned),
-                error,
-            };
-            let problem = failure.into_problem();
-            let text = problem.to_string();
-            assert_eq!(problem.group.as_deref(), group);
-            assert_eq!(text.contains("secret"), group.is_some(), "{text}");
-            assert!(text.contains(&cause) && !text.contains("salaries"), "{text}");
-            assert!(problem.remedy.contains("ringlog group delete"), "{text}");
+            let text = problem_without_group(&error).to_string();
+            assert!(text.contains(&cause) && !text.contains("secret"), "{text}");
+            assert!(text.contains("ringlog group delete"), "{text}");
         }
     }
 

@@ -47,18 +47,18 @@ impl GroupsOutcome {
         fail: impl FnOnce(&mut GroupsOutcome),
     ) {
         let is_complete = self.is_complete;
-        self.for_group(Some(group), fail);
+        self.for_group(group, fail);
         self.is_complete = is_complete;
         self.lacking_topics.extend(topics.cloned());
     }
 
-    /// Marks the problems that `fail` adds, so that only users who may describe the group see its name. `None`: they name no group.
-    pub(super) fn for_group(&mut self, group: Option<&str>, fail: impl FnOnce(&mut GroupsOutcome)) {
+    /// Marks the problems that `fail` adds, so that only users who may describe the group see its name.
+    pub(super) fn for_group(&mut self, group: &str, fail: impl FnOnce(&mut GroupsOutcome)) {
         let (problem_count, delay_count) = (self.problems.len(), self.delays.len());
         fail(self);
         let problems = self.problems.iter_mut().skip(problem_count);
         for problem in problems.chain(self.delays.iter_mut().skip(delay_count)) {
-            problem.group = group.map(str::to_owned);
+            problem.group = Some(group.to_owned());
         }
     }
 
@@ -130,7 +130,7 @@ mod tests {
         let problem = |remedy: &str| Problem::new(ProblemKind::Other, "Broken.", remedy);
         let mut outcome = GroupsOutcome::default();
         outcome.fail(problem("Restart."));
-        outcome.for_group(Some("a"), |outcome| outcome.fail(problem("Delete.")));
+        outcome.for_group("a", |outcome| outcome.fail(problem("Delete.")));
         outcome.confine("b", std::iter::empty(), |outcome| outcome.delay(problem("Wait.")));
         let all = outcome.problems.iter().chain(&outcome.delays);
         let groups = Vec::from_iter(all.map(|problem| problem.group.as_deref()));

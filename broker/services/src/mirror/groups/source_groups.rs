@@ -114,7 +114,7 @@ async fn read_batch(round: &Round<'_>, source: &Cluster, batch: &Batch<'_>) -> V
                 Some(Err(error)) if error.code() == Some(ErrorCode::GroupIdNotFound) => {}
                 Some(Err(error)) => round
                     .outcome()
-                    .for_group(Some(&group.id), |outcome| outcome.fail_at_source(&error)),
+                    .for_group(&group.id, |outcome| outcome.fail_at_source(&error)),
                 None => round.outcome().is_complete = false,
             }
         }

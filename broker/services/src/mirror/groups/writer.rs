@@ -64,7 +64,7 @@ impl<'a> Writer<'a> {
                     let cause = format!("group {} has no coordinator", group.id);
                     self.round
                         .outcome()
-                        .for_group(Some(&group.id), |outcome| outcome.delay(local_problem(&cause)));
+                        .for_group(&group.id, |outcome| outcome.delay(local_problem(&cause)));
                 }
             }
         }
@@ -122,9 +122,13 @@ impl<'a> Writer<'a> {
     /// `group` is the one that the error may name.
     async fn give_up(&self, lane: &Lane, broker: i32, group: Option<&str>, error: &AskError) {
         self.failed_brokers.borrow_mut().insert(broker);
-        self.round
-            .outcome()
-            .for_group(group, |outcome| outcome.fail_here(error));
+        match group {
+            Some(group) => self
+                .round
+                .outcome()
+                .for_group(group, |outcome| outcome.fail_here(error)),
+            None => self.round.outcome().fail_here(error),
+        }
         let _broker_may_have_a_new_address = lane.cluster.refresh().await;
     }
 

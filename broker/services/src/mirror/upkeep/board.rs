@@ -5,7 +5,7 @@ use std::fmt::Write;
 use std::sync::{Mutex, MutexGuard};
 
 use config::MirrorLink;
-use mirror::{GroupsStatus, Omission, ProblemKind, StrayWrite, TopicProblem, UpkeepStatus, Wait, strays};
+use mirror::{GroupsStatus, Omission, ProblemKind, StrayWrite, TopicProblem, UpkeepStatus, strays};
 use node::metrics::Snapshot;
 use reactor::Instant;
 use reactor::sync::lock;
@@ -45,7 +45,7 @@ struct Findings {
     is_promoted: bool,
     problems: BTreeMap<Part, Vec<TopicProblem>>,
     omissions: BTreeMap<Part, Vec<Omission>>,
-    waits_for: BTreeMap<Part, Vec<(String, Wait)>>,
+    waits_for: BTreeMap<Part, Vec<(String, String)>>,
     strays: BTreeMap<String, Strays>,
     groups: GroupsStatus,
     /// When the last complete round of groups began.
@@ -162,7 +162,7 @@ impl Board {
         });
     }
 
-    pub(super) fn set_waits(&self, link: &MirrorLink, part: Part, waits_for: Vec<(String, Wait)>) {
+    pub(super) fn set_waits(&self, link: &MirrorLink, part: Part, waits_for: Vec<(String, String)>) {
         self.change(link, |findings| drop(findings.waits_for.insert(part, waits_for)));
     }
 

@@ -9,7 +9,7 @@ use client::Cluster;
 use config::{MirrorLink, MirrorPhase};
 use metadata::controller::{Completion, MirrorChange};
 use metadata::image::ClusterImage;
-use mirror::{Clamp, ObservedMirror, Wait, failover};
+use mirror::{Clamp, ObservedMirror, Problem, failover};
 use reactor::Instant;
 use types::{LeaderEpoch, Offset};
 use uuid::Uuid;
@@ -73,8 +73,8 @@ impl Failovers {
                 Ok(ends) if upkeep.settled.borrow().contains(&mirror.id) => {
                     ended.push(Ended { mirror, ends })
                 }
-                Ok(_) => waits_for.push((mirror.name, Wait::Sentence(COMMITS_IN_FLIGHT.to_owned()))),
-                Err(reason) => waits_for.push((mirror.name, Wait::Sentence(reason))),
+                Ok(_) => waits_for.push((mirror.name, COMMITS_IN_FLIGHT.to_owned())),
+                Err(reason) => waits_for.push((mirror.name, reason)),
             }
         }
         let outcome = match ended.is_empty() {
@@ -95,14 +95,15 @@ impl Failovers {
         image: &ClusterImage,
         link: &MirrorLink,
         ended: &[Ended],
-    ) -> Result<(), Wait> {
+    ) -> Result<(), String> {
         let mut ends = BTreeMap::new();
         for Ended { mirror, ends: known } in ended {
             for (partition, end) in mirror.partitions.iter().zip(known) {
                 ends.extend(end.map(|(_, end)| ((mirror.name.clone(), partition.index), end)));
             }
         }
-        let local = host.local(&mut self.local).await.map_err(Wait::Clamp)?;
+        let unclamped = |problem: Problem| format!("The offsets of groups cannot be clamped yet. {problem}");
+        let local = host.local(&mut self.local).await.map_err(unclamped)?;
         let began = reactor::now();
         let (clamps, outcome) = Box::pin(groups::clamp(local, &ends)).await;
         for clamp in clamps {
@@ -111,10 +112,10 @@ impl Failovers {
                 known.push(clamp);
             }
         }
-        if outcome.map_err(Wait::Clamp)? {
+        if outcome.map_err(unclamped)? {
             self.uncovered_since = None;
         } else if began.saturating_since(*self.uncovered_since.get_or_insert(began)) < COORDINATOR_TIMEOUT {
-            return Err(Wait::Sentence(NO_COORDINATOR.to_owned()));
+            return Err(NO_COORDINATOR.to_owned());
         } else {
             tracing::warn!(
                 link = link.name,

@@ -7,7 +7,7 @@ use client::Cluster;
 use config::{MirrorLink, MirrorPhase};
 use metadata::controller::{Completion, MirrorChange};
 use mirror::promotion::{Look, Promotion, Step};
-use mirror::{ObservedMirror, Problem, SourceEnds, Wait};
+use mirror::{ObservedMirror, Problem, SourceEnds};
 use types::{LeaderEpoch, Offset};
 
 use super::board::Part;
@@ -43,7 +43,7 @@ pub async fn run(host: &Host, upkeep: &Upkeep) {
 
 impl Promotions {
     /// Returns what each topic still waits for.
-    async fn look(&mut self, host: &Host, upkeep: &Upkeep, link: &MirrorLink) -> Vec<(String, Wait)> {
+    async fn look(&mut self, host: &Host, upkeep: &Upkeep, link: &MirrorLink) -> Vec<(String, String)> {
         let (began, rounds) = (reactor::now(), upkeep.rounds.borrow().clone());
         let Some(image) = local::image(&host.main).await else {
             return Vec::new();
@@ -82,8 +82,7 @@ impl Promotions {
                     Err(reason) => vec![reason; mirrors.len()],
                 },
             };
-            let waits = reasons.into_iter().map(Wait::Sentence);
-            waits_for.extend(mirrors.iter().map(|mirror| mirror.name.clone()).zip(waits));
+            waits_for.extend(mirrors.iter().map(|mirror| mirror.name.clone()).zip(reasons));
         }
         waits_for
     }
