@@ -159,7 +159,13 @@ impl AskError {
 fn is_lost(error: &ClientError) -> bool {
     matches!(
         error,
-        ClientError::Connect { .. } | ClientError::Lost(LostConnection::Io(_)) | ClientError::Timeout(_)
+        ClientError::Connect { .. }
+            | ClientError::Lost(LostConnection::Io(_))
+            | ClientError::Timeout(_)
+            | ClientError::Authentication {
+                reason: AuthenticationError::NoToken(_),
+                ..
+            }
     )
 }
 

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use config::{TokenIssuer, TokenSource, decode_text_lossy};
 use net::http::{Form, WebError, ask_url};
+use net::sasl::AuthenticationError;
 use reactor::Instant;
 use serde_json::Value;
 use types::{SaslCredentials, SaslMechanism, base64};
@@ -49,7 +50,7 @@ pub enum TokenError {
 
 impl From<TokenError> for io::Error {
     fn from(error: TokenError) -> io::Error {
-        io::Error::new(io::ErrorKind::PermissionDenied, error)
+        AuthenticationError::NoToken(error.to_string()).into()
     }
 }
 

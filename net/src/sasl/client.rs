@@ -37,6 +37,9 @@ pub enum AuthenticationError {
     },
     #[error("{0} needs no password, and ringlog cannot authenticate with it")]
     NoPassword(SaslMechanism),
+    /// The issuer or the file has no token now. It may have one later.
+    #[error("{0}")]
+    NoToken(String),
     #[error("the broker offers no SASL authentication on this listener")]
     NotExpected,
     #[error(transparent)]

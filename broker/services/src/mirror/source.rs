@@ -153,6 +153,9 @@ pub fn problem_of(error: &AskError) -> Problem {
                 AuthenticationError::NotExpected => {
                     "Check the port, or set security.protocol to PLAINTEXT or SSL in the file of --source-config."
                 }
+                AuthenticationError::NoToken(_) => {
+                    "Check that the token endpoint in the file of --source-config issues a token."
+                }
                 AuthenticationError::Mechanism { .. } => {
                     "Correct sasl.mechanism in the file of --source-config."
                 }
@@ -166,8 +169,7 @@ pub fn problem_of(error: &AskError) -> Problem {
             ..
         }) => (
             Authentication,
-            "Check that the source trusts the client certificate, \
-             or that the token endpoint in the file of --source-config issues a token.",
+            "Check that the source trusts the client certificate.",
         ),
         AskError::Connection(ClientError::NoCommonVersion { .. } | ClientError::NotServed { .. }) => {
             (Other, "Upgrade the source to Kafka 2.1 or later.")
