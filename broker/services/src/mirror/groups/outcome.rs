@@ -81,7 +81,14 @@ impl GroupsOutcome {
     }
 
     pub(super) fn fail_here(&mut self, error: &AskError) {
-        let problem = local_problem(error);
+        let problem = match error {
+            // The group can be followed by a topic, which a user who may describe the group need not see.
+            AskError::Refused { what, code, .. } => {
+                let group = what.rsplit_once(", ").map_or(what.as_str(), |(group, _)| group);
+                local_problem(&format!("{group}: {code}"))
+            }
+            _ => local_problem(error),
+        };
         match error.code() {
             // A member has just joined. The next round finds that the group has moved.
             Some(ErrorCode::NonEmptyGroup) => self.is_complete = false,
@@ -135,6 +142,22 @@ mod tests {
         let all = outcome.problems.iter().chain(&outcome.delays);
         let groups = Vec::from_iter(all.map(|problem| problem.group.as_deref()));
         assert_eq!(groups, [None, Some("a"), Some("b")]);
+    }
+
+    #[test]
+    fn a_refusal_in_this_cluster_names_no_topic() {
+        let mut outcome = GroupsOutcome::default();
+        let refusal = client::refused(
+            "group g, salaries-0",
+            ErrorCode::OffsetMetadataTooLarge.code(),
+            None,
+        );
+        outcome.fail_here(&refusal.unwrap_err());
+        let cause = &outcome.problems[0].cause;
+        assert!(
+            cause.contains("group g: OFFSET_METADATA_TOO_LARGE") && !cause.contains("salaries"),
+            "{cause}"
+        );
     }
 
     /// Breaks in production: a missing ACL fills the status with thousands of lines, or each election raises an alert.
