@@ -129,6 +129,11 @@ def serializers(t, shell, broker):
         assert shell.code("produce absent --encode") == "SUBJECT_NOT_FOUND"
         assert "absent" not in shell.text("topic list")
 
+    with t.case("produce does not blame compaction for a record without a schema id"):
+        shell.text("topic create validated --config confluent.value.schema.validation=true")
+        code, _, err = shell.fed("produce validated", "plain")
+        assert code == 1 and "schema.validation" in err and "compact" not in err, err
+
     with t.case("decoded records are produced again, without the header of the old schema"):
         shell.feed("produce again --json --subject avro-value", *shell.records("avro --decode"))
         assert [(found["value"], found["headers"]) for found in shell.records("again --decode")] == [(ORDER, []), (ORDER, []), (order, [])]
