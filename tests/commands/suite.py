@@ -194,6 +194,11 @@ def run(t):
                 wrong.append(f"{question} to a full disk: exit code {done.returncode}: {done.stderr[-300:]}")
         assert not wrong, "\n".join(wrong)
 
+    with t.case("topic delete --if-exists reports only the topics that it has deleted"):
+        command([RINGLOG, "topic", "create", "present", "-b", broker.bootstrap])
+        printed = command([RINGLOG, "topic", "delete", "absent", "present", "--if-exists", "--json", "-b", broker.bootstrap])[1]
+        assert json.loads(printed) == {"deleted": ["present"]}, printed
+
     with t.case("the commands in the documents exist"):
         commands = leaves() | HIDDEN
         folders = {name.split()[0] for name in commands}

@@ -18,13 +18,17 @@ impl Delete {
             "Delete {} with all records",
             listed("topic", &self.topics)
         ))?;
+        let mut deleted = Vec::new();
         for topic in &self.topics {
             match cluster.delete_topic(topic).await {
                 Err(error) if self.if_exists && error.code() == Some(ErrorCode::UnknownTopicOrPartition) => {}
                 Err(error) => return Err(error.into()),
-                Ok(()) => (cluster.report)(&format!("deleted topic {topic}")),
+                Ok(()) => {
+                    (cluster.report)(&format!("deleted topic {topic}"));
+                    deleted.push(topic);
+                }
             }
         }
-        Ok(Answer::new(json!({"deleted": self.topics}), ()))
+        Ok(Answer::new(json!({"deleted": deleted}), ()))
     }
 }
