@@ -1,5 +1,5 @@
-//! Simulates whole clusters from one seed: real brokers with stores, clients and faults, on simulated machines. `docs/internals/testing.md`
-//! describes its use.
+//! Simulates whole clusters from one seed: real brokers with stores, clients and faults, on simulated machines.
+//! `docs/internals/simulations.md` describes its use.
 //!
 //! Read in this order: `scenario` runs a seed, `faults` is the largest scenario, `plan` chooses its parameters, `cluster` starts machines
 //! and brokers, `nemesis` causes faults. `producer` and `reader` are the clients, `model` checks the responses that they receive,

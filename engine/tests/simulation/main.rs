@@ -1,4 +1,4 @@
-//! The storage engine on a simulated machine, against a model of what a log must be. `docs/internals/testing.md` tells how to use it.
+//! The storage engine on a simulated machine, against a model of what a log must be. `docs/internals/simulations.md` tells how to use it.
 //!
 //! In the order of reading: `seed` is one seed from beginning to end, `boot` one life of the process in it, `workload` what
 //! the process does, `transactional` its transactions, `model` what its logs must be and `transactions` what is decided in them,
