@@ -113,9 +113,10 @@ fn of_connection(error: &ClientError) -> Cause {
                 "check the port, or set security.protocol to PLAINTEXT or SSL",
             ),
             AuthenticationError::Mechanism { .. } => Cause::named(ErrorCode::UnsupportedSaslMechanism.name()),
-            AuthenticationError::NoToken(_) => {
-                Cause::advised("UNREACHABLE", "check sasl.oauthbearer.token.endpoint.url")
-            }
+            AuthenticationError::NoToken(_) => Cause::advised(
+                "UNREACHABLE",
+                "check sasl.oauthbearer.token.endpoint.url, and the client's id and secret",
+            ),
             AuthenticationError::Refused(_) => Cause::advised(
                 ErrorCode::SaslAuthenticationFailed.name(),
                 "check the user and the password or token",

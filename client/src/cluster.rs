@@ -593,7 +593,7 @@ impl Cluster {
 
 /// Picks the error to report. An answer of a broker is more informative than an address at which no broker listens.
 fn more_telling(earlier: Option<AskError>, later: AskError) -> AskError {
-    let has_answered = |error: &AskError| error.is_cut_off() || !error.is_retriable();
+    let has_answered = |error: &AskError| error.is_cut_off() || error.lacks_token() || !error.is_retriable();
     earlier
         .filter(|earlier| has_answered(earlier) && !has_answered(&later))
         .unwrap_or(later)

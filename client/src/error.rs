@@ -139,6 +139,17 @@ impl AskError {
         }
     }
 
+    /// Whether a server took the connection, and the client has got no token to authenticate with.
+    pub(super) fn lacks_token(&self) -> bool {
+        matches!(
+            self,
+            AskError::Connection(ClientError::Authentication {
+                reason: AuthenticationError::NoToken(_),
+                ..
+            })
+        )
+    }
+
     /// Whether the client may not describe the cluster or a topic.
     pub(crate) fn is_forbidden(&self) -> bool {
         matches!(

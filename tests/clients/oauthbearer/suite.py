@@ -133,11 +133,12 @@ def commands(t, broker, bootstrap, http):
         assert code == 1 and "invalid_token" in said, said
         wait_until(lambda: "the token expired" in broker.output(), "the reason in the log")
 
-    with t.case("a command that gets no token names the cause"):
+    with t.case("a command that gets no token names the cause, and not a dead address"):
         for source, cause in [(f"{url}=file://{broker.home}/tokens/none\n", "cannot read the token in"),
                               (f"{url}=http://127.0.0.1:{http}/token\n{credentials}.id={name}\n{credentials}.secret=not-{secret}\n", "no token from")]:
             file.write_text(f"security.protocol=SASL_PLAINTEXT\nsasl.mechanism=OAUTHBEARER\n{source}")
-            code, _, said = command([RINGLOG, "topic", "list", "-b", bootstrap, "--command-config", file, "--timeout-ms", "3000"], check=False)
+            at = ["--bootstrap", f"{bootstrap},127.0.0.1:{free_port()}", "--command-config", file, "--timeout-ms", "3000"]
+            code, _, said = command([RINGLOG, "topic", "list", *at], check=False)
             assert code == 1 and cause in said and secret not in said, said
 
 
