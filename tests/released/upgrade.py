@@ -22,6 +22,8 @@ BUILD_SECONDS = 3600
 
 # What the files ask for, beside the addresses. The earlier release ignored Kafka's properties for the quorum and for TLS between brokers.
 KAFKAS_TLS = {"security.inter.broker.protocol": "SSL", "listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,SSL:SSL,CONTROLLER:SSL"}
+# The manual asks for it before an empty broker joins the earlier release, and before a rollback to it.
+OPTIONAL_TLS = {"ringlog.control.tls": "optional"}
 SECRET = {"ringlog.cluster.secret": "known only to these three brokers"}
 AUTHORIZER = {"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users": "User:ANONYMOUS"}
 FOREIGN = {"principal.builder.class": "com.example.Names"}
@@ -68,7 +70,7 @@ def run(t, release, old):
             nodes = [Node(number, old if number > 3 - old_count else RINGLOG) for number in [1, 2, 3]]
             t.keep(*nodes)
             try:
-                write_files(nodes, None, KAFKAS_TLS)
+                write_files(nodes, None, KAFKAS_TLS | (OPTIONAL_TLS if release == EARLIER_RELEASE else {}))
                 go_back(nodes, old)
             finally:
                 for node in nodes:
