@@ -27,7 +27,7 @@
 //!   item. At the end of the log they are not reported: a direct write pads its last block with them.
 //! - A segment has bytes after the recovery point, although the next segment begins there: truncate it. A failed write
 //!   left these bytes. Their truncation was not on the disk yet when the log continued in the next segment.
-//! - An empty segment begins inside the previous one: remove it, see [`strays`]. It has no record.
+//! - An empty segment begins inside the previous one: remove it, except at the recovery point. It has no record.
 //! - An index is missing, torn or wrong: rebuild it from the log, for closed segments at the first lookup. Indexes are
 //!   derived.
 //! - `leader-epoch-checkpoint` is torn, or missing (a small log may never have had one): rebuild it from the batch
