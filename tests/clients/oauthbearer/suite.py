@@ -134,8 +134,8 @@ def commands(t, broker, bootstrap, http):
         wait_until(lambda: "the token expired" in broker.output(), "the reason in the log")
 
     with t.case("a command that gets no token names the cause, and not a dead address"):
-        for source, cause in [(f"{url}=file://{broker.home}/tokens/none\n", "cannot read the token in"),
-                              (f"{url}=http://127.0.0.1:{http}/token\n{credentials}.id={name}\n{credentials}.secret=not-{secret}\n", "no token from")]:
+        wrong_secret = f"{url}=http://127.0.0.1:{http}/token\n{credentials}.id={name}\n{credentials}.secret=not-{secret}\n"
+        for source, cause in [(f"{url}=file://{broker.home}/tokens/none\n", "cannot read the token in"), (wrong_secret, "no token from")]:
             file.write_text(f"security.protocol=SASL_PLAINTEXT\nsasl.mechanism=OAUTHBEARER\n{source}")
             at = ["--bootstrap", f"{bootstrap},127.0.0.1:{free_port()}", "--command-config", file, "--timeout-ms", "3000"]
             code, _, said = command([RINGLOG, "topic", "list", *at], check=False)
