@@ -56,10 +56,12 @@ def run(t):
         assert consume(broker, "many", 17) == [f"17 {i}" for i in range(100)]
 
     with t.case("the ends of closed and of unused logs are told without opening them"):
-        wait_until(lambda: metric(broker, "partitions_open") == 0, "all logs to be closed")
         # kcat asks with the isolation level of its consumer
         ask = ["kcat", "-Q", "-b", broker.bootstrap, "-X", "isolation.level=read_uncommitted", "-t", "many:17:-1", "-t", "many:18:-1"]
-        assert sorted(command(ask)[1].splitlines()) == ["many [17] offset 100", "many [18] offset 0"]
+        # The gauge falls when a close begins, and a request during its fsyncs opens the log again. The next close has nothing to write.
+        for _ in range(2):
+            wait_until(lambda: metric(broker, "partitions_open") == 0, "all logs to be closed")
+            assert sorted(command(ask)[1].splitlines()) == ["many [17] offset 100", "many [18] offset 0"]
         assert metric(broker, "partitions_open") == 0 and len(partition_dirs(broker, "many")) == 3
 
     with t.case("an idle log is closed, and opened again on use"):
