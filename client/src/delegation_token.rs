@@ -9,6 +9,7 @@ use kafka_protocol::messages::{
     CreateDelegationTokenRequest, DescribeDelegationTokenRequest, ExpireDelegationTokenRequest,
     RenewDelegationTokenRequest, SaslHandshakeRequest,
 };
+use kafka_protocol::protocol::StrBytes;
 use types::{ErrorCode, SaslMechanism, ScramHash, base64};
 
 use crate::mismatch::greet;
@@ -121,8 +122,12 @@ impl Cluster {
         // Boxed, because the compiler limits the depth of types.
         let asking = Box::pin(async {
             for broker in self.brokers().into_keys() {
-                if let Some(hash) = self.enabled_hash(broker).await {
-                    return Some(hash);
+                if let Some(enabled) = self.enabled_mechanisms(broker).await {
+                    let is_enabled =
+                        |hash: &ScramHash| enabled.contains(&text(SaslMechanism::Scram(*hash).name()));
+                    return [ScramHash::Sha512, ScramHash::Sha256]
+                        .into_iter()
+                        .find(is_enabled);
                 }
             }
             None
@@ -131,19 +136,15 @@ impl Cluster {
     }
 
     /// Only a connection that has not authenticated yet is told the listener's mechanisms.
-    async fn enabled_hash(&self, broker: i32) -> Option<ScramHash> {
+    async fn enabled_mechanisms(&self, broker: i32) -> Option<Vec<StrBytes>> {
         let endpoint = self.endpoint(broker).await.ok()?;
         let open = |address| endpoint.security.open(address, &endpoint.host);
         let transport = reactor::connect_to_any(&endpoint.addresses, open).await.ok()?;
         let client = greet(transport).await.ok()?;
-        let name = |hash: ScramHash| SaslMechanism::Scram(hash).name();
         // Brokers count the request for a mechanism that they lack as a failed authentication, so this names a likely one.
-        let request = SaslHandshakeRequest::default().with_mechanism(text(name(ScramHash::Sha512)));
-        let answer = client.call(&request).await.ok()?;
-        let enabled: Vec<&str> = answer.mechanisms.iter().map(|found| found.as_str()).collect();
-        [ScramHash::Sha512, ScramHash::Sha256]
-            .into_iter()
-            .find(|hash| enabled.contains(&name(*hash)))
+        let likely = SaslMechanism::Scram(ScramHash::Sha512).name();
+        let request = SaslHandshakeRequest::default().with_mechanism(text(likely));
+        Some(client.call(&request).await.ok()?.mechanisms)
     }
 
     /// The tokens that the client may see, the oldest first.
