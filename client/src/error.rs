@@ -141,13 +141,7 @@ impl AskError {
 
     /// Whether a server took the connection, and the client has got no token to authenticate with.
     pub(super) fn lacks_token(&self) -> bool {
-        matches!(
-            self,
-            AskError::Connection(ClientError::Authentication {
-                reason: AuthenticationError::NoToken(_),
-                ..
-            })
-        )
+        matches!(self, AskError::Connection(error) if lacks_token(error))
     }
 
     /// Whether the client may not describe the cluster or a topic.
@@ -170,13 +164,17 @@ impl AskError {
 fn is_lost(error: &ClientError) -> bool {
     matches!(
         error,
-        ClientError::Connect { .. }
-            | ClientError::Lost(LostConnection::Io(_))
-            | ClientError::Timeout(_)
-            | ClientError::Authentication {
-                reason: AuthenticationError::NoToken(_),
-                ..
-            }
+        ClientError::Connect { .. } | ClientError::Lost(LostConnection::Io(_)) | ClientError::Timeout(_)
+    ) || lacks_token(error)
+}
+
+fn lacks_token(error: &ClientError) -> bool {
+    matches!(
+        error,
+        ClientError::Authentication {
+            reason: AuthenticationError::NoToken(_),
+            ..
+        }
     )
 }
 
