@@ -123,10 +123,10 @@ impl GroupCopier {
         let groups = source_groups::read(round, source, at_source).await;
         let listed = list_here(round, local, &groups).await;
         let here = listed
-            .inspect_err(|error| round.outcome().fail_here(error))
+            .inspect_err(|error| round.outcome().fail_here(None, error))
             .ok()?;
         for error in here.failures.values() {
-            round.outcome().fail_here(error);
+            round.outcome().fail_here(None, error);
         }
         let is_running_here =
             |group: &&SourceGroup| here.groups.get(&group.id).is_some_and(|here| here.has_members());

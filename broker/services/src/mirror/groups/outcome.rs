@@ -80,13 +80,11 @@ impl GroupsOutcome {
         }
     }
 
-    pub(super) fn fail_here(&mut self, error: &AskError) {
-        let problem = match error {
-            // The group can be followed by a topic, which a user who may describe the group need not see.
-            AskError::Refused { what, code, .. } => {
-                let group = what.rsplit_once(", ").map_or(what.as_str(), |(group, _)| group);
-                local_problem(&format!("{group}: {code}"))
-            }
+    /// Records a failure in this cluster. `group` is given if the failure concerns one group.
+    pub(super) fn fail_here(&mut self, group: Option<&str>, error: &AskError) {
+        let problem = match (group, error) {
+            // The error's text can name a topic, which a user who may describe the group need not see.
+            (Some(group), AskError::Refused { code, .. }) => local_problem(&format!("group {group}: {code}")),
             _ => local_problem(error),
         };
         match error.code() {
@@ -148,14 +146,14 @@ mod tests {
     fn a_refusal_in_this_cluster_names_no_topic() {
         let mut outcome = GroupsOutcome::default();
         let refusal = client::refused(
-            "group g, salaries-0",
+            "group a, b, salaries-0",
             ErrorCode::OffsetMetadataTooLarge.code(),
             None,
         );
-        outcome.fail_here(&refusal.unwrap_err());
+        outcome.fail_here(Some("a, b"), &refusal.unwrap_err());
         let cause = &outcome.problems[0].cause;
         assert!(
-            cause.contains("group g: OFFSET_METADATA_TOO_LARGE") && !cause.contains("salaries"),
+            cause.contains("group a, b: OFFSET_METADATA_TOO_LARGE") && !cause.contains("salaries"),
             "{cause}"
         );
     }
@@ -170,8 +168,8 @@ mod tests {
             is_complete: true,
             ..GroupsOutcome::default()
         };
-        outcome.fail_here(&refusal(0, ErrorCode::NotCoordinator));
-        outcome.fail_here(&refusal(0, ErrorCode::NonEmptyGroup));
+        outcome.fail_here(Some("0"), &refusal(0, ErrorCode::NotCoordinator));
+        outcome.fail_here(Some("0"), &refusal(0, ErrorCode::NonEmptyGroup));
         assert!(!outcome.is_complete && outcome.problems.is_empty());
         for group in 0..100 {
             outcome.fail_at_source(&refusal(group, ErrorCode::GroupAuthorizationFailed));

@@ -105,7 +105,7 @@ impl<'a> Writer<'a> {
                     self.round
                         .outcome()
                         .confine(&group.id, group.offsets.keys(), |outcome| {
-                            outcome.fail_here(&error)
+                            outcome.fail_here(Some(&group.id), &error)
                         });
                 }
                 if reactor::now().saturating_since(read_at) > READ_AGE_MAX {
@@ -126,8 +126,8 @@ impl<'a> Writer<'a> {
             Some(group) => self
                 .round
                 .outcome()
-                .for_group(group, |outcome| outcome.fail_here(error)),
-            None => self.round.outcome().fail_here(error),
+                .for_group(group, |outcome| outcome.fail_here(Some(group), error)),
+            None => self.round.outcome().fail_here(None, error),
         }
         let _broker_may_have_a_new_address = lane.cluster.refresh().await;
     }
