@@ -104,7 +104,8 @@ def refusals(t, tools):
 
         tools.create("keyed", 1, "cleanup.policy=compact")
         said = tools.refusal("produce", "keyed", "-K:", "-z", "zstd", input=b"a:1\nkeyless\nb:2\n")
-        assert "line 2" in said and "cleanup.policy=compact" in said and "1 record written: all before line 2\n" in said, said
+        assert "line 2" in said and "compacted topic does not accept records without a key" in said, said
+        assert "1 record written: all before line 2\n" in said, said
         assert tools.content("keyed", form="%k") == {0: [b"a"]}
 
     with t.case("a refusal ends the command although its input stays open"):

@@ -126,11 +126,9 @@ fn may_concern_one_record(error: &AskError) -> bool {
 
 /// Names the line, and the setting behind a refusal if the broker's message does not.
 fn refusal(line: u64, error: AskError, is_large: bool) -> CliError {
-    let is_about_schema = matches!(&error, AskError::Refused { message: Some(message), .. } if message.contains(".schema.validation"));
+    let has_reason = matches!(&error, AskError::Refused { message: Some(_), .. });
     let setting = match error.code() {
-        Some(ErrorCode::InvalidRecord) if !is_about_schema => {
-            " (a topic with cleanup.policy=compact needs keys)"
-        }
+        Some(ErrorCode::InvalidRecord) if !has_reason => " (a topic with cleanup.policy=compact needs keys)",
         Some(ErrorCode::InvalidTimestamp) => {
             " (see the topic's message.timestamp.before.max.ms and .after.max.ms)"
         }
