@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 
 use client::{AskError, Cause};
+use operations::number::counted;
 
 #[derive(Debug, thiserror::Error)]
 pub enum CliError {
@@ -70,7 +71,7 @@ pub enum CliError {
     Unhealthy(client::Status),
     #[error("the cluster did not answer before the end of --wait")]
     NoVerdict,
-    #[error("{findings} problems in {files} files")]
+    #[error("{} in {}", counted(*findings, "problem"), counted(*files, "file"))]
     Damaged { findings: usize, files: usize },
 }
 

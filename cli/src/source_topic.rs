@@ -8,7 +8,7 @@ use crate::CliError;
 
 /// Brokers hear of a new topic one after the other, usually within milliseconds. A person does not notice these pauses.
 const PAUSES_MS: [u64; 4] = [25, 50, 125, 300];
-/// What stands between the words of a name.
+/// These characters separate the words of a topic's name.
 const SEPARATORS: [char; 3] = ['-', '_', '.'];
 
 /// The reaction to a missing topic whose name does not look misspelled.

@@ -9,6 +9,7 @@ use engine::log::epoch_cache::EpochCache;
 use engine::log::file_name::LEADER_EPOCH_CHECKPOINT;
 use engine::log::tier::remote_part::RemoteFile;
 use engine::log::{partition_metadata, producer_snapshot};
+use operations::number::counted;
 use serde_json::{Value, json};
 use types::Offset;
 
@@ -98,7 +99,8 @@ fn verify(files: Vec<LogFile>, findings: &mut Findings) -> Result<(), CliError> 
     let progress = Progress::start(Some(files.iter().filter(has_batches).map(bytes).sum()));
     let mut bytes_done = 0;
     for (number, file) in (1..).zip(&files) {
-        let text = format!("file {number} of {}, {} problems", files.len(), findings.0.len());
+        let problems = counted(findings.0.len(), "problem");
+        let text = format!("file {number} of {}, {problems}", files.len());
         progress.show(bytes_done, text);
         verifier.verify(file, findings, &progress)?;
         bytes_done += Some(file).filter(has_batches).map_or(0, bytes);
