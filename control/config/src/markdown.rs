@@ -49,7 +49,8 @@ const INTRO: &str = "\
 
 `ringlog serve --config FILE` reads Kafka's `server.properties`, with Kafka's names, units and defaults (4.4). `--set NAME=VALUE`
 and the flags named below override it. ringlog's own properties begin with `ringlog.`. The broker warns about unknown names and
-ignores them. If a property has an invalid value, the broker does not start, and lists all such values with their lines. In a container,
+ignores them. If a property has an invalid value, the broker does not start, and lists all such values with their lines. The exceptions are
+`cordoned.log.dirs` and `log.remote.copy.lag.*`: it warns about their invalid values, and ignores those. In a container,
 [variables](../start/install.md#variables) set properties, too.
 
 `ringlog config` and `kafka-configs.sh` can change some properties while the broker runs: those marked *broker* for single brokers, and
@@ -166,8 +167,13 @@ fn code(text: &str) -> String {
     format!("`{text}`")
 }
 
+/// Markdown reads `<` as the start of a tag, except between backticks, where it shows an entity as written.
 fn escaped(text: &str) -> String {
-    text.replace('|', "\\|").replace('<', "&lt;")
+    let parts = text.split('`').enumerate().map(|(at, part)| match at % 2 {
+        0 => part.replace('<', "&lt;"),
+        _ => part.to_owned(),
+    });
+    Vec::from_iter(parts).join("`").replace('|', "\\|")
 }
 
 #[cfg(test)]

@@ -125,7 +125,7 @@ pub enum Warning {
     /// A setting is invalid, in whole or in part.
     Invalid {
         why: String,
-        /// What the broker does with the setting.
+        /// This sentence says how the broker treats the setting.
         effect: &'static str,
     },
     /// `ssl.client.auth` has no effect on this listener, because its clients use SASL.
