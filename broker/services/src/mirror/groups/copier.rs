@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 use std::time::Duration;
 
-use client::{AskError, Cluster, GroupListing};
+use client::{Cluster, GroupListing};
 use config::MirrorLink;
 use metadata::controller::InternalTopic;
 use mirror::offsets::GroupState;
@@ -121,10 +121,7 @@ impl GroupCopier {
             round.outcome().fail_at_source(error);
         }
         let groups = source_groups::read(round, source, at_source).await;
-        let listed = list_here(round, local, &groups).await;
-        let here = listed
-            .inspect_err(|error| round.outcome().fail_here(None, error))
-            .ok()?;
+        let here = list_here(round, local, &groups).await?;
         for error in here.failures.values() {
             round.outcome().fail_here(None, error);
         }
@@ -150,16 +147,20 @@ impl GroupCopier {
     }
 }
 
-async fn list_here(
-    round: &Round<'_>,
-    local: &Cluster,
-    groups: &[SourceGroup],
-) -> Result<GroupListing, AskError> {
+/// Lists the groups of this cluster, or records why that failed.
+async fn list_here(round: &Round<'_>, local: &Cluster, groups: &[SourceGroup]) -> Option<GroupListing> {
     if let Some(first) = groups.first()
         && round.image.topic_by_name(InternalTopic::OFFSETS).is_none()
-    {
         // The first question for a coordinator creates the topic.
-        local.coordinator(&first.id).await?;
+        && let Err(error) = local.coordinator(&first.id).await
+    {
+        round
+            .outcome()
+            .for_group(&first.id, |outcome| outcome.fail_here(Some(&first.id), &error));
+        return None;
     }
-    local.list_groups().await
+    let listed = local.list_groups().await;
+    listed
+        .inspect_err(|error| round.outcome().fail_here(None, error))
+        .ok()
 }
