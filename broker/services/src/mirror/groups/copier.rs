@@ -154,9 +154,7 @@ async fn list_here(round: &Round<'_>, local: &Cluster, groups: &[SourceGroup]) -
         // The first question for a coordinator creates the topic.
         && let Err(error) = local.coordinator(&first.id).await
     {
-        round
-            .outcome()
-            .for_group(&first.id, |outcome| outcome.fail_here(Some(&first.id), &error));
+        round.outcome().fail_here(Some(&first.id), &error);
         return None;
     }
     let listed = local.list_groups().await;

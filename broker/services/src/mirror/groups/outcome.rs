@@ -80,12 +80,17 @@ impl GroupsOutcome {
         }
     }
 
-    /// Records a failure in this cluster. `group` is given if the failure concerns one group.
+    /// Records a failure in this cluster. `group` is given if the failure concerns one group; only users who may describe that
+    /// group then see its name.
     pub(super) fn fail_here(&mut self, group: Option<&str>, error: &AskError) {
         let problem = match (group, error) {
             // The error's text can name a topic, which a user who may describe the group need not see.
             (Some(group), AskError::Refused { code, .. }) => local_problem(&format!("group {group}: {code}")),
             _ => local_problem(error),
+        };
+        let problem = Problem {
+            group: group.map(str::to_owned),
+            ..problem
         };
         match error.code() {
             // A member has just joined. The next round finds that the group has moved.
@@ -151,6 +156,7 @@ mod tests {
             None,
         );
         outcome.fail_here(Some("a, b"), &refusal.unwrap_err());
+        assert_eq!(outcome.problems[0].group.as_deref(), Some("a, b"));
         let cause = &outcome.problems[0].cause;
         assert!(
             cause.contains("group a, b: OFFSET_METADATA_TOO_LARGE") && !cause.contains("salaries"),

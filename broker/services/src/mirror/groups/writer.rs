@@ -122,13 +122,7 @@ impl<'a> Writer<'a> {
     /// `group` is the one that the error may name.
     async fn give_up(&self, lane: &Lane, broker: i32, group: Option<&str>, error: &AskError) {
         self.failed_brokers.borrow_mut().insert(broker);
-        match group {
-            Some(group) => self
-                .round
-                .outcome()
-                .for_group(group, |outcome| outcome.fail_here(Some(group), error)),
-            None => self.round.outcome().fail_here(None, error),
-        }
+        self.round.outcome().fail_here(group, error);
         let _broker_may_have_a_new_address = lane.cluster.refresh().await;
     }
 
