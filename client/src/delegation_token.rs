@@ -123,16 +123,15 @@ impl Cluster {
         let asking = Box::pin(async {
             for broker in self.brokers().into_keys() {
                 if let Some(enabled) = self.enabled_mechanisms(broker).await {
-                    let is_enabled =
-                        |hash: &ScramHash| enabled.contains(&text(SaslMechanism::Scram(*hash).name()));
-                    return [ScramHash::Sha512, ScramHash::Sha256]
-                        .into_iter()
-                        .find(is_enabled);
+                    return Some(enabled);
                 }
             }
             None
         });
-        reactor::timeout(MECHANISMS_TIMEOUT, asking).await.ok().flatten()
+        let enabled = reactor::timeout(MECHANISMS_TIMEOUT, asking).await.ok()??;
+        [ScramHash::Sha512, ScramHash::Sha256]
+            .into_iter()
+            .find(|hash| enabled.contains(&text(SaslMechanism::Scram(*hash).name())))
     }
 
     /// Only a connection that has not authenticated yet is told the listener's mechanisms.
