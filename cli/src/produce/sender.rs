@@ -143,3 +143,24 @@ fn refusal(line: u64, error: AskError, is_large: bool) -> CliError {
         cause: Box::new(error.into()),
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Breaks in production: a record without a schema id is blamed on compaction, or a bare error code leaves the user without a cause.
+    #[test]
+    fn compaction_is_suggested_only_if_the_broker_gives_no_reason() {
+        let explain = |reason: Option<&str>| {
+            let reason = reason.map(client::text);
+            let refused = client::refused("orders-0", ErrorCode::InvalidRecord.code(), reason.as_ref());
+            refusal(7, refused.unwrap_err(), false).to_string()
+        };
+        let (bare, explained) = (explain(None), explain(Some("no schema id")));
+        assert!(bare.contains("cleanup.policy=compact"), "{bare}");
+        assert!(
+            explained.contains("no schema id") && !explained.contains("compact"),
+            "{explained}"
+        );
+    }
+}
