@@ -162,6 +162,8 @@ types::planted_bugs! {
         PendingMembersNotCounted,
         /// Any fetch counts as the follower's, whatever its broker epoch.
         BrokerEpochNotChecked,
+        /// A follower names its latest epoch to the leader, although it has no record of that epoch.
+        EmptyEpochPresented,
     }
 
     /// Each has a schedule in `control/metadata/src/controller/tests/alter_partition.rs`.

@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! Fetching --response--> Append          append the records, adopt high watermark and log start
-//!                        TruncateTo(x)   our log diverges from the leader's
+//!                        TruncateTo(x)   our log diverges from the leader's, or its latest epoch has no record
 //!                        StartOverAt(x)  our whole log lies before the leader's log start
 //!                        StartOverWith   our log is empty, and starts inside the leader's first batch
 //!                        StartAtTieredEnd  the bucket has records that we need not or cannot copy
@@ -16,6 +16,7 @@
 //! |---|---|---|
 //! | records, but our log has more records after the fetch offset, not yet on our disk | sync them, fetch again from the new end | the leader may lack these records, and only a fetch from our log end shows it; appending behind them would make the logs diverge |
 //! | records, but our log ends before the fetch offset | fetch again from the log end | the closed log has lost records; appending would leave a hole |
+//! | records of an earlier epoch than our latest, or after a gap, and our latest epoch has no record | remove that epoch, fetch again | all records stay |
 //! | a diverging epoch (KIP-595) | truncate to the lower of both ends of that epoch, fetch again | both logs are equal within an epoch, up to the lower end; the leader has all committed records |
 //! | out of range, the leader's log starts after our log end | start an empty log at the leader's log start | the leader has deleted the records before |
 //! | a batch that begins before our empty log, because DeleteRecords ended inside it | start the log at that batch, append it, adopt the leader's log start | our log had no record |
@@ -44,7 +45,10 @@ pub trait FollowerLog {
     fn end_offset(&self) -> Offset;
     /// All records below this offset are on stable storage.
     fn durable_offset(&self) -> Offset;
+    /// The latest epoch may have no record: a leader begins its epoch before it appends.
     fn latest_epoch(&self) -> Option<LeaderEpoch>;
+    /// `None` if the log has no record.
+    fn last_record_epoch(&self) -> Option<LeaderEpoch>;
     /// The greatest epoch in the log that is not above `epoch`, and its end offset.
     fn end_of_epoch(&self, epoch: LeaderEpoch) -> Option<(LeaderEpoch, Offset)>;
 }
@@ -74,6 +78,10 @@ impl FollowerLog for crate::log::Log {
         self.latest_epoch()
     }
 
+    fn last_record_epoch(&self) -> Option<LeaderEpoch> {
+        self.epoch_before(self.end_offset())
+    }
+
     fn end_of_epoch(&self, epoch: LeaderEpoch) -> Option<(LeaderEpoch, Offset)> {
         self.offset_for_leader_epoch(epoch)
     }
@@ -84,6 +92,10 @@ impl FollowerLog for crate::log::Log {
 pub struct FetchPosition {
     /// The end of the records on our disk. The fetch acknowledges all records below.
     pub offset: Offset,
+    /// The epoch of our last record. A later epoch without records proves nothing about them: a broker with an older copy of its
+    /// directory may have begun it behind records that the cluster has truncated.
+    ///
+    /// An empty log names its latest epoch. So it learns if an unclean election has reused the offsets below its start.
     pub last_epoch: LeaderEpoch,
     /// The log start on our disk. The leader answers DeleteRecords when all followers have reported it.
     pub log_start: Offset,
@@ -91,13 +103,17 @@ pub struct FetchPosition {
 
 impl FetchPosition {
     pub fn of(log: &impl FollowerLog) -> FetchPosition {
+        let last_epoch = log
+            .last_record_epoch()
+            .filter(|_| !planted::is(Bug::EmptyEpochPresented))
+            .or_else(|| log.latest_epoch());
         FetchPosition {
             offset: if planted::is(Bug::FollowerNotDurable) {
                 log.end_offset()
             } else {
                 log.durable_offset()
             },
-            last_epoch: log.latest_epoch().unwrap_or(LeaderEpoch::NONE),
+            last_epoch: last_epoch.unwrap_or(LeaderEpoch::NONE),
             log_start: log.durable_start_offset(),
         }
     }
@@ -130,6 +146,8 @@ pub struct FetchedPartition {
     pub diverging: Option<Diverging>,
     /// Base offset of the first batch. `None`: no records.
     pub first_offset: Option<Offset>,
+    /// Leader epoch of the first batch. `None`: no records.
+    pub first_epoch: Option<LeaderEpoch>,
     /// `None`: the bucket has no record of the leader's log.
     pub tiered: Option<Tiered>,
 }
@@ -236,8 +254,11 @@ impl Follower {
                 None if !self.avoids_bucket && may_skip_to_tiered_end(fetched, log) => {
                     Some(FollowerAction::StartAtTieredEnd)
                 }
+                None if has_epoch_to_remove(fetched, log) => {
+                    Some(FollowerAction::TruncateTo(log.end_offset()))
+                }
                 None => Some(append(fetched, log)),
-                // We were the leader in an epoch and wrote no record: remove the epoch, keep all records.
+                // Our empty log has named an epoch that the leader lacks: remove the epoch.
                 Some(diverging)
                     if common_end(diverging, log) >= log.end_offset()
                         && log.latest_epoch() > Some(diverging.epoch) =>
@@ -336,6 +357,18 @@ fn may_skip_to_tiered_end(fetched: &FetchedPartition, log: &impl FollowerLog) ->
     fetched.tiered.is_some_and(is_ahead) && log.start_offset() == log.end_offset()
 }
 
+/// Whether the latest epoch has no record, and the leader's first batch can neither continue nor replace it.
+///
+/// A removal costs fsyncs. Every former leader of an idle partition has such an epoch, and so has a log that retention has emptied.
+/// Their next batch has the same epoch or a later one, and needs no removal.
+fn has_epoch_to_remove(fetched: &FetchedPartition, log: &impl FollowerLog) -> bool {
+    let Some((offset, epoch)) = fetched.first_offset.zip(fetched.first_epoch) else {
+        return false;
+    };
+    let latest = log.latest_epoch();
+    (Some(epoch) < latest || offset > log.end_offset()) && latest > log.last_record_epoch()
+}
+
 fn append(fetched: &FetchedPartition, log: &impl FollowerLog) -> FollowerAction {
     let (high_watermark, log_start) = (fetched.high_watermark, fetched.log_start);
     let is_empty = log.start_offset() == log.end_offset();
@@ -413,6 +446,9 @@ mod tests {
         fn latest_epoch(&self) -> Option<LeaderEpoch> {
             self.epochs.latest().map(|entry| entry.epoch)
         }
+        fn last_record_epoch(&self) -> Option<LeaderEpoch> {
+            self.epochs.epoch_before(Offset(self.end))
+        }
         fn end_of_epoch(&self, epoch: LeaderEpoch) -> Option<(LeaderEpoch, Offset)> {
             self.epochs.end_offset_of(epoch, Offset(self.end))
         }
@@ -439,6 +475,7 @@ mod tests {
             log_start: Offset(0),
             diverging: None,
             first_offset: None,
+            first_epoch: None,
             tiered: None,
         }
     }
@@ -526,8 +563,8 @@ mod tests {
             (test_log(0, 20, &[(1, 0), (4, 10)]), diverging(3, 15), Some(10)),
             // the leader has no epoch up to ours
             (test_log(0, 20, &[(4, 0)]), diverging(-1, 0), Some(0)),
-            // we were the leader in epoch 5 and wrote no record
-            (test_log(0, 20, &[(4, 0), (5, 20)]), diverging(4, 20), Some(20)),
+            // we were the leader of an empty log in epoch 5, and wrote no record
+            (test_log(20, 20, &[(5, 20)]), diverging(4, 20), Some(20)),
             // the leader's epoch ends after our log end
             (test_log(0, 20, &[(4, 0)]), diverging(4, 30), None),
         ];
@@ -541,6 +578,40 @@ mod tests {
             let is_paused = matches!(state, FollowerState::Paused { .. });
             assert_eq!(is_paused, expected.is_none(), "case {number}: no busy loop");
         }
+    }
+
+    /// Breaks in production: a broker begins its former epoch again, in an older copy of its directory. It then rejects the leader's
+    /// records of the epoch before, and never joins the ISR.
+    #[test]
+    fn an_epoch_without_records_is_removed_before_earlier_records_follow() {
+        let batch_of = |epoch| FetchedPartition {
+            first_offset: Some(Offset(20)),
+            first_epoch: Some(LeaderEpoch(epoch)),
+            ..answer()
+        };
+        let removal = Some(FollowerAction::TruncateTo(Offset(20)));
+        let append = Some(FollowerAction::Append {
+            high_watermark: Offset(7),
+            log_start: Offset(0),
+        });
+        let after_gap = FetchedPartition {
+            first_offset: Some(Offset(30)),
+            ..batch_of(6)
+        };
+
+        let (filled, emptied) = (test_log(0, 20, &[(4, 0), (5, 20)]), test_log(20, 20, &[(5, 20)]));
+        assert_eq!(FetchPosition::of(&filled).last_epoch, LeaderEpoch(4));
+        assert_eq!(FetchPosition::of(&emptied).last_epoch, LeaderEpoch(5));
+        for log in [filled, emptied] {
+            for fetched in [batch_of(4), after_gap] {
+                assert_eq!(after(&log, &fetched).0, removal);
+            }
+            for fetched in [answer(), batch_of(5), batch_of(6)] {
+                assert_eq!(after(&log, &fetched).0, append);
+            }
+        }
+        // An epoch with records stays. The log rejects the batch, and the follower suspects a flipped bit.
+        assert_eq!(after(&test_log(0, 20, &[(5, 0)]), &batch_of(4)).0, append);
     }
 
     /// Breaks in production: a leader is deposed while it writes to its disk. It takes the new leader's next records
@@ -568,7 +639,7 @@ mod tests {
     /// clusters, seed 2128).
     #[test]
     fn after_a_partial_truncation_it_fetches_from_the_current_log_end() {
-        let mut log = test_log(0, 20, &[(4, 0), (5, 20)]);
+        let mut log = test_log(0, 22, &[(4, 0), (5, 20)]);
         let mut follower = Follower::new(LeaderEpoch(6), Duration::from_secs(1), FetchPosition::of(&log));
         let mut now = Instant::default();
         follower.handle_fetched(now, &diverging(4, 25), &log);
@@ -576,7 +647,7 @@ mod tests {
             follower.poll_action(),
             Some(FollowerAction::TruncateTo(Offset(20)))
         );
-        log.epochs.truncate_from_end(Offset(20));
+        log = test_log(0, 20, &[(4, 0)]);
         follower.handle_failed(now);
         now += Duration::from_secs(1);
         follower.handle_timer(now);

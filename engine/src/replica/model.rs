@@ -28,7 +28,7 @@ struct Record {
     value: u32,
 }
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 struct Log {
     records: Vec<Record>,
     durable: usize,
@@ -69,6 +69,9 @@ impl FollowerLog for Log {
     }
     fn latest_epoch(&self) -> Option<LeaderEpoch> {
         self.epochs.latest().map(|entry| entry.epoch)
+    }
+    fn last_record_epoch(&self) -> Option<LeaderEpoch> {
+        self.records.last().map(|record| record.epoch)
     }
     fn end_of_epoch(&self, epoch: LeaderEpoch) -> Option<(LeaderEpoch, Offset)> {
         self.epochs.end_offset_of(epoch, self.end_offset())
@@ -382,6 +385,7 @@ impl World {
             log_start: Offset(0),
             diverging,
             first_offset: (!records.is_empty()).then_some(asked.offset),
+            first_epoch: records.first().map(|record| record.epoch),
             tiered: None,
         };
         follower.handle_fetched(now, &fetched, &broker.log);

@@ -19,10 +19,10 @@ pub struct ClosedPartition {
 pub struct LastState {
     pub state: OpenState,
     pub high_watermark: Option<Offset>,
-    /// End offset and last epoch, if the log was open in this run. If a follower has the same end as its
+    /// End offset and the epoch that a follower names there, if the log was open in this run. If a follower has the same end as its
     /// leader, neither needs to open the log.
     pub end: Option<(Offset, LeaderEpoch)>,
-    /// The epoch of the last record, or `NONE`. The epoch in `end` may have no record. Valid if `end` is known.
+    /// The epoch of the last record, or `NONE`. `end` can have an epoch although the log is empty. Valid if `end` is known.
     pub last_record_epoch: LeaderEpoch,
     /// Valid if `end` is known.
     pub has_open_transactions: bool,

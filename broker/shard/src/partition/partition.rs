@@ -11,7 +11,7 @@ use std::sync::Arc;
 
 use config::TopicConfig;
 use engine::log::{Log, OpenState, RemotePart};
-use engine::replica::Leader;
+use engine::replica::{FetchPosition, Leader};
 use node::log_dirs::{ClosedPartition, DirIndex, LastState};
 use node::metrics::Traffic;
 use node::schema_ids::Demand;
@@ -177,7 +177,7 @@ impl Partition {
                 cleaned: log.cleaned_offset(),
             },
             high_watermark: Some(log.high_watermark()),
-            end: Some((log.end_offset(), log.latest_epoch().unwrap_or(LeaderEpoch::NONE))),
+            end: Some((log.end_offset(), FetchPosition::of(log).last_epoch)),
             last_record_epoch: self.last_record_epoch(),
             has_open_transactions: log.has_open_transactions(),
             truncated: self.mirror.truncated.get(),

@@ -419,6 +419,7 @@ fn to_fetched(
             end,
             is_copy_disabled: partition.config().remote.is_copy_disabled,
         });
+    let first_batch = BatchHeader::peek(&fetched.records);
     FetchedPartition {
         refusal: match fetched.error {
             ErrorCode::None => None,
@@ -437,7 +438,8 @@ fn to_fetched(
             epoch: LeaderEpoch(diverging.epoch),
             end_offset: Offset(diverging.end_offset),
         }),
-        first_offset: BatchHeader::peek(&fetched.records).map(|header| header.base_offset()),
+        first_offset: first_batch.map(|header| header.base_offset()),
+        first_epoch: first_batch.map(|header| header.leader_epoch()),
         tiered,
     }
 }

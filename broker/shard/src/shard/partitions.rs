@@ -195,7 +195,7 @@ impl Partitions {
         }
     }
 
-    /// End offset, last epoch and start offset of a closed log. `None` if only opening the log can tell.
+    /// End offset, last epoch and start offset of a closed log, as a follower names them. `None` if only opening the log can tell.
     pub fn known_end(&self, key: &TopicIdPartition) -> Option<(Offset, LeaderEpoch, Offset)> {
         match self.slots.borrow().get(key)? {
             Slot::Closed(closed) => match &closed.last_state {

@@ -14,6 +14,7 @@ fn each_planted_bug_loses_a_record_in_its_schedule() {
             Bug::HighWatermarkFromLogEnd => second_leader_lacks_a_record_of_the_first,
             Bug::PendingMembersNotCounted => new_member_is_elected_before_the_leader_knows_it,
             Bug::BrokerEpochNotChecked => fetch_of_a_lost_disk_arrives_late,
+            Bug::EmptyEpochPresented => older_copy_begins_its_former_epoch_again,
             _ => panic!("{bug:?} has no schedule"),
         };
         assert_found(*bug, schedule, "lacks offset 0");
@@ -80,6 +81,34 @@ fn fetch_of_a_lost_disk_arrives_late() {
     world.replicate(1);
     world.receive(late);
     world.hand_over_to(2);
+}
+
+/// An epoch without records tells nothing about the records before it.
+fn older_copy_begins_its_former_epoch_again() {
+    let mut world = World::started();
+    world.produce_synced(0);
+    let copy = world.brokers[0].log.clone();
+    // Broker 0 truncates that record. It then leads again, and commits another one at the same offset.
+    world.hand_over_to(1);
+    world.replicate(0);
+    world.hand_over_to(0);
+    world.produce_synced(0);
+    for follower in [1, 1, 1, 2, 2] {
+        world.replicate(follower);
+    }
+    assert_eq!(world.acknowledged.len(), 1);
+    let outdated = world.decided.clone();
+    world.restart_with(0, 0);
+    world.brokers[0].log = copy;
+    world.brokers[0].metadata.push_front(outdated);
+    world.publish();
+    // Broker 0 is elected as soon as the leader takes it for in sync.
+    for _ in 0..3 {
+        if world.decided.state.isr.len() < BROKERS {
+            world.replicate(0);
+        }
+    }
+    world.hand_over_to(0);
 }
 
 impl World {
