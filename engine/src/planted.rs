@@ -206,6 +206,12 @@ types::planted_bugs! {
         OldEpochFetchAccepted,
     }
 
+    /// The scenario `predecessor` of clusters is a schedule for these.
+    OF_PREDECESSOR {
+        /// A broker that has not registered yet leads in the epoch of its previous process.
+        LeadershipInherited,
+    }
+
     /// The scenario `transactions` of clusters finds these.
     OF_TRANSACTIONS {
         /// A marker that a leader did not write is not sent again.

@@ -255,6 +255,7 @@ async fn run_under<G>(
         first_records,
         is_of_earlier_release: log_dirs::is_of_earlier_release(locked.first()),
     };
+    let incarnation_id = control.member.incarnation_id;
     let services = Arc::new(OnceLock::new());
     let publisher = ShardPublisher::new(mesh.control, services.clone());
     let starting = service::start(control, Box::new(publisher));
@@ -280,6 +281,7 @@ async fn run_under<G>(
     let registry = registry.map(|_| RegistryHandle::new(started.image.clone()));
     let node = Arc::new(Node {
         id: BrokerId(config.node_id),
+        incarnation_id,
         cluster_id: directories.cluster_id().to_owned(),
         session: session.clone(),
         control: metrics,
@@ -542,8 +544,8 @@ async fn join(
         return Ok(());
     }
     // In a cluster, accept connections before the controller unfences this broker: followers may need to copy
-    // from it. But first the shards must know the new registration. Otherwise they would continue leaderships
-    // of the previous process in the same epoch, with a log that may be shorter.
+    // from it. But first the shards must know the new registration. Otherwise they would name this broker as
+    // the leader of its previous process's partitions, and append to those without other replicas in the old epoch.
     match select(is_registered, joining).await {
         Either::Left((_, joining)) => {
             accept_clients();

@@ -26,6 +26,7 @@ mod model;
 mod nemesis;
 mod plan;
 mod planted;
+mod predecessor;
 mod producer;
 mod reader;
 mod repeatable;
@@ -53,9 +54,10 @@ use reactor::sim::seeds;
 use crate::scenario::Entry;
 
 /// The last one takes the most time.
-static SCENARIOS: [Entry; 21] = [
+static SCENARIOS: [Entry; 22] = [
     Entry::of::<first_requests::FirstRequests>(),
     Entry::of::<late_fetch::LateFetch>(),
+    Entry::of::<predecessor::Predecessor>(),
     Entry::of::<checkpoint::Checkpoint>(),
     Entry::of::<suspension::Suspension>(),
     Entry::of::<takeover::Takeover>(),

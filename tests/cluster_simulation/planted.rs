@@ -19,6 +19,7 @@ use crate::faults::Faults;
 use crate::groups::Groups;
 use crate::late_fetch::LateFetch;
 use crate::mirror::Mirror;
+use crate::predecessor::Predecessor;
 use crate::scenario::{Scenario, Simulated};
 use crate::schema_registry::Registry;
 use crate::shares::Shares;
@@ -160,9 +161,10 @@ fn of_move_rate() -> Hunt {
     hunt
 }
 
-fn schedules() -> [Hunt; 2] {
+fn schedules() -> [Hunt; 3] {
     [
         Hunt::of::<LateFetch>(&[broker::Bug::OF_LATE_FETCH], &[]),
+        Hunt::of::<Predecessor>(&[broker::Bug::OF_PREDECESSOR], &[]),
         Hunt::of::<Checkpoint>(&[&[broker::Bug::CheckpointWithoutSync]], &[]),
     ]
 }

@@ -62,8 +62,28 @@ pub fn check_below(cluster: &mut Cluster, high_watermark: impl Fn(usize) -> i64)
 
 /// Every replica must have all records below `end` now, with the same bytes.
 pub fn check_equal(cluster: &Cluster, partition: usize, end: i64) -> Result<(), Violation> {
-    let logs = logs(cluster, partition);
-    compare(partition, end, &logs)?;
+    compare_complete(cluster, partition, end, &logs(cluster, partition))
+}
+
+/// All brokers must have the same batches, and at least one, in an idle partition of any topic. Reads their first log directories.
+pub fn check_identical(cluster: &Cluster, topic: &str, partition: usize) -> Result<(), Violation> {
+    let folder = Path::new(LOG_DIRS[0]).join(format!("{topic}-{partition}"));
+    let disks = cluster
+        .brokers
+        .iter()
+        .map(|broker| cluster.world.disk(broker.host));
+    let logs: Vec<(usize, Log)> = (1..).zip(disks.map(|disk| read(&disk, &folder))).collect();
+    let end = logs.iter().map(|(_, log)| end_of(log)).fold(1, i64::max);
+    compare_complete(cluster, partition, end, &logs)
+}
+
+fn compare_complete(
+    cluster: &Cluster,
+    partition: usize,
+    end: i64,
+    logs: &[(usize, Log)],
+) -> Result<(), Violation> {
+    compare(partition, end, logs)?;
     let ends: Vec<(usize, i64)> = logs
         .iter()
         .map(|(broker, log)| (*broker, gapless_end(log)))

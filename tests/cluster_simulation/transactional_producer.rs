@@ -24,6 +24,7 @@ use crate::groups;
 use crate::invariants::TRANSACTION_OFFSETS;
 
 pub const PARTITIONS: usize = 2;
+pub const TRANSACTION_TIMEOUT: Duration = Duration::from_secs(20);
 const ID: &str = "copier";
 /// The group whose records the producer copies.
 pub const GROUP: &str = "copied";
@@ -88,6 +89,12 @@ impl TransactionalProducer {
         }
     }
 
+    /// Begins a transaction, and never ends it.
+    pub async fn begin_and_leave(mut self) {
+        self.identify().await;
+        assert!(self.add_partitions().await.is_ok(), "no other producer runs");
+    }
+
     async fn write(&mut self, number: u64, is_committed: bool) -> Result<(), Fenced> {
         if self.identity.is_none() {
             self.identify().await;
@@ -146,7 +153,7 @@ impl TransactionalProducer {
     pub async fn identify(&mut self) {
         let request = InitProducerIdRequest::default()
             .with_transactional_id(Some(id()))
-            .with_transaction_timeout_ms(20_000)
+            .with_transaction_timeout_ms(TRANSACTION_TIMEOUT.as_millis() as i32)
             .with_producer_id((-1).into())
             .with_producer_epoch(-1);
         while self.identity.is_none() {

@@ -7,6 +7,7 @@ use metadata::acl::Authorizer;
 use metadata::service::{ControlMetrics, Session};
 use metadata::store::ClusterSecret;
 use types::BrokerId;
+use uuid::Uuid;
 
 use crate::admission::{Admissions, RejectionLog};
 use crate::client_metrics::ClientMetrics;
@@ -27,6 +28,8 @@ use crate::{BalanceHandle, MirrorHandle, RegistryHandle};
 #[derive(Debug)]
 pub struct Node {
     pub id: BrokerId,
+    /// Tells this process's registration from those of the broker's earlier processes.
+    pub incarnation_id: Uuid,
     pub cluster_id: String,
     pub config: Arc<BrokerConfig>,
     pub log_dirs: Arc<LogDirs>,

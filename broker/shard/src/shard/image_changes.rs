@@ -26,7 +26,7 @@ use crate::replication::damage;
 use crate::shard::topic_config;
 
 /// Adds every partition of `image` that this shard owns. This needs no I/O: logs open at their first use.
-/// Only coordinators with records are loaded now.
+/// Coordinators are loaded now only if their partitions have records and no other replica.
 pub async fn start(shard: &Rc<Shard>, image: &ClusterImage, last_run: &FoundPartitions) {
     apply_quotas(shard, image);
     warn_of_short_topics(shard, image);
@@ -68,6 +68,7 @@ pub async fn start(shard: &Rc<Shard>, image: &ClusterImage, last_run: &FoundPart
             }
             let is_led = partition.leader == Some(shard.node.id);
             if is_led
+                && !shard.awaits_registration(image, partition)
                 && shard.coordinators.use_topic(&topic.name)
                 && closed.as_ref().is_some_and(|closed| closed.last_state.is_some())
             {
@@ -245,7 +246,10 @@ fn is_replica(shard: &Shard, partition: &PartitionImage) -> bool {
 /// Starts to fetch from the partition's leader. Stops if this broker leads, or if there is no leader. A recovering leader
 /// follows the bucket. A replica in a failed directory does not fetch, because its position would count for the replica that replaces it.
 fn follow_leader(shard: &Rc<Shard>, key: TopicIdPartition, partition: &PartitionImage) {
-    if partition.leader == Some(shard.node.id) && shard.is_recovering(partition) {
+    if partition.leader == Some(shard.node.id)
+        && shard.is_recovering(partition)
+        && !shard.awaits_registration(&shard.image(), partition)
+    {
         shard.replication.recoveries.want(key, partition.leader_epoch);
     }
     if partition.leader.is_none() && partition.replicas.len() > 1 {

@@ -9,6 +9,7 @@ use config::BrokerDynamic;
 use engine::journal::JournalConfig;
 use engine::journal::JournalMetrics;
 use engine::log::{RecordCache, ReuseSpace};
+use engine::planted::{self, Bug};
 use futures_util::future::Either;
 use metadata::controller::{ApiError, Request, Response};
 use metadata::image::{ClusterImage, LeaderRecovery, PartitionImage};
@@ -189,8 +190,19 @@ impl Shard {
     ) -> RoleFacts {
         let lag_max = Duration::from_millis(self.node.config.replication.lag_max_ms);
         let mut facts = RoleFacts::of(self.node.id, image, topic, partition, lag_max, min_insync);
-        facts.leads &= !self.is_recovering(partition);
+        facts.leads &= !self.is_recovering(partition) && !self.awaits_registration(image, partition);
         facts
+    }
+
+    /// Whether the image is older than this process's registration, so that its leadership is that of a previous process.
+    ///
+    /// Timeline otherwise: the log has lost its last records, which the followers have. A coordinator's timer appends others at the same
+    /// offsets, in the same epoch. No fetch can detect that divergence. A partition without other replicas cannot diverge.
+    pub(super) fn awaits_registration(&self, image: &ClusterImage, partition: &PartitionImage) -> bool {
+        let registered = image.broker(self.node.id).map(|own| own.incarnation_id);
+        partition.replicas.len() > 1
+            && registered != Some(self.node.incarnation_id)
+            && !planted::is(Bug::LeadershipInherited)
     }
 
     /// Whether the partition's leader has yet to compare its log with the bucket, after an unclean election or a restore.
