@@ -5,7 +5,7 @@ use std::fs;
 use bytes::Bytes;
 use engine::batch::Batches;
 use engine::log::{Flaw, Log, LogConfig, OpenState, PatchProgress, ReadError, RecoveryReport, ScrubRules};
-use types::{Offset, Timestamp};
+use types::{LeaderEpoch, Offset, Timestamp};
 
 use crate::support::*;
 
@@ -198,6 +198,35 @@ fn a_flipped_leader_epoch_is_found_and_stays_readable() {
         log.scrub(NOW, RULES).await.unwrap();
         assert_eq!(log.first_flaw(), Some(Flaw::FalseEpoch(base_of(&names[1]))));
         assert_eq!(rows(&log).len() as i64, END.0);
+    });
+}
+
+/// Breaks in production: a partition is restored from a copy that was taken before its latest epoch was in the checkpoint. The epoch
+/// then begins at the last segment, and as the leader the replica reports a wrong end of the epoch before.
+#[test]
+fn an_older_copy_gets_the_epochs_of_segments_before_the_recovery_point() {
+    run(async {
+        let (fixture, _) = written().await;
+        let checkpoint = fixture.path("leader-epoch-checkpoint");
+        let outdated = fs::read(&checkpoint).unwrap();
+        let (log, _) = fixture.open_with(small_config(), CLEAN).await;
+        let mut context = context();
+        context.leader_epoch = LeaderEpoch(2);
+        for _ in 0..END.0 {
+            let (bytes, info) = validated(batch(1, NOW.0, 100));
+            log.append(bytes, &info, &context).unwrap();
+            commit_all(&log).await;
+        }
+        log.close().await.unwrap();
+        fs::write(&checkpoint, outdated).unwrap();
+
+        let later = OpenState {
+            recovery_point: Some(Offset(1000)),
+            ..CLEAN
+        };
+        let (log, _) = fixture.open_with(small_config(), later).await;
+        assert_eq!(log.latest_epoch(), Some(LeaderEpoch(2)));
+        assert_eq!(log.latest_epoch_start(), Some(END));
     });
 }
 

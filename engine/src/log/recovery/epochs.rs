@@ -58,6 +58,7 @@ impl Recovery {
         is_known && !is_deleted && self.epochs.epoch_of(found.start_offset) != Some(found.epoch)
     }
 
+    /// Adds the epochs after the latest known one, from the batch headers of all segments.
     pub(super) fn rebuild_epochs(&mut self) -> Result<(), OpenError> {
         for segment in &self.segments {
             let file = File::open(&self.path(segment.base_offset, FileKind::Log), OpenMode::Read)
