@@ -210,6 +210,22 @@ fn a_follower_takes_its_high_watermark_from_the_leader() {
     .unwrap();
 }
 
+/// Breaks in production: the scrubber finds a wrong leader epoch in an idle log. The log closes, and is never repaired.
+#[test]
+fn a_log_with_a_false_epoch_stays_open() {
+    let temp = tempfile::tempdir().unwrap();
+    reactor::run(reactor::Config::default(), async {
+        let partition = uncompressed(temp.path()).await;
+        let appended = partition.append(gzipped(10).build().unwrap(), Origin::Client);
+        partition.commit(appended.unwrap().commit_offset()).await.unwrap();
+        partition.retire();
+        assert!(partition.is_at_rest());
+        partition.log.doubt_latest_epoch();
+        assert!(!partition.is_at_rest());
+    })
+    .unwrap();
+}
+
 /// Breaks in production: retention deletes all records and the broker restarts. Consumers at the end of the
 /// log name the epoch of their last record, and learn at every fetch that the logs diverge.
 #[test]
