@@ -33,7 +33,7 @@ pub(crate) struct Integrity {
     /// An offset at which a read has failed. Its segment is verified next.
     pub(super) suspect: Option<Offset>,
     /// The first batch whose leader epoch differs from the log's epochs.
-    pub(super) false_epoch: Option<Offset>,
+    false_epoch: Option<Offset>,
     /// The id of the active segment, and when it was verified.
     pub(super) active_verified: Option<(u64, Timestamp)>,
 }
@@ -89,11 +89,17 @@ impl Log {
             true => Flaw::Gap(range.first_offset..range.next_offset),
             false => Flaw::BadRange(range.first_offset..range.next_offset),
         });
-        let false_epoch = state
-            .integrity
-            .false_epoch
-            .filter(|offset| *offset >= state.local_start);
-        bad_range.or(false_epoch.map(Flaw::FalseEpoch))
+        bad_range.or(state.false_epoch().map(Flaw::FalseEpoch))
+    }
+
+    /// The offset of [`Flaw::FalseEpoch`]. Unlike the other flaws, it is in no file.
+    pub fn false_epoch(&self) -> Option<Offset> {
+        self.inner.state.borrow().false_epoch()
+    }
+
+    /// Restores [`Log::false_epoch`] from before the log was closed. Its repair would otherwise find an intact log.
+    pub fn restore_false_epoch(&self, offset: Option<Offset>) {
+        self.inner.state.borrow_mut().restore_false_epoch(offset);
     }
 
     /// Asks for a verification of the segment that has `offset`, unless it was verified a moment ago. See [`Log::verify_suspect`].
@@ -143,6 +149,11 @@ impl Log {
     /// The leader epoch of the last record before `offset`.
     pub fn epoch_before(&self, offset: Offset) -> Option<LeaderEpoch> {
         self.inner.state.borrow().epochs.epoch_before(offset)
+    }
+
+    /// `None` if the log has no record. The log's latest epoch may be a later one without records.
+    pub fn last_record_epoch(&self) -> Option<LeaderEpoch> {
+        self.epoch_before(self.end_offset())
     }
 
     /// The base offset of the segment that has `offset`. A truncation there reads none of its bytes.
@@ -200,12 +211,19 @@ impl State {
         }
     }
 
-    pub(super) fn note_false_epoch(&mut self, offset: Offset) {
-        let known = self
-            .integrity
+    pub(super) fn false_epoch(&self) -> Option<Offset> {
+        self.integrity
             .false_epoch
-            .filter(|known| *known >= self.local_start);
-        if known.is_none_or(|known| offset < known) {
+            .filter(|offset| *offset >= self.local_start)
+    }
+
+    /// Keeps a finding from before the log was loaded again, unless its batch was truncated.
+    pub(super) fn restore_false_epoch(&mut self, offset: Option<Offset>) {
+        self.integrity.false_epoch = offset.filter(|offset| *offset < self.end_offset);
+    }
+
+    pub(super) fn note_false_epoch(&mut self, offset: Offset) {
+        if self.false_epoch().is_none_or(|known| offset < known) {
             tracing::error!(partition = %self.partition, %offset, "the leader epoch of a batch contradicts the log's epochs");
             self.integrity.false_epoch = Some(offset);
         }

@@ -265,6 +265,7 @@ impl State {
         after.durable_start.offset = self.durable_start.offset.min(after.log_start);
         after.integrity.is_replicated = self.integrity.is_replicated;
         after.integrity.is_scrub_paused = self.integrity.is_scrub_paused;
+        after.restore_false_epoch(self.false_epoch());
         after.tier.change_count = self.tier.change_count + 1;
         after.flush.note_cut_from(&self.flush);
         after.flush.begin_truncation();

@@ -79,7 +79,7 @@ impl FollowerLog for crate::log::Log {
     }
 
     fn last_record_epoch(&self) -> Option<LeaderEpoch> {
-        self.epoch_before(self.end_offset())
+        self.last_record_epoch()
     }
 
     fn end_of_epoch(&self, epoch: LeaderEpoch) -> Option<(LeaderEpoch, Offset)> {
@@ -144,10 +144,8 @@ pub struct FetchedPartition {
     pub high_watermark: Offset,
     pub log_start: Offset,
     pub diverging: Option<Diverging>,
-    /// Base offset of the first batch. `None`: no records.
-    pub first_offset: Option<Offset>,
-    /// Leader epoch of the first batch. `None`: no records.
-    pub first_epoch: Option<LeaderEpoch>,
+    /// Base offset and leader epoch of the first batch. `None`: no records.
+    pub first_batch: Option<(Offset, LeaderEpoch)>,
     /// `None`: the bucket has no record of the leader's log.
     pub tiered: Option<Tiered>,
 }
@@ -362,7 +360,7 @@ fn may_skip_to_tiered_end(fetched: &FetchedPartition, log: &impl FollowerLog) ->
 /// A removal costs fsyncs. Every former leader of an idle partition has such an epoch, and so has a log that retention has emptied.
 /// Their next batch has the same epoch or a later one, and needs no removal.
 fn has_epoch_to_remove(fetched: &FetchedPartition, log: &impl FollowerLog) -> bool {
-    let Some((offset, epoch)) = fetched.first_offset.zip(fetched.first_epoch) else {
+    let Some((offset, epoch)) = fetched.first_batch else {
         return false;
     };
     let latest = log.latest_epoch();
@@ -372,8 +370,8 @@ fn has_epoch_to_remove(fetched: &FetchedPartition, log: &impl FollowerLog) -> bo
 fn append(fetched: &FetchedPartition, log: &impl FollowerLog) -> FollowerAction {
     let (high_watermark, log_start) = (fetched.high_watermark, fetched.log_start);
     let is_empty = log.start_offset() == log.end_offset();
-    match fetched.first_offset {
-        Some(start) if is_empty && start.is_some() && start < log.end_offset() => {
+    match fetched.first_batch {
+        Some((start, _)) if is_empty && start.is_some() && start < log.end_offset() => {
             FollowerAction::StartOverWith {
                 start,
                 high_watermark,
@@ -474,8 +472,7 @@ mod tests {
             high_watermark: Offset(7),
             log_start: Offset(0),
             diverging: None,
-            first_offset: None,
-            first_epoch: None,
+            first_batch: None,
             tiered: None,
         }
     }
@@ -585,8 +582,7 @@ mod tests {
     #[test]
     fn an_epoch_without_records_is_removed_before_earlier_records_follow() {
         let batch_of = |epoch| FetchedPartition {
-            first_offset: Some(Offset(20)),
-            first_epoch: Some(LeaderEpoch(epoch)),
+            first_batch: Some((Offset(20), LeaderEpoch(epoch))),
             ..answer()
         };
         let removal = Some(FollowerAction::TruncateTo(Offset(20)));
@@ -595,8 +591,8 @@ mod tests {
             log_start: Offset(0),
         });
         let after_gap = FetchedPartition {
-            first_offset: Some(Offset(30)),
-            ..batch_of(6)
+            first_batch: Some((Offset(30), LeaderEpoch(6))),
+            ..answer()
         };
 
         let (filled, emptied) = (test_log(0, 20, &[(4, 0), (5, 20)]), test_log(20, 20, &[(5, 20)]));
@@ -692,7 +688,7 @@ mod tests {
         let batch_at = |offset| FetchedPartition {
             high_watermark,
             log_start,
-            first_offset: Some(Offset(offset)),
+            first_batch: Some((Offset(offset), LeaderEpoch(6))),
             ..answer()
         };
         let start_over = FollowerAction::StartOverWith {

@@ -384,8 +384,7 @@ impl World {
             high_watermark: Offset(high_watermark),
             log_start: Offset(0),
             diverging,
-            first_offset: (!records.is_empty()).then_some(asked.offset),
-            first_epoch: records.first().map(|record| record.epoch),
+            first_batch: records.first().map(|record| (asked.offset, record.epoch)),
             tiered: None,
         };
         follower.handle_fetched(now, &fetched, &broker.log);

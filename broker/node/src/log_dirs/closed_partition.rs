@@ -43,6 +43,8 @@ pub struct LastState {
     pub replay: TailFindings,
     /// See [`engine::log::Log::active_checked`].
     pub active_checked: Timestamp,
+    /// See [`engine::log::Log::false_epoch`].
+    pub false_epoch: Option<Offset>,
     pub absent_consumer: Option<AbsentConsumer>,
 }
 
@@ -73,6 +75,7 @@ impl Default for LastState {
             has_failed: false,
             replay: TailFindings::default(),
             active_checked: Timestamp::NONE,
+            false_epoch: None,
             absent_consumer: None,
         }
     }

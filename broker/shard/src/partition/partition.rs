@@ -189,6 +189,7 @@ impl Partition {
             has_failed: false,
             replay: Default::default(),
             active_checked: log.active_checked(),
+            false_epoch: log.false_epoch(),
             absent_consumer: log.absent_consumer(),
         };
         ClosedPartition {
@@ -230,11 +231,9 @@ impl Partition {
         self.log.is_replicated() && (self.log.has_suspect() || is_known)
     }
 
-    /// `NONE` if the log has no record. The log's latest epoch may be a later one without records.
+    /// [`Log::last_record_epoch`], or `NONE`.
     pub fn last_record_epoch(&self) -> LeaderEpoch {
-        self.log
-            .epoch_before(self.log.end_offset())
-            .unwrap_or(LeaderEpoch::NONE)
+        self.log.last_record_epoch().unwrap_or(LeaderEpoch::NONE)
     }
 
     pub fn dir(&self) -> DirIndex {

@@ -3,7 +3,7 @@
 use std::cell::Cell;
 use std::time::Duration;
 
-use engine::log::{Flaw, Log};
+use engine::log::Log;
 use reactor::Instant;
 use types::{LeaderEpoch, Offset};
 
@@ -118,7 +118,7 @@ impl Partition {
         now.saturating_since(self.usage.idle_since.get())
     }
 
-    /// Whether no record waits for a disk, here or on a follower, no request waits for records, and a close would forget no damage.
+    /// Whether no record waits for a disk, here or on a follower, and no request waits for records.
     pub fn is_at_rest(&self) -> bool {
         let end = self.log.end_offset();
         let has_pending_work = match &*self.role.borrow() {
@@ -131,11 +131,8 @@ impl Partition {
             }
             Role::Follower => false,
         };
-        // Other flaws have a quarantine file. The repair of this one would find an intact log after a close.
-        let has_false_epoch = matches!(self.log.first_flaw(), Some(Flaw::FalseEpoch(_)));
         self.log.committed_offset() == end
             && !has_pending_work
-            && !has_false_epoch
             && !self.mirror.has_pending_work()
             && self.acknowledgements.is_empty()
             && self.log.fault().is_none()

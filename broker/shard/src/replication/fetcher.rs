@@ -438,8 +438,7 @@ fn to_fetched(
             epoch: LeaderEpoch(diverging.epoch),
             end_offset: Offset(diverging.end_offset),
         }),
-        first_offset: first_batch.map(|header| header.base_offset()),
-        first_epoch: first_batch.map(|header| header.leader_epoch()),
+        first_batch: first_batch.map(|header| (header.base_offset(), header.leader_epoch())),
         tiered,
     }
 }

@@ -304,6 +304,7 @@ async fn open(
         }
     }
     log.set_active_checked(last.active_checked);
+    log.restore_false_epoch(last.false_epoch);
     if let Some(consumer) = last.absent_consumer {
         log.expect_consumer(consumer);
     }

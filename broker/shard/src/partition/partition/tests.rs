@@ -212,16 +212,16 @@ fn a_follower_takes_its_high_watermark_from_the_leader() {
 
 /// Breaks in production: the scrubber finds a wrong leader epoch in an idle log. The log closes, and is never repaired.
 #[test]
-fn a_log_with_a_false_epoch_stays_open() {
+fn a_closed_partition_remembers_its_false_epoch() {
     let temp = tempfile::tempdir().unwrap();
     reactor::run(reactor::Config::default(), async {
         let partition = uncompressed(temp.path()).await;
         let appended = partition.append(gzipped(10).build().unwrap(), Origin::Client);
         partition.commit(appended.unwrap().commit_offset()).await.unwrap();
-        partition.retire();
-        assert!(partition.is_at_rest());
+        let remembered = || partition.to_closed().last_state.unwrap().false_epoch;
+        assert_eq!(remembered(), None);
         partition.log.doubt_latest_epoch();
-        assert!(!partition.is_at_rest());
+        assert_eq!(remembered(), Some(Offset::ZERO));
     })
     .unwrap();
 }
