@@ -56,6 +56,13 @@ impl EpochCache {
         true
     }
 
+    /// Like [`EpochCache::assign`], but ignores an epoch that is not above the latest one.
+    pub(crate) fn assign_if_later(&mut self, epoch: LeaderEpoch, start_offset: Offset) {
+        if self.latest().is_none_or(|latest| epoch > latest.epoch) {
+            self.assign(epoch, start_offset);
+        }
+    }
+
     /// The epoch in which the record at `offset` was written.
     pub fn epoch_of(&self, offset: Offset) -> Option<LeaderEpoch> {
         let after = self.entries.partition_point(|entry| entry.start_offset <= offset);

@@ -32,8 +32,8 @@
 //!   derived.
 //! - `leader-epoch-checkpoint` is torn, or missing (a small log may never have had one): rebuild it from the batch
 //!   headers of all segments. Every batch has its epoch.
-//! - That file lacks the epoch of a checked batch before the recovery point: complete it from the same headers. The
-//!   directory is a copy that is older than the recovery point.
+//! - That file lacks the epoch of the last two batches before the recovery point: complete it from the same headers.
+//!   The directory is a copy that was taken while the broker ran.
 //! - Epochs begin at or after the end of the log: remove them. Their batches were truncated.
 //! - A producer snapshot is missing or torn: use an older one or none, and read the headers after it. Every batch has
 //!   its sequences.

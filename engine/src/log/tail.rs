@@ -11,6 +11,7 @@ use super::offset_index::{IndexDamage, OffsetIndex, relative};
 use super::segment_index::SegmentIndex;
 use super::time_index::{self, TimeEntry, TimeIndex};
 use super::window::{ByteSource, SCAN_BYTES, ScanError, Window};
+use crate::batch::BatchHeader;
 use types::Offset;
 
 /// Reads the active segment's indexes after a clean stop, and the few batches after their last entry. Also returns the
@@ -133,6 +134,27 @@ pub(crate) fn floor_position(
         (batch.header.last_offset() == expected).then_some(u64::from(entry.position))
     };
     entry().unwrap_or(0)
+}
+
+/// The last batch of a segment that begins before `offset`, as far as the headers are readable.
+pub(crate) fn last_batch_before(
+    dir: &Path,
+    base_offset: Offset,
+    file: &File,
+    size_bytes: u64,
+    offset: Offset,
+) -> Option<BatchHeader> {
+    let previous = Offset(offset.0.saturating_sub(1));
+    let mut position = floor_position(dir, base_offset, file, size_bytes, previous);
+    let mut window = Window::new(file, size_bytes, SCAN_BYTES);
+    let mut last = None;
+    while let Ok(Some(batch)) = window.header(position)
+        && batch.header.base_offset() < offset
+    {
+        position = batch.end();
+        last = Some(batch.header);
+    }
+    last
 }
 
 /// Fails if the last entry of the time index has another timestamp than its batch. The index must then be rebuilt,

@@ -201,32 +201,93 @@ fn a_flipped_leader_epoch_is_found_and_stays_readable() {
     });
 }
 
-/// Breaks in production: a partition is restored from a copy that was taken before its latest epoch was in the checkpoint. The epoch
-/// then begins at the last segment, and as the leader the replica reports a wrong end of the epoch before.
+/// Breaks in production: a follower truncates its tail before the repair of a false epoch, which then finds an intact log.
 #[test]
-fn an_older_copy_gets_the_epochs_of_segments_before_the_recovery_point() {
+fn a_false_epoch_is_known_until_its_batch_is_truncated() {
     run(async {
-        let (fixture, _) = written().await;
-        let checkpoint = fixture.path("leader-epoch-checkpoint");
-        let outdated = fs::read(&checkpoint).unwrap();
-        let (log, _) = fixture.open_with(small_config(), CLEAN).await;
-        let mut context = context();
-        context.leader_epoch = LeaderEpoch(2);
-        for _ in 0..END.0 {
-            let (bytes, info) = validated(batch(1, NOW.0, 100));
-            log.append(bytes, &info, &context).unwrap();
-            commit_all(&log).await;
-        }
-        log.close().await.unwrap();
-        fs::write(&checkpoint, outdated).unwrap();
+        let (original, names) = written().await;
+        let (_fixture, log, _) = damaged(&original, &names[1], CLEAN, |bytes| bytes[14] ^= 1).await;
+        let offset = base_of(&names[1]);
+        log.scrub(NOW, RULES).await.unwrap();
+        log.truncate(offset.next()).await.unwrap();
+        assert_eq!(log.first_flaw(), Some(Flaw::FalseEpoch(offset)));
+        log.truncate(offset).await.unwrap();
+        produce(&log, batch(1, NOW.0, 100)).await;
+        assert_eq!(log.first_flaw(), None);
+    });
+}
 
-        let later = OpenState {
-            recovery_point: Some(Offset(1000)),
-            ..CLEAN
-        };
-        let (log, _) = fixture.open_with(small_config(), later).await;
-        assert_eq!(log.latest_epoch(), Some(LeaderEpoch(2)));
-        assert_eq!(log.latest_epoch_start(), Some(END));
+/// Appends as many batches as [`written`] does, in another epoch.
+async fn continue_in(fixture: &Fixture, epoch: LeaderEpoch) {
+    let log = fixture.open(small_config()).await;
+    let mut context = context();
+    context.leader_epoch = epoch;
+    for _ in 0..END.0 {
+        let (bytes, info) = validated(batch(1, NOW.0, 100));
+        log.append(bytes, &info, &context).unwrap();
+        commit_all(&log).await;
+    }
+    log.close().await.unwrap();
+}
+
+/// Breaks in production: a partition is restored from a copy that was taken before its latest epoch was in the checkpoint. As the
+/// leader, the replica reports a wrong end of the epoch before.
+#[test]
+fn an_outdated_epoch_checkpoint_is_completed() {
+    run(async {
+        let (original, names) = written().await;
+        continue_in(&original, LeaderEpoch(2)).await;
+        let checkpoint = original.path("leader-epoch-checkpoint");
+        let outdated = fs::read(&checkpoint).unwrap();
+        continue_in(&original, LeaderEpoch(3)).await;
+        let complete = fs::read_to_string(&checkpoint).unwrap();
+        fs::write(&checkpoint, outdated).unwrap();
+        let end = 3 * END.0;
+        let rolled = original.copy();
+        fs::write(rolled.path(&format!("{end:020}.log")), []).unwrap();
+
+        for copy in [&original, &rolled] {
+            for (clean, point) in [(true, end), (false, end), (false, end - 5), (true, 1000)] {
+                let start = OpenState {
+                    clean,
+                    recovery_point: Some(Offset(point)),
+                    ..CLEAN
+                };
+                // The flipped epoch of an old batch must not replace the entries behind it.
+                let (fixture, _log, _) = damaged(copy, &names[1], start, |bytes| bytes[14] ^= 1).await;
+                let found = fs::read_to_string(fixture.path("leader-epoch-checkpoint")).unwrap();
+                assert_eq!(found, complete, "{start:?}");
+            }
+        }
+    });
+}
+
+/// Breaks in production: a small log has no epoch checkpoint, and adopts a flipped bit. An only replica then rejects all appends.
+#[test]
+fn rebuilt_epochs_leave_out_one_that_the_next_batch_contradicts() {
+    run(async {
+        let (original, names) = written().await;
+        fs::write(original.path("leader-epoch-checkpoint"), []).unwrap();
+        for name in &names[..2] {
+            let (_fixture, log, _) = damaged(&original, name, CLEAN, |bytes| bytes[14] ^= 1).await;
+            assert_eq!(log.latest_epoch(), Some(context().leader_epoch));
+            log.scrub(NOW, RULES).await.unwrap();
+            assert_eq!(log.first_flaw(), Some(Flaw::FalseEpoch(base_of(name))));
+        }
+    });
+}
+
+/// Breaks in production: one flipped bit makes a good checkpoint look outdated. An only replica then rejects all appends.
+#[test]
+fn a_flipped_epoch_of_the_last_batch_is_not_adopted() {
+    run(async {
+        let (original, names) = written().await;
+        let (_fixture, log, _) = damaged(&original, names.last().unwrap(), CLEAN, |bytes| {
+            let last = bytes.len() - batch_bytes(bytes);
+            bytes[last + 14] ^= 1;
+        })
+        .await;
+        assert_eq!(log.latest_epoch(), Some(context().leader_epoch));
     });
 }
 

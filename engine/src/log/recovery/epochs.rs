@@ -5,12 +5,14 @@ use std::io;
 use reactor::{File, OpenMode, disk};
 
 use super::{OpenError, Recovery};
+use crate::batch::BatchHeader;
 use crate::log::epoch_cache::{EpochCache, EpochEntry};
 use crate::log::file_name::{FileKind, LEADER_EPOCH_CHECKPOINT};
 use crate::log::flush::write_epochs;
 use crate::log::flush_state::may_epochs_wait;
+use crate::log::tail::last_batch_before;
 use crate::log::window::{SCAN_BYTES, ScanError, Window};
-use types::Offset;
+use types::{LeaderEpoch, Offset};
 
 impl Recovery {
     pub(super) fn read_epochs(&mut self) -> Result<(), OpenError> {
@@ -31,6 +33,10 @@ impl Recovery {
             Ok(epochs) => {
                 self.epochs = epochs.clone();
                 self.epochs_on_disk = epochs;
+                if self.are_epochs_outdated() {
+                    tracing::warn!(partition = %self.partition, "leader epochs are outdated: completed from the log");
+                    self.rebuild_epochs()?;
+                }
             }
             Err(_) if self.segments.iter().all(|segment| segment.size_bytes == 0) => {}
             Err(reason) => {
@@ -42,6 +48,28 @@ impl Recovery {
             }
         }
         Ok(())
+    }
+
+    /// Whether the checkpoint lacks the epoch of the last batches before the recovery point. It takes two batches, because no
+    /// checksum covers their epochs. A log that adopted a flipped bit would reject the appends of the real epoch.
+    fn are_epochs_outdated(&self) -> bool {
+        let latest = self.epochs.latest().map(|latest| latest.epoch);
+        let unknown_before = |offset| {
+            let batch = self.batch_before(offset)?;
+            (Some(batch.leader_epoch()) > latest).then(|| batch.base_offset())
+        };
+        let last = self.start.recovery_point.and_then(unknown_before);
+        last.and_then(unknown_before).is_some()
+    }
+
+    /// The last readable batch that begins before `offset`. Damage is left to the check of the segments, and to the scrubber.
+    fn batch_before(&self, offset: Offset) -> Option<BatchHeader> {
+        (self.segments.iter().rev())
+            .filter(|segment| segment.base_offset < offset)
+            .find_map(|segment| {
+                let file = File::open(&self.path(segment.base_offset, FileKind::Log), OpenMode::Read).ok()?;
+                last_batch_before(&self.dir, segment.base_offset, &file, segment.size_bytes, offset)
+            })
     }
 
     /// Whether the checkpoint assigns another epoch to the batch that begins the epoch `found`. The checkpoint has no
@@ -59,7 +87,11 @@ impl Recovery {
     }
 
     /// Adds the epochs after the latest known one, from the batch headers of all segments.
+    ///
+    /// If the epoch falls between two synced batches, one of them has a flipped bit. The lower epoch counts for both, so that the
+    /// log keeps its later epochs and accepts appends. The scrubber then finds a batch that contradicts the result.
     pub(super) fn rebuild_epochs(&mut self) -> Result<(), OpenError> {
+        let mut previous: Option<(LeaderEpoch, Offset)> = None;
         for segment in &self.segments {
             let file = File::open(&self.path(segment.base_offset, FileKind::Log), OpenMode::Read)
                 .map_err(|source| self.io("open segment", source))?;
@@ -73,12 +105,17 @@ impl Recovery {
                     Err(ScanError::Damaged(_)) => break,
                     Err(ScanError::Io(source)) => return Err(self.io("read segment", source)),
                 };
-                let epoch = batch.header.leader_epoch();
-                if self.epochs.latest().is_none_or(|latest| epoch > latest.epoch) {
-                    self.epochs.assign(epoch, batch.header.base_offset());
+                let (epoch, offset) = (batch.header.leader_epoch(), batch.header.base_offset());
+                if let Some((claimed, start)) = previous.replace((epoch, offset)) {
+                    let is_limit = epoch.is_some() && Some(offset) < self.start.recovery_point;
+                    let confirmed = if is_limit { claimed.min(epoch) } else { claimed };
+                    self.epochs.assign_if_later(confirmed, start);
                 }
                 position = batch.end();
             }
+        }
+        if let Some((epoch, start)) = previous {
+            self.epochs.assign_if_later(epoch, start);
         }
         Ok(())
     }

@@ -57,7 +57,7 @@ impl Recovery {
             .map_or(Offset::ZERO, |segment| segment.base_offset);
         let mut index = SegmentIndex::new(end_offset);
         let mut leader_epoch = LeaderEpoch::NONE;
-        let (mut epochs_lie, mut epochs_lag) = (false, false);
+        let mut epochs_lie = false;
         let mut at = first;
         while let Some(segment) = self.segments.get(at).cloned() {
             let base_offset = segment.base_offset;
@@ -125,14 +125,7 @@ impl Recovery {
             leader_epoch = checked.leader_epoch;
             for entry in &checked.epochs {
                 epochs_lie |= self.contradicts_epochs(entry);
-                if self
-                    .epochs
-                    .latest()
-                    .is_none_or(|latest| entry.epoch > latest.epoch)
-                {
-                    epochs_lag |= entry.start_offset < recovery_point;
-                    self.epochs.assign(entry.epoch, entry.start_offset);
-                }
+                self.epochs.assign_if_later(entry.epoch, entry.start_offset);
             }
             index = checked.index;
             if let Some(damage) = checked.damage {
@@ -170,10 +163,6 @@ impl Recovery {
             tracing::warn!(partition = %self.partition, "leader epochs contradict the batches: rebuilt from the log");
             self.report.epochs_rebuilt = true;
             self.epochs = EpochCache::default();
-            self.rebuild_epochs()?;
-        } else if epochs_lag {
-            // The epoch may have begun in a segment that was not checked.
-            self.epochs = self.epochs_on_disk.clone();
             self.rebuild_epochs()?;
         }
         Ok((index, end_offset))
