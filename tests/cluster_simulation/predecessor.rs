@@ -19,7 +19,7 @@ const STATE_TOPIC: &str = "__transaction_state";
 /// Enough for the elections after an outage, and for all replicas to catch up.
 const A_WHILE: Duration = Duration::from_secs(15);
 
-/// All brokers die, and the transaction coordinator's returns with an older copy of its directory. That copy ends with an open
+/// All brokers die, and the transaction coordinator's broker returns with an older copy of its directory. That copy ends with an open
 /// transaction, which has timed out. An abort before the registration would take the offset and the epoch of another record.
 pub struct Predecessor;
 

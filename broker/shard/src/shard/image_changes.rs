@@ -66,9 +66,7 @@ pub async fn start(shard: &Rc<Shard>, image: &ClusterImage, last_run: &FoundPart
                         .and_then(|closed| directory_of(shard, key, closed)),
                 );
             }
-            let is_led = partition.leader == Some(shard.node.id);
-            if is_led
-                && !shard.awaits_registration(image, partition)
+            if shard.is_elected(image, partition)
                 && shard.coordinators.use_topic(&topic.name)
                 && closed.as_ref().is_some_and(|closed| closed.last_state.is_some())
             {
@@ -246,10 +244,7 @@ fn is_replica(shard: &Shard, partition: &PartitionImage) -> bool {
 /// Starts to fetch from the partition's leader. Stops if this broker leads, or if there is no leader. A recovering leader
 /// follows the bucket. A replica in a failed directory does not fetch, because its position would count for the replica that replaces it.
 fn follow_leader(shard: &Rc<Shard>, key: TopicIdPartition, partition: &PartitionImage) {
-    if partition.leader == Some(shard.node.id)
-        && shard.is_recovering(partition)
-        && !shard.awaits_registration(&shard.image(), partition)
-    {
+    if shard.is_recovering(partition) && shard.is_elected(&shard.image(), partition) {
         shard.replication.recoveries.want(key, partition.leader_epoch);
     }
     if partition.leader.is_none() && partition.replicas.len() > 1 {

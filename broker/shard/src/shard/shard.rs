@@ -190,19 +190,20 @@ impl Shard {
     ) -> RoleFacts {
         let lag_max = Duration::from_millis(self.node.config.replication.lag_max_ms);
         let mut facts = RoleFacts::of(self.node.id, image, topic, partition, lag_max, min_insync);
-        facts.leads &= !self.is_recovering(partition) && !self.awaits_registration(image, partition);
+        facts.leads = self.is_elected(image, partition) && !self.is_recovering(partition);
         facts
     }
 
-    /// Whether the image is older than this process's registration, so that its leadership is that of a previous process.
+    /// Whether the image names this process as the leader. Before its registration, the leadership is that of a previous process.
     ///
     /// Timeline otherwise: the log has lost its last records, which the followers have. A coordinator's timer appends others at the same
     /// offsets, in the same epoch. No fetch can detect that divergence. A partition without other replicas cannot diverge.
-    pub(super) fn awaits_registration(&self, image: &ClusterImage, partition: &PartitionImage) -> bool {
+    pub(super) fn is_elected(&self, image: &ClusterImage, partition: &PartitionImage) -> bool {
         let registered = image.broker(self.node.id).map(|own| own.incarnation_id);
-        partition.replicas.len() > 1
+        let is_inherited = partition.replicas.len() > 1
             && registered != Some(self.node.incarnation_id)
-            && !planted::is(Bug::LeadershipInherited)
+            && !planted::is(Bug::LeadershipInherited);
+        partition.leader == Some(self.node.id) && !is_inherited
     }
 
     /// Whether the partition's leader has yet to compare its log with the bucket, after an unclean election or a restore.
