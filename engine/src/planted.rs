@@ -212,6 +212,12 @@ types::planted_bugs! {
         LeadershipInherited,
     }
 
+    /// The scenario `repair-retry` of clusters is a schedule for these.
+    OF_REPAIR_RETRY {
+        /// An abandoned repair is tried again only if its log is open.
+        ClosedLogNotRepaired,
+    }
+
     /// The scenario `transactions` of clusters finds these.
     OF_TRANSACTIONS {
         /// A marker that a leader did not write is not sent again.

@@ -54,7 +54,7 @@ use reactor::sim::seeds;
 use crate::scenario::Entry;
 
 /// The last one takes the most time.
-static SCENARIOS: [Entry; 22] = [
+static SCENARIOS: [Entry; 23] = [
     Entry::of::<first_requests::FirstRequests>(),
     Entry::of::<late_fetch::LateFetch>(),
     Entry::of::<predecessor::Predecessor>(),
@@ -75,6 +75,7 @@ static SCENARIOS: [Entry; 22] = [
     Entry::of::<mirror::Mirror>(),
     Entry::of::<balance::MoveRate>(),
     Entry::of::<balance::Balance>(),
+    Entry::of::<damage::RepairRetry>(),
     Entry::of::<damage::Damage>(),
     Entry::of::<faults::Faults>(),
 ];

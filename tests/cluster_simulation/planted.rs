@@ -14,7 +14,7 @@ use tiered::planted as remote;
 
 use crate::balance::{Balance, MoveRate};
 use crate::checkpoint::Checkpoint;
-use crate::damage::Damage;
+use crate::damage::{Damage, RepairRetry};
 use crate::faults::Faults;
 use crate::groups::Groups;
 use crate::late_fetch::LateFetch;
@@ -161,10 +161,11 @@ fn of_move_rate() -> Hunt {
     hunt
 }
 
-fn schedules() -> [Hunt; 3] {
+fn schedules() -> [Hunt; 4] {
     [
         Hunt::of::<LateFetch>(&[broker::Bug::OF_LATE_FETCH], &[]),
         Hunt::of::<Predecessor>(&[broker::Bug::OF_PREDECESSOR], &[]),
+        Hunt::of::<RepairRetry>(&[broker::Bug::OF_REPAIR_RETRY], &[]),
         Hunt::of::<Checkpoint>(&[&[broker::Bug::CheckpointWithoutSync]], &[]),
     ]
 }

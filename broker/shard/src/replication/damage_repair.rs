@@ -8,12 +8,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use engine::log::Flaw;
+use engine::planted::{self, Bug};
 use metadata::controller::{DamagedReplica, ReplicaDamage, ReportDamage, Request, Response};
 use metadata::image::PartitionImage;
 use reactor::Instant;
 use types::TopicIdPartition;
 
-use super::damage::{DamagedReplicas, Entry, Stage, can_repair, is_overdue};
+use super::damage::{self, DamagedReplicas, Entry, Stage, can_repair, is_overdue};
 use super::refetch::{Refetch, RefetchError};
 use crate::partition::Partition;
 use crate::shard::Shard;
@@ -45,7 +46,7 @@ pub(super) async fn run(shard: Rc<Shard>, key: TopicIdPartition, number: u64) {
             Stage::Reported => drop(shard.visit_now(&key).await),
             Stage::Withdrawn => repair.refetch(&entry, &partition).await,
             Stage::CatchingUp => repair.end_if_in_sync(&entry, &partition).await,
-            Stage::Abandoned => repair.end_if_due(&entry),
+            Stage::Abandoned => repair.end_if_due(&entry, &partition).await,
         }
         if repair.current().is_some_and(|(now, _)| now.stage == entry.stage) {
             reactor::sleep(pause).await;
@@ -242,13 +243,17 @@ impl Repair<'_> {
     }
 
     /// Ends an abandoned repair if retention has removed the damage, or if it is time to begin another one.
-    fn end_if_due(&self, entry: &Entry) {
-        let Some(opened) = self.shard.partitions.opened(&self.key) else {
-            return;
+    async fn end_if_due(&self, entry: &Entry, partition: &PartitionImage) {
+        let is_due = reactor::now().saturating_since(entry.found_at) >= TRY_AGAIN_AFTER
+            && can_repair(&self.shard.image(), partition);
+        // Only an open log begins a repair, and an idle one has closed by now.
+        let opened = match is_due && !planted::is(Bug::ClosedLogNotRepaired) {
+            true => self.open().await,
+            false => self.shard.partitions.opened(&self.key),
         };
-        let is_due = reactor::now().saturating_since(entry.found_at) >= TRY_AGAIN_AFTER;
-        if opened.log.first_flaw().is_none() || is_due && opened.log.is_replicated() {
+        if let Some(opened) = opened.filter(|opened| is_due || opened.log.first_flaw().is_none()) {
             self.damaged.end(&self.key);
+            damage::check(self.shard, &opened);
         }
     }
 }

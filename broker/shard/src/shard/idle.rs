@@ -74,7 +74,6 @@ pub async fn visit_closed(shard: Rc<Shard>) {
                 scrub_partition(&shard, &partition, rules).await;
             }
             drop(busy);
-            damage::check(&shard, &partition);
             drop(partition);
             close_if_unused(&shard, &key).await;
         }
@@ -96,6 +95,8 @@ async fn close(shard: &Rc<Shard>, key: &TopicIdPartition, may: impl Fn(&Partitio
         return;
     };
     retain_partition(shard, &partition).await;
+    // Only an open log begins a repair. Damage that was just found would otherwise wait for the next visit.
+    damage::check(shard, &partition);
     drop(partition);
     let may = |partition: &Partition| partition.is_at_rest() && may(partition);
     let Some((queue, partition)) = shard.partitions.block_if_unused(key, may) else {
