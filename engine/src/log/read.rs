@@ -404,8 +404,7 @@ impl State {
             let position = self.active_floor(floor, read_from)?;
             let end = self.active.tail.written();
             let segment = &mut self.active.segment;
-            let wanted = |batch: &BatchAt| batch.header.last_offset() >= from;
-            let found = segment.find_from(&self.dir, position, end, read_from, wanted)?;
+            let found = segment.find_offset(&self.dir, position, end, read_from, from)?;
             (segment.id, found)
         } else {
             let Some(segment) = self.closed.get_mut(&base_offset) else {

@@ -153,9 +153,24 @@ impl Segment {
         read_from: ReadFrom,
     ) -> Result<Option<BatchAt>, ScanError> {
         let position = self.floor(dir, interval_bytes, from, read_from)?;
-        let end = self.size_bytes;
-        let wanted = |batch: &BatchAt| batch.header.last_offset() >= from;
-        self.find_from(dir, position, end, read_from, wanted)
+        self.find_offset(dir, position, self.size_bytes, read_from, from)
+    }
+
+    /// [`Window::find_offset`] between `position`, which must be the start of a batch, and `end`.
+    pub(crate) fn find_offset(
+        &mut self,
+        dir: &Path,
+        position: u64,
+        end: u64,
+        read_from: ReadFrom,
+        from: Offset,
+    ) -> Result<Option<BatchAt>, ScanError> {
+        let file = &self.file(dir)?;
+        Window::new(&Within { file, read_from }, end, SCAN_BYTES).find_offset(
+            self.base_offset,
+            position,
+            from,
+        )
     }
 
     /// The first `wanted` batch between `position`, which must be the start of a batch, and `end`.

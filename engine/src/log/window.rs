@@ -3,6 +3,7 @@
 use std::io;
 
 use reactor::File;
+use types::Offset;
 
 use super::damage::{Damage, DamageAt};
 use crate::batch::{BatchHeader, HEADER_BYTES, MAGIC};
@@ -141,6 +142,31 @@ impl<'s, S: ByteSource + ?Sized> Window<'s, S> {
         }
         Ok(None)
     }
+
+    /// The first batch from `position` on that ends at or after `from`, in the segment that begins at `base_offset`.
+    ///
+    /// No checksum covers a batch's base offset. If a flipped bit has lowered it, its offsets would look like a gap of compaction,
+    /// and the reader would skip its records. So the search fails if it ends at a batch whose offset falls, or in the gap after it.
+    pub(crate) fn find_offset(
+        &mut self,
+        base_offset: Offset,
+        position: u64,
+        from: Offset,
+    ) -> Result<Option<BatchAt>, ScanError> {
+        let (mut expected, mut fallen) = (base_offset, None);
+        let batch = self.find(position, |batch| {
+            let (position, found) = (batch.position, batch.header.base_offset());
+            if found < expected {
+                let damage = Damage::OffsetFalls { expected, found };
+                fallen = Some(DamageAt { position, damage });
+            } else if found <= from {
+                fallen = None;
+            }
+            expected = batch.header.next_offset();
+            batch.header.last_offset() >= from
+        })?;
+        fallen.map_or(Ok(batch), |damage| Err(damage.into()))
+    }
 }
 
 /// Size of a batch according to its header, if the header is valid and the batch ends within `remaining` bytes.
@@ -211,7 +237,7 @@ impl ScanError {
 mod tests {
     use super::*;
     use crate::batch::BatchBuilder;
-    use types::{Offset, Timestamp};
+    use types::Timestamp;
 
     #[test]
     fn the_walk_finds_batches_larger_and_smaller_than_the_window() {

@@ -291,6 +291,28 @@ fn a_flipped_epoch_of_the_last_batch_is_not_adopted() {
     });
 }
 
+/// Breaks in production: a flipped bit lowers the offset of a batch, and a consumer at that batch skips it without an error.
+#[test]
+fn a_read_does_not_skip_a_batch_whose_offset_falls() {
+    run(async {
+        let (original, names) = written().await;
+        let first: fn(&mut Vec<u8>) = |bytes| bytes[7] -= 1;
+        let second: fn(&mut Vec<u8>) = |bytes| {
+            let at = batch_bytes(bytes);
+            bytes[at + 7] -= 1;
+        };
+        let base = base_of(&names[1]);
+        for (offset, lower) in [(base, first), (base.next(), second)] {
+            let (_fixture, log, _) = damaged(&original, &names[1], CLEAN, lower).await;
+            let read = log.read(offset, 1, END, true);
+            assert!(matches!(read, Err(ReadError::Damaged { .. })), "{read:?}");
+            assert!(log.has_suspect());
+            let after = log.read(offset.next(), 1, END, true).unwrap();
+            assert_eq!(after.next_offset, offset.next().next());
+        }
+    });
+}
+
 /// Breaks in production: a flipped bit raises an offset, so the damaged log looks the longest and is elected.
 #[test]
 fn recovery_keeps_no_batch_whose_offset_the_next_one_contradicts() {

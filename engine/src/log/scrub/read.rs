@@ -105,7 +105,7 @@ impl State {
         {
             start = batch.position;
         }
-        let Some(first) = window.find(start, |batch| batch.header.last_offset() >= from)? else {
+        let Some(first) = window.find_offset(base_offset, start, from)? else {
             return Ok(None);
         };
         let mut slice = ReadSlice {

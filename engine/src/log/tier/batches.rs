@@ -42,7 +42,7 @@ impl UploadBatches {
         };
         while let Some(stretch) = stretches.pop_front() {
             let mut window = Window::new(&file, stretch.end, SCAN_BYTES);
-            let Some(first) = window.find(stretch.start, |batch| batch.header.last_offset() >= from)? else {
+            let Some(first) = window.find_offset(base_offset, stretch.start, from)? else {
                 continue;
             };
             stretches.push_front(first.position..stretch.end);
