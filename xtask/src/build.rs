@@ -54,6 +54,11 @@ fn broker_in(folder: &str) -> PathBuf {
     target().join(folder).join("ringlog")
 }
 
+/// This program, as `cargo xtask` has built it.
+pub fn xtask() -> PathBuf {
+    target().join("debug/xtask")
+}
+
 /// The folder of cargo's results.
 pub fn target() -> PathBuf {
     let target = std::env::var_os("CARGO_TARGET_DIR").map_or_else(|| PathBuf::from("target"), PathBuf::from);

@@ -31,7 +31,7 @@ const HANGS_SECONDS: &str = "2400";
 pub fn command(broker: &Path) -> Command {
     let mut suites = shell::program("python3");
     suites.arg("tests/harness/run.py");
-    suites.env("RINGLOG_TEST_XTASK", build::target().join("debug/xtask"));
+    suites.env("RINGLOG_TEST_XTASK", build::xtask());
     if std::env::var_os("RINGLOG_TEST_BINARY").is_none() {
         suites.env("RINGLOG_TEST_BINARY", broker);
     }

@@ -4,6 +4,7 @@
 //! suites with sessions of one second.
 
 use std::path::{Path, PathBuf};
+use std::process::Command;
 
 use crate::background::Background;
 use crate::shell::{self, Done};
@@ -18,9 +19,14 @@ usage: cargo xtask test [OPTION]...
   --thorough    run all cases of the suites: needs root, and takes much longer
   --long        the same, with three rounds of the cluster drills
   --quick       the default
+  --verify      also run `cargo xtask verify`, in the time that the tests leave; not with --only
   --beside N    run N suites side by side (default 3; a whole gate runs 4 of those that tolerate load)";
 
 pub fn run(arguments: &[String]) -> Done {
+    // The harness gets all other options.
+    let (verify, arguments): (Vec<String>, Vec<String>) =
+        arguments.iter().cloned().partition(|word| word == "--verify");
+    let with_verify = !verify.is_empty();
     let mut words = arguments.iter();
     let (mut is_only, mut is_thorough) = (false, false);
     while let Some(word) = words.next() {
@@ -36,6 +42,9 @@ pub fn run(arguments: &[String]) -> Done {
             }
             other => return Err(format!("{other}: no such option\n\n{USAGE}")),
         }
+    }
+    if is_only && with_verify {
+        return Err(format!("--verify and --only exclude each other\n\n{USAGE}"));
     }
     if is_thorough {
         install::all()?;
@@ -56,7 +65,7 @@ pub fn run(arguments: &[String]) -> Done {
         "build of the broker and its tests, installation of foreign clients",
         prepare,
     ) {
-        test_all(&mut stages, &mut counts, &broker, arguments);
+        test_all(&mut stages, &mut counts, &broker, &arguments, with_verify);
     }
     // a failure outside of the suites has no case that would count it
     counts.failed = counts.failed.max(stages.failed_count());
@@ -79,9 +88,25 @@ fn prepare() -> Done<PathBuf> {
     build::gate_broker()
 }
 
-fn test_all(stages: &mut Stages, counts: &mut Counts, broker: &Path, arguments: &[String]) {
+fn verify() -> Command {
+    let mut verify = shell::program(build::xtask());
+    verify.arg("verify");
+    verify
+}
+
+fn test_all(
+    stages: &mut Stages,
+    counts: &mut Counts,
+    broker: &Path,
+    arguments: &[String],
+    with_verify: bool,
+) {
     let clusters = suites::watched("clusters", &build::test_target("cluster_simulation", &[]));
-    let simulations = Background::start("simulations of clusters", vec![clusters]);
+    // Clippy locks cargo's target folder. After the simulations, no test needs that any more.
+    let background = match with_verify {
+        true => Background::start("simulations of clusters, then verify", vec![clusters, verify()]),
+        false => Background::start("simulations of clusters", vec![clusters]),
+    };
     stages.run("tests of the crates", || {
         let mut tests = build::tests();
         tests.arg("--no-fail-fast").envs(install::stores()?);
@@ -89,6 +114,6 @@ fn test_all(stages: &mut Stages, counts: &mut Counts, broker: &Path, arguments: 
     });
     let mut run = |group: Group| counts.run(suites::command(broker).args(group.arguments()).args(arguments));
     stages.run("suites", || run(Group::Steady));
-    stages.run("rest of the simulations of clusters", || simulations.finish());
+    stages.run("rest of the work in the background", || background.finish());
     stages.run("suites with sessions of one second", || run(Group::Sensitive));
 }
