@@ -150,7 +150,7 @@ impl Disk {
         let lane = async || {
             let (direct, file) = growing_file(&self.dir, GROWN_BYTES)?;
             let mut end = 0;
-            while reactor::now() < until {
+            while !tally.borrow().is_over(reactor::now(), until) {
                 if end == GROWN_BYTES {
                     file.set_len(0)?;
                     file.allocate(0, GROWN_BYTES)?;
@@ -181,7 +181,7 @@ impl Disk {
         let tally = RefCell::new(Tally::new(start));
         let next_offset = Cell::new(0);
         let lane = async || {
-            while reactor::now() < until {
+            while !tally.borrow().is_over(reactor::now(), until) {
                 let offset = next_offset.get();
                 next_offset.set((offset + shape.bytes as u64) % FILE_BYTES);
                 let begun = reactor::now();
@@ -311,7 +311,8 @@ impl Report {
 mod tests {
     use super::*;
 
-    /// A file that stays behind would fill the disk that `cargo xtask compare` measures again and again.
+    /// A file that stays behind would fill the disk that `cargo xtask compare` measures again and again. Each measurement's time is
+    /// over before its first operation, as after a pause of the process.
     #[test]
     fn a_disk_has_figures_and_keeps_no_file() {
         let dir = tempfile::tempdir().unwrap();
@@ -320,7 +321,7 @@ mod tests {
         let disk = Disk {
             dir: dir.path().to_owned(),
             read_files: vec![existing.path().to_owned()],
-            seconds: 0.02,
+            seconds: 0.0,
             files: Files {
                 files: 7,
                 write_bytes: 16 << 10,

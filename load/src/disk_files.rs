@@ -116,7 +116,7 @@ impl Files {
         let tally = RefCell::new(Tally::new(start));
         let next = Cell::new(0);
         let lane = async || {
-            while reactor::now() < start + time && next.get() < writes_max {
+            while !tally.borrow().is_over(reactor::now(), start + time) && next.get() < writes_max {
                 let (index, offset) = self.position(next.replace(next.get() + 1));
                 let (direct, file) = &files[index];
                 let begun = reactor::now();

@@ -59,6 +59,12 @@ impl Tally {
         intended >= self.measured_from
     }
 
+    /// Whether a measurement that ends at `end` is over. It needs one record: a process that was paused until its end would
+    /// otherwise report a throughput of zero.
+    pub fn is_over(&self, now: Instant, end: Instant) -> bool {
+        now >= end && self.records > 0
+    }
+
     /// Counts completed records and their latency. Records that were intended during the warm-up, but
     /// completed after it, count as throughput, not as latency: so a broker that is seconds behind the rate
     /// still shows its throughput.
