@@ -14,6 +14,7 @@ mod fuzz;
 mod install;
 mod installation;
 mod package;
+mod ports;
 mod powercut;
 mod python;
 mod shell;

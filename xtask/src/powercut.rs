@@ -11,8 +11,9 @@
 //! The load (`powercut.py`) uses librdkafka's idempotent producers. They keep running through all rounds.
 
 use crate::build;
-use crate::compare::{LoopImage, free_port, remove_leftovers};
+use crate::compare::{LoopImage, remove_leftovers};
 use crate::install;
+use crate::ports::free_port;
 use crate::shell::{self, Done};
 use serde_json::Value;
 use std::collections::hash_map::RandomState;

@@ -1,6 +1,6 @@
 //! A second listener with TLS, the same for both brokers, and the properties of its clients.
 
-use super::process::free_port;
+use crate::ports::free_port;
 use crate::shell::{self, Done};
 use std::fs;
 use std::path::{Path, PathBuf};

@@ -54,7 +54,6 @@ mod warming;
 
 pub use broker::Home;
 pub use place::{LoopImage, remove_leftovers};
-pub use process::free_port;
 
 use crate::shell::Done;
 

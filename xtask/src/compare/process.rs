@@ -2,7 +2,6 @@
 
 use crate::shell::{self, Done};
 use std::fs;
-use std::net::TcpListener;
 use std::path::Path;
 
 /// Resident memory in KiB.
@@ -66,11 +65,6 @@ pub fn is_alive(pid: u32) -> bool {
 
 pub fn is_root() -> bool {
     fs::metadata("/proc/self").is_ok_and(|process| std::os::unix::fs::MetadataExt::uid(&process) == 0)
-}
-
-pub fn free_port() -> Done<u16> {
-    let listener = TcpListener::bind("127.0.0.1:0").map_err(|why| why.to_string())?;
-    Ok(listener.local_addr().map_err(|why| why.to_string())?.port())
 }
 
 #[cfg(test)]

@@ -3,11 +3,12 @@
 use super::broker::{Broker, Home};
 use super::figures::{CPU, P99, RATE};
 use super::load::{Length, Load};
-use super::process::{self, free_port};
+use super::process;
 use super::row::Row;
 use super::session::{Run, Session};
 use super::spread::Spread;
 use super::{latency, turn};
+use crate::ports::free_port;
 use crate::shell::Done;
 use std::time::Duration;
 
