@@ -145,6 +145,7 @@ impl Row {
                 | Row::Spread100x63
                 | Row::Spread1000x2
                 | Row::New100x63
+                | Row::FirstRead
                 | Row::Returning
                 | Row::Small
                 | Row::Latency

@@ -118,15 +118,20 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_readme_shows_the_worst_row() {
+    fn the_readme_shows_the_worst_row_and_the_first_read() {
         let mut figures = Figures::default();
-        for (row, ours) in [(Row::Lz4, 90.0), (Row::FirstRead, 30.0), (Row::Spread6x63, 200.0)] {
+        for (row, ours) in [
+            (Row::Lz4, 90.0),
+            (Row::Consume, 30.0),
+            (Row::Spread6x63, 200.0),
+            (Row::FirstRead, 50.0),
+        ] {
             figures.add(row, row.name(), RATE, Contender::Ringlog, ours);
             figures.add(row, row.name(), RATE, Contender::Kafka, 100.0);
         }
         let table = short_table(&lines(&figures));
         let names = table.lines().skip(2).filter_map(|line| line.split(' ').nth(1));
-        assert_eq!(Vec::from_iter(names), ["6x63", "first-read"]);
+        assert_eq!(Vec::from_iter(names), ["6x63", "consume", "first-read"]);
     }
 
     #[test]
