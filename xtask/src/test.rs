@@ -103,10 +103,11 @@ fn test_all(
 ) {
     let clusters = suites::watched("clusters", &build::test_target("cluster_simulation", &[]));
     // Clippy locks cargo's target folder. After the simulations, no test needs that any more.
-    let background = match with_verify {
-        true => Background::start("simulations of clusters, then verify", vec![clusters, verify()]),
-        false => Background::start("simulations of clusters", vec![clusters]),
+    let (what, commands) = match with_verify {
+        true => ("simulations of clusters, then verify", vec![clusters, verify()]),
+        false => ("simulations of clusters", vec![clusters]),
     };
+    let background = Background::start(what, commands);
     stages.run("tests of the crates", || {
         let mut tests = build::tests();
         tests.arg("--no-fail-fast").envs(install::stores()?);
