@@ -53,7 +53,7 @@ use reactor::sim::seeds;
 
 use crate::scenario::Entry;
 
-/// The last one takes the most time.
+/// `faults` must be the last one. It takes the most time, so the gate runs it apart from the others.
 static SCENARIOS: [Entry; 23] = [
     Entry::of::<first_requests::FirstRequests>(),
     Entry::of::<late_fetch::LateFetch>(),
@@ -87,7 +87,8 @@ fn main() -> ExitCode {
     std::panic::set_hook(Box::new(|_| {})); // the violation reports the panic with its seed
     let word = std::env::args().skip(1).find(|word| !word.starts_with('-'));
     match word.as_deref() {
-        None => run_all(),
+        None => run_all(&SCENARIOS),
+        Some("except-faults") => run_all(&SCENARIOS[..SCENARIOS.len() - 1]),
         Some("planted") => planted::hunt_all(),
         Some("flapping") => {
             let seed = std::env::var("SEED").ok().and_then(|text| text.parse().ok());
@@ -98,7 +99,9 @@ fn main() -> ExitCode {
             Some(scenario) => (scenario.run)(),
             None => {
                 let names = SCENARIOS.each_ref().map(|scenario| scenario.name);
-                eprintln!("unknown scenario \"{word}\": expected planted, flapping or one of {names:?}");
+                eprintln!(
+                    "unknown scenario \"{word}\": expected except-faults, planted, flapping or one of {names:?}"
+                );
                 ExitCode::FAILURE
             }
         },
@@ -109,14 +112,14 @@ fn scenario_named(name: &str) -> Option<&'static Entry> {
     SCENARIOS.iter().find(|scenario| scenario.name == name)
 }
 
-fn run_all() -> ExitCode {
+fn run_all(scenarios: &[Entry]) -> ExitCode {
     let checks = [
         check_found_seeds,
         planted::check_claims,
         planted::run_schedules,
         planted::hunt_in_registry,
     ];
-    let scenarios = SCENARIOS.iter().map(|scenario| scenario.run);
+    let scenarios = scenarios.iter().map(|scenario| scenario.run);
     joined(checks.into_iter().chain(scenarios).map(|run| run()))
 }
 

@@ -21,8 +21,8 @@ import evidence
 HERE = Path(__file__).resolve().parent
 # In each list the longest suites come first, so that none of them runs alone at the end.
 #
-# These suites have clusters with the default sessions of one second. A broker that waits so long for a core is fenced, so no compiler and
-# no simulation may run beside them.
+# These suites have clusters with the default sessions of one second. A broker that waits so long for a core or an fsync is fenced, so no
+# compiler may run beside them. A simulation at the lowest priority may: it writes no file.
 SENSITIVE = ["cluster", "exactly_once", "storage/damage", "clients/shares", "clients/tls", "storage/directories", "released", "security",
              "operator", "lifecycle"]
 # Suites that need the processor alternate with suites that wait.

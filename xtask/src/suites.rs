@@ -10,7 +10,7 @@ use crate::shell::{self, Done};
 /// The lists of `tests/harness/run.py`.
 #[derive(Clone, Copy)]
 pub enum Group {
-    /// Suites whose clusters have sessions of one second. Nothing heavy may run beside them.
+    /// Suites whose clusters have sessions of one second. No compiler may run beside them.
     Sensitive,
     Steady,
 }

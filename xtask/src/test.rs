@@ -1,7 +1,7 @@
 //! `cargo xtask test`: the gate. It compiles one profile, and runs every test against it with fixed seeds.
 //!
-//! Tests that wait (for timers, stores, elections, JVMs) run in front. Work that needs the processor runs beside them, except beside the
-//! suites with sessions of one second.
+//! Tests that wait (for timers, stores, elections, JVMs) run in front. Work that needs the processor runs beside them. The suites with
+//! sessions of one second get only a simulation beside them, because a compiler's writes could delay an fsync for that long.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -81,7 +81,8 @@ fn is_other_broker() -> bool {
 
 fn prepare() -> Done<PathBuf> {
     let mut tests = build::tests();
-    tests.arg("--no-run");
+    // The pattern includes the simulation of clusters. Its own build would use one core, and lock out the tests of the crates.
+    tests.args(["--no-run", "--lib", "--test", "*"]);
     let building = Background::start("build of the tests", vec![tests]);
     let installed = install::all();
     shell::all_of([building.finish(), installed])?;
@@ -94,6 +95,10 @@ fn verify() -> Command {
     verify
 }
 
+fn simulation(scenarios: &str) -> Command {
+    suites::watched(scenarios, &build::test_target("cluster_simulation", &[scenarios]))
+}
+
 fn test_all(
     stages: &mut Stages,
     counts: &mut Counts,
@@ -101,8 +106,8 @@ fn test_all(
     arguments: &[String],
     with_verify: bool,
 ) {
-    let clusters = suites::watched("clusters", &build::test_target("cluster_simulation", &[]));
-    // Clippy locks cargo's target folder. After the simulations, no test needs that any more.
+    let clusters = simulation("except-faults");
+    // Clippy locks cargo's target folder, which the tests of the crates and the simulations need for their start.
     let (what, commands) = match with_verify {
         true => ("simulations of clusters, then verify", vec![clusters, verify()]),
         false => ("simulations of clusters", vec![clusters]),
@@ -116,5 +121,7 @@ fn test_all(
     let mut run = |group: Group| counts.run(suites::command(broker).args(group.arguments()).args(arguments));
     stages.run("suites", || run(Group::Steady));
     stages.run("rest of the work in the background", || background.finish());
+    let faults = Background::start("simulation of faults", vec![simulation("faults")]);
     stages.run("suites with sessions of one second", || run(Group::Sensitive));
+    stages.run("rest of the simulation of faults", || faults.finish());
 }
