@@ -47,7 +47,7 @@ on_both! {
         for (class, lent_bytes) in [(0, 0), (1, BYTES as u64)] {
             // The sends begin in another span of addresses than their region.
             let _front = arena.take(class, 5 << 20, u64::MAX);
-            for content in [[1; BYTES], [2; BYTES]] {
+            for content in [vec![1; BYTES], vec![2; BYTES]] {
                 let mut buf = arena.take(class, BYTES, u64::MAX).expect("room");
                 buf.extend_from_slice(&content);
                 let (client, server) = pair().await;
