@@ -233,9 +233,13 @@ fn python() -> Done {
     virtual_environment("python", &requirements).map(|_| ())
 }
 
-/// Installs Chromium, and Playwright, which drives it through the console.
+/// Installs Chromium, and Playwright, which drives it through the console. The whole browser renders a toolbar for each window, and takes
+/// three times as much CPU time as the headless shell.
 pub fn browser() -> Done {
-    programs(&[("python3", "python3"), ("chromium", "chromium")])?;
+    programs(&[
+        ("python3", "python3"),
+        ("chromium-headless-shell", "chromium-headless-shell"),
+    ])?;
     virtual_environment("browser", &[shell::root().join("tests/console/requirements.txt")]).map(drop)
 }
 
