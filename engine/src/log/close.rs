@@ -59,6 +59,9 @@ impl Log {
         let truncations = {
             let mut state = self.inner.state.borrow_mut();
             state.check_online()?;
+            if state.keeps_reusing() {
+                return Ok(false);
+            }
             if let Err(error) = state.write_derived() {
                 // Unless the disk failed, the journal still has the records that the segments lack. The log stays
                 // online, but this is not a clean stop.
@@ -125,11 +128,11 @@ impl Log {
     }
 
     /// Waits until nobody else writes to the active segment's file. A sync that waits for free space does not count: it
-    /// could wait for ever.
+    /// could wait for ever. Neither does a reuse that has begun meanwhile, after a roll: only the caller would end it.
     async fn wait_for_active_file(&self) {
         // A sync ends the reuse of a segment, and a log that is offline has none.
         let is_stuck = |state: &State| !state.flush.is_running() && state.check_online().is_err();
-        self.wait_until(|state| !state.is_active_file_taken() || is_stuck(state))
+        self.wait_until(|state| !state.is_active_file_taken() || state.keeps_reusing() || is_stuck(state))
             .await;
     }
 

@@ -330,6 +330,28 @@ fn a_clean_stop_and_delete_records_free_all_old_blocks() {
     });
 }
 
+/// Breaks in production: a shutdown, or the close of an idle log, waits for a reuse that nothing ends.
+#[test]
+fn a_close_ends_although_its_roll_takes_another_spare() {
+    for delay_us in (0..2_000).step_by(50) {
+        simulate(async move |_| {
+            let busy = Busy::reusing().await;
+            for _ in 0..BLOCKS {
+                append(&busy.log, block(b'n'));
+            }
+            let log = busy.log.clone();
+            let retention = reactor::spawn(async move {
+                reactor::sleep(Duration::from_micros(delay_us)).await;
+                let _may_be_closed = log.apply_retention(NOW);
+            });
+            let closed = reactor::timeout(Duration::from_secs(60), busy.log.close()).await;
+            assert!(matches!(closed, Ok(Ok(()))), "retention after {delay_us} us");
+            retention.await;
+            assert_eq!(size(LENGTH), None);
+        });
+    }
+}
+
 #[test]
 fn a_follower_reuses_what_its_own_retention_would_delete() {
     // Its leader's retention comes first. Otherwise only a third of a cluster's writes would gain.
