@@ -176,8 +176,11 @@ impl Core {
         request: &FetchRequest,
         response: FetchResponse,
     ) {
-        let own = (self.epoch, self.log.end(), self.log.last_epoch());
-        let is_current = (request.epoch, request.offset, request.last_epoch) == own
+        // A response to a request from before this log may come from a founder whose only copy is lost. The next one decides.
+        if (request.offset, request.last_epoch) != (self.log.end(), self.log.last_epoch()) {
+            return;
+        }
+        let is_current = request.epoch == self.epoch
             && request.number == self.fetch_number
             && response.view.epoch == self.epoch
             && self.leader == Some(from);

@@ -689,6 +689,34 @@ fn epoch_of_another_log_is_not_persisted() {
     assert!(matches!(&actions[..], [Action::Fault(_)]), "{actions:?}");
 }
 
+/// A founder lost its disk before anybody had its first record. Its delayed response must not stop a voter of the log that was
+/// founded afterwards.
+#[test]
+fn late_response_of_a_lost_log_is_ignored() {
+    let mut begun = start(&[1, 2, 3], &[1, 1, 1]);
+    let named = voters(&[1, 2, 3]).of_log(Some(Uuid::from_u128(1)));
+    begun.log.voters.push((Offset(0), named));
+    let mut lab = Lab::new(1, begun);
+    let mut asked = fetches(&lab.wait()).pop().expect("it asks who leads");
+    (asked.offset, asked.last_epoch) = (Offset(0), epoch(0));
+    let response = Response::Fetch(FetchResponse {
+        view: LeaderView {
+            epoch: epoch(1),
+            leader: Some(BrokerId(3)),
+            endpoint: None,
+            log: Holding::Log(Some(Uuid::from_u128(2))),
+        },
+        high_watermark: Offset(0),
+        outcome: FetchOutcome::Records(Vec::new()),
+    });
+    let actions = lab.step(Event::Answered {
+        from: BrokerId(3),
+        request: Request::Fetch(asked),
+        response,
+    });
+    assert!(actions.is_empty(), "{actions:?}");
+}
+
 /// Found by seed 13319: two of five voters got new disks. A third one, which had been down, voted for the
 /// candidate that still had the log. It then took all of them for founders, and led without the records that
 /// the lost disks had acknowledged.
