@@ -693,7 +693,7 @@ fn epoch_of_another_log_is_not_persisted() {
 /// founded afterwards.
 #[test]
 fn late_response_of_a_lost_log_is_ignored() {
-    let mut begun = start(&[1, 2, 3], &[1, 1, 1]);
+    let mut begun = start(&[1, 2, 3], &[1, 1, 1, 1, 1]);
     let named = voters(&[1, 2, 3]).of_log(Some(Uuid::from_u128(1)));
     begun.log.voters.push((Offset(0), named));
     let mut lab = Lab::new(1, begun);
