@@ -34,6 +34,8 @@ impl Log {
     /// the log. Later calls on the log fail. Waits for a truncation that has begun.
     pub async fn close(&self) -> Result<(), DiskFault> {
         self.sync_start_before_close().await?;
+        // A roll that is due could otherwise take a new spare, and the close would wait for the end of that reuse.
+        let _ban = self.inner.state.borrow_mut().spares.ban();
         // A truncation may begin while this syncs. The files written before it then describe removed records.
         while !self.sync_whole().await? {}
         let mut state = self.inner.state.borrow_mut();
@@ -46,8 +48,7 @@ impl Log {
         Ok(())
     }
 
-    /// Writes the derived files and syncs everything. Returns `false` if the log was truncated meanwhile, or has taken a
-    /// spare.
+    /// Writes the derived files and syncs everything. Returns `false` if the log was truncated meanwhile.
     async fn sync_whole(&self) -> Result<bool, DiskFault> {
         let spares = self.inner.state.borrow_mut().end_all_reuse();
         self.inner.switch_if_due();
@@ -59,9 +60,6 @@ impl Log {
         let truncations = {
             let mut state = self.inner.state.borrow_mut();
             state.check_online()?;
-            if state.keeps_reusing() {
-                return Ok(false);
-            }
             if let Err(error) = state.write_derived() {
                 // Unless the disk failed, the journal still has the records that the segments lack. The log stays
                 // online, but this is not a clean stop.
@@ -74,8 +72,7 @@ impl Log {
         };
         self.sync().await?;
         self.wait_idle().await;
-        let state = self.inner.state.borrow();
-        Ok(state.flush.truncations() == truncations && state.active.reused.is_none())
+        Ok(self.inner.state.borrow().flush.truncations() == truncations)
     }
 
     /// Deletes the partition. Its directory gets a name that no start takes for a partition, and is removed after
@@ -128,11 +125,11 @@ impl Log {
     }
 
     /// Waits until nobody else writes to the active segment's file. A sync that waits for free space does not count: it
-    /// could wait for ever. Neither does a reuse that has begun meanwhile, after a roll: only the caller would end it.
+    /// could wait for ever.
     async fn wait_for_active_file(&self) {
         // A sync ends the reuse of a segment, and a log that is offline has none.
         let is_stuck = |state: &State| !state.flush.is_running() && state.check_online().is_err();
-        self.wait_until(|state| !state.is_active_file_taken() || state.keeps_reusing() || is_stuck(state))
+        self.wait_until(|state| !state.is_active_file_taken() || is_stuck(state))
             .await;
     }
 

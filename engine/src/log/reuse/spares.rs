@@ -39,9 +39,21 @@ pub(crate) struct Spares {
     fill: Option<Duration>,
     /// The end of the log, and since when it is there.
     seen: (Offset, Instant),
+    ban: Weak<ReuseBan>,
 }
 
+/// While this exists, no roll starts the reuse of segments. A close that fails or is cancelled drops it.
+#[derive(Debug)]
+pub(crate) struct ReuseBan;
+
 impl Spares {
+    #[must_use]
+    pub(crate) fn ban(&mut self) -> Rc<ReuseBan> {
+        let ban = self.ban.upgrade().unwrap_or_else(|| Rc::new(ReuseBan));
+        self.ban = Rc::downgrade(&ban);
+        ban
+    }
+
     pub(super) fn is_empty(&self) -> bool {
         self.waiting.is_empty()
     }
@@ -81,7 +93,8 @@ impl State {
     pub(crate) fn judge_reuse(&mut self, now: Timestamp) {
         let fill = Duration::from_millis(now.0.saturating_sub(self.active.created.0).max(1) as u64);
         let has_large_batches = 2 * self.active.large_bytes > self.active.segment.size_bytes;
-        self.spares.fill = (has_large_batches && fill <= FILL_MAX).then_some(fill);
+        let is_banned = self.spares.ban.strong_count() > 0;
+        self.spares.fill = (has_large_batches && fill <= FILL_MAX && !is_banned).then_some(fill);
     }
 
     /// Frees all blocks of deleted segments. Those of the active segment follow with its next sync.

@@ -43,11 +43,6 @@ impl State {
         })
     }
 
-    /// Whether the active segment is reused, and nobody has given that up.
-    pub(crate) fn keeps_reusing(&self) -> bool {
-        (self.active.reused.as_ref()).is_some_and(|reused| !reused.is_given_up)
-    }
-
     /// Whether a spare will take the place of the active segment, unless something is written to that first.
     pub(crate) fn awaits_spare(&self) -> bool {
         let active = &self.active;
