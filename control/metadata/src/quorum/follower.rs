@@ -176,7 +176,8 @@ impl Core {
         request: &FetchRequest,
         response: FetchResponse,
     ) {
-        // A response to a request from before this log may come from a founder whose only copy is lost. The next one decides.
+        // The log has changed since the request, so the response is stale. It must not even report another log: its sender may be a
+        // founder that has since lost the only copy of that log. A rival that still exists answers the next fetch, too.
         if (request.offset, request.last_epoch) != (self.log.end(), self.log.last_epoch()) {
             return;
         }

@@ -660,31 +660,41 @@ fn epoch_of_another_replica_does_not_depose_the_leader() {
     }
 }
 
+/// A voter whose log has an id and decisions, and the fetch with which it looks for the leader.
+fn voter_without_leader() -> (Lab, FetchRequest) {
+    let mut begun = start(&[1, 2, 3], &[1, 1, 1, 1, 1]);
+    let named = voters(&[1, 2, 3]).of_log(Some(Uuid::from_u128(1)));
+    begun.log.voters.push((Offset(0), named));
+    let mut lab = Lab::new(1, begun);
+    let asked = fetches(&lab.wait()).pop().expect("it asks who leads");
+    (lab, asked)
+}
+
+/// Voter 3 answers the fetch as the leader of another log.
+fn answer_of_another_log(asked: FetchRequest, epoch: ControllerEpoch, outcome: FetchOutcome) -> Event {
+    Event::Answered {
+        from: BrokerId(3),
+        request: Request::Fetch(asked),
+        response: Response::Fetch(FetchResponse {
+            view: LeaderView {
+                epoch,
+                leader: Some(BrokerId(3)),
+                endpoint: None,
+                log: Holding::Log(Some(Uuid::from_u128(2))),
+            },
+            high_watermark: Offset(0),
+            outcome,
+        }),
+    }
+}
+
 /// A second cluster has a higher epoch. A follower that asks one of its voters for the leader would bring
 /// that epoch back to its own quorum.
 #[test]
 fn epoch_of_another_log_is_not_persisted() {
-    let mut begun = start(&[1, 2, 3], &[1, 1, 1, 1, 1]);
-    let log_id = |number| Some(Uuid::from_u128(number));
-    let named = voters(&[1, 2, 3]).of_log(log_id(1));
-    begun.log.voters.push((Offset(0), named));
-    let mut lab = Lab::new(1, begun);
-    let asked = fetches(&lab.wait()).pop().expect("it asks who leads");
-    let response = Response::Fetch(FetchResponse {
-        view: LeaderView {
-            epoch: epoch(90),
-            leader: Some(BrokerId(3)),
-            endpoint: None,
-            log: Holding::Log(log_id(2)),
-        },
-        high_watermark: Offset(0),
-        outcome: FetchOutcome::Refused(Refusal::UnknownLeaderEpoch),
-    });
-    let actions = lab.step(Event::Answered {
-        from: BrokerId(3),
-        request: Request::Fetch(asked),
-        response,
-    });
+    let (mut lab, asked) = voter_without_leader();
+    let refused = FetchOutcome::Refused(Refusal::UnknownLeaderEpoch);
+    let actions = lab.step(answer_of_another_log(asked, epoch(90), refused));
     assert_eq!(lab.core.epoch(), epoch(1));
     assert!(matches!(&actions[..], [Action::Fault(_)]), "{actions:?}");
 }
@@ -693,27 +703,10 @@ fn epoch_of_another_log_is_not_persisted() {
 /// founded afterwards.
 #[test]
 fn late_response_of_a_lost_log_is_ignored() {
-    let mut begun = start(&[1, 2, 3], &[1, 1, 1, 1, 1]);
-    let named = voters(&[1, 2, 3]).of_log(Some(Uuid::from_u128(1)));
-    begun.log.voters.push((Offset(0), named));
-    let mut lab = Lab::new(1, begun);
-    let mut asked = fetches(&lab.wait()).pop().expect("it asks who leads");
+    let (mut lab, mut asked) = voter_without_leader();
     (asked.offset, asked.last_epoch) = (Offset(0), epoch(0));
-    let response = Response::Fetch(FetchResponse {
-        view: LeaderView {
-            epoch: epoch(1),
-            leader: Some(BrokerId(3)),
-            endpoint: None,
-            log: Holding::Log(Some(Uuid::from_u128(2))),
-        },
-        high_watermark: Offset(0),
-        outcome: FetchOutcome::Records(Vec::new()),
-    });
-    let actions = lab.step(Event::Answered {
-        from: BrokerId(3),
-        request: Request::Fetch(asked),
-        response,
-    });
+    let no_records = FetchOutcome::Records(Vec::new());
+    let actions = lab.step(answer_of_another_log(asked, epoch(1), no_records));
     assert!(actions.is_empty(), "{actions:?}");
 }
 
