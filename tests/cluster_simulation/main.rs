@@ -51,9 +51,8 @@ use std::process::ExitCode;
 
 use reactor::sim::seeds;
 
-use crate::scenario::Entry;
+use crate::scenario::{Entry, Scenario};
 
-/// `faults` must be the last one. It takes the most time, so the gate runs it apart from the others.
 static SCENARIOS: [Entry; 23] = [
     Entry::of::<first_requests::FirstRequests>(),
     Entry::of::<late_fetch::LateFetch>(),
@@ -87,8 +86,9 @@ fn main() -> ExitCode {
     std::panic::set_hook(Box::new(|_| {})); // the violation reports the panic with its seed
     let word = std::env::args().skip(1).find(|word| !word.starts_with('-'));
     match word.as_deref() {
-        None => run_all(&SCENARIOS),
-        Some("except-faults") => run_all(&SCENARIOS[..SCENARIOS.len() - 1]),
+        None => run_all(|_| true),
+        // `faults` takes the most time, so the gate runs it apart from the others.
+        Some("except-faults") => run_all(|scenario| scenario.name != faults::Faults::NAME),
         Some("planted") => planted::hunt_all(),
         Some("flapping") => {
             let seed = std::env::var("SEED").ok().and_then(|text| text.parse().ok());
@@ -112,14 +112,14 @@ fn scenario_named(name: &str) -> Option<&'static Entry> {
     SCENARIOS.iter().find(|scenario| scenario.name == name)
 }
 
-fn run_all(scenarios: &[Entry]) -> ExitCode {
+fn run_all(is_wanted: fn(&&Entry) -> bool) -> ExitCode {
     let checks = [
         check_found_seeds,
         planted::check_claims,
         planted::run_schedules,
         planted::hunt_in_registry,
     ];
-    let scenarios = scenarios.iter().map(|scenario| scenario.run);
+    let scenarios = SCENARIOS.iter().filter(is_wanted).map(|scenario| scenario.run);
     joined(checks.into_iter().chain(scenarios).map(|run| run()))
 }
 
