@@ -20,6 +20,14 @@ pub fn tests() -> Command {
     test
 }
 
+/// Compiles the tests of the libraries and all test targets. The pattern includes the simulation of clusters, whose own build would use
+/// only one core. `--bins` would also link each fuzz target.
+pub fn test_programs() -> Command {
+    let mut test = tests();
+    test.args(["--no-run", "--lib", "--test", "*"]);
+    test
+}
+
 /// One test target of the gate's build, with the arguments of its program.
 pub fn test_target(name: &str, arguments: &[&str]) -> Command {
     let mut test = tests();

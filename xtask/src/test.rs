@@ -80,10 +80,7 @@ fn is_other_broker() -> bool {
 }
 
 fn prepare() -> Done<PathBuf> {
-    let mut tests = build::tests();
-    // The pattern includes the simulation of clusters. Its own build would use one core, and lock out the tests of the crates.
-    tests.args(["--no-run", "--lib", "--test", "*"]);
-    let building = Background::start("build of the tests", vec![tests]);
+    let building = Background::start("build of the tests", vec![build::test_programs()]);
     let installed = install::all();
     shell::all_of([building.finish(), installed])?;
     build::gate_broker()

@@ -150,8 +150,8 @@ impl Options {
         install::watcher()?;
         for (part, ..) in &self.parts {
             match part {
-                Part::Hunts | Part::Simulations => simulations::prepare()?,
-                Part::Fuzz => fuzz::prepare().and_then(|()| shell::run(build::tests().arg("--no-run")))?,
+                Part::Hunts | Part::Simulations => shell::run(&mut build::test_programs())?,
+                Part::Fuzz => fuzz::prepare().and_then(|()| shell::run(&mut build::test_programs()))?,
                 Part::Instructions => {
                     install::instruction_counter()?;
                     build::release_broker()?;

@@ -46,11 +46,6 @@ const ROUND: [(&str, u64); 25] = [
     ("first-requests", 5),
 ];
 
-pub fn prepare() -> Done {
-    shell::run(build::tests().arg("--no-run"))?;
-    shell::run(build::tests().args(["--no-run", "--test", "cluster_simulation"]))
-}
-
 /// Each planted bug must be found, or the simulations prove less than they claim.
 pub fn hunt() -> Done {
     let mut engine = build::test_target("simulation", &["planted"]);
