@@ -95,7 +95,8 @@ def report(results, heading):
         print(f"  {result['suite']:22} {result['seconds']:6.1f} s   {result['passed']:3} passed, {len(result['failures'])} failed")
     failures = [failure for result in results for failure in result["failures"]]
     for name, why in failures:
-        print(f"FAILED {name}: {why}")
+        # xtask repeats these lines at the end of its output. The suite's own output has the line breaks.
+        print(f"FAILED {name}: {' '.join(why.split())}")
     skipped = sum(result["skipped"] for result in results)
     print(f"{sum(result['passed'] for result in results)} passed, {len(failures)} failed" + (f", {skipped} skipped" if skipped else ""))
     return 1 if failures else 0

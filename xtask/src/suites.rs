@@ -27,6 +27,9 @@ impl Group {
 /// Tests of the crates or a simulation that take longer hang. A slow machine needs a third of this.
 const HANGS_SECONDS: &str = "2400";
 
+/// A failure may quote a whole page or log. Its summary must leave room for the others.
+const FAILURE_CHARS_MAX: usize = 400;
+
 /// The harness, for this broker unless `RINGLOG_TEST_BINARY` names another one.
 pub fn command(broker: &Path) -> Command {
     let mut suites = shell::program("python3");
@@ -55,12 +58,15 @@ pub struct Counts {
 }
 
 impl Counts {
-    /// Runs the harness and adds its counts.
+    /// Runs the harness and adds its counts. The error names the failed cases, because a CI service may keep only the end of the output.
     pub fn run(&mut self, suites: &mut Command) -> Done {
-        let mut last_line = String::new();
-        let done = shell::run_by_line(suites, |line| line.clone_into(&mut last_line));
+        let (mut last_line, mut failures) = (String::new(), String::new());
+        let done = shell::run_by_line(suites, |line| {
+            failures.extend(failure_in(line));
+            line.clone_into(&mut last_line);
+        });
         self.add(&last_line);
-        done
+        done.map_err(|why| why + &failures)
     }
 
     fn add(&mut self, line: &str) {
@@ -73,6 +79,12 @@ impl Counts {
             }
         }
     }
+}
+
+/// The line of the error for a line of the harness's report, if that names a failed case.
+fn failure_in(line: &str) -> Option<String> {
+    line.starts_with("FAILED ")
+        .then(|| format!("\n{line:.FAILURE_CHARS_MAX$}"))
 }
 
 impl fmt::Display for Counts {
@@ -98,5 +110,14 @@ mod tests {
         counts.add("Killed");
         counts.add("9 passed, 1 failed, 2 skipped");
         assert_eq!(counts.to_string(), "560 passed, 1 failed, 2 skipped");
+    }
+
+    /// Otherwise the end of a log says that cases have failed, but not which.
+    #[test]
+    fn failed_cases_are_kept_and_shortened() {
+        assert_eq!(failure_in("kcat: ok a FAILED login"), None);
+        assert_eq!(failure_in("FAILED a: why").as_deref(), Some("\nFAILED a: why"));
+        let long = |count| format!("FAILED {}", "é".repeat(count));
+        assert_eq!(failure_in(&long(999)), Some(format!("\n{}", long(393))));
     }
 }

@@ -101,6 +101,7 @@ class Issuer:
                 pass
 
         server = ThreadingHTTPServer(("127.0.0.1", port), Handler)
+        server.handle_error = lambda *_: None  # killed brokers reset their connections, and the traceback would look like a failure
         if certificate:
             context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
             context.load_cert_chain(certificate)
