@@ -2,7 +2,9 @@
 
 use std::cell::{Cell, RefCell};
 use std::collections::HashMap;
+use std::future::poll_fn;
 use std::path::Path;
+use std::pin::pin;
 use std::rc::Rc;
 use std::sync::Arc;
 
@@ -28,6 +30,7 @@ pub struct BootPlan {
     /// From when on the disk fails: before the logs are opened, or after they were checked.
     pub faults: Faults,
     pub faults_from_start: bool,
+    pub fail_last_checkpoint: bool,
     pub steps: u32,
     pub stop_cleanly: bool,
     /// Every log must take an append.
@@ -39,6 +42,7 @@ impl BootPlan {
         BootPlan {
             faults: Faults::default(),
             faults_from_start: false,
+            fail_last_checkpoint: false,
             steps,
             stop_cleanly: true,
             must_live: true,
@@ -361,9 +365,32 @@ pub async fn live(world: Rc<World>, plan: BootPlan) {
         );
         workload::prove_life(&boot).await;
     }
+    if let Some(journal) = boot.journal.as_ref().filter(|_| plan.fail_last_checkpoint) {
+        fail_checkpoint(&world, journal).await;
+    }
     if plan.stop_cleanly && !world.is_violated() {
         boot.stop().await;
     }
+}
+
+/// Runs a checkpoint in which syncs fail during at most one step. At a steady rate, the next error would hide an ignored one: it takes
+/// the log offline while the journal still has the records.
+async fn fail_checkpoint(world: &World, journal: &Journal) {
+    let faults = Faults {
+        sync_error_ppm: 300_000,
+        ..world.faults.get()
+    };
+    set_faults(world, faults);
+    let errors = world.disk.counts().sync_errors;
+    let mut checkpoint = pin!(journal.checkpoint());
+    poll_fn(|context| {
+        if world.disk.counts().sync_errors > errors {
+            world.disk.set_faults(Faults::default());
+        }
+        checkpoint.as_mut().poll(context)
+    })
+    .await;
+    world.disk.set_faults(Faults::default());
 }
 
 /// Starts, dumps all logs, and ends.

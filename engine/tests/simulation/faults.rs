@@ -73,6 +73,7 @@ impl Mix {
             faults,
             faults_from_start: chance.below(4) == 0,
             steps: if self.short_lives { 10 } else { 100 } + chance.below(60) as u32,
+            fail_last_checkpoint: false,
             stop_cleanly: chance.below(3) != 0,
             must_live: faults == Faults::default() && !self.full_disk,
         }

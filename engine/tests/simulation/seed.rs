@@ -20,6 +20,8 @@ use crate::world::{Figures, World};
 const PRODUCT_THRESHOLDS_EVERY: u64 = 9;
 /// In one of this many seeds, logs are busy enough to reuse their segments.
 const REUSE_EVERY: u64 = 7;
+/// One in this many seeds has a further life, whose only fault is a failed sync in its last checkpoint.
+const FAILED_CHECKPOINT_EVERY: u64 = 14;
 
 /// Runs one seed, on a thread that has run no other.
 pub fn run_seed(seed: u64, trace: bool) -> Report<Figures> {
@@ -31,7 +33,10 @@ pub fn run_seed(seed: u64, trace: bool) -> Report<Figures> {
     let mix = Mix::of(&mut chance);
     // With a chance of its own, so that the other seeds stay what they were when they found a fault.
     let mut reuse = (seed % REUSE_EVERY == 1).then(|| Chance::new(!seed));
-    let logs = (0..1 + chance.below(3) as i32)
+    let fails_checkpoint = seed.is_multiple_of(FAILED_CHECKPOINT_EVERY);
+    // Only a checkpoint of many logs writes them back, and then syncs the whole file system.
+    let logs_min = if fails_checkpoint { 6 } else { 1 };
+    let logs = (0..logs_min + chance.below(3) as i32)
         .map(|number| {
             let config = faults::config(&mut chance);
             let config = match &mut reuse {
@@ -60,6 +65,7 @@ pub fn run_seed(seed: u64, trace: bool) -> Report<Figures> {
     let mut lives = Lives {
         world: world.clone(),
         mix,
+        fails_checkpoint,
         chance,
         trace,
         sync_errors: 0,
@@ -99,6 +105,7 @@ pub fn run_seed(seed: u64, trace: bool) -> Report<Figures> {
 struct Lives {
     world: Rc<World>,
     mix: Mix,
+    fails_checkpoint: bool,
     chance: Chance,
     trace: bool,
     /// Failed syncs so far.
@@ -130,6 +137,13 @@ impl Lives {
             }
         }
         self.world.may_be_full.set(false);
+        if self.fails_checkpoint && !self.world.is_violated() {
+            let plan = BootPlan {
+                fail_last_checkpoint: true,
+                ..BootPlan::healthy(20)
+            };
+            self.life(plan, None);
+        }
         // faults are over: all must be well, twice, and once more behind a clean stop
         for _ in 0..2 {
             if !self.world.is_violated() {
