@@ -1,13 +1,12 @@
 """The console behind a proxy that adds a prefix to the path, and rewrites nothing else."""
 
 import http.client
-import threading
 from contextlib import closing, contextmanager, suppress
-from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 from browser import change, expect, tab
 from consoles import consoles
 from tables import assert_done, json_of
+from web_server import QuietHandler, WebServer
 
 PREFIX = "/tools/kafka"
 
@@ -17,7 +16,7 @@ def proxy(broker):
     """Gives the proxy's address, and the paths outside the prefix that it was asked for."""
     strays = []
 
-    class Handler(BaseHTTPRequestHandler):
+    class Handler(QuietHandler):
         def forward(self):
             if not self.path.startswith(PREFIX + "/"):
                 strays.append(self.path)
@@ -37,15 +36,8 @@ def proxy(broker):
 
         do_GET = do_POST = forward
 
-        def log_message(self, *_):
-            pass
-
-    with ThreadingHTTPServer(("127.0.0.1", 0), Handler) as server:
-        threading.Thread(target=server.serve_forever).start()
-        try:
-            yield f"http://127.0.0.1:{server.server_port}{PREFIX}/", strays
-        finally:
-            server.shutdown()
+    with WebServer(Handler) as server:
+        yield f"{server.endpoint}{PREFIX}/", strays
 
 
 def run(t, browser):

@@ -1,10 +1,9 @@
 """A web server on loopback whose answers a test writes."""
 
-import ssl
-import threading
 from collections import namedtuple
 from contextlib import contextmanager
-from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+
+from web_server import QuietHandler, WebServer
 
 Request = namedtuple("Request", "method path headers body")
 
@@ -18,7 +17,7 @@ def error(status, code):
 def web_mock(answer, key_and_certificate=None):
     """`answer(request)` returns status, body and headers. The server has `endpoint`, and the `requests` so far."""
 
-    class Handler(BaseHTTPRequestHandler):
+    class Handler(QuietHandler):
         protocol_version, disable_nagle_algorithm = "HTTP/1.1", True
 
         def serve(self):
@@ -34,18 +33,6 @@ def web_mock(answer, key_and_certificate=None):
 
         do_GET = do_PUT = do_POST = do_DELETE = do_CONNECT = serve
 
-        def log_message(self, *_):
-            pass
-
-    with ThreadingHTTPServer(("127.0.0.1", 0), Handler) as server:
-        server.requests, server.handle_error = [], lambda *_: None  # killed brokers reset their connections
-        server.endpoint = f"{'https' if key_and_certificate else 'http'}://127.0.0.1:{server.server_port}"
-        if key_and_certificate:
-            context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-            context.load_cert_chain(key_and_certificate)
-            server.socket = context.wrap_socket(server.socket, server_side=True)
-        threading.Thread(target=server.serve_forever, args=[0.02], daemon=True).start()
-        try:
-            yield server
-        finally:
-            server.shutdown()
+    with WebServer(Handler, key_and_certificate=key_and_certificate) as server:
+        server.requests = []
+        yield server

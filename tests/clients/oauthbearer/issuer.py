@@ -4,14 +4,12 @@ import base64
 import json
 import select
 import socket
-import ssl
 import subprocess
-import threading
 import time
 from contextlib import suppress
-from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 from suite import command
+from web_server import QuietHandler, WebServer
 
 NAME, AUDIENCE = "https://issuer.example", "kafka"
 CLIENT = "ringlog:s3cr3t ü"
@@ -59,7 +57,7 @@ class Issuer:
     def serve(self, port, certificate=None):
         issuer = self
 
-        class Handler(BaseHTTPRequestHandler):
+        class Handler(QuietHandler):
             protocol_version = "HTTP/1.1"
 
             def answer(self, status, content, location=None):
@@ -97,19 +95,8 @@ class Issuer:
                 is_known = self.headers["Authorization"] == known and form == "grant_type=client_credentials&scope=a%20b"
                 self.answer(200, {"access_token": issuer.token(), "expires_in": 600}) if is_known else self.answer(401, {})
 
-            def log_message(self, *_):
-                pass
-
-        server = ThreadingHTTPServer(("127.0.0.1", port), Handler)
-        server.handle_error = lambda *_: None  # killed brokers reset their connections, and the traceback would look like a failure
-        if certificate:
-            context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-            context.load_cert_chain(certificate)
-            server.socket = context.wrap_socket(server.socket, server_side=True)
-        self.servers.append(server)
-        threading.Thread(target=server.serve_forever, daemon=True).start()
+        self.servers.append(WebServer(Handler, port, certificate))
 
     def close(self):
         for server in self.servers:
-            server.shutdown()
-            server.server_close()
+            server.close()
