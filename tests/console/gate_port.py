@@ -74,8 +74,8 @@ def run(t):
         await_end()
 
     with t.case("the console says that the broker is starting"):
-        lonely = Cluster("quorum")[1]
-        t.keep(lonely)
+        lonely, *absent = Cluster("quorum").nodes
+        t.keep(lonely, *absent)
         lonely.spawn()
         wait_until(lambda: is_served(Web(lonely), "/health"), "the admin port")
         assert Web(lonely).get("topics").says(503, "The broker is starting").headers["Refresh"]
