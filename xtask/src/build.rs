@@ -47,6 +47,11 @@ pub fn release_broker() -> Done<PathBuf> {
     broker_of("release")
 }
 
+/// The broker that `RINGLOG_TEST_BINARY` names, such as that of a package. Without the variable, this makes the release build.
+pub fn tested_broker() -> Done<PathBuf> {
+    std::env::var_os("RINGLOG_TEST_BINARY").map_or_else(release_broker, |file| Ok(file.into()))
+}
+
 /// Builds the broker of packages and measurements.
 pub fn dist_broker() -> Done<PathBuf> {
     broker_of("dist")

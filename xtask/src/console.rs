@@ -17,8 +17,6 @@ pub fn run(arguments: &[String]) -> Done {
     // As a module: the folder of a script would come first, and its `suite.py` would hide the harness's.
     python.arg("-m").args(words);
     python.env("PYTHONPATH", "tests/harness:tests/console");
-    if std::env::var_os("RINGLOG_TEST_BINARY").is_none() {
-        python.env("RINGLOG_TEST_BINARY", build::release_broker()?);
-    }
+    python.env("RINGLOG_TEST_BINARY", build::tested_broker()?);
     shell::run(&mut python)
 }

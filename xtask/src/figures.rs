@@ -27,8 +27,6 @@ fn measure(suite: &str, rows: &[String]) -> Done {
     // As a module: the folder of a script would come first, and its `suite.py` would hide the harness's.
     python.args(["-m", "figures"]).args(rows);
     python.env("PYTHONPATH", format!("tests/harness:tests/{suite}"));
-    if std::env::var_os("RINGLOG_TEST_BINARY").is_none() {
-        python.env("RINGLOG_TEST_BINARY", build::release_broker()?);
-    }
+    python.env("RINGLOG_TEST_BINARY", build::tested_broker()?);
     shell::run(&mut python)
 }

@@ -5,6 +5,7 @@ mod simulations;
 
 use std::hash::{BuildHasher, RandomState};
 use std::path::Path;
+use std::process::Command;
 use std::time::{Duration, Instant};
 
 use crate::shell::{self, Done};
@@ -89,14 +90,14 @@ pub fn run(arguments: &[String]) -> Done {
             let time = end.saturating_duration_since(began) * share / shares_left.max(1);
             stages.run(name, || match part {
                 Part::Hunts => simulations::hunt(),
-                Part::Instructions => instructions::count(&build::release_broker()?),
+                Part::Instructions => instructions::count(&build::tested_broker()?),
                 Part::Upgrade => whole_suite("released", "--thorough", *seed),
                 Part::Damage => whole_suite("storage/damage", "--long", *seed),
                 Part::Stores => whole_suite("tiered", "--thorough", *seed),
                 Part::Mirrors => whole_suite("mirror", "--thorough", *seed),
                 Part::Balance => whole_suite("balance", "--thorough", *seed),
                 Part::Story => whole_suite("story", "--thorough", *seed),
-                Part::Suites => run_suites(&build::release_broker()?, time, *seed),
+                Part::Suites => run_suites(&build::tested_broker()?, time, *seed),
                 Part::Fuzz => shell::all_of([properties(*seed), fuzz::search_for(time, *seed)]),
                 Part::Simulations => simulations::search(time, *seed),
             });
@@ -151,23 +152,23 @@ impl Options {
         for (part, ..) in &self.parts {
             match part {
                 Part::Hunts | Part::Simulations => shell::run(&mut build::test_programs())?,
-                Part::Fuzz => fuzz::prepare().and_then(|()| shell::run(&mut build::test_programs()))?,
+                Part::Fuzz => fuzz::prepare().and_then(|()| shell::run(property_tests().arg("--no-run")))?,
                 Part::Instructions => {
                     install::instruction_counter()?;
-                    build::release_broker()?;
+                    build::tested_broker()?;
                 }
                 Part::Upgrade | Part::Damage | Part::Mirrors | Part::Balance | Part::Story => {
                     install::all()?;
-                    build::release_broker()?;
+                    build::tested_broker()?;
                 }
                 Part::Stores => {
                     install::all()?;
                     install::emulators()?;
-                    build::release_broker()?;
+                    build::tested_broker()?;
                 }
                 Part::Suites => {
                     install::all()?;
-                    build::release_broker()?;
+                    build::tested_broker()?;
                     without_stores()?;
                 }
             }
@@ -190,7 +191,7 @@ fn without_stores() -> Done {
 }
 
 fn whole_suite(name: &str, pace: &str, seed: u64) -> Done {
-    let mut suite = suites::command(&build::release_broker()?);
+    let mut suite = suites::command(&build::tested_broker()?);
     suite.args([pace, "--only", name]);
     shell::run(suite.env("RINGLOG_TEST_SEED", seed.to_string()))
 }
@@ -204,17 +205,15 @@ fn run_suites(broker: &Path, time: Duration, seed: u64) -> Done {
     }))
 }
 
-fn properties(seed: u64) -> Done {
+fn property_tests() -> Command {
     let mut tests = build::tests();
-    tests.args([
-        "--lib",
-        "--test",
-        "batch",
-        "--",
-        "varint::",
-        "codecs::",
-        "properties::",
-    ]);
+    tests.args(["--lib", "--test", "batch"]);
+    tests
+}
+
+fn properties(seed: u64) -> Done {
+    let mut tests = property_tests();
+    tests.args(["--", "varint::", "codecs::", "properties::"]);
     tests.env("PROPTEST_RNG_SEED", seed.to_string());
     tests.env("PROPTEST_CASES", PROPERTY_CASES);
     let failed =
