@@ -16,7 +16,7 @@ fn needs_no_protoc(lock: &str) -> Done {
         .filter(|package| package.contains("\nname = \"tonic-prost-build\"\n"));
     match generators.any(|package| package.contains("\nsource = ")) {
         true => Err(
-            "etcd-client would run protoc: give tools/tonic-prost-build a version that it accepts".to_owned(),
+            "etcd-client would run protoc: give base/tonic-prost-build a version that it accepts".to_owned(),
         ),
         false => Ok(()),
     }

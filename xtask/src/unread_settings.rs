@@ -22,7 +22,7 @@ pub fn check() -> Done {
     let (views, mut readers): (Vec<_>, Vec<_>) = sources(&root.join("control"))?
         .into_iter()
         .partition(|(path, _)| path.starts_with(root.join(VIEWS)));
-    for folder in ["bin", "src", "broker", "net/src/tls", "net/src/http"] {
+    for folder in ["broker", "net/src/tls", "net/src/http"] {
         readers.extend(sources(&root.join(folder))?);
     }
     let views = views.into_iter().filter(|(_, text)| text.contains(PARSING));

@@ -261,7 +261,7 @@ mod tests {
         // Without the ranges, errors of a topic would look like a bug of the broker instead of a bad disk.
         let golden = concat!(
             env!("CARGO_MANIFEST_DIR"),
-            "/../engine/tests/golden/data/partition-2/orders-0"
+            "/../../engine/tests/golden/data/partition-2/orders-0"
         );
         let files = files::find(Path::new(golden)).unwrap();
         let shown = files

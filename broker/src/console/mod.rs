@@ -1,5 +1,5 @@
 //! The broker's side of the console: its thread, the users that it admits, and its connections as one of them. The pages and
-//! the sessions are in the crate `console/`.
+//! the sessions are in the crate `tools/console`.
 
 mod accounts;
 mod broker;
