@@ -42,11 +42,12 @@ COMMON_SETTINGS = {"group.initial.rebalance.delay.ms": "300"}
 
 # A process that reserves port N locks byte N of this file until it ends. The port stays reserved while its broker is down.
 HANDED_OUT = open(Path(tempfile.gettempdir()) / f"ringlog-test-ports-{os.getuid()}", "a")
-# The voters' addresses are part of the data in tests/released, so no suite may take their ports.
+# The addresses of the voters and of a mirror's source are part of the data in tests/released, so no suite may take their ports.
 RELEASED_VOTERS = {1: 21921, 2: 21922, 3: 21923}
+RELEASED_SOURCE = 21910
 # Browsers refuse to connect to this port, so no console may get it.
 UNSAFE_PORT = 10080
-handed_out = {UNSAFE_PORT, *RELEASED_VOTERS.values()}  # a process does not see its own locks
+handed_out = {UNSAFE_PORT, RELEASED_SOURCE, *RELEASED_VOTERS.values()}  # a process does not see its own locks
 
 
 def free_port():
@@ -89,7 +90,7 @@ def is_stopped(process):
 def java(jars, *arguments, heap="512m"):
     """Command line of a JVM program whose jars are in one folder of the cache. `+` joins several folders."""
     path = os.pathsep.join(f"{CACHE / 'java' / folder}" + ("" if folder.startswith("classes") else "/*") for folder in jars.split("+"))
-    # xtask/src/install.rs archives the classes of Kafka's tools. Another JDK ignores the archive, and must not say so in a tool's output.
+    # xtask/src/install/java.rs archives the classes of Kafka's tools. Another JDK ignores the archive, and must not say so in a tool's output.
     archive = CACHE / "java" / f"{jars}.jsa"
     sharing = [f"-XX:SharedArchiveFile={archive}", "-Xlog:cds*=off"] if archive.exists() else []
     # why these flags: on two cores, short-lived JVMs would otherwise spend their time in the optimising compiler

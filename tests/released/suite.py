@@ -10,7 +10,7 @@ import data
 import interface
 import round_trip
 import upgrade
-from broker import RELEASED_VOTERS, RINGLOG, TARGET, Broker, StartFailed, free_port
+from broker import RELEASED_SOURCE, RELEASED_VOTERS, RINGLOG, TARGET, Broker, StartFailed, free_port
 from shell import Shell
 from suite import Skip, command
 
@@ -41,6 +41,8 @@ def run(t):
             secured(t, release, home)
         if (release / "expected-tiered").exists():
             tiered(t, release, home)
+        if (release / "expected-standby").exists():
+            standby(t, release, home)
     new_directory(t)
     for name, old in upgrade.released_programs(t):
         upgrade.run(t, name, old)
@@ -99,7 +101,7 @@ def still_rejected(t, release, home):
 
 
 def cordon(t, release, home):
-    with t.case(f"{release.name}: cordoned.log.dirs, which it ignored, takes effect, and a stale path there does not stop the start"):
+    with t.case(f"{release.name}: cordoned.log.dirs takes effect, and a stale path there does not stop the start"):
         broker = t.broker(data.SETTINGS, start=False)
         broker.data_dir = home / "stopped"
         for value, is_cordoned in [("*", True), ("/removed/disk", False)]:
@@ -153,6 +155,18 @@ def tiered(t, release, home):
         found = data.found_tiered(broker, port)
         assert found == data.expected(release, "tiered"), found
         assert broker.stop() == 0
+
+
+def standby(t, release, home):
+    with t.case(f"{release.name}: the link of a killed standby remains, and its mirrors can be promoted"):
+        source, broker = t.broker(data.SETTINGS, start=False), t.broker(data.SETTINGS, start=False)
+        source.data_dir, source.port, broker.data_dir = home / "stopped", RELEASED_SOURCE, home / "standby"
+        source.start()
+        broker.start()
+        command([RINGLOG, "mirror", "promote", "old", "--bootstrap", broker.bootstrap])
+        found = data.found(broker)
+        assert found == data.expected(release, "standby"), found
+        assert (broker.stop(), source.stop()) == (0, 0)
 
 
 def quorum(t, release, home):
