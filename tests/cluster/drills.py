@@ -281,6 +281,8 @@ FAULTS_WITH_LONG_TIMEOUTS = {pause_leader, pause_leader_shortly} if TARGET != "k
 LONG = {**THOROUGH, "the store stopped for 60 s": store_stopped}
 # With a quorum, the drills of the controller replace these.
 OF_EXTERNAL_STORES = {kill_store_leader, store_stopped, store_stopped_shortly, store_restarted}
+# These faults mostly test replication, which is the same on every store. The quick pace runs them on a quorum only.
+OF_REPLICATION = {kill_leader, pause_leader_shortly, rolling_restart}
 DRILLS = {"quick": QUICK, "thorough": THOROUGH, "long": LONG}
 LONG_ROUNDS = 3
 
@@ -295,6 +297,8 @@ def run(t, cluster, only=()):
                 if only and not any(word in name for word in only):
                     continue
                 if fault in OF_EXTERNAL_STORES and not cluster.store:
+                    continue
+                if fault in OF_REPLICATION and cluster.store and t.pace == "quick" and not only:
                     continue
                 with t.case(f"{cluster.name}: {name}"):
                     configs = LONG_TIMEOUTS if fault in FAULTS_WITH_LONG_TIMEOUTS else CONFIGS
