@@ -1,8 +1,6 @@
-//! The fuzz targets as functions, and their seeds. libFuzzer searches with them; an ordinary test replays them (`replay`).
+//! The fuzz targets as functions, and their seeds. libFuzzer searches with them; an ordinary test replays them (`tests/fuzz_replay`).
 
 mod operations;
-#[cfg(test)]
-mod replay;
 pub mod seeds;
 pub mod targets;
 

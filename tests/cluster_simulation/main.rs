@@ -47,12 +47,16 @@ mod tiering;
 mod transactional_producer;
 mod transactions;
 
-use std::process::ExitCode;
+use std::ops::ControlFlow;
+use std::process::{Command, ExitCode};
+use std::sync::Mutex;
 
-use reactor::sim::seeds;
+use reactor::sim::seeds::{self, Asked};
+use reactor::sync::lock;
 
-use crate::scenario::{Entry, Scenario};
+use crate::scenario::Entry;
 
+/// The longer ones come last.
 static SCENARIOS: [Entry; 23] = [
     Entry::of::<first_requests::FirstRequests>(),
     Entry::of::<late_fetch::LateFetch>(),
@@ -84,27 +88,33 @@ const OTHER_SIMULATIONS: [&str; 2] = ["engine", "quorum"];
 
 fn main() -> ExitCode {
     std::panic::set_hook(Box::new(|_| {})); // the violation reports the panic with its seed
-    let word = std::env::args().skip(1).find(|word| !word.starts_with('-'));
-    match word.as_deref() {
-        None => run_all(|_| true),
-        // `faults` takes the most time, so the gate runs it apart from the others.
-        Some("except-faults") => run_all(|scenario| scenario.name != faults::Faults::NAME),
-        Some("planted") => planted::hunt_all(),
-        Some("flapping") => {
+    let word = match seeds::asked() {
+        Asked::All => return run_all(),
+        Asked::Nothing => return ExitCode::SUCCESS,
+        Asked::Named(word) => word,
+    };
+    match word.as_str() {
+        "planted" => planted::hunt_all(),
+        "schedules" => planted::run_schedules(),
+        "flapping" => {
             let seed = std::env::var("SEED").ok().and_then(|text| text.parse().ok());
             flapping::measure(seed.unwrap_or(1));
             ExitCode::SUCCESS
         }
-        Some(word) => match scenario_named(word) {
-            Some(scenario) => (scenario.run)(),
-            None => {
-                let names = SCENARIOS.each_ref().map(|scenario| scenario.name);
-                eprintln!(
-                    "unknown scenario \"{word}\": expected except-faults, planted, flapping or one of {names:?}"
-                );
-                ExitCode::FAILURE
-            }
-        },
+        word => scenario_named(word).map_or_else(|| unknown(word), |scenario| (scenario.run)()),
+    }
+}
+
+/// In `cargo test WORD`, the word may name another program's test. A user who chooses seeds has meant a scenario.
+fn unknown(word: &str) -> ExitCode {
+    let names = SCENARIOS.each_ref().map(|scenario| scenario.name).join(", ");
+    println!("0 scenarios: \"{word}\" is none of planted, schedules, flapping, {names}");
+    match ["SEED", "SEEDS", "FIRST_SEED"]
+        .iter()
+        .any(|name| std::env::var_os(name).is_some())
+    {
+        true => ExitCode::FAILURE,
+        false => ExitCode::SUCCESS,
     }
 }
 
@@ -112,15 +122,27 @@ fn scenario_named(name: &str) -> Option<&'static Entry> {
     SCENARIOS.iter().find(|scenario| scenario.name == name)
 }
 
-fn run_all(is_wanted: fn(&&Entry) -> bool) -> ExitCode {
-    let checks = [
-        check_found_seeds,
-        planted::check_claims,
-        planted::run_schedules,
-        planted::hunt_in_registry,
-    ];
-    let scenarios = SCENARIOS.iter().filter(is_wanted).map(|scenario| scenario.run);
-    joined(checks.into_iter().chain(scenarios).map(|run| run()))
+/// Scenarios run side by side, because a short pass of one has too few seeds for all cores. Each gets a process, which keeps its output
+/// together and measures its CPU time.
+fn run_all() -> ExitCode {
+    let outcomes = Mutex::new(vec![check_found_seeds(), planted::check_claims()]);
+    let program = std::env::current_exe().expect("the path of this program");
+    seeds::on_all_cores(SCENARIOS.iter().rev(), |scenario| {
+        let output = Command::new(&program)
+            .arg(scenario.name)
+            .output()
+            .expect("this program starts");
+        print!(
+            "{}",
+            String::from_utf8_lossy(&[output.stdout, output.stderr].concat())
+        );
+        if !output.status.success() {
+            println!("FAILED {}: {}", scenario.name, output.status);
+            lock(&outcomes).push(ExitCode::FAILURE);
+        }
+        ControlFlow::Continue(())
+    });
+    joined(lock(&outcomes).drain(..))
 }
 
 /// No simulation would replay a line with an unknown name.

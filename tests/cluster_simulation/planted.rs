@@ -28,7 +28,6 @@ use crate::transactions::Transactions;
 
 /// The simulation must find each bug within this number of seeds.
 const SEEDS_MAX: u64 = 1_000;
-const REGISTRY_SEEDS_MAX: u64 = 20;
 /// Three times all episodes. A seed takes seconds.
 const BALANCE_SEEDS_MAX: u64 = 24;
 
@@ -154,18 +153,17 @@ fn of_balance() -> Hunt {
     hunt
 }
 
-/// Its first seed must find its bugs. It is no schedule of the gate, because a move that never ends takes long to show.
-fn of_move_rate() -> Hunt {
-    let mut hunt = Hunt::of::<MoveRate>(&[broker::Bug::OF_MOVE_RATE], &[]);
-    hunt.run = |bugs, _| seeds::hunt::<Simulated<MoveRate>>(bugs, 1);
+/// Its first seed must find its bugs. It is no schedule of the gate, because a move or a repair that never ends takes long to show.
+fn long_schedule<S: Scenario>(bugs: &[broker::Bug]) -> Hunt {
+    let mut hunt = Hunt::of::<S>(&[bugs], &[]);
+    hunt.run = |bugs, _| seeds::hunt::<Simulated<S>>(bugs, 1);
     hunt
 }
 
-fn schedules() -> [Hunt; 4] {
+fn schedules() -> [Hunt; 3] {
     [
         Hunt::of::<LateFetch>(&[broker::Bug::OF_LATE_FETCH], &[]),
         Hunt::of::<Predecessor>(&[broker::Bug::OF_PREDECESSOR], &[]),
-        Hunt::of::<RepairRetry>(&[broker::Bug::OF_REPAIR_RETRY], &[]),
         Hunt::of::<Checkpoint>(&[&[broker::Bug::CheckpointWithoutSync]], &[]),
     ]
 }
@@ -178,7 +176,8 @@ fn hunts() -> Vec<Hunt> {
         of_registry(),
         of_mirror(),
         of_balance(),
-        of_move_rate(),
+        long_schedule::<MoveRate>(broker::Bug::OF_MOVE_RATE),
+        long_schedule::<RepairRetry>(broker::Bug::OF_REPAIR_RETRY),
         Hunt::of::<Damage>(&[broker::Bug::OF_DAMAGE], &[]),
         Hunt::of::<Tiered>(&[broker::Bug::OF_TIERED], &[]).and(remote::Bug::OF_TIERED),
         Hunt::of::<LongOutage>(&[], &[]).and(remote::Bug::OF_OUTAGE),
@@ -208,12 +207,6 @@ pub fn hunt_all() -> ExitCode {
 /// A directed scenario needs no search: its first seed must find its bugs.
 pub fn run_schedules() -> ExitCode {
     crate::joined(schedules().iter().map(|hunt| (hunt.run)(&hunt.bugs, 1)))
-}
-
-/// The episodes of the scenario `registry` show each of its bugs in the first seed, or in one of the next.
-pub fn hunt_in_registry() -> ExitCode {
-    let hunt = of_registry();
-    (hunt.run)(&hunt.bugs, REGISTRY_SEEDS_MAX)
 }
 
 /// A bug that no test switches on proves nothing. This test sees the bugs of all crates.

@@ -6,7 +6,10 @@ use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::{Condvar, Mutex, MutexGuard, OnceLock};
 use std::time::Duration;
 
-use crate::{oneshot, sim, sleep, spawn, sys};
+use crate::core::is_simulated;
+#[cfg(feature = "simulation")]
+use crate::sim;
+use crate::{oneshot, sleep, sys};
 
 /// Several syncs must be able to wait for the disk in parallel. More threads would only queue in the kernel. A guess.
 const THREADS_MAX: usize = 8;
@@ -63,7 +66,7 @@ thread_local!(static IS_LOWERED: Cell<bool> = const { Cell::new(false) });
 /// Gives this thread and its helpers low priority for the processor (nice 10), for good. Other threads that wake do not wait
 /// for the end of its time slice.
 pub fn lower_priority() {
-    if sim::current_disk().is_some() {
+    if is_simulated() {
         return;
     }
     IS_LOWERED.set(true);
@@ -195,7 +198,7 @@ pub async fn background<T: Send + 'static>(f: impl FnOnce() -> T + Send + 'stati
 
 /// Whether a call of [`background`] would begin at once. For optional work that clients wait for.
 pub fn has_free_helper() -> bool {
-    if sim::current_disk().is_some() {
+    if is_simulated() {
         return true;
     }
     let state = pool(Class::Ordinary).lock();
@@ -247,9 +250,10 @@ pub(crate) fn abandon_to_foreign(f: impl FnOnce() + Send + 'static) {
 
 async fn run_on<T: Send + 'static>(class: Class, f: impl FnOnce() -> T + Send + 'static) -> T {
     let (sender, receiver) = oneshot::channel();
+    #[cfg(feature = "simulation")]
     if let Some(delay) = sim::helper_delay() {
         // a separate task, so that the job runs even if the caller stops waiting
-        spawn(async move {
+        crate::spawn(async move {
             sleep(delay).await;
             let _ = sender.send(catch_unwind(AssertUnwindSafe(f)));
         })

@@ -17,7 +17,7 @@ pub enum BackendChoice {
 pub enum Backend {
     Uring,
     Epoll,
-    /// See [`crate::sim`].
+    /// The module `sim`, which only the feature `simulation` compiles.
     Sim,
 }
 
@@ -65,7 +65,7 @@ impl Default for Config {
 /// The CPUs that this process may run on: those of the machine, less the ones that taskset, a cgroup or a container
 /// excludes.
 pub fn allowed_cores() -> Vec<usize> {
-    if crate::sim::current_disk().is_some() {
+    if crate::core::is_simulated() {
         return vec![0]; // a simulated host is one processor
     }
     crate::sys::thread::allowed()

@@ -10,6 +10,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::task::{Context, Poll, Wake, Waker};
 
+use crate::config::Backend;
 use crate::device::DeviceQueue;
 use crate::driver::Driver;
 use crate::lending::Lender;
@@ -121,6 +122,7 @@ pub(crate) fn report_panic(panic: &(dyn Any + Send)) {
     let text = panic_text(panic);
     with(|core| {
         Counters::add(&core.counters.tasks_panicked, 1);
+        #[cfg(feature = "simulation")]
         if let Some(driver) = core.driver.sim() {
             driver.note_panic(text);
         }
@@ -264,6 +266,7 @@ impl Core {
     }
 
     /// Lets the simulation reorder the ready tasks.
+    #[cfg(feature = "simulation")]
     pub(crate) fn with_ready(&self, f: impl FnOnce(&mut VecDeque<Key>)) {
         f(&mut self.ready.borrow_mut());
     }
@@ -298,6 +301,11 @@ fn drop_quietly(running: Running) {
 /// Whether this thread runs a reactor.
 pub(crate) fn is_entered() -> bool {
     with(|_| ()).is_some()
+}
+
+/// Whether this thread runs on a simulated machine.
+pub(crate) fn is_simulated() -> bool {
+    with(|core| core.driver.backend()) == Some(Backend::Sim)
 }
 
 /// Yields once if the task or the turn has used up its share; see [`TurnBudget`].

@@ -9,9 +9,12 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use bytes::Bytes;
 
 use crate::aligned::{AlignedBuf, BLOCK_BYTES};
-use crate::driver::{Driver, REAL_FILE, sim_only};
+use crate::driver::Driver;
+#[cfg(feature = "simulation")]
+use crate::driver::{REAL_FILE, sim_only};
 use crate::file::{OpenMode, open_os};
 use crate::opened::{Opened, OsFile};
+#[cfg(feature = "simulation")]
 use crate::sim::{self, SimFile};
 use crate::{background, core, sys};
 
@@ -28,11 +31,13 @@ pub struct DirectFile {
 #[derive(Clone, Debug)]
 enum Kind {
     Os(Arc<Direct>),
+    #[cfg(feature = "simulation")]
     Sim(SimFile),
 }
 
 impl DirectFile {
     pub fn open(path: &Path, mode: OpenMode) -> io::Result<DirectFile> {
+        #[cfg(feature = "simulation")]
         if let Some(disk) = sim::current_disk() {
             let kind = Kind::Sim(disk.open(path, mode)?);
             return Ok(DirectFile { kind });
@@ -101,6 +106,7 @@ impl DirectFile {
     async fn write_blocks(&self, buf: AlignedBuf, offset: u64, sync: Sync) -> (AlignedBuf, io::Result<()>) {
         match &self.kind {
             Kind::Os(direct) => direct.write(buf, offset, sync).await,
+            #[cfg(feature = "simulation")]
             Kind::Sim(file) => {
                 let result = file.write_direct(offset, &buf, sync).await;
                 (buf, result)
@@ -113,6 +119,7 @@ impl DirectFile {
     pub async fn read(&self, offset: u64, len: usize) -> io::Result<Bytes> {
         match &self.kind {
             Kind::Os(direct) => direct.read(offset, len).await,
+            #[cfg(feature = "simulation")]
             Kind::Sim(file) => file.read(offset, len).await,
         }
     }
@@ -124,6 +131,7 @@ impl DirectFile {
         check_blocks(buf.capacity(), offset)?;
         match &self.kind {
             Kind::Os(direct) => direct.read_blocking(buf, offset),
+            #[cfg(feature = "simulation")]
             Kind::Sim(file) => {
                 let n = file.read_at(buf.all_mut(), offset)?;
                 buf.set_len(n);
@@ -137,6 +145,7 @@ impl DirectFile {
         check_blocks(buf.len(), offset)?;
         match &self.kind {
             Kind::Os(direct) => direct.write_blocking(buf, offset),
+            #[cfg(feature = "simulation")]
             Kind::Sim(file) => file.write_all_at(buf, offset),
         }
     }
@@ -144,6 +153,7 @@ impl DirectFile {
     pub fn sync_data_blocking(&self) -> io::Result<()> {
         match &self.kind {
             Kind::Os(direct) => sys::file::sync_data(&direct.file),
+            #[cfg(feature = "simulation")]
             Kind::Sim(file) => file.sync_data_blocking(),
         }
     }
@@ -153,6 +163,7 @@ impl DirectFile {
     pub fn len(&self) -> io::Result<u64> {
         match &self.kind {
             Kind::Os(direct) => direct.file.len(),
+            #[cfg(feature = "simulation")]
             Kind::Sim(file) => file.len(),
         }
     }
@@ -160,6 +171,7 @@ impl DirectFile {
     pub fn set_len(&self, len: u64) -> io::Result<()> {
         match &self.kind {
             Kind::Os(direct) => direct.file.set_len(len),
+            #[cfg(feature = "simulation")]
             Kind::Sim(file) => file.set_len(len),
         }
     }
@@ -168,6 +180,7 @@ impl DirectFile {
     pub fn is_direct(&self) -> bool {
         match &self.kind {
             Kind::Os(direct) => direct.is_direct(),
+            #[cfg(feature = "simulation")]
             Kind::Sim(_) => true,
         }
     }
@@ -419,6 +432,7 @@ impl Driver {
         let (file, mut buf) = (file.clone(), buf);
         match self {
             Driver::Uring(driver) => driver.read_into(file, buf, range, offset).await,
+            #[cfg(feature = "simulation")]
             Driver::Sim(_) => (buf, Err(sim_only(REAL_FILE))),
             Driver::Epoll(_) => {
                 background(move || {
@@ -442,6 +456,7 @@ impl Driver {
         let file = file.clone();
         match self {
             Driver::Uring(driver) => driver.write_from(file, buf, range, offset, sync).await,
+            #[cfg(feature = "simulation")]
             Driver::Sim(_) => (buf, Err(sim_only(REAL_FILE))),
             Driver::Epoll(driver) => driver.disk.write_from(file, buf, range, offset, sync).await,
         }

@@ -6,11 +6,13 @@ use std::io::{self, Write};
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 
+use crate::core::is_simulated;
 use crate::file::{File, OpenMode};
 pub use crate::file_error::FileError;
 use crate::file_error::of_sync;
 pub use crate::filesystem::FileSystem;
 pub use crate::overwrite::{DurableBy, Overwritable, overwritable};
+#[cfg(feature = "simulation")]
 use crate::sim::{SimLock, current_disk};
 use crate::sys;
 
@@ -28,6 +30,7 @@ pub struct Space {
 }
 
 pub fn create_dir_all(path: &Path) -> io::Result<()> {
+    #[cfg(feature = "simulation")]
     if let Some(disk) = current_disk() {
         return disk.create_dir_all(path);
     }
@@ -37,7 +40,7 @@ pub fn create_dir_all(path: &Path) -> io::Result<()> {
 /// Takes all permissions on a file or directory from the group and from others. The simulated disk has no permissions.
 pub fn restrict_to_owner(path: &Path) -> io::Result<()> {
     const GROUP_AND_OTHERS: u32 = 0o077;
-    if current_disk().is_some() {
+    if is_simulated() {
         return Ok(());
     }
     let mode = fs::metadata(path)?.permissions().mode();
@@ -49,6 +52,7 @@ pub fn restrict_to_owner(path: &Path) -> io::Result<()> {
 
 /// Lists a directory, sorted by name. Skips names that are not UTF-8, because ringlog never creates them.
 pub fn read_dir(path: &Path) -> io::Result<Vec<DirEntry>> {
+    #[cfg(feature = "simulation")]
     if let Some(disk) = current_disk() {
         return disk.read_dir(path);
     }
@@ -70,7 +74,7 @@ pub fn read_dir(path: &Path) -> io::Result<Vec<DirEntry>> {
 }
 
 pub fn read(path: &Path) -> io::Result<Vec<u8>> {
-    if current_disk().is_some() {
+    if is_simulated() {
         let file = File::open(path, OpenMode::Read)?;
         let len = usize::try_from(file.len()?).map_err(|_| io::ErrorKind::FileTooLarge)?;
         let mut bytes = vec![0; len];
@@ -112,7 +116,7 @@ fn staged(path: &Path) -> PathBuf {
 }
 
 fn write_synced(path: &Path, bytes: &[u8]) -> io::Result<()> {
-    if current_disk().is_some() {
+    if is_simulated() {
         let file = File::open(path, OpenMode::Create)?;
         file.set_len(0)?;
         file.write_all_at(bytes, 0)?;
@@ -124,6 +128,7 @@ fn write_synced(path: &Path, bytes: &[u8]) -> io::Result<()> {
 }
 
 pub fn rename(from: &Path, to: &Path) -> io::Result<()> {
+    #[cfg(feature = "simulation")]
     if let Some(disk) = current_disk() {
         return disk.rename(from, to);
     }
@@ -131,6 +136,7 @@ pub fn rename(from: &Path, to: &Path) -> io::Result<()> {
 }
 
 pub fn remove_file(path: &Path) -> io::Result<()> {
+    #[cfg(feature = "simulation")]
     if let Some(disk) = current_disk() {
         return disk.remove_file(path);
     }
@@ -138,6 +144,7 @@ pub fn remove_file(path: &Path) -> io::Result<()> {
 }
 
 pub fn remove_dir_all(path: &Path) -> io::Result<()> {
+    #[cfg(feature = "simulation")]
     if let Some(disk) = current_disk() {
         return disk.remove_dir_all(path);
     }
@@ -154,7 +161,7 @@ pub struct Stat {
 
 pub fn stat(path: &Path) -> io::Result<Stat> {
     use std::os::unix::fs::MetadataExt;
-    if current_disk().is_some() {
+    if is_simulated() {
         let len = File::open(path, OpenMode::Read)?.len()?;
         return Ok(Stat {
             len,
@@ -172,7 +179,7 @@ pub fn stat(path: &Path) -> io::Result<Stat> {
 
 /// Copies a file and syncs the copy.
 pub fn copy(from: &Path, to: &Path) -> io::Result<()> {
-    if current_disk().is_some() {
+    if is_simulated() {
         return write_atomic(to, &read(from)?);
     }
     fs::copy(from, to)?;
@@ -186,6 +193,7 @@ pub fn exists(path: &Path) -> bool {
 
 /// Like [`exists`], but returns errors of the disk. For decisions where a wrong answer costs data.
 pub fn is_there(path: &Path) -> io::Result<bool> {
+    #[cfg(feature = "simulation")]
     if let Some(disk) = current_disk() {
         return Ok(disk.exists(path));
     }
@@ -194,6 +202,7 @@ pub fn is_there(path: &Path) -> io::Result<bool> {
 
 /// Makes creations, renames and removals in a directory durable.
 pub fn sync_dir(path: &Path) -> io::Result<()> {
+    #[cfg(feature = "simulation")]
     if let Some(disk) = current_disk() {
         return disk.sync_dir(path);
     }
@@ -201,10 +210,11 @@ pub fn sync_dir(path: &Path) -> io::Result<()> {
 }
 
 pub fn space(path: &Path) -> io::Result<Space> {
-    let (total, free) = match current_disk() {
-        Some(disk) => disk.space(path)?,
-        None => sys::file::space(path)?,
-    };
+    #[cfg(feature = "simulation")]
+    if let Some(disk) = current_disk() {
+        return disk.space(path).map(|(total, free)| Space { total, free });
+    }
+    let (total, free) = sys::file::space(path)?;
     Ok(Space { total, free })
 }
 
@@ -219,12 +229,11 @@ pub struct Usage {
 
 pub fn usage(path: &Path) -> io::Result<Usage> {
     use std::os::unix::fs::MetadataExt;
-    let (device, (used_bytes, available_bytes)) = match current_disk() {
-        Some(disk) => {
-            let (total, free) = disk.space(path)?;
-            (0, (total.saturating_sub(free), free))
-        }
-        None => (fs::metadata(path)?.dev(), sys::file::usage(path)?),
+    let (device, (used_bytes, available_bytes)) = if is_simulated() {
+        let Space { total, free } = space(path)?;
+        (0, (total.saturating_sub(free), free))
+    } else {
+        (fs::metadata(path)?.dev(), sys::file::usage(path)?)
     };
     Ok(Usage {
         device,
@@ -243,6 +252,7 @@ pub struct DirLock {
 #[allow(dead_code)] // why: held for their drops
 enum Held {
     Os(fs::File),
+    #[cfg(feature = "simulation")]
     Sim(SimLock),
 }
 
@@ -261,6 +271,7 @@ impl Drop for Held {
 /// # Errors
 /// `WouldBlock` if another process, or another lock of this process, holds the lock.
 pub fn lock(path: &Path) -> io::Result<DirLock> {
+    #[cfg(feature = "simulation")]
     if let Some(disk) = current_disk() {
         let _held = Held::Sim(disk.lock(path)?);
         return Ok(DirLock { _held });

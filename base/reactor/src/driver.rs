@@ -13,12 +13,15 @@ use crate::config::Backend;
 use crate::metrics::Metrics;
 use crate::opened::OsFile;
 use crate::remote::Remote;
-use crate::{background, epoll, sim, uring};
+#[cfg(feature = "simulation")]
+use crate::sim;
+use crate::{background, epoll, uring};
 
 #[derive(Clone)]
 pub(crate) enum Driver {
     Uring(Rc<uring::Driver>),
     Epoll(Rc<epoll::Driver>),
+    #[cfg(feature = "simulation")]
     Sim(Rc<sim::Driver>),
 }
 
@@ -35,12 +38,15 @@ impl Driver {
         match self {
             Driver::Uring(_) => Backend::Uring,
             Driver::Epoll(_) => Backend::Epoll,
+            #[cfg(feature = "simulation")]
             Driver::Sim(_) => Backend::Sim,
         }
     }
 
+    #[cfg(feature = "simulation")]
     pub(crate) fn sim(&self) -> Option<&Rc<sim::Driver>> {
         match self {
+            #[cfg(feature = "simulation")]
             Driver::Sim(driver) => Some(driver),
             Driver::Uring(_) | Driver::Epoll(_) => None,
         }
@@ -51,6 +57,7 @@ impl Driver {
         match self {
             Driver::Uring(driver) => driver.turn(),
             Driver::Epoll(driver) => driver.turn(),
+            #[cfg(feature = "simulation")]
             Driver::Sim(_) => Ok(()), // the simulation has its own event loop
         }
     }
@@ -61,6 +68,7 @@ impl Driver {
         match self {
             Driver::Uring(driver) => driver.sleep(timeout),
             Driver::Epoll(driver) => driver.sleep(timeout),
+            #[cfg(feature = "simulation")]
             Driver::Sim(_) => Ok(()),
         }
     }
@@ -70,6 +78,7 @@ impl Driver {
         match self {
             Driver::Uring(driver) => driver.finish(),
             Driver::Epoll(driver) => driver.finish(),
+            #[cfg(feature = "simulation")]
             Driver::Sim(_) => {}
         }
     }
@@ -78,6 +87,7 @@ impl Driver {
         match self {
             Driver::Uring(driver) => driver.measure(metrics),
             Driver::Epoll(driver) => driver.measure(metrics),
+            #[cfg(feature = "simulation")]
             Driver::Sim(_) => {}
         }
     }
@@ -85,6 +95,7 @@ impl Driver {
     pub(crate) fn now(&self) -> Instant {
         match self {
             Driver::Uring(_) | Driver::Epoll(_) => clock::os_now(),
+            #[cfg(feature = "simulation")]
             Driver::Sim(driver) => driver.now(),
         }
     }
@@ -92,6 +103,7 @@ impl Driver {
     pub(crate) fn wall_ms(&self) -> i64 {
         match self {
             Driver::Uring(_) | Driver::Epoll(_) => clock::os_wall_ms(),
+            #[cfg(feature = "simulation")]
             Driver::Sim(driver) => driver.wall_ms(),
         }
     }
@@ -99,6 +111,7 @@ impl Driver {
     pub(crate) fn random_u64(&self) -> u64 {
         match self {
             Driver::Uring(_) | Driver::Epoll(_) => clock::os_random_u64(),
+            #[cfg(feature = "simulation")]
             Driver::Sim(driver) => driver.random_u64(),
         }
     }
@@ -108,6 +121,7 @@ impl Driver {
         match self {
             Driver::Uring(driver) => driver.read(file, offset, len).await,
             Driver::Epoll(_) => background(move || crate::file::read_up_to(&file, offset, len)).await,
+            #[cfg(feature = "simulation")]
             Driver::Sim(_) => Err(sim_only(REAL_FILE)),
         }
     }
@@ -116,6 +130,7 @@ impl Driver {
         match self {
             Driver::Uring(driver) => driver.sync_data(file).await,
             Driver::Epoll(driver) => driver.disk.sync_data(file).await,
+            #[cfg(feature = "simulation")]
             Driver::Sim(_) => Err(sim_only(REAL_FILE)),
         }
     }
@@ -125,12 +140,15 @@ impl Driver {
         match self {
             Driver::Uring(driver) => driver.ready(&fd, uring::Direction::Read).await,
             Driver::Epoll(driver) => driver.register(fd)?.ready(epoll::Direction::Read).await,
+            #[cfg(feature = "simulation")]
             Driver::Sim(_) => Err(sim_only("a simulated machine has no descriptors")),
         }
     }
 }
 
+#[cfg(feature = "simulation")]
 pub(crate) const NO_NETWORK: &str = "the simulated machine has no network";
+#[cfg(feature = "simulation")]
 pub(crate) const REAL_FILE: &str = "a file of the real machine on a simulated one";
 
 /// An error for a feature that the simulated machine lacks.

@@ -9,11 +9,13 @@ use std::time::{Duration, SystemTime};
 use bytes::Bytes;
 
 use crate::core;
+#[cfg(feature = "simulation")]
 use crate::driver::sim_only;
 use crate::opened::{Opened, OsFile};
 use crate::residency::{self, Residency};
+#[cfg(feature = "simulation")]
 use crate::sim::{self, SimFile};
-use crate::{cold, sys, wall_ms};
+use crate::{cold, sys};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum OpenMode {
@@ -57,15 +59,18 @@ pub struct File {
 #[derive(Clone, Debug)]
 enum Kind {
     Os(OsFile),
+    #[cfg(feature = "simulation")]
     Sim(SimFile),
 }
 
 impl File {
     pub fn open(path: &Path, mode: OpenMode) -> io::Result<File> {
-        let kind = match sim::current_disk() {
-            Some(disk) => Kind::Sim(disk.open(path, mode)?),
-            None => Kind::Os(Opened::new(open_os(path, mode)?)),
-        };
+        #[cfg(feature = "simulation")]
+        if let Some(disk) = sim::current_disk() {
+            let kind = Kind::Sim(disk.open(path, mode)?);
+            return Ok(File { kind });
+        }
+        let kind = Kind::Os(Opened::new(open_os(path, mode)?));
         Ok(File { kind })
     }
 
@@ -73,6 +78,7 @@ impl File {
     pub(crate) fn os(&self) -> io::Result<&OsFile> {
         match &self.kind {
             Kind::Os(os) => Ok(os),
+            #[cfg(feature = "simulation")]
             Kind::Sim(_) => Err(sim_only("a simulated file has no descriptor")),
         }
     }
@@ -81,6 +87,7 @@ impl File {
     pub fn read_at(&self, buf: &mut [u8], offset: u64) -> io::Result<usize> {
         match &self.kind {
             Kind::Os(os) => os.read_at(buf, offset),
+            #[cfg(feature = "simulation")]
             Kind::Sim(file) => file.read_at(buf, offset),
         }
     }
@@ -101,7 +108,9 @@ impl File {
                 }
                 other => other,
             },
+            #[cfg(feature = "simulation")]
             Kind::Sim(file) if file.is_resident() => file.read_at(buf, offset),
+            #[cfg(feature = "simulation")]
             Kind::Sim(_) => Err(io::ErrorKind::WouldBlock.into()),
         }
     }
@@ -121,6 +130,7 @@ impl File {
     pub fn read_once_at(&self, buf: &mut [u8], offset: u64) -> io::Result<usize> {
         let os = match &self.kind {
             Kind::Os(os) => os,
+            #[cfg(feature = "simulation")]
             Kind::Sim(file) => return file.read_at(buf, offset),
         };
         if let Ok(count) = sys::file::read_resident_at(os, buf, offset)
@@ -146,7 +156,8 @@ impl File {
     pub fn modified_ms(&self) -> io::Result<i64> {
         let modified = match &self.kind {
             Kind::Os(os) => os.metadata()?.modified()?,
-            Kind::Sim(_) => return Ok(wall_ms()),
+            #[cfg(feature = "simulation")]
+            Kind::Sim(_) => return Ok(crate::wall_ms()),
         };
         let since = modified.duration_since(SystemTime::UNIX_EPOCH);
         Ok(since.map_or(0, |since| i64::try_from(since.as_millis()).unwrap_or(i64::MAX)))
@@ -158,6 +169,7 @@ impl File {
         match (&self.kind, SystemTime::UNIX_EPOCH.checked_add(since)) {
             (Kind::Os(os), Some(time)) => os.set_modified(time),
             (Kind::Os(_), None) => Err(io::ErrorKind::InvalidInput.into()),
+            #[cfg(feature = "simulation")]
             (Kind::Sim(_), _) => Ok(()),
         }
     }
@@ -167,6 +179,7 @@ impl File {
     pub fn read_exact_at(&self, buf: &mut [u8], offset: u64) -> io::Result<()> {
         match &self.kind {
             Kind::Os(os) => os.read_exact_at(buf, offset),
+            #[cfg(feature = "simulation")]
             Kind::Sim(file) => match file.read_at(buf, offset)? {
                 n if n == buf.len() => Ok(()),
                 _ => Err(io::ErrorKind::UnexpectedEof.into()),
@@ -177,6 +190,7 @@ impl File {
     pub fn write_all_at(&self, bytes: &[u8], offset: u64) -> io::Result<()> {
         match &self.kind {
             Kind::Os(os) => os.write_all_at(bytes, offset),
+            #[cfg(feature = "simulation")]
             Kind::Sim(file) => file.write_all_at(bytes, offset),
         }
     }
@@ -187,6 +201,7 @@ impl File {
         let mut offset = offset;
         let os = match &self.kind {
             Kind::Os(os) => os,
+            #[cfg(feature = "simulation")]
             Kind::Sim(file) => {
                 let bytes: Vec<u8> = slices.iter().flat_map(|slice| slice.iter().copied()).collect();
                 return file.write_all_at(&bytes, offset);
@@ -230,6 +245,7 @@ impl File {
                 os.note_fetched(offset / sys::cache::page_bytes());
                 read
             }
+            #[cfg(feature = "simulation")]
             Kind::Sim(file) => file.read(offset, len).await,
         }
     }
@@ -242,6 +258,7 @@ impl File {
                 let driver = core::current().driver.clone();
                 driver.sync_data(os.clone()).await
             }
+            #[cfg(feature = "simulation")]
             Kind::Sim(file) => file.sync_data().await,
         }
     }
@@ -250,6 +267,7 @@ impl File {
     pub fn sync_data_blocking(&self) -> io::Result<()> {
         match &self.kind {
             Kind::Os(os) => sys::file::sync_data(os),
+            #[cfg(feature = "simulation")]
             Kind::Sim(file) => file.sync_data_blocking(),
         }
     }
@@ -259,6 +277,7 @@ impl File {
     pub fn is_resident(&self, offset: u64, len: u64) -> bool {
         match &self.kind {
             Kind::Os(os) => residency::has_all(os, offset, len),
+            #[cfg(feature = "simulation")]
             Kind::Sim(file) => file.is_resident(),
         }
     }
@@ -276,6 +295,7 @@ impl File {
     pub fn drop_clean_pages(&self, offset: u64) {
         match &self.kind {
             Kind::Os(os) => sys::cache::drop_clean(os, offset),
+            #[cfg(feature = "simulation")]
             Kind::Sim(file) => file.drop_clean_pages(),
         }
     }
@@ -288,6 +308,7 @@ impl File {
         }
         match &self.kind {
             Kind::Os(os) => sys::cache::start_writeback(os, offset, len),
+            #[cfg(feature = "simulation")]
             Kind::Sim(_) => Ok(()), // the simulation writes dirty data back at random times
         }
     }
@@ -297,6 +318,7 @@ impl File {
     pub fn wait_writeback_blocking(&self) -> io::Result<()> {
         match &self.kind {
             Kind::Os(os) => sys::cache::wait_writeback(os),
+            #[cfg(feature = "simulation")]
             Kind::Sim(file) => file.wait_writeback(),
         }
     }
@@ -306,6 +328,7 @@ impl File {
     pub fn len(&self) -> io::Result<u64> {
         match &self.kind {
             Kind::Os(os) => Ok(os.metadata()?.len()),
+            #[cfg(feature = "simulation")]
             Kind::Sim(file) => file.len(),
         }
     }
@@ -313,6 +336,7 @@ impl File {
     pub fn set_len(&self, len: u64) -> io::Result<()> {
         match &self.kind {
             Kind::Os(os) => os.set_len(len),
+            #[cfg(feature = "simulation")]
             Kind::Sim(file) => file.set_len(len),
         }
     }
@@ -331,6 +355,7 @@ impl File {
         const UNIT_BYTES: u64 = 512;
         match &self.kind {
             Kind::Os(os) => Ok(os.metadata()?.blocks().saturating_mul(UNIT_BYTES)),
+            #[cfg(feature = "simulation")]
             Kind::Sim(file) => file.allocated_bytes(),
         }
     }
@@ -340,6 +365,7 @@ impl File {
     pub fn allocate(&self, offset: u64, len: u64) -> io::Result<()> {
         let allocated = match &self.kind {
             Kind::Os(os) => sys::file::allocate(os, offset, len),
+            #[cfg(feature = "simulation")]
             Kind::Sim(file) => file.allocate(offset, len),
         };
         match allocated {

@@ -2,10 +2,11 @@
 
 use std::fs;
 use std::io;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::Arc;
 
 use crate::kernel::{SYNCFS_REPORTS_ERRORS, kernel_version};
+#[cfg(feature = "simulation")]
 use crate::sim::{self, SimDisk};
 use crate::{background, sys};
 
@@ -21,21 +22,23 @@ pub struct FileSystem {
 #[derive(Clone, Debug)]
 enum Kind {
     Os(Arc<fs::File>),
-    Sim { disk: SimDisk, directory: PathBuf },
+    #[cfg(feature = "simulation")]
+    Sim {
+        disk: SimDisk,
+        directory: std::path::PathBuf,
+    },
 }
 
 impl FileSystem {
     pub fn open(directory: &Path) -> io::Result<FileSystem> {
-        let kind = match sim::current_disk() {
-            Some(disk) => {
-                disk.read_dir(directory)?;
-                Kind::Sim {
-                    disk,
-                    directory: directory.to_owned(),
-                }
-            }
-            None => Kind::Os(Arc::new(fs::File::open(directory)?)),
-        };
+        #[cfg(feature = "simulation")]
+        if let Some(disk) = sim::current_disk() {
+            disk.read_dir(directory)?;
+            let directory = directory.to_owned();
+            let kind = Kind::Sim { disk, directory };
+            return Ok(FileSystem { kind });
+        }
+        let kind = Kind::Os(Arc::new(fs::File::open(directory)?));
         Ok(FileSystem { kind })
     }
 
@@ -44,6 +47,7 @@ impl FileSystem {
     pub fn reports_errors(&self) -> bool {
         match &self.kind {
             Kind::Os(_) => kernel_version().is_none_or(|version| version >= SYNCFS_REPORTS_ERRORS),
+            #[cfg(feature = "simulation")]
             Kind::Sim { .. } => true,
         }
     }
@@ -56,6 +60,7 @@ impl FileSystem {
     pub fn sync_all_blocking(&self) -> io::Result<()> {
         match &self.kind {
             Kind::Os(directory) => sys::file::sync_file_system(directory),
+            #[cfg(feature = "simulation")]
             Kind::Sim { disk, directory } => disk.sync_all(directory),
         }
     }

@@ -12,10 +12,20 @@
 //!   completions.
 //! - A panic of a spawned task is caught, logged and counted; see [`Task`].
 
+#![cfg_attr(
+    not(feature = "simulation"),
+    allow(
+        irrefutable_let_patterns,
+        clippy::infallible_destructuring_match,
+        reason = "without the simulator, some enums have one variant"
+    )
+)]
+
 mod addresses;
 mod aligned;
 mod arena;
 mod background;
+mod chance;
 mod clock;
 mod cold;
 mod compute;
@@ -29,6 +39,8 @@ mod epoll;
 mod file;
 mod file_error;
 mod filesystem;
+#[cfg(feature = "simulation")]
+mod free_port;
 pub mod gssapi;
 mod kernel;
 mod lending;
@@ -51,7 +63,9 @@ mod resolve;
 mod run;
 mod send_chunk;
 mod signal;
+#[cfg(feature = "simulation")]
 pub mod sim;
+#[cfg(feature = "simulation")]
 mod skip;
 mod slab;
 mod socket;
@@ -69,11 +83,14 @@ pub use arena::Arena;
 pub use background::{
     background, background_foreign, background_idle, background_low_priority, has_free_helper, lower_priority,
 };
+pub use chance::Chance;
 pub use clock::{Instant, fill_with_random, now, random_bytes, random_u64, wall_ms};
 pub use compute::compute;
 pub use config::{Backend, BackendChoice, Config, allowed_cores};
 pub use direct::DirectFile;
 pub use file::{File, OpenMode};
+#[cfg(feature = "simulation")]
+pub use free_port::free_port;
 pub use kernel::{KernelVersion, REPORTS_WRITEBACK_ERRORS, SYNCFS_REPORTS_ERRORS, kernel_version};
 pub use limits::{FileUse, file_use, raise_file_limit};
 pub use listener::{DetachedSocket, Listener};
@@ -86,7 +103,7 @@ pub use resolve::{canonical_name, host_name, resolve};
 pub use run::{Current, Probe, ThreadHandle, current, probe, run, thread};
 pub use send_chunk::SendChunk;
 pub use signal::{Signal, end_when_stuck, shutdown_signal};
-pub use sim::Chance;
+#[cfg(feature = "simulation")]
 pub use skip::{backends_to_test, skip_test};
 pub use socket::Socket;
 pub use task::{Lost, Task, Unfinished, spawn, spawn_now};

@@ -5,7 +5,7 @@
 use std::fs;
 use std::io;
 
-use crate::sim::current_disk;
+use crate::core::is_simulated;
 
 /// Raises the limit of open files to the maximum that the machine allows, and returns it. Shells and init systems often
 /// start programs with 1,024, because old programs fail above.
@@ -43,7 +43,7 @@ pub struct FileUse {
 /// The descriptors in use now. Blocking: before Linux 6.2 the call has to count them, about 100 ns each. The simulated
 /// machine has no limit.
 pub fn file_use() -> io::Result<FileUse> {
-    if current_disk().is_some() {
+    if is_simulated() {
         return Ok(FileUse {
             open: 0,
             limit: u64::MAX,

@@ -8,8 +8,11 @@ use std::time::Duration;
 
 use crate::clock::{Instant, now};
 use crate::core;
-use crate::driver::{Driver, NO_NETWORK, sim_only};
+use crate::driver::Driver;
+#[cfg(feature = "simulation")]
+use crate::driver::{NO_NETWORK, sim_only};
 use crate::file_error::FileError;
+#[cfg(feature = "simulation")]
 use crate::sim::{SimEnd, SimListener};
 use crate::socket::Socket;
 use crate::{epoll, sleep, sys, uring};
@@ -23,6 +26,7 @@ const WARNING_INTERVAL: Duration = Duration::from_secs(10);
 enum Kind {
     Uring(uring::Listener),
     Epoll(epoll::Listener),
+    #[cfg(feature = "simulation")]
     Sim(SimListener),
 }
 
@@ -45,6 +49,7 @@ impl Listener {
     /// Binds to an address. Port 0 selects a free port, see [`Listener::local_addr`].
     pub fn bind(address: SocketAddr) -> io::Result<Listener> {
         let driver = &core::current().driver;
+        #[cfg(feature = "simulation")]
         if let Driver::Sim(driver) = driver {
             let context = driver.context().ok_or_else(|| sim_only(NO_NETWORK))?;
             let (listener, local) = SimListener::bind(&context.net, context.host, context.process, address)?;
@@ -55,6 +60,7 @@ impl Listener {
         let kind = match driver {
             Driver::Uring(driver) => Kind::Uring(uring::Listener::new(driver, socket)),
             Driver::Epoll(driver) => Kind::Epoll(epoll::Listener::new(driver, socket)?),
+            #[cfg(feature = "simulation")]
             Driver::Sim(_) => return Err(sim_only(NO_NETWORK)),
         };
         Ok(Listener::new(kind, local))
@@ -74,6 +80,7 @@ impl Listener {
             let accepted = match &self.kind {
                 Kind::Uring(listener) => listener.accept().await,
                 Kind::Epoll(listener) => listener.accept().await,
+                #[cfg(feature = "simulation")]
                 Kind::Sim(listener) => {
                     let (connection, peer) = listener.accept().await?;
                     let kind = Detached::Sim(SimEnd::new(connection));
@@ -138,6 +145,7 @@ pub struct DetachedSocket {
 #[derive(Debug)]
 enum Detached {
     Os(OwnedFd),
+    #[cfg(feature = "simulation")]
     Sim(SimEnd),
 }
 
@@ -146,6 +154,7 @@ impl DetachedSocket {
     pub fn attach(self) -> io::Result<Socket> {
         match self.kind {
             Detached::Os(socket) => Socket::new(socket),
+            #[cfg(feature = "simulation")]
             Detached::Sim(end) => Socket::of_simulated(end),
         }
     }

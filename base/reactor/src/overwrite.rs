@@ -5,6 +5,7 @@ use std::io;
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 
+#[cfg(feature = "simulation")]
 use crate::sim::current_disk;
 use crate::sys;
 
@@ -34,6 +35,7 @@ pub struct Overwritable {
 /// `None` if the file has another name, is open anywhere, has holes, or its file system does not write in place. `flushed` is
 /// where the caller makes synced writes. Drops the file from the page cache. Blocking.
 pub fn overwritable(path: &Path, flushed: &Path) -> io::Result<Option<Overwritable>> {
+    #[cfg(feature = "simulation")]
     if let Some(disk) = current_disk() {
         return Ok(disk.overwritable(path)?.map(|(bytes, durable_by)| Overwritable {
             bytes,

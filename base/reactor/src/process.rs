@@ -40,7 +40,7 @@ pub fn resident_bytes() -> io::Result<u64> {
 
 /// Processor time of the calling thread, in user and kernel mode. Zero on a simulated thread.
 pub fn thread_cpu() -> Duration {
-    if crate::core::with(|core| core.driver.sim().is_some()).unwrap_or(false) {
+    if crate::core::is_simulated() {
         return Duration::ZERO;
     }
     // SAFETY: all zeros is a valid timespec, and the kernel writes at most its size. After an error it stays zero.

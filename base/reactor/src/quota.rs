@@ -7,7 +7,7 @@
 
 use std::path::{Path, PathBuf};
 
-use crate::sim::current_disk;
+use crate::core::is_simulated;
 
 /// Limits of version 2. Above the first, the kernel kills the process. Above the second, it slows the process down to a
 /// crawl.
@@ -23,7 +23,7 @@ pub struct Quota {
 
 /// The quotas of this process. The simulated machine has none.
 pub fn quota() -> Quota {
-    if current_disk().is_some() {
+    if is_simulated() {
         return Quota::default();
     }
     Quota::find(|path| std::fs::read_to_string(path).ok())
@@ -52,7 +52,7 @@ pub struct FreeMemory {
 
 /// `None` if the kernel does not report it, and on the simulated machine. Reads `/proc`.
 pub fn free_memory() -> Option<FreeMemory> {
-    if current_disk().is_some() {
+    if is_simulated() {
         return None;
     }
     let read = |path: &Path| std::fs::read_to_string(path).ok();

@@ -60,6 +60,7 @@ impl Remote {
     }
 
     /// Whether other threads have queued tasks that are not yet in `ready`.
+    #[cfg(feature = "simulation")]
     pub(crate) fn is_pending(&self) -> bool {
         self.pending.load(SeqCst)
     }

@@ -12,7 +12,7 @@ use std::path::{Path, PathBuf};
 
 use crate::background::{background_low_priority, background_removal};
 use crate::clock::now;
-use crate::sim::current_disk;
+use crate::core::is_simulated;
 use crate::sync::Budget;
 use crate::timers::sleep;
 use crate::{disk, sys};
@@ -64,7 +64,7 @@ pub async fn remove_dir_gently(dir: PathBuf, long: &str) -> io::Result<()> {
 
 /// Opens a long file, and returns its length. `None` if others may use its content, or if the file is short.
 fn open_unshared(path: &Path) -> Option<(fs::File, u64)> {
-    if current_disk().is_some() {
+    if is_simulated() {
         return None; // a simulated disk frees blocks at once
     }
     let file = sys::file::open_unshared(path).ok()??;

@@ -4,7 +4,9 @@ use std::io;
 use std::net::{IpAddr, SocketAddr, ToSocketAddrs};
 
 use crate::background::background_foreign;
-use crate::{sim, sys};
+#[cfg(feature = "simulation")]
+use crate::sim;
+use crate::sys;
 
 /// The addresses of a host name, the preferred one first. Never empty.
 ///
@@ -14,6 +16,7 @@ pub async fn resolve(host: &str, port: u16) -> io::Result<Vec<SocketAddr>> {
     if let Ok(ip) = host.parse::<IpAddr>() {
         return Ok(vec![SocketAddr::new(ip, port)]);
     }
+    #[cfg(feature = "simulation")]
     if let Some(net) = sim::current_net() {
         return net.resolve(host, port);
     }
@@ -31,10 +34,11 @@ pub async fn resolve(host: &str, port: u16) -> io::Result<Vec<SocketAddr>> {
 /// # Errors
 /// If the name is not UTF-8.
 pub fn host_name() -> io::Result<String> {
-    match sim::current_host_name() {
-        Some(name) => Ok(name),
-        None => sys::name::host_name(),
+    #[cfg(feature = "simulation")]
+    if let Some(name) = sim::current_host_name() {
+        return Ok(name);
     }
+    sys::name::host_name()
 }
 
 /// The canonical name of a host, usually its fully qualified name.
@@ -42,6 +46,7 @@ pub fn host_name() -> io::Result<String> {
 /// # Errors
 /// The error of the system's resolver, if it does not know the host.
 pub async fn canonical_name(host: &str) -> io::Result<String> {
+    #[cfg(feature = "simulation")]
     if let Some(net) = sim::current_net() {
         return net.resolve(host, 0).map(|_| host.to_owned());
     }

@@ -13,6 +13,7 @@ use crate::core::{self, Core};
 use crate::driver::Driver;
 use crate::metrics::Counters;
 use crate::remote::Remote;
+#[cfg(feature = "simulation")]
 use crate::sim::{self, SimThread};
 use crate::slab::Key;
 use crate::sync::Budget;
@@ -33,7 +34,7 @@ pub struct Probe {
 /// # Errors
 /// `Unsupported` with the reason, if `choice` is `Uring` and io_uring does not work.
 pub fn probe(choice: BackendChoice) -> io::Result<Probe> {
-    if core::with(|core| core.driver.sim().is_some()).unwrap_or(false) {
+    if core::is_simulated() {
         return Ok(Probe {
             backend: Backend::Sim,
             reason: "this thread is simulated".to_owned(),
@@ -74,6 +75,7 @@ pub struct ThreadHandle {
 
 enum Kind {
     Os(std::thread::JoinHandle<io::Result<()>>),
+    #[cfg(feature = "simulation")]
     Sim(SimThread),
 }
 
@@ -94,6 +96,7 @@ impl ThreadHandle {
                 Ok(result) => result,
                 Err(_) => Err(panicked()),
             },
+            #[cfg(feature = "simulation")]
             Kind::Sim(thread) => match thread.outcome() {
                 Some(Err(_)) => Err(panicked()),
                 Some(Ok(())) | None => Ok(()),
@@ -111,6 +114,7 @@ impl ThreadHandle {
     pub fn is_finished(&self) -> bool {
         match &self.thread {
             Kind::Os(thread) => thread.is_finished(),
+            #[cfg(feature = "simulation")]
             Kind::Sim(thread) => thread.outcome().is_some(),
         }
     }
@@ -130,6 +134,7 @@ where
     F: FnOnce() -> Fut + Send + 'static,
     Fut: Future<Output = ()> + 'static,
 {
+    #[cfg(feature = "simulation")]
     if let Some(driver) = core::with(|core| core.driver.sim().cloned()).flatten() {
         let (thread, end) = sim::start_thread(&driver, &config.name, async move { main().await })?;
         let thread = Kind::Sim(thread);

@@ -11,7 +11,9 @@ use std::rc::Rc;
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, AtomicI32, AtomicI64, Ordering::SeqCst};
 
-use crate::{core, sim, sys};
+#[cfg(feature = "simulation")]
+use crate::sim;
+use crate::{core, sys};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Signal {
@@ -73,15 +75,18 @@ fn monotonic_seconds() -> i64 {
 /// # Panics
 /// If the process has no free descriptor for the eventfd.
 pub fn shutdown_signal() -> impl Future<Output = Signal> {
-    let simulated = core::with(|core| core.driver.sim().is_some()).unwrap_or(false);
+    let simulated = core::is_simulated();
     let bell = (!simulated).then(os_bell);
     async move {
         match bell {
             Some(bell) => os_signal(bell).await,
-            None => match sim::current_context() {
-                Some(context) => context.bell.wait().await,
-                None => std::future::pending().await,
-            },
+            None => {
+                #[cfg(feature = "simulation")]
+                if let Some(context) = sim::current_context() {
+                    return context.bell.wait().await;
+                }
+                std::future::pending().await
+            }
         }
     }
 }

@@ -9,14 +9,18 @@ use std::rc::Rc;
 use bytes::{Bytes, BytesMut};
 
 use crate::core;
-use crate::driver::{Driver, NO_NETWORK, sim_only};
+use crate::driver::Driver;
+#[cfg(feature = "simulation")]
+use crate::driver::{NO_NETWORK, sim_only};
 use crate::send_chunk::{Outgoing, SendChunk, send_all};
+#[cfg(feature = "simulation")]
 use crate::sim::{SimEnd, SimSocket};
 use crate::{epoll, sys, turn, uring};
 
 enum Kind {
     Uring(uring::Stream),
     Epoll(epoll::Stream),
+    #[cfg(feature = "simulation")]
     Sim(SimSocket),
 }
 
@@ -56,6 +60,7 @@ impl Drop for BusyGuard<'_> {
 impl Socket {
     pub async fn connect(address: SocketAddr) -> io::Result<Socket> {
         let driver = core::current().driver.clone();
+        #[cfg(feature = "simulation")]
         if let Driver::Sim(driver) = &driver {
             let context = driver.context().ok_or_else(|| sim_only(NO_NETWORK))?;
             let stream = SimSocket::connect(&context.net, context.host, context.process, address).await?;
@@ -72,6 +77,7 @@ impl Socket {
                 registered.ready(epoll::Direction::Write).await?;
                 Kind::Epoll(epoll::Stream::new(registered))
             }
+            #[cfg(feature = "simulation")]
             Driver::Sim(_) => return Err(sim_only(NO_NETWORK)),
         };
         sys::socket::take_error(&socket)?;
@@ -84,11 +90,13 @@ impl Socket {
         let kind = match &core::current().driver {
             Driver::Uring(driver) => Kind::Uring(uring::Stream::new(driver, socket)),
             Driver::Epoll(driver) => Kind::Epoll(epoll::Stream::new(driver.register(socket)?)),
+            #[cfg(feature = "simulation")]
             Driver::Sim(_) => return Err(sim_only(NO_NETWORK)),
         };
         Ok(Socket::of(kind, peer))
     }
 
+    #[cfg(feature = "simulation")]
     pub(crate) fn of_simulated(end: SimEnd) -> io::Result<Socket> {
         let core = core::current();
         let context = core.driver.sim().and_then(|driver| driver.context());
@@ -114,6 +122,7 @@ impl Socket {
         match &self.0.kind {
             Kind::Uring(stream) => sys::socket::local_address(stream.fd()),
             Kind::Epoll(stream) => sys::socket::local_address(stream.fd()),
+            #[cfg(feature = "simulation")]
             Kind::Sim(socket) => socket.local_addr(),
         }
     }
@@ -125,6 +134,7 @@ impl Socket {
         match &self.0.kind {
             Kind::Uring(stream) => stream.recv(buf).await,
             Kind::Epoll(stream) => stream.recv(buf).await,
+            #[cfg(feature = "simulation")]
             Kind::Sim(stream) => stream.recv(buf).await,
         }
     }
@@ -139,6 +149,7 @@ impl Socket {
         match &self.0.kind {
             Kind::Uring(stream) => stream.recv_exact(buf, n).await,
             Kind::Epoll(stream) => stream.recv_exact(buf, n).await,
+            #[cfg(feature = "simulation")]
             Kind::Sim(stream) => stream.recv_exact(buf, n).await,
         }
     }
@@ -162,6 +173,7 @@ impl Socket {
                 })
                 .await
             }
+            #[cfg(feature = "simulation")]
             Kind::Sim(stream) => stream.send(pieces).await,
         }
     }
@@ -172,6 +184,7 @@ impl Socket {
         let fd = match &self.0.kind {
             Kind::Uring(stream) => stream.fd(),
             Kind::Epoll(stream) => stream.fd(),
+            #[cfg(feature = "simulation")]
             Kind::Sim(_) => return Ok(0),
         };
         if self.0.sending.get() || core::with(|core| core.turn.may_proceed()) == Some(false) {
@@ -192,6 +205,7 @@ impl Socket {
         let fd = match &self.0.kind {
             Kind::Uring(stream) => stream.fd(),
             Kind::Epoll(stream) => stream.fd(),
+            #[cfg(feature = "simulation")]
             Kind::Sim(stream) => return stream.send_last(bytes),
         };
         let _unsent = sys::socket::send(fd.as_raw_fd(), &[io::IoSlice::new(&bytes)], false);
@@ -203,6 +217,7 @@ impl Socket {
         let fd = match &self.0.kind {
             Kind::Uring(stream) => stream.fd(),
             Kind::Epoll(stream) => stream.fd(),
+            #[cfg(feature = "simulation")]
             Kind::Sim(stream) => return stream.shutdown(),
         };
         sys::socket::shutdown(fd.as_raw_fd());

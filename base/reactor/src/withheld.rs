@@ -4,8 +4,8 @@
 use std::path::Path;
 use std::time::Duration;
 
+use crate::core::is_simulated;
 use crate::quota::directories;
-use crate::sim::current_disk;
 
 /// Processor time withheld since the machine or container started. Each part is the sum over its processors.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -21,7 +21,7 @@ pub struct WithheldCpu {
 /// `None` if the kernel does not report it, and on the simulated machine. Reads `/proc`, which can take a millisecond on a
 /// large machine: call it in [`crate::background`].
 pub fn withheld_cpu() -> Option<WithheldCpu> {
-    if current_disk().is_some() {
+    if is_simulated() {
         return None;
     }
     withheld(|path| std::fs::read_to_string(path).ok())

@@ -18,7 +18,7 @@ macro_rules! planted_bugs {
         }
 
         #[cfg(any(test, feature = "planted-bugs"))]
-        pub use switch::{assert_found, is, is_any, plant};
+        pub use switch::{assert_fails_with, assert_found, is, is_any, plant};
         #[cfg(not(any(test, feature = "planted-bugs")))]
         pub use switched_off::{is, is_any};
 
@@ -64,6 +64,11 @@ macro_rules! planted_bugs {
             /// Asserts that a schedule passes without the bug, and that with the bug it panics with a message that contains `loss`.
             pub fn assert_found(bug: Bug, schedule: fn(), loss: &str) {
                 schedule();
+                assert_fails_with(bug, schedule, loss);
+            }
+
+            /// The second half of [`assert_found`], for a long schedule that is also a test of its own.
+            pub fn assert_fails_with(bug: Bug, schedule: fn(), loss: &str) {
                 plant(Some(bug));
                 let outcome = std::panic::catch_unwind(schedule);
                 plant(None);

@@ -6,7 +6,6 @@ mod full_disk;
 mod handled;
 mod interrupted;
 mod losses;
-#[cfg(feature = "planted-bugs")]
 mod planted;
 mod recent_records;
 mod replay;

@@ -1,6 +1,6 @@
 //! Planted bugs whose losses need an order of events that the simulation rarely or never draws.
 
-use engine::planted::{Bug, assert_found};
+use engine::planted::{Bug, assert_fails_with};
 
 use super::{deletion, handled, interrupted, losses, replay, reuse};
 
@@ -75,6 +75,6 @@ fn each_planted_bug_fails_its_schedule() {
             ),
             _ => panic!("{bug:?} has no schedule"),
         };
-        assert_found(*bug, schedule, loss);
+        assert_fails_with(*bug, schedule, loss);
     }
 }

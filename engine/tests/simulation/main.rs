@@ -19,7 +19,7 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use engine::planted::{Bug, plant};
-use reactor::sim::seeds::{self, Report, Simulation};
+use reactor::sim::seeds::{self, Asked, Report, Simulation};
 
 use crate::world::Figures;
 
@@ -33,11 +33,12 @@ impl Simulation for Engine {
     type Bug = Bug;
     const NAME: &'static str = "engine";
     const SEEDS: u64 = 2_000;
+    const SHORT_SEEDS: u64 = 150;
     /// One takes some 30 ms.
     const SEED_MAX: Duration = Duration::from_secs(300);
 
     fn command() -> String {
-        "cargo test -p engine --features planted-bugs --test simulation".to_owned()
+        "cargo test --test simulation".to_owned()
     }
 
     fn bugs() -> Vec<Bug> {
@@ -60,8 +61,9 @@ impl Simulation for Engine {
 
 fn main() -> ExitCode {
     std::panic::set_hook(Box::new(|_| {})); // a panic is a violation, told with its seed
-    if std::env::args().any(|argument| argument == "planted") {
-        return seeds::hunt::<Engine>(Bug::OF_ENGINE, HUNTED_SEEDS_MAX);
+    match seeds::asked() {
+        Asked::Named(word) if word == "planted" => seeds::hunt::<Engine>(Bug::OF_ENGINE, HUNTED_SEEDS_MAX),
+        Asked::Named(_) | Asked::Nothing => ExitCode::SUCCESS,
+        Asked::All => seeds::run::<Engine>(),
     }
-    seeds::run::<Engine>()
 }

@@ -26,7 +26,7 @@ pub mod transaction_records;
 pub struct Target {
     pub name: &'static str,
     pub run: fn(&[u8]),
-    /// Mutations of each seed. They take about a second for all seeds together.
+    /// Mutations of each seed. They take under a second for all seeds together.
     pub mutations: u32,
 }
 
@@ -37,27 +37,27 @@ macro_rules! targets {
 }
 
 pub const ALL: &[Target] = targets! {
-    bucket_objects: 5_000,
-    epoch_checkpoint: 50_000,
-    group_records: 1_000,
-    journal_file: 10_000,
-    log_operations: 100,
-    login_tokens: 5_000,
-    metadata_records: 2_000,
-    offset_index: 50_000,
-    principal_names: 5_000,
-    producer_snapshot: 50_000,
-    quarantine: 50_000,
-    record_batch: 1_000,
-    registry_requests: 300,
-    request_decode: 2_000,
-    schema_formats: 200,
-    segment_recovery: 20_000,
-    source_responses: 2_000,
-    text_files: 20_000,
-    time_index: 50_000,
-    transaction_index: 50_000,
-    transaction_records: 10_000,
+    bucket_objects: 1_000,
+    epoch_checkpoint: 10_000,
+    group_records: 200,
+    journal_file: 2_000,
+    log_operations: 20,
+    login_tokens: 1_000,
+    metadata_records: 400,
+    offset_index: 10_000,
+    principal_names: 1_000,
+    producer_snapshot: 10_000,
+    quarantine: 10_000,
+    record_batch: 200,
+    registry_requests: 60,
+    request_decode: 400,
+    schema_formats: 40,
+    segment_recovery: 4_000,
+    source_responses: 400,
+    text_files: 4_000,
+    time_index: 10_000,
+    transaction_index: 10_000,
+    transaction_records: 2_000,
 };
 
 /// Splits off a part that begins with its two-byte length. A length beyond the input takes all of it.

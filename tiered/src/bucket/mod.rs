@@ -14,6 +14,7 @@ mod long_names;
 mod object;
 mod open;
 mod requests;
+#[cfg(any(test, feature = "simulation"))]
 pub mod simulated;
 mod upload;
 

@@ -5,7 +5,7 @@ use std::ptr;
 use std::sync::OnceLock;
 
 use super::error::{GssapiError, Unavailable};
-use crate::sim;
+use crate::core::is_simulated;
 
 /// The name has the version of the interface. Every distribution of Linux uses it.
 const FILE: &CStr = c"libgssapi_krb5.so.2";
@@ -137,7 +137,7 @@ impl Library {
     /// Loads the library on the first call. It stays loaded.
     pub fn get() -> Result<&'static Library, Unavailable> {
         static LOADED: OnceLock<Result<Library, Unavailable>> = OnceLock::new();
-        if sim::current_context().is_some() {
+        if is_simulated() {
             return Err(Unavailable("a simulated machine has no Kerberos".to_owned()));
         }
         LOADED.get_or_init(Library::load).as_ref().map_err(Clone::clone)

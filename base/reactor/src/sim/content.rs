@@ -1,6 +1,6 @@
 //! The content of one file: durable bytes, cached bytes, and the changes between them.
 
-use super::chance::Chance;
+use crate::chance::Chance;
 
 /// The unit that a disk writes atomically.
 pub(super) const SECTOR_BYTES: usize = 512;

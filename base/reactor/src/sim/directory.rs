@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::chance::Chance;
+use crate::chance::Chance;
 
 /// Number of a file or directory. Never reused.
 pub(super) type NodeId = u64;

@@ -5,11 +5,11 @@ use std::collections::VecDeque;
 use std::rc::Rc;
 use std::time::Duration;
 
-use super::chance::Chance;
 use super::config::Halt;
 use super::disk::SimDisk;
 use super::net::{Net, ProcessId};
 use super::world::ProcessContext;
+use crate::chance::Chance;
 use crate::clock::Instant;
 use crate::core;
 use crate::slab::Key;

@@ -3,13 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 
-use super::chance::Chance;
 use super::config::{Faults, Halt, HaltAfter, Latency, SimConfig};
 use super::content::{Content, Fate};
 use super::direct::InFlight;
 use super::directory::{Directory, NodeId};
 use super::overwrite::InPlace;
 use super::trace::Trace;
+use crate::chance::Chance;
 
 /// Counters of all runs so far.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

@@ -41,7 +41,6 @@
 //! A halt happens between two operations. Only operations that change something or sync are counted. After the halt
 //! every operation fails without effect, no other task is polled, and all tasks are dropped.
 
-mod chance;
 mod config;
 mod content;
 mod direct;
@@ -60,7 +59,7 @@ mod tests;
 mod trace;
 mod world;
 
-pub use chance::Chance;
+pub use crate::chance::Chance;
 pub use config::{Faults, Halt, HaltAfter, Latency, SimConfig};
 pub use disk::SimDisk;
 pub use driver::trace_line;

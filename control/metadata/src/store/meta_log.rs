@@ -37,6 +37,7 @@ use super::kraft::{QuorumConfig, QuorumMetaLog};
 use super::kv::Store;
 #[cfg(feature = "etcd")]
 use super::kv::etcd::{EtcdConfig, EtcdStore};
+#[cfg(feature = "simulation")]
 use super::kv::memory::MemoryCluster;
 #[cfg(feature = "zookeeper")]
 use super::kv::zookeeper::{ZooKeeperConfig, ZooKeeperStore};
@@ -60,6 +61,7 @@ pub enum StoreConfig {
     /// The members keep the log themselves.
     Quorum(QuorumConfig),
     /// For simulations and tests.
+    #[cfg(feature = "simulation")]
     Memory {
         cluster: MemoryCluster,
         shared: SharedConfig,
@@ -74,7 +76,9 @@ impl StoreConfig {
             StoreConfig::Etcd { etcd, .. } => etcd.endpoints.clone(),
             #[cfg(feature = "zookeeper")]
             StoreConfig::ZooKeeper { zookeeper, .. } => zookeeper.endpoints.clone(),
-            StoreConfig::Embedded { .. } | StoreConfig::Quorum(_) | StoreConfig::Memory { .. } => Vec::new(),
+            StoreConfig::Embedded { .. } | StoreConfig::Quorum(_) => Vec::new(),
+            #[cfg(feature = "simulation")]
+            StoreConfig::Memory { .. } => Vec::new(),
         }
     }
 }
@@ -214,6 +218,7 @@ impl MetaLog {
                     cluster_id,
                 })
             }
+            #[cfg(feature = "simulation")]
             StoreConfig::Memory { cluster, shared } => {
                 let store = Store::Memory(cluster.client(member.id.0));
                 MetaLog::open_shared(store, shared, member).await

@@ -10,9 +10,10 @@ use config::Endpoint;
 use metadata::store::kv::etcd::{EtcdConfig, EtcdTls};
 use metadata::store::shared::SharedConfig;
 use metadata::store::{AppendError, LeadError, MetaLog, OpenError, StoreConfig};
+use reactor::free_port;
 
 use crate::contention::duel;
-use crate::server::{Server, free_port, wanted};
+use crate::server::{Server, wanted};
 use crate::suite;
 use crate::test_store::{TestStore, batches, lead, records, run, see_controller, topic};
 
@@ -173,17 +174,25 @@ fn test_store(config: EtcdConfig, prefix: &str) -> TestStore {
 }
 
 #[test]
+#[ignore = "needs etcd: cargo xtask test --only conformance"]
 fn etcd_keeps_the_contract() {
-    let Some(program) = wanted(PROGRAM) else {
-        return;
-    };
+    keeps_the_contract(&Etcd::start(&wanted(PROGRAM), 3));
+}
+
+#[test]
+#[ignore = "needs etcd: cargo xtask test --only conformance --thorough"]
+fn thorough_etcd_keeps_the_contract_in_every_size() {
     for members in [1, 3, 5] {
-        let etcd = Etcd::start(&program, members);
-        run(suite::one_member(&etcd.test_store("/one")));
-        run(suite::two_members(&etcd.test_store("/two")));
-        run(duel(&etcd.test_store("/duel"), 3, 30, true));
+        let etcd = Etcd::start(&wanted(PROGRAM), members);
+        keeps_the_contract(&etcd);
         measure(&etcd.test_store("/figures"), members);
     }
+}
+
+fn keeps_the_contract(etcd: &Etcd) {
+    run(suite::one_member(&etcd.test_store("/one")));
+    run(suite::two_members(&etcd.test_store("/two")));
+    run(duel(&etcd.test_store("/duel"), 3, 30, true));
 }
 
 /// Prints figures without checking them, since the machine has only two shared cores.
@@ -246,9 +255,7 @@ async fn goes_on(count: &Cell<u64>, more: u64) {
 /// The leader of three fails while a controller appends, and the others take over before it is back. No
 /// acknowledged record may be lost, the controller must stay, and a follower must see every record.
 fn leader_fails(fail: impl FnOnce(&mut Etcd, usize), heal: impl FnOnce(&mut Etcd, usize)) {
-    let Some(program) = wanted(PROGRAM) else {
-        return;
-    };
+    let program = wanted(PROGRAM);
     let more = ["--heartbeat-interval=50", "--election-timeout=500"].map(str::to_owned);
     let mut etcd = Etcd::start_with(&program, 3, "http", &more);
     let test_store = etcd.test_store("/ringlog");
@@ -280,6 +287,7 @@ fn leader_fails(fail: impl FnOnce(&mut Etcd, usize), heal: impl FnOnce(&mut Etcd
 }
 
 #[test]
+#[ignore = "needs etcd: cargo xtask test --only conformance"]
 fn etcds_leader_is_killed() {
     leader_fails(
         |etcd, leader| etcd.server(leader).kill(),
@@ -288,6 +296,7 @@ fn etcds_leader_is_killed() {
 }
 
 #[test]
+#[ignore = "needs etcd: cargo xtask test --only conformance"]
 fn etcds_leader_is_stopped() {
     leader_fails(
         |etcd, leader| etcd.server(leader).pause(),
@@ -303,10 +312,9 @@ impl Etcd {
 }
 
 #[test]
+#[ignore = "needs etcd: cargo xtask test --only conformance"]
 fn lease_revoked_by_etcd_deposes_no_controller() {
-    let Some(program) = wanted(PROGRAM) else {
-        return;
-    };
+    let program = wanted(PROGRAM);
     let etcd = Etcd::start(&program, 1);
     let test_store = etcd.test_store("/ringlog");
     run(async {
@@ -326,10 +334,9 @@ fn lease_revoked_by_etcd_deposes_no_controller() {
 }
 
 #[test]
+#[ignore = "needs etcd: cargo xtask test --only conformance"]
 fn a_watch_outlives_etcds_compaction() {
-    let Some(program) = wanted(PROGRAM) else {
-        return;
-    };
+    let program = wanted(PROGRAM);
     let mut etcd = Etcd::start(&program, 1);
     let test_store = etcd.test_store("/ringlog");
     run(async {
@@ -354,10 +361,9 @@ fn a_watch_outlives_etcds_compaction() {
 }
 
 #[test]
+#[ignore = "needs etcd: cargo xtask test --only conformance"]
 fn a_deposed_controller_is_fenced_by_etcd() {
-    let Some(program) = wanted(PROGRAM) else {
-        return;
-    };
+    let program = wanted(PROGRAM);
     let etcd = Etcd::start(&program, 1);
     let test_store = etcd.test_store("/ringlog");
     run(async {
@@ -383,10 +389,9 @@ fn a_deposed_controller_is_fenced_by_etcd() {
 }
 
 #[test]
+#[ignore = "needs etcd: cargo xtask test --only conformance"]
 fn users_of_etcd_need_their_password() {
-    let Some(program) = wanted(PROGRAM) else {
-        return;
-    };
+    let program = wanted(PROGRAM);
     let etcd = Etcd::start(&program, 1);
     etcd.leader();
     etcd.etcdctl(&["user", "add", "root:secret"]);
@@ -409,10 +414,9 @@ fn users_of_etcd_need_their_password() {
 }
 
 #[test]
+#[ignore = "needs etcd: cargo xtask test --only conformance"]
 fn authentication_in_etcd_can_be_switched_without_an_outage() {
-    let Some(program) = wanted(PROGRAM) else {
-        return;
-    };
+    let program = wanted(PROGRAM);
     let mut etcd = Etcd::start(&program, 1);
     etcd.leader();
     let config = EtcdConfig {
@@ -449,10 +453,9 @@ fn authentication_in_etcd_can_be_switched_without_an_outage() {
 }
 
 #[test]
+#[ignore = "needs etcd: cargo xtask test --only conformance"]
 fn etcd_without_space_rejects_changes_until_it_has_some() {
-    let Some(program) = wanted(PROGRAM) else {
-        return;
-    };
+    let program = wanted(PROGRAM);
     let more = ["--quota-backend-bytes=4000000".to_owned()];
     let etcd = Etcd::start_with(&program, 1, "http", &more);
     etcd.leader();
@@ -503,10 +506,9 @@ fn etcd_without_space_rejects_changes_until_it_has_some() {
 
 /// The procedure in docs/operate/disaster-recovery.md for an etcd that has lost all data except one member's file.
 #[test]
+#[ignore = "needs etcd: cargo xtask test --only conformance"]
 fn an_etcd_restored_from_a_members_file_is_the_same_store() {
-    let Some(program) = wanted(PROGRAM) else {
-        return;
-    };
+    let program = wanted(PROGRAM);
     let mut etcd = Etcd::start(&program, 1);
     let test_store = etcd.test_store("/ringlog");
     run(async {
@@ -551,10 +553,9 @@ fn an_etcd_restored_from_a_members_file_is_the_same_store() {
 }
 
 #[test]
+#[ignore = "needs etcd: cargo xtask test --only conformance"]
 fn etcd_over_tls_knows_its_clients_by_their_certificates() {
-    let Some(program) = wanted(PROGRAM) else {
-        return;
-    };
+    let program = wanted(PROGRAM);
     let dir = tempfile::tempdir().expect("dir");
     let file = |name: &str| dir.path().join(name);
     certificates(dir.path());

@@ -2,8 +2,8 @@
 //! without faults), and real servers.
 //!
 //! `RINGLOG_TEST_ETCD` is the path of the program `etcd`. `RINGLOG_TEST_ZOOKEEPER` is the class path of
-//! ZooKeeper's server (Debian: /usr/share/java/zookeeper.jar). `cargo xtask test` sets both. Without them the
-//! tests that need them are skipped, which fails with `CI=true`.
+//! ZooKeeper's server (Debian: /usr/share/java/zookeeper.jar). `cargo test` ignores the tests with real servers.
+//! The suite `tests/conformance` sets both variables, and runs them.
 //!
 //! A new backend needs a [`test_store::TestStore`], and a file beside these with one line per test.
 

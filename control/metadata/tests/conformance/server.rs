@@ -7,42 +7,13 @@ use std::io;
 use std::net::{Shutdown, TcpListener, TcpStream};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
-use std::sync::atomic::{AtomicU16, Ordering};
 use std::sync::{Arc, Mutex};
 
-/// The value of a variable that `cargo xtask test` sets. Without it, the calling test is skipped.
-pub fn wanted(variable: &str) -> Option<PathBuf> {
+/// The value of a variable that the suite `conformance` sets.
+pub fn wanted(variable: &str) -> PathBuf {
     let found = std::env::var_os(variable).map(PathBuf::from);
-    if found.is_none() {
-        reactor::skip_test(format!("{variable} is not set (cargo xtask test sets it)"));
-    }
-    found
+    found.unwrap_or_else(|| panic!("{variable} is not set: use `cargo xtask test --only conformance`"))
 }
-
-/// A free port that no other test gets, below the range for outgoing connections. Otherwise a client that
-/// tries to reach a stopped server could connect to itself and block the port.
-pub fn free_port() -> u16 {
-    let range = std::fs::read_to_string("/proc/sys/net/ipv4/ip_local_port_range").expect("reads");
-    let lowest_outgoing: u16 = range
-        .split_whitespace()
-        .next()
-        .and_then(|port| port.parse().ok())
-        .expect("a port");
-    let count = lowest_outgoing.saturating_sub(PORT_FIRST).max(1);
-    // other processes of these tests start at other ports
-    let begin = std::process::id() as u16;
-    loop {
-        let number = begin.wrapping_add(PORTS_TRIED.fetch_add(1, Ordering::Relaxed));
-        let port = PORT_FIRST + number % count;
-        if TcpListener::bind(("127.0.0.1", port)).is_ok() {
-            return port;
-        }
-    }
-}
-
-/// Lower ports belong to well-known services.
-const PORT_FIRST: u16 = 10_000;
-static PORTS_TRIED: AtomicU16 = AtomicU16::new(0);
 
 /// A running server, killed when dropped.
 pub struct Server {

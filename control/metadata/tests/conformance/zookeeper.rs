@@ -10,11 +10,12 @@ use metadata::store::kv::zookeeper::ZooKeeperConfig;
 use metadata::store::shared::SharedConfig;
 use metadata::store::{AppendError, Appended, MetaLog, OpenError, StoreConfig};
 use reactor::Task;
+use reactor::free_port;
 use types::{ControllerEpoch, DirectoryId, Offset};
 use uuid::Uuid;
 
 use crate::contention::duel;
-use crate::server::{Server, Wire, free_port, wanted};
+use crate::server::{Server, Wire, wanted};
 use crate::suite;
 use crate::test_store::{TestStore, batches, lead, records, run, see_controller, topic};
 
@@ -88,10 +89,9 @@ fn test_store(prefix: &str, user: Option<(&str, &str)>, port: impl Fn(i32) -> u1
 }
 
 #[test]
+#[ignore = "needs ZooKeeper: cargo xtask test --only conformance"]
 fn zookeeper_keeps_the_contract() {
-    let Some(jar) = wanted(JAR) else {
-        return;
-    };
+    let jar = wanted(JAR);
     let zookeeper = ZooKeeper::start(&jar);
     run(suite::one_member(&zookeeper.test_store("/one", None)));
     run(suite::two_members(&zookeeper.test_store("/two", None)));
@@ -103,10 +103,9 @@ fn zookeeper_keeps_the_contract() {
 
 /// The session survives the server's crash, and acknowledged appends are still there.
 #[test]
+#[ignore = "needs ZooKeeper: cargo xtask test --only conformance"]
 fn zookeeper_survives_a_crash() {
-    let Some(jar) = wanted(JAR) else {
-        return;
-    };
+    let jar = wanted(JAR);
     let mut zookeeper = ZooKeeper::start(&jar);
     let test_store = zookeeper.test_store("/deep/down", None);
     run(async {
@@ -202,10 +201,9 @@ async fn soon<F: Future>(future: F) -> F::Output {
 /// the changes in between. A broker that took its new session for the old one would not be registered, and
 /// would serve old metadata.
 #[test]
+#[ignore = "needs ZooKeeper: cargo xtask test --only conformance"]
 fn members_continue_after_their_sessions_expire() {
-    let Some(jar) = wanted(JAR) else {
-        return;
-    };
+    let jar = wanted(JAR);
     let zookeeper = ZooKeeper::start(&jar);
     let wire = Wire::to(zookeeper.port);
     let (direct, wired) = (zookeeper.port, wire.port);
@@ -279,10 +277,9 @@ fn members_continue_after_their_sessions_expire() {
 
 /// The server hangs for longer than a session. Whether the sessions end or not, nothing may be lost.
 #[test]
+#[ignore = "needs ZooKeeper: cargo xtask test --only conformance"]
 fn zookeeper_is_stopped_for_longer_than_a_session() {
-    let Some(jar) = wanted(JAR) else {
-        return;
-    };
+    let jar = wanted(JAR);
     let zookeeper = ZooKeeper::start(&jar);
     let test_store = zookeeper.test_store("/ringlog", None);
     run(async {

@@ -25,8 +25,8 @@ use std::collections::BTreeMap;
 use std::task::Waker;
 use std::time::Duration;
 
-use super::chance::Chance;
 use super::trace::Trace;
+use crate::chance::Chance;
 use connection::{Connection, Segment};
 use hosts::NetHost;
 use link::Link;

@@ -3,7 +3,8 @@
 //!
 //! | variable | meaning |
 //! |---|---|
-//! | none of the next three | run the fixed seeds, and those of `tests/found-seeds.txt` |
+//! | none of the next three | the short pass: the first fixed seeds, and those of `tests/found-seeds.txt` |
+//! | `SEEDS=all` | the same with all fixed seeds, which must reach every case of the simulation |
 //! | `SEED=n` | run only this seed and print its trace |
 //! | `FIRST_SEED=n`, `SEEDS=n` | first seed and number of seeds |
 //! | `FAILURES=n` | stop after this many failed seeds; default 1 |
@@ -11,6 +12,7 @@
 //!
 //! Each failed seed prints a line `finding: NAME SEED`, which `cargo xtask soak` reads.
 
+mod arguments;
 mod hunt;
 mod runner;
 mod selection;
@@ -18,7 +20,8 @@ mod simulation;
 #[cfg(test)]
 mod tests;
 
+pub use arguments::{Asked, asked};
 pub use hunt::hunt;
-pub use runner::run;
+pub use runner::{on_all_cores, run};
 pub use selection::{asked_bug, found_seeds};
 pub use simulation::{DETERMINISM, ENDING, NO_PANIC, Report, Simulation, Violation};

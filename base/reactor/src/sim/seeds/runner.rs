@@ -10,22 +10,28 @@ use super::selection::{Selection, asked_bug, number};
 use super::simulation::{DETERMINISM, ENDING, Report, Simulation, Violation, run_seed};
 use crate::sync::lock;
 
-/// One in this many seeds runs twice.
+/// One in this many seeds runs twice. Seed 0 does not, or a short pass of one seed would take twice as long.
 const TWICE_EVERY: u64 = 50;
 
 /// Runs the seeds that the variables select.
 pub fn run<S: Simulation>() -> ExitCode {
     let bug = asked_bug::<S>();
     let failures_max = number("FAILURES").unwrap_or(1) as usize;
-    let started = Instant::now();
+    let cpu_time = || crate::process_usage().map(|usage| usage.cpu).unwrap_or_default();
+    let (started, cpu_before) = (Instant::now(), cpu_time());
     let (results, is_fixed) = match Selection::of::<S>() {
         Selection::One(seed) => return replay::<S>(seed, bug),
         Selection::Range(range) => (run_many::<S>(range, bug, failures_max), false),
-        Selection::Fixed { range, found } => (run_many::<S>(range.chain(found), bug, failures_max), true),
+        Selection::Short(seeds) => (run_many::<S>(seeds.into_iter(), bug, failures_max), false),
+        Selection::Fixed(seeds) => (run_many::<S>(seeds.into_iter(), bug, failures_max), true),
     };
     S::print(&results.figures);
     let count = results.figures.len();
-    println!("{}: {count} seeds in {:.1?}", S::NAME, started.elapsed());
+    let (time, cpu) = (started.elapsed(), cpu_time().saturating_sub(cpu_before));
+    println!(
+        "{}: {count} seeds in {time:.1?}, with {cpu:.1?} of CPU time",
+        S::NAME
+    );
     for (seed, violation) in &results.failed {
         report_failure::<S>(*seed, bug, violation);
     }
@@ -105,7 +111,7 @@ pub(super) fn run_many<S: Simulation>(
 /// Runs some seeds twice, and compares both runs.
 fn run_compared<S: Simulation>(seed: u64, bug: Option<S::Bug>) -> Report<S::Figures> {
     let mut report = run_seed::<S>(seed, bug, false);
-    if report.violation.is_none() && seed.is_multiple_of(TWICE_EVERY) {
+    if report.violation.is_none() && seed % TWICE_EVERY == 1 {
         let again = run_seed::<S>(seed, bug, false).trace_hash;
         if again != report.trace_hash {
             report.violation = Some(Violation {
@@ -119,7 +125,7 @@ fn run_compared<S: Simulation>(seed: u64, bug: Option<S::Bug>) -> Report<S::Figu
 
 /// Hands out the seeds in their order, until `work` breaks. All seeds before that one still run to their end, so the
 /// first failed seed does not depend on the speed of the threads.
-fn on_all_cores(seeds: impl Iterator<Item = u64> + Send, work: impl Fn(u64) -> ControlFlow<()> + Sync) {
+pub fn on_all_cores<T>(seeds: impl Iterator<Item = T> + Send, work: impl Fn(T) -> ControlFlow<()> + Sync) {
     let seeds = Mutex::new(Some(seeds));
     let next = || lock(&seeds).as_mut()?.next();
     let threads = std::thread::available_parallelism().map_or(1, usize::from);

@@ -9,26 +9,26 @@ use super::simulation::Simulation;
 const FOUND_SEEDS: &str = "tests/found-seeds.txt";
 
 pub(super) enum Selection {
-    /// The fixed range, and the seeds that once failed.
-    Fixed {
-        range: Range<u64>,
-        found: Vec<u64>,
-    },
+    /// The first fixed seeds, and the seeds that once failed.
+    Short(Vec<u64>),
+    /// All fixed seeds, and the seeds that once failed.
+    Fixed(Vec<u64>),
     Range(Range<u64>),
     One(u64),
 }
 
 impl Selection {
     pub(super) fn of<S: Simulation>() -> Selection {
+        let with_found = |count| {
+            let own = found_seeds().into_iter().filter(|(name, _)| name == S::NAME);
+            (0..count).chain(own.map(|(_, seed)| seed)).collect()
+        };
+        if std::env::var_os("SEEDS").is_some_and(|seeds| seeds == "all") {
+            return Selection::Fixed(with_found(S::SEEDS));
+        }
         match (number("SEED"), number("FIRST_SEED"), number("SEEDS")) {
             (Some(seed), ..) => Selection::One(seed),
-            (None, None, None) => {
-                let own = found_seeds().into_iter().filter(|(name, _)| name == S::NAME);
-                Selection::Fixed {
-                    range: 0..S::SEEDS,
-                    found: own.map(|(_, seed)| seed).collect(),
-                }
-            }
+            (None, None, None) => Selection::Short(with_found(S::SHORT_SEEDS)),
             (None, first, count) => {
                 let first = first.unwrap_or(0);
                 Selection::Range(first..first.saturating_add(count.unwrap_or(S::SEEDS)))

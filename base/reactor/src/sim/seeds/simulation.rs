@@ -21,6 +21,8 @@ pub trait Simulation: 'static {
     const NAME: &'static str;
     /// Number of fixed seeds.
     const SEEDS: u64;
+    /// Number of those that `cargo test` runs.
+    const SHORT_SEEDS: u64 = 1;
     /// Time limit of one seed.
     const SEED_MAX: Duration;
 

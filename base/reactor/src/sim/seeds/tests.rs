@@ -8,8 +8,8 @@ use super::*;
 
 const BROKEN: u64 = 40;
 const PANICS: u64 = 41;
-const DIFFERS: u64 = 50;
-const ENDLESS: u64 = 51;
+const DIFFERS: u64 = 51;
+const ENDLESS: u64 = 52;
 
 /// Its bug is the first seed that fails with it. That seed is slow, so that later ones fail earlier.
 struct Toy<const SEED_MAX_MS: u64>;

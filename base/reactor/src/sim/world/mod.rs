@@ -20,10 +20,10 @@ use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
-use super::chance::Chance;
 use super::disk::SimDisk;
 use super::net::{HostId, Net, NetCounts, ProcessId};
 use super::trace::Trace;
+use crate::chance::Chance;
 use crate::clock::Instant;
 use process::Process;
 use thread::Thread;

@@ -144,7 +144,6 @@ fn late_copy_of_a_request_brings_no_replica_back_into_the_isr() {
     assert_eq!(result, Err(ErrorCode::InvalidUpdateVersion));
 }
 
-#[cfg(feature = "planted-bugs")]
 #[test]
 fn each_planted_bug_fails_its_schedule() {
     use engine::planted::{Bug, assert_found};

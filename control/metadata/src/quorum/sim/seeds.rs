@@ -26,11 +26,12 @@ impl Simulation for Quorum {
     type Bug = Bug;
     const NAME: &'static str = "quorum";
     const SEEDS: u64 = 3_000;
+    const SHORT_SEEDS: u64 = 200;
     /// One takes some milliseconds.
     const SEED_MAX: Duration = Duration::from_secs(300);
 
     fn command() -> String {
-        "cargo test -p metadata --lib nothing_committed_is_ever_lost -- --nocapture".to_owned()
+        "cargo test --lib nothing_committed_is_ever_lost -- --nocapture".to_owned()
     }
 
     fn bugs() -> Vec<Bug> {

@@ -18,6 +18,7 @@
 
 #[cfg(feature = "etcd")]
 pub mod etcd;
+#[cfg(feature = "simulation")]
 pub mod memory;
 #[cfg(any(feature = "etcd", feature = "zookeeper"))]
 mod tokio_thread;
@@ -126,127 +127,143 @@ pub enum Store {
     Etcd(etcd::EtcdStore),
     #[cfg(feature = "zookeeper")]
     ZooKeeper(zookeeper::ZooKeeperStore),
+    #[cfg(feature = "simulation")]
     Memory(memory::MemoryStore),
 }
 
+#[cfg_attr(
+    not(any(feature = "etcd", feature = "zookeeper")),
+    allow(unused_variables, reason = "the enum may have no variant")
+)]
 impl Store {
     /// The store's name in messages.
     pub fn name(&self) -> &'static str {
-        match self {
+        match *self {
             #[cfg(feature = "etcd")]
             Store::Etcd(_) => "etcd",
             #[cfg(feature = "zookeeper")]
             Store::ZooKeeper(_) => "zookeeper",
+            #[cfg(feature = "simulation")]
             Store::Memory(_) => "memory",
         }
     }
 
     pub fn limits(&self) -> Limits {
-        match self {
+        match *self {
             #[cfg(feature = "etcd")]
             Store::Etcd(_) => etcd::LIMITS,
             #[cfg(feature = "zookeeper")]
             Store::ZooKeeper(_) => zookeeper::LIMITS,
+            #[cfg(feature = "simulation")]
             Store::Memory(_) => memory::LIMITS,
         }
     }
 
     pub async fn get(&self, key: &str) -> Result<Option<KeyValue>, StoreError> {
-        match self {
+        match *self {
             #[cfg(feature = "etcd")]
-            Store::Etcd(store) => store.get(key).await,
+            Store::Etcd(ref store) => store.get(key).await,
             #[cfg(feature = "zookeeper")]
-            Store::ZooKeeper(store) => store.get(key).await,
-            Store::Memory(store) => store.get(key).await,
+            Store::ZooKeeper(ref store) => store.get(key).await,
+            #[cfg(feature = "simulation")]
+            Store::Memory(ref store) => store.get(key).await,
         }
     }
 
     /// At most `limit` keys, from the start or the end of the range.
     pub async fn range(&self, range: &KeyRange, order: Order, limit: usize) -> Result<Found, StoreError> {
-        match self {
+        match *self {
             #[cfg(feature = "etcd")]
-            Store::Etcd(store) => store.range(range, order, limit).await,
+            Store::Etcd(ref store) => store.range(range, order, limit).await,
             #[cfg(feature = "zookeeper")]
-            Store::ZooKeeper(store) => store.range(range, order, limit).await,
-            Store::Memory(store) => store.range(range, order, limit).await,
+            Store::ZooKeeper(ref store) => store.range(range, order, limit).await,
+            #[cfg(feature = "simulation")]
+            Store::Memory(ref store) => store.range(range, order, limit).await,
         }
     }
 
     pub async fn transact(&self, transaction: &Transaction) -> Outcome {
-        match self {
+        match *self {
             #[cfg(feature = "etcd")]
-            Store::Etcd(store) => store.transact(transaction).await,
+            Store::Etcd(ref store) => store.transact(transaction).await,
             #[cfg(feature = "zookeeper")]
-            Store::ZooKeeper(store) => store.transact(transaction).await,
-            Store::Memory(store) => store.transact(transaction).await,
+            Store::ZooKeeper(ref store) => store.transact(transaction).await,
+            #[cfg(feature = "simulation")]
+            Store::Memory(ref store) => store.transact(transaction).await,
         }
     }
 
     /// Deletes every key of the range, but not atomically. After an error, some may be deleted.
     pub async fn delete_range(&self, range: &KeyRange) -> Result<(), StoreError> {
-        match self {
+        match *self {
             #[cfg(feature = "etcd")]
-            Store::Etcd(store) => store.delete_range(range).await,
+            Store::Etcd(ref store) => store.delete_range(range).await,
             #[cfg(feature = "zookeeper")]
-            Store::ZooKeeper(store) => store.delete_range(range).await,
-            Store::Memory(store) => store.delete_range(range).await,
+            Store::ZooKeeper(ref store) => store.delete_range(range).await,
+            #[cfg(feature = "simulation")]
+            Store::Memory(ref store) => store.delete_range(range).await,
         }
     }
 
     /// Allows the store to delete its history before the revision.
     pub async fn forget_history(&self, before: Revision) -> Result<(), StoreError> {
-        match self {
+        match *self {
             #[cfg(feature = "etcd")]
-            Store::Etcd(store) => store.forget_history(before).await,
+            Store::Etcd(ref store) => store.forget_history(before).await,
             #[cfg(feature = "zookeeper")]
             Store::ZooKeeper(_) => {
                 let _ = before; // ZooKeeper keeps no history
                 Ok(())
             }
-            Store::Memory(store) => store.forget_history(before).await,
+            #[cfg(feature = "simulation")]
+            Store::Memory(ref store) => store.forget_history(before).await,
         }
     }
 
     pub async fn grant(&self, ttl: Duration) -> Result<LeaseId, StoreError> {
-        match self {
+        match *self {
             #[cfg(feature = "etcd")]
-            Store::Etcd(store) => store.grant(ttl).await,
+            Store::Etcd(ref store) => store.grant(ttl).await,
             #[cfg(feature = "zookeeper")]
-            Store::ZooKeeper(store) => store.grant(ttl).await,
-            Store::Memory(store) => store.grant(ttl).await,
+            Store::ZooKeeper(ref store) => store.grant(ttl).await,
+            #[cfg(feature = "simulation")]
+            Store::Memory(ref store) => store.grant(ttl).await,
         }
     }
 
     pub async fn keep_alive(&self, lease: LeaseId) -> Result<KeepAlive, StoreError> {
-        match self {
+        match *self {
             #[cfg(feature = "etcd")]
-            Store::Etcd(store) => store.keep_alive(lease).await,
+            Store::Etcd(ref store) => store.keep_alive(lease).await,
             #[cfg(feature = "zookeeper")]
-            Store::ZooKeeper(store) => store.keep_alive(lease).await,
-            Store::Memory(store) => store.keep_alive(lease).await,
+            Store::ZooKeeper(ref store) => store.keep_alive(lease).await,
+            #[cfg(feature = "simulation")]
+            Store::Memory(ref store) => store.keep_alive(lease).await,
         }
     }
 
     /// Ends a lease without waiting for the answer; used when a member ends.
     pub fn revoke(&self, lease: LeaseId) {
-        match self {
+        match *self {
             #[cfg(feature = "etcd")]
-            Store::Etcd(store) => store.revoke(lease),
+            Store::Etcd(ref store) => store.revoke(lease),
             #[cfg(feature = "zookeeper")]
-            Store::ZooKeeper(store) => store.revoke(lease),
-            Store::Memory(store) => store.revoke(lease),
+            Store::ZooKeeper(ref store) => store.revoke(lease),
+            #[cfg(feature = "simulation")]
+            Store::Memory(ref store) => store.revoke(lease),
         }
     }
 
     /// Watches the range for changes after `after`. A store without history first reports that something may
     /// have changed.
     pub async fn watch(&self, range: &KeyRange, after: Revision) -> Result<Watch, StoreError> {
-        match self {
+        match *self {
             #[cfg(feature = "etcd")]
-            Store::Etcd(store) => Ok(Watch::Channel(store.watch(range, after).await?)),
+            Store::Etcd(ref store) => Ok(Watch::Channel(store.watch(range, after).await?)),
             #[cfg(feature = "zookeeper")]
-            Store::ZooKeeper(store) => Ok(Watch::Channel(store.watch(range, after).await?)),
-            Store::Memory(store) => Ok(Watch::Memory(store.watch(range, after))),
+            Store::ZooKeeper(ref store) => Ok(Watch::Channel(store.watch(range, after).await?)),
+            #[cfg(feature = "simulation")]
+            Store::Memory(ref store) => Ok(Watch::Memory(store.watch(range, after))),
         }
     }
 }

@@ -2,6 +2,7 @@
 
 use reactor::mailbox;
 
+#[cfg(feature = "simulation")]
 use super::memory::MemoryWatch;
 use super::{KeyValue, Revision};
 
@@ -29,6 +30,7 @@ pub enum WatchEvent {
 
 pub enum Watch {
     Channel(mailbox::Receiver<WatchEvent>),
+    #[cfg(feature = "simulation")]
     Memory(MemoryWatch),
 }
 
@@ -39,6 +41,7 @@ impl Watch {
                 let ended = || WatchEvent::Lost("the client has ended".to_owned());
                 events.recv().await.unwrap_or_else(ended)
             }
+            #[cfg(feature = "simulation")]
             Watch::Memory(watch) => watch.next().await,
         }
     }

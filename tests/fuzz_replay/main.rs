@@ -1,4 +1,4 @@
-//! Feeds each target with its seeds, its past findings and a fixed number of their mutations. Every run tries the same inputs.
+//! Feeds each fuzz target with its seeds, its past findings and a fixed number of their mutations. Every run tries the same inputs.
 
 mod allocations;
 mod mutation;
@@ -8,9 +8,10 @@ use std::fs;
 use std::panic::catch_unwind;
 use std::path::{Path, PathBuf};
 
-use self::mutation::Mutations;
-use crate::seeds;
-use crate::targets::{self, Target};
+use ringlog_fuzz::seeds;
+use ringlog_fuzz::targets::{self, Target};
+
+use crate::mutation::Mutations;
 
 /// The same limit as libFuzzer's `-malloc_limit_mb` in the soak.
 const ALLOCATION_BYTES_MAX: usize = 64 << 20;
@@ -37,7 +38,7 @@ fn every_target_survives_its_seeds_and_their_mutations() {
 fn the_table_names_every_program_and_every_folder_of_seeds() {
     let in_table: BTreeSet<String> = targets::ALL.iter().map(|target| target.name.to_owned()).collect();
     for folder in ["fuzz_targets", "seeds"] {
-        let paths = files(&crate_folder().join(folder));
+        let paths = files(&fuzz_folder().join(folder));
         let found: BTreeSet<String> = paths
             .iter()
             .map(|path| name_of(&path.with_extension("")))
@@ -86,7 +87,7 @@ struct Finding {
 impl Finding {
     /// Writes the input to where libFuzzer writes its own findings. Returns the text of the failure.
     fn keep(&self, target: &str) -> String {
-        let folder = crate_folder().join("artifacts").join(target);
+        let folder = fuzz_folder().join("artifacts").join(target);
         let file = folder.join(&self.origin);
         fs::create_dir_all(folder).expect("a folder for findings");
         fs::write(&file, &self.input).expect("the finding is written");
@@ -134,6 +135,6 @@ fn name_of(path: &Path) -> String {
         .into_owned()
 }
 
-fn crate_folder() -> &'static Path {
-    Path::new(env!("CARGO_MANIFEST_DIR"))
+fn fuzz_folder() -> &'static Path {
+    Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/fuzz"))
 }

@@ -2,14 +2,13 @@
 
 use std::fs;
 use std::io::{BufRead, BufReader, PipeWriter, Read, Write};
-use std::net::{SocketAddr, TcpListener, TcpStream};
-use std::process::{Child, Command, Stdio};
-use std::time::{Duration, Instant};
+use std::net::{SocketAddr, TcpStream};
+use std::process::{Child, Stdio};
 
 use rustix::process::{Pid, Signal, kill_process};
 
-/// Limit for events without a fixed time.
-const DEADLINE: Duration = Duration::from_secs(60);
+use crate::broker::serve;
+use crate::waiting::{DEADLINE, within_deadline};
 
 /// Size, ApiVersions, version 0, a correlation id, no client id.
 const API_VERSIONS: [u8; 14] = [0, 0, 0, 10, 0, 18, 0, 0, 0, 0, 0, 1, 0xff, 0xff];
@@ -25,20 +24,9 @@ struct Served {
 impl Served {
     fn start(log: Stdio) -> Served {
         let dir = tempfile::tempdir().expect("dir");
-        let control = TcpListener::bind("127.0.0.1:0").and_then(|free| free.local_addr());
-        let mut broker = Command::new(env!("CARGO_BIN_EXE_ringlog"))
-            .args([
-                "serve",
-                "--listen",
-                "127.0.0.1:0",
-                "--admin",
-                "none",
-                "--node-id",
-                "1",
-            ])
-            .arg(format!("--store=quorum://1@{}", control.expect("a port")))
-            .arg("--data-dir")
-            .arg(dir.path().join("data"))
+        let mut broker = serve(&dir)
+            .args(["--listen=127.0.0.1:0", "--node-id=1"])
+            .arg(format!("--store=quorum://1@127.0.0.1:{}", reactor::free_port()))
             .stdout(Stdio::piped())
             .stderr(log)
             .spawn()
@@ -70,17 +58,6 @@ impl Drop for Served {
         if is_there(self.watchdog) {
             let _ended = kill_process(self.watchdog, Signal::KILL);
         }
-    }
-}
-
-fn within_deadline<T>(what: &str, mut look: impl FnMut() -> Option<T>) -> T {
-    let began = Instant::now();
-    loop {
-        if let Some(found) = look() {
-            return found;
-        }
-        assert!(began.elapsed() < DEADLINE, "no {what}");
-        std::thread::sleep(Duration::from_millis(20));
     }
 }
 

@@ -1,0 +1,7 @@
+//! Tests the program `ringlog` as processes, with its own commands as the clients. They need no other program, and no root.
+
+mod broker;
+mod commands;
+mod crashes;
+mod waiting;
+mod watchdog_end;
