@@ -10,9 +10,9 @@ from pathlib import Path
 from unittest import mock
 
 import evidence
-import run as runner
+import needs
 from broker import RINGLOG
-from suite import ROOT, TARGET, Skip, Suite, wait_until
+from suite import CACHE, ROOT, TARGET, Skip, Suite, wait_until
 
 HARNESS = ROOT / "tests/harness"
 # Starts a broker, and waits for something that never happens.
@@ -32,10 +32,15 @@ time.sleep(1000)
 
 
 def run(t):
-    with t.case("every suite in tests/ is in the list of run.py"):
+    with t.case("every suite in tests/ is in tests/suites.txt"):
         found = {str(path.parent.relative_to(ROOT / "tests")) for path in (ROOT / "tests").glob("**/suite.py")} - {"harness"}
-        listed = [*runner.SENSITIVE, *runner.STEADY, *runner.SOAK]
-        assert sorted(found) == sorted(listed), found ^ set(listed)
+        assert found == set(needs.DECLARED), found ^ set(needs.DECLARED)
+
+    with t.case("a program that a suite has not declared is noticed"):
+        assert needs.used_by(["java", "-cp", CACHE / "java/flink/*"]) == {"java", "java/flink"}
+        program = "import needs, sys; found = needs.watch('clients/kcat', 'quick')\n" \
+                  "for name in ['kcat', 'tmux', 'true']: sys.audit('subprocess.Popen', name, [name], None, None)\nprint(*found)"
+        assert subprocess.check_output([sys.executable, "-c", program], cwd=HARNESS, text=True) == "tmux\n"
     if TARGET == "kafka":
         return
 

@@ -9,6 +9,8 @@ import os
 import random
 import subprocess
 
+from suite import need_root
+
 # The kernel removes the links of a namespace some time after its end, so the next network needs other names.
 _made = itertools.count()
 
@@ -23,6 +25,7 @@ def run(line, **more):
 class Network:
     def __init__(self, hosts):
         """`hosts`: numbers of the brokers, 1 to 200."""
+        need_root("a network namespace")
         self.name = f"rl{os.getpid() % 100_000}{next(_made) % 100}"
         self.subnet = f"10.{random.randrange(64, 128)}.{random.randrange(256)}"
         self.outside = f"{self.subnet}.254"

@@ -17,26 +17,11 @@ from pathlib import Path
 
 import broker
 import evidence
+import needs
 
 HERE = Path(__file__).resolve().parent
-# In each list the longest suites come first, so that none of them runs alone at the end.
-#
-# These suites have clusters with the default sessions of one second. A broker that waits so long for a core or an fsync is fenced, so no
-# compiler may run beside them. A simulation at the lowest priority may: it writes no file.
-SENSITIVE = ["cluster", "exactly_once", "storage/damage", "clients/shares", "clients/tls", "storage/directories", "released", "security",
-             "operator", "lifecycle"]
-# Suites that need the processor alternate with suites that wait.
-STEADY = ["tiered", "console", "administration", "storage/cleaning", "clients/kafkajs", "storage/full_disk", "registry", "recovery", "mirror",
-          "balance", "packages", "storage/many", "adoption", "clients/go", "dataset", "clients/java", "records", "inspection", "clients/transactions",
-          "clients/streams", "clients/groups", "clients/flink", "clients/connect", "clients/confluent", "clients/authentication",
-          "clients/kerberos", "clients/tokens", "clients/quotas", "monitoring", "clients/racks", "commands", "clients/permissions",
-          "clients/listeners", "clients/oauthbearer", "protocol/hostile", "clients/kcat", "clients/aiokafka", "storage/shortage",
-          "storage/recent", "storage/reuse", "protocol/walk", "clients/telemetry", "clients/unserved", "profiles", "gate"]
-# Only the soak runs these, by their names.
-SOAK = ["story"]
-GROUPS = {"sensitive": SENSITIVE, "steady": STEADY}
 # Suites mostly wait: for elections, sessions, timers and JVMs.
-BESIDE, BESIDE_STEADY = 3, 4
+BESIDE = 3
 # A suite that takes longer hangs. Several of its cases may each have run into their timeout before.
 SUITE_SECONDS = {"quick": 1500, "thorough": 3 * 3600, "long": 9 * 3600}
 
@@ -52,7 +37,7 @@ def run(path, pace, is_alone):
         text = written.read()
         output.seek(0)
         lines = output.read().decode(errors="replace")
-    result = json.loads(text) if text else {"passed": 0, "skipped": 0, "failures": []}
+    result = json.loads(text) if text else {"passed": 0, "skipped": 0, "failures": [], "cpu_seconds": 0}
     result |= {"suite": path, "seconds": time.monotonic() - began}
     if code is None:
         result["failures"].append([path, f"still running after {SUITE_SECONDS[pace]} s"])
@@ -92,7 +77,8 @@ def soak(paths, pace, beside, seconds):
 def report(results, heading):
     print(f"\n{heading}:")
     for result in results:
-        print(f"  {result['suite']:22} {result['seconds']:6.1f} s   {result['passed']:3} passed, {len(result['failures'])} failed")
+        print(f"  {result['suite']:22} {result['seconds']:6.1f} s {result['cpu_seconds']:6.1f} s of CPU time   "
+              f"{result['passed']:3} passed, {len(result['failures'])} failed")
     failures = [failure for result in results for failure in result["failures"]]
     for name, why in failures:
         # xtask repeats these lines at the end of its output. The suite's own output has the line breaks.
@@ -104,31 +90,17 @@ def report(results, heading):
 
 def main():
     options = argparse.ArgumentParser()
-    options.add_argument("--quick", action="store_true", help="the default")
-    options.add_argument("--thorough", action="store_true", help="also what takes minutes, or network namespaces")
-    options.add_argument("--long", action="store_true", help="the same, several times")
-    options.add_argument("--only", action="append", default=[], help="only the suites whose names contain this text")
-    options.add_argument("--group", choices=GROUPS, help="only the suites with sessions of one second, or only the others")
-    options.add_argument("--beside", type=int, help="how many suites run side by side")
+    options.add_argument("suites", nargs="+", choices=needs.DECLARED, metavar="SUITE")
+    options.add_argument("--pace", choices=SUITE_SECONDS, default="quick")
+    options.add_argument("--beside", type=int, default=BESIDE, help="how many suites run side by side")
     options.add_argument("--seconds", type=int, help="repeat the suites in a random order for so long")
-    options.add_argument("--list", action="store_true")
     chosen = options.parse_args()
-    pace = "long" if chosen.long else "thorough" if chosen.thorough else "quick"
-    suites = GROUPS.get(chosen.group, [*SENSITIVE, *STEADY, *(path for path in SOAK if path in chosen.only)])
-    if chosen.list:
-        print("\n".join(suites))
-        return 0
-
-    wanted = [path for path in suites if not chosen.only or any(word in path for word in chosen.only)]
-    if not wanted:
-        print(f"no suite is called {' or '.join(chosen.only)}; there are: {', '.join(suites)}")
-        return 2
+    wanted, pace, beside = chosen.suites, chosen.pace, chosen.beside
     if broker.TARGET == "ringlog" and not broker.RINGLOG.exists():
         print(f"{broker.RINGLOG} is not built: use cargo xtask test")
         return 2
 
     began = time.monotonic()
-    beside = chosen.beside or (BESIDE_STEADY if chosen.group == "steady" else BESIDE)
     results = soak(wanted, pace, beside, chosen.seconds) if chosen.seconds else run_all(wanted, pace, beside)
     return report(results, f"suites against {broker.TARGET} ({pace}), {time.monotonic() - began:.0f} s")
 

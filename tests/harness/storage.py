@@ -7,7 +7,7 @@ import subprocess
 from collections import namedtuple
 
 from broker import java
-from suite import command
+from suite import command, need_root
 
 Replica = namedtuple("Replica", "dir topic partition size lag is_future")
 Dir = namedtuple("Dir", "path error total usable is_cordoned")
@@ -84,9 +84,10 @@ def fill(path, leave):
 
 
 class SmallDisk:
-    """An ext4 in a file. Needs root and loop devices. Without them the suite fails, and the message says why."""
+    """An ext4 in a file. Needs root and loop devices."""
 
     def __init__(self, home, mib):
+        need_root("a mount")
         self.image, self.mount = home / "small.img", home / "small"
         self.mount.mkdir(parents=True)
         with open(self.image, "wb") as file:
@@ -94,7 +95,7 @@ class SmallDisk:
         for step in [["mkfs.ext4", "-q", "-F", "-m", "0", str(self.image)], ["mount", "-o", "loop", str(self.image), str(self.mount)]]:
             done = subprocess.run(step, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
             if done.returncode:
-                raise AssertionError(f"this suite needs root and loop devices: {' '.join(step)}: {done.stdout.decode().strip()}")
+                raise AssertionError(f"this suite needs loop devices: {' '.join(step)}: {done.stdout.decode().strip()}")
 
     def remove(self):
         subprocess.run(["umount", "-l", str(self.mount)], stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)

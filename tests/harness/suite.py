@@ -116,6 +116,12 @@ class Skip(Exception):
     """Raised by a case that cannot run here. The reason is printed. With `CI=true` the case fails, because nobody reads that."""
 
 
+def need_root(what):
+    """Skips the calling case for an ordinary user."""
+    if os.geteuid() != 0:
+        raise Skip(f"{what} needs root")
+
+
 def wait_until(condition, what, seconds=TIMEOUT_SECONDS, every=0.05):
     """Polls until another process has reached the condition. A failure names `what`."""
     end = time.monotonic() + seconds
@@ -160,4 +166,4 @@ def closed_pipe():
     return reader.stdin
 
 
-__all__ = ["CACHE", "ROOT", "SEED", "TARGET", "TIMEOUT_SECONDS", "Skip", "Suite", "closed_pipe", "command", "wait_until"]
+__all__ = ["CACHE", "ROOT", "SEED", "TARGET", "TIMEOUT_SECONDS", "Skip", "Suite", "closed_pipe", "command", "need_root", "wait_until"]

@@ -1,12 +1,7 @@
 """The checkers that only conda-forge has."""
 
-import shutil
-
-from suite import CACHE, Skip
+from suite import CACHE
 
 
 def tool(name):
-    path = CACHE / "kubernetes/bin" / name
-    if not path.exists() and not shutil.which("micromamba"):
-        raise Skip(f"{name} comes from conda-forge, and this machine has no micromamba")
-    return path
+    return CACHE / "kubernetes/bin" / name

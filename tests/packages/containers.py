@@ -14,7 +14,7 @@ from pathlib import Path
 import evidence
 from broker import READY, STOP_SECONDS
 from network import Network
-from suite import ROOT, Skip, command, wait_until
+from suite import ROOT, command, wait_until
 
 ENTER = [sys.executable, Path(__file__).with_name("enter.py")]
 PROFILE = json.loads((ROOT / "deploy/seccomp.json").read_text())
@@ -23,11 +23,6 @@ NOT_IN_DOCKER = {"io_uring_setup", "pidfd_getfd"}
 RUNTIME_DEFAULT = {"syscalls": [rule | {"action": "SCMP_ACT_ERRNO"} if NOT_IN_DOCKER & {*rule["names"]} else rule for rule in PROFILE["syscalls"]]}
 # Compilers and simulations run beside this suite.
 LONG_TIMEOUTS = {"KAFKA_BROKER_SESSION_TIMEOUT_MS": "9000", "KAFKA_CONTROLLER_QUORUM_FETCH_TIMEOUT_MS": "3000"}
-
-
-def need_root():
-    if os.geteuid() != 0:
-        raise Skip("namespaces need root")
 
 
 class Image:
@@ -48,7 +43,6 @@ class Containers:
     """Hosts on one bridge that know each other's names. A context manager."""
 
     def __init__(self, image, names):
-        need_root()
         self.image = image
         self.home = Path(tempfile.mkdtemp(prefix="containers-", dir=image.home))
         self.network = Network(range(1, len(names) + 1))

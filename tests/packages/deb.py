@@ -8,7 +8,7 @@ import subprocess
 
 import evidence
 from broker import STOP_SECONDS, TIMEOUT_SECONDS
-from containers import ENTER, need_root, read, round_trip
+from containers import ENTER, read, round_trip
 from suite import command, wait_until
 
 UNIT, PROPERTIES, DATA = "/lib/systemd/system/ringlog.service", "/etc/ringlog/server.properties", "/var/lib/ringlog"
@@ -34,7 +34,6 @@ read -r _ || true
 
 class Machine:
     def __init__(self, home):
-        need_root()
         self.home, self.shared, self.broker = home, home / "shared", None
         for folder in ["layers", "root", "shared"]:
             (home / folder).mkdir(parents=True)

@@ -19,7 +19,7 @@ import deb
 import kafka_examples
 import testcontainers_modules
 from api_server import ApiServer
-from containers import Image, need_root
+from containers import Image
 
 XTASK = os.environ.get("RINGLOG_TEST_XTASK", RINGLOG.with_name("xtask"))
 
@@ -41,7 +41,6 @@ def run(t):
         # Made by the first case that needs them, so that each of those cases is skipped or fails by itself.
         @functools.cache
         def image():
-            need_root()
             return Image(archive, version, home)
 
         @functools.cache

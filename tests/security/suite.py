@@ -28,9 +28,9 @@ ETCD = "ringlog.store=etcd://broker-1:2379"
 def run(t):
     with t.case("every block of the recipes is marked"):
         assert RECIPES.count("\n```") == 2 * len(BLOCKS), list(BLOCKS)
-    if TARGET == "kafka" or os.geteuid() != 0:
+    if TARGET == "kafka":
         with t.case("the recipes"):
-            raise Skip("they are for ringlog, and network namespaces need root")
+            raise Skip("they are for ringlog")
         return
     for store in ["quorum", "etcd"]:
         with t.case(f"{store}: a secured cluster on three machines"), Machines() as machines:

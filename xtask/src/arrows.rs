@@ -38,7 +38,7 @@ fn violations(page: &str, metadata: &Value) -> Vec<String> {
         };
         let ours = list(package, "dependencies")
             .iter()
-            .filter(|used| used.get("path").is_some());
+            .filter(|used| used.get("path").is_some() && short_name(used) != name); // tests enable features of their own crate
         for used in ours.map(short_name) {
             if !allowed
                 .split(", ")

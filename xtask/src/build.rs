@@ -3,42 +3,34 @@
 use std::path::PathBuf;
 use std::process::Command;
 
+use serde_json::Value;
+
 use crate::shell::{self, Done};
 
-/// Selects the same features in every command of the gate. Other features, or a single package, would compile the dependencies again.
-/// The planted bugs are compiled in and switched off.
-pub const WORKSPACE: [&str; 3] = ["--workspace", "--features", "planted-bugs"];
+/// Builds a broker, and returns its path.
+pub type Broker = fn() -> Done<PathBuf>;
 
-/// `cargo test` in the gate's build.
+/// `cargo test` for the default members. A single package would have other features, and compile the dependencies again.
 pub fn tests() -> Command {
     let mut test = shell::cargo();
-    test.args(["test", "--quiet"]).args(WORKSPACE);
-    // a developer's own wrapper, such as a cache, has priority
-    if std::env::var_os("RUSTC_WRAPPER").is_none() {
-        test.env("RUSTC_WRAPPER", shell::root().join("xtask/gate-rustc.sh"));
-    }
+    test.args(["test", "--quiet"]);
     test
 }
 
-/// Compiles the tests of the libraries and all test targets. The pattern includes the simulation of clusters, whose own build would use
-/// only one core. `--bins` would also link each fuzz target.
-pub fn test_programs() -> Command {
-    let mut test = tests();
-    test.args(["--no-run", "--lib", "--test", "*"]);
-    test
-}
-
-/// One test target of the gate's build, with the arguments of its program.
-pub fn test_target(name: &str, arguments: &[&str]) -> Command {
-    let mut test = tests();
-    test.args(["--test", name, "--"]).args(arguments);
-    test
+/// Builds one test target, and returns the path of its program.
+pub fn test_program(name: &str) -> Done<PathBuf> {
+    let format = "--message-format=json-render-diagnostics";
+    let messages = shell::output(tests().args(["--no-run", format, "--test", name]))?;
+    let messages = messages.lines().flat_map(serde_json::from_str::<Value>);
+    let mut of_target = messages.filter(|message| message["target"]["name"] == name);
+    let program = of_target.find_map(|message| message["executable"].as_str().map(PathBuf::from));
+    program.ok_or_else(|| format!("cargo has built no program for the test {name}"))
 }
 
 /// Builds only the broker of the gate, with debug assertions.
 pub fn gate_broker() -> Done<PathBuf> {
     // `cargo build` would leave out the features of dev-dependencies. A test of the root package needs the program, and this one is small.
-    shell::run(tests().args(["--no-run", "--test", "watchdog_end"]))?;
+    test_program("watchdog")?;
     Ok(broker_in("debug"))
 }
 
@@ -47,9 +39,9 @@ pub fn release_broker() -> Done<PathBuf> {
     broker_of("release")
 }
 
-/// The broker that `RINGLOG_TEST_BINARY` names, such as that of a package. Without the variable, this makes the release build.
-pub fn tested_broker() -> Done<PathBuf> {
-    std::env::var_os("RINGLOG_TEST_BINARY").map_or_else(release_broker, |file| Ok(file.into()))
+/// The broker that `RINGLOG_TEST_BINARY` names, such as that of a package. Without the variable, it is the one that `build` makes.
+pub fn tested_broker(build: Broker) -> Done<PathBuf> {
+    std::env::var_os("RINGLOG_TEST_BINARY").map_or_else(build, |file| Ok(file.into()))
 }
 
 /// Builds the broker of packages and measurements.

@@ -44,7 +44,7 @@ pub fn run(arguments: &[String]) -> Done {
             other => return Err(format!("{other}: no such row or option\n\n{USAGE}")),
         }
     }
-    install::cluster()?;
+    install::require(&["etcd", "zookeeper", "java", "python", "python-drills", "ip"])?;
     let binary = match binary {
         Some(binary) => binary
             .canonicalize()

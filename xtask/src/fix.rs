@@ -1,14 +1,12 @@
 //! `cargo xtask fix`: repairs findings of `verify` that need no decision.
 
+use crate::documents;
 use crate::shell::{self, Done};
-use crate::{build, documents};
 
 pub fn run() -> Done {
     shell::step("clippy --fix");
     let mut clippy = shell::cargo();
-    clippy
-        .args(["clippy", "--all-targets", "--quiet"])
-        .args(build::WORKSPACE);
+    clippy.args(["clippy", "--all-targets", "--quiet", "--workspace"]);
     shell::run(clippy.args(["--fix", "--allow-dirty", "--allow-staged"]))?;
     shell::step("formatting");
     shell::run(shell::cargo().args(["fmt", "--all"]))?;

@@ -46,7 +46,7 @@ pub fn smoke(arguments: &[String]) -> Done {
 
 /// Builds the targets and writes their seeds.
 pub fn prepare() -> Done {
-    install::fuzzer()?;
+    install::require(&["cargo-fuzz"])?;
     shell::step("building the fuzz targets");
     shell::run(&mut fuzz("build"))?;
     // a new API or format without a seed would be tried only by chance

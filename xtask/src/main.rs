@@ -5,7 +5,6 @@ mod background;
 mod build;
 mod cluster;
 mod compare;
-mod console;
 mod dataset;
 mod documents;
 mod figures;
@@ -30,7 +29,7 @@ use std::process::ExitCode;
 const USAGE: &str = "\
 usage: cargo xtask COMMAND
 
-  test [--only NAME]...                      install foreign clients into .cache/, run every test with fixed seeds (`test help`)
+  test [--only NAME]...                      run the suites with third-party clients, which `cargo test` leaves out (`test help`)
   soak MINUTES                               search for faults with new seeds, libFuzzer and the release build (`soak help`)
   verify                                     check the sources as CI does; writes nothing
   fix                                        format, apply clippy's suggestions, generate documents
@@ -62,7 +61,7 @@ fn main() -> ExitCode {
         "fuzz-smoke" => fuzz::smoke(rest),
         "compare" => compare::run(rest),
         "cluster" => cluster::run(rest),
-        "console" => console::run(rest),
+        "console" => figures::console(rest),
         "tiered" => figures::tiered(rest),
         "registry" => figures::registry(rest),
         "mirror" => figures::mirror(rest),

@@ -7,7 +7,8 @@ use crate::shell::{self, Done};
 const TYPED: &str = "xtask/src/powercut.py";
 
 pub fn check() -> Done {
-    let linters = install::linters()?;
+    install::require(&["linters"])?;
+    let linters = shell::cache().join("linters/bin");
     shell::run(shell::program(linters.join("ruff")).args(["check", "--quiet", "--no-cache", "."]))?;
     let clients = install::python_with_clients()?;
     let mut mypy = shell::program(linters.join("mypy"));

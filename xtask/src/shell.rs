@@ -148,15 +148,13 @@ pub fn output(command: &mut Command) -> Done<String> {
 
 /// Whether PATH has this program.
 pub fn have(name: &str) -> bool {
-    find(name).is_some()
+    let path = std::env::var_os("PATH").unwrap_or_default();
+    std::env::split_paths(&path).any(|folder| folder.join(name).is_file())
 }
 
-/// The path of a program in PATH.
-pub fn find(name: &str) -> Option<PathBuf> {
-    let path = std::env::var_os("PATH").unwrap_or_default();
-    std::env::split_paths(&path)
-        .map(|folder| folder.join(name))
-        .find(|file| file.is_file())
+/// With `CI=true`, missing programs are installed, and no test may be skipped.
+pub fn is_ci() -> bool {
+    std::env::var_os("CI").is_some_and(|value| value == "true")
 }
 
 /// Announces a step on stderr, because stdout is for the result.

@@ -1,16 +1,15 @@
-//! `cargo xtask test`: the gate. It compiles one profile, and runs every test against it with fixed seeds.
+//! `cargo xtask test`: the suites with third-party programs, against the broker that `cargo test` builds.
 //!
-//! Tests that wait (for timers, stores, elections, JVMs) run in front. Work that needs the processor runs beside them. The suites with
-//! sessions of one second get only a simulation beside them, because a compiler's writes could delay an fsync for that long.
+//! Suites mostly wait (for timers, stores, elections, JVMs), so `verify` can run beside them. The suites with sessions of one second run
+//! after it, because a compiler's writes could delay an fsync for that long.
 
-use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use crate::background::Background;
+use crate::build;
 use crate::shell::{self, Done};
 use crate::stages::Stages;
-use crate::suites::{self, Counts, Group};
-use crate::{build, install};
+use crate::suites::{Counts, Group, Pace, Selection};
 
 const USAGE: &str = "\
 usage: cargo xtask test [OPTION]...
@@ -19,106 +18,98 @@ usage: cargo xtask test [OPTION]...
   --thorough    run all cases of the suites: needs root, and takes much longer
   --long        the same, with three rounds of the cluster drills
   --quick       the default
-  --verify      also run `cargo xtask verify`, in the time that the tests leave; not with --only
-  --beside N    run N suites side by side (default 3; a whole gate runs 4 of those that tolerate load)";
+  --verify      also run `cargo xtask verify`, in the time that the suites leave; not with --only
+  --beside N    run N suites side by side (default 3; a whole gate runs 5 of those that tolerate load)
+  --no-run      only check and install what the suites need";
+
+struct Options<'a> {
+    only: Vec<&'a str>,
+    pace: Pace,
+    beside: Option<&'a str>,
+    with_verify: bool,
+    with_run: bool,
+}
 
 pub fn run(arguments: &[String]) -> Done {
-    // The harness gets all other options.
-    let (verify, arguments): (Vec<String>, Vec<String>) =
-        arguments.iter().cloned().partition(|word| word == "--verify");
-    let with_verify = !verify.is_empty();
-    let mut words = arguments.iter();
-    let (mut is_only, mut is_thorough) = (false, false);
-    while let Some(word) = words.next() {
-        match word.as_str() {
-            "help" | "--help" => return Err(USAGE.to_owned()),
-            "--quick" => {}
-            "--thorough" | "--long" => is_thorough = true,
-            "--only" | "--beside" => {
-                is_only |= word == "--only";
-                words
-                    .next()
-                    .ok_or_else(|| format!("{word} needs a value\n\n{USAGE}"))?;
-            }
-            other => return Err(format!("{other}: no such option\n\n{USAGE}")),
-        }
+    if arguments
+        .first()
+        .is_some_and(|word| word == "help" || word == "--help")
+    {
+        return Err(USAGE.to_owned());
     }
-    if is_only && with_verify {
-        return Err(format!("--verify and --only exclude each other\n\n{USAGE}"));
+    let options = Options::parse(arguments).map_err(|why| format!("{why}\n\n{USAGE}"))?;
+    let selection = Selection::install(&options.only, options.pace)?;
+    if !options.with_run {
+        return Ok(());
     }
-    if is_thorough {
-        install::all()?;
-        install::emulators()?;
-    }
-    // with --only, all other tests would only delay the result
-    if is_only {
-        install::all()?;
-        let broker = if is_other_broker() {
-            PathBuf::new()
-        } else {
-            build::gate_broker()?
-        };
-        return shell::run(suites::command(&broker).args(arguments));
-    }
+    let harness = |group| -> Done<Command> {
+        let mut harness = selection.harness(group, build::gate_broker)?;
+        harness.args(options.beside.map(|count| format!("--beside={count}")));
+        Ok(harness)
+    };
     let (mut stages, mut counts) = (Stages::default(), Counts::default());
-    if let Some(broker) = stages.run(
-        "build of the broker and its tests, installation of foreign clients",
-        prepare,
-    ) {
-        test_all(&mut stages, &mut counts, &broker, &arguments, with_verify);
+    shell::step("building the broker");
+    if options.only.is_empty() {
+        // The builds come first, because clippy locks cargo's target folder.
+        let mut steady = harness(Some(Group::Steady))?;
+        let mut sensitive = harness(Some(Group::Sensitive))?;
+        let verify = options
+            .with_verify
+            .then(|| Background::start("verify", vec![verify()]));
+        stages.run("suites", || counts.run(&mut steady));
+        if let Some(verify) = verify {
+            stages.run("rest of verify", || verify.finish());
+        }
+        if selection.has(Group::Sensitive) {
+            stages.run("suites with sessions of one second", || {
+                counts.run(&mut sensitive)
+            });
+        }
+    } else {
+        let mut all = harness(None)?;
+        stages.run("suites", || counts.run(&mut all));
     }
     // a failure outside of the suites has no case that would count it
     counts.failed = counts.failed.max(stages.failed_count());
+    counts.skipped += selection.skipped.len();
     let done = stages.finish();
+    selection.print_skipped();
     println!("{counts}");
     done
 }
 
-fn is_other_broker() -> bool {
-    let is_kafka = std::env::var_os("RINGLOG_TEST_TARGET").is_some_and(|target| target == "kafka");
-    is_kafka || std::env::var_os("RINGLOG_TEST_BINARY").is_some()
-}
-
-fn prepare() -> Done<PathBuf> {
-    let building = Background::start("build of the tests", vec![build::test_programs()]);
-    let installed = install::all();
-    shell::all_of([building.finish(), installed])?;
-    build::gate_broker()
+impl Options<'_> {
+    fn parse(arguments: &[String]) -> Done<Options<'_>> {
+        let mut options = Options {
+            only: Vec::new(),
+            pace: Pace::Quick,
+            beside: None,
+            with_verify: false,
+            with_run: true,
+        };
+        let mut words = arguments.iter().map(String::as_str);
+        while let Some(word) = words.next() {
+            let mut value = || words.next().ok_or_else(|| format!("{word} needs a value"));
+            match word {
+                "--only" => options.only.push(value()?),
+                "--beside" => options.beside = Some(value()?),
+                "--quick" => options.pace = Pace::Quick,
+                "--thorough" => options.pace = Pace::Thorough,
+                "--long" => options.pace = Pace::Long,
+                "--verify" => options.with_verify = true,
+                "--no-run" => options.with_run = false,
+                other => return Err(format!("{other}: no such option")),
+            }
+        }
+        if options.with_verify && !options.only.is_empty() {
+            return Err("--verify and --only exclude each other".to_owned());
+        }
+        Ok(options)
+    }
 }
 
 fn verify() -> Command {
     let mut verify = shell::program(build::xtask());
     verify.arg("verify");
     verify
-}
-
-fn simulation(scenarios: &str) -> Command {
-    suites::watched(scenarios, &build::test_target("cluster_simulation", &[scenarios]))
-}
-
-fn test_all(
-    stages: &mut Stages,
-    counts: &mut Counts,
-    broker: &Path,
-    arguments: &[String],
-    with_verify: bool,
-) {
-    let clusters = simulation("except-faults");
-    // Clippy locks cargo's target folder, which the tests of the crates and the simulations need for their start.
-    let (what, commands) = match with_verify {
-        true => ("simulations of clusters, then verify", vec![clusters, verify()]),
-        false => ("simulations of clusters", vec![clusters]),
-    };
-    let background = Background::start(what, commands);
-    stages.run("tests of the crates", || {
-        let mut tests = build::tests();
-        tests.arg("--no-fail-fast").envs(install::stores()?);
-        shell::run(&mut suites::watched("crates", &tests))
-    });
-    let mut run = |group: Group| counts.run(suites::command(broker).args(group.arguments()).args(arguments));
-    stages.run("suites", || run(Group::Steady));
-    stages.run("rest of the work in the background", || background.finish());
-    let faults = Background::start("simulation of faults", vec![simulation("faults")]);
-    stages.run("suites with sessions of one second", || run(Group::Sensitive));
-    stages.run("rest of the simulation of faults", || faults.finish());
 }

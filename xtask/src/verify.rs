@@ -2,7 +2,7 @@
 
 use crate::shell::{self, Done};
 use crate::stages::Stages;
-use crate::{arrows, build, documents, installation, python, unread_settings};
+use crate::{arrows, documents, installation, python, unread_settings};
 
 pub fn run() -> Done {
     let mut stages = Stages::default();
@@ -11,10 +11,7 @@ pub fn run() -> Done {
     });
     stages.run("dependency arrows", arrows::check);
     stages.run("installation", installation::check);
-    // `test = false` excludes the simulation of clusters from all targets; the second command checks nothing else again
-    stages.run("clippy", || {
-        clippy(&["--all-targets"]).and_then(|()| clippy(&["--test", "cluster_simulation"]))
-    });
+    stages.run("clippy", clippy);
     stages.run("rustdoc", rustdoc);
     stages.run("unread settings", unread_settings::check);
     stages.run("Python", python::check);
@@ -22,16 +19,13 @@ pub fn run() -> Done {
     stages.finish()
 }
 
-fn clippy(targets: &[&str]) -> Done {
+fn clippy() -> Done {
     let mut clippy = shell::cargo();
-    clippy
-        .args(["clippy", "--quiet"])
-        .args(build::WORKSPACE)
-        .args(targets);
+    clippy.args(["clippy", "--quiet", "--workspace", "--all-targets"]);
     shell::run(clippy.args(["--", "-D", "warnings"]))
 }
 
-/// Without the planted bugs, so that the gate also checks the libraries with the features of a user's build.
+/// Without the simulator and the planted bugs, so that the gate also checks the libraries with the features of a user's build.
 fn rustdoc() -> Done {
     let mut doc = shell::cargo();
     doc.args(["doc", "--quiet", "--no-deps", "--keep-going", "--workspace"]);

@@ -47,7 +47,7 @@ pub fn run(arguments: &[String]) -> Done {
     }
     let options = Options::parse(arguments).map_err(|why| format!("{why}\n\n{USAGE}"))?;
     if options.wants("deb") || options.wants("image") {
-        install::packagers()?;
+        install::require(&["packagers"])?;
     }
     let binary = options.binary.clone().map_or_else(build::dist_broker, Ok)?;
     let out = options

@@ -4,13 +4,12 @@ mod instructions;
 mod simulations;
 
 use std::hash::{BuildHasher, RandomState};
-use std::path::Path;
 use std::process::Command;
 use std::time::{Duration, Instant};
 
 use crate::shell::{self, Done};
 use crate::stages::Stages;
-use crate::suites::{self, Group};
+use crate::suites::{self, Group, Pace, Selection};
 use crate::{build, fuzz, install};
 
 const USAGE: &str = "\
@@ -19,9 +18,12 @@ usage: cargo xtask soak MINUTES [OPTION]...
 The minutes are those of the last three parts. The builds and the other parts come on top. A suite that has begun runs to its end.
 
   --only PART   run only this part, and give it all the time; may be repeated
+                  seeds        all fixed seeds of the simulations, which must reach every case
                   hunts        the simulations must find each planted bug
                   instructions a record must stay within its budget of instructions
                   upgrade      rolling upgrades from the last two releases, and back; the first run builds them
+                  drills       every fault of three real brokers, on each metadata store
+                  conformance  the contract of a metadata store, also on etcd with one and five members
                   damage       100 rounds of damage to a replica of three real brokers
                   stores       tiered storage with all its cases: SeaweedFS, MinIO, Azurite and a slow link
                   mirrors      mirrors of three Kafka brokers: elections, kill -9, Kafka Streams, 10,000 idle partitions
@@ -34,14 +36,11 @@ The minutes are those of the last three parts. The builds and the other parts co
 
 #[derive(Clone, Copy, Debug, PartialEq)]
 enum Part {
+    Seeds,
     Hunts,
     Instructions,
-    Upgrade,
-    Damage,
-    Stores,
-    Mirrors,
-    Balance,
-    Story,
+    /// One suite with all its cases.
+    Whole(&'static str, Pace),
     Suites,
     Fuzz,
     Simulations,
@@ -49,15 +48,18 @@ enum Part {
 
 /// The parts in their order, with names and shares of the time. Those without a share run once. The suites cannot stop in the middle, so
 /// they come before the parts that can make up for them.
-const PARTS: [(Part, &str, u32); 11] = [
+const PARTS: [(Part, &str, u32); 14] = [
+    (Part::Seeds, "seeds", 0),
     (Part::Hunts, "hunts", 0),
     (Part::Instructions, "instructions", 0),
-    (Part::Upgrade, "upgrade", 0),
-    (Part::Damage, "damage", 0),
-    (Part::Stores, "stores", 0),
-    (Part::Mirrors, "mirrors", 0),
-    (Part::Balance, "balance", 0),
-    (Part::Story, "story", 0),
+    (Part::Whole("released", Pace::Thorough), "upgrade", 0),
+    (Part::Whole("cluster", Pace::Thorough), "drills", 0),
+    (Part::Whole("conformance", Pace::Thorough), "conformance", 0),
+    (Part::Whole("storage/damage", Pace::Long), "damage", 0),
+    (Part::Whole("tiered", Pace::Thorough), "stores", 0),
+    (Part::Whole("mirror", Pace::Thorough), "mirrors", 0),
+    (Part::Whole("balance", Pace::Thorough), "balance", 0),
+    (Part::Whole("story", Pace::Thorough), "story", 0),
     (Part::Suites, "suites", 2),
     (Part::Fuzz, "fuzz", 1),
     (Part::Simulations, "simulations", 1),
@@ -89,15 +91,11 @@ pub fn run(arguments: &[String]) -> Done {
             let began = Instant::now();
             let time = end.saturating_duration_since(began) * share / shares_left.max(1);
             stages.run(name, || match part {
+                Part::Seeds => simulations::fixed_seeds(),
                 Part::Hunts => simulations::hunt(),
-                Part::Instructions => instructions::count(&build::tested_broker()?),
-                Part::Upgrade => whole_suite("released", "--thorough", *seed),
-                Part::Damage => whole_suite("storage/damage", "--long", *seed),
-                Part::Stores => whole_suite("tiered", "--thorough", *seed),
-                Part::Mirrors => whole_suite("mirror", "--thorough", *seed),
-                Part::Balance => whole_suite("balance", "--thorough", *seed),
-                Part::Story => whole_suite("story", "--thorough", *seed),
-                Part::Suites => run_suites(&build::tested_broker()?, time, *seed),
+                Part::Instructions => instructions::count(&build::tested_broker(build::release_broker)?),
+                Part::Whole(suite, pace) => whole_suite(suite, pace, *seed),
+                Part::Suites => run_suites(time, *seed),
                 Part::Fuzz => shell::all_of([properties(*seed), fuzz::search_for(time, *seed)]),
                 Part::Simulations => simulations::search(time, *seed),
             });
@@ -148,27 +146,20 @@ impl Options {
 
     /// Builds everything first, so that no compiler runs beside a suite.
     fn prepare(&self) -> Done {
-        install::watcher()?;
+        install::require(&["harness", "gdb"])?;
         for (part, ..) in &self.parts {
             match part {
-                Part::Hunts | Part::Simulations => shell::run(&mut build::test_programs())?,
+                Part::Seeds | Part::Hunts | Part::Simulations => simulations::build()?,
                 Part::Fuzz => fuzz::prepare().and_then(|()| shell::run(property_tests().arg("--no-run")))?,
                 Part::Instructions => {
-                    install::instruction_counter()?;
-                    build::tested_broker()?;
+                    install::require(&["valgrind"])?;
+                    build::tested_broker(build::release_broker)?;
                 }
-                Part::Upgrade | Part::Damage | Part::Mirrors | Part::Balance | Part::Story => {
-                    install::all()?;
-                    build::tested_broker()?;
-                }
-                Part::Stores => {
-                    install::all()?;
-                    install::emulators()?;
-                    build::tested_broker()?;
+                Part::Whole(suite, pace) => {
+                    Selection::install(&[suite], *pace)?.harness(None, build::release_broker)?;
                 }
                 Part::Suites => {
-                    install::all()?;
-                    build::tested_broker()?;
+                    Selection::install(&[], Pace::Quick)?.harness(None, build::release_broker)?;
                     without_stores()?;
                 }
             }
@@ -183,6 +174,7 @@ fn without_stores() -> Done {
     shell::run(shell::cargo().args([
         "clippy",
         "--quiet",
+        "--package=ringlog",
         "--no-default-features",
         "--",
         "-D",
@@ -190,17 +182,17 @@ fn without_stores() -> Done {
     ]))
 }
 
-fn whole_suite(name: &str, pace: &str, seed: u64) -> Done {
-    let mut suite = suites::command(&build::tested_broker()?);
-    suite.args([pace, "--only", name]);
+fn whole_suite(name: &str, pace: Pace, seed: u64) -> Done {
+    let mut suite = Selection::install(&[name], pace)?.harness(None, build::release_broker)?;
     shell::run(suite.env("RINGLOG_TEST_SEED", seed.to_string()))
 }
 
-fn run_suites(broker: &Path, time: Duration, seed: u64) -> Done {
+fn run_suites(time: Duration, seed: u64) -> Done {
+    let selection = Selection::install(&[], Pace::Quick)?;
     let seconds = (time.as_secs() / 2).max(1).to_string();
     shell::all_of([Group::Steady, Group::Sensitive].map(|group| {
-        let mut suites = suites::command(broker);
-        suites.args(group.arguments()).args(["--seconds", &seconds]);
+        let mut suites = selection.harness(Some(group), build::release_broker)?;
+        suites.args(["--seconds", &seconds]);
         shell::run(suites.env("RINGLOG_TEST_SEED", seed.to_string()))
     }))
 }
@@ -234,7 +226,7 @@ mod tests {
     fn options_select_parts_or_are_refused() {
         let options = parse("30 --only simulations --seed 7 --only fuzz").expect("valid");
         assert_eq!((options.time.as_secs(), options.seed), (1800, 7));
-        assert_eq!(options.parts, PARTS[9..]);
+        assert_eq!(options.parts, PARTS[12..]);
         assert_eq!(parse("1").expect("valid").parts, PARTS);
         for wrong in [
             "",

@@ -46,11 +46,21 @@ const ROUND: [(&str, u64); 25] = [
     ("first-requests", 5),
 ];
 
+pub fn build() -> Done {
+    shell::run(build::tests().args(["--no-run", "--lib"]))?;
+    shell::run(optimised().args(["--no-run", "--test", "*simulation"]))
+}
+
+/// Runs all fixed seeds, of which the gate runs only the first.
+pub fn fixed_seeds() -> Done {
+    shell::all_of(ROUND.map(|(name, _)| run(name, simulation(name).env("SEEDS", "all"))))
+}
+
 /// Each planted bug must be found, or the simulations prove less than they claim.
 pub fn hunt() -> Done {
-    let mut engine = build::test_target("simulation", &["planted"]);
+    let mut engine = test_target("simulation", &["planted"]);
     engine.env("SEEDS", ENGINE_HUNT_SEEDS);
-    let clusters = build::test_target("cluster_simulation", &["planted"]);
+    let clusters = test_target("cluster_simulation", &["planted"]);
     shell::all_of([run("engine-hunt", &engine), run("cluster-hunt", &clusters)])
 }
 
@@ -78,14 +88,27 @@ pub fn search(time: Duration, first_seed: u64) -> Done {
 
 fn simulation(name: &str) -> Command {
     match name {
-        "engine" => build::test_target("simulation", &[]),
+        "engine" => test_target("simulation", &[]),
         "quorum" => {
+            // `--lib` builds the unit tests of all crates, which would take long with optimisation.
             let mut test = build::tests();
             test.args(["--lib", "--", "--nocapture", "quorum::sim::seeds"]);
             test
         }
-        scenario => build::test_target("cluster_simulation", &[scenario]),
+        scenario => test_target("cluster_simulation", &[scenario]),
     }
+}
+
+fn test_target(name: &str, arguments: &[&str]) -> Command {
+    let mut test = optimised();
+    test.args(["--test", name, "--"]).args(arguments);
+    test
+}
+
+fn optimised() -> Command {
+    let mut test = build::tests();
+    test.arg("--profile=soak");
+    test
 }
 
 fn run(name: &str, simulation: &Command) -> Done {

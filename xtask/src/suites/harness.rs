@@ -1,45 +1,15 @@
 //! Runs the suites of `tests/` through their harness, and gives other tests the harness's time limit.
 
 use std::fmt;
-use std::path::Path;
 use std::process::Command;
 
-use crate::build;
 use crate::shell::{self, Done};
-
-/// The lists of `tests/harness/run.py`.
-#[derive(Clone, Copy)]
-pub enum Group {
-    /// Suites whose clusters have sessions of one second. No compiler may run beside them.
-    Sensitive,
-    Steady,
-}
-
-impl Group {
-    pub fn arguments(self) -> [&'static str; 2] {
-        match self {
-            Group::Sensitive => ["--group", "sensitive"],
-            Group::Steady => ["--group", "steady"],
-        }
-    }
-}
 
 /// Tests of the crates or a simulation that take longer hang. A slow machine needs a third of this.
 const HANGS_SECONDS: &str = "2400";
 
 /// A failure may quote a whole page or log. Its summary must leave room for the others.
 const FAILURE_CHARS_MAX: usize = 400;
-
-/// The harness, for this broker unless `RINGLOG_TEST_BINARY` names another one.
-pub fn command(broker: &Path) -> Command {
-    let mut suites = shell::program("python3");
-    suites.arg("tests/harness/run.py");
-    suites.env("RINGLOG_TEST_XTASK", build::xtask());
-    if std::env::var_os("RINGLOG_TEST_BINARY").is_none() {
-        suites.env("RINGLOG_TEST_BINARY", broker);
-    }
-    suites
-}
 
 /// The same command, which is ended with the stacks of all its threads if it hangs.
 pub fn watched(name: &str, command: &Command) -> Command {
