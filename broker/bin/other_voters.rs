@@ -7,10 +7,11 @@ use std::time::Duration;
 use cli::CliError;
 use cli::target::on_reactor;
 use config::Endpoint;
-use futures_util::future::{join, join_all};
+use futures_util::future::join;
 use metadata::quorum::{FetchRequest, Holding, LeaderView, ReplicaKey, Request, VoterSet};
 use node::cluster::connector::Connector;
 use reactor::Socket;
+use reactor::join_all;
 use types::{BrokerId, ControllerEpoch, Offset};
 
 /// TCP repeats a lost request for a connection after one and after three seconds.

@@ -45,6 +45,7 @@ impl Actor {
     ///
     /// # Errors
     /// A broker of an earlier release closes the connection.
+    #[reactor::boxed(?Send)]
     pub async fn announce(&self, transport: &Transport) -> io::Result<Verdict> {
         let answer = member_proof::exchange(transport, ACT_AS, VERSION, 0, &self.encode()).await?;
         let mut verdicts = [Verdict::Accepted, Verdict::NeedsAuthentication].into_iter();

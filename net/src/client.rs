@@ -176,6 +176,7 @@ impl Client {
         self.pipeline.lost()
     }
 
+    #[reactor::boxed(?Send)]
     async fn ask_versions(&self) -> Result<BTreeMap<i16, (i16, i16)>, ClientError> {
         let request = ApiVersionsRequest {
             client_software_name: CLIENT_SOFTWARE.into(),
@@ -251,6 +252,7 @@ impl Client {
     }
 
     /// Sends an encoded request of ringlog's own, whose headers have no tagged fields. Returns the body of the answer.
+    #[reactor::boxed(?Send)]
     pub async fn call_raw(&self, api_key: i16, version: i16, body: Vec<u8>) -> Result<Bytes, ClientError> {
         self.common_version(api_key, version, version)?;
         let asked = async {

@@ -55,6 +55,7 @@ impl Recognized {
 
 impl Transport {
     /// Connects, and returns when the peer may be sent requests.
+    #[reactor::boxed(?Send)]
     pub async fn connect(address: SocketAddr) -> io::Result<Transport> {
         Ok(Transport::plaintext(Socket::connect(address).await?))
     }
@@ -63,6 +64,7 @@ impl Transport {
     ///
     /// # Errors
     /// The error has the kind `InvalidData`, with a [`HandshakeError`], if one side does not accept the other.
+    #[reactor::boxed(?Send)]
     pub async fn connect_tls(address: SocketAddr, host: &str, tls: &TlsClient) -> io::Result<Transport> {
         // a name may end with a dot, and certificates have none
         let name = host.strip_suffix('.').unwrap_or(host);

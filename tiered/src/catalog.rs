@@ -55,6 +55,7 @@ impl Catalog {
     }
 
     /// `None` if the partition has no manifest. That means an empty list only if the local log knows no tiered end.
+    #[reactor::boxed(?Send)]
     pub async fn manifest(&self) -> Result<Option<Stored>, CatalogError> {
         let key = self.folder.manifest();
         match self.bucket.get(&key).await {
@@ -68,6 +69,7 @@ impl Catalog {
     }
 
     /// The entries of a page that retention has not released, oldest first.
+    #[reactor::boxed(?Send)]
     pub async fn page(&self, listed: &PageEntry) -> Result<Vec<Entry>, CatalogError> {
         let (key, listed) = (self.folder.page(listed.name), *listed);
         match self.bucket.get(&key).await {
@@ -81,6 +83,7 @@ impl Catalog {
         }
     }
 
+    #[reactor::boxed(?Send)]
     pub async fn indexes(&self, entry: &Entry) -> Result<Indexes, CatalogError> {
         let (key, entry) = (self.folder.indexes(entry.name), *entry);
         let parse = move |bytes: &[u8]| {
@@ -100,6 +103,7 @@ impl Catalog {
     }
 
     /// The segment that covers `offset`, also if that is below the log start. It reads at most one page.
+    #[reactor::boxed(?Send)]
     pub async fn entry_of(&self, manifest: &Manifest, offset: Offset) -> Result<Option<Entry>, CatalogError> {
         Ok(match manifest.item_of(offset) {
             None => None,
@@ -113,6 +117,7 @@ impl Catalog {
     }
 
     /// The segment that ends at the tiered end. Its indexes have the state with which a replica starts there.
+    #[reactor::boxed(?Send)]
     pub async fn last_entry(&self, manifest: &Manifest) -> Result<Option<Entry>, CatalogError> {
         self.entry_of(manifest, manifest.end.saturating_add(-1)).await
     }
@@ -120,6 +125,7 @@ impl Catalog {
     /// The first segment that ends after `from` and has a timestamp of at least `time`.
     ///
     /// Timestamps are not ordered, and that record may be below `from`. The caller then searches again from the segment's end.
+    #[reactor::boxed(?Send)]
     pub async fn entry_at_time(
         &self,
         manifest: &Manifest,
@@ -139,6 +145,7 @@ impl Catalog {
     }
 
     /// All segments, oldest first. It reads every page, and needs 80 bytes for each segment.
+    #[reactor::boxed(?Send)]
     pub async fn entries(&self, manifest: &Manifest) -> Result<Vec<Entry>, CatalogError> {
         let mut entries = Vec::new();
         for page in &manifest.pages {

@@ -47,17 +47,20 @@ impl Owner {
     }
 
     /// `None`: the cluster has never written.
+    #[reactor::boxed(?Send)]
     pub async fn read(bucket: &Bucket, cluster_id: &str) -> Result<Option<Owner>, OwnerError> {
         Ok(Owner::load(bucket, cluster_id).await?.map(|(owner, _)| owner))
     }
 
     /// Writes generation 0 unless the object exists. Returns the owner in either case.
+    #[reactor::boxed(?Send)]
     pub async fn claim(bucket: &Bucket, cluster_id: &str) -> Result<Owner, OwnerError> {
         Owner::raise(bucket, cluster_id, 0, cluster_id).await
     }
 
     /// Gives the folder of `cluster_id` to the cluster `successor`, unless it has `generation` or a higher one already. Returns the
     /// owner in either case.
+    #[reactor::boxed(?Send)]
     pub async fn raise(
         bucket: &Bucket,
         cluster_id: &str,

@@ -250,31 +250,29 @@ pub(crate) fn abandon_to_foreign(f: impl FnOnce() + Send + 'static) {
 
 async fn run_on<T: Send + 'static>(class: Class, f: impl FnOnce() -> T + Send + 'static) -> T {
     let (sender, receiver) = oneshot::channel();
-    #[cfg(feature = "simulation")]
-    if let Some(delay) = sim::helper_delay() {
-        // a separate task, so that the job runs even if the caller stops waiting
-        crate::spawn(async move {
-            sleep(delay).await;
-            let _ = sender.send(catch_unwind(AssertUnwindSafe(f)));
-        })
-        .detach();
-        return result_of(receiver).await;
-    }
-    let mut job: Job = Box::new(move || {
-        let _ = sender.send(catch_unwind(AssertUnwindSafe(f)));
-    });
-    while let Err(refused) = pool(class).submit(job) {
-        job = refused;
-        sleep(FULL_RETRY).await;
-    }
-    result_of(receiver).await
-}
-
-async fn result_of<T>(receiver: oneshot::Receiver<std::thread::Result<T>>) -> T {
+    let job = move || drop(sender.send(catch_unwind(AssertUnwindSafe(f))));
+    submit(class, Box::new(job)).await;
     match receiver.await {
         Ok(Ok(value)) => value,
         Ok(Err(panic)) => resume_unwind(panic),
         Err(oneshot::Dropped) => unreachable!("a queued job always runs and answers"),
+    }
+}
+
+/// Not generic, so that all types of jobs share its code.
+async fn submit(class: Class, mut job: Job) {
+    #[cfg(feature = "simulation")]
+    if let Some(delay) = sim::helper_delay() {
+        // a separate task, so that the job runs even if the caller stops waiting
+        let delayed = async move {
+            sleep(delay).await;
+            job();
+        };
+        return crate::spawn(delayed).detach();
+    }
+    while let Err(refused) = pool(class).submit(job) {
+        job = refused;
+        sleep(FULL_RETRY).await;
     }
 }
 

@@ -77,11 +77,13 @@ impl Started {
 }
 
 /// Reads up to `len` bytes, fewer only at the end of the file.
+#[crate::boxed(?Send)]
 pub(crate) async fn read(file: &OsFile, offset: u64, len: usize) -> io::Result<Chunk> {
     begin(file, offset, len).await?.done().await
 }
 
 /// Waits for the budget, then starts a read.
+#[crate::boxed(?Send)]
 pub(crate) async fn begin(file: &OsFile, offset: u64, len: usize) -> io::Result<Started> {
     let blocks = BlockRange::around(offset, len)?;
     let reservation = match reserve_evicting(blocks.bytes) {

@@ -42,6 +42,7 @@ mod filesystem;
 #[cfg(feature = "simulation")]
 mod free_port;
 pub mod gssapi;
+mod join;
 mod kernel;
 mod lending;
 mod limits;
@@ -77,6 +78,12 @@ mod turn;
 mod uring;
 mod withheld;
 
+/// `#[reactor::boxed(?Send)]` makes an `async fn` return a boxed future, for one allocation in each call.
+///
+/// The compiler generates a plain `async fn` again in each crate that awaits it, with everything that it awaits. It generates a boxed one
+/// once. Use it for functions off the hot path that other crates call. The future owns only the arguments and fields that its body uses.
+pub use async_recursion::async_recursion as boxed;
+
 pub use addresses::connect_to_any;
 pub use aligned::{AlignedBuf, BLOCK_BYTES};
 pub use arena::Arena;
@@ -91,6 +98,7 @@ pub use direct::DirectFile;
 pub use file::{File, OpenMode};
 #[cfg(feature = "simulation")]
 pub use free_port::free_port;
+pub use join::join_all;
 pub use kernel::{KernelVersion, REPORTS_WRITEBACK_ERRORS, SYNCFS_REPORTS_ERRORS, kernel_version};
 pub use limits::{FileUse, file_use, raise_file_limit};
 pub use listener::{DetachedSocket, Listener};

@@ -26,6 +26,7 @@ thread_local!(static TURN: Budget = Budget::new(1));
 
 /// Removes a file and leaves the disk half of the time to others. If its content may still be needed, by another name or
 /// by a program that has it open, the file is only unlinked.
+#[crate::boxed(?Send)]
 pub async fn remove_gently(path: PathBuf) -> io::Result<()> {
     let own = path.clone();
     let unshared = background_removal(move || open_unshared(&own)).await;
@@ -45,6 +46,7 @@ pub async fn remove_gently(path: PathBuf) -> io::Result<()> {
 }
 
 /// Removes a directory with its content. Files whose names contain `long` go first, each like [`remove_gently`].
+#[crate::boxed(?Send)]
 pub async fn remove_dir_gently(dir: PathBuf, long: &str) -> io::Result<()> {
     let own = dir.clone();
     let entries = background_removal(move || disk::read_dir(&own)).await?;

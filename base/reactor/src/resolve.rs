@@ -12,6 +12,7 @@ use crate::sys;
 ///
 /// # Errors
 /// The error of the system's resolver, or `AddrNotAvailable` if it finds no address.
+#[crate::boxed(?Send)]
 pub async fn resolve(host: &str, port: u16) -> io::Result<Vec<SocketAddr>> {
     if let Ok(ip) = host.parse::<IpAddr>() {
         return Ok(vec![SocketAddr::new(ip, port)]);
@@ -45,6 +46,7 @@ pub fn host_name() -> io::Result<String> {
 ///
 /// # Errors
 /// The error of the system's resolver, if it does not know the host.
+#[crate::boxed(?Send)]
 pub async fn canonical_name(host: &str) -> io::Result<String> {
     #[cfg(feature = "simulation")]
     if let Some(net) = sim::current_net() {

@@ -8,6 +8,8 @@ use std::rc::Rc;
 use std::sync::{Arc, mpsc};
 use std::task::{Context, Waker};
 
+use futures_util::future::LocalBoxFuture;
+
 use crate::config::{Backend, BackendChoice, Config};
 use crate::core::{self, Core};
 use crate::driver::Driver;
@@ -62,7 +64,9 @@ pub fn probe(choice: BackendChoice) -> io::Result<Probe> {
 /// # Panics
 /// If `main` panics, after the same clean-up. Panics of spawned tasks do not end the reactor: [`crate::Task`].
 pub fn run<F: Future>(config: Config, main: F) -> io::Result<F::Output> {
-    run_on(build(config)?, main)
+    let mut output = None;
+    build_and_run(config, Box::pin(async { output = Some(main.await) }))?;
+    Ok(output.expect("the reactor ends without an error only after its main future"))
 }
 
 /// A thread with a reactor. Dropping the handle detaches the thread.
@@ -134,6 +138,13 @@ where
     F: FnOnce() -> Fut + Send + 'static,
     Fut: Future<Output = ()> + 'static,
 {
+    start_thread(config, Box::new(|| Box::pin(main())))
+}
+
+fn start_thread(
+    config: Config,
+    main: Box<dyn FnOnce() -> LocalBoxFuture<'static, ()> + Send>,
+) -> io::Result<ThreadHandle> {
     #[cfg(feature = "simulation")]
     if let Some(driver) = core::with(|core| core.driver.sim().cloned()).flatten() {
         let (thread, end) = sim::start_thread(&driver, &config.name, async move { main().await })?;
@@ -160,7 +171,7 @@ where
             }
         };
         let _ = built.send(Ok(core.driver.backend()));
-        run_on(core, async move { main().await })
+        run_on(&core, Box::pin(async move { main().await }))
     })?;
     let thread = Kind::Os(thread);
     match wait_built.recv() {
@@ -208,14 +219,12 @@ fn build(config: Config) -> io::Result<Rc<Core>> {
     Ok(Core::new(config.name, remote, driver, cold))
 }
 
-fn run_on<F: Future>(core: Rc<Core>, main: F) -> io::Result<F::Output> {
-    let mut output = None;
-    run_boxed(&core, Box::pin(async { output = Some(main.await) }))?;
-    Ok(output.expect("the reactor ends without an error only after its main future"))
+/// Not generic, or the loop would be compiled again for each of the many commands that start a reactor.
+fn build_and_run(config: Config, main: LocalBoxFuture<'_, ()>) -> io::Result<()> {
+    run_on(&build(config)?, main)
 }
 
-/// Not generic, or the loop would be compiled again for each of the many commands that start a reactor.
-fn run_boxed(core: &Rc<Core>, main: Pin<Box<dyn Future<Output = ()> + '_>>) -> io::Result<()> {
+fn run_on(core: &Rc<Core>, main: LocalBoxFuture<'_, ()>) -> io::Result<()> {
     let Some(entered) = core::enter(core) else {
         return Err(io::Error::other("this thread runs a reactor already"));
     };

@@ -58,6 +58,7 @@ impl Drop for BusyGuard<'_> {
 }
 
 impl Socket {
+    #[crate::boxed(?Send)]
     pub async fn connect(address: SocketAddr) -> io::Result<Socket> {
         let driver = core::current().driver.clone();
         #[cfg(feature = "simulation")]

@@ -23,6 +23,7 @@ pub fn key_of(topic_id: Uuid) -> TopicIdPartition {
 }
 
 /// Returns the committed records from the request's position on. Call it on any shard.
+#[reactor::boxed(?Send)]
 pub async fn read_log(shard: Rc<Shard>, request: ReadRequest) -> Result<Chunk, ErrorCode> {
     let key = key_of(request.position.next.topic_id);
     if shard.image().topic_id(TOPIC) != Some(key.topic_id) {

@@ -14,8 +14,9 @@ use std::time::Duration;
 
 use coordinator::share::Progress;
 use node::metrics::{GROUPS_MAX, IDLE_SHARE_GROUPS_MAX, Snapshot};
+use reactor::join_all;
 use shard::shares;
-use shard::{Router, Shard, ShardGone, ShardId, join_all};
+use shard::{Router, Shard, ShardGone, ShardId};
 use types::{BrokerId, PartitionId};
 
 /// How long a scrape waits for other brokers. Prometheus waits for ten seconds by default.

@@ -8,7 +8,8 @@ use net::listener::Listener;
 use node::Node;
 use node::admission::{Admissions, Rejected};
 use reactor::Instant;
-use shard::{Router, Shard, ShardId, join_all};
+use reactor::join_all;
+use shard::{Router, Shard, ShardId};
 
 /// Interval of the log lines while `max.connections` is reached.
 const LOG_LIMIT_EVERY: Duration = Duration::from_secs(60);

@@ -8,7 +8,8 @@ use metadata::controller::{AssignDirectories, Request};
 use metadata::service::ControllerHandle;
 use node::Node;
 use node::log_dirs::{DirectoryError, LogDirs, metadata_lost};
-use shard::{Router, ShardId, join_all};
+use reactor::join_all;
+use shard::{Router, ShardId};
 
 /// How often the main thread checks. The shards notice a failure at once.
 const CHECK_EVERY: Duration = Duration::from_millis(200);

@@ -5,8 +5,9 @@ use std::sync::{Arc, OnceLock};
 use futures_util::future::LocalBoxFuture;
 use metadata::image::{ClusterImage, Delta};
 use metadata::service::Publish;
+use reactor::join_all;
 use services::Services;
-use shard::{Router, ShardId, join_all, topic_config};
+use shard::{Router, ShardId, topic_config};
 
 /// Sends the control thread's images to all shards.
 pub struct ShardPublisher {

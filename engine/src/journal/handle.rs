@@ -52,6 +52,7 @@ pub struct Journal {
 
 impl Journal {
     /// Opens the journal of a shard, or creates it, and starts its tasks on this reactor.
+    #[reactor::boxed(?Send)]
     pub async fn open(log_dir: &Path, shard: u32, config: JournalConfig) -> Result<Journal, JournalError> {
         let layout = Layout {
             dir: files::shard_dir(log_dir, shard),
@@ -262,6 +263,7 @@ impl Journal {
     }
 
     /// Syncs the segments of all logs with new records, so that the journal can reuse its files.
+    #[reactor::boxed(?Send)]
     pub async fn checkpoint(&self) {
         checkpoint::wait(&self.shared).await;
     }
@@ -282,6 +284,7 @@ impl Journal {
     }
 
     /// Closes the journal: waits for pending writes, syncs segments and invalidates the files. Close its logs first.
+    #[reactor::boxed(?Send)]
     pub async fn close(&self) -> Result<(), JournalError> {
         checkpoint::wait(&self.shared).await;
         let give_up = reactor::now() + LAST_WRITES_MAX;

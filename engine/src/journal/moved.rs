@@ -25,6 +25,7 @@ impl Journal {
     ///
     /// Timeline otherwise: the log is truncated in its new directory, and the broker crashes. The start takes the old entries
     /// for those of a folder that an operator has moved, and appends the truncated records again.
+    #[reactor::boxed(?Send)]
     pub async fn release(&self, partition: TopicIdPartition, end: Offset) -> io::Result<()> {
         let header = EntryHeader {
             kind: EntryKind::Reset,

@@ -32,6 +32,7 @@ enum Doomed {
 impl Log {
     /// Syncs the log and writes its indexes, producer snapshot and leader epochs, so that the next start need not read
     /// the log. Later calls on the log fail. Waits for a truncation that has begun.
+    #[reactor::boxed(?Send)]
     pub async fn close(&self) -> Result<(), DiskFault> {
         self.sync_start_before_close().await?;
         // A roll that is due could otherwise take a new spare, and the close would wait for the end of that reuse.
@@ -79,6 +80,7 @@ impl Log {
     /// `file.delete.delay.ms`. If an operator has already removed the directory, the partition counts as deleted. If
     /// the disk is too full for the rename, the directory is removed at once. If the rename fails for another reason, the log
     /// is closed all the same, and the next start sets the directory aside.
+    #[reactor::boxed(?Send)]
     pub async fn delete(self) -> Result<(), DiskFault> {
         self.doom().await;
         let (renamed, parent, delay_ms) = {
@@ -112,6 +114,7 @@ impl Log {
     }
 
     /// Like [`Log::delete`], but leaves the partition's directory as it is. For a log whose disk has failed.
+    #[reactor::boxed(?Send)]
     pub async fn abandon(self) {
         self.doom().await;
         self.inner.state.borrow_mut().release("deleted");

@@ -49,6 +49,7 @@ impl Log {
 
     /// Resolves when the present log start survives a crash, unless a truncation has lowered it. After an error that leaves the
     /// log online, the call can be repeated.
+    #[reactor::boxed(?Send)]
     pub async fn sync_start(&self) -> Result<(), DiskFault> {
         let wanted = self.start_offset();
         loop {

@@ -29,6 +29,7 @@ impl Log {
     /// `partition.metadata` file to identify the topic. Without a journal, commits sync the segment.
     ///
     /// The high watermark starts at the local log start. The caller knows the real one, and sets it.
+    #[reactor::boxed(?Send)]
     pub async fn open(
         dir: &Path,
         config: Rc<LogConfig>,

@@ -66,6 +66,7 @@ impl Log {
     /// The whole log is synced first. Otherwise, records could be lost: the segments before the truncation are only in
     /// the page cache, and the journal has their records. The truncation makes the journal forget them, and power
     /// fails.
+    #[reactor::boxed(?Send)]
     pub async fn truncate(&self, to: Offset) -> Result<Offset, TruncateError> {
         self.sync().await?;
         self.wait_idle().await;
@@ -109,6 +110,7 @@ impl Log {
     /// Removes all records, and begins the log again at `start`, where the leader's log begins. The leader no longer
     /// has any of the removed records. The rules of [`Log::truncate`] for commits, appends and the checkpoint file also
     /// apply here.
+    #[reactor::boxed(?Send)]
     pub async fn start_over(&self, start: Offset) -> Result<Offset, TruncateError> {
         self.sync().await?;
         self.wait_idle().await;
@@ -117,6 +119,7 @@ impl Log {
 
     /// Makes the journal forget the records of a log that was just opened, and has lost some of them. Otherwise a start after a crash
     /// would replay them in place of the next records at their offsets. The caller must append nothing meanwhile.
+    #[reactor::boxed(?Send)]
     pub async fn reset_journal(&self) -> Result<(), DiskFault> {
         let (header, port) = {
             let state = self.inner.state.borrow();

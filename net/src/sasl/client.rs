@@ -61,6 +61,7 @@ impl From<AuthenticationError> for io::Error {
 
 /// Authenticates the connection. Returns when the broker accepts requests, with the lifetime of the login if the broker limits it
 /// (KIP-368).
+#[reactor::boxed(?Send)]
 pub async fn authenticate(
     transport: &Transport,
     credentials: &SaslCredentials,

@@ -51,11 +51,13 @@ impl Bucket {
         &self.0.requests
     }
 
+    #[reactor::boxed(?Send)]
     pub async fn get(&self, key: &str) -> Result<Object, BucketError> {
         self.counted(Verb::Get, self.driver().get(checked(key)?).await)
     }
 
     /// Returns exactly the bytes of the range, or an error.
+    #[reactor::boxed(?Send)]
     pub async fn get_range(&self, key: &str, range: Range<u64>) -> Result<Bytes, BucketError> {
         Ok(self.get_range_into(key, range, Target::default()).await?.into())
     }
@@ -76,10 +78,12 @@ impl Bucket {
         self.counted(Verb::Get, answer.await.and_then(whole))
     }
 
+    #[reactor::boxed(?Send)]
     pub async fn put(&self, key: &str, bytes: Bytes) -> Result<(), BucketError> {
         self.put_pieces(key, vec![bytes], None).await.map(drop)
     }
 
+    #[reactor::boxed(?Send)]
     pub async fn put_if(
         &self,
         key: &str,
@@ -95,6 +99,7 @@ impl Bucket {
     }
 
     /// All objects below a folder, sorted by key.
+    #[reactor::boxed(?Send)]
     pub async fn list(&self, prefix: &str) -> Result<Vec<Listed>, BucketError> {
         let mut objects = self.counted(Verb::List, self.driver().list(folder(prefix)?).await)?;
         objects.sort_unstable();
@@ -102,6 +107,7 @@ impl Bucket {
     }
 
     /// The sorted names of the folders directly below a folder, without their path: `["0", "1"]`. Some stores also list empty folders.
+    #[reactor::boxed(?Send)]
     pub async fn list_folders(&self, prefix: &str) -> Result<Vec<String>, BucketError> {
         let mut names = self.counted(Verb::List, self.driver().list_folders(folder(prefix)?).await)?;
         names.sort_unstable();
@@ -109,6 +115,7 @@ impl Bucket {
     }
 
     /// A missing object is no error. After an error, any of the objects may remain.
+    #[reactor::boxed(?Send)]
     pub async fn delete(&self, keys: Vec<String>) -> Result<(), BucketError> {
         keys.iter().try_for_each(|key| checked(key).map(drop))?;
         for batch in keys.chunks(DELETE_KEYS_MAX) {

@@ -19,6 +19,7 @@ pub enum ProbeError {
 
 impl Bucket {
     /// Tries both kinds of conditional write on an object in `folder`, and then empties that folder.
+    #[reactor::boxed(?Send)]
     pub async fn probe_conditional_writes(&self, folder: &str) -> Result<(), ProbeError> {
         // A new key each time: a late request of an earlier probe must not change the object.
         let key = format!("{folder}/{:016x}", reactor::random_u64());

@@ -23,12 +23,14 @@ type Found = Result<Option<TimestampOffset>, RemoteReadError>;
 
 impl RemoteLog {
     /// The first record that is not earlier than `timestamp`. Timestamps are not ordered.
+    #[reactor::boxed(?Send)]
     pub async fn offset_for_timestamp(&self, timestamp: Timestamp) -> Found {
         self.reader.tidy_later();
         self.explained(self.first_since(timestamp).await).await
     }
 
     /// The first record with the greatest timestamp.
+    #[reactor::boxed(?Send)]
     pub async fn offset_of_max_timestamp(&self) -> Found {
         self.reader.tidy_later();
         self.explained(self.greatest().await).await

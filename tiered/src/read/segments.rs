@@ -40,6 +40,7 @@ impl Segments {
     }
 
     /// A manifest that lists `offset`.
+    #[reactor::boxed(?Send)]
     pub async fn manifest_with(
         &self,
         catalog: &Catalog,
@@ -56,6 +57,7 @@ impl Segments {
         }
     }
 
+    #[reactor::boxed(?Send)]
     pub async fn entry_of(&self, catalog: &Catalog, offset: Offset) -> Result<Entry, RemoteReadError> {
         let manifest = self.manifest_with(catalog, offset).await?;
         let found = match manifest.item_of(offset) {
@@ -99,6 +101,7 @@ impl Segments {
 
     /// Starts to load the indexes of the segments that begin within `bytes` after the segment that ends at `from`, and below `below`.
     /// One after the other, they would limit a replay to one segment for each round trip.
+    #[reactor::boxed(?Send)]
     pub async fn load_ahead(&self, catalog: &Catalog, mut from: Offset, below: Offset, mut bytes: u64) {
         for _ in 0..INDEXES_AHEAD_MAX {
             if from >= below || bytes == 0 || self.requests.has_waiters() {
@@ -114,6 +117,7 @@ impl Segments {
     }
 
     /// Decides with a new manifest whether a missing object for `offset` is lost, or was deleted with reason.
+    #[reactor::boxed(?Send)]
     pub async fn explain(
         &self,
         catalog: &Catalog,

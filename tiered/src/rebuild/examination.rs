@@ -35,6 +35,7 @@ pub struct Examined {
 ///
 /// # Errors
 /// If the store fails, or if a newer ringlog has written an object. Damage is no error.
+#[reactor::boxed(?Send)]
 pub async fn examine(catalog: &Catalog, records: SavedRecords) -> Result<Option<Examined>, CatalogError> {
     let mut stored = read_manifest(catalog).await?;
     let mut attempt = 1;

@@ -26,6 +26,7 @@ pub struct ClientQuota {
 
 impl Cluster {
     /// The ACLs that pass the filter, by resource.
+    #[reactor::boxed(?Send)]
     pub async fn acls(&self, filter: &DescribeAclsRequest) -> Result<Vec<DescribeAclsResource>, AskError> {
         retry(self.timeout(), async || {
             let answer = self.ask_any(filter).await?;
@@ -40,6 +41,7 @@ impl Cluster {
     }
 
     /// The quotas of one entity, or all if it is empty, by entity and key.
+    #[reactor::boxed(?Send)]
     pub async fn quotas(
         &self,
         entity: &BTreeMap<String, Option<String>>,
@@ -73,6 +75,7 @@ impl Cluster {
     }
 
     /// The name and the mechanisms of one SCRAM user, or of all.
+    #[reactor::boxed(?Send)]
     pub async fn scram_users(
         &self,
         user: Option<&str>,

@@ -18,6 +18,7 @@ const NOTED_TOPICS_MAX: usize = 500;
 
 impl Cluster {
     /// Asks any broker, once. That broker asks the controller's broker. Every request may be repeated.
+    #[reactor::boxed(?Send)]
     pub async fn balance(&self, request: &BalanceRequest) -> Result<BalanceResponse, AskError> {
         let mut last = BalanceResponse::Done;
         for part in parts(request) {
@@ -27,11 +28,13 @@ impl Cluster {
     }
 
     /// Asks once. A preview may take seconds, and delays later requests on the same connection.
+    #[reactor::boxed(?Send)]
     pub async fn balance_status(&self, with_preview: bool) -> Result<Status, AskError> {
         balance_status_of(self.balance(&BalanceRequest::Status { with_preview }).await?)
     }
 
     /// For brokers: passes on a client's request, within [`Cluster::broker_timeout`]. It needs CLUSTER_ACTION.
+    #[reactor::boxed(?Send)]
     pub async fn forward_balance(
         &self,
         controller: i32,
@@ -43,6 +46,7 @@ impl Cluster {
     }
 
     /// For brokers: asks one broker for its load, within [`Cluster::broker_timeout`]. It needs CLUSTER_ACTION.
+    #[reactor::boxed(?Send)]
     pub async fn balance_report(&self, broker: i32) -> Result<Report, AskError> {
         let request = API.request(&question(&BalanceRequest::Report, Sender::Client))?;
         let json = API.json(Box::pin(self.ask_broker_briefly(broker, &request)).await?)?;

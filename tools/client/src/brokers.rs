@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use futures_util::future::join_all;
 use kafka_protocol::messages::TopicName;
 use kafka_protocol::protocol::Request;
+use reactor::join_all;
 
 use crate::{AskError, Cluster, Topic, text};
 

@@ -70,6 +70,7 @@ enum Node {
 
 impl Cluster {
     /// Reaches one broker of the bootstrap list, once it runs, and learns of the others.
+    #[reactor::boxed(?Send)]
     pub async fn connect(config: ClientConfig) -> Result<Cluster, AskError> {
         let named = config.bootstrap.split(',').map(str::trim);
         let bootstrap: Vec<String> = named
@@ -183,6 +184,7 @@ impl Cluster {
     }
 
     /// A broker, for connections that do not go through this client.
+    #[reactor::boxed(?Send)]
     pub async fn endpoint(&self, broker: i32) -> Result<Endpoint, AskError> {
         let name = self.brokers.borrow().get(&broker).cloned();
         let name = name.ok_or(AskError::UnknownBroker { broker })?;
@@ -202,6 +204,7 @@ impl Cluster {
     }
 
     /// Any broker: one of the bootstrap list, else one of those that the cluster has named.
+    #[reactor::boxed(?Send)]
     pub async fn any(&self) -> Result<Rc<Client>, AskError> {
         if let Some(client) = self.live(Node::Bootstrap) {
             return Ok(client);
@@ -301,6 +304,7 @@ impl Cluster {
         }
     }
 
+    #[reactor::boxed(?Send)]
     pub async fn broker(&self, broker: i32) -> Result<Rc<Client>, AskError> {
         if let Some(client) = self.live(Node::Broker(broker)) {
             return Ok(client);
@@ -397,6 +401,7 @@ impl Cluster {
     }
 
     /// Sends records with acks=0, to which there is no answer. A connection that broke is noticed by the next request.
+    #[reactor::boxed(?Send)]
     pub async fn send_unanswered(&self, broker: i32, request: ProduceRequest) -> Result<(), AskError> {
         // Also a closed one: that is how a broker reports that it has rejected earlier records.
         let kept = self.connections.borrow().get(&Node::Broker(broker)).cloned();
@@ -444,6 +449,7 @@ impl Cluster {
     }
 
     /// For a client that lives long: learns which brokers have come and gone, as a new client does when it connects.
+    #[reactor::boxed(?Send)]
     pub async fn refresh(&self) -> Result<(), AskError> {
         if reactor::now().saturating_since(self.learnt_at.get()) >= BROKERS_AGE_MAX {
             self.metadata(Some(&[])).await?;
@@ -452,6 +458,7 @@ impl Cluster {
     }
 
     /// Topics by name; `None` for all. Never creates one. Waits for a broker that answers.
+    #[reactor::boxed(?Send)]
     pub async fn metadata(&self, topics: Option<&[&str]>) -> Result<MetadataResponse, AskError> {
         retry(self.config.retry_timeout, async || {
             self.metadata_now(topics).await
@@ -459,6 +466,7 @@ impl Cluster {
         .await
     }
 
+    #[reactor::boxed(?Send)]
     async fn metadata_now(&self, topics: Option<&[&str]>) -> Result<MetadataResponse, AskError> {
         let topics = topics.map(|names| {
             let named = |name: &&str| MetadataRequestTopic::default().with_name(Some(TopicName(text(name))));
@@ -480,6 +488,7 @@ impl Cluster {
     }
 
     /// One topic with its partitions, whether they have leaders or not.
+    #[reactor::boxed(?Send)]
     pub async fn topic(&self, name: &str) -> Result<Topic, AskError> {
         let mut topics = self.topics(Some(&[name])).await?;
         topics.pop().ok_or_else(|| AskError::Incomplete {
@@ -489,6 +498,7 @@ impl Cluster {
     }
 
     /// Whether the broker that is asked knows a topic.
+    #[reactor::boxed(?Send)]
     pub async fn has_topic(&self, name: &str) -> Result<bool, AskError> {
         match self.topic(name).await {
             Ok(_) => Ok(true),
@@ -498,6 +508,7 @@ impl Cluster {
     }
 
     /// A topic that has been created a moment ago: brokers hear of it one after the other.
+    #[reactor::boxed(?Send)]
     pub async fn new_topic(&self, name: &str) -> Result<Topic, AskError> {
         retry(self.config.retry_timeout, async || {
             self.topic(name).await.map_err(to_come)
@@ -506,6 +517,7 @@ impl Cluster {
     }
 
     /// A topic all of whose partitions have leaders; waits for them, and for the topic.
+    #[reactor::boxed(?Send)]
     pub async fn led_topic(&self, name: &str) -> Result<Topic, AskError> {
         retry(self.config.timeout, async || {
             let topic = self.topic(name).await.map_err(to_come)?;
@@ -521,6 +533,7 @@ impl Cluster {
     }
 
     /// Topics by name, `None` for all, each an error of its own if it does not exist.
+    #[reactor::boxed(?Send)]
     pub async fn topics(&self, names: Option<&[&str]>) -> Result<Vec<Topic>, AskError> {
         let answer = self.metadata(names).await?;
         let mut topics = answer
@@ -533,11 +546,13 @@ impl Cluster {
     }
 
     /// The broker that coordinates a group; waits until there is one.
+    #[reactor::boxed(?Send)]
     pub async fn coordinator(&self, group: &str) -> Result<i32, AskError> {
         self.find_coordinator(OF_GROUPS, group).await
     }
 
     /// The broker that coordinates the transactions of a producer; waits until there is one.
+    #[reactor::boxed(?Send)]
     pub async fn transaction_coordinator(&self, transactional_id: &str) -> Result<i32, AskError> {
         self.find_coordinator(OF_TRANSACTIONS, transactional_id).await
     }

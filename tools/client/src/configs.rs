@@ -91,6 +91,7 @@ impl ConfigEntry {
 
 impl Cluster {
     /// The configs of the broker that answers first, for properties that all brokers share.
+    #[reactor::boxed(?Send)]
     pub async fn configs_of_any_broker(&self) -> Result<Vec<ConfigEntry>, AskError> {
         let ask = async |broker| self.configs(&Resource::Broker(Some(broker))).await;
         let mut answers: FuturesUnordered<_> = self.brokers().into_keys().map(ask).collect();
@@ -103,6 +104,7 @@ impl Cluster {
     }
 
     /// One request for the configs of several topics, each with its own result. `keys`: `None` for all configs.
+    #[reactor::boxed(?Send)]
     pub async fn topic_configs(
         &self,
         topics: &[&str],
@@ -129,6 +131,7 @@ impl Cluster {
     }
 
     /// All configs of a resource, by name.
+    #[reactor::boxed(?Send)]
     pub async fn configs(&self, resource: &Resource) -> Result<Vec<ConfigEntry>, AskError> {
         let asked = DescribeConfigsResource::default()
             .with_resource_type(resource.type_code())

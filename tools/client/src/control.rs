@@ -36,11 +36,13 @@ impl Cluster {
 
     /// A warning if the metadata cannot change now. Brokers then go on naming the leaders and the ISR of before the failure, so a dead
     /// replica seems to be in sync. Asks only the broker that gives the metadata. `None` also if that broker does not tell.
+    #[reactor::boxed(?Send)]
     pub async fn stale_metadata(&self) -> Option<String> {
         staleness(self.known_state().await.ok()??)
     }
 
     /// The APIs of any broker, and the features of the cluster. Asks once.
+    #[reactor::boxed(?Send)]
     pub async fn versions(&self) -> Result<ApiVersionsResponse, AskError> {
         let request = ApiVersionsRequest::default()
             .with_client_software_name(text("ringlog"))

@@ -65,6 +65,7 @@ impl DelegationToken {
 
 impl Cluster {
     /// Takes names of users, without `User:`. By default the token is the client's own, and lives as long as brokers allow.
+    #[reactor::boxed(?Send)]
     pub async fn create_token(
         &self,
         owner: Option<&str>,
@@ -115,6 +116,7 @@ impl Cluster {
 
     /// The hash of a SCRAM mechanism with which tokens can authenticate on this client's listener: that of the client itself,
     /// else the strongest that the listener enables. `None` if it enables none, or does not tell.
+    #[reactor::boxed(?Send)]
     pub async fn token_hash(&self) -> Option<ScramHash> {
         if let SaslMechanism::Scram(hash) = self.security().mechanism()? {
             return Some(hash);
@@ -147,6 +149,7 @@ impl Cluster {
     }
 
     /// The tokens that the client may see, the oldest first.
+    #[reactor::boxed(?Send)]
     pub async fn tokens(&self) -> Result<Vec<DelegationToken>, AskError> {
         let request = DescribeDelegationTokenRequest::default().with_owners(None);
         let answer = retry(self.timeout(), async || {
@@ -166,6 +169,7 @@ impl Cluster {
     }
 
     /// Changes name a token by its HMAC. Everybody who may change a token may also see it, so its id is enough.
+    #[reactor::boxed(?Send)]
     pub async fn token(&self, id: &str) -> Result<DelegationToken, AskError> {
         let found = self.tokens().await?.into_iter().find(|token| token.id == id);
         // Without the id, in case somebody gave the HMAC in its place.
@@ -177,6 +181,7 @@ impl Cluster {
     }
 
     /// Lets the token expire after `period`, by default the longest that brokers allow. Returns the time of the expiry.
+    #[reactor::boxed(?Send)]
     pub async fn renew_token(
         &self,
         token: &DelegationToken,
@@ -194,6 +199,7 @@ impl Cluster {
     }
 
     /// Lets the token expire after `period`, or removes it. Returns the time of the expiry.
+    #[reactor::boxed(?Send)]
     pub async fn expire_token(
         &self,
         token: &DelegationToken,

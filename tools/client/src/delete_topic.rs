@@ -7,6 +7,7 @@ use types::ErrorCode;
 use crate::{AskError, Cluster, Made, change, refused, text};
 
 impl Cluster {
+    #[reactor::boxed(?Send)]
     pub async fn delete_topic(&self, topic: &str) -> Result<(), AskError> {
         let name = TopicName(text(topic));
         // up to v5 topics have names only, from v6 a name or an id

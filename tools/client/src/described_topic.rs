@@ -17,6 +17,7 @@ pub struct DescribedTopic {
 
 impl Cluster {
     /// Topics by name, `None` for all.
+    #[reactor::boxed(?Send)]
     pub async fn describe_topics(&self, names: Option<&[&str]>) -> Result<Vec<DescribedTopic>, AskError> {
         let topics = self.topics(names).await?;
         let mut described = Vec::new();

@@ -21,6 +21,7 @@ pub struct Endpoint {
 
 impl Endpoint {
     /// A new connection, after its handshake and authentication.
+    #[reactor::boxed(?Send)]
     pub async fn connect(&self) -> io::Result<Transport> {
         if let Some(dialer) = self.security.dialer() {
             return dialer.dial(&self.name).await;
@@ -29,6 +30,7 @@ impl Endpoint {
         reactor::connect_to_any(&self.addresses, connect).await
     }
 
+    #[reactor::boxed(?Send)]
     pub async fn client(&self, mut options: ClientOptions) -> Result<Client, ClientError> {
         if let Some(dialer) = self.security.dialer() {
             options.client_id = dialer.client_id().into();

@@ -90,10 +90,11 @@ pub struct AbortedTransaction {
 }
 
 /// Asks a leader once, in the order of `wanted`. Only the first partition with records may get a batch above the limits.
-pub async fn fetch(
+#[reactor::boxed(?Send)]
+pub async fn fetch<'a>(
     cluster: &Cluster,
     leader: i32,
-    wanted: &[Wanted<'_>],
+    wanted: &[Wanted<'a>],
     config: FetchConfig,
     isolation: Isolation,
 ) -> Result<Vec<FetchedBatches>, AskError> {

@@ -5,8 +5,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use futures_util::future::join_all;
 use net::client::ClientError;
+use reactor::join_all;
 
 use crate::{AskError, Cluster, OffsetSpec, Offsets, Topic};
 
@@ -21,6 +21,7 @@ pub(crate) async fn in_time<T>(asked: impl Future<Output = Result<T, AskError>>)
 
 impl Cluster {
     /// The ends of those partitions that exist, that the client may describe, and whose leaders answer.
+    #[reactor::boxed(?Send)]
     pub async fn known_ends(&self, partitions: BTreeSet<(&str, i32)>) -> Result<Offsets, AskError> {
         let mut names: Vec<&str> = partitions.iter().map(|(topic, _)| *topic).collect();
         names.dedup();

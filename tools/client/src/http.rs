@@ -47,12 +47,14 @@ pub enum PageError {
 
 impl AdminPort {
     /// The body of a page with status 200. `None` for any other response, and if nobody answers.
+    #[reactor::boxed(?Send)]
     pub async fn get_page(&self, security: &Security, path: &str) -> Option<Bytes> {
         let response = self.get(security, path, TIMEOUT).await.ok()?;
         (response.status == 200).then_some(response.body)
     }
 
     /// The response, whatever its status is.
+    #[reactor::boxed(?Send)]
     pub async fn get(
         &self,
         security: &Security,

@@ -22,6 +22,7 @@ pub struct TopicListing {
 
 impl Cluster {
     /// The topics that the client may describe.
+    #[reactor::boxed(?Send)]
     pub async fn list_topics(&self) -> Result<TopicListing, AskError> {
         let is_whole = |topic: &Topic| {
             let mut numbered = (0..).zip(&topic.partitions);
@@ -45,6 +46,7 @@ impl Cluster {
     }
 
     /// The topics that the client may describe but not read, as far as the broker tells.
+    #[reactor::boxed(?Send)]
     pub async fn unreadable_topics(&self) -> Result<BTreeSet<String>, AskError> {
         let version = self.any().await?.version_of::<MetadataRequest>()?;
         let request = MetadataRequest::default()

@@ -91,6 +91,7 @@ impl Membership {
     }
 
     /// Joins, or joins again after a rebalance began, until there is an assignment.
+    #[reactor::boxed(?Send)]
     pub async fn join(&self, cluster: &Cluster) -> Result<Assignment, AskError> {
         let mut tries = Tries::new(cluster.timeout());
         loop {
@@ -200,6 +201,7 @@ impl Membership {
     }
 
     /// Whether the member may go on; `false` when it must join again.
+    #[reactor::boxed(?Send)]
     pub async fn heartbeat(&self, cluster: &Cluster) -> Result<bool, AskError> {
         let coordinator = self.coordinator(cluster).await?;
         let request = HeartbeatRequest::default()
@@ -211,6 +213,7 @@ impl Membership {
     }
 
     /// Commits positions; `false` when a rebalance took them away.
+    #[reactor::boxed(?Send)]
     pub async fn commit(
         &self,
         cluster: &Cluster,
@@ -246,6 +249,7 @@ impl Membership {
     }
 
     /// Leaves, so that the others need not wait for the session to end.
+    #[reactor::boxed(?Send)]
     pub async fn leave(&self, cluster: &Cluster) -> Result<(), AskError> {
         let member_id = self.member_id.borrow().clone();
         if member_id.is_empty() {

@@ -15,11 +15,13 @@ const API: ServiceApi = ServiceApi {
 
 impl Cluster {
     /// Asks any broker, once. That broker asks the others itself.
+    #[reactor::boxed(?Send)]
     pub async fn mirror(&self, request: &MirrorRequest) -> Result<MirrorResponse, AskError> {
         response(API.ask_any(self, &question(request)).await?)
     }
 
     /// Asks one broker of a ringlog cluster, within [`Cluster::broker_timeout`]. The request may be sent twice.
+    #[reactor::boxed(?Send)]
     pub async fn mirror_at(&self, broker: i32, request: &MirrorRequest) -> Result<MirrorResponse, AskError> {
         let request = API.request(&question(request))?;
         // Boxed, because the compiler limits the depth of types.

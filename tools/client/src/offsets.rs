@@ -30,6 +30,7 @@ impl OffsetSpec {
 }
 
 /// The offset of each partition; -1 where there is none (no record of that time).
+#[reactor::boxed(?Send)]
 pub async fn list_offsets(
     cluster: &Cluster,
     topic: &str,

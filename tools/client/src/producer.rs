@@ -4,10 +4,10 @@ use std::cell::{OnceCell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::{Bytes, BytesMut};
-use futures_util::future::join_all;
 use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use kafka_protocol::messages::{InitProducerIdRequest, MetadataRequest, ProduceRequest, TopicName};
 use net::produce;
+use reactor::join_all;
 use types::{ErrorCode, ProducerEpoch, ProducerId, Sequence};
 
 use super::{AskError, Cluster, Numbering, Resource, Topic, refused, retry, text};
@@ -50,6 +50,7 @@ pub struct Producer {
 
 impl Producer {
     /// A producer with an id of its own: what it sends again after a lost answer is stored once.
+    #[reactor::boxed(?Send)]
     pub async fn idempotent(cluster: &Cluster, topic: Topic) -> Result<Producer, AskError> {
         let request = InitProducerIdRequest::default()
             .with_transactional_id(None)
@@ -96,6 +97,7 @@ impl Producer {
     }
 
     /// The topic's limit for a batch. `None` if the cluster does not tell it, for example to a user who may only write.
+    #[reactor::boxed(?Send)]
     pub async fn max_message_bytes(&self, cluster: &Cluster) -> Option<usize> {
         if let Some(known) = self.max_message_bytes.get() {
             return *known;
@@ -109,12 +111,14 @@ impl Producer {
     }
 
     /// Connects to the leaders. Otherwise each of many simultaneous sends would open a connection of its own.
+    #[reactor::boxed(?Send)]
     pub async fn connect(&self, cluster: &Cluster) {
         // a send retries, and reports a failure
         join_all(self.leaders().into_iter().map(|leader| cluster.broker(leader))).await;
     }
 
     /// Sends one batch; returns its first offset, or -1 if the broker does not tell it.
+    #[reactor::boxed(?Send)]
     pub async fn send(&self, cluster: &Cluster, partition: i32, batch: BytesMut) -> Result<i64, AskError> {
         let mut next = self.numbering(partition);
         let batch = stamped(batch, &mut next);
@@ -294,6 +298,7 @@ impl Producer {
     }
 
     /// Waits until the brokers have read what was sent without acknowledgement: answers keep the order of requests.
+    #[reactor::boxed(?Send)]
     pub async fn flush(&self, cluster: &Cluster) -> Result<(), AskError> {
         if self.acks != Acks::None {
             return Ok(());

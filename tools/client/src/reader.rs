@@ -5,7 +5,7 @@ use std::ops::Range;
 use std::time::Duration;
 
 use engine::batch::BatchError;
-use futures_util::future::join_all;
+use reactor::join_all;
 
 use super::batches::{FetchedBatch, for_each_batch};
 use super::fetch::{FetchConfig, FetchedBatches, Isolation, Position, Wanted, fetch};

@@ -23,6 +23,7 @@ impl Cluster {
     ///
     /// # Errors
     /// [`AskError::NoRegistry`], or a failed connection. The registry's own errors are answers with a status of 400 or more.
+    #[reactor::boxed(?Send)]
     pub async fn registry(&self, method: &str, target: &str, body: &[u8]) -> Result<(u16, Bytes), AskError> {
         let request = RestRequest {
             method,

@@ -88,6 +88,7 @@ impl Tries {
     }
 
     /// After a failure: waits until the next try is due. False if there is to be none.
+    #[reactor::boxed(?Send)]
     pub async fn pause(&mut self, error: &AskError) -> bool {
         let next = reactor::now() + backoff(self.attempt, reactor::random_u64());
         let deadline = self.began + self.timeout;

@@ -168,6 +168,7 @@ impl Security {
     }
 
     /// `host`: the name that the user or the cluster gave this address.
+    #[reactor::boxed(?Send)]
     pub async fn connect(&self, address: SocketAddr, host: &str) -> io::Result<Transport> {
         Ok(self.log_in(address, host).await?.0)
     }
@@ -194,6 +195,7 @@ impl Security {
     ///
     /// # Errors
     /// Also if the port has TLS, and the file has no trusted certificates.
+    #[reactor::boxed(?Send)]
     pub async fn connect_to_admin_port(
         &self,
         address: SocketAddr,

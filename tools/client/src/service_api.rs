@@ -18,6 +18,7 @@ pub(crate) struct ServiceApi {
 
 impl ServiceApi {
     /// Asks any broker, once.
+    #[reactor::boxed(?Send)]
     pub async fn ask_any(
         &self,
         cluster: &Cluster,

@@ -2,17 +2,18 @@
 
 use std::collections::BTreeSet;
 
-use futures_util::future::join_all;
 use net::activity::{self, Question};
 pub use net::tiers::Partition as Tiers;
 use net::tiers::{Bucket, TOPICS_MAX};
 pub use net::tiers::{Tail, Upload};
+use reactor::join_all;
 
 use crate::{AskError, Cluster, Topic};
 
 impl Cluster {
     /// The partitions of these topics that are tiered or have a backup, by topic and index. Those without a leader that
     /// answers are missing.
+    #[reactor::boxed(?Send)]
     pub async fn tiers(&self, topics: &[&Topic]) -> Vec<Tiers> {
         if topics.is_empty() || !self.is_ringlog().await.unwrap_or(false) {
             return Vec::new();
@@ -39,6 +40,7 @@ impl Cluster {
 
     /// Makes a broker upload its records and write its backups now, and returns its progress. It continues while this is repeated.
     /// `is_first` includes the records up to this moment. `None`: the broker has no bucket, or is too old. Needs ALTER on the cluster.
+    #[reactor::boxed(?Send)]
     pub async fn upload(&self, broker: i32, is_first: bool) -> Result<Option<Upload>, AskError> {
         let answer = self.ask_privately(broker, &Question::Upload { is_first }).await?;
         Ok(answer.and_then(|answer| activity::decode(&answer)))

@@ -66,6 +66,7 @@ impl Tokens {
     }
 
     /// The credentials for a new connection.
+    #[reactor::boxed(?Send)]
     pub async fn credentials(&self) -> Result<SaslCredentials, TokenError> {
         let token = match &self.0.source {
             // Something else renews the file.

@@ -44,15 +44,18 @@ pub struct Rate {
 
 impl Cluster {
     /// Needs the permission to describe the cluster.
+    #[reactor::boxed(?Send)]
     pub async fn usage(&self) -> Result<Usage, AskError> {
         retry(self.timeout(), async || usage_now(self).await).await
     }
 
+    #[reactor::boxed(?Send)]
     pub async fn sample(&self) -> Result<Sample, AskError> {
         retry(self.timeout(), async || sample_now(self).await).await
     }
 
     /// The rate of each topic since `earlier`, which is replaced by a new sample.
+    #[reactor::boxed(?Send)]
     pub async fn rates(&self, earlier: &mut Sample) -> Result<BTreeMap<String, Rate>, AskError> {
         let (later, starts) = retry(self.timeout(), async || {
             let later = sample_now(self).await?;

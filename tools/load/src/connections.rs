@@ -8,8 +8,8 @@ use cli::output::number;
 use cli::target::Target;
 use cli::{CliError, output};
 use client::Cluster;
-use futures_util::future::join_all;
 use net::client::ClientOptions;
+use reactor::join_all;
 use serde_json::json;
 
 use super::tally::{Result as Figures, Tally};

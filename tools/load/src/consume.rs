@@ -8,9 +8,9 @@ use std::time::Duration;
 use clap::{Args, ValueEnum};
 use cli::CliError;
 use client::{AskError, Cluster, FetchConfig, OffsetSpec, Position, Topic, list_offsets};
-use futures_util::future::join_all;
 use kafka_protocol::messages::FetchRequest;
 use reactor::Instant;
+use reactor::join_all;
 
 use super::fetch_lane::FetchLane;
 use super::progress::Progress;

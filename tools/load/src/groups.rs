@@ -12,7 +12,7 @@ use cli::{CliError, output};
 use client::{
     AskError, Cluster, Endpoint, NewTopic, Topic, encode_assignment, encode_subscription, refused, text,
 };
-use futures_util::future::{join_all, try_join_all};
+use futures_util::future::try_join_all;
 use kafka_protocol::messages::consumer_group_heartbeat_request::TopicPartitions as Owned;
 use kafka_protocol::messages::join_group_request::JoinGroupRequestProtocol;
 use kafka_protocol::messages::offset_commit_request::{
@@ -24,6 +24,7 @@ use kafka_protocol::messages::{
     OffsetCommitRequest, SyncGroupRequest, TopicName,
 };
 use net::client::{Client, ClientOptions};
+use reactor::join_all;
 use reactor::sync::Notify;
 use serde_json::{Value, json};
 use types::ErrorCode;

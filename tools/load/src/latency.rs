@@ -8,8 +8,8 @@ use clap::Args;
 use cli::CliError;
 use client::{Cluster, OffsetSpec, list_offsets};
 use engine::batch::Batch;
-use futures_util::future::join_all;
 use reactor::Instant;
+use reactor::join_all;
 
 use super::consume::{self, FetchLimits};
 use super::fetch_lane::FetchLane;

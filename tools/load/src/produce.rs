@@ -7,10 +7,10 @@ use std::time::Duration;
 use clap::Args;
 use cli::CliError;
 use client::{AskError, Cluster, Topic};
-use futures_util::future::join_all;
 use kafka_protocol::messages::ProduceRequest;
 use net::transport::Transport;
 use reactor::Instant;
+use reactor::join_all;
 
 use super::load::Load;
 use super::pace::{Pace, Supply};

@@ -9,10 +9,10 @@ use clap::Args;
 use cli::CliError;
 use client::{AskError, Cluster, Topic, refused, retry, text};
 use engine::batch::BatchBuilder;
-use futures_util::future::join_all;
 use kafka_protocol::messages::{EndTxnRequest, InitProducerIdRequest, TransactionalId};
 use net::client::{Client, ClientError, ClientOptions};
 use net::produce::{ProducePartition, ProduceRequest, ProduceTopic};
+use reactor::join_all;
 use types::{ErrorCode, Offset, ProducerEpoch, ProducerId, Sequence, Timestamp};
 
 use super::Common;

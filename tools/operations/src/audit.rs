@@ -5,8 +5,9 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use client::{AskError, Cluster, FetchConfig, Isolation, OffsetSpec, Reader, Topic, list_offsets};
-use futures_util::future::{join, join_all};
+use futures_util::future::join;
 use metadata::controller::InternalTopic;
+use reactor::join_all;
 use serde_json::{Value, json};
 
 use crate::{Answer, Error, request};

@@ -14,8 +14,9 @@ use node::Node;
 use node::access::RequestContext;
 use node::cluster::connection_pool::{Purpose, QUORUM_TIMEOUT};
 use node::metrics::{Backlog, GroupBacklog};
+use reactor::join_all;
 use shard::coordinators::share_states::ask_broker;
-use shard::{Router, Shard, ShardGone, ShardId, TimeSlice, join_all};
+use shard::{Router, Shard, ShardGone, ShardId, TimeSlice};
 use types::{AclOperation, BrokerId, CLUSTER_NAME, PartitionId, ResourceType};
 
 const INTERVAL: Duration = Duration::from_secs(10);

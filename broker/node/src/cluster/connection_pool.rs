@@ -167,6 +167,7 @@ impl ConnectionPool {
         answer
     }
 
+    #[reactor::boxed(?Send)]
     async fn client(&self, key: &Key) -> Result<Rc<Client>, ClientError> {
         let attempt = match self.0.by_key.borrow_mut().get_mut(key) {
             Some(Connection::Open { client, last_used }) if !client.is_lost() => {
@@ -245,6 +246,7 @@ impl Connections {
     }
 }
 
+#[reactor::boxed(?Send)]
 async fn connect(to: &Endpoint, purpose: Purpose, connector: &Connector) -> Result<Client, ClientError> {
     let connecting = async {
         let connected = connector.connect(to).await;

@@ -88,6 +88,7 @@ impl Connector {
     }
 
     /// Both sides prove that they belong to the cluster.
+    #[reactor::boxed(?Send)]
     pub async fn connect(&self, endpoint: &Endpoint) -> io::Result<Transport> {
         self.reachability.attempting(reactor::now(), endpoint);
         let connected = self
@@ -105,11 +106,13 @@ impl Connector {
     }
 
     /// Like [`Connector::connect`], for the console and the schema registry: the attempts do not count for the broker's readiness.
+    #[reactor::boxed(?Send)]
     pub async fn connect_aside(&self, endpoint: &Endpoint) -> io::Result<Transport> {
         self.open_and_prove(endpoint).await
     }
 
     /// Connects as any client does, without the proof.
+    #[reactor::boxed(?Send)]
     pub async fn connect_unproven(&self, endpoint: &Endpoint) -> io::Result<Transport> {
         let addresses = address::resolve(endpoint).await?;
         reactor::connect_to_any(&addresses, |address| self.open(address, endpoint)).await

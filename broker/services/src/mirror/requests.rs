@@ -12,8 +12,8 @@ use metadata::image::ClusterImage;
 use mirror::status::{Partitions, merge};
 use mirror::{LinkChange, MirrorRequest, MirrorResponse, Refusal};
 use node::{MirrorCall, ServiceJob};
+use reactor::join_all;
 use reactor::mailbox;
-use shard::join_all;
 use types::ErrorCode;
 
 use super::catalog::{self, ConfigRefresh, SourceTopics, TopicsOutcome};

@@ -12,7 +12,7 @@ use mirror::{
     Detail, FailoverReport, MirrorRequest, MirrorResponse, ObservedMirror, ObservedPartition,
     PartitionProgress, Problem, ProblemKind, TopicProblem, UpkeepStatus, failover,
 };
-use shard::join_all;
+use reactor::join_all;
 use types::{BrokerId, TopicIdPartition, UuidText};
 use uuid::Uuid;
 

@@ -4,11 +4,12 @@ use std::rc::Rc;
 
 use coordinator::partition_for;
 use node::access::RequestContext;
+use reactor::join_all;
 use types::{ErrorCode, PartitionId, TopicIdPartition};
 
 use super::host::Host;
 use super::hosts::Hosted;
-use crate::shard::{Shard, ShardGone, ShardId, join_all};
+use crate::shard::{Shard, ShardGone, ShardId};
 
 /// Asks the coordinator that `key`, a group id or a transactional id, belongs to. The caller has checked authorization.
 ///

@@ -11,10 +11,11 @@ use kafka_protocol::protocol::StrBytes;
 use metadata::image::ClusterImage;
 use net::messages::{WritableTxnMarker, WritableTxnMarkerTopic, WriteTxnMarkersRequest};
 use node::cluster::connection_pool::Purpose;
+use reactor::join_all;
 use types::{BrokerId, ErrorCode, PartitionId, TopicIdPartition};
 
 use crate::partition::Marker;
-use crate::shard::{Shard, join_all, scatter};
+use crate::shard::{Shard, scatter};
 
 /// Pause before the leaders that did not write their markers are asked again. It doubles up to the maximum.
 const RETRY_AFTER: Duration = Duration::from_millis(10);
@@ -110,6 +111,7 @@ async fn write_at(
 }
 
 /// Writes a marker to partitions that this broker leads.
+#[reactor::boxed(?Send)]
 pub async fn write_here(
     shard: &Rc<Shard>,
     marker: Marker,

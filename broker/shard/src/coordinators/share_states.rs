@@ -132,6 +132,7 @@ pub async fn ask_here(shard: &Rc<Shard>, key: &str, request: Request) -> Result<
     ask::ask::<ShareCoordinator>(shard, context, key, request).await?
 }
 
+#[reactor::boxed(?Send)]
 async fn ask_there(
     shard: &Rc<Shard>,
     leader: BrokerId,

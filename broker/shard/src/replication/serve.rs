@@ -7,11 +7,12 @@ use std::time::Duration;
 use kafka_protocol::protocol::StrBytes;
 use net::connection::Reply;
 use net::fetch::{EpochEndOffset, FetchPartitionResponse, FetchRequest, FetchResponse, FetchTopicResponse};
+use reactor::join_all;
 use types::{BrokerId, ErrorCode, PartitionId, TopicIdPartition};
 
 use super::followed_partitions::{Answers, Changes, FetcherName, Position, WatermarkPolicy};
 use super::session::Session;
-use crate::shard::{Shard, ShardId, join_all};
+use crate::shard::{Shard, ShardId};
 
 /// Earlier versions name partitions by topic name instead of topic id.
 const VERSION_MIN: i16 = 13;

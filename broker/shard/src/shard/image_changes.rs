@@ -27,6 +27,7 @@ use crate::shard::topic_config;
 
 /// Adds every partition of `image` that this shard owns. This needs no I/O: logs open at their first use.
 /// Coordinators are loaded now only if their partitions have records and no other replica.
+#[reactor::boxed(?Send)]
 pub async fn start(shard: &Rc<Shard>, image: &ClusterImage, last_run: &FoundPartitions) {
     apply_quotas(shard, image);
     warn_of_short_topics(shard, image);
@@ -129,6 +130,7 @@ fn add(shard: &Shard, key: TopicIdPartition, closed: Option<ClosedPartition>) {
 
 /// Applies the changes of a new image. New partitions wait for their first use. Deleted partitions are gone
 /// when this returns.
+#[reactor::boxed(?Send)]
 pub async fn apply(shard: &Rc<Shard>, image: Arc<ClusterImage>, delta: &Delta) {
     let before = shard.cluster.set_image(image.clone(), delta);
     shard.authorization.follow(image.acls());

@@ -38,7 +38,6 @@ mod unread;
 pub use clients::{Clients, ConnectClients};
 pub use cluster_view::Endpoint;
 pub use idle::close_if_unused;
-pub use join::join_all;
 pub use mesh::{Mesh, ShardPorts};
 pub use moving::alter_directory;
 pub use partitions::Partitions;

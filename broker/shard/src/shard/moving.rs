@@ -140,6 +140,7 @@ impl Moves {
 
 /// Starts to move a partition. Returns when the move is accepted. Cancels a running move to another
 /// directory. Does nothing if the partition is already in `to`. In each case, the balancer's move of the partition ends.
+#[reactor::boxed(?Send)]
 pub async fn alter_directory(shard: Rc<Shard>, key: TopicIdPartition, to: DirIndex) -> Result<(), ErrorCode> {
     let dirs = &shard.node.log_dirs;
     let from = shard.partitions.directory_of(&key)?;

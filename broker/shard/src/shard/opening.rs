@@ -193,6 +193,7 @@ fn if_led(partition: Rc<Partition>) -> Result<Rc<Partition>, ErrorCode> {
 }
 
 /// Opens the log for the callers in its queue.
+#[reactor::boxed(?Send)]
 pub(super) async fn open_for_queue(shard: Rc<Shard>, key: TopicIdPartition, queue: Rc<OpenQueue>) {
     let _turn = shard.partitions.opening.reserve(1).await;
     let (dir, last_state) = {

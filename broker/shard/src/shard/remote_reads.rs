@@ -55,6 +55,7 @@ impl Shard {
     }
 
     /// The first record of either tier that is not earlier than `timestamp`. It waits only if the bucket can have that record.
+    #[reactor::boxed(?Send)]
     pub async fn offset_for_timestamp(&self, partition: &Partition, timestamp: Timestamp) -> Found {
         let log = &partition.log;
         let mut from = log.start_offset();
@@ -71,6 +72,7 @@ impl Shard {
     }
 
     /// The first record of either tier with the greatest timestamp. Kafka searches only the local segments.
+    #[reactor::boxed(?Send)]
     pub async fn offset_of_max_timestamp(&self, partition: &Partition) -> Found {
         let log = &partition.log;
         let local = locally(partition, log.offset_of_max_timestamp())?;

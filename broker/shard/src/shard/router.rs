@@ -16,10 +16,11 @@ use std::pin::Pin;
 use std::rc::Rc;
 use std::time::Duration;
 
+use reactor::join_all;
 use reactor::mailbox;
 use reactor::sync::Notify;
 
-use super::{Shard, join_all};
+use super::Shard;
 
 /// Calls that one mailbox holds. A guess: 64 connections of 16 requests each, all for one other shard.
 pub const MAILBOX_CALLS: usize = 1024;

@@ -124,6 +124,7 @@ pub fn apply(shard: Rc<Shard>, image: Arc<ClusterImage>, delta: Arc<Delta>) -> L
 }
 
 /// Checkpoints of all partitions that have files on disk. The shard serves requests between the steps.
+#[reactor::boxed(?Send)]
 pub async fn checkpoints(shard: Rc<Shard>) -> Vec<Checkpoint> {
     let keys = shard.partitions.keys();
     let mut checkpoints = Vec::new();
@@ -157,6 +158,7 @@ fn checkpoint(shard: &Shard, key: &TopicIdPartition) -> Option<Checkpoint> {
 }
 
 /// Closes the connections after their requests in flight are answered.
+#[reactor::boxed(?Send)]
 pub async fn drain(shard: Rc<Shard>) {
     if let Some(clients) = shard.clients() {
         clients.drain(DRAIN_TIMEOUT).await;
@@ -217,6 +219,7 @@ async fn close_logs(shard: Rc<Shard>) -> Vec<Unclean> {
 }
 
 /// A log directory went offline: wakes requests that wait for its partitions, so that they fail.
+#[reactor::boxed(?Send)]
 pub async fn directories_failed(shard: Rc<Shard>) {
     for directory in shard.directories() {
         directory.look();
@@ -233,6 +236,7 @@ pub async fn directories_failed(shard: Rc<Shard>) {
 }
 
 /// Ends the shard's thread.
+#[reactor::boxed(?Send)]
 pub async fn end(shard: Rc<Shard>) {
     shard.ended.set();
 }

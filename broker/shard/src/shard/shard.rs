@@ -21,6 +21,7 @@ use node::log_dirs::{DirIndex, reserved_bytes};
 use node::metrics::ShardMetrics;
 use node::quotas::Quotas;
 use node::throttles::Lane;
+use reactor::join_all;
 use reactor::sync::Notify;
 use types::{ErrorCode, TopicIdPartition};
 
@@ -28,7 +29,6 @@ use super::clients::{Clients, ConnectClients};
 use super::cluster_view::ClusterView;
 use super::directory_reports::DirectoryReports;
 use super::flag::Flag;
-use super::join::join_all;
 use super::log_directory::LogDirectory;
 use super::marked_moves::MarkedMoves;
 use super::marks::Marks;
@@ -220,6 +220,7 @@ impl Shard {
 
     /// Sends a request of this broker to the controller. Resolves when all shards have applied the decision.
     /// Requests of clients go through `Call::control`.
+    #[reactor::boxed(?Send)]
     pub async fn call_controller(&self, request: Request) -> Result<Response, ApiError> {
         match self.controller.call(request).await {
             Ok(response) => Ok(response),

@@ -17,6 +17,7 @@ const LATEST: i64 = -1;
 const EARLIEST: i64 = -2;
 
 /// The first offset that consumers cannot read yet. `None` if its leader does not answer.
+#[reactor::boxed(?Send)]
 pub async fn end_offset(
     shard: &Rc<Shard>,
     name: &str,
@@ -36,6 +37,7 @@ pub async fn end_offset(
 }
 
 /// Asks another broker for the ends of partitions that it leads, by topic. Leaves out those that it does not tell.
+#[reactor::boxed(?Send)]
 pub async fn end_offsets(
     shard: &Rc<Shard>,
     leader: BrokerId,
@@ -45,6 +47,7 @@ pub async fn end_offsets(
 }
 
 /// Like [`end_offsets`], for the first offsets. The leader opens an idle log to tell it.
+#[reactor::boxed(?Send)]
 pub async fn start_offsets(
     shard: &Rc<Shard>,
     leader: BrokerId,

@@ -7,7 +7,8 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::future::{Either, join_all, select};
+use futures_util::future::{Either, select};
+use reactor::join_all;
 use reactor::{Instant, Socket};
 
 use super::log_writes::Obstacle;

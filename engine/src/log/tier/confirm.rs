@@ -39,6 +39,7 @@ impl Log {
     ///
     /// On a full disk only memory has the part. Only the deletion of uploaded segments can make room there, and recovery keeps
     /// the log start with an older file, too.
+    #[reactor::boxed(?Send)]
     pub async fn confirm_remote(&self, part: RemotePart) -> Result<(), DiskFault> {
         self.wait_until(|state| !state.flush.is_truncating()).await;
         let (change, dir, file, lacks_epochs) = {
@@ -83,6 +84,7 @@ impl Log {
     /// Call this before [`Log::apply_retention`]. If that is about to remove segments of a tiered log that has no remote part, this
     /// records an empty one. Timeline otherwise: the segments go, a crash undoes the rise of the log start, and the log looks like
     /// one that has lost `ringlog-remote`. Its leader then waits for a manifest that never existed.
+    #[reactor::boxed(?Send)]
     pub async fn prepare_retention(&self, now: Timestamp) -> Result<(), DiskFault> {
         let lacks_part = {
             let mut state = self.inner.state.borrow_mut();

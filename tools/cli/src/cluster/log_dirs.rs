@@ -2,8 +2,8 @@
 
 use clap::Args;
 use client::{AskError, Cluster, refused, retry};
-use futures_util::future::join_all;
 use net::messages::{DescribeLogDirsRequest, DescribeLogDirsResponse};
+use reactor::join_all;
 use serde_json::{Value, json};
 
 use crate::CliError;

@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use clap::Args;
 use client::{Cluster, Tail};
-use futures_util::future::join_all;
 use operations::duration::parse_interval;
 use operations::listed;
+use reactor::join_all;
 use serde_json::{Value, json};
 
 use crate::CliError;

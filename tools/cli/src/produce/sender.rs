@@ -3,7 +3,7 @@
 use std::cell::{Cell, RefCell};
 
 use client::{AskError, Cluster, Producer};
-use futures_util::future::join_all;
+use reactor::join_all;
 use types::ErrorCode;
 
 use super::pending::Collected;

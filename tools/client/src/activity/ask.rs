@@ -1,9 +1,9 @@
 //! Asks brokers the questions of [`net::activity`].
 
 use bytes::Bytes;
-use futures_util::future::join_all;
 use kafka_protocol::messages::DescribeClusterRequest;
 use net::activity::{self, Question, Report, TAG, Throttled};
+use reactor::join_all;
 
 use super::Flow;
 use crate::{AskError, Cluster, refused};
@@ -46,18 +46,21 @@ impl BrokerActivity {
 
 impl Cluster {
     /// The last few seconds of each broker. Needs DESCRIBE on the cluster. Fails only if no broker reports.
+    #[reactor::boxed(?Send)]
     pub async fn activity(&self) -> Result<Activity, AskError> {
         self.ask_activity(None, &Question::Broker { with_history: false })
             .await
     }
 
     /// Like [`Cluster::activity`], with the last quarter of an hour for [`Flow::history`].
+    #[reactor::boxed(?Send)]
     pub async fn activity_with_history(&self) -> Result<Activity, AskError> {
         self.ask_activity(None, &Question::Broker { with_history: true })
             .await
     }
 
     /// Like [`Cluster::activity_with_history`], of one broker.
+    #[reactor::boxed(?Send)]
     pub async fn broker_activity(&self, broker: i32) -> Result<Activity, AskError> {
         self.ask_activity(Some(broker), &Question::Broker { with_history: true })
             .await

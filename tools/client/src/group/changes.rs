@@ -17,6 +17,7 @@ use crate::{AskError, Cluster, TopicPartitions, change, refused, retry, text};
 
 impl Cluster {
     /// Sets the offsets of a group without members. Creates the group if it does not exist.
+    #[reactor::boxed(?Send)]
     pub async fn set_offsets(&self, group: &str, kind: GroupType, offsets: &Offsets) -> Result<(), AskError> {
         if kind == GroupType::Share {
             return share_offsets::set(self, group, offsets).await;
@@ -25,6 +26,7 @@ impl Cluster {
     }
 
     /// Like [`Cluster::set_offsets`] for a consumer group, with the partition, the offset and the metadata of each commit.
+    #[reactor::boxed(?Send)]
     pub async fn set_commits(
         &self,
         group: &str,
@@ -72,6 +74,7 @@ impl Cluster {
     }
 
     /// Deletes committed offsets. Not for share groups.
+    #[reactor::boxed(?Send)]
     pub async fn delete_offsets(&self, group: &str, partitions: &TopicPartitions) -> Result<(), AskError> {
         let partition = |index: &i32| OffsetDeleteRequestPartition::default().with_partition_index(*index);
         let topics = partitions.iter().map(|(topic, partitions)| {
@@ -97,6 +100,7 @@ impl Cluster {
     }
 
     /// Deletes a group without members.
+    #[reactor::boxed(?Send)]
     pub async fn delete_group(&self, group: &str) -> Result<(), AskError> {
         let request = DeleteGroupsRequest::default().with_groups_names(vec![GroupId(text(group))]);
         change(self.timeout(), ErrorCode::GroupIdNotFound, async || {

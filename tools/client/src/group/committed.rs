@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 
-use futures_util::future::join_all;
 use kafka_protocol::messages::offset_commit_request::{
     OffsetCommitRequestPartition, OffsetCommitRequestTopic,
 };
@@ -13,6 +12,7 @@ use kafka_protocol::messages::offset_fetch_response::{
 use kafka_protocol::messages::{
     GroupId, OffsetCommitRequest, OffsetFetchRequest, OffsetFetchResponse, TopicName,
 };
+use reactor::join_all;
 use types::ErrorCode;
 
 use super::{GroupType, share_offsets};
@@ -81,6 +81,7 @@ impl Committed {
 
 impl Cluster {
     /// All committed offsets of a group. Those of a share group are its start offsets.
+    #[reactor::boxed(?Send)]
     pub async fn committed_offsets(&self, group: &str, kind: GroupType) -> Result<Offsets, AskError> {
         let commits = self.commits(group, kind).await?.into_iter();
         Ok(commits
@@ -89,6 +90,7 @@ impl Cluster {
     }
 
     /// Like [`Cluster::committed_offsets`], with the metadata of each commit.
+    #[reactor::boxed(?Send)]
     pub async fn commits(&self, group: &str, kind: GroupType) -> Result<Commits, AskError> {
         match kind {
             GroupType::Share => share_offsets::start_offsets(self, group).await,
@@ -97,6 +99,7 @@ impl Cluster {
     }
 
     /// One try for groups with the same coordinator, which are all share groups or none. Each group can fail by itself.
+    #[reactor::boxed(?Send)]
     pub async fn find_commits(
         &self,
         coordinator: i32,
@@ -131,6 +134,7 @@ impl Cluster {
 
     /// One try to store commits with their epochs and metadata. A group with members rejects them with NON_EMPTY_GROUP. After another
     /// error, any of them may be stored: an error of one partition does not stop the others.
+    #[reactor::boxed(?Send)]
     pub async fn store_commits(
         &self,
         coordinator: i32,

@@ -135,11 +135,13 @@ impl Cluster {
     ///
     /// # Errors
     /// TOPIC_AUTHORIZATION_FAILED if the coordinator withholds the members. A change must not take such a group for an empty one.
+    #[reactor::boxed(?Send)]
     pub async fn group(&self, group: &str) -> Result<Group, AskError> {
         retry(self.timeout(), async || group_now(self, group).await).await
     }
 
     /// Like [`Cluster::group`], for a display: the group may [hide its members](Group::hides_members).
+    #[reactor::boxed(?Send)]
     pub async fn visible_group(&self, group: &str) -> Result<Group, AskError> {
         retry(self.timeout(), async || match group_now(self, group).await {
             Err(error) if hides_members(&error) => listed_group(self, group).await?.ok_or(error),

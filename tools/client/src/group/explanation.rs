@@ -42,6 +42,7 @@ pub struct Participant<'a> {
 
 impl Explanation {
     /// `None`: the coordinator has no explanation, or this client cannot get it.
+    #[reactor::boxed(?Send)]
     pub async fn fetch(cluster: &Cluster, coordinator: i32, group: &str) -> Option<Explanation> {
         if !cluster.is_ringlog().await.ok()? {
             return None;

@@ -36,6 +36,7 @@ impl Cluster {
     ///
     /// # Errors
     /// GROUP_ID_NOT_FOUND for a dead group without offsets, as newer brokers answer themselves.
+    #[reactor::boxed(?Send)]
     pub async fn lag(&self, group: &Group) -> Result<Vec<PartitionLag>, AskError> {
         let commits = self.commits(&group.id, group.kind).await?;
         if group.is_dead() && commits.is_empty() {
@@ -60,6 +61,7 @@ impl Cluster {
     }
 
     /// Like [`Cluster::lag`], but does not wait for leaders.
+    #[reactor::boxed(?Send)]
     pub async fn known_lag(&self, group: &Group) -> Result<Vec<PartitionLag>, AskError> {
         let commits = self.commits(&group.id, group.kind).await?;
         let (topics, progress) = progress(self, group, &commits).await?;

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use futures_util::future::join_all;
+use reactor::join_all;
 use types::ErrorCode;
 
 use super::committed::{Commits, commits_at};
@@ -35,12 +35,14 @@ pub struct GroupLag {
 impl Cluster {
     /// The lag of these groups, or of all groups that read topics if there are no names. Does not wait for partitions
     /// without a leader: their lag matters most during a failure, and so does that of the others.
+    #[reactor::boxed(?Send)]
     pub async fn lags(&self, names: &[String]) -> Result<Lags, AskError> {
         let skipped = [ErrorCode::GroupIdNotFound];
         retry(self.timeout(), async || lags_now(self, names, &skipped).await).await
     }
 
     /// Like [`Cluster::lags`] of all groups, without those that the client may list but not describe.
+    #[reactor::boxed(?Send)]
     pub async fn permitted_lags(&self) -> Result<Lags, AskError> {
         let skipped = [ErrorCode::GroupIdNotFound, ErrorCode::GroupAuthorizationFailed];
         retry(self.timeout(), async || lags_now(self, &[], &skipped).await).await

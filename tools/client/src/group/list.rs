@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use futures_util::future::join_all;
 use kafka_protocol::messages::{ListGroupsRequest, ListGroupsResponse};
+use reactor::join_all;
 
 use crate::{AskError, Cluster, refused, retry, text};
 
@@ -40,6 +40,7 @@ impl ListedGroup {
 
 impl Cluster {
     /// One try. A broker that does not answer in time does not hide the groups of the others.
+    #[reactor::boxed(?Send)]
     pub async fn list_groups(&self) -> Result<GroupListing, AskError> {
         self.metadata(Some(&[])).await?;
         let request = ListGroupsRequest::default();
@@ -57,6 +58,7 @@ impl Cluster {
     }
 
     /// Groups in the order of their ids. The filters have Kafka's spelling, and an empty one selects all.
+    #[reactor::boxed(?Send)]
     pub async fn groups(&self, states: &[String], types: &[String]) -> Result<Vec<ListedGroup>, AskError> {
         retry(self.timeout(), async || {
             // A broker that has failed since the last try must not be asked again.

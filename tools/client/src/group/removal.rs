@@ -35,6 +35,7 @@ impl MemberName {
 
 impl Cluster {
     /// Removes all members with one request, so that the group rebalances once. Each member has a result of its own.
+    #[reactor::boxed(?Send)]
     pub async fn remove_members(
         &self,
         group: &str,

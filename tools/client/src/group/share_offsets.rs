@@ -18,6 +18,7 @@ use super::committed::{Commits, Committed, GROUPS_PER_REQUEST, GroupCommits, Off
 use crate::{AskError, Cluster, refused, retry, text};
 
 /// The start offsets of a share group, by topic and partition. Partitions that the group has not begun have none.
+#[reactor::boxed(?Send)]
 pub async fn start_offsets(cluster: &Cluster, group: &str) -> Result<Commits, AskError> {
     retry(cluster.timeout(), async || {
         let coordinator = cluster.coordinator(group).await?;
@@ -28,6 +29,7 @@ pub async fn start_offsets(cluster: &Cluster, group: &str) -> Result<Commits, As
 }
 
 /// The start offsets of share groups that have the same coordinator. Each group can fail by itself.
+#[reactor::boxed(?Send)]
 pub async fn start_offsets_at(
     cluster: &Cluster,
     coordinator: i32,
@@ -71,6 +73,7 @@ pub async fn start_offsets_at(
 }
 
 /// Sets start offsets. Creates the group if it does not exist.
+#[reactor::boxed(?Send)]
 pub async fn set(cluster: &Cluster, group: &str, offsets: &Offsets) -> Result<(), AskError> {
     retry(cluster.timeout(), async || {
         set_at(cluster, cluster.coordinator(group).await?, group, offsets).await
@@ -79,6 +82,7 @@ pub async fn set(cluster: &Cluster, group: &str, offsets: &Offsets) -> Result<()
 }
 
 /// One try of [`set`].
+#[reactor::boxed(?Send)]
 pub async fn set_at(
     cluster: &Cluster,
     coordinator: i32,
@@ -118,6 +122,7 @@ pub async fn set_at(
 
 impl Cluster {
     /// Deletes the offsets of a share group, which has them for whole topics.
+    #[reactor::boxed(?Send)]
     pub async fn delete_share_offsets(&self, group: &str, topics: &BTreeSet<String>) -> Result<(), AskError> {
         let topics = topics.iter().map(|topic| {
             DeleteShareGroupOffsetsRequestTopic::default().with_topic_name(TopicName(text(topic)))

@@ -26,6 +26,7 @@ pub struct SurveyedGroup {
 
 impl Cluster {
     /// One try, with little time for each broker.
+    #[reactor::boxed(?Send)]
     pub async fn survey_groups(&self) -> Result<Survey, AskError> {
         // A broker that has failed since the last look must not be asked again.
         self.metadata(Some(&[])).await?;

@@ -4,9 +4,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use futures_util::future::join_all;
 use net::activity::{self, Question};
 use net::lag::{CURSORS_MAX, Cursor, GROUP_BYTES_MAX, GROUPS_MAX, Lookup, Oldest, Sample, Unread};
+use reactor::join_all;
 
 use super::PartitionLag;
 use crate::glance::in_time;
@@ -72,6 +72,7 @@ impl Cluster {
     }
 
     /// The first offset and the end of each partition, by its number. Opens no log.
+    #[reactor::boxed(?Send)]
     pub async fn known_ranges(&self, topic: &Topic) -> BTreeMap<i32, Unread> {
         let cursors = topic.partitions.iter().map(|partition| Cursor {
             topic: topic.name.clone(),
@@ -123,6 +124,7 @@ impl Cluster {
 
     /// The last `span_ms` of each group, oldest first, in the topics that the client may describe. Each group comes with its
     /// coordinator. A share group comes with `None`: each broker has a part of its history.
+    #[reactor::boxed(?Send)]
     pub async fn lag_histories(
         &self,
         groups: &[(&str, Option<i32>)],

@@ -13,6 +13,7 @@ pub struct AddedReplicas(pub BTreeMap<String, BTreeMap<i32, Vec<i32>>>);
 impl Cluster {
     /// Empty if the client may not list reassignments, or the request fails. A partition of `topics` that seems to lack a replica is
     /// described again, because its move may just have ended.
+    #[reactor::boxed(?Send)]
     pub async fn added_replicas(&self, topics: &mut [Topic]) -> AddedReplicas {
         if !has_short_partition(topics) || !self.may_describe().await.unwrap_or(false) {
             return AddedReplicas::default();

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use futures_util::future::{join, join_all, join3};
+use futures_util::future::{join, join3};
 use kafka_protocol::messages::describe_configs_request::DescribeConfigsResource;
 use kafka_protocol::messages::describe_quorum_request::{PartitionData, TopicData};
 use kafka_protocol::messages::{
@@ -13,6 +13,7 @@ use net::activity::{self, Question};
 use net::client::ClientError;
 use net::damage::MissingOffsets;
 use net::tiers::Bucket;
+use reactor::join_all;
 
 use super::notes::crowded_topics;
 use super::summary::{brokers, controller, may_describe, metadata_log};
@@ -84,6 +85,7 @@ impl Directory {
 }
 
 impl Cluster {
+    #[reactor::boxed(?Send)]
     pub async fn observe(&self) -> Result<Observation, AskError> {
         retry(self.timeout(), async || observe_now(self).await).await
     }

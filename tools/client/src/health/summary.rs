@@ -52,6 +52,7 @@ pub struct Broker {
 }
 
 impl Cluster {
+    #[reactor::boxed(?Send)]
     pub async fn health(&self) -> Result<Health, AskError> {
         let metadata = self.metadata(None).await?;
         let mut found = health(&metadata, self.control_state().await?);
@@ -66,6 +67,7 @@ impl Cluster {
     }
 
     /// All registered brokers. Older clusters leave the fenced ones out.
+    #[reactor::boxed(?Send)]
     pub async fn describe_brokers(&self) -> Result<Vec<Broker>, AskError> {
         let answer = self.registered_brokers().await?;
         let control = self.control_state().await?;
@@ -76,6 +78,7 @@ impl Cluster {
 
     /// Whether this client has DESCRIBE on the cluster. Unlike a request that needs it, the question leaves no denial in
     /// the broker's log.
+    #[reactor::boxed(?Send)]
     pub async fn may_describe(&self) -> Result<bool, AskError> {
         Ok(may_describe(&self.registered_brokers().await?))
     }

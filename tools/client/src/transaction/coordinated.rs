@@ -66,6 +66,7 @@ impl Transaction {
 
 impl Cluster {
     /// Transactions in the order of their ids. Without `states`, those in any state.
+    #[reactor::boxed(?Send)]
     pub async fn transactions(
         &self,
         states: &[String],
@@ -120,6 +121,7 @@ impl Cluster {
         Ok(transactions)
     }
 
+    #[reactor::boxed(?Send)]
     pub async fn transaction(&self, id: &str) -> Result<Transaction, AskError> {
         let request =
             DescribeTransactionsRequest::default().with_transactional_ids(vec![TransactionalId(text(id))]);
@@ -138,6 +140,7 @@ impl Cluster {
 
     /// Takes the transactional id from its producer, as a successor would. Returns when the coordinator has ended the open
     /// transaction in all its partitions.
+    #[reactor::boxed(?Send)]
     pub async fn fence_producer(&self, transaction: &Transaction) -> Result<(), AskError> {
         let id = &transaction.transactional_id;
         let request = InitProducerIdRequest::default()

@@ -13,6 +13,7 @@ use crate::{AskError, Cluster, refused, retry, text};
 
 impl Cluster {
     /// Hanging transactions whose last record is at least `age_min` old, in the partitions that [`Cluster::producers`] takes.
+    #[reactor::boxed(?Send)]
     pub async fn hanging_transactions(
         &self,
         topic: Option<&str>,
@@ -36,6 +37,7 @@ impl Cluster {
     }
 
     /// The transactions that the coordinators have for these producers, as far as the client may see them.
+    #[reactor::boxed(?Send)]
     pub async fn coordinated_transactions(
         &self,
         producers: &[ProducerState],
@@ -60,6 +62,7 @@ impl Cluster {
 
     /// Aborts the producer's open transaction in this one partition, without its coordinator. Returns false if that
     /// transaction had ended before.
+    #[reactor::boxed(?Send)]
     pub async fn abort_in_partition(&self, producer: &ProducerState) -> Result<bool, AskError> {
         let (name, index) = (&*producer.topic, producer.partition);
         let topic = WritableTxnMarkerTopic::default()

@@ -5,8 +5,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use futures_util::future::join_all;
 use kafka_protocol::messages::{DescribeTransactionsRequest, ListTransactionsRequest};
+use reactor::join_all;
 
 use super::producers::producers_of;
 use super::{ProducerState, Transaction};
@@ -54,6 +54,7 @@ impl OpenTransactions {
 
 impl Cluster {
     /// One try, with little time for each broker. Only a second look can tell that a transaction hangs.
+    #[reactor::boxed(?Send)]
     pub async fn open_transactions(
         &self,
         earlier: Option<&OpenTransactions>,

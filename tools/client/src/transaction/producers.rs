@@ -24,6 +24,7 @@ pub struct ProducerState {
 
 impl Cluster {
     /// The producers of one topic or of all, in all partitions or in some. Waits for the leaders of these partitions.
+    #[reactor::boxed(?Send)]
     pub async fn producers(
         &self,
         topic: Option<&str>,

@@ -1,6 +1,7 @@
 //! A table that the server searches, sorts and divides into pages. Its state is in the address, so a link shows the same.
 
 use std::cmp::Reverse;
+use std::rc::Rc;
 
 use maud::{Markup, html};
 use operations::number;
@@ -14,39 +15,47 @@ const PAGE_ROWS: usize = 100;
 const SEARCHED_ROWS_MIN: usize = 12;
 
 pub struct List<'a, T> {
+    rows: Rc<[&'a T]>,
+    table: Table<'a>,
+}
+
+/// Knows the rows only by their indexes, so that it is compiled once for all types of rows.
+struct Table<'a> {
     /// The plural of what the rows are. It tells the lists of one page apart.
     noun: &'static str,
-    rows: Vec<&'a T>,
-    columns: Vec<Column<'a, T>>,
+    rows: Vec<usize>,
+    columns: Vec<Column<'a>>,
     first_order: Option<&'static str>,
     controls: Option<(&'static [&'static str], Markup)>,
 }
 
-struct Column<'a, T> {
+struct Column<'a> {
     label: &'static str,
-    key: Key<'a, T>,
+    key: Key<'a>,
     is_short: bool,
     is_ahead: bool,
-    cell: Box<dyn Fn(&'a T) -> Markup + 'a>,
+    cell: Box<dyn Fn(usize) -> Markup + 'a>,
 }
 
-enum Key<'a, T> {
+enum Key<'a> {
     None,
     Moment,
-    Text(Box<dyn Fn(&'a T) -> &'a str + 'a>),
-    Number(Box<dyn Fn(&'a T) -> Option<u64> + 'a>),
+    Text(Box<dyn Fn(usize) -> &'a str + 'a>),
+    Number(Box<dyn Fn(usize) -> Option<u64> + 'a>),
 }
 
 impl<'a, T> List<'a, T> {
     /// Without [`List::sorted_by`], the rows keep their order until the user chooses one.
     pub fn new(noun: &'static str, rows: impl IntoIterator<Item = &'a T>) -> List<'a, T> {
-        List {
+        let rows: Rc<[&T]> = Vec::from_iter(rows).into();
+        let table = Table {
             noun,
-            rows: rows.into_iter().collect(),
+            rows: (0..rows.len()).collect(),
             columns: Vec::new(),
             first_order: None,
             controls: None,
-        }
+        };
+        List { rows, table }
     }
 
     /// A column that is searched and sorted by its text.
@@ -56,7 +65,8 @@ impl<'a, T> List<'a, T> {
         text: impl Fn(&'a T) -> &'a str + 'a,
         cell: impl Fn(&'a T) -> Markup + 'a,
     ) -> Self {
-        self.with(label, Key::Text(Box::new(text)), Box::new(cell))
+        let key = Key::Text(self.by_index(text));
+        self.with(label, key, cell)
     }
 
     /// Like [`List::text`], for a few known words. The column is as narrow as they are, and does not wrap.
@@ -67,7 +77,7 @@ impl<'a, T> List<'a, T> {
         cell: impl Fn(&'a T) -> Markup + 'a,
     ) -> Self {
         let mut list = self.text(label, text, cell);
-        if let Some(column) = list.columns.last_mut() {
+        if let Some(column) = list.table.columns.last_mut() {
             column.is_short = true;
         }
         list
@@ -94,26 +104,23 @@ impl<'a, T> List<'a, T> {
         number: impl Fn(&'a T) -> Option<u64> + 'a,
         cell: impl Fn(&'a T) -> Markup + 'a,
     ) -> Self {
-        self.with(label, Key::Number(Box::new(number)), Box::new(cell))
+        let key = Key::Number(self.by_index(number));
+        self.with(label, key, cell)
     }
 
     /// A column that is neither searched nor sorted. One without a label holds the buttons of each row.
     pub fn column(self, label: &'static str, cell: impl Fn(&'a T) -> Markup + 'a) -> Self {
-        self.with(label, Key::None, Box::new(cell))
+        self.with(label, Key::None, cell)
     }
 
     /// A column of moments. Its heading names their zone.
     pub fn moment(self, label: &'static str, ms: impl Fn(&'a T) -> Option<i64> + 'a) -> Self {
-        self.with(
-            label,
-            Key::Moment,
-            Box::new(move |row| ms(row).map_or_else(none, moment)),
-        )
+        self.with(label, Key::Moment, move |row| ms(row).map_or_else(none, moment))
     }
 
     /// On a narrow screen, the last added column stands beside the first one, where it is seen without scrolling.
     pub fn ahead(mut self) -> Self {
-        if let Some(column) = self.columns.last_mut() {
+        if let Some(column) = self.table.columns.last_mut() {
             column.is_ahead = true;
         }
         self
@@ -134,17 +141,34 @@ impl<'a, T> List<'a, T> {
     }
 
     pub fn sorted_by(mut self, label: &'static str) -> Self {
-        self.first_order = Some(label);
+        self.table.first_order = Some(label);
         self
     }
 
     /// Further controls beside the search field, and the names of their fields.
     pub fn controls(mut self, fields: &'static [&'static str], controls: Markup) -> Self {
-        self.controls = Some((fields, controls));
+        self.table.controls = Some((fields, controls));
         self
     }
 
-    fn with(mut self, label: &'static str, key: Key<'a, T>, cell: Box<dyn Fn(&'a T) -> Markup + 'a>) -> Self {
+    /// `empty` stands in place of a list without any row.
+    pub fn render(self, visit: &Visit, empty: Markup) -> Markup {
+        self.table.render(visit, empty)
+    }
+
+    fn with(mut self, label: &'static str, key: Key<'a>, cell: impl Fn(&'a T) -> Markup + 'a) -> Self {
+        self.table.add(label, key, self.by_index(cell));
+        self
+    }
+
+    fn by_index<R>(&self, of_row: impl Fn(&'a T) -> R + 'a) -> Box<dyn Fn(usize) -> R + 'a> {
+        let rows = self.rows.clone();
+        Box::new(move |index| of_row(rows[index]))
+    }
+}
+
+impl<'a> Table<'a> {
+    fn add(&mut self, label: &'static str, key: Key<'a>, cell: Box<dyn Fn(usize) -> Markup + 'a>) {
         self.columns.push(Column {
             label,
             key,
@@ -152,11 +176,9 @@ impl<'a, T> List<'a, T> {
             is_ahead: false,
             cell,
         });
-        self
     }
 
-    /// `empty` stands in place of a list without any row.
-    pub fn render(mut self, visit: &Visit, empty: Markup) -> Markup {
+    fn render(mut self, visit: &Visit, empty: Markup) -> Markup {
         let state = State::of(self.noun, self.first_order, visit);
         let total = self.rows.len();
         self.search(&state.search);
@@ -175,7 +197,7 @@ impl<'a, T> List<'a, T> {
                     div.scroll { table aria-label=(self.noun) {
                         thead { tr { @for column in &self.columns { (state.heading(column)) } } }
                         tbody { @for row in &self.rows[shown.clone()] { tr {
-                            @for column in &self.columns { td class=[column.class()] data-ahead[column.is_ahead] { ((column.cell)(row)) } }
+                            @for column in &self.columns { td class=[column.class()] data-ahead[column.is_ahead] { ((column.cell)(*row)) } }
                         } } }
                     } }
                     @if self.rows.len() > PAGE_ROWS { (state.pager(page, shown.start + 1, shown.end, self.rows.len())) }
@@ -188,11 +210,11 @@ impl<'a, T> List<'a, T> {
     fn search(&mut self, search: &str) {
         let search = search.to_lowercase();
         let words: Vec<&str> = search.split_whitespace().collect();
-        let has = |row: &'a T, word: &str| {
+        let has = |row: usize, word: &str| {
             let mut keys = self.columns.iter().map(|column| &column.key);
             keys.any(|key| matches!(key, Key::Text(text) if text(row).to_lowercase().contains(word)))
         };
-        self.rows.retain(|row| words.iter().all(|word| has(row, word)));
+        self.rows.retain(|row| words.iter().all(|word| has(*row, word)));
     }
 
     fn sort(&mut self, state: &State) {
@@ -201,8 +223,8 @@ impl<'a, T> List<'a, T> {
             .iter()
             .find(|column| slug(column.label) == state.sort);
         match column.map(|column| &column.key) {
-            Some(Key::Text(text)) => self.rows.sort_by_key(|row| text(row)),
-            Some(Key::Number(number)) => self.rows.sort_by_cached_key(|row| Reverse(number(row))),
+            Some(Key::Text(text)) => self.rows.sort_by_key(|row| text(*row)),
+            Some(Key::Number(number)) => self.rows.sort_by_cached_key(|row| Reverse(number(*row))),
             Some(Key::None | Key::Moment) | None => return,
         }
         if state.is_reversed {
@@ -211,7 +233,7 @@ impl<'a, T> List<'a, T> {
     }
 }
 
-impl<T> Column<'_, T> {
+impl Column<'_> {
     fn class(&self) -> Option<&'static str> {
         match self.key {
             Key::Number(_) => Some("number"),
@@ -221,7 +243,7 @@ impl<T> Column<'_, T> {
     }
 }
 
-impl<T> Key<'_, T> {
+impl Key<'_> {
     fn kind(&self) -> Option<Sorted> {
         match self {
             Key::None | Key::Moment => None,
@@ -290,7 +312,7 @@ impl State {
         }
     }
 
-    fn heading<T>(&self, column: &Column<'_, T>) -> Markup {
+    fn heading(&self, column: &Column<'_>) -> Markup {
         let Column { label, is_ahead, .. } = *column;
         let Some(sorted) = column.key.kind() else {
             let has_zone = matches!(column.key, Key::Moment);

@@ -6,8 +6,8 @@ use std::time::Duration;
 use balancer::{Broker, Freedom, Layout, Partition, Standing};
 use client::{AskError, Cluster, refused, retry};
 use config::BalanceMode;
-use futures_util::future::join_all;
 use net::messages::{DescribeLogDirsRequest, DescribeLogDirsResponse};
+use reactor::join_all;
 
 use super::ongoing::ongoing;
 use crate::Error;

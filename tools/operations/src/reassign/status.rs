@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 
 use client::Cluster;
 use config::BalanceGoal;
-use futures_util::future::{join, join_all};
+use futures_util::future::join;
+use reactor::join_all;
 use serde_json::json;
 
 use super::observe::{self, Sizes};

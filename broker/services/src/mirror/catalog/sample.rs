@@ -6,9 +6,10 @@ use std::ops::Range;
 use std::time::Duration;
 
 use client::{Cluster, FetchConfig, FetchedBatches, Isolation, OffsetSpec, Position, Topic, Wanted, fetch};
-use futures_util::future::{join, join_all};
+use futures_util::future::join;
 use mirror::{Problem, ProblemKind, RecordSample};
 use reactor::Instant;
+use reactor::join_all;
 use types::{ErrorCode, Offset, PartitionId};
 
 use super::SourceTopics;

@@ -4,10 +4,11 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use client::{Offsets, Topic, Usage};
-use futures_util::future::{join, join_all};
+use futures_util::future::join;
 use kafka_protocol::messages::DescribeLogDirsRequest;
 use mirror::{CheckedTopic, RecordSample};
 use node::Node;
+use reactor::join_all;
 use shard::Router;
 
 use super::plan::Change;

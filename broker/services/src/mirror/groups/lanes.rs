@@ -3,9 +3,9 @@
 use std::cell::{Cell, RefCell};
 
 use client::{AskError, Cluster, Commits, GroupType};
-use futures_util::future::join_all;
 use kafka_protocol::messages::MetadataRequest;
 use net::client::ClientOptions;
+use reactor::join_all;
 
 /// With 5 ms for a commit, this stores about 3,000 groups in a second. A lane connects to a broker when it first needs it.
 const LANE_COUNT: usize = 16;

@@ -3,10 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use client::{AskError, Cluster, FoundCommits, GroupListing, GroupType, ListedGroup};
-use futures_util::future::join_all;
 use mirror::offsets::{Commit, Commits};
 use mirror::{Omission, Problem, ProblemKind};
 use net::client::ClientError;
+use reactor::join_all;
 use types::{ErrorCode, LeaderEpoch, Offset, PartitionId};
 
 use super::round::Round;

@@ -6,7 +6,7 @@ use client::{Cluster, refused};
 use kafka_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
 use kafka_protocol::messages::{BrokerId, ListOffsetsRequest, ListOffsetsResponse, TopicName};
 use mirror::{Problem, SourceEnds, SourceLogs};
-use shard::join_all;
+use reactor::join_all;
 use types::{ErrorCode, Offset};
 
 use crate::mirror::source::problem_of;

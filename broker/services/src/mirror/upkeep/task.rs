@@ -7,10 +7,11 @@ use std::rc::Rc;
 
 use config::{MirrorLink, MirrorPhase};
 use futures_util::FutureExt;
-use futures_util::future::{join_all, select};
+use futures_util::future::select;
 use metadata::controller::mirror_topics;
 use metadata::image::ClusterImage;
 use mirror::promotion::Rounds;
+use reactor::join_all;
 use reactor::sync::Notify;
 use uuid::Uuid;
 

@@ -5,9 +5,10 @@ use std::ops::Range;
 use std::time::Duration;
 
 use client::{AskError, Cluster, Isolation, OffsetSpec, Topic};
-use futures_util::future::{join_all, try_join};
+use futures_util::future::try_join;
 use operations::records::OffsetTarget;
 use operations::records::Ranges;
+use reactor::join_all;
 
 use super::Direction;
 use crate::failure::Failure;
