@@ -15,7 +15,7 @@ use node::cluster::connector::Connector;
 use node::log_dirs::{self, Locked};
 use ringlog::serve::ServeError;
 use serde_json::{Value, json};
-use types::{BrokerId, UuidText};
+use types::{BrokerId, LeanCollect, UuidText};
 
 use super::other_voters::{Objection, objections};
 use crate::error::CommandError;
@@ -145,8 +145,8 @@ impl RebuildQuorum {
                 let text = format!("--lost must not contain node {id}, because this is its disk");
                 return Err(CliError::Usage(text).into());
             }
-            Some(lost) => lost.iter().copied().map(BrokerId).collect(),
-            None => voters.ids().filter(|voter| *voter != id).collect(),
+            Some(lost) => lost.iter().copied().map(BrokerId).lean_collect(),
+            None => voters.ids().filter(|voter| *voter != id).lean_collect(),
         };
         let report = Report {
             node: id,

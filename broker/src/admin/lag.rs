@@ -17,7 +17,7 @@ use node::metrics::{GROUPS_MAX, IDLE_SHARE_GROUPS_MAX, Snapshot};
 use reactor::join_all;
 use shard::shares;
 use shard::{Router, Shard, ShardGone, ShardId};
-use types::{BrokerId, PartitionId};
+use types::{BrokerId, LeanSort, PartitionId};
 
 /// How long a scrape waits for other brokers. Prometheus waits for ten seconds by default.
 const LEADERS_TIMEOUT: Duration = Duration::from_secs(2);
@@ -115,7 +115,7 @@ pub async fn collect(main: &Router, out: &mut Snapshot) -> Result<(), ShardGone>
     let mut lags: Vec<_> = lags.collect();
     if lags.len() > GROUPS_MAX {
         // Groups that have finished their work must not hide those that are behind.
-        lags.sort_by_key(|(_, lag)| Reverse(*lag));
+        lags.lean_sort_by_key(|(_, lag)| Reverse(*lag));
     }
     for ((group, topic), lag) in lags.into_iter().take(GROUPS_MAX) {
         let labels = [("group", group.as_str()), ("topic", topic.as_str())];

@@ -8,6 +8,7 @@ use std::time::Duration;
 use node::metrics::{GROUPS_MAX, IDLE_SHARE_GROUPS_MAX, Snapshot};
 use shard::shares::GroupUsage;
 use shard::{Router, Shard, ShardGone};
+use types::LeanSort;
 
 /// How long a group keeps its metrics after its work. Several scrapes must see the last values.
 const SHOWN_UNUSED_FOR: Duration = Duration::from_secs(15 * 60);
@@ -56,7 +57,7 @@ pub async fn collect(main: &Router, out: &mut Snapshot) -> Result<(), ShardGone>
 fn shown(groups: BTreeMap<Arc<str>, GroupUsage>) -> Vec<(Arc<str>, GroupUsage)> {
     let mut groups: Vec<_> = groups.into_iter().collect();
     groups.retain(|(_, usage)| usage.unused_for < Some(SHOWN_UNUSED_FOR));
-    groups.sort_by_key(|(_, usage)| usage.unused_for);
+    groups.lean_sort_by_key(|(_, usage)| usage.unused_for);
     let working = groups.partition_point(|(_, usage)| usage.unused_for.is_none());
     groups.truncate(GROUPS_MAX.min(working + IDLE_SHARE_GROUPS_MAX));
     groups

@@ -18,6 +18,7 @@ use node::machine::address;
 use node::tls::{BrokerTls, Certificates, OfferedTls};
 use reactor::Task;
 use shard::{Router, Shard, ShardId, topic_config};
+use types::LeanCollect;
 
 use super::{accept, registration};
 
@@ -83,7 +84,7 @@ impl OpenListeners {
     /// The bound addresses.
     pub fn bound(&self) -> BTreeMap<String, SocketAddr> {
         let open = self.open.iter();
-        open.map(|(name, open)| (name.clone(), open.bound)).collect()
+        open.map(|(name, open)| (name.clone(), open.bound)).lean_collect()
     }
 
     /// `spare`: the socket of this start's settings. It stays if the new address cannot be used, so that the broker can be
@@ -134,7 +135,7 @@ impl OpenListeners {
         let stored = stored.filter(|(name, _)| config::changes_listeners(name));
         let stored: Overrides = stored
             .map(|(name, value)| (name.clone(), value.clone()))
-            .collect();
+            .lean_collect();
         if !stored.is_empty() {
             self.change(config, stored, &mut |_| {}).await;
         }
@@ -178,7 +179,7 @@ impl OpenListeners {
         let mut spare: BTreeMap<String, (Address, Listener)> = unwanted
             .into_iter()
             .filter_map(|name| Some((name.clone(), self.close(&name, closing)?)))
-            .collect();
+            .lean_collect();
         let mut failures = BTreeMap::new();
         let mut new = BTreeSet::new();
         for address in &wanted.bound {
@@ -292,7 +293,7 @@ impl OpenListeners {
             };
             (name, Open { state, ..open })
         });
-        self.open = accepting.collect();
+        self.open = accepting.lean_collect();
     }
 
     /// Follows the broker's configuration until the broker ends. Expects that clients are accepted.

@@ -7,6 +7,7 @@ use node::Node;
 use node::cluster::transition;
 use node::listeners::Advertised;
 use node::log_dirs::Directories;
+use types::LeanSort;
 
 /// The addresses for clients. The first is that of the listener between brokers, so that the others accept this broker there.
 pub fn endpoints(node: &Node) -> Vec<BrokerEndpoint> {
@@ -22,7 +23,7 @@ pub fn endpoints(node: &Node) -> Vec<BrokerEndpoint> {
         }
     });
     let mut endpoints: Vec<BrokerEndpoint> = endpoints.collect();
-    endpoints.sort_by_key(|endpoint| endpoint.name != node.config.replication.listener);
+    endpoints.lean_sort_by_key(|endpoint| endpoint.name != node.config.replication.listener);
     endpoints
 }
 

@@ -50,7 +50,7 @@ use reactor::{BackendChoice, Task, oneshot};
 use services::{Broker, Services};
 use shard::{Mesh, Router, Setup, topic_config};
 use tiered::bucket::{Bucket, OpenError as BucketOpenError};
-use types::{BrokerEpoch, BrokerId, Principal, UuidText};
+use types::{BrokerEpoch, BrokerId, LeanCollect, Principal, UuidText};
 
 use super::accept;
 use super::listeners::OpenListeners;
@@ -441,7 +441,7 @@ fn authorizer(config: &BrokerConfig) -> Option<Arc<Authorizer>> {
         );
     }
     Some(Arc::new(Authorizer {
-        super_users: authorization.super_users.iter().cloned().collect(),
+        super_users: authorization.super_users.iter().cloned().lean_collect(),
         is_open_without_entries: authorization.is_open_without_entries,
     }))
 }

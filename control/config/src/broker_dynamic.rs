@@ -3,6 +3,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use types::LeanCollect;
+
 use super::balance::{BalanceMode, BalanceSettings};
 use super::host_counts;
 use super::read::Reader;
@@ -140,7 +142,7 @@ fn by_listener(reader: &Reader<'_>) -> BTreeMap<String, ListenerConnectionLimits
     });
     limits
         .filter(|(_, limits)| *limits != Default::default())
-        .collect()
+        .lean_collect()
 }
 
 /// Invalid texts were already rejected, so an error means that there are no overrides.

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use types::SaslMechanism;
+use types::{LeanCollect, SaslMechanism};
 
 use super::admin::ADMIN_LISTENER;
 use super::describe::ConfigSource;
@@ -41,7 +41,7 @@ impl ClientListeners {
         });
         ClientListeners {
             advertised: rules::advertised_listeners(broker).unwrap_or_else(|| bound.clone()),
-            security: security.collect(),
+            security: security.lean_collect(),
             bound,
         }
     }

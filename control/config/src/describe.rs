@@ -4,6 +4,8 @@
 //! `log.retention.hours` is set, the row has no synonyms and the source DEFAULT_CONFIG, although its value is
 //! correct.
 
+use types::LeanSort;
+
 use super::controller_state::is_controller_state;
 use super::layers::{Layers, Overrides};
 use super::mirror::MIRROR;
@@ -96,7 +98,7 @@ impl Detail<'_> {
                 row.documentation = None;
             }
         }
-        rows.sort_by(|a, b| a.name.cmp(&b.name));
+        rows.lean_sort_by(|a, b| a.name.cmp(&b.name));
         rows
     }
 }

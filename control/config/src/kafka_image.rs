@@ -4,6 +4,8 @@ use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 
+use types::LeanCollect;
+
 use super::bitnami::{self, Bitnami};
 use super::broker::reader;
 use super::environment::Environment;
@@ -48,7 +50,7 @@ impl Settings {
             .filter(|(name, _)| name.starts_with(PREFIX) || name == CLUSTER_ID || Bitnami::has_variable(name))
             // Bitnami's variables come last, because they are compared with the others.
             .map(|(name, value)| ((Bitnami::has_variable(&name), name), value))
-            .collect();
+            .lean_collect();
         let (mut names, mut problems) = (VariableNames::default(), Vec::new());
         for ((is_of_bitnami, name), value) in ours {
             // An origin is `Copy`, and the variables are read once in the life of the process.

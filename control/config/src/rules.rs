@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use types::Principal;
+use types::{LeanCollect, Principal};
 
 use super::admin::AdminSecurity;
 use super::authorization;
@@ -94,7 +94,7 @@ pub(super) fn group(group: &Reader<'_>, broker: &Reader<'_>) -> Result<(), Confi
     let tags = group
         .list("streams.rack.aware.assignment.tags")
         .unwrap_or_default();
-    let different: BTreeSet<&String> = tags.iter().collect();
+    let different: BTreeSet<&String> = tags.iter().lean_collect();
     require(different.len() == tags.len(), || {
         "streams.rack.aware.assignment.tags must not contain duplicate tag keys.".to_owned()
     })?;

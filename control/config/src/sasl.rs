@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use types::{SaslCredentials, SaslMechanism};
+use types::{LeanCollect, SaslCredentials, SaslMechanism};
 
 use super::error::ConfigError;
 use super::jaas::{self, LoginModule};
@@ -115,7 +115,7 @@ fn users(module: LoginModule) -> BTreeMap<String, String> {
     options
         .filter_map(|(key, value)| Some((key.strip_prefix(USER)?.to_owned(), value)))
         .filter(|(user, _)| !user.is_empty())
-        .collect()
+        .lean_collect()
 }
 
 const USER: &str = "user_";

@@ -3,6 +3,8 @@
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
+use types::LeanCollect;
+
 use super::property::{Owner, Property, Section};
 use super::section;
 
@@ -12,7 +14,7 @@ static INDEX: LazyLock<BTreeMap<(Owner, &'static str), &'static Property>> = Laz
     let rows = section::ALL
         .iter()
         .flat_map(|section| section.rows.iter().map(|row| ((section.owner, row.name), row)));
-    rows.collect()
+    rows.lean_collect()
 });
 
 /// The sections in the order of the documentation.

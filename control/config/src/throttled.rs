@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use types::{BrokerId, PartitionId};
+use types::{BrokerId, LeanCollect, PartitionId};
 
 /// The value of `leader.` or `follower.replication.throttled.replicas` of a topic.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -25,7 +25,7 @@ impl ThrottledReplicas {
                 BrokerId(broker.trim().parse().ok()?),
             ))
         };
-        ThrottledReplicas::Some(elements.iter().filter_map(replica).collect())
+        ThrottledReplicas::Some(elements.iter().filter_map(replica).lean_collect())
     }
 
     pub fn contains(&self, partition: PartitionId, broker: BrokerId) -> bool {

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use config::MirrorTopic;
-use types::{BrokerId, LeaderEpoch, Offset, PartitionId};
+use types::{BrokerId, LeaderEpoch, LeanCollect, Offset, PartitionId};
 use uuid::Uuid;
 
 use crate::{PartitionProgress, Problem, ProblemKind};
@@ -45,8 +45,10 @@ pub struct SourceLogs {
 impl ObservedMirror {
     /// Adds the answers of brokers. Only the leader of the present epoch counts: a deposed one may have another end.
     pub fn attach(mirrors: &mut [ObservedMirror], answers: Vec<(BrokerId, Vec<PartitionProgress>)>) {
-        let mut by_id: BTreeMap<Uuid, &mut ObservedMirror> =
-            mirrors.iter_mut().map(|mirror| (mirror.id, mirror)).collect();
+        let mut by_id: BTreeMap<Uuid, &mut ObservedMirror> = mirrors
+            .iter_mut()
+            .map(|mirror| (mirror.id, mirror))
+            .lean_collect();
         for (broker, answer) in answers {
             for progress in answer {
                 let mirror = by_id.get_mut(&progress.topic_id);

@@ -6,6 +6,7 @@
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
+use types::LeanCollect;
 
 use crate::record::{Key, Record, value};
 use crate::state::State;
@@ -34,7 +35,7 @@ impl State {
         let names = self.contexts().map(|context| &*context.name);
         let ids: BTreeMap<&str, i32> = names
             .map(|name| (name, skipped(self.highest_taken_id(name))))
-            .collect();
+            .lean_collect();
         let skip = IdSkip {
             failover: failover.to_owned(),
             floor: skipped(self.id_floor()),

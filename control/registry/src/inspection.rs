@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use schemas::Strictness;
+use types::LeanSort;
 
 use crate::content::{LATEST, RuleSet};
 use crate::error::Refusal;
@@ -145,7 +146,7 @@ impl Inspection {
     /// Parses every version, as requests would.
     pub fn finish(self) -> Report {
         let mut findings = Vec::from_iter(self.of_records.into_values());
-        findings.sort_by_key(|finding| finding.offset);
+        findings.lean_sort_by_key(|finding| finding.offset);
         let state = &self.state;
         for (subject, versions) in state.subjects_in(GLOBAL_SCOPE) {
             for &version in versions {
@@ -167,7 +168,7 @@ impl Inspection {
                 ..finding
             }));
         }
-        findings.sort_by_key(|finding| finding.impact);
+        findings.lean_sort_by_key(|finding| finding.impact);
         Report {
             record_count: self.record_count,
             counts: state.counts(),

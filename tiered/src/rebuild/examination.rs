@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use futures_util::{StreamExt, stream};
-use types::Offset;
+use types::{LeanCollect, Offset};
 
 use super::Damage;
 use super::chain::{Lineage, Link, Listing};
@@ -161,7 +161,11 @@ async fn listed_links(
         entry,
         from: entry.base_offset,
     };
-    let released: BTreeSet<Object> = manifest.garbage.iter().map(|garbage| garbage.object).collect();
+    let released: BTreeSet<Object> = manifest
+        .garbage
+        .iter()
+        .map(|garbage| garbage.object)
+        .lean_collect();
     let lineage = Lineage {
         writer: manifest.writer,
         epochs: manifest.leader_epochs.clone(),

@@ -11,7 +11,7 @@ use engine::batch::{Batch, BatchBuilder, ControlRecordType, EndTransactionMarker
 use engine::log::epoch_cache::EpochEntry;
 use engine::log::producer_state::{Appended, ProducerStates};
 use engine::log::{AbortedTransaction, producer_snapshot};
-use types::{LeaderEpoch, Offset, ProducerEpoch, ProducerId, Sequence, Timestamp};
+use types::{LeaderEpoch, LeanCollect, Offset, ProducerEpoch, ProducerId, Sequence, Timestamp};
 
 use super::Damage;
 use super::batches::SoundBatches;
@@ -364,11 +364,11 @@ impl<'a> Replay<'a> {
         let known = self.aborted.range(lost.clone());
         let mut markers: BTreeMap<_, _> = known
             .map(|(offset, aborted)| (*offset, Some((aborted.producer_id, ControlRecordType::Abort))))
-            .collect();
+            .lean_collect();
         let open = self.producers.iter();
         let open = open.filter_map(|(id, entry)| Some((entry.current_transaction_start?, id)));
         let mut offset = lost.start;
-        for (first_offset, id) in open.collect::<BTreeMap<_, _>>() {
+        for (first_offset, id) in open.lean_collect::<BTreeMap<_, _>>() {
             let mut later = self.aborted.range(lost.start..).map(|(_, aborted)| aborted);
             if later.any(|aborted| aborted.producer_id == id && aborted.first_offset < lost.start) {
                 continue;

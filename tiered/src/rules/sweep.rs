@@ -12,7 +12,7 @@
 use std::collections::BTreeSet;
 use std::ops::Range;
 
-use types::Offset;
+use types::{LeanCollect, Offset};
 
 use crate::format::{Entry, Manifest, Object, ObjectName, PageEntry, Writer};
 use crate::planted::{self, Bug};
@@ -29,7 +29,11 @@ pub struct Survey {
 
 impl Survey {
     pub fn new(manifest: &Manifest, listed: impl IntoIterator<Item = Object>) -> Survey {
-        let garbage: BTreeSet<Object> = manifest.garbage.iter().map(|garbage| garbage.object).collect();
+        let garbage: BTreeSet<Object> = manifest
+            .garbage
+            .iter()
+            .map(|garbage| garbage.object)
+            .lean_collect();
         let mut survey = Survey {
             segments: BTreeSet::new(),
             pages: Vec::new(),

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use config::RESTORED;
+use types::LeanCollect;
 
 use super::{Fault, Report};
 use crate::format::PartitionFolder;
@@ -42,11 +43,11 @@ impl Expected {
         present: impl Iterator<Item = &'a PartitionFolder>,
         report: &mut Report,
     ) {
-        let partitions: BTreeSet<&str> = present.map(PartitionFolder::as_str).collect();
+        let partitions: BTreeSet<&str> = present.map(PartitionFolder::as_str).lean_collect();
         let folders: BTreeSet<&str> = partitions
             .iter()
             .filter_map(|path| Some(path.rsplit_once('/')?.0))
-            .collect();
+            .lean_collect();
         for (prefix, topics) in self
             .topics
             .iter()

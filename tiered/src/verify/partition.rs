@@ -5,6 +5,7 @@
 use std::collections::BTreeSet;
 
 use futures_util::{StreamExt, stream};
+use types::LeanCollect;
 
 use super::batches::BatchCheck;
 use super::{Fault, Report, Unreadable};
@@ -77,7 +78,7 @@ impl PartitionCheck<'_> {
         let segments = entries.iter().map(|entry| Object::Segment(entry.name));
         let pages = manifest.pages.iter().map(|page| Object::Page(page.name));
         let garbage = manifest.garbage.iter().map(|garbage| garbage.object);
-        let named: BTreeSet<Object> = segments.chain(pages).chain(garbage).collect();
+        let named: BTreeSet<Object> = segments.chain(pages).chain(garbage).lean_collect();
         let is_orphan = |listed: &&Listed| {
             let object = self.catalog.folder.object_of(&listed.key);
             object.is_some_and(|object| !named.contains(&object))

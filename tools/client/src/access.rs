@@ -9,6 +9,7 @@ use kafka_protocol::messages::describe_user_scram_credentials_response::Credenti
 use kafka_protocol::messages::{
     DescribeAclsRequest, DescribeClientQuotasRequest, DescribeUserScramCredentialsRequest,
 };
+use types::{LeanCollect, LeanSort};
 
 use crate::{AskError, Cluster, refused, retry, text};
 
@@ -63,14 +64,14 @@ impl Cluster {
                 let name = part.entity_name.map(|name| name.to_string());
                 (part.entity_type.to_string(), name)
             });
-            let entity: BTreeMap<_, _> = parts.collect();
+            let entity: BTreeMap<_, _> = parts.lean_collect();
             quotas.extend(entry.values.into_iter().map(|value| ClientQuota {
                 entity: entity.clone(),
                 key: value.key.to_string(),
                 value: value.value,
             }));
         }
-        quotas.sort_by(|a, b| (&a.entity, &a.key).cmp(&(&b.entity, &b.key)));
+        quotas.lean_sort_by(|a, b| (&a.entity, &a.key).cmp(&(&b.entity, &b.key)));
         Ok(quotas)
     }
 

@@ -10,6 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::{Bytes, BytesMut};
 use net::wire::{Encoding, Reader, WireError, Writer};
+use types::LeanCollect;
 
 /// Partitions by topic.
 pub type TopicPartitions = BTreeMap<String, Vec<i32>>;
@@ -53,7 +54,7 @@ pub fn decode_assignment(bytes: &[u8]) -> Result<TopicPartitions, WireError> {
             reader.array_of(4, |reader| reader.i32())?,
         ))
     })?;
-    Ok(topics.into_iter().collect())
+    Ok(topics.into_iter().lean_collect())
 }
 
 /// Kafka's range assignor: of each topic, every subscribed member gets a run of neighbouring partitions, the first ones
@@ -65,13 +66,13 @@ pub fn assign_ranges(
     let mut assigned: BTreeMap<String, TopicPartitions> = members
         .iter()
         .map(|(member, _)| (member.clone(), TopicPartitions::new()))
-        .collect();
+        .lean_collect();
     for (topic, count) in partition_counts {
         let subscribed: BTreeSet<&String> = members
             .iter()
             .filter(|(_, topics)| topics.contains(topic))
             .map(|(member, _)| member)
-            .collect();
+            .lean_collect();
         let member_count = subscribed.len() as i32;
         let mut next = 0;
         for (at, member) in (0..).zip(subscribed) {

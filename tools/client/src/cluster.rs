@@ -16,7 +16,7 @@ use net::client::{Client, ClientError, ClientOptions};
 use net::produce::ProduceRequest;
 use net::tls::HandshakeError;
 use reactor::Instant;
-use types::ErrorCode;
+use types::{ErrorCode, LeanCollect, LeanSort};
 
 use super::{AskError, Endpoint, Security, Topic, mismatch, refused, retry, text};
 
@@ -481,7 +481,7 @@ impl Cluster {
             .brokers
             .iter()
             .map(|broker| (broker.node_id.0, host_and_port(&broker.host, broker.port)))
-            .collect();
+            .lean_collect();
         self.controller.set(answer.controller_id.0);
         self.learnt_at.set(reactor::now());
         Ok(answer)
@@ -541,7 +541,7 @@ impl Cluster {
             .into_iter()
             .map(Topic::from_metadata)
             .collect::<Result<Vec<_>, AskError>>()?;
-        topics.sort_by(|a, b| a.name.cmp(&b.name));
+        topics.lean_sort_by(|a, b| a.name.cmp(&b.name));
         Ok(topics)
     }
 

@@ -6,6 +6,7 @@ use futures_util::stream::{FuturesUnordered, StreamExt};
 use kafka_protocol::messages::DescribeConfigsRequest;
 use kafka_protocol::messages::describe_configs_request::DescribeConfigsResource;
 use kafka_protocol::messages::describe_configs_response::DescribeConfigsResourceResult;
+use types::{LeanCollect, LeanSort};
 
 use crate::{AskError, Cluster, Resource, refused, retry, text};
 
@@ -127,7 +128,7 @@ impl Cluster {
                 outcome.map(|()| configs.collect()),
             )
         });
-        Ok(results.collect())
+        Ok(results.lean_collect())
     }
 
     /// All configs of a resource, by name.
@@ -160,7 +161,7 @@ impl Cluster {
         )?;
         let mut configs: Vec<ConfigEntry> =
             result.configs.into_iter().map(ConfigEntry::from_answer).collect();
-        configs.sort_by(|a, b| a.name.cmp(&b.name));
+        configs.lean_sort_by(|a, b| a.name.cmp(&b.name));
         Ok(configs)
     }
 }

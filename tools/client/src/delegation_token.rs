@@ -10,7 +10,7 @@ use kafka_protocol::messages::{
     RenewDelegationTokenRequest, SaslHandshakeRequest,
 };
 use kafka_protocol::protocol::StrBytes;
-use types::{ErrorCode, SaslMechanism, ScramHash, base64};
+use types::{ErrorCode, LeanSort, SaslMechanism, ScramHash, base64};
 
 use crate::mismatch::greet;
 use crate::{AskError, Cluster, change, refused, retry, text};
@@ -164,7 +164,7 @@ impl Cluster {
             .into_iter()
             .map(DelegationToken::from_answer)
             .collect();
-        tokens.sort_by(|a, b| (a.issued_ms, &a.id).cmp(&(b.issued_ms, &b.id)));
+        tokens.lean_sort_by(|a, b| (a.issued_ms, &a.id).cmp(&(b.issued_ms, &b.id)));
         Ok(tokens)
     }
 

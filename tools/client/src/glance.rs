@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use net::client::ClientError;
 use reactor::join_all;
+use types::LeanCollect;
 
 use crate::{AskError, Cluster, OffsetSpec, Offsets, Topic};
 
@@ -58,7 +59,12 @@ impl Cluster {
         let asked = led
             .iter()
             .map(|topics| in_time(self.offsets_now(topics, |_, _| true, spec)));
-        join_all(asked).await.into_iter().flatten().flatten().collect()
+        join_all(asked)
+            .await
+            .into_iter()
+            .flatten()
+            .flatten()
+            .lean_collect()
     }
 }
 

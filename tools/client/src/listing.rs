@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use kafka_protocol::messages::MetadataRequest;
-use types::AclOperation;
+use types::{AclOperation, LeanCollect, LeanSort};
 
 use crate::{AskError, Cluster, Topic};
 
@@ -40,7 +40,7 @@ impl Cluster {
                 _ => listing.unavailable.extend(name.map(|name| name.0.to_string())),
             }
         }
-        listing.topics.sort_by(|a, b| a.name.cmp(&b.name));
+        listing.topics.lean_sort_by(|a, b| a.name.cmp(&b.name));
         listing.topics.dedup_by(|a, b| a.name == b.name);
         Ok(listing)
     }
@@ -60,6 +60,6 @@ impl Cluster {
         let unreadable = topics.filter(|topic| lacks_read(topic.topic_authorized_operations));
         Ok(unreadable
             .filter_map(|topic| Some(topic.name?.0.to_string()))
-            .collect())
+            .lean_collect())
     }
 }

@@ -6,7 +6,7 @@ use kafka_protocol::messages::create_topics_request::{
     CreatableReplicaAssignment, CreatableTopic, CreatableTopicConfig,
 };
 use kafka_protocol::messages::{BrokerId, CreateTopicsRequest, TopicName};
-use types::ErrorCode;
+use types::{ErrorCode, LeanCollect};
 
 use crate::{AskError, Cluster, Made, Partition, Topic, change, refused, retry, text};
 
@@ -54,7 +54,7 @@ impl Cluster {
             let configs = found.configs.into_iter().flatten();
             let configs =
                 configs.filter_map(|config| Some((config.name.to_string(), config.value?.to_string())));
-            Ok(configs.collect())
+            Ok(configs.lean_collect())
         })
         .await
     }

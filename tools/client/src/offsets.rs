@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use kafka_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
 use kafka_protocol::messages::{BrokerId, ListOffsetsRequest};
+use types::LeanCollect;
 
 use super::brokers::Batch;
 use super::{AskError, Cluster, Offsets, Topic, refused, retry};
@@ -65,7 +66,7 @@ async fn list_once(
     Ok(offsets
         .into_iter()
         .map(|((_, index), offset)| (index, offset))
-        .collect())
+        .lean_collect())
 }
 
 impl Cluster {

@@ -7,6 +7,7 @@ pub use net::tiers::Partition as Tiers;
 use net::tiers::{Bucket, TOPICS_MAX};
 pub use net::tiers::{Tail, Upload};
 use reactor::join_all;
+use types::{LeanCollect, LeanSort};
 
 use crate::{AskError, Cluster, Topic};
 
@@ -22,7 +23,7 @@ impl Cluster {
         for topics in topics.chunks(TOPICS_MAX) {
             let partitions = topics.iter().flat_map(|topic| &topic.partitions);
             let led = partitions.filter(|partition| partition.has_leader());
-            let leaders: BTreeSet<i32> = led.map(|partition| partition.leader).collect();
+            let leaders: BTreeSet<i32> = led.map(|partition| partition.leader).lean_collect();
             let topics = topics.iter().map(|topic| topic.name.clone()).collect();
             let question = Question::Tiers { topics };
             let ask = async |broker| {
@@ -32,7 +33,7 @@ impl Cluster {
             let answers = join_all(leaders.into_iter().map(ask)).await;
             found.extend(answers.into_iter().flatten().flatten());
         }
-        found.sort_by(|one, other| (&one.topic, one.partition).cmp(&(&other.topic, other.partition)));
+        found.lean_sort_by(|one, other| (&one.topic, one.partition).cmp(&(&other.topic, other.partition)));
         // During an election two brokers may answer for a partition.
         found.dedup_by(|one, other| one.topic == other.topic && one.partition == other.partition);
         found

@@ -2,7 +2,7 @@
 
 use kafka_protocol::messages::BrokerId;
 use kafka_protocol::messages::metadata_response::{MetadataResponsePartition, MetadataResponseTopic};
-use types::ErrorCode;
+use types::{ErrorCode, LeanSort};
 use uuid::Uuid;
 
 use super::{AskError, refused};
@@ -35,7 +35,7 @@ impl Topic {
         }
         refused(format!("topic {name}"), topic.error_code, None)?;
         let mut partitions: Vec<Partition> = topic.partitions.iter().map(Partition::from_metadata).collect();
-        partitions.sort_by_key(|partition| partition.index);
+        partitions.lean_sort_by_key(|partition| partition.index);
         Ok(Topic {
             name,
             id: topic.topic_id,

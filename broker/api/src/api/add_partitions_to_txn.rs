@@ -16,7 +16,7 @@ use metadata::image::ClusterImage;
 use node::access::RequestContext;
 use shard::Shard;
 use shard::coordinators::transactions;
-use types::{AclOperation, ErrorCode, ProducerEpoch, ProducerId, ResourceType};
+use types::{AclOperation, ErrorCode, LeanCollect, ProducerEpoch, ProducerId, ResourceType};
 
 use super::Api;
 use super::end_txn::for_client;
@@ -156,9 +156,9 @@ fn with_codes(asked: &Partitions, code_of: impl Fn(&str, i32) -> ErrorCode) -> C
         let codes = partitions
             .iter()
             .map(|partition| (*partition, code_of(topic, *partition)));
-        (topic.clone(), codes.collect())
+        (topic.clone(), codes.lean_collect())
     });
-    topics.collect()
+    topics.lean_collect()
 }
 
 fn results(codes: Codes, version: i16) -> Vec<AddPartitionsToTxnTopicResult> {

@@ -9,7 +9,7 @@ use kafka_protocol::messages::{DescribeClientQuotasRequest, DescribeClientQuotas
 use metadata::client_quota::{CLIENT_ID, IP, USER};
 use metadata::image::ClusterImage;
 use shard::Shard;
-use types::{AclOperation, ErrorCode, ResourceType};
+use types::{AclOperation, ErrorCode, LeanCollect, ResourceType};
 
 use super::Api;
 use crate::handling::reply::text;
@@ -95,7 +95,7 @@ fn describe(image: &ClusterImage, filter: &BTreeMap<&str, Wanted<'_>>, strict: b
         let parts = quota.entity.iter();
         let entity: Entity<'_> = parts
             .map(|part| (part.entity_type.as_str(), part.entity_name.as_deref()))
-            .collect();
+            .lean_collect();
         let is_wanted = filter.iter().all(|(entity_type, wanted)| match wanted {
             Wanted::Any => entity.contains_key(entity_type),
             Wanted::This(name) => entity.get(entity_type) == Some(name),

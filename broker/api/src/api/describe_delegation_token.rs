@@ -12,7 +12,7 @@ use metadata::delegation_token::TokenKey;
 use metadata::record::DelegationTokenRecord;
 use node::access::RequestContext;
 use shard::Shard;
-use types::{AclOperation, ErrorCode, ResourceType};
+use types::{AclOperation, ErrorCode, LeanCollect, ResourceType};
 
 use super::Api;
 use crate::handling::reply::text;
@@ -44,7 +44,7 @@ fn describe(
         let owners = owners.iter();
         owners
             .map(|owner| format!("{}:{}", &*owner.principal_type, &*owner.principal_name))
-            .collect()
+            .lean_collect()
     });
     let is_wanted = |token: &DelegationTokenRecord| {
         let wanted = wanted.as_ref();

@@ -9,7 +9,7 @@ use kafka_protocol::messages::describe_user_scram_credentials_response::{
 use kafka_protocol::messages::{DescribeUserScramCredentialsRequest, DescribeUserScramCredentialsResponse};
 use metadata::image::ClusterImage;
 use shard::Shard;
-use types::{AclOperation, ErrorCode, ResourceType};
+use types::{AclOperation, ErrorCode, LeanCollect, ResourceType};
 
 use super::Api;
 use crate::handling::reply::text;
@@ -46,7 +46,7 @@ fn describe(image: &ClusterImage, asked: &[&str]) -> Vec<DescribeUserScramCreden
         *times_asked.entry(user).or_default() += 1;
     }
     if asked.is_empty() {
-        times_asked = known.keys().map(|user| (*user, 1)).collect();
+        times_asked = known.keys().map(|user| (*user, 1)).lean_collect();
     }
     let results = times_asked.into_iter().map(|(user, times)| {
         let result = DescribeUserScramCredentialsResult::default().with_user(text(user));

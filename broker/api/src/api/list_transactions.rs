@@ -10,7 +10,7 @@ use kafka_protocol::messages::{ListTransactionsResponse as Answer, Transactional
 use net::messages::{ListTransactionsRequest, ListTransactionsResponse};
 use shard::Shard;
 use shard::coordinators::transactions;
-use types::{AclOperation, ErrorCode, ResourceType};
+use types::{AclOperation, ErrorCode, LeanCollect, ResourceType};
 
 use super::Api;
 use crate::handling::reply::text;
@@ -59,8 +59,8 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
     };
     let states = states.iter().filter_map(|state| State::from_name(state));
     let filter = Filter {
-        states: (!is_asked_for_all).then(|| states.collect()),
-        producer_ids: request.producer_id_filters.into_iter().collect(),
+        states: (!is_asked_for_all).then(|| states.lean_collect()),
+        producer_ids: request.producer_id_filters.into_iter().lean_collect(),
         began_before_ms: (request.duration_filter >= 0)
             .then(|| reactor::wall_ms().saturating_sub(request.duration_filter)),
         pattern,

@@ -14,7 +14,7 @@ use node::access::RequestContext;
 use node::metrics::{Histogram, Sample, ShardSample};
 use node::quotas::{Account, Delays};
 use shard::{Router, Shard, ShardGone};
-use types::{AclOperation, ErrorCode, ResourceType};
+use types::{AclOperation, ErrorCode, LeanSort, ResourceType};
 
 use super::{damage, group_explanation, lag, tiers};
 
@@ -147,7 +147,7 @@ fn throttled(of_shards: impl Iterator<Item = (Account, Delays)>) -> Vec<Throttle
         *total += delays.total;
     }
     let mut accounts = Vec::from_iter(accounts);
-    accounts.sort_by_key(|(_, (last, _))| Reverse(*last));
+    accounts.lean_sort_by_key(|(_, (last, _))| Reverse(*last));
     let shortened = |name: Arc<str>| name.chars().take(NAME_CHARS_MAX).collect();
     let listed = accounts.into_iter().take(THROTTLED_MAX);
     let listed = listed.map(|((key, entity), (last, total))| Throttled {

@@ -17,7 +17,7 @@ use node::metrics::{Backlog, GroupBacklog};
 use reactor::join_all;
 use shard::coordinators::share_states::ask_broker;
 use shard::{Router, Shard, ShardGone, ShardId, TimeSlice};
-use types::{AclOperation, BrokerId, CLUSTER_NAME, PartitionId, ResourceType};
+use types::{AclOperation, BrokerId, CLUSTER_NAME, LeanCollect, PartitionId, ResourceType};
 
 const INTERVAL: Duration = Duration::from_secs(10);
 /// The interval while no lag changes and this broker gets neither records nor commits. Other leaders may still get records.
@@ -100,7 +100,8 @@ async fn sample(main: &Router) -> Result<Vec<(String, GroupBacklog)>, ShardGone>
         }
         found
     });
-    let unread: BTreeMap<&Cursor, Option<Unread>> = join_all(asked).await.into_iter().flatten().collect();
+    let unread: BTreeMap<&Cursor, Option<Unread>> =
+        join_all(asked).await.into_iter().flatten().lean_collect();
     let sampled = groups.iter().map(|(group, positions)| {
         let mut topics = GroupBacklog::new();
         for position in positions {

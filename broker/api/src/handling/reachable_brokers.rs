@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use metadata::image::{BrokerImage, ClusterImage, PartitionImage};
 use shard::Shard;
-use types::{BrokerId, DirectoryId, ErrorCode};
+use types::{BrokerId, DirectoryId, ErrorCode, LeanCollect};
 
 /// The registered brokers as clients of one listener see them. Built once per request, used for every
 /// partition.
@@ -30,7 +30,7 @@ impl<'a> ReachableBrokers<'a> {
         };
         let brokers = image.brokers().iter();
         ReachableBrokers {
-            brokers: brokers.map(|(id, broker)| (*id, seen(broker))).collect(),
+            brokers: brokers.map(|(id, broker)| (*id, seen(broker))).lean_collect(),
         }
     }
 

@@ -9,7 +9,7 @@ use node::Node;
 use node::access::RequestContext;
 use node::remote::counters::PartitionStatus;
 use shard::{Shard, ShardGone, topic_config};
-use types::{AclOperation, ResourceType, TopicIdPartition};
+use types::{AclOperation, LeanCollect, ResourceType, TopicIdPartition};
 
 /// In an outage all partitions are late, for one cause.
 const LATE_MAX: usize = 100;
@@ -70,7 +70,7 @@ pub async fn partitions(
     }
     let is_allowed = |topic: &String| context.allows(AclOperation::Describe, ResourceType::Topic, topic);
     let topics = topics.into_iter().take(TOPICS_MAX).filter(is_allowed);
-    let topics: Arc<BTreeSet<String>> = Arc::new(topics.collect());
+    let topics: Arc<BTreeSet<String>> = Arc::new(topics.lean_collect());
     let parts = shard.everywhere(async move |shard: Rc<Shard>| of_shard(&shard, &topics).await);
     Ok(parts.await?.into_iter().flatten().collect())
 }

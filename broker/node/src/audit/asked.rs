@@ -7,7 +7,7 @@ use config::{self, Owner};
 use metadata::acl::AclBinding;
 use metadata::controller::{IncrementalOperation, Request, Response, ScramCredentialChange};
 use metadata::image::{ClusterImage, ResourceKind};
-use types::{SaslMechanism, ScramHash};
+use types::{LeanCollect, SaslMechanism, ScramHash};
 
 use super::change::Change;
 
@@ -43,7 +43,7 @@ impl Asked {
                     .names
                     .iter()
                     .filter(|name| image.topic_by_name(name).is_none());
-                Asked::MissingTopics(missing.cloned().collect())
+                Asked::MissingTopics(missing.cloned().lean_collect())
             }
             Request::CreatePartitions(create) if !create.validate_only => {
                 Asked::Partitions(create.topics.iter().map(|topic| topic.count).collect())
@@ -232,7 +232,7 @@ fn changed_users(
         };
         (name.to_owned(), change)
     });
-    changed.collect()
+    changed.lean_collect()
 }
 
 fn operated(kind: Option<ResourceKind>, operation: &IncrementalOperation) -> String {

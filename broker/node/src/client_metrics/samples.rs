@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use engine::batch::codec::{Codec, CodecError, decompress_to_vec};
 use prost::Message;
-use types::ErrorCode;
+use types::{ErrorCode, LeanCollect};
 
 use super::otlp::{KeyValue, MetricsData};
 use super::wanted::Wanted;
@@ -49,7 +49,7 @@ pub fn lines(
             .iter()
             .flat_map(|of| &of.attributes)
             .filter_map(label)
-            .collect();
+            .lean_collect();
         // Each point copies them, also those that one of its own labels replaces.
         let common_bytes: usize = common.iter().map(|(key, value)| key.len() + value.len()).sum();
         let metrics = of_resource.scope_metrics.iter().flat_map(|scope| &scope.metrics);

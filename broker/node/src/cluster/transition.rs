@@ -14,7 +14,7 @@ use metadata::record::FeatureRange;
 use metadata::store::ClusterSecret;
 use net::member_proof::Keys;
 use reactor::sync::lock;
-use types::BrokerId;
+use types::{BrokerId, LeanCollect};
 
 const FILE: &str = "ringlog-protections";
 
@@ -121,7 +121,7 @@ impl Transition {
                 incomplete
                     .into_iter()
                     .map(|protection| (protection, Vec::new()))
-                    .collect(),
+                    .lean_collect(),
             ),
         }))
     }

@@ -7,6 +7,7 @@ use std::task::{Poll, Waker};
 
 use config::{Listener, Overrides, SaslSettings, SecurityProtocol, changes_listeners};
 use net::sasl::KerberosService;
+use types::LeanCollect;
 
 use super::Entrances;
 use crate::issuers::AcceptedTokens;
@@ -101,7 +102,7 @@ impl Listeners {
         }
         state.wanted = wanted
             .map(|(name, value)| (name.clone(), value.clone()))
-            .collect();
+            .lean_collect();
         let waiting = state.waiting.take();
         drop(state);
         waiting.into_iter().for_each(Waker::wake);

@@ -7,6 +7,7 @@ use std::time::Duration;
 use config::{BrokerConfig, LogUpkeep};
 use engine::directory::{DirectoryError as EngineError, PartitionCheckpoint};
 use engine::log::is_disk_failure;
+use types::LeanCollect;
 use uuid::Uuid;
 
 use super::directories::{Directories, lock};
@@ -71,7 +72,7 @@ pub async fn write_checkpoints(
         .set()
         .iter()
         .map(|(index, dir)| (index, dir.truncation_count()))
-        .collect();
+        .lean_collect();
     let Some(gathered) = gather().await else {
         return Ok(());
     };

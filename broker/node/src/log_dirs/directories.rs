@@ -7,7 +7,7 @@ use std::sync::{Arc, Mutex, MutexGuard};
 
 use engine::directory::{DataDirectory, PartitionCheckpoint, encode_topic_ids, parse_topic_ids};
 use engine::journal::{JOURNAL_DIR, has_records_aside};
-use types::{BrokerEpoch, DirectoryId};
+use types::{BrokerEpoch, DirectoryId, LeanCollect};
 use uuid::Uuid;
 
 use super::error::DirectoryError;
@@ -222,7 +222,7 @@ pub(super) fn lock(directory: &Mutex<Directory>) -> MutexGuard<'_, Directory> {
 /// correct.
 fn read_topic_ids(directory: &Path) -> BTreeMap<String, Uuid> {
     let bytes = reactor::disk::read(&directory.join(TOPIC_IDS)).unwrap_or_default();
-    parse_topic_ids(&bytes).into_iter().flatten().collect()
+    parse_topic_ids(&bytes).into_iter().flatten().lean_collect()
 }
 
 #[cfg(test)]

@@ -10,6 +10,7 @@ use config::BrokerConfig;
 use engine::journal::{JournalError, Owners, Replayed, replay};
 use engine::log::{is_disk_failure, is_disk_full};
 use metadata::image::ClusterImage;
+use types::LeanCollect;
 
 use super::found::FoundPartitions;
 use super::owners::DirectoryOwners;
@@ -55,7 +56,7 @@ pub async fn replay_journals(
     config: &Arc<BrokerConfig>,
     progress: &Arc<ReplayProgress>,
 ) {
-    let mut due: BTreeSet<DirIndex> = last.set.online().map(|(index, _)| index).collect();
+    let mut due: BTreeSet<DirIndex> = last.set.online().map(|(index, _)| index).lean_collect();
     progress.directories.store(due.len(), Ordering::Relaxed);
     let mut begun = BTreeSet::new();
     let mut handed_over = BTreeSet::new();
@@ -106,7 +107,7 @@ fn replay_directory(owners: DirectoryOwners) -> (Result<Replayed, JournalError>,
                 .waiting
                 .iter()
                 .filter_map(|key| Some((*key, (&owners).owner(*key)?)));
-            dir.replay().begin(waiting.collect());
+            dir.replay().begin(waiting.lean_collect());
         }
         Ok(_) => dir.replay().end(),
         Err(_) => {}

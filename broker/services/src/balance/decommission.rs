@@ -7,7 +7,7 @@ use balancer::{Facts, Orders, Selection, Status};
 use config::{Decommission, StoreUrl};
 use futures_util::future::join;
 use metadata::controller::BalanceCommand;
-use types::{ControllerEpoch, Refusal};
+use types::{ControllerEpoch, LeanSort, Refusal};
 
 use super::background::{Access, BackgroundBalancer};
 use super::host::Host;
@@ -112,7 +112,7 @@ fn with_orders(mut all: Vec<Decommission>, orders: &Orders) -> Vec<Decommission>
             }
         }
     }
-    all.sort_by_key(|one| one.broker);
+    all.lean_sort_by_key(|one| one.broker);
     all
 }
 

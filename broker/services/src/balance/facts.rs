@@ -13,7 +13,7 @@ use metadata::controller::{
 };
 use metadata::image::{BrokerImage, ClusterImage, ConfigResource, PartitionImage};
 use shard::topic_config::overrides;
-use types::{BrokerId, DirectoryId, PartitionId, TopicIdPartition};
+use types::{BrokerId, DirectoryId, LeanCollect, PartitionId, TopicIdPartition};
 
 /// The configs of a topic that [`TopicFacts`] depend on. Resolving all configs of each topic would take longer than a plan.
 const TOPIC_CONFIGS: [&str; 3] = [
@@ -69,7 +69,7 @@ fn topics(config: &BrokerConfig, view: &ConfigView<'_>, image: &ClusterImage) ->
         let relevant = TOPIC_CONFIGS.iter().filter_map(|name| all.get_key_value(*name));
         let relevant: Overrides = relevant
             .map(|(name, value)| (name.clone(), value.clone()))
-            .collect();
+            .lean_collect();
         let effective: &TopicConfig = resolved.entry(relevant).or_insert_with_key(|own| view.topic(own));
         let internal = internals.iter().find(|internal| internal.name == &*topic.name);
         let partitions = topic.partitions.iter().map(|(index, state)| {

@@ -6,7 +6,7 @@ use balancer::{Cause, Obstacle};
 use config::{BalanceChange, BalanceGoal, MoveMark};
 use metadata::controller::running_marks;
 use metadata::image::{ClusterImage, PartitionImage};
-use types::TopicIdPartition;
+use types::{LeanCollect, TopicIdPartition};
 
 #[derive(Default)]
 pub struct News {
@@ -31,7 +31,7 @@ impl News {
 
     /// Logs the moves that have ended, also those of an earlier controller.
     pub fn follow_moves(&mut self, image: &ClusterImage) {
-        let before = std::mem::replace(&mut self.moves, running_marks(image).collect());
+        let before = std::mem::replace(&mut self.moves, running_marks(image).lean_collect());
         for (key, mark) in before {
             if self.moves.contains_key(&key) {
                 continue;
@@ -65,7 +65,7 @@ impl News {
     fn new_obstacles<'a>(&mut self, obstacles: &'a [Obstacle]) -> Vec<&'a Obstacle> {
         let key = |obstacle: &Obstacle| (obstacle.goal, obstacle.cause, obstacle.broker);
         let lasting = obstacles.iter().filter(|obstacle| !obstacle.cause.is_transient());
-        let known = std::mem::replace(&mut self.obstacles, lasting.clone().map(key).collect());
+        let known = std::mem::replace(&mut self.obstacles, lasting.clone().map(key).lean_collect());
         lasting
             .filter(|obstacle| !known.contains(&key(obstacle)))
             .collect()

@@ -13,7 +13,7 @@ use mirror::{
     PartitionProgress, Problem, ProblemKind, TopicProblem, UpkeepStatus, failover,
 };
 use reactor::join_all;
-use types::{BrokerId, TopicIdPartition, UuidText};
+use types::{BrokerId, LeanCollect, TopicIdPartition, UuidText};
 use uuid::Uuid;
 
 use super::host::Host;
@@ -23,7 +23,7 @@ const TOPICS_PER_QUESTION: usize = 2_000;
 
 /// `names`: empty for all topics.
 pub async fn facts(host: &Host, image: &ClusterImage, link: MirrorLink, names: &[String]) -> LinkFacts {
-    let names: BTreeSet<&str> = names.iter().map(String::as_str).collect();
+    let names: BTreeSet<&str> = names.iter().map(String::as_str).lean_collect();
     let is_named = |name: &str| names.is_empty() || names.contains(name);
     let (mut phases, mut mirrors) = (Vec::new(), Vec::new());
     for (topic, mark) in mirror_topics(image, &link.name) {
@@ -67,7 +67,7 @@ pub fn failover_reports(image: &ClusterImage, link: &MirrorLink) -> BTreeMap<Uui
     let notes = mirror_notes(image, &link.name, failover::NOTE_PREFIX);
     let reports =
         notes.filter_map(|(id, text)| Some((UuidText::parse(id)?, serde_json::from_str(text).ok()?)));
-    reports.collect()
+    reports.lean_collect()
 }
 
 /// When the upkeep that is asked begins its next rounds.

@@ -8,7 +8,7 @@ use metadata::controller::{
 };
 use metadata::image::{ClusterImage, TopicImage};
 use mirror::Refusal;
-use types::{ErrorCode, TopicIdPartition};
+use types::{ErrorCode, LeanCollect, TopicIdPartition};
 
 use super::host::Host;
 use super::local;
@@ -29,7 +29,7 @@ pub async fn permit(
         let mut stops = keys.filter_map(|key| mirror_stop(image, &link.name, key));
         stops.any(|recorded| matches!(recorded.stop, MirrorStop::Stale { .. }))
     };
-    let named: BTreeSet<String> = names.iter().cloned().collect();
+    let named: BTreeSet<String> = names.iter().cloned().lean_collect();
     let stale = mirror_topics(image, &link.name).filter(|(topic, mark)| {
         mark.phase.copies() && (named.is_empty() || named.contains(&*topic.name)) && is_stale(topic)
     });

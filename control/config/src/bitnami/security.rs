@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use types::SaslMechanism;
+use types::{LeanCollect, SaslMechanism};
 
 use super::{Bitnami, config_file};
 use crate::broker::{FirstUser, reader};
@@ -262,7 +262,7 @@ fn client_users(bitnami: &Bitnami) -> Result<BTreeMap<&str, &str>, Refusal> {
         );
         return Err((PASSWORDS, why));
     }
-    Ok(users.into_iter().zip(passwords).collect())
+    Ok(users.into_iter().zip(passwords).lean_collect())
 }
 
 /// The text for a place between double quotes of a login module.

@@ -12,7 +12,7 @@ use super::request::{AlterPartition, AlterPartitionItem};
 use super::response::{AlteredPartition, PartitionState, Response};
 use crate::image::{ClusterImage, LeaderRecovery, PartitionImage};
 use crate::record::{LEADER_UNCHANGED, Record};
-use types::{BrokerId, ErrorCode};
+use types::{BrokerId, ErrorCode, LeanCollect};
 
 impl Controller {
     pub(super) fn alter_partition(
@@ -100,7 +100,7 @@ fn check<'a>(
     if item.partition_epoch < partition.partition_epoch && !planted::is(Bug::PartitionEpochNotChecked) {
         return refuse(ErrorCode::InvalidUpdateVersion);
     }
-    let members: BTreeSet<BrokerId> = item.new_isr.iter().map(|(member, _)| *member).collect();
+    let members: BTreeSet<BrokerId> = item.new_isr.iter().map(|(member, _)| *member).lean_collect();
     let is_isr = members.len() == item.new_isr.len()
         && members.iter().all(|member| partition.replicas.contains(member))
         && members.contains(&leader);

@@ -11,7 +11,7 @@ use super::request::{PreviousShutdown, RegisterBroker, UnfenceBroker, Unregister
 use super::response::{RegisteredBroker, Response};
 use crate::image::{BrokerImage, ClusterImage};
 use crate::record::{BrokerRegistrationChangeRecord, Record, RegisterBrokerRecord, UnregisterBrokerRecord};
-use types::{BrokerEpoch, BrokerId, DirectoryId, ErrorCode, UuidText};
+use types::{BrokerEpoch, BrokerId, DirectoryId, ErrorCode, LeanCollect, UuidText};
 
 impl Controller {
     /// A new process gets a new epoch and starts fenced. A repeated request of the same process keeps its
@@ -199,7 +199,7 @@ fn check_registration(request: &RegisterBroker, image: &ClusterImage) -> Result<
         ));
     }
     let invalid = |message: String| Err(ApiError::new(ErrorCode::InvalidRegistration, message));
-    let directories: BTreeSet<DirectoryId> = request.log_dirs.iter().copied().collect();
+    let directories: BTreeSet<DirectoryId> = request.log_dirs.iter().copied().lean_collect();
     if directories.is_empty() {
         return invalid("No directories specified in request".to_owned());
     }

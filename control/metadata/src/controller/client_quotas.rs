@@ -9,7 +9,7 @@ use super::response::Response;
 use crate::client_quota::{CLIENT_ID, CONNECTION_CREATION_RATE, IP, QuotaKey, USER};
 use crate::image::ClusterImage;
 use crate::record::{ClientQuotaRecord, QuotaEntity, Record};
-use types::ErrorCode;
+use types::{ErrorCode, LeanCollect};
 
 /// Names by entity type.
 type Entity = BTreeMap<String, Option<String>>;
@@ -19,7 +19,7 @@ pub(super) fn alter_client_quotas(request: AlterClientQuotas, image: &ClusterIma
     for quota in image.client_quota_records() {
         let entity = quota.entity.iter();
         let entity = entity.map(|part| (part.entity_type.clone(), part.entity_name.clone()));
-        current.insert((entity.collect(), &quota.key), quota.value);
+        current.insert((entity.lean_collect(), &quota.key), quota.value);
     }
     let entities = request.entries.iter().map(entity_of);
     let entities: Vec<Result<Entity, ApiError>> = entities.collect();

@@ -10,7 +10,7 @@ use super::{balance, mirrors, tiering, topic_name};
 use crate::image::{ClusterImage, ConfigResource, ResourceKind};
 use crate::record::{ConfigRecord, Record};
 use config::{Change, Overrides, Resource, Write};
-use types::{BrokerId, ErrorCode};
+use types::{BrokerId, ErrorCode, LeanCollect};
 
 /// Kafka's limit: the largest length that fits a string's 16-bit length field.
 pub(super) const VALUE_BYTES_MAX: usize = i16::MAX as usize;
@@ -266,7 +266,7 @@ fn named_twice<'a>(resources: impl Iterator<Item = (i8, &'a str)>) -> BTreeSet<(
     let twice = counts.into_iter().filter(|(_, count)| *count > 1);
     twice
         .map(|((resource_type, name), _)| (resource_type, name.to_owned()))
-        .collect()
+        .lean_collect()
 }
 
 fn altered((resource_type, name): (i8, String), result: Result<(), ApiError>) -> AlteredResource {

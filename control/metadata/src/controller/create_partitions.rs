@@ -14,7 +14,7 @@ use super::{mirrors, tiering};
 use crate::image::{ClusterImage, ConfigResource, PartitionImage};
 use crate::record::Record;
 use config::Overrides;
-use types::{ErrorCode, LeaderEpoch, PartitionId};
+use types::{ErrorCode, LeaderEpoch, LeanCollect, PartitionId};
 
 impl Controller {
     pub(super) fn create_partitions(
@@ -29,7 +29,7 @@ impl Controller {
             .iter()
             .filter(|topic| !seen.insert(topic.name.as_str()))
             .map(|topic| topic.name.clone())
-            .collect();
+            .lean_collect();
         let total = request.topics.iter().fold(0i64, |total, topic| {
             let existing = image
                 .topic_by_name(&topic.name)

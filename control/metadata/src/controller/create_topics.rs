@@ -15,7 +15,7 @@ use super::{configs, tiering, topic_name};
 use crate::image::{ClusterImage, ConfigMap, ConfigResource, PartitionImage};
 use crate::record::{Record, TopicRecord};
 use config::{MIRROR, MirrorTopic, Resource};
-use types::{BrokerId, ErrorCode, PartitionId};
+use types::{BrokerId, ErrorCode, LeanCollect, PartitionId};
 
 /// The metadata log has a topic's name, but is not a topic.
 const CLUSTER_METADATA_TOPIC: &str = "__cluster_metadata";
@@ -34,7 +34,7 @@ impl Controller {
             .iter()
             .filter(|topic| !seen.insert(topic.name.as_str()))
             .map(|topic| topic.name.clone())
-            .collect();
+            .lean_collect();
         let mut taken = Taken::default();
         let mut results = Vec::with_capacity(request.topics.len());
         let mut records = Vec::new();
@@ -69,7 +69,7 @@ impl Controller {
         request: AutoCreateTopics,
         image: &ClusterImage,
     ) -> Result<Decision, ApiError> {
-        let names: BTreeSet<String> = request.names.into_iter().collect();
+        let names: BTreeSet<String> = request.names.into_iter().lean_collect();
         let broker_count = InternalTopic::broker_count(image, context.voters.len());
         let topics: Vec<_> = names
             .iter()

@@ -12,7 +12,7 @@ use super::{balance, mirrors};
 use crate::image::{ClusterImage, ConfigResource, ResourceKind, TopicImage};
 use crate::record::{Record, RemoveTopicRecord};
 use config::Overrides;
-use types::ErrorCode;
+use types::{ErrorCode, LeanCollect};
 
 impl Controller {
     pub(super) fn delete_topics(
@@ -102,7 +102,7 @@ impl Controller {
             deleted.extend(image.topic(id).map(|topic| &**topic));
             answer(Some(name), id, Ok(()));
         }
-        let deleted_ids: BTreeSet<Uuid> = deleted.iter().map(|topic| topic.id).collect();
+        let deleted_ids: BTreeSet<Uuid> = deleted.iter().map(|topic| topic.id).lean_collect();
         records.extend(mirrors::forget_topics(&deleted_ids, image));
         records.extend(balance::forget_topics(&deleted_ids, image));
         records.extend(self.order_deletions(deleted.into_iter(), image));

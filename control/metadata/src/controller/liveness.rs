@@ -21,7 +21,7 @@ use std::time::Duration;
 
 use engine::planted::{self, Bug};
 use reactor::Instant;
-use types::{BrokerId, Offset};
+use types::{BrokerId, LeanCollect, Offset};
 
 use super::features::all_report_logs;
 use super::log_comparison::LogReports;
@@ -197,7 +197,7 @@ impl Liveness {
     pub fn suspect_outage(&mut self, image: &ClusterImage) -> Vec<BrokerId> {
         if all_report_logs(image) && !planted::is(Bug::OutageEndsInTurn) {
             let unfenced = image.brokers().values().filter(|broker| !broker.fenced);
-            self.outage = unfenced.map(|broker| broker.id).collect();
+            self.outage = unfenced.map(|broker| broker.id).lean_collect();
         }
         self.outage.iter().copied().collect()
     }

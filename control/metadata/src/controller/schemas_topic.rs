@@ -1,7 +1,7 @@
 //! Guards of the topic `_schemas`. While the schema registry is off, it is an ordinary topic, and may belong to another registry.
 
 use config::{Overrides, Write};
-use types::ErrorCode;
+use types::{ErrorCode, LeanCollect};
 
 use super::decider::Controller;
 use super::error::ApiError;
@@ -52,6 +52,6 @@ impl Controller {
             return Ok(());
         };
         let policy = write.value.clone().map(|value| (write.name.clone(), value));
-        self.check_schemas_configs(name, &policy.into_iter().collect(), image)
+        self.check_schemas_configs(name, &policy.into_iter().lean_collect(), image)
     }
 }

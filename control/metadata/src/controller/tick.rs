@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use super::decider::{Context, Controller};
 use crate::image::ClusterImage;
 use crate::record::Record;
-use types::BrokerId;
+use types::{BrokerId, LeanCollect};
 
 impl Controller {
     /// Fences silent brokers, elects unclean leaders where a topic allows it, returns leaderships to preferred
@@ -13,7 +13,7 @@ impl Controller {
     /// this next.
     pub fn tick(&self, context: &mut Context<'_>, image: &ClusterImage) -> Vec<Record> {
         let now = context.now;
-        let silent: BTreeSet<BrokerId> = context.liveness.silent(now, image).into_iter().collect();
+        let silent: BTreeSet<BrokerId> = context.liveness.silent(now, image).into_iter().lean_collect();
         let mut records = Vec::new();
         if !silent.is_empty() {
             for broker in &silent {

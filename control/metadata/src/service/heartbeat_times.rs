@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use reactor::Instant;
 
 use crate::image::ClusterImage;
-use types::BrokerId;
+use types::{BrokerId, LeanCollect};
 
 /// When each broker's last heartbeat arrived, whatever the answer was.
 #[derive(Debug, Default)]
@@ -17,7 +17,7 @@ impl HeartbeatTimes {
     /// replaced.
     pub(super) fn took_over(&mut self, now: Instant, image: &ClusterImage, predecessor: Option<BrokerId>) {
         let others = image.brokers().keys().filter(|id| Some(**id) != predecessor);
-        self.0 = others.map(|id| (*id, now)).collect();
+        self.0 = others.map(|id| (*id, now)).lean_collect();
     }
 
     pub(super) fn heard(&mut self, now: Instant, broker: BrokerId) {

@@ -11,6 +11,7 @@
 //! | others | the topic's override. Inherited values only tune the source's brokers |
 
 use config::{ConfigView, Detail, Overrides, Owner, REMOTE_STORAGE_ENABLE, Value, is_local_to_mirror};
+use types::LeanCollect;
 
 use crate::Omission;
 
@@ -90,7 +91,7 @@ impl ConfigRules {
         let rows = view.describe_topic(&Overrides::new(), Detail::default());
         let defaults = rows.into_iter().filter_map(|row| Some((row.name, row.value?)));
         ConfigRules {
-            defaults: defaults.collect(),
+            defaults: defaults.lean_collect(),
             has_registry,
         }
     }

@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use types::LeanCollect;
+
 use super::call::{Answer, Reply};
 use crate::error::Code;
 use crate::limits::MAX_BATCH_BYTES;
@@ -108,7 +110,9 @@ impl<'a> Batch<'a> {
             return None;
         }
         let used = self.state.contexts().filter(|context| context.highest_id > 0);
-        let ids: BTreeMap<&str, i32> = used.map(|context| (&*context.name, context.highest_id)).collect();
+        let ids: BTreeMap<&str, i32> = used
+            .map(|context| (&*context.name, context.highest_id))
+            .lean_collect();
         Some(Record {
             key: Key::HighestIds.to_bytes(),
             value: Some(value::write_highest_ids(&ids, self.state.id_skip.as_ref())),

@@ -1,6 +1,7 @@
 //! Reads by id and by guid: the requests of consumers.
 
 use serde_json::json;
+use types::LeanSort;
 
 use super::access::{Act, denied};
 use super::call::{Answer, Call, Reply};
@@ -81,7 +82,7 @@ impl Call<'_> {
     /// At least one schema, in the same order on every broker.
     fn readable_with_guid(&self, guid: Guid) -> Result<Vec<SchemaId>, Refusal> {
         let mut schemas: Vec<SchemaId> = self.state.schemas_with_guid(guid).collect();
-        schemas.sort_by_key(|&schema| (self.state.context_name(schema), schema.id));
+        schemas.lean_sort_by_key(|&schema| (self.state.context_name(schema), schema.id));
         let Some(&first) = schemas.first() else {
             return Err(
                 Code::SchemaNotFound.because(format!("Schema {} not found", uuid::Uuid::from_bytes(guid)))

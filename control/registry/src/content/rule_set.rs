@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use md5::{Digest, Md5};
 use serde::{Deserialize, Serialize};
+use types::LeanCollect;
 
 use crate::coercion::{boolean, or_default, string_map, text};
 use crate::error::{Code, Refusal};
@@ -84,7 +85,7 @@ impl RuleSet {
             (&mut self.domain_rules, above.domain_rules),
             (&mut self.encoding_rules, above.encoding_rules),
         ] {
-            let names: BTreeSet<&str> = added.iter().map(|rule| rule.name.as_str()).collect();
+            let names: BTreeSet<&str> = added.iter().map(|rule| rule.name.as_str()).lean_collect();
             rules.retain(|rule| !names.contains(rule.name.as_str()));
             rules.extend(added);
         }

@@ -16,6 +16,7 @@ use operations::records::{
 };
 use operations::schema::{Decoder, Parts, Registry};
 use regex::Regex;
+use types::LeanSort;
 
 use self::printer::{Form, Printer};
 use crate::format::{Format, Unescaped, parse_escaped};
@@ -212,7 +213,7 @@ impl Consume {
                 false => topics.push(source_topic::find(cluster, name, IfMissing::Wait).await?),
             }
         }
-        topics.sort_by(|a, b| a.name.cmp(&b.name));
+        topics.lean_sort_by(|a, b| a.name.cmp(&b.name));
         topics.dedup_by(|a, b| a.name == b.name);
         Ok(topics)
     }

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use client::{AskError, Cluster, GroupType, Topic};
+use types::LeanCollect;
 
 use super::checkpoint::Checkpoint;
 
@@ -66,7 +67,7 @@ impl<'a> Link<'a> {
             let text = commit.metadata.strip_prefix(&self.label)?;
             Some((partition, Checkpoint::parse(commit.offset, text)?))
         });
-        Ok(checkpoints.collect())
+        Ok(checkpoints.lean_collect())
     }
 
     pub async fn save(&self, checkpoints: Vec<(i32, Checkpoint)>) -> Result<(), AskError> {

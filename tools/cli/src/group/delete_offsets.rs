@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use clap::Args;
 use client::{Cluster, GroupType, Offsets};
 use serde_json::json;
+use types::LeanCollect;
 
 use crate::CliError;
 use crate::arguments::{TopicPartitions, parse_topic_partitions};
@@ -41,7 +42,7 @@ impl DeleteOffsets {
         let partitions = match self.all_topics {
             true => {
                 let keys = committed.keys().filter(|(topic, _)| found.is_input(topic));
-                keys.cloned().collect()
+                keys.cloned().lean_collect()
             }
             false => self.named(&committed),
         };
@@ -54,7 +55,7 @@ impl DeleteOffsets {
         if found.kind != GroupType::Share {
             // A topic without offsets is asked for, too: the broker says whether it exists.
             let named = self.topics.iter().map(|asked| (asked.topic.clone(), Vec::new()));
-            let mut topics: BTreeMap<String, Vec<i32>> = named.collect();
+            let mut topics: BTreeMap<String, Vec<i32>> = named.lean_collect();
             for (topic, partition) in &partitions {
                 topics.entry(topic.clone()).or_default().push(*partition);
             }
@@ -65,7 +66,7 @@ impl DeleteOffsets {
         } else {
             let named = self.topics.iter().map(|topic| topic.topic.clone());
             let known = partitions.iter().map(|(topic, _)| topic.clone());
-            let topics: BTreeSet<String> = named.chain(known).collect();
+            let topics: BTreeSet<String> = named.chain(known).lean_collect();
             cluster.delete_share_offsets(&self.group, &topics).await?;
         }
         let mut table = Table::new(["TOPIC", "PARTITION", "OFFSET BEFORE"]);
@@ -87,6 +88,6 @@ impl DeleteOffsets {
                 .into_iter()
                 .map(move |partition| (topic.clone(), partition))
         });
-        named.collect()
+        named.lean_collect()
     }
 }

@@ -6,7 +6,7 @@ use engine::journal::format;
 use engine::log::file_name::{
     FileKind, FileName, LEADER_EPOCH_CHECKPOINT, PARTITION_METADATA, REMOTE_PART, Suffix,
 };
-use types::Offset;
+use types::{LeanSort, Offset};
 
 use super::content::Content;
 use crate::CliError;
@@ -167,7 +167,7 @@ fn collect(dir: &Path, depth: usize, found: &mut Vec<LogFile>) -> Result<(), Cli
         path: dir.to_owned(),
         source,
     })?;
-    entries.sort_by(|a, b| a.name.cmp(&b.name));
+    entries.lean_sort_by(|a, b| a.name.cmp(&b.name));
     let absolute = std::path::absolute(dir).unwrap_or_else(|_| dir.to_owned());
     for entry in entries {
         let path = dir.join(&entry.name);

@@ -2,6 +2,7 @@
 
 use clap::Args;
 use operations::quota::{CLIENT_ID, Entity, IP, USER};
+use types::LeanCollect;
 
 /// A user, a client id, a client id of a user, or an address.
 #[derive(Debug, Args)]
@@ -38,7 +39,7 @@ impl EntityArgs {
         Entity(
             named
                 .map(|(kind, name, _)| (kind.to_owned(), name.clone()))
-                .collect(),
+                .lean_collect(),
         )
     }
 }

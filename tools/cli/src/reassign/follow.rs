@@ -7,6 +7,7 @@ use balancer::Move;
 use client::{AskError, Cluster};
 use operations::reassign::ongoing::Key;
 use operations::reassign::{Running, observe};
+use types::LeanCollect;
 
 use crate::output::{self, Progress, number};
 
@@ -52,7 +53,7 @@ async fn copied(cluster: &Cluster, moves: &[Move], bytes_total: u64) -> Option<u
         let key = (moved.topic.clone(), moved.index);
         wanted.extend(moved.added().map(|id| (id, key.clone())));
     }
-    let brokers: BTreeSet<i32> = wanted.iter().map(|(id, _)| *id).collect();
+    let brokers: BTreeSet<i32> = wanted.iter().map(|(id, _)| *id).lean_collect();
     let brokers: Vec<i32> = brokers.into_iter().collect();
     let replicas = observe::replicas(cluster, &brokers).await.ok()?;
     let there = replicas

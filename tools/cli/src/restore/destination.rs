@@ -7,6 +7,7 @@ use client::{Cluster, Resource};
 use config::{REMOTE_READ_ONLY, REMOTE_URL, RemoteUrl};
 use tiered::bucket::Bucket;
 use tiered::owner::Owner;
+use types::LeanCollect;
 
 use super::plan::Mode;
 use super::source::get;
@@ -81,7 +82,9 @@ impl Destination {
         Ok(Destination {
             cluster_id,
             broker_count: brokers.len(),
-            topics: topics.map(|topic| (topic.name, topic.partitions.len())).collect(),
+            topics: topics
+                .map(|topic| (topic.name, topic.partitions.len()))
+                .lean_collect(),
         })
     }
 }

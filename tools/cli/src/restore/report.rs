@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use operations::listed;
 use serde_json::{Value, json};
 use tiered::format::backup::SavedRecords;
+use types::LeanCollect;
 
 use super::apply::Outcome;
 use super::partition::Uploaded;
@@ -163,7 +164,7 @@ fn counts(plan: &Plan, whole: &PlannedCluster) -> [usize; 4] {
         .offsets
         .iter()
         .flat_map(|backup| backup.groups.keys())
-        .collect();
+        .lean_collect();
     [
         configs.map(|configs| configs.values.len()).sum(),
         groups.len(),

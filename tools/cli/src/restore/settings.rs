@@ -11,7 +11,7 @@ use metadata::acl::AclBinding;
 use metadata::image::ResourceKind;
 use operations::quota::{Entity, alter as alter_entity};
 use tiered::format::backup::{OffsetsBackup, SavedAcl, SavedConfigs, SavedOffset, SavedQuota};
-use types::{ErrorCode, ResourceType};
+use types::{ErrorCode, LeanCollect, ResourceType};
 
 use super::plan::Plan;
 use crate::CliError;
@@ -197,7 +197,7 @@ async fn set_offsets(
         let starts = offsets
             .iter()
             .map(|(topic, saved)| (key(topic, saved), saved.offset));
-        return cluster.set_offsets(group, kind, &starts.collect()).await;
+        return cluster.set_offsets(group, kind, &starts.lean_collect()).await;
     }
     let mut by_topic: BTreeMap<&str, Vec<(i32, i64, String)>> = BTreeMap::new();
     for (topic, saved) in offsets {

@@ -7,6 +7,7 @@ use futures_util::{StreamExt, TryStreamExt, stream};
 use tiered::bucket::{Bucket, BucketError};
 use tiered::format::TopicFolder;
 use tiered::format::backup::{self, BackupError, MetadataBackup, OffsetsBackup, UploadsBackup};
+use types::LeanCollect;
 
 use crate::CliError;
 use crate::output::time;
@@ -126,7 +127,7 @@ impl Source {
             let topics = then.into_iter().flat_map(|(_, metadata)| &metadata.topics);
             backup.folders = topics
                 .map(|topic| (topic.name.clone(), topic.folder.clone()))
-                .collect();
+                .lean_collect();
         }
         Ok(())
     }

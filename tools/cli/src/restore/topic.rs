@@ -8,7 +8,7 @@ use metadata::controller::InternalTopic;
 use tiered::bucket::Bucket;
 use tiered::format::TopicFolder;
 use tiered::format::backup::{Configs, SavedRecords, SavedTopic};
-use types::{LeaderEpoch, UuidText};
+use types::{LeaderEpoch, LeanCollect, LeanSort, UuidText};
 
 use super::partition::Uploaded;
 use super::source::Source;
@@ -44,12 +44,12 @@ impl OldTopic {
         chosen_ids: &[String],
     ) -> Result<Vec<OldTopic>, CliError> {
         let metadata = &source.metadata;
-        let own: BTreeSet<&str> = source.folders.iter().map(TopicFolder::as_str).collect();
+        let own: BTreeSet<&str> = source.folders.iter().map(TopicFolder::as_str).lean_collect();
         let saved_folders = metadata.topics.iter().map(|topic| &topic.folder);
         let known: BTreeSet<&str> = saved_folders
             .chain(&metadata.deleted_folders)
             .map(String::as_str)
-            .collect();
+            .lean_collect();
         let newer = source
             .folders
             .iter()
@@ -101,7 +101,7 @@ impl OldTopic {
     /// The later one may be the right one, after a deletion. Or a deployment has created it in an empty cluster with the old id.
     fn choose(mut same: Vec<OldTopic>, chosen_ids: &[String]) -> Result<OldTopic, Vec<String>> {
         let rank = |topic: &OldTopic| (chosen_ids.contains(&topic.id()), topic.size_bytes() > 0);
-        same.sort_by_key(|topic| (rank(topic), topic.is_newer));
+        same.lean_sort_by_key(|topic| (rank(topic), topic.is_newer));
         let mut best = same.pop().ok_or_else(Vec::new)?;
         same.retain(|other| rank(other) != (false, false));
         best.namesakes = same.iter().map(OldTopic::summary).collect();

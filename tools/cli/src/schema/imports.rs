@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::path::{Component, Path, PathBuf};
 
 use schemas::outline;
+use types::LeanCollect;
 
 use super::file;
 use crate::CliError;
@@ -52,7 +53,7 @@ pub fn load(
 ) -> Result<Vec<Import>, CliError> {
     let mut loader = Loader {
         folders,
-        finished: registered.iter().map(|name| (*name).to_owned()).collect(),
+        finished: registered.iter().map(|name| (*name).to_owned()).lean_collect(),
         open: Vec::new(),
         loaded: Vec::new(),
         bytes: 0,

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use net::activity::{INTERVAL_MS, Interval};
+use types::LeanCollect;
 
 use super::BrokerActivity;
 
@@ -39,7 +40,7 @@ impl Flow {
             let slot_of = |end_ms| nearest(end_ms).saturating_add(nearest(broker.clock_lag_ms));
             let own = broker.report.history.iter();
             // A broker that has stood still, or whose clock was set, has two intervals in one slot.
-            let own: BTreeMap<i64, &Interval> = own.map(|one| (slot_of(one.end_ms), one)).collect();
+            let own: BTreeMap<i64, &Interval> = own.map(|one| (slot_of(one.end_ms), one)).lean_collect();
             let last = own.last_key_value().map(|(slot, _)| *slot);
             complete_until = complete_until.min(last.unwrap_or(i64::MAX));
             for (slot, interval) in own {

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use net::messages::{self, DescribedStreamsGroup, StreamsAssignment, StreamsTopic, TaskIds};
+use types::LeanCollect;
 
 use super::{Epochs, Group, GroupType, Member, TargetAssignment};
 use crate::TopicPartitions;
@@ -140,7 +141,7 @@ impl Application {
             // The changelog of a table can be its input.
             .filter(|topic| is_internal(group, topic) && !self.is_input(topic))
             .cloned()
-            .collect()
+            .lean_collect()
     }
 }
 

@@ -13,7 +13,7 @@ use kafka_protocol::messages::{
     GroupId, OffsetCommitRequest, OffsetFetchRequest, OffsetFetchResponse, TopicName,
 };
 use reactor::join_all;
-use types::ErrorCode;
+use types::{ErrorCode, LeanCollect};
 
 use super::{GroupType, share_offsets};
 use crate::{AskError, Cluster, refused, retry, text};
@@ -86,7 +86,7 @@ impl Cluster {
         let commits = self.commits(group, kind).await?.into_iter();
         Ok(commits
             .map(|(partition, committed)| (partition, committed.offset))
-            .collect())
+            .lean_collect())
     }
 
     /// Like [`Cluster::committed_offsets`], with the metadata of each commit.
@@ -127,7 +127,7 @@ impl Cluster {
             true => Vec::new(),
             false => commits_at(self, coordinator, &unstable).await?,
         };
-        let mut answers: BTreeMap<_, _> = found(stable, false).collect();
+        let mut answers: BTreeMap<_, _> = found(stable, false).lean_collect();
         answers.extend(found(pending, true));
         Ok(answers)
     }
@@ -146,7 +146,7 @@ impl Cluster {
             let offsets = commits
                 .iter()
                 .map(|(partition, committed)| (partition.clone(), committed.offset));
-            return share_offsets::set_at(self, coordinator, group, &offsets.collect()).await;
+            return share_offsets::set_at(self, coordinator, group, &offsets.lean_collect()).await;
         }
         let mut result = Ok(());
         for request in commit_requests(group, commits) {

@@ -10,7 +10,7 @@ use kafka_protocol::messages::{
     ShareGroupDescribeRequest,
 };
 use net::messages::StreamsGroupDescribeRequest;
-use types::ErrorCode;
+use types::{ErrorCode, LeanCollect};
 
 use super::ListedGroup;
 use super::application::{Application, Instance, streams_group};
@@ -332,7 +332,7 @@ fn consumer_group(found: ConsumerGroup, coordinator: i32) -> Group {
         let topics = assignment.topic_partitions.into_iter();
         topics
             .map(|topic| (topic.topic_name.to_string(), topic.partitions))
-            .collect()
+            .lean_collect()
     };
     let members = found.members.into_iter().map(|member| {
         let names = member.subscribed_topic_names.iter().map(|name| name.to_string());
@@ -378,7 +378,7 @@ fn share_group(found: ShareGroup, coordinator: i32) -> Group {
         let topics = member.assignment.topic_partitions.into_iter();
         let partitions: TopicPartitions = topics
             .map(|topic| (topic.topic_name.to_string(), topic.partitions))
-            .collect();
+            .lean_collect();
         let names = member.subscribed_topic_names.iter().map(|name| name.to_string());
         Member {
             id: member.member_id.to_string(),

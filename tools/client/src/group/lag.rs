@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use types::ErrorCode;
+use types::{ErrorCode, LeanCollect, LeanSort};
 
 use super::committed::Commits;
 use super::{Committed, Group, GroupType, Member, Offsets};
@@ -69,8 +69,8 @@ impl Cluster {
             self.known_offsets(&topics, |topic, index| wanted.contains(&(topic, index)), spec)
                 .await
         };
-        let ends = offsets(progress.keys().collect(), OffsetSpec::Latest).await;
-        let firsts = offsets(progress.unread(&ends).collect(), OffsetSpec::Earliest).await;
+        let ends = offsets(progress.keys().lean_collect(), OffsetSpec::Latest).await;
+        let firsts = offsets(progress.unread(&ends).lean_collect(), OffsetSpec::Earliest).await;
         Ok(progress.lag(&firsts, &ends))
     }
 }
@@ -84,7 +84,7 @@ async fn progress(
     let names = Vec::from_iter(topic_names(&group.members, commits));
     let found = cluster.metadata(Some(&names)).await?.topics;
     let mut topics: Vec<Topic> = found.into_iter().flat_map(Topic::from_metadata).collect();
-    topics.sort_by(|one, other| one.name.cmp(&other.name));
+    topics.lean_sort_by(|one, other| one.name.cmp(&other.name));
     let progress = Progress::new(group.kind, &group.protocol_type, &group.members, commits, &topics);
     Ok((topics, progress))
 }
@@ -100,9 +100,9 @@ pub(super) async fn bounds(
             .offsets_now(topics, |topic, index| wanted.contains(&(topic, index)), spec)
             .await
     };
-    let all = groups.iter().flat_map(|group| group.keys()).collect();
+    let all = groups.iter().flat_map(|group| group.keys()).lean_collect();
     let ends = offsets(all, OffsetSpec::Latest).await?;
-    let unread = groups.iter().flat_map(|group| group.unread(&ends)).collect();
+    let unread = groups.iter().flat_map(|group| group.unread(&ends)).lean_collect();
     Ok((offsets(unread, OffsetSpec::Earliest).await?, ends))
 }
 
@@ -117,7 +117,7 @@ fn topic_names<'a>(members: &'a [Member], commits: &'a Commits) -> BTreeSet<&'a 
         .chain(subscribed)
         .chain(committed)
         .map(String::as_str)
-        .collect()
+        .lean_collect()
 }
 
 /// `topics` are in the order of their names.
@@ -147,7 +147,7 @@ impl Progress {
                 }
             }
         }
-        let mut keys: BTreeSet<_> = commits.keys().chain(owners.keys()).cloned().collect();
+        let mut keys: BTreeSet<_> = commits.keys().chain(owners.keys()).cloned().lean_collect();
         if matches!(protocol_type, "consumer" | "streams") {
             for topic in topic_names(members, commits)
                 .into_iter()

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use kafka_protocol::messages::{ListGroupsRequest, ListGroupsResponse};
 use reactor::join_all;
+use types::LeanSort;
 
 use crate::{AskError, Cluster, refused, retry, text};
 
@@ -81,7 +82,7 @@ impl Cluster {
         for (broker, answer) in self.ask_all(&request).await? {
             groups.extend(listed(broker, answer)?);
         }
-        groups.sort_by(|a, b| a.id.cmp(&b.id));
+        groups.lean_sort_by(|a, b| a.id.cmp(&b.id));
         Ok(groups)
     }
 }

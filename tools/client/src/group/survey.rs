@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use kafka_protocol::messages::ListGroupsRequest;
+use types::{LeanCollect, LeanSort};
 
 use super::ListedGroup;
 use super::described::describe_active;
@@ -33,7 +34,7 @@ impl Cluster {
         let (mut groups, failures) = self
             .glance_at_all(async |broker| survey(self, broker).await)
             .await;
-        groups.sort_by(|one, other| one.group.id.cmp(&other.group.id));
+        groups.lean_sort_by(|one, other| one.group.id.cmp(&other.group.id));
         // Two brokers may list a group while its coordinator changes.
         groups.dedup_by(|one, other| one.group.id == other.group.id);
         Ok(Survey { groups, failures })
@@ -50,7 +51,7 @@ async fn survey(cluster: &Cluster, broker: i32) -> Result<Vec<SurveyedGroup>, As
     let counts: BTreeMap<String, usize> = described
         .into_iter()
         .filter_map(|(id, group)| Some((id, group.ok()?.members.len())))
-        .collect();
+        .lean_collect();
     let groups = groups.into_iter().map(|group| SurveyedGroup {
         member_count: counts.get(&group.id).copied().or(is_empty(&group).then_some(0)),
         group,

@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use net::activity::{self, Question};
 use net::lag::{CURSORS_MAX, Cursor, GROUP_BYTES_MAX, GROUPS_MAX, Lookup, Oldest, Sample, Unread};
 use reactor::join_all;
+use types::LeanCollect;
 
 use super::PartitionLag;
 use crate::glance::in_time;
@@ -59,7 +60,7 @@ pub struct LagPoint {
 impl Cluster {
     /// Needs DESCRIBE on the topics. A leader opens an idle log for it once.
     pub async fn time_lags(&self, partitions: impl Iterator<Item = &PartitionLag>) -> TimeLags {
-        let cursors: BTreeSet<Cursor> = partitions.filter_map(cursor).collect();
+        let cursors: BTreeSet<Cursor> = partitions.filter_map(cursor).lean_collect();
         let mut names = Vec::from_iter(cursors.iter().map(|cursor| &*cursor.topic));
         names.dedup();
         if names.is_empty() {
@@ -79,9 +80,15 @@ impl Cluster {
             partition: partition.index,
             offset: 0,
         });
-        let found = self.unread(std::slice::from_ref(topic), cursors.collect(), Lookup::Offsets);
+        let found = self.unread(
+            std::slice::from_ref(topic),
+            cursors.lean_collect(),
+            Lookup::Offsets,
+        );
         let found = found.await.into_iter();
-        found.map(|(cursor, unread)| (cursor.partition, unread)).collect()
+        found
+            .map(|(cursor, unread)| (cursor.partition, unread))
+            .lean_collect()
     }
 
     async fn unread(
@@ -119,7 +126,7 @@ impl Cluster {
             let _the_rest_is_unknown = in_time(ask).await;
             found
         });
-        join_all(asked).await.into_iter().flatten().collect()
+        join_all(asked).await.into_iter().flatten().lean_collect()
     }
 
     /// The last `span_ms` of each group, oldest first, in the topics that the client may describe. Each group comes with its
@@ -165,7 +172,7 @@ impl Cluster {
         by_group
             .into_iter()
             .map(|(id, parts)| (id, sum(&parts)))
-            .collect()
+            .lean_collect()
     }
 }
 

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use kafka_protocol::messages::ListPartitionReassignmentsRequest;
+use types::LeanCollect;
 
 use crate::{Cluster, Partition, Topic};
 
@@ -69,7 +70,9 @@ impl AddedReplicas {
                 let adding = partition.adding_replicas.iter().map(|id| id.0);
                 (partition.partition_index, adding.collect())
             });
-            added.0.insert(topic.name.0.to_string(), partitions.collect());
+            added
+                .0
+                .insert(topic.name.0.to_string(), partitions.lean_collect());
         }
         // A move that has ended since the topics were described is not listed, and its new replica would seem to lag.
         if topics.iter().any(|topic| added.is_short(topic))

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use net::damage::MissingOffsets;
 use net::tiers::Bucket;
 use serde_json::{Value, json};
+use types::{LeanCollect, LeanSort};
 
 use super::{Directory, MetadataLog, MirrorLag, Note, Observation, mirrors};
 use crate::{Partition, Topic};
@@ -387,7 +388,7 @@ fn down_brokers(seen: &Observation) -> BTreeSet<i32> {
     named
         .filter(|id| !seen.live_brokers.contains(id) && !seen.is_retired(**id))
         .copied()
-        .collect()
+        .lean_collect()
 }
 
 pub(super) fn partitions(
@@ -400,7 +401,7 @@ pub(super) fn partitions(
         .filter(|(topic, partition)| has_problem(topic, partition))
         .collect();
     // A reader sees only the first ones, and knows the own topics best.
-    found.sort_by_key(|(topic, _)| topic.is_internal);
+    found.lean_sort_by_key(|(topic, _)| topic.is_internal);
     any(found
         .iter()
         .map(|(topic, partition)| format!("{}-{}", topic.name, partition.index)))

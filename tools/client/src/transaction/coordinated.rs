@@ -6,6 +6,7 @@ use kafka_protocol::messages::describe_transactions_response::TransactionState;
 use kafka_protocol::messages::{
     DescribeTransactionsRequest, InitProducerIdRequest, ListTransactionsRequest, TransactionalId,
 };
+use types::LeanSort;
 
 use crate::{AskError, Cluster, refused, retry, text};
 
@@ -117,7 +118,7 @@ impl Cluster {
                     }),
             );
         }
-        transactions.sort_by(|a, b| a.transactional_id.cmp(&b.transactional_id));
+        transactions.lean_sort_by(|a, b| a.transactional_id.cmp(&b.transactional_id));
         Ok(transactions)
     }
 

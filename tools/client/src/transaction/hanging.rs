@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use kafka_protocol::messages::write_txn_markers_request::{WritableTxnMarker, WritableTxnMarkerTopic};
 use kafka_protocol::messages::{ListTransactionsRequest, ProducerId, TopicName, WriteTxnMarkersRequest};
-use types::ErrorCode;
+use types::{ErrorCode, LeanCollect};
 
 use super::{ProducerState, Transaction};
 use crate::{AskError, Cluster, refused, retry, text};
@@ -42,7 +42,10 @@ impl Cluster {
         &self,
         producers: &[ProducerState],
     ) -> Result<Vec<Transaction>, AskError> {
-        let ids: BTreeSet<i64> = producers.iter().map(|producer| producer.producer_id).collect();
+        let ids: BTreeSet<i64> = producers
+            .iter()
+            .map(|producer| producer.producer_id)
+            .lean_collect();
         if ids.is_empty() {
             return Ok(Vec::new()); // an empty filter would select all
         }

@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use kafka_protocol::messages::{DescribeTransactionsRequest, ListTransactionsRequest};
 use reactor::join_all;
+use types::LeanSort;
 
 use super::producers::producers_of;
 use super::{ProducerState, Transaction};
@@ -63,7 +64,7 @@ impl Cluster {
         let (mut transactions, failures) = self
             .glance_at_all(async |broker| open_at(self, broker).await)
             .await;
-        transactions.sort_by(|one, other| one.transactional_id.cmp(&other.transactional_id));
+        transactions.lean_sort_by(|one, other| one.transactional_id.cmp(&other.transactional_id));
         let mut producers_by_partition: BTreeMap<_, BTreeSet<i64>> = BTreeMap::new();
         for transaction in &transactions {
             for key in &transaction.partitions {
@@ -158,7 +159,7 @@ async fn holders(
         .iter()
         .map(|topics| in_time(producers_of(cluster, topics, |_, _| true)));
     let mut producers: Vec<ProducerState> = join_all(asked).await.into_iter().flatten().flatten().collect();
-    producers.sort_by_key(|producer| producer.start_offset);
+    producers.lean_sort_by_key(|producer| producer.start_offset);
     let mut holders = BTreeMap::new();
     for producer in producers {
         let key = (producer.topic.clone(), producer.partition);

@@ -2,6 +2,7 @@
 
 use kafka_protocol::messages::DescribeProducersRequest;
 use kafka_protocol::messages::describe_producers_request::TopicRequest;
+use types::LeanSort;
 
 use crate::brokers::Batch;
 use crate::{AskError, Cluster, Topic, refused, retry};
@@ -85,8 +86,9 @@ pub(super) async fn producers_of(
             }));
         }
     }
-    producers
-        .sort_by(|a, b| (&a.topic, a.partition, a.producer_id).cmp(&(&b.topic, b.partition, b.producer_id)));
+    producers.lean_sort_by(|a, b| {
+        (&a.topic, a.partition, a.producer_id).cmp(&(&b.topic, b.partition, b.producer_id))
+    });
     Ok(producers)
 }
 

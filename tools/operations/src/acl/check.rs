@@ -5,7 +5,7 @@ use std::net::{IpAddr, Ipv4Addr};
 use client::Cluster;
 use metadata::acl::{Authorizer, Client, Explanation, Verdict};
 use serde_json::json;
-use types::{AclOperation, CLUSTER_NAME, Principal, ResourceType};
+use types::{AclOperation, CLUSTER_NAME, LeanCollect, Principal, ResourceType};
 
 use super::entry::{Entry, sorted, table};
 use super::list::applying_to;
@@ -107,7 +107,7 @@ async fn authorizer(cluster: &Cluster) -> Result<Option<Authorizer>, Error> {
     let super_users = super_users.map_err(|error| Error::Usage(error.to_string()))?;
     let is_open = value("allow.everyone.if.no.acl.found");
     Ok(Some(Authorizer {
-        super_users: super_users.into_iter().collect(),
+        super_users: super_users.into_iter().lean_collect(),
         is_open_without_entries: is_open.is_some_and(|value| value.eq_ignore_ascii_case("true")),
     }))
 }

@@ -4,12 +4,12 @@ use std::collections::BTreeSet;
 
 use metadata::acl::{AclBinding, Host};
 use metadata::controller::validate_topic_name;
-use types::{AclOperation, PatternType, Principal, ResourceType};
+use types::{AclOperation, LeanCollect, PatternType, Principal, ResourceType};
 
 /// One warning for each mistake, however many entries have it.
 pub fn doubts(entries: &[AclBinding]) -> BTreeSet<String> {
     let of = |entry| [host(entry), principal(entry), name(entry), operation(entry)];
-    entries.iter().flat_map(of).flatten().collect()
+    entries.iter().flat_map(of).flatten().lean_collect()
 }
 
 fn host(entry: &AclBinding) -> Option<String> {

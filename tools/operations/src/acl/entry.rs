@@ -2,7 +2,7 @@
 
 use metadata::acl::AclBinding;
 use serde_json::Value;
-use types::{AclOperation, PatternType, PermissionType, ResourceType};
+use types::{AclOperation, LeanSort, PatternType, PermissionType, ResourceType};
 
 use crate::{Answer, Table};
 
@@ -70,7 +70,7 @@ pub(super) fn answer(entries: Vec<AclBinding>) -> Answer<Vec<Entry>> {
 /// The entries in an order that does not change.
 pub(super) fn sorted(mut entries: Vec<AclBinding>) -> Vec<Entry> {
     const UNKNOWN: &str = "UNKNOWN";
-    entries.sort_by(|a, b| key(a).cmp(&key(b)));
+    entries.lean_sort_by(|a, b| key(a).cmp(&key(b)));
     let named = entries.into_iter().map(|entry| Entry {
         resource_type: ResourceType::from_code(entry.resource_type).map_or(UNKNOWN, ResourceType::name),
         name: entry.resource_name,

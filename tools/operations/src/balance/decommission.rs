@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use balancer::{BalanceRequest, Obstacle, Selection, Status};
 use client::{AskError, Cluster};
 use serde_json::json;
+use types::LeanCollect;
 
 use super::ask::{self, is_absent};
 use super::{Place, json};
@@ -147,7 +148,7 @@ impl Subject {
     }
 
     fn ids(&self) -> BTreeSet<i32> {
-        self.brokers.iter().copied().collect()
+        self.brokers.iter().copied().lean_collect()
     }
 }
 
@@ -199,7 +200,7 @@ async fn registered_from(cluster: &Cluster, first: i32) -> Result<BTreeSet<i32>,
         .await?
         .into_iter()
         .map(|broker| broker.id);
-    Ok(ids.filter(|id| *id >= first).collect())
+    Ok(ids.filter(|id| *id >= first).lean_collect())
 }
 
 /// For a cluster without the balancer, whose brokers an operator may have drained by hand. In doubt, they have replicas.

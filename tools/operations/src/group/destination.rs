@@ -1,6 +1,7 @@
 //! The new offsets that `ringlog group reset-offsets` asks for.
 
 use client::Offsets;
+use types::LeanCollect;
 
 use super::new_offset::To;
 use super::offsets_file::OffsetsFile;
@@ -41,7 +42,7 @@ impl Destination {
             .to_offsets
             .iter()
             .flat_map(|offsets| offsets.value.clone())
-            .collect();
+            .lean_collect();
         let given = (!offsets.is_empty()).then(|| OffsetsFile::of_one_group(offsets));
         self.from_file.as_deref().cloned().or(given)
     }

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use client::{AskError, Group};
+use types::LeanCollect;
 
 use crate::{Context, Error};
 
@@ -22,7 +23,7 @@ impl Obsolete {
         }
         Ok(Obsolete(match all {
             true => internal,
-            false => names.iter().cloned().collect(),
+            false => names.iter().cloned().lean_collect(),
         }))
     }
 

@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 
 use client::problem_name;
 use mirror::{CheckReport, LinkStatus, Omission, Problem, ProblemKind, TopicProblem, TopicStatus};
+use types::LeanSort;
 
 use super::text::{self, capped};
 use crate::number::counted;
@@ -100,7 +101,7 @@ pub fn of_check(report: &CheckReport) -> Vec<Finding> {
 pub fn loss(status: &LinkStatus) -> Finding {
     let mut mirrors = Vec::from_iter(status.topics.iter().filter(|topic| topic.phase.is_read_only()));
     mirrors.retain(|topic| topic.lag_records > 0 || topic.is_partial);
-    mirrors.sort_by_key(|topic| std::cmp::Reverse(topic.lag_records));
+    mirrors.lean_sort_by_key(|topic| std::cmp::Reverse(topic.lag_records));
     // The link's lag also covers the topics that the user may not describe.
     let bound = if status.is_partial { "at least " } else { "" };
     let lags = mirrors.iter().map(|topic| {
@@ -191,7 +192,7 @@ fn pair(found: &TopicProblem) -> (Option<&str>, &Problem) {
 /// A problem without a topic concerns the link, and is always shown.
 fn problems<'a>(all: impl Iterator<Item = (Option<&'a str>, &'a Problem)>) -> Vec<Finding> {
     let mut groups = Vec::from_iter(grouped(all.map(|(topic, problem)| (problem, topic))));
-    groups.sort_by_key(|(_, topics)| !topics.is_empty());
+    groups.lean_sort_by_key(|(_, topics)| !topics.is_empty());
     let mut found = Vec::new();
     let mut by_kind: BTreeMap<ProblemKind, (usize, Vec<&str>)> = BTreeMap::new();
     for (problem, topics) in groups {
@@ -225,7 +226,7 @@ fn omissions(all: &[Omission]) -> Option<Finding> {
         .iter()
         .map(|omission| ((&omission.what, &omission.reason), omission.topic.as_deref()));
     let mut groups = Vec::from_iter(grouped(keyed));
-    groups.sort_by_key(|(_, topics)| !topics.is_empty());
+    groups.lean_sort_by_key(|(_, topics)| !topics.is_empty());
     // Each omission of the cluster needs its own work, so only those of topics are capped.
     let of_cluster = groups.partition_point(|(_, topics)| topics.is_empty());
     let mut lines = groups

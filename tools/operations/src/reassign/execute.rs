@@ -7,6 +7,7 @@ use balancer::assignment::Assignment;
 use client::{AskError, Cluster};
 use config::Unit;
 use serde_json::json;
+use types::LeanCollect;
 
 use super::ongoing::{self, Key, Outcomes};
 use super::propose::of_assignments;
@@ -103,7 +104,7 @@ pub async fn begin(
     let assignments: Vec<Assignment> = moves.iter().map(Assignment::from).collect();
     let outcomes = ongoing::start(cluster, &assignments).await?;
     let succeeded = outcomes.iter().filter(|(_, result)| result.is_ok());
-    let succeeded: BTreeSet<&Key> = succeeded.map(|(key, _)| key).collect();
+    let succeeded: BTreeSet<&Key> = succeeded.map(|(key, _)| key).lean_collect();
     let moves = moves
         .iter()
         .filter(|moved| succeeded.contains(&(moved.topic.clone(), moved.index)))

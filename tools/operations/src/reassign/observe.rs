@@ -8,6 +8,7 @@ use client::{AskError, Cluster, refused, retry};
 use config::BalanceMode;
 use net::messages::{DescribeLogDirsRequest, DescribeLogDirsResponse};
 use reactor::join_all;
+use types::LeanCollect;
 
 use super::ongoing::ongoing;
 use crate::Error;
@@ -48,7 +49,7 @@ pub async fn layout(
     {
         return Err(Error::Usage(format!("topic {missing} does not exist")));
     }
-    let moving: BTreeSet<(String, i32)> = ongoing(cluster, None).await?.into_keys().collect();
+    let moving: BTreeSet<(String, i32)> = ongoing(cluster, None).await?.into_keys().lean_collect();
     let disks = stored(cluster, drained).await?;
     let before = largest(&disks);
     let began = reactor::now();
@@ -112,7 +113,7 @@ pub async fn layout(
         .filter_map(|(id, stored)| Some((*id, stored.free_bytes?)));
     Ok(Observed {
         layout: Layout { brokers, partitions },
-        free_bytes: free_bytes.collect(),
+        free_bytes: free_bytes.lean_collect(),
         mode: status.settings.mode,
     })
 }
@@ -127,7 +128,7 @@ pub async fn may_have_hidden_topics(cluster: &Cluster, brokers: &[i32]) -> Resul
     if brokers.iter().all(|broker| stored.contains_key(broker)) {
         stored.retain(|broker, _| brokers.contains(broker));
     }
-    let known: BTreeSet<&str> = topics.iter().map(|topic| &*topic.name).collect();
+    let known: BTreeSet<&str> = topics.iter().map(|topic| &*topic.name).lean_collect();
     Ok(stored
         .values()
         .flat_map(|stored| stored.sizes.keys())

@@ -8,6 +8,7 @@ use balancer::assignment::Assignment;
 use balancer::{BalanceRequest, Broker, Freedom, Goal, Layout, Load, Plan, Scope};
 use client::Cluster;
 use serde_json::{Value, json};
+use types::LeanCollect;
 
 use super::doubts;
 use super::observe::{self, Observed};
@@ -162,7 +163,7 @@ pub(super) async fn of_assignments(
     let wanted: BTreeMap<(&str, i32), &Vec<i32>> = assignments
         .iter()
         .map(|one| ((one.topic.as_str(), one.partition), &one.replicas))
-        .collect();
+        .lean_collect();
     let plan =
         balancer::for_replicas(&observed.layout, &wanted).map_err(|error| Error::Usage(error.to_string()))?;
     Ok((observed, plan))

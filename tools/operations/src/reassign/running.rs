@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use balancer::StepStatus;
 use client::{AskError, Cluster};
+use types::LeanCollect;
 
 use super::ongoing::{Key, Ongoing, ongoing};
 use crate::balance;
@@ -38,7 +39,7 @@ impl Running {
             let (key, _) = moves.remove_entry(&(step.topic, step.partition))?;
             Some((key, step.from))
         });
-        let of_balancer = own.collect();
+        let of_balancer = own.lean_collect();
         Running {
             of_operators: moves,
             of_balancer,

@@ -7,6 +7,7 @@ use config::BalanceGoal;
 use futures_util::future::join;
 use reactor::join_all;
 use serde_json::json;
+use types::LeanCollect;
 
 use super::observe::{self, Sizes};
 use super::ongoing::{self, Key, Ongoing};
@@ -63,7 +64,7 @@ impl Status {
             (id, Broker::ask(cluster, id, rack).await)
         });
         let (brokers, balancer) = join(join_all(asked), balance::glance(cluster)).await;
-        let mut brokers: BTreeMap<i32, Broker> = brokers.into_iter().collect();
+        let mut brokers: BTreeMap<i32, Broker> = brokers.into_iter().lean_collect();
         let mut candidates = Vec::new();
         for topic in &topics {
             for partition in &topic.partitions {
@@ -86,7 +87,7 @@ impl Status {
         let racks = brokers
             .values()
             .filter_map(|broker| Some((broker.id, broker.rack.as_deref()?)));
-        let electable_count = electable::count(cluster, &candidates, &racks.collect()).await?;
+        let electable_count = electable::count(cluster, &candidates, &racks.lean_collect()).await?;
         let steps = balancer.iter().flat_map(|status| &status.running);
         let goals = BTreeMap::from_iter(steps.map(|step| ((step.topic.clone(), step.partition), step.goal)));
         let moves = moves.into_iter().map(|(key, ongoing)| {

@@ -8,6 +8,7 @@ use client::{AskError, Cluster, Topic, refused, retry, text};
 use kafka_protocol::messages::describe_configs_request::DescribeConfigsResource;
 use kafka_protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
 use kafka_protocol::messages::{DescribeConfigsRequest, IncrementalAlterConfigsRequest};
+use types::LeanCollect;
 
 use super::Running;
 use crate::balance;
@@ -125,7 +126,7 @@ fn brokers(moves: &[Move]) -> BTreeSet<i32> {
     copying
         .flat_map(|moved| moved.from.iter().chain(&moved.to))
         .copied()
-        .collect()
+        .lean_collect()
 }
 
 /// The topics that list throttled replicas.

@@ -8,6 +8,7 @@ use client::{
 };
 use engine::batch::Record;
 use futures_util::{StreamExt, TryStreamExt, stream};
+use types::LeanCollect;
 
 use crate::duration::parse_ago;
 use crate::records::Matcher;
@@ -88,7 +89,10 @@ impl OffsetTarget {
                         list(OffsetSpec::Latest).await?.into_values(),
                     )?;
                 }
-                Ok(partitions.iter().map(|partition| (*partition, offset)).collect())
+                Ok(partitions
+                    .iter()
+                    .map(|partition| (*partition, offset))
+                    .lean_collect())
             }
             OffsetTarget::Earliest => list(OffsetSpec::Earliest).await,
             OffsetTarget::Latest => list(filter.isolation.end()).await,

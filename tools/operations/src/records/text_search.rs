@@ -10,6 +10,8 @@
 
 use std::ops::Range;
 
+use types::LeanSort;
+
 use super::escape::{is_likely_text, parse_hex};
 use super::json_path::is_container;
 use super::needle::{Case, Needle};
@@ -53,7 +55,7 @@ impl TextSearch {
             [Place::BetweenTokens, Place::InString].map(|start| compacted(text.as_bytes(), start));
         let is_separator = |byte: &u8| byte.is_ascii_whitespace() || PUNCTUATION.contains(byte);
         let mut pieces = Vec::from_iter(text.as_bytes().split(is_separator));
-        pieces.sort_by_key(|piece| std::cmp::Reverse(piece.len()));
+        pieces.lean_sort_by_key(|piece| std::cmp::Reverse(piece.len()));
         // Two digits alone are more likely a number.
         let binary = parse_hex(text).filter(|bytes| bytes.len() > 1 && text.trim().contains(' '));
         TextSearch {

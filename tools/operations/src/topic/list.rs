@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 
 use client::{Cluster, Rate, Size, Topic, Usage};
 use serde_json::json;
+use types::LeanSort;
 
 use crate::mirror::read_only_topics;
 use crate::{Answer, Error, Table, choice, number, request};
@@ -58,7 +59,7 @@ impl List {
         });
         let mut rows: Vec<(&Topic, Size, Rate)> = rows.collect();
         // Equal topics stay in the order of their names.
-        rows.sort_by_key(|(topic, size, rate)| {
+        rows.lean_sort_by_key(|(topic, size, rate)| {
             Reverse(match self.sort.unwrap_or(Sort::Name) {
                 Sort::Name => 0,
                 Sort::Partitions => topic.partitions.len() as u64,

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use bytes::{BufMut, Bytes, BytesMut};
 use metadata::quorum::Holding;
-use types::DirectoryId;
+use types::{DirectoryId, LeanCollect};
 use uuid::Uuid;
 
 /// In a Fetch, without content: the replica's disk is new.
@@ -23,7 +23,7 @@ pub(super) fn newcomer(is_newcomer: bool) -> Tagged {
     is_newcomer
         .then(|| (NEWCOMER, Bytes::new()))
         .into_iter()
-        .collect()
+        .lean_collect()
 }
 
 pub(super) fn is_newcomer(fields: &Tagged) -> bool {

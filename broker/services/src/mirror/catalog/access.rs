@@ -13,7 +13,7 @@ use mirror::access::{Acl, AclScope, AclVerdict};
 use mirror::{Omission, Problem, ProblemKind, listed};
 use node::Node;
 use shard::Router;
-use types::{AclOperation, ErrorCode, PatternType, PermissionType, ResourceType};
+use types::{AclOperation, ErrorCode, LeanCollect, PatternType, PermissionType, ResourceType};
 
 use super::rejection::rejected;
 use super::survey::selection;
@@ -48,7 +48,7 @@ pub async fn sync_access(
             let scope = AclScope {
                 link,
                 selection: &selection,
-                topics: mirrors().map(|(topic, _)| topic.name.to_string()).collect(),
+                topics: mirrors().map(|(topic, _)| topic.name.to_string()).lean_collect(),
             };
             if let Some(acls) = read_acls(node, source, &scope, &mut outcome).await
                 && let Err(error) = local::command(main, link, MirrorChange::SyncAcls(acls.bindings)).await

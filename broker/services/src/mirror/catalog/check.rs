@@ -15,6 +15,7 @@ use mirror::{CheckReport, Omission, Problem, ProblemKind, listed};
 use node::Node;
 use reactor::Instant;
 use shard::Router;
+use types::{LeanCollect, LeanSort};
 
 use super::access::read_acls;
 use super::plan::{Change, Plan, with_view};
@@ -150,7 +151,7 @@ async fn check_settings(
     let scope = AclScope {
         link,
         selection,
-        topics: names.filter(|name| selection.has_topic(name)).collect(),
+        topics: names.filter(|name| selection.has_topic(name)).lean_collect(),
     };
     let (mut of_acls, mut of_quotas) = (AccessOutcome::default(), AccessOutcome::default());
     let (acls, wanted_quotas, groups, mut left) = join4(
@@ -221,7 +222,7 @@ fn add_topics(
         .iter()
         .map(|(topic, change)| sizes.measure(topic, change))
         .collect();
-    report.topics.sort_by(|a, b| a.name.cmp(&b.name));
+    report.topics.lean_sort_by(|a, b| a.name.cmp(&b.name));
     report.is_size_estimated = sizes.is_estimated;
     if !sizes.unknown.is_empty() {
         let what = format!(

@@ -7,7 +7,7 @@ use futures_util::future::join3;
 use metadata::image::ClusterImage;
 use mirror::Leftovers;
 use reactor::Instant;
-use types::ErrorCode;
+use types::{ErrorCode, LeanCollect};
 
 use super::check::until;
 use super::plan::source_config;
@@ -20,7 +20,10 @@ pub(super) async fn find(source: &Cluster, image: &ClusterImage, deadline: Insta
         until(deadline, source.transactions(&[], None)),
     )
     .await;
-    let local_users: BTreeSet<&str> = image.scram_credentials().map(|user| user.name.as_str()).collect();
+    let local_users: BTreeSet<&str> = image
+        .scram_credentials()
+        .map(|user| user.name.as_str())
+        .lean_collect();
     let mut leftovers = Leftovers {
         // Kafka denies broker configs with an error, so an empty list comes from a source that has no such configs to show.
         broker_configs: configs

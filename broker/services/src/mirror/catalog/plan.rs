@@ -11,7 +11,7 @@ use metadata::image::{ClusterImage, ConfigResource, ResourceKind};
 use mirror::topics::{self as rules, ConfigRules, SCHEMAS, Shape, SourceConfig, Taken, Target, Verdict};
 use mirror::{Omission, Problem, ProblemKind};
 use node::Node;
-use types::{ErrorCode, LeaderEpoch};
+use types::{ErrorCode, LeaderEpoch, LeanSort};
 
 use super::{ConfigRefresh, SourceTopics, TopicsOutcome};
 use crate::mirror::source::problem_of;
@@ -111,7 +111,7 @@ impl<'a> Plan<'a> {
             .await;
         let mut wanted = std::mem::take(&mut self.wanted);
         // Records are unreadable without their schemas.
-        wanted.sort_by_key(|topic| topic.name != SCHEMAS);
+        wanted.lean_sort_by_key(|topic| topic.name != SCHEMAS);
         self.read(source, &wanted, None, Self::carry_configs).await;
     }
 

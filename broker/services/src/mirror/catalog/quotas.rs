@@ -13,7 +13,7 @@ use metadata::image::ClusterImage;
 use mirror::access::{QUOTA_NOTES, QuotaId, QuotaPlan, Quotas};
 use mirror::{Omission, listed};
 use shard::Router;
-use types::ErrorCode;
+use types::{ErrorCode, LeanCollect, LeanSort};
 
 use super::AccessOutcome;
 use super::rejection::{reason, rejected};
@@ -89,14 +89,14 @@ pub(super) fn plan(
         let parts = quota.entity.iter();
         let parts = parts.map(|part| (part.entity_type.clone(), part.entity_name.clone()));
         let id = QuotaId {
-            entity: parts.collect(),
+            entity: parts.lean_collect(),
             key: quota.key.clone(),
         };
         (id, quota.value)
     });
     let notes = mirror_notes(image, &link.name, QUOTA_NOTES);
     let noted = notes.filter_map(|(key, value)| Some((QuotaId::from_note(key)?, value.parse::<f64>().ok()?)));
-    let plan = QuotaPlan::new(wanted, &present.collect(), &noted.collect());
+    let plan = QuotaPlan::new(wanted, &present.lean_collect(), &noted.lean_collect());
     let reason = "Another value was set here, and the link never overwrites it. After `ringlog quota remove`, the source's value follows.";
     omissions.extend(omission(&plan.conflicts, reason));
     plan
@@ -111,7 +111,7 @@ async fn apply(
     note(main, link, &plan.claims).await?;
     let mut refusals: BTreeMap<String, Vec<QuotaId>> = BTreeMap::new();
     // A request may name an entity only once.
-    plan.changes.sort_by(|one, other| one.0.cmp(&other.0));
+    plan.changes.lean_sort_by(|one, other| one.0.cmp(&other.0));
     for changes in plan.changes.chunks(CHANGES_PER_REQUEST) {
         let by_entity = || changes.chunk_by(|one, next| one.0.entity == next.0.entity);
         let entries = by_entity().map(|same| QuotaAlteration {
@@ -132,7 +132,7 @@ async fn apply(
             }
         }
     }
-    let refused: BTreeSet<&QuotaId> = refusals.values().flatten().collect();
+    let refused: BTreeSet<&QuotaId> = refusals.values().flatten().lean_collect();
     plan.notes.retain(|(id, _)| !refused.contains(id));
     for (why, ids) in &refusals {
         omissions.extend(omission(ids, &format!("This cluster rejects them: {why}.")));

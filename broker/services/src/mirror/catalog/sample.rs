@@ -10,7 +10,7 @@ use futures_util::future::join;
 use mirror::{Problem, ProblemKind, RecordSample};
 use reactor::Instant;
 use reactor::join_all;
-use types::{ErrorCode, Offset, PartitionId};
+use types::{ErrorCode, LeanSort, Offset, PartitionId};
 
 use super::SourceTopics;
 use super::check::until;
@@ -91,7 +91,7 @@ pub(super) async fn read(
     let (reading, began) = (RefCell::new(Reading::default()), reactor::now());
     let reads = by_leader.into_iter().map(|(leader, mut unread)| {
         // Each topic gets its turn before any gets a second one.
-        unread.sort_by_key(|unread| unread.partition);
+        unread.lean_sort_by_key(|unread| unread.partition);
         let read = read_leader(source, leader, unread.into(), budget_bytes.max(1), &reading);
         until(began + READ_TIME, read)
     });

@@ -10,6 +10,7 @@ use mirror::{CheckedTopic, RecordSample};
 use node::Node;
 use reactor::join_all;
 use shard::Router;
+use types::LeanCollect;
 
 use super::plan::Change;
 use super::sample::Ranges;
@@ -48,7 +49,7 @@ impl LocalState {
             let name = topic.name.as_str();
             topic.indexes().into_iter().map(move |index| (name, index))
         });
-        let (directories, ends) = join(directories, cluster.known_ends(adopted.collect())).await;
+        let (directories, ends) = join(directories, cluster.known_ends(adopted.lean_collect())).await;
         let free_bytes = directories.into_iter().map(|answer| {
             let directories = answer.ok().filter(|answer| answer.error_code == 0)?.results;
             let free = directories

@@ -16,7 +16,7 @@ use node::metrics::Snapshot;
 use reactor::oneshot;
 use reactor::sync::lock;
 use shard::{Shard, ShardId};
-use types::Offset;
+use types::{LeanCollect, Offset};
 use uuid::Uuid;
 
 use super::progress::{self, Question};
@@ -90,7 +90,7 @@ impl Copiers {
     ) -> Vec<PartitionProgress> {
         let question = Question {
             link: link.to_owned(),
-            topics: topics.map(|topics| topics.iter().copied().collect()),
+            topics: topics.map(|topics| topics.iter().copied().lean_collect()),
             detail,
         };
         let (sender, answer) = reactor::oneshot();

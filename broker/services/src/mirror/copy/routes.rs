@@ -14,7 +14,7 @@ use mirror::Problem;
 use mirror::copy::problems;
 use net::client::Client;
 use reactor::Instant;
-use types::{ErrorCode, LeaderEpoch};
+use types::{ErrorCode, LeaderEpoch, LeanCollect};
 use uuid::Uuid;
 
 use super::actions;
@@ -73,7 +73,7 @@ pub(super) async fn run(link: Rc<Link>) {
 
 /// Never creates a topic: that would bring a deleted one back on the source.
 pub(super) fn metadata_request<'a>(entries: impl Iterator<Item = &'a Rc<Entry>>) -> MetadataRequest {
-    let names: BTreeSet<&str> = entries.map(|entry| &*entry.topic).collect();
+    let names: BTreeSet<&str> = entries.map(|entry| &*entry.topic).lean_collect();
     let named = |name: &str| MetadataRequestTopic::default().with_name(Some(TopicName(text(name))));
     MetadataRequest::default()
         .with_topics(Some(names.into_iter().map(named).collect()))
@@ -84,7 +84,7 @@ pub(super) fn topics_by_name(response: &MetadataResponse) -> BTreeMap<&str, &Met
     let topics = response.topics.iter();
     topics
         .filter_map(|topic| Some((topic.name.as_ref()?.0.as_str(), topic)))
-        .collect()
+        .lean_collect()
 }
 
 impl Router {
@@ -152,7 +152,7 @@ impl Router {
         let brokers = response.brokers.iter();
         let brokers: BTreeMap<i32, String> = brokers
             .map(|broker| (broker.node_id.0, host_and_port(&broker.host, broker.port)))
-            .collect();
+            .lean_collect();
         let topics = topics_by_name(response);
         let partitions: BTreeMap<(&str, i32), &MetadataResponsePartition> = topics
             .iter()
@@ -162,7 +162,7 @@ impl Router {
                     .iter()
                     .map(move |one| ((*name, one.partition_index), one))
             })
-            .collect();
+            .lean_collect();
         let locate = |entry: &Entry| -> Result<(&String, Uuid, LeaderEpoch), Problem> {
             let unknown = || problems::refused(ErrorCode::UnknownTopicOrPartition);
             let topic = topics.get(&*entry.topic).ok_or_else(unknown)?;

@@ -8,7 +8,7 @@ use client::text;
 use kafka_protocol::messages::fetch_request::{FetchPartition, FetchTopic, ForgottenTopic};
 use kafka_protocol::messages::{FetchRequest, TopicName};
 use net::fetch::TOPIC_ID_SINCE;
-use types::PartitionId;
+use types::{LeanCollect, PartitionId};
 use uuid::Uuid;
 
 /// A partition by the name of its topic, which is the same in both clusters.
@@ -98,7 +98,7 @@ impl Session {
                 .members
                 .iter()
                 .map(|(key, member)| (member.topic_id, key.0.clone()))
-                .collect();
+                .lean_collect();
             request.topics = match self.served_last.clone() {
                 None => self.topics(self.members.iter()),
                 Some(last) => {

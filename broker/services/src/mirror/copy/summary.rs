@@ -9,7 +9,7 @@ use mirror::{Problem, ProblemKind};
 use node::metrics::Snapshot;
 use reactor::Task;
 use shard::{TimeSlice, close_if_unused};
-use types::printable;
+use types::{LeanCollect, printable};
 use uuid::Uuid;
 
 use super::entry::Entry;
@@ -173,7 +173,7 @@ fn log_changes(
         tracing::warn!(%link, ?kind, topic = %entry.topic, partition = entry.key.partition.0, cause = %printable::line(&problem.cause),
             remedy = %problem.remedy, "a mirror has a problem; `ringlog mirror status` lists all its partitions");
     }
-    problems.into_keys().collect()
+    problems.into_keys().lean_collect()
 }
 
 /// Without this, a new leader of a paused link would report the time since its election as the lag. It opens one log at a time.

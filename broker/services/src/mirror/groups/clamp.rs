@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use client::{AskError, Cluster, Commits, Committed, GroupType, ListedGroup};
 use mirror::{Clamp, Problem, ProblemKind};
-use types::{ErrorCode, Offset, PartitionId};
+use types::{ErrorCode, LeanCollect, Offset, PartitionId};
 
 use super::lanes::{Lane, Lanes};
 use super::listing;
@@ -114,7 +114,7 @@ impl Clamping<'_> {
             let committed = Committed::new(clamp.to.0, None, String::new());
             ((clamp.topic.clone(), clamp.partition.0), committed)
         });
-        let lowered: Commits = lowered.collect();
+        let lowered: Commits = lowered.lean_collect();
         let stored = lane.commit(broker, kind, group, &lowered).await;
         if stored
             .as_ref()

@@ -12,6 +12,7 @@ use mirror::offsets::GroupState;
 use mirror::{Problem, ProblemKind};
 use reactor::Instant;
 use shard::Router;
+use types::LeanCollect;
 use uuid::Uuid;
 
 use super::configs::ConfigCopier;
@@ -74,7 +75,7 @@ impl GroupCopier {
     }
 
     async fn run(&mut self, round: &Round<'_>, source: &Cluster, local: &Cluster) {
-        let copied: BTreeSet<Uuid> = round.targets.values().map(|target| target.id).collect();
+        let copied: BTreeSet<Uuid> = round.targets.values().map(|target| target.id).lean_collect();
         for state in self.states.get_mut().values_mut() {
             state.retain_topics(|id| copied.contains(&id));
         }
@@ -143,7 +144,7 @@ impl GroupCopier {
             .copy(lanes, &image, &groups)
             .await;
         let ids = at_source.groups.keys().chain(here.groups.keys());
-        (at_source.failures.is_empty() && here.failures.is_empty()).then(|| ids.cloned().collect())
+        (at_source.failures.is_empty() && here.failures.is_empty()).then(|| ids.cloned().lean_collect())
     }
 }
 

@@ -6,6 +6,7 @@ use config::MirrorLink;
 use metadata::controller::{MirrorChange, mirror_notes};
 use metadata::image::ClusterImage;
 use mirror::offsets::GroupState;
+use types::LeanCollect;
 
 use super::outcome::local_problem;
 use super::round::Round;
@@ -34,7 +35,7 @@ impl Notes {
         let moved = mirror_notes(image, &link.name, MOVED).map(|(name, _)| name.to_owned());
         let until = mirror_notes(image, &link.name, ADOPTED_UNTIL).find_map(|(_, value)| value.parse().ok());
         Notes {
-            moved: moved.collect(),
+            moved: moved.lean_collect(),
             adopted_until_ms: link.is_failback.then_some(until.unwrap_or(i64::MIN)),
         }
     }
@@ -61,7 +62,7 @@ impl Notes {
     ) -> BTreeSet<String> {
         let mut moved = self.moved.clone();
         if let Some(existing) = existing {
-            let names: BTreeSet<&str> = existing.iter().map(|group| name_of(group)).collect();
+            let names: BTreeSet<&str> = existing.iter().map(|group| name_of(group)).lean_collect();
             moved.retain(|name| names.contains(name.as_str()));
         }
         for (group, _) in states.iter().filter(|(_, state)| !state.is_moved()) {

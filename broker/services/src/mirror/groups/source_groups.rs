@@ -7,7 +7,7 @@ use mirror::offsets::{Commit, Commits};
 use mirror::{Omission, Problem, ProblemKind};
 use net::client::ClientError;
 use reactor::join_all;
-use types::{ErrorCode, LeaderEpoch, Offset, PartitionId};
+use types::{ErrorCode, LeaderEpoch, LeanCollect, Offset, PartitionId};
 
 use super::round::Round;
 
@@ -136,7 +136,7 @@ fn source_group(
         let commits = commits.into_iter();
         let mut commits: Commits = commits
             .filter_map(|(partition, commit)| Some((partition, target.commit_for(partition, commit)?)))
-            .collect();
+            .lean_collect();
         // Without its offset the group would skip or repeat records, so only the text is left out.
         for commit in commits.values_mut() {
             if commit.metadata.encode_utf16().count() > round.metadata_length_max {
@@ -181,7 +181,7 @@ async fn same_topics(
     groups: &[SourceGroup],
 ) -> Result<BTreeSet<String>, AskError> {
     let names = groups.iter().flat_map(|group| group.offsets.keys());
-    let names: BTreeSet<&str> = names.map(String::as_str).collect();
+    let names: BTreeSet<&str> = names.map(String::as_str).lean_collect();
     if names.is_empty() {
         return Ok(BTreeSet::new());
     }
@@ -192,5 +192,5 @@ async fn same_topics(
         let exists = ErrorCode::from_code(topic.error_code).is_ok();
         (exists && round.targets.get(&name)?.copies(topic.topic_id)).then_some(name)
     });
-    Ok(same.collect())
+    Ok(same.lean_collect())
 }

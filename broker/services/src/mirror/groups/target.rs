@@ -6,7 +6,7 @@ use config::{MirrorLink, MirrorPhase, MirrorTopic};
 use metadata::controller::{mirror_mark, mirror_topics, promotion_ends};
 use metadata::image::{ClusterImage, TopicImage};
 use mirror::offsets::Commit;
-use types::{Offset, PartitionId};
+use types::{LeanCollect, Offset, PartitionId};
 use uuid::Uuid;
 
 /// A mirror that copies, or a topic after a planned promotion. From the begin of a failover, only the clamp changes a topic's offsets.
@@ -24,7 +24,7 @@ impl Target {
         let targets = mirror_topics(image, &link.name).filter_map(|(topic, mark)| {
             Some((topic.name.to_string(), Target::new(image, link, topic, mark)?))
         });
-        targets.collect()
+        targets.lean_collect()
     }
 
     pub fn named(image: &ClusterImage, link: &MirrorLink, name: &str) -> Option<Target> {

@@ -12,7 +12,7 @@ use coordinator::partition_for;
 use metadata::controller::InternalTopic;
 use metadata::image::ClusterImage;
 use mirror::offsets::{Commits, GroupState, LocalMembers, Look, TopicOffsets};
-use types::{PartitionId, Timestamp};
+use types::{LeanCollect, PartitionId, Timestamp};
 use uuid::Uuid;
 
 use super::lanes::{Lane, Lanes};
@@ -48,7 +48,7 @@ impl<'a> Writer<'a> {
             listing,
             states,
             // The members of their groups are unknown.
-            failed_brokers: RefCell::new(listing.failures.keys().copied().collect()),
+            failed_brokers: RefCell::new(listing.failures.keys().copied().lean_collect()),
         }
     }
 
@@ -193,7 +193,7 @@ impl<'a> Writer<'a> {
             retention_ms: (group.kind != GroupType::Share).then_some(round.retention_ms),
             members: self.members_of(&group.id),
             has_pending_commit: found.has_pending,
-            topics: topics.collect(),
+            topics: topics.lean_collect(),
         };
         let mut states = self.states.borrow_mut();
         let state = states.entry(group.id.clone());

@@ -8,7 +8,7 @@ use config::{MirrorLink, MirrorPhase};
 use metadata::controller::{Completion, MirrorChange};
 use mirror::promotion::{Look, Promotion, Step};
 use mirror::{ObservedMirror, Problem, SourceEnds};
-use types::{LeaderEpoch, Offset};
+use types::{LeaderEpoch, LeanSort, Offset};
 
 use super::board::Part;
 use super::source_ends::{self, Isolation};
@@ -53,7 +53,7 @@ impl Promotions {
         let source = self.source_ends(host, link, &mirrors).await;
         let ended = reactor::now();
 
-        mirrors.sort_by_key(|mirror| mirror.mark.generation);
+        mirrors.lean_sort_by_key(|mirror| mirror.mark.generation);
         let mut earlier = std::mem::take(&mut self.by_generation);
         let mut waits_for = Vec::new();
         for mirrors in mirrors.chunk_by(|one, next| one.mark.generation == next.mark.generation) {

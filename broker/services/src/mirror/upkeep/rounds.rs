@@ -5,6 +5,7 @@ use std::time::Duration;
 use client::Cluster;
 use mirror::{GroupsStatus, Problem, TopicProblem};
 use reactor::sync::Notify;
+use types::LeanCollect;
 
 use super::board::Part;
 use super::task::{Upkeep, View};
@@ -39,7 +40,8 @@ pub async fn copy_topics(host: &Host, upkeep: &Upkeep) {
                     configs_due_at = began + host.interval(SETTINGS_INTERVAL);
                 }
                 let refreshed = outcome.current.intersection(&view.promoting);
-                upkeep.rounds.borrow_mut().configs = refreshed.map(|name| (name.clone(), began)).collect();
+                upkeep.rounds.borrow_mut().configs =
+                    refreshed.map(|name| (name.clone(), began)).lean_collect();
                 outcome.inherit(&last);
                 last = outcome;
                 None

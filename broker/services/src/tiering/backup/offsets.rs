@@ -13,7 +13,7 @@ use node::remote::{RemoteStorage, topic_folder};
 use reactor::Instant;
 use shard::{Shard, topic_config};
 use tiered::format::backup::{self, OffsetsBackup, SavedOffset};
-use types::{LeaderEpoch, PartitionId};
+use types::{LeaderEpoch, LeanCollect, PartitionId};
 
 use super::series::{Encoded, Series};
 use super::task::{SaveError, may_write};
@@ -120,7 +120,7 @@ fn collect(shard: &Shard, (topic, index, epoch): Term) -> Option<OffsetsBackup> 
 /// A topic that is deleted, and whose offsets the coordinator still has, gets an empty name.
 fn folders(shard: &Shard, offsets: &OffsetsBackup) -> BTreeMap<String, String> {
     let image = shard.image();
-    let names: BTreeSet<&String> = offsets.groups.values().flat_map(BTreeMap::keys).collect();
+    let names: BTreeSet<&String> = offsets.groups.values().flat_map(BTreeMap::keys).lean_collect();
     let folder = |name: &str| {
         let (id, config) = (image.topic_id(name)?, topic_config::resolve(shard, &image, name));
         Some(topic_folder(&shard.node.cluster_id, name, id, &config).to_string())
@@ -128,7 +128,7 @@ fn folders(shard: &Shard, offsets: &OffsetsBackup) -> BTreeMap<String, String> {
     let names = names.into_iter();
     names
         .map(|name| (name.clone(), folder(name).unwrap_or_default()))
-        .collect()
+        .lean_collect()
 }
 
 fn saved(partition: i32, offset: i64, metadata: &str) -> SavedOffset {

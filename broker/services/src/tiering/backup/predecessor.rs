@@ -9,6 +9,7 @@ use shard::Shard;
 use tiered::bucket::{Bucket, BucketError};
 use tiered::format::backup::{self, MetadataBackup, SavedRecords, SavedTopic};
 use tiered::format::{PartitionFolder, TopicFolder};
+use types::LeanCollect;
 
 use super::snapshot;
 use super::task::SaveError;
@@ -42,7 +43,7 @@ pub async fn check(shard: &Shard, bucket: &Bucket) -> Result<(), SaveError> {
 /// The topics with uploads that `own` neither has nor is deleting.
 fn unknown(mut saved: MetadataBackup, own: &MetadataBackup) -> Vec<SavedTopic> {
     let folders = own.topics.iter().map(|topic| &topic.folder);
-    let known: BTreeSet<&String> = folders.chain(&own.deleted_folders).collect();
+    let known: BTreeSet<&String> = folders.chain(&own.deleted_folders).lean_collect();
     saved
         .topics
         .retain(|topic| topic.records != SavedRecords::None && !known.contains(&topic.folder));

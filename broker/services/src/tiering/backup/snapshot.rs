@@ -10,12 +10,13 @@ use tiered::format::TopicFolder;
 use tiered::format::backup::{
     Configs, MetadataBackup, SavedAcl, SavedConfigs, SavedQuota, SavedRecords, SavedTopic,
 };
+use types::{LeanCollect, LeanSort};
 
 /// Visits every topic, so it must not run on a shard.
 pub fn of(node: &Node, image: &ClusterImage) -> MetadataBackup {
     let topics = image.topics().filter(|topic| !topic.is_internal());
     let mut topics: Vec<SavedTopic> = topics.map(|topic| saved_topic(node, image, topic)).collect();
-    topics.sort_by(|a, b| a.name.cmp(&b.name));
+    topics.lean_sort_by(|a, b| a.name.cmp(&b.name));
     let others = image
         .configs()
         .filter(|(resource, _)| resource.kind != ResourceKind::Topic);
@@ -34,7 +35,7 @@ pub fn of(node: &Node, image: &ClusterImage) -> MetadataBackup {
         SavedQuota {
             entity: parts
                 .map(|part| (part.entity_type.clone(), part.entity_name.clone()))
-                .collect(),
+                .lean_collect(),
             key: quota.key.clone(),
             value: quota.value,
         }

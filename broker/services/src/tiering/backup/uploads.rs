@@ -7,7 +7,7 @@ use node::remote::{RemoteStorage, topic_folder};
 use reactor::Instant;
 use shard::{Shard, topic_config};
 use tiered::format::backup::{self, UploadsBackup};
-use types::TopicIdPartition;
+use types::{LeanCollect, TopicIdPartition};
 
 use super::series::{Encoded, Series};
 use super::task::SaveError;
@@ -56,7 +56,7 @@ impl UploadsSaver {
             };
             let config = topic_config::resolve(shard, &image, &topic.name);
             let folder = topic_folder(&shard.node.cluster_id, &topic.name, topic.id, &config);
-            let partitions = of_topic.iter().map(|key| key.partition.0).collect();
+            let partitions = of_topic.iter().map(|key| key.partition.0).lean_collect();
             content.partitions.insert(folder.to_string(), partitions);
             reactor::yield_turn().await;
         }
@@ -71,7 +71,7 @@ impl UploadsSaver {
             .await?
             .save(remote, encoded)
             .await?;
-        (self.saved, self.saved_at) = (keys.into_iter().collect(), Some(now));
+        (self.saved, self.saved_at) = (keys.into_iter().lean_collect(), Some(now));
         Ok(())
     }
 }

@@ -7,7 +7,7 @@ use bytes::BytesMut;
 use engine::batch::{BatchBuilder, BuildError, ControlRecordType, EndTransactionMarker};
 use engine::log::{Log, ProducerInfo};
 use tiered::format::Indexes;
-use types::{LeaderEpoch, Offset, Sequence, Timestamp};
+use types::{LeaderEpoch, LeanSort, Offset, Sequence, Timestamp};
 
 /// The producers whose open transactions begin below `end`, oldest first.
 pub fn open_below(log: &Log, end: Offset) -> Vec<ProducerInfo> {
@@ -17,7 +17,7 @@ pub fn open_below(log: &Log, end: Offset) -> Vec<ProducerInfo> {
             .current_transaction_start
             .is_some_and(|start| start < end)
     });
-    open.sort_by_key(|producer| producer.current_transaction_start);
+    open.lean_sort_by_key(|producer| producer.current_transaction_start);
     open
 }
 

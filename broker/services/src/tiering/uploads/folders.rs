@@ -9,6 +9,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use tiered::format::TopicFolder;
+use types::LeanCollect;
 
 use super::limits::Limits;
 
@@ -28,7 +29,7 @@ pub(super) fn list(limits: &Limits) -> Folders {
                 let found = names
                     .iter()
                     .map(|name| TopicFolder::at(&format!("{parent}{name}")));
-                result.replace(Some(found.collect()));
+                result.replace(Some(found.lean_collect()));
                 return;
             }
             reactor::sleep(Duration::from_millis(remote.config.task_interval_ms)).await;

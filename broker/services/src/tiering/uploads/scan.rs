@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use node::remote::RemoteStorage;
 use shard::Shard;
+use types::LeanSort;
 
 use super::job;
 use super::leadership::wall_now;
@@ -61,7 +62,7 @@ async fn scan(limits: &Rc<Limits>, roster: &Roster) {
         }
     }
     // The longest wait first: in an outage, the same partitions are due again and again.
-    closed.sort_by_key(|(at, _)| *at);
+    closed.lean_sort_by_key(|(at, _)| *at);
     for (_, leadership) in closed
         .into_iter()
         .take(VISITS_MAX.saturating_sub(limits.visit_count.get()))

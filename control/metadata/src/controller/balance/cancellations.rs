@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use config::BalanceChange;
-use types::{BrokerId, ErrorCode, PartitionId, TopicIdPartition};
+use types::{BrokerId, ErrorCode, LeanSort, PartitionId, TopicIdPartition};
 use uuid::Uuid;
 
 use super::decision::{find, named_twice};
@@ -85,7 +85,7 @@ fn revert(
         false => removing.clone(),
     };
     replaced.retain(|replica| !partition.isr.contains(replica));
-    replaced.sort_by_key(|replica| (may_be_complete(partition, *replica), !removing.contains(replica)));
+    replaced.lean_sort_by_key(|replica| (may_be_complete(partition, *replica), !removing.contains(replica)));
     let required = minimum.min(original_count).max(1);
     let room = replaced.len() + adding.len().saturating_sub(removing.len());
     kept.truncate(required.saturating_sub(original_isr.len()).min(room));
@@ -99,7 +99,9 @@ fn revert(
     change.isr.retain(stays);
     change.replicas.retain(stays);
     // The move has changed the order. Without this, the timer of preferred leaders would elect another replica.
-    change.replicas.sort_by_key(|id| Some(*id) != partition.leader);
+    change
+        .replicas
+        .lean_sort_by_key(|id| Some(*id) != partition.leader);
     let mut choice = DirectoryChoice::default();
     Ok(reassignments::build(change, image, partition, &mut choice))
 }

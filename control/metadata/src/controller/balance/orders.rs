@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use config::Decommission;
-use types::{BrokerId, DirectoryId, ErrorCode};
+use types::{BrokerId, DirectoryId, ErrorCode, LeanCollect, LeanSort};
 
 use super::feature::check_support;
 use super::state;
@@ -33,7 +33,7 @@ pub(super) fn add(
             (false, true) => *known = order,
             (false, false) => {
                 known.directories.extend(order.directories);
-                known.directories.sort_by_key(|directory| directory.id);
+                known.directories.lean_sort_by_key(|directory| directory.id);
                 known.directories.dedup_by_key(|directory| directory.id);
             }
         }
@@ -141,7 +141,7 @@ fn check_no_voter(id: BrokerId, voters: &[BrokerId]) -> Result<(), ApiError> {
 
 fn read(image: &ClusterImage) -> Orders {
     let orders = state::decommissions(image);
-    orders.map(|order| (order.broker, order)).collect()
+    orders.map(|order| (order.broker, order)).lean_collect()
 }
 
 /// The records that replace the image's orders by `orders`.

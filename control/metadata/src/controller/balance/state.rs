@@ -13,7 +13,7 @@ use std::collections::BTreeSet;
 use config::{BALANCE_STATE_PREFIX, BalanceChange, Decommission, MoveMark};
 use engine::planted::{self, Bug};
 use serde::Serialize;
-use types::{BrokerId, DirectoryId, PartitionId, TopicIdPartition, UuidText};
+use types::{BrokerId, DirectoryId, LeanSort, PartitionId, TopicIdPartition, UuidText};
 use uuid::Uuid;
 
 use crate::controller::config_state;
@@ -48,7 +48,7 @@ pub fn running_marks(image: &ClusterImage) -> impl Iterator<Item = (TopicIdParti
 pub fn decommissions(image: &ClusterImage) -> impl Iterator<Item = Decommission> {
     let entries = config_state::entries(image, DECOMMISSIONS);
     let mut orders = Vec::from_iter(entries.filter_map(|(name, text)| parse_decommission(name, text)));
-    orders.sort_by_key(|order| order.broker);
+    orders.lean_sort_by_key(|order| order.broker);
     orders.into_iter()
 }
 

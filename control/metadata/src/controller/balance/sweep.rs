@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use config::{BALANCE_STATE_PREFIX, BalanceChange, BalanceGoal, Decommission, MoveMark};
-use types::{BrokerId, TopicIdPartition};
+use types::{BrokerId, LeanCollect, TopicIdPartition};
 use uuid::Uuid;
 
 use super::decision::find;
@@ -82,7 +82,7 @@ impl Controller {
         let grown = ended
             .iter()
             .filter(|(_, mark)| mark.goal == BalanceGoal::ReplicationFactor);
-        let grown: BTreeSet<Uuid> = grown.map(|(key, _)| key.topic_id).collect();
+        let grown: BTreeSet<Uuid> = grown.map(|(key, _)| key.topic_id).lean_collect();
         let raised = self.internal_topics.iter().filter_map(|internal| {
             let topic = image.topic_by_name(internal.name)?;
             if !grown.contains(&topic.id) {

@@ -10,7 +10,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use types::{BrokerId, ErrorCode, Timestamp, TopicIdPartition, UuidText};
+use types::{BrokerId, ErrorCode, LeanCollect, Timestamp, TopicIdPartition, UuidText};
 use uuid::Uuid;
 
 use super::state::{self, THROTTLES};
@@ -175,7 +175,7 @@ fn read_topics(image: &ClusterImage) -> NotedTopics<'_> {
         let topic = image.topic(UuidText::parse(id)?)?;
         Some((&*topic.name, (topic.id, lists)))
     });
-    noted.collect()
+    noted.lean_collect()
 }
 
 /// The records of the chunks that differ from the image's.
@@ -186,7 +186,7 @@ fn write_topics(noted: &NotedTopics<'_>, image: &ClusterImage) -> Vec<Record> {
     }));
     let record =
         |chunk: &str, value: Option<String>| config_state::record(&format!("{TOPICS}{chunk}"), value);
-    let mut stored: BTreeMap<&str, &str> = config_state::entries(image, TOPICS).collect();
+    let mut stored: BTreeMap<&str, &str> = config_state::entries(image, TOPICS).lean_collect();
     let mut records = Vec::new();
     for (number, chunk) in words.chunks(TOPICS_PER_CHUNK).enumerate() {
         let (number, value) = (number.to_string(), chunk.join(","));

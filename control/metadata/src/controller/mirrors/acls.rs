@@ -8,7 +8,7 @@
 
 use std::collections::BTreeSet;
 
-use types::{ErrorCode, PatternType, ResourceType};
+use types::{ErrorCode, LeanCollect, PatternType, ResourceType};
 use uuid::Uuid;
 
 use super::draft::{Draft, invalid};
@@ -37,7 +37,7 @@ impl Draft<'_> {
         let (owner, _) = self.link.id.as_u64_pair();
         let promoted =
             mirror_topics(self.image, &self.link.name).filter(|(_, mark)| !mark.phase.is_read_only());
-        let promoted: BTreeSet<&str> = promoted.map(|(topic, _)| &*topic.name).collect();
+        let promoted: BTreeSet<&str> = promoted.map(|(topic, _)| &*topic.name).lean_collect();
         let follows = |entry: &AccessControlEntryRecord| {
             ResourceType::from_code(entry.resource_type) != Some(ResourceType::Topic)
                 || PatternType::from_code(entry.pattern_type) != Some(PatternType::Literal)

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use config::{MIRROR, MirrorLink, MirrorTopic};
-use types::{ErrorCode, LeaderEpoch, PartitionEpoch, PartitionId, UuidText};
+use types::{ErrorCode, LeaderEpoch, LeanCollect, PartitionEpoch, PartitionId, UuidText};
 use uuid::Uuid;
 
 use super::state::{self, mirror_mark, mirror_topics};
@@ -47,7 +47,7 @@ impl<'a> Draft<'a> {
         names: Vec<String>,
         change: impl Fn(&mut Draft<'a>, &'a TopicImage, MirrorTopic) -> Result<(), ApiError>,
     ) -> Vec<NamedResult<()>> {
-        let mut names: BTreeSet<String> = names.into_iter().collect();
+        let mut names: BTreeSet<String> = names.into_iter().lean_collect();
         if names.is_empty() {
             names.extend(mirror_topics(self.image, &self.link.name).map(|(topic, _)| topic.name.to_string()));
         }

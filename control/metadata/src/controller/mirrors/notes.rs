@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use types::{ErrorCode, UuidText};
+use types::{ErrorCode, LeanCollect, UuidText};
 use uuid::Uuid;
 
 use super::draft::{Draft, invalid};
@@ -23,9 +23,9 @@ const TOTAL_BYTES_MAX: usize = 16 << 20;
 impl Draft<'_> {
     /// Sets all notes or none. If a key occurs twice, its last value counts.
     pub(super) fn set_notes(&mut self, notes: Vec<(String, Option<String>)>) -> Result<(), ApiError> {
-        let notes: BTreeMap<String, Option<String>> = notes.into_iter().collect();
+        let notes: BTreeMap<String, Option<String>> = notes.into_iter().lean_collect();
         let existing = mirror_notes(self.image, &self.link.name, "").filter(|(key, _)| !is_reserved(key));
-        let mut after: BTreeMap<&str, &str> = existing.collect();
+        let mut after: BTreeMap<&str, &str> = existing.lean_collect();
         for (key, value) in &notes {
             if is_reserved(key) || key.is_empty() || key.len() > KEY_BYTES_MAX {
                 return Err(invalid(format!(

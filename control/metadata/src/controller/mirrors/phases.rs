@@ -13,7 +13,7 @@
 use std::collections::BTreeSet;
 
 use config::{MirrorLink, MirrorPhase, MirrorTopic};
-use types::{ErrorCode, Offset};
+use types::{ErrorCode, LeanCollect, Offset};
 
 use super::command::Completion;
 use super::draft::{Draft, highest_epoch, invalid, next_epoch};
@@ -45,7 +45,7 @@ impl Draft<'_> {
 
     /// Whether the named topics that still copy are exactly those of one promotion.
     fn is_one_promotion(&self, names: &[String]) -> bool {
-        let names: BTreeSet<&str> = names.iter().map(String::as_str).collect();
+        let names: BTreeSet<&str> = names.iter().map(String::as_str).lean_collect();
         let copying = mirror_topics(self.image, &self.link.name).filter(|(_, mark)| mark.phase.copies());
         let (named, others): (Vec<_>, Vec<_>) =
             copying.partition(|(topic, _)| names.is_empty() || names.contains(&*topic.name));

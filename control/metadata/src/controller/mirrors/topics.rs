@@ -6,7 +6,7 @@ use config::{
     Change, MirrorPhase, MirrorSelection, MirrorTopic, Overrides, Resource, is_local_to_mirror,
     is_losing_lead, lead_over,
 };
-use types::{ErrorCode, LeaderEpoch};
+use types::{ErrorCode, LeaderEpoch, LeanCollect};
 
 use super::command::SourceTopic;
 use super::draft::{Draft, highest_epoch, invalid};
@@ -39,7 +39,7 @@ impl Controller {
         draft: &mut Draft<'_>,
         topics: &[SourceTopic],
     ) -> Result<Vec<NamedResult<()>>, ApiError> {
-        let names: BTreeSet<&str> = topics.iter().map(|topic| topic.name.as_str()).collect();
+        let names: BTreeSet<&str> = topics.iter().map(|topic| topic.name.as_str()).lean_collect();
         if names.len() < topics.len() || topics.len() > PARTITIONS_PER_REQUEST_MAX {
             return Err(invalid(format!(
                 "A command may name at most {PARTITIONS_PER_REQUEST_MAX} topics, and each of them once."

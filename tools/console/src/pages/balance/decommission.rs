@@ -4,6 +4,7 @@ use balancer::{DecommissionStatus, Status};
 use maud::{Markup, html};
 use operations::balance::{CancelDecommission, Decommission, Ordered, Place, Subject, text};
 use operations::{Always, Answer, Operation, number};
+use types::LeanSort;
 
 use super::steps;
 use crate::failure::Failure;
@@ -21,7 +22,7 @@ pub async fn dialog(visit: &Visit) -> Markup {
     let Ok(mut brokers) = visit.cluster.describe_brokers().await else {
         return html! {};
     };
-    brokers.sort_by_key(|broker| broker.id);
+    brokers.lean_sort_by_key(|broker| broker.id);
     let down = brokers.iter().find(|broker| broker.is_fenced);
     let chosen = down.or(brokers.last()).map(|broker| broker.id.to_string());
     let choices = brokers.iter().map(|broker| {

@@ -9,6 +9,7 @@ use maud::{Markup, html};
 use operations::group::{Describe, Selection};
 use operations::number;
 use serde_json::Value;
+use types::LeanCollect;
 
 use super::history::{History, KEPT_MS};
 use super::lags::Lag;
@@ -135,7 +136,11 @@ fn charts(history: &[LagPoint]) -> Markup {
 }
 
 fn table(visit: &Visit, group: &Group, partitions: &[PartitionLag], times: &TimeLags) -> Markup {
-    let members: BTreeMap<&str, &Member> = group.members.iter().map(|member| (&*member.id, member)).collect();
+    let members: BTreeMap<&str, &Member> = group
+        .members
+        .iter()
+        .map(|member| (&*member.id, member))
+        .lean_collect();
     let committed = |row: &PartitionLag| u64::try_from(row.committed.as_ref()?.offset).ok();
     let offset_cell = |row: &PartitionLag| match committed(row) {
         Some(offset) if visit.rights.may_read_records && row.lag > Some(0) => {

@@ -8,6 +8,7 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 
 use client::LagPoint;
 use maud::{Markup, html};
+use types::LeanSort;
 
 use super::lags::Lag;
 use super::time_lag::TimeLag;
@@ -68,7 +69,7 @@ impl History {
             .last()
             .map_or(0..0, |last| last.at_ms..last.at_ms + STEP_MS_MIN);
         points.extend(past.iter().filter(|point| !last_step.contains(&point.at_ms)));
-        points.sort_by_key(|point| point.at_ms);
+        points.lean_sort_by_key(|point| point.at_ms);
         points
     }
 

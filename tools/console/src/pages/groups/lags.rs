@@ -9,6 +9,7 @@ use client::{GroupLag, GroupType, LagPoint, PartitionLag};
 use futures_util::future::join;
 use maud::{Markup, Render, html};
 use operations::number;
+use types::LeanCollect;
 
 use super::history::{History, TREND_MS};
 use super::time_lag::TimeLag;
@@ -60,11 +61,11 @@ impl Question for AllLags {
                     topics.map(|of_topic| (of_topic[0].topic.clone(), TimeLag::of(of_topic, &oldest)));
                 (
                     group.id.clone(),
-                    (TimeLag::of(partitions, &oldest), topics.collect()),
+                    (TimeLag::of(partitions, &oldest), topics.lean_collect()),
                 )
             },
         );
-        let times = times.collect();
+        let times = times.lean_collect();
         let mut groups = BTreeMap::new();
         let mut topics: BTreeMap<String, Vec<(String, Lag)>> = BTreeMap::new();
         for found in all {

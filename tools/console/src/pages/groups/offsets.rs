@@ -12,6 +12,7 @@ use operations::arguments::{parse_offset, parse_time, parse_topic_partitions};
 use operations::group::{Destination, Plan, ResetOffsets, Selection, parse_offsets};
 use operations::number;
 use serde_json::Value;
+use types::LeanCollect;
 
 use super::{cells, changes, id_of};
 use crate::failure::Failure;
@@ -161,7 +162,7 @@ fn digest(moves: &[Move<'_>]) -> String {
 
 async fn result(visit: &Visit, group: &str, moves: &[Move<'_>]) -> Result<Markup, Failure> {
     let partitions = moves.iter().map(|row| (row.topic, row.partition));
-    let ends = visit.cluster.known_ends(partitions.collect()).await?;
+    let ends = visit.cluster.known_ends(partitions.lean_collect()).await?;
     // The first commit creates a group that does not exist.
     let member_count = visit
         .cluster

@@ -6,6 +6,7 @@ use std::rc::Rc;
 use client::{Activity, MetadataLog, Observation, Verdict};
 use maud::{Markup, html};
 use operations::{Quoted, number};
+use types::LeanCollect;
 
 use super::survey::{Survey, Surveyed};
 use super::{broker, brokers, traffic, verdict};
@@ -102,7 +103,7 @@ fn remarks(activity: &Activity, brokers: &[Surveyed<'_>]) -> Markup {
     let missing = brokers.iter().filter(|one| one.activity.is_none());
     let missing: Vec<i32> = missing.map(|one| one.broker.id).collect();
     let throttled = activity.throttled().map(|(_, one)| (&one.user, &one.client_id));
-    let throttled_count = throttled.collect::<BTreeSet<_>>().len();
+    let throttled_count = throttled.lean_collect::<BTreeSet<_>>().len();
     html! {
         @if !missing.is_empty() { p.remark { "The charts lack the traffic of " (links(&missing)) ", also that of the past." } }
         @if throttled_count > 0 {
@@ -190,11 +191,11 @@ fn cluster(survey: &Survey, brokers: &[Surveyed<'_>]) -> Markup {
     if !survey.reports().is_empty() {
         facts.push((
             "Version",
-            distinct(reports().map(|report| report.version.as_str()).collect()),
+            distinct(reports().map(|report| report.version.as_str()).lean_collect()),
         ));
         facts.push((
             "I/O",
-            distinct(reports().map(|report| report.io_backend.as_str()).collect()),
+            distinct(reports().map(|report| report.io_backend.as_str()).lean_collect()),
         ));
     }
     html::facts(&facts)

@@ -3,6 +3,7 @@
 use client::{Activity, AskError, Broker, BrokerActivity, Cluster, Directory, Observation};
 use futures_util::future::join;
 use maud::Markup;
+use types::LeanSort;
 
 use crate::failure::Failure;
 use crate::html::{self, Tone};
@@ -60,7 +61,7 @@ impl Survey {
             }
         });
         let mut brokers: Vec<_> = brokers.collect();
-        brokers.sort_by_key(|one| one.broker.id);
+        brokers.lean_sort_by_key(|one| one.broker.id);
         brokers
     }
 }

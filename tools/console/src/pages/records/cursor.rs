@@ -4,7 +4,7 @@
 
 use std::collections::BTreeMap;
 
-use types::base64;
+use types::{LeanCollect, base64};
 
 use crate::failure::Failure;
 
@@ -46,7 +46,7 @@ pub fn decode(partitions: &[i32], cursor: &str) -> Result<Positions, Failure> {
         .iter()
         .copied()
         .zip(offsets.chain(std::iter::repeat(0)));
-    Ok(positions.filter(|(_, offset)| *offset >= 0).collect())
+    Ok(positions.filter(|(_, offset)| *offset >= 0).lean_collect())
 }
 
 #[cfg(test)]

@@ -4,6 +4,7 @@ use client::Topic;
 use maud::html;
 use operations::{number, topic};
 use serde_json::Value;
+use types::LeanSort;
 
 use crate::html::list::List;
 use crate::html::{self, Tone};
@@ -17,7 +18,7 @@ pub async fn show(visit: &Visit) -> Outcome {
         return visit.json_of(command).await;
     }
     let mut topics = visit.cluster.topics(None).await?;
-    topics.sort_by_key(|topic| topic.is_internal);
+    topics.lean_sort_by_key(|topic| topic.is_internal);
     let list = List::new("topics", &topics)
         .text(
             "Topic",

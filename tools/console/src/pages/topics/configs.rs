@@ -6,6 +6,7 @@ use maud::{Markup, html};
 use operations::arguments::parse_pair;
 use operations::{Context, Error, Operation, configs};
 use serde_json::Value;
+use types::LeanSort;
 
 use super::readable::readable;
 use super::{changes, frame};
@@ -51,7 +52,7 @@ pub async fn show(visit: &Visit) -> Outcome {
 
 fn table(visit: &Visit, topic: &str, configs: &[ConfigEntry]) -> Markup {
     let mut rows: Vec<Row<'_>> = configs.iter().map(Row::of).collect();
-    rows.sort_by_key(|row| (!row.is_of_topic(), row.source == ConfigSource::Default));
+    rows.lean_sort_by_key(|row| (!row.is_of_topic(), row.source == ConfigSource::Default));
     let source = |row: &Row<'_>| match row.source {
         ConfigSource::Default => html! { span.muted { "default" } },
         source if row.is_of_topic() => html::badge(Tone::Good, source.name()),

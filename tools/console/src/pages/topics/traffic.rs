@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 
 use client::{Rate, Sample, Topic, Usage};
+use types::LeanCollect;
 
 use crate::failure::Failure;
 use crate::recent::Question;
@@ -39,7 +40,7 @@ impl Question for Traffic {
                 .map(|rates| rates.get(&topic.name).copied().unwrap_or_default());
             (topic.name.clone(), TopicTraffic::of(topic, &sample.usage, rate))
         });
-        let topics = topics.collect();
+        let topics = topics.lean_collect();
         Ok(Traffic {
             topics,
             sample: Cell::new(Some(sample)),

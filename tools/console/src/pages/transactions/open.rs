@@ -8,6 +8,7 @@ use maud::{Markup, html};
 use operations::number;
 use operations::transaction::{self, States};
 use serde_json::Value;
+use types::LeanCollect;
 
 use super::{abort, tabs};
 use crate::failure::Failure;
@@ -118,7 +119,7 @@ fn held(visit: &Visit, open: &OpenTransactions) -> Markup {
         .transactions
         .iter()
         .map(|found| (found.producer_id, &*found.transactional_id));
-    let ids: BTreeMap<i64, &str> = ids.collect();
+    let ids: BTreeMap<i64, &str> = ids.lean_collect();
     let holder = |row: &HeldPartition| {
         let Some(holder) = &row.holder else {
             return html::none();

@@ -9,6 +9,7 @@ use futures_util::future::try_join;
 use operations::records::OffsetTarget;
 use operations::records::Ranges;
 use reactor::join_all;
+use types::LeanCollect;
 
 use super::Direction;
 use crate::failure::Failure;
@@ -94,7 +95,7 @@ impl Extent {
                 Some(Log { start, stable, end })
             };
             let log = |partition: &i32| Some((*partition, unmoved(partition).or_else(|| asked(partition))?));
-            let logs = partitions.iter().filter_map(log).collect();
+            let logs = partitions.iter().filter_map(log).lean_collect();
             return Ok(Extent {
                 topic,
                 partitions,
@@ -107,12 +108,17 @@ impl Extent {
         self.logs
             .iter()
             .map(|(partition, log)| (*partition, log.end))
-            .collect()
+            .lean_collect()
     }
 
     /// The offsets of a target. A partition whose leader does not tell its offset counts as unavailable from now on.
     pub async fn locate(&mut self, cluster: &Cluster, target: OffsetTarget) -> Result<Positions, AskError> {
-        let all_at = |offset| self.logs.keys().map(|partition| (*partition, offset)).collect();
+        let all_at = |offset| {
+            self.logs
+                .keys()
+                .map(|partition| (*partition, offset))
+                .lean_collect()
+        };
         let found: Positions = match target {
             OffsetTarget::Earliest => all_at(0),
             OffsetTarget::Offset(offset) => {
@@ -134,7 +140,7 @@ impl Extent {
             Some(offset @ 0..) => (*partition, log.clamp(*offset)),
             _ => (*partition, log.end),
         };
-        Ok(self.logs.iter().map(inside).collect())
+        Ok(self.logs.iter().map(inside).lean_collect())
     }
 
     /// The offsets that lie in this direction from the positions.
@@ -146,7 +152,7 @@ impl Extent {
                 Direction::Forward => Some((*partition, position..log.end)),
             }
         };
-        Ranges(self.logs.iter().filter_map(range).collect())
+        Ranges(self.logs.iter().filter_map(range).lean_collect())
     }
 
     /// The parts of the ranges that the logs still have.
@@ -155,7 +161,7 @@ impl Extent {
             let log = self.logs.get(partition)?;
             Some((*partition, log.clamp(offsets.start)..log.clamp(offsets.end)))
         };
-        Ranges(ranges.0.iter().filter_map(part).collect())
+        Ranges(ranges.0.iter().filter_map(part).lean_collect())
     }
 
     pub fn unavailable(&self) -> impl Iterator<Item = i32> {
@@ -207,7 +213,7 @@ async fn offsets(
     timeout: Duration,
 ) -> Result<Listed, AskError> {
     let leader_of = |partition: i32| topic.leader(partition).ok();
-    let leaders: BTreeSet<i32> = partitions.iter().copied().filter_map(leader_of).collect();
+    let leaders: BTreeSet<i32> = partitions.iter().copied().filter_map(leader_of).lean_collect();
     // Without its only leader a page has nothing to show.
     let timeout = if leaders.len() > 1 {
         timeout

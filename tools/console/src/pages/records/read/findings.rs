@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 
 use operations::records::Ranges;
+use types::LeanCollect;
 
 use super::Direction;
 
@@ -41,7 +42,7 @@ impl<T> Findings<T> {
                 .0
                 .iter()
                 .map(|(partition, unread)| (*partition, progress(unread)))
-                .collect(),
+                .lean_collect(),
         }
     }
 
@@ -114,7 +115,7 @@ impl<T> Findings<T> {
             .partitions
             .into_iter()
             .map(|(partition, progress)| (partition, progress.unread));
-        (self.rows.into_values().collect(), Ranges(unread.collect()))
+        (self.rows.into_values().collect(), Ranges(unread.lean_collect()))
     }
 }
 

@@ -13,7 +13,7 @@ use net::frame_receiver::LostConnection;
 use operations::records::Ranges;
 use reactor::Instant;
 use reactor::sync::Reservation;
-use types::ErrorCode;
+use types::{ErrorCode, LeanSort};
 
 use super::lane::{Direction, FETCH_BYTES, Lane};
 use super::request::{Fetching, Request};
@@ -161,7 +161,7 @@ impl Scan {
     fn plan(&mut self) -> Option<Request> {
         let preferred = self.preferred;
         self.lanes
-            .sort_by_key(|lane| (Some(lane.partition) != preferred, lane.reached));
+            .lean_sort_by_key(|lane| (Some(lane.partition) != preferred, lane.reached));
         let source = |lane: &Lane| (self.topic.leader(lane.partition).ok(), lane.isolation());
         let (leader, isolation) = source(self.lanes.first()?);
         let (mut positions, mut bytes) = (Vec::new(), 0);
