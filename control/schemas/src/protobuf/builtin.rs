@@ -3,7 +3,6 @@
 use std::sync::LazyLock;
 
 use prost::Message as _;
-use prost_reflect::DescriptorPool;
 
 use super::limits::Budget;
 use super::link::link;
@@ -27,9 +26,10 @@ pub(super) fn is_well_known(name: &str) -> bool {
 fn load() -> Result<Types, String> {
     let budget = &mut Budget::for_schema(Strictness::Stored);
     let mut files = Vec::new();
-    for file in DescriptorPool::global().files() {
-        let encoded = file.file_descriptor_proto().encode_to_vec();
-        files.push((file.name().to_owned(), descriptor::read(&encoded, budget)?));
+    let invalid = |error: prost::DecodeError| error.to_string();
+    for encoded in FileSet::decode(WELL_KNOWN).map_err(invalid)?.files {
+        let FileName { name } = FileName::decode(&encoded[..]).map_err(invalid)?;
+        files.push((name, descriptor::read(&encoded, budget)?));
     }
     for (path, body) in COMMON {
         let package = path
@@ -41,6 +41,23 @@ fn load() -> Result<Types, String> {
     }
     let files: Vec<_> = files.iter().map(|(name, file)| (name.as_str(), file)).collect();
     link(&files, None, budget)
+}
+
+/// The files of `google/protobuf/`, from `build.rs`.
+const WELL_KNOWN: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/well-known.pb"));
+
+/// A `FileDescriptorSet` whose files stay encoded.
+#[derive(prost::Message)]
+struct FileSet {
+    #[prost(bytes = "vec", repeated, tag = "1")]
+    files: Vec<Vec<u8>>,
+}
+
+/// The first field of a `FileDescriptorProto`.
+#[derive(prost::Message)]
+struct FileName {
+    #[prost(string, tag = "1")]
+    name: String,
 }
 
 /// Names, numbers and types are those of the published files. The folder gives the package.

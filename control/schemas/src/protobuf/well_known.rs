@@ -1,6 +1,6 @@
 //! The messages of `google/protobuf/` that have a JSON form of their own.
 
-use prost_reflect::prost_types::{Duration, Timestamp};
+use prost_types::{Duration, Timestamp};
 
 use super::types::{Kind, MessageType, Types};
 
