@@ -17,7 +17,7 @@ use reactor::{Instant, SendChunk};
 
 use crate::frame_receiver::LostConnection;
 use crate::header::RequestHeader;
-use crate::message::encode_request;
+use crate::message::{EncodeError, encode_request};
 use crate::messages::{ApiVersionsRequest, ApiVersionsResponse};
 use crate::pipeline::{Answer, Pipeline, RequestPermit};
 use crate::produce::ProduceRequest;
@@ -120,6 +120,9 @@ pub struct Client {
     expiring_from: Option<Instant>,
 }
 
+/// Makes the frame of a request.
+type Encode<'a> = &'a dyn Fn(&RequestHeader) -> Result<Bytes, EncodeError>;
+
 impl Client {
     /// Connects and asks for the broker's versions.
     pub async fn connect(address: SocketAddr, options: ClientOptions) -> Result<Client, ClientError> {
@@ -205,7 +208,7 @@ impl Client {
 
     async fn ask_at(&self, version: i16, request: &ApiVersionsRequest) -> Result<(i16, Bytes), ClientError> {
         let pending = self.send_at(version, request).await?;
-        let body = pending.raw().await?;
+        let body = pending.raw(ApiVersionsResponse::header_version(version)).await?;
         Ok((version, body))
     }
 
@@ -244,8 +247,27 @@ impl Client {
 
     /// Asks at a version of the caller's choice.
     pub async fn call_at<R: Request>(&self, version: i16, request: &R) -> Result<R::Response, ClientError> {
+        let encode = |header: &RequestHeader| encode_request(header, request);
+        let header_version = R::Response::header_version(version);
+        let mut body = self.exchange(R::KEY, version, header_version, &encode).await?;
+        decode(R::KEY, version, &mut body)
+    }
+
+    /// The part of [`Client::call_at`] that all types of requests share. Returns the body of the answer.
+    async fn exchange(
+        &self,
+        api_key: i16,
+        version: i16,
+        header_version: i16,
+        encode: Encode<'_>,
+    ) -> Result<Bytes, ClientError> {
         let timeout = self.options.timeout;
-        let asked = async { self.send_at(version, request).await?.answer().await };
+        let asked = async {
+            self.send_encoded::<()>(api_key, version, encode)
+                .await?
+                .raw(header_version)
+                .await
+        };
         reactor::timeout(timeout, asked)
             .await
             .unwrap_or(Err(ClientError::Timeout(timeout)))
@@ -282,10 +304,20 @@ impl Client {
         version: i16,
         request: &R,
     ) -> Result<Pending<R::Response>, ClientError> {
+        self.send_encoded(R::KEY, version, &|header| encode_request(header, request))
+            .await
+    }
+
+    async fn send_encoded<T>(
+        &self,
+        api_key: i16,
+        version: i16,
+        encode: Encode<'_>,
+    ) -> Result<Pending<T>, ClientError> {
         let turn = self.pipeline.turn().await?;
-        let header = self.header(&turn, R::KEY, version);
-        let frame = encode_request(&header, request).map_err(|error| ClientError::Encode {
-            api_key: R::KEY,
+        let header = self.header(&turn, api_key, version);
+        let frame = encode(&header).map_err(|error| ClientError::Encode {
+            api_key,
             version,
             reason: error.reason,
         })?;
@@ -339,12 +371,9 @@ impl<T> Pending<T> {
     }
 
     /// The answer's body, header taken off.
-    async fn raw(self) -> Result<Bytes, ClientError>
-    where
-        T: HeaderVersion,
-    {
+    async fn raw(self, header_version: i16) -> Result<Bytes, ClientError> {
         let mut frame = self.answer.frame().await?;
-        if T::header_version(self.version) >= 1 {
+        if header_version >= 1 {
             let mut reader = Reader::new(&frame, Encoding::Flexible);
             reader.end_struct().map_err(|error| ClientError::Decode {
                 api_key: self.api_key,
@@ -368,7 +397,7 @@ impl<T> Pending<T> {
         T: Decodable + Message + HeaderVersion,
     {
         let (api_key, version) = (self.api_key, self.version);
-        let mut body = self.raw().await?;
+        let mut body = self.raw(T::header_version(version)).await?;
         decode::<T>(api_key, version, &mut body)
     }
 }

@@ -6,6 +6,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use bytes::BytesMut;
+use reactor::OutlinedDrop;
 use reactor::sync::Notify;
 use uuid::Uuid;
 
@@ -38,7 +39,7 @@ pub struct Log {
 
 pub(crate) struct Inner {
     /// Never borrowed across an await.
-    pub(crate) state: RefCell<State>,
+    pub(crate) state: OutlinedDrop<RefCell<State>>,
     /// Notified after every sync, successful or not.
     pub(crate) synced: Notify,
 }
@@ -92,7 +93,7 @@ impl Log {
     pub(crate) fn from_state(state: State) -> Log {
         Log {
             inner: Rc::new(Inner {
-                state: RefCell::new(state),
+                state: RefCell::new(state).into(),
                 synced: Notify::new(),
             }),
         }

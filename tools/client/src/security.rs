@@ -195,7 +195,6 @@ impl Security {
     ///
     /// # Errors
     /// Also if the port has TLS, and the file has no trusted certificates.
-    #[reactor::boxed(?Send)]
     pub async fn connect_to_admin_port(
         &self,
         address: SocketAddr,

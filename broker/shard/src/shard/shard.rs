@@ -21,6 +21,7 @@ use node::log_dirs::{DirIndex, reserved_bytes};
 use node::metrics::ShardMetrics;
 use node::quotas::Quotas;
 use node::throttles::Lane;
+use reactor::OutlinedDrop;
 use reactor::join_all;
 use reactor::sync::Notify;
 use types::{ErrorCode, TopicIdPartition};
@@ -46,33 +47,33 @@ use crate::shares::sessions::ShareSessions;
 
 /// One core's share of the broker; lives on that core's thread, shared by its tasks.
 pub struct Shard {
-    pub node: Arc<Node>,
+    pub node: OutlinedDrop<Arc<Node>>,
     pub router: Router,
-    pub cluster: ClusterView,
+    pub cluster: OutlinedDrop<ClusterView>,
     /// Those of the clients.
     pub authorization: Rc<ShardAuthorizer>,
     pub token_credentials: TokenCredentialCache,
-    pub partitions: Partitions,
+    pub partitions: OutlinedDrop<Partitions>,
     pub moves: Moves,
     pub(crate) marks: Marks,
     pub(super) marked_moves: MarkedMoves,
     /// Notified after each image.
     pub(super) image_changed: Notify,
-    directories: Vec<LogDirectory>,
+    directories: OutlinedDrop<Vec<LogDirectory>>,
     pub cache: RecordCache,
-    pub coordinators: Coordinators,
-    pub fetch_sessions: RefCell<FetchSessions>,
-    pub share_partitions: SharePartitions,
-    pub share_sessions: RefCell<ShareSessions>,
+    pub coordinators: OutlinedDrop<Coordinators>,
+    pub fetch_sessions: OutlinedDrop<RefCell<FetchSessions>>,
+    pub share_partitions: OutlinedDrop<SharePartitions>,
+    pub share_sessions: OutlinedDrop<RefCell<ShareSessions>>,
     /// A task ends the share sessions of closed connections.
     pub has_share_watch: Cell<bool>,
     pub producer_ids: ProducerIds,
-    pub replication: Replication,
-    pub metrics: ShardMetrics,
+    pub replication: OutlinedDrop<Replication>,
+    pub metrics: OutlinedDrop<ShardMetrics>,
     pub ended: Flag,
     pub quotas: Rc<Quotas>,
     clients: OnceCell<Box<dyn Clients>>,
-    controller: ControllerHandle,
+    controller: OutlinedDrop<ControllerHandle>,
     pub(super) directory_reports: DirectoryReports,
     dynamic: RefCell<BrokerDynamic>,
 }
@@ -98,36 +99,36 @@ impl Shard {
                 journal_config(&node, shard_count, cache.clone()),
             )
         });
-        let directories = directories.collect();
+        let directories: Vec<_> = directories.collect();
         let authorization = ShardAuthorizer::new(node.id.0, node.authorizer.clone(), image.acls());
         authorization.audit.select(dynamic.audited);
         let shard = Rc::new(Shard {
             router,
             authorization: Rc::new(authorization),
             token_credentials: TokenCredentialCache::default(),
-            cluster: ClusterView::new(node.clone(), image),
-            partitions: Partitions::default(),
+            cluster: ClusterView::new(node.clone(), image).into(),
+            partitions: Partitions::default().into(),
             moves: Moves::default(),
             marks: Marks::default(),
             marked_moves: MarkedMoves::default(),
             image_changed: Notify::new(),
             cache,
-            directories,
-            coordinators: Coordinators::new(&node.connector),
-            fetch_sessions: RefCell::new(FetchSessions::new(slots, node.memory.fetch_session_bytes)),
-            share_partitions: SharePartitions::default(),
-            share_sessions: RefCell::new(ShareSessions::new(share_slots)),
+            directories: directories.into(),
+            coordinators: Coordinators::new(&node.connector).into(),
+            fetch_sessions: RefCell::new(FetchSessions::new(slots, node.memory.fetch_session_bytes)).into(),
+            share_partitions: SharePartitions::default().into(),
+            share_sessions: RefCell::new(ShareSessions::new(share_slots)).into(),
             has_share_watch: Cell::new(false),
             producer_ids: ProducerIds::default(),
-            replication: Replication::default(),
-            metrics: ShardMetrics::default(),
+            replication: Replication::default().into(),
+            metrics: ShardMetrics::default().into(),
             ended: Flag::default(),
             quotas: Rc::default(),
             clients: OnceCell::new(),
-            controller,
+            controller: controller.into(),
             directory_reports: DirectoryReports::default(),
             dynamic: RefCell::new(dynamic),
-            node,
+            node: node.into(),
         });
         let _set_once = shard.clients.set(connect_clients(&shard));
         shard
