@@ -7,19 +7,20 @@ const EXAMPLES: &str = include_str!("examples.txt");
 const OF_INNER_COMMANDS: usize = 4;
 
 pub fn add(line: Command) -> Command {
-    add_below("", line)
+    add_below("", &Vec::from_iter(EXAMPLES.lines()), line)
 }
 
-fn add_below(outer: &str, command: Command) -> Command {
+fn add_below(outer: &str, of_outer: &[&'static str], command: Command) -> Command {
     let path = format!("{outer}{} ", command.get_name());
+    let own: Vec<&str> = of(&path, of_outer).collect();
     let lines: Vec<&str> = match command.has_subcommands() {
-        false => of(&path).collect(),
+        false => own.clone(),
         true => (command.get_subcommands())
-            .filter_map(|inner| of(&format!("{path}{} ", inner.get_name())).next())
+            .filter_map(|inner| of(&format!("{path}{} ", inner.get_name()), &own).next())
             .take(OF_INNER_COMMANDS)
             .collect(),
     };
-    let command = command.mut_subcommands(|inner| add_below(&path, inner));
+    let command = command.mut_subcommands(|inner| add_below(&path, &own, inner));
     if lines.is_empty() {
         return command;
     }
@@ -28,9 +29,9 @@ fn add_below(outer: &str, command: Command) -> Command {
 }
 
 /// `path` ends with a space.
-fn of(path: &str) -> impl Iterator<Item = &'static str> {
+fn of(path: &str, lines: &[&'static str]) -> impl Iterator<Item = &'static str> {
     let is_of_path = move |line: &&str| line.contains(path) || line.ends_with(path.trim_end());
-    EXAMPLES.lines().filter(is_of_path)
+    lines.iter().copied().filter(is_of_path)
 }
 
 #[cfg(test)]
