@@ -4,7 +4,6 @@ A comment `<!-- test NAME -->` marks each block. The test pastes commands, copie
 """
 
 import json
-import os
 import re
 import secrets
 import sys

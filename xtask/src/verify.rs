@@ -4,6 +4,9 @@ use crate::shell::{self, Done};
 use crate::stages::Stages;
 use crate::{arrows, documents, installation, python, unread_settings};
 
+/// With this profile, the checks reuse the build scripts and C libraries that `cargo test` has built.
+const PROFILE: &str = "--profile=test";
+
 pub fn run() -> Done {
     let mut stages = Stages::default();
     stages.run("formatting (cargo xtask fix)", || {
@@ -21,13 +24,20 @@ pub fn run() -> Done {
 
 fn clippy() -> Done {
     let mut clippy = shell::cargo();
-    clippy.args(["clippy", "--quiet", "--workspace", "--all-targets"]);
+    clippy.args(["clippy", "--quiet", "--workspace", PROFILE, "--all-targets"]);
     shell::run(clippy.args(["--", "-D", "warnings"]))
 }
 
 /// Without the simulator and the planted bugs, so that the gate also checks the libraries with the features of a user's build.
 fn rustdoc() -> Done {
     let mut doc = shell::cargo();
-    doc.args(["doc", "--quiet", "--no-deps", "--keep-going", "--workspace"]);
+    doc.args([
+        "doc",
+        "--quiet",
+        "--no-deps",
+        "--keep-going",
+        "--workspace",
+        PROFILE,
+    ]);
     shell::run(doc.env("RUSTDOCFLAGS", "-D warnings"))
 }
