@@ -1,6 +1,9 @@
 //! Tests the watchdog process, which closes the client connections of its parent: here, of this test. The test has a process of its own
 //! because other tests' sockets would be closed, too.
 
+#[path = "program/ptrace.rs"]
+mod ptrace;
+
 use std::io::{self, Read, Write};
 use std::net::{TcpListener, TcpStream};
 use std::process::{Command, Stdio};
@@ -29,6 +32,9 @@ fn is_open(client: &TcpStream) -> bool {
 
 #[test]
 fn client_connections_are_closed_while_the_broker_is_silent() {
+    if !crate::ptrace::allows_watchdog() {
+        return;
+    }
     let (clients, mut client, _held) = listen();
     let (others, other, _kept) = listen();
     let address = clients.local_addr().expect("bound");

@@ -3,5 +3,6 @@
 mod broker;
 mod commands;
 mod crashes;
+mod ptrace;
 mod waiting;
 mod watchdog_end;

@@ -95,6 +95,9 @@ fn watchdog_of(parent: u32) -> Option<Pid> {
 
 #[test]
 fn a_broker_ends_although_its_watchdog_is_stopped() {
+    if !crate::ptrace::allows_watchdog() {
+        return;
+    }
     // SIGTERM once waited for the watchdog, which waited for the debugger.
     let mut stopped = Served::start(Stdio::inherit());
     kill_process(stopped.watchdog, Signal::STOP).expect("it runs");
@@ -110,6 +113,9 @@ fn a_broker_ends_although_its_watchdog_is_stopped() {
 
 #[test]
 fn a_watchdog_that_cannot_write_its_log_ends_with_its_killed_broker() {
+    if !crate::ptrace::allows_watchdog() {
+        return;
+    }
     // Otherwise the watchdog would keep the port from the next broker.
     let (_unread, log) = std::io::pipe().expect("a pipe");
     let own = log.try_clone().expect("another");

@@ -12,7 +12,7 @@ pub fn free_port() -> u16 {
         .next()
         .and_then(|port| port.parse().ok())
         .expect("a port");
-    let count = lowest_outgoing.saturating_sub(PORT_FIRST).max(1);
+    let count = lowest_outgoing.saturating_sub(PORT_FIRST).max(PORTS_MIN);
     // other processes of these tests start at other ports
     let begin = std::process::id() as u16;
     loop {
@@ -26,4 +26,6 @@ pub fn free_port() -> u16 {
 
 /// Lower ports belong to well-known services.
 const PORT_FIRST: u16 = 10_000;
+/// A tuned machine uses nearly all ports for outgoing connections. The tests then have to share some of those.
+const PORTS_MIN: u16 = 2_000;
 static PORTS_TRIED: AtomicU16 = AtomicU16::new(0);

@@ -7,16 +7,11 @@ use std::path::Path;
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
-use common::page_cache::evict;
+use common::page_cache::{directory, evict};
 use common::{assert_same, drain, pair, pattern, piece};
 use reactor::{BackendChoice, Config, File, OpenMode, SendChunk, metrics, sleep, spawn, timeout, yield_now};
 
 const MIB: usize = 1 << 20;
-
-/// A directory beside the build, on a real disk. Temporary directories are often in memory.
-fn directory() -> tempfile::TempDir {
-    tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).expect("a directory")
-}
 
 fn pages_cached(file: &File, offset: u64, len: u64) -> usize {
     (offset..offset + len)

@@ -46,6 +46,11 @@ on_both! {
 on_both! {
     /// A thousand parallel clients are all accepted and served, and none gets another client's bytes.
     async fn thousand_connections() {
+        // Both drivers run in this process, each with both ends of its connections.
+        let limit = reactor::raise_file_limit().expect("the limit of open files");
+        if limit < 5000 {
+            return reactor::skip_test(format!("ulimit -Hn is {limit}"));
+        }
         let listener = Listener::bind(any_port()).expect("bind");
         let address = listener.local_addr();
         let acceptor = spawn(async move {

@@ -8,7 +8,7 @@ mod common;
 use std::io::ErrorKind;
 use std::path::Path;
 
-use common::page_cache::evict;
+use common::page_cache::{directory, evict};
 use common::{assert_same, drain, pair, pattern};
 use reactor::{BackendChoice, File, OpenMode, SendChunk, metrics, spawn};
 
@@ -89,7 +89,7 @@ async fn send(file: &File, len: usize) -> Vec<u8> {
 /// data is read from the disk.
 async fn cold_and_cached_data_are_distinguished(refused: Refused) {
     // A directory beside the build, on a real disk.
-    let dir = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).expect("a directory");
+    let dir = directory();
     let content = pattern(2 * MIB);
     let file = write(&dir.path().join("hot"), &content);
     assert!(file.is_resident(0, 2 << 20) && !file.is_resident(0, (2 << 20) + 1));

@@ -9,6 +9,24 @@ use std::time::Duration;
 /// The kernel keeps pages that another processor has in its hands at this moment.
 const ATTEMPTS: usize = 1000;
 
+/// A directory whose files can be evicted. A checkout in `/tmp` may lie on tmpfs, which keeps all its files in the page cache.
+pub fn directory() -> tempfile::TempDir {
+    let target = env!("CARGO_TARGET_TMPDIR");
+    let opened = std::fs::File::open(target).expect("open");
+    // SAFETY: all zeros is a valid statfs, and the kernel writes at most its size.
+    let kind = unsafe {
+        let mut found: libc::statfs = std::mem::zeroed();
+        assert_eq!(libc::fstatfs(opened.as_raw_fd(), &mut found), 0);
+        found.f_type
+    };
+    tempfile::tempdir_in(if kind == libc::TMPFS_MAGIC {
+        "/var/tmp"
+    } else {
+        target
+    })
+    .expect("a directory")
+}
+
 /// Evicts a file whose pages no socket has got: the kernel may hold these long after the connection has ended.
 pub fn evict(path: &Path) {
     let file = std::fs::File::open(path).expect("open");
