@@ -16,10 +16,6 @@ pub async fn join_all<F: Future>(futures: impl IntoIterator<Item = F>) -> Vec<F:
     for (future, result) in futures.into_iter().zip(&mut results) {
         tasks.push(Box::pin(async move { *result = Some(future.await) }));
     }
-    join_boxed(tasks).await;
+    future::join_all(tasks).await;
     results.into_iter().flatten().collect()
-}
-
-fn join_boxed(tasks: Vec<LocalBoxFuture<'_, ()>>) -> LocalBoxFuture<'_, Vec<()>> {
-    Box::pin(future::join_all(tasks))
 }
