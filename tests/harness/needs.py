@@ -15,7 +15,8 @@ KNOWN = {need for needs in DECLARED.values() for need in needs}
 def used_by(command):
     """The needs that a command line uses. Each has the name of a program, or of a folder in the cache."""
     words = list(map(str, command)) if isinstance(command, list | tuple) else [str(command)]
-    return {need for need in KNOWN if need == words[0] or any(f"{CACHE / need}/" in word for word in words)}
+    program = next((word for word in words if word != "env" and "=" not in word), "").replace("keytool", "java")
+    return {need for need in KNOWN if need == program or any(f"{CACHE / need}/" in word for word in words)}
 
 
 def watch(suite, pace):

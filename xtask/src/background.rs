@@ -1,4 +1,4 @@
-//! Runs commands at the lowest priority beside tests that mostly wait.
+//! Runs a command at the lowest priority beside tests that mostly wait.
 
 use std::io::Write;
 use std::process::Command;
@@ -6,29 +6,24 @@ use std::thread::{self, JoinHandle};
 
 use crate::shell::{self, Done};
 
-/// Runs commands one after another and continues after a failure. Their output is kept, so that it does not mix with the output of the
-/// tests.
+/// The command's output is kept, so that it does not mix with the output of the tests.
 pub struct Background {
     what: &'static str,
     running: JoinHandle<(Vec<u8>, Done)>,
 }
 
 impl Background {
-    pub fn start(what: &'static str, commands: Vec<Command>) -> Background {
+    pub fn start(what: &'static str, command: Command) -> Background {
         shell::step(&format!("{what}, in the background"));
         let running = thread::spawn(move || {
             let mut said = Vec::new();
-            let done = shell::all_of(
-                commands
-                    .iter()
-                    .map(|command| shell::run_kept(&mut yielding(command), &mut said)),
-            );
+            let done = shell::run_kept(&mut yielding(&command), &mut said);
             (said, done)
         });
         Background { what, running }
     }
 
-    /// Waits for the commands and prints their output.
+    /// Waits for the command and prints its output.
     pub fn finish(self) -> Done {
         let (said, done) = self
             .running
@@ -57,18 +52,14 @@ mod tests {
     }
 
     #[test]
-    fn a_failure_hides_neither_output_nor_the_next_command() {
-        let commands = vec![
-            script("echo one; echo two >&2"),
-            script("exit 3"),
-            script("echo three"),
-        ];
-        let (said, done) = Background::start("a test", commands)
+    fn a_failure_keeps_its_output() {
+        let command = script("echo one; echo two >&2; exit 3");
+        let (said, done) = Background::start("a test", command)
             .running
             .join()
             .expect("no panic");
-        assert_eq!(said, b"one\ntwo\nthree\n");
-        assert!(done.expect_err("the second fails").ends_with("exit status: 3"));
+        assert_eq!(said, b"one\ntwo\n");
+        assert!(done.expect_err("it fails").ends_with("exit status: 3"));
     }
 
     #[test]

@@ -53,18 +53,14 @@ pub fn run(arguments: &[String]) -> Done {
         // The builds come first, because clippy locks cargo's target folder.
         let mut steady = harness(Some(Group::Steady))?;
         let mut sensitive = harness(Some(Group::Sensitive))?;
-        let verify = options
-            .with_verify
-            .then(|| Background::start("verify", vec![verify()]));
+        let verify = options.with_verify.then(|| Background::start("verify", verify()));
         stages.run("suites", || counts.run(&mut steady));
         if let Some(verify) = verify {
             stages.run("rest of verify", || verify.finish());
         }
-        if selection.has(Group::Sensitive) {
-            stages.run("suites with sessions of one second", || {
-                counts.run(&mut sensitive)
-            });
-        }
+        stages.run("suites with sessions of one second", || {
+            counts.run(&mut sensitive)
+        });
     } else {
         let mut all = harness(None)?;
         stages.run("suites", || counts.run(&mut all));

@@ -31,23 +31,20 @@ impl Selection {
     pub fn install(words: &[&str], pace: Pace) -> Done<Selection> {
         let mut selection = Selection::of(words, pace)?;
         selection.skip_users_of(&install::unmet(&selection.needs())?);
-        if selection.suites.is_empty() || (shell::is_ci() && !selection.skipped.is_empty()) {
-            return Err(format!(
-                "these suites cannot run here:\n{}",
-                selection.skipped.join("\n")
-            ));
-        }
+        selection.check()?;
         selection.print_skipped();
-        shell::all_of(selection.needs().into_iter().map(install::into_cache))?;
-        Ok(selection)
+        let mut failed = selection.needs();
+        failed.retain(|need| {
+            install::into_cache(need)
+                .inspect_err(|why| eprintln!("{why}"))
+                .is_err()
+        });
+        selection.skip_users_of(&failed);
+        selection.check().map(|()| selection)
     }
 
     pub fn print_skipped(&self) {
         self.skipped.iter().for_each(|line| eprintln!("SKIPPED {line}"));
-    }
-
-    pub fn has(&self, group: Group) -> bool {
-        self.suites.iter().any(|suite| suite.group == group)
     }
 
     /// The harness for the suites of a group, or for all. This builds the programs that they run.
@@ -91,6 +88,16 @@ impl Selection {
             pace,
             skipped: Vec::new(),
         })
+    }
+
+    fn check(&self) -> Done {
+        match self.suites.is_empty() || (shell::is_ci() && !self.skipped.is_empty()) {
+            true => Err(format!(
+                "these suites cannot run here:\n{}",
+                self.skipped.join("\n")
+            )),
+            false => Ok(()),
+        }
     }
 
     fn needs(&self) -> Vec<&'static str> {
