@@ -13,8 +13,8 @@ pub fn free_port() -> u16 {
         .and_then(|port| port.parse().ok())
         .expect("a port");
     let count = lowest_outgoing.saturating_sub(PORT_FIRST).max(PORTS_MIN);
-    // other processes of these tests start at other ports
-    let begin = std::process::id() as u16;
+    // other processes of these tests start far away, also those with the next pid
+    let begin = (std::process::id() as u16).wrapping_mul(101);
     loop {
         let number = begin.wrapping_add(PORTS_TRIED.fetch_add(1, Ordering::Relaxed));
         let port = PORT_FIRST + number % count;
