@@ -7,17 +7,19 @@ use std::path::Path;
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
-use common::page_cache::{directory, evict};
+use common::page_cache::{directory, evict, has_cachestat};
 use common::{assert_same, drain, pair, pattern, piece};
 use reactor::{BackendChoice, Config, File, OpenMode, SendChunk, metrics, sleep, spawn, timeout, yield_now};
 
 const MIB: usize = 1 << 20;
 
-fn pages_cached(file: &File, offset: u64, len: u64) -> usize {
-    (offset..offset + len)
-        .step_by(4096)
-        .filter(|at| file.is_resident(*at, 1))
-        .count()
+#[track_caller]
+fn assert_not_cached(file: &File, len: usize) {
+    if !has_cachestat() {
+        return reactor::skip_test("without cachestat, the reactor's probes of the page cache load pages");
+    }
+    let pages = (0..len as u64).step_by(4096);
+    assert_eq!(pages.filter(|at| file.is_resident(*at, 1)).count(), 0);
 }
 
 fn write(path: &Path, content: &[u8]) -> File {
@@ -80,7 +82,7 @@ on_both! {
         want.extend_from_slice(&text);
         assert_same(&got, &want);
         assert_eq!(metrics().cold_bytes, (want.len() - 3 * text.len()) as u64, "each byte was read once");
-        assert_eq!(pages_cached(&file, 0, content.len() as u64), 0);
+        assert_not_cached(&file, content.len());
         // a removed segment stays readable through an open file
         std::fs::remove_file(dir.path().join("segment")).expect("remove");
         let (result, got) = sent(vec![slice(&file, 0, 2 * MIB)]).await;
@@ -157,7 +159,7 @@ on_both! {
         assert_same(&file.read(10, 2 * MIB).await.expect("read"), &content[10..10 + 2 * MIB]);
         assert_same(&file.read(2 * MIB as u64, 8 * MIB).await.expect("read"), &content[2 * MIB..]);
         assert!(file.read(64 * MIB as u64, MIB).await.expect("read").is_empty());
-        assert_eq!(pages_cached(&file, 0, content.len() as u64), 0);
+        assert_not_cached(&file, content.len());
         assert_eq!(metrics().cold_reads, 3);
         assert_same(&file.read(100, 1000).await.expect("read"), &content[100..1100]);
     }
@@ -185,7 +187,7 @@ on_both! {
         let metrics = metrics();
         assert!(metrics.cold_reads <= 20, "{} reads", metrics.cold_reads);
         assert!(metrics.cold_bytes <= 4 * MIB as u64 + 50_000, "{} bytes", metrics.cold_bytes);
-        assert_eq!(pages_cached(&file, 0, content.len() as u64), 0);
+        assert_not_cached(&file, content.len());
     }
 }
 

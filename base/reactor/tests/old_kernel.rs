@@ -8,12 +8,11 @@ mod common;
 use std::io::ErrorKind;
 use std::path::Path;
 
-use common::page_cache::{directory, evict};
+use common::page_cache::{CACHESTAT, directory, evict};
 use common::{assert_same, drain, pair, pattern};
 use reactor::{BackendChoice, File, OpenMode, SendChunk, metrics, spawn};
 
 const MIB: usize = 1 << 20;
-const CACHESTAT: u32 = 451;
 
 /// System calls that fail from now on, for this thread and all threads that it starts.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -88,7 +87,6 @@ async fn send(file: &File, len: usize) -> Vec<u8> {
 /// Breaks in production: one reader of old data blocks its core, with all its partitions and connections. Or cached
 /// data is read from the disk.
 async fn cold_and_cached_data_are_distinguished(refused: Refused) {
-    // A directory beside the build, on a real disk.
     let dir = directory();
     let content = pattern(2 * MIB);
     let file = write(&dir.path().join("hot"), &content);

@@ -9,6 +9,15 @@ use std::time::Duration;
 /// The kernel keeps pages that another processor has in its hands at this moment.
 const ATTEMPTS: usize = 1000;
 
+/// The number of the system call, which Linux has since 6.5.
+pub const CACHESTAT: u32 = 451;
+
+pub fn has_cachestat() -> bool {
+    // SAFETY: the descriptor is invalid, so the kernel reads no pointer.
+    unsafe { libc::syscall(CACHESTAT.into(), -1, 0, 0, 0) };
+    std::io::Error::last_os_error().raw_os_error() == Some(libc::EBADF)
+}
+
 /// A directory whose files can be evicted. A checkout in `/tmp` may lie on tmpfs, which keeps all its files in the page cache.
 pub fn directory() -> tempfile::TempDir {
     let target = env!("CARGO_TARGET_TMPDIR");
