@@ -19,7 +19,7 @@ usage: cargo xtask test [OPTION]...
   --long        the same, with three rounds of the cluster drills
   --quick       the default
   --verify      also run `cargo xtask verify`, in the time that the suites leave; not with --only
-  --beside N    run N suites side by side (default 3; a whole gate runs 5 of those that tolerate load)
+  --beside N    run N suites side by side (default 3; a whole gate runs 4)
   --no-run      only check and install what the suites need";
 
 struct Options<'a> {

@@ -57,11 +57,8 @@ impl Selection {
         let mut harness = shell::program("python3");
         harness.arg("tests/harness/run.py").args(&names);
         harness.arg(format!("--pace={:?}", self.pace).to_lowercase());
-        match group {
-            Some(Group::Steady) => harness.arg("--beside=5"),
-            Some(Group::Sensitive) => harness.arg("--beside=4"), // one of them is `simulations`, which yields to the others
-            Some(Group::Soak) | None => &mut harness,
-        };
+        // In the group `sensitive`, one of the four is `simulations`, which yields to the others.
+        harness.args(group.map(|_| "--beside=4"));
         harness.env("RINGLOG_TEST_XTASK", build::xtask());
         if std::env::var_os("RINGLOG_TEST_TARGET").is_none_or(|target| target != "kafka") {
             harness.env("RINGLOG_TEST_BINARY", build::tested_broker(broker)?);
