@@ -12,4 +12,8 @@ pub mod image;
 pub mod quorum;
 pub mod record;
 pub mod service;
+#[cfg_attr(
+    not(any(feature = "etcd", feature = "zookeeper")),
+    allow(dead_code, unused_variables, reason = "kv::Store may have no variant")
+)]
 pub mod store;

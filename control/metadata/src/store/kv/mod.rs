@@ -131,10 +131,6 @@ pub enum Store {
     Memory(memory::MemoryStore),
 }
 
-#[cfg_attr(
-    not(any(feature = "etcd", feature = "zookeeper")),
-    allow(unused_variables, reason = "the enum may have no variant")
-)]
 impl Store {
     /// The store's name in messages.
     pub fn name(&self) -> &'static str {
