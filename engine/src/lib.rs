@@ -3,6 +3,7 @@
 //! This crate knows no socket and no cluster. It reaches disk and time through `reactor`.
 
 pub mod batch;
+pub mod clock;
 pub mod directory;
 pub mod journal;
 pub mod log;

@@ -212,6 +212,26 @@ types::planted_bugs! {
         LeadershipInherited,
     }
 
+    /// The scenario `clocks` of clusters is a schedule for these.
+    OF_CLOCKS {
+        /// Data expires by the machine's clock alone.
+        ExpiryByOwnClock,
+        /// Records and group offsets get their timestamps from the machine's clock alone.
+        TimestampByOwnClock,
+        /// A jump of most clocks counts at once.
+        ClockJumpBelieved,
+        /// The controller tells the time before it has heard most brokers.
+        MinorityTellsTime,
+    }
+
+    /// The scenario `absence` of clusters is a schedule for these.
+    OF_ABSENCE {
+        /// A follower continues its log although the leader has removed tombstones and markers behind its end.
+        PurgeIgnored,
+        /// A restart forgets that compaction has removed tombstones and markers.
+        PurgeForgotten,
+    }
+
     /// The scenario `repair-retry` of clusters is a schedule for these.
     OF_REPAIR_RETRY {
         /// An abandoned repair is tried again only if its log is open.

@@ -37,6 +37,8 @@ pub enum Question {
     /// Gets the [`MissingOffsets`](crate::damage::MissingOffsets) of the broker's replicas. Needs DESCRIBE on the cluster. Topics
     /// without DESCRIBE are left out.
     Damage,
+    /// Gets the milliseconds by which the broker's clock is ahead of most brokers, or 0 if they agree. Needs DESCRIBE on the cluster.
+    Clock,
     /// Gets an [`Unread`](crate::lag::Unread) for each cursor, or `null` if the broker does not lead the partition. Topics without
     /// DESCRIBE get `null`, too.
     Unread { cursors: Vec<Cursor>, lookup: Lookup },

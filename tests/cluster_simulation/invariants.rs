@@ -13,6 +13,10 @@ pub const ONE_LEADER: &str = "one leader per epoch";
 pub const HIGH_WATERMARK: &str = "the high watermark never decreases";
 /// All replicas have the same bytes up to the high watermark.
 pub const REPLICAS_AGREE: &str = "replicas agree up to the high watermark";
+/// Whichever replica leads, consumers get the same records within the retention, last values of keys, and outcomes of transactions.
+pub const SAME_ANSWERS: &str = "replicas in sync give the same answers";
+/// Tombstones expire although a replica is down.
+pub const COMPACTION_CONTINUES: &str = "a dead replica does not stop compaction";
 /// While one intact replica is in sync, the others get its bytes and rejoin the ISR without an operator.
 pub const REPAIRED: &str = "a damaged replica is repaired";
 /// The leader epoch checkpoint matches the epochs of the records.

@@ -34,6 +34,7 @@ mod replicas;
 mod requests;
 mod restarts;
 mod restore;
+mod same_answers;
 mod scenario;
 mod schema_registry;
 mod share_history;
@@ -57,11 +58,13 @@ use reactor::sync::lock;
 use crate::scenario::Entry;
 
 /// The longer ones come last.
-static SCENARIOS: [Entry; 23] = [
+static SCENARIOS: [Entry; 25] = [
     Entry::of::<first_requests::FirstRequests>(),
     Entry::of::<late_fetch::LateFetch>(),
     Entry::of::<predecessor::Predecessor>(),
     Entry::of::<checkpoint::Checkpoint>(),
+    Entry::of::<same_answers::Clocks>(),
+    Entry::of::<same_answers::Absence>(),
     Entry::of::<suspension::Suspension>(),
     Entry::of::<takeover::Takeover>(),
     Entry::of::<restarts::Restarts>(),

@@ -20,6 +20,7 @@ use crate::groups::Groups;
 use crate::late_fetch::LateFetch;
 use crate::mirror::Mirror;
 use crate::predecessor::Predecessor;
+use crate::same_answers::{Absence, Clocks};
 use crate::scenario::{Scenario, Simulated};
 use crate::schema_registry::Registry;
 use crate::shares::Shares;
@@ -160,10 +161,12 @@ fn long_schedule<S: Scenario>(bugs: &[broker::Bug]) -> Hunt {
     hunt
 }
 
-fn schedules() -> [Hunt; 3] {
+fn schedules() -> [Hunt; 5] {
     [
         Hunt::of::<LateFetch>(&[broker::Bug::OF_LATE_FETCH], &[]),
         Hunt::of::<Predecessor>(&[broker::Bug::OF_PREDECESSOR], &[]),
+        Hunt::of::<Clocks>(&[broker::Bug::OF_CLOCKS], &[]),
+        Hunt::of::<Absence>(&[broker::Bug::OF_ABSENCE], &[]),
         Hunt::of::<Checkpoint>(&[&[broker::Bug::CheckpointWithoutSync]], &[]),
     ]
 }

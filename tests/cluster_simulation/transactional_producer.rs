@@ -95,6 +95,22 @@ impl TransactionalProducer {
         assert!(self.add_partitions().await.is_ok(), "no other producer runs");
     }
 
+    /// Adds a record of the first partition to the open transaction. Needs the second protocol.
+    pub async fn put(&mut self, key: u8, value: Option<u8>) {
+        let written = self
+            .produce(0, Some(&[key]), value.as_ref().map(std::slice::from_ref))
+            .await;
+        assert!(written.is_ok(), "no other producer runs");
+    }
+
+    /// Commits the open transaction. With a number, the group gets [`offset_of`] it.
+    pub async fn commit(&mut self, number: Option<u64>) {
+        if let Some(number) = number {
+            assert!(self.commit_offset(number).await.is_ok(), "no other producer runs");
+        }
+        assert!(self.end(true).await.is_ok(), "no other producer runs");
+    }
+
     async fn write(&mut self, number: u64, is_committed: bool) -> Result<(), Fenced> {
         if self.identity.is_none() {
             self.identify().await;
@@ -103,7 +119,7 @@ impl TransactionalProducer {
             self.add_partitions().await?;
         }
         for partition in 0..PARTITIONS {
-            self.produce(partition, number).await?;
+            self.produce(partition, None, Some(&number.to_be_bytes())).await?;
             if let Some(former) = self.former.take() {
                 let end = self.end_request(former, true);
                 let _refused = self.ask_once(self.end_version(), &end).await;
@@ -267,13 +283,18 @@ impl TransactionalProducer {
         Ok(())
     }
 
-    async fn produce(&mut self, partition: usize, number: u64) -> Result<(), Fenced> {
+    async fn produce(
+        &mut self,
+        partition: usize,
+        key: Option<&[u8]>,
+        value: Option<&[u8]>,
+    ) -> Result<(), Fenced> {
         let (id, epoch) = self.identity.ok_or(Fenced)?;
         loop {
             let mut batch = BatchBuilder::new(Offset(0))
                 .producer(id, epoch, Sequence(self.next_sequences[partition]))
                 .transactional();
-            batch.append(Timestamp(reactor::wall_ms()), None, Some(&number.to_be_bytes()));
+            batch.append(Timestamp(reactor::wall_ms()), key, value);
             let records = batch.build().expect("a batch of one record");
             match self.send(partition, records).await {
                 Some(ErrorCode::None | ErrorCode::DuplicateSequenceNumber) => {
@@ -329,6 +350,6 @@ fn id() -> TransactionalId {
 }
 
 /// 0 would also be the offset of a group that has none.
-fn offset_of(number: u64) -> i64 {
+pub fn offset_of(number: u64) -> i64 {
     number as i64 + 1
 }

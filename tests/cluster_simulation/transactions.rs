@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 use std::time::Duration;
 
-use engine::batch::{Batches, ControlRecordType};
+use engine::batch::{Batches, ControlRecordType, Record};
 use reactor::sim::seeds::Violation;
 
 use crate::access::{Access, Leaders, pause};
@@ -116,13 +116,16 @@ async fn read_committed(access: Rc<Access>, found: Found) {
                 leaders = known;
             }
             match fetch(&access, &leaders, partition, next).await {
-                Some(part) => {
-                    next = take(&part, next, &mut values, &mut aborted_now);
+                Some(part) if part.error_code == 0 => {
+                    next = take(&part, next, &mut aborted_now, |record| {
+                        let value = record.value.and_then(|value| value.first_chunk());
+                        values.extend(value.copied().map(u64::from_be_bytes));
+                    });
                     if next >= part.high_watermark && part.last_stable_offset == part.high_watermark {
                         break;
                     }
                 }
-                None => pause().await,
+                _ => pause().await,
             }
             reactor::sleep(Duration::from_millis(10)).await;
         }
@@ -133,18 +136,22 @@ async fn read_committed(access: Rc<Access>, found: Found) {
 
 type Part = kafka_protocol::messages::fetch_response::PartitionData;
 
-async fn fetch(access: &Access, leaders: &Leaders, partition: usize, from: i64) -> Option<Part> {
+pub async fn fetch(access: &Access, leaders: &Leaders, partition: usize, from: i64) -> Option<Part> {
     let (leader, epoch) = leaders.of(partition)?;
     let request = leaders
         .fetch(partition, epoch, from)
         .with_isolation_level(READ_COMMITTED);
     let answer = access.ask(leader, &request).await.ok()?;
-    let part = answer.responses.first()?.partitions.first()?.clone();
-    (part.error_code == 0).then_some(part)
+    answer.responses.first()?.partitions.first().cloned()
 }
 
 /// Skips the records of aborted transactions, as consumers do. Returns the next offset.
-fn take(part: &Part, from: i64, values: &mut Vec<u64>, aborted_now: &mut BTreeSet<i64>) -> i64 {
+pub fn take(
+    part: &Part,
+    from: i64,
+    aborted_now: &mut BTreeSet<i64>,
+    mut visit: impl FnMut(&Record<'_>),
+) -> i64 {
     let mut next = from;
     let mut aborted: Vec<(i64, i64)> = part
         .aborted_transactions
@@ -170,10 +177,8 @@ fn take(part: &Part, from: i64, values: &mut Vec<u64>, aborted_now: &mut BTreeSe
                 if ControlRecordType::parse(record.key.unwrap_or_default()) == Ok(ControlRecordType::Abort) {
                     aborted_now.remove(&producer);
                 }
-            } else if !aborted_now.contains(&producer)
-                && let Some(value) = record.value.and_then(|value| value.first_chunk())
-            {
-                values.push(u64::from_be_bytes(*value));
+            } else if !aborted_now.contains(&producer) {
+                visit(&record);
             }
         }
         next = last + 1;

@@ -18,6 +18,12 @@ pub fn control(life: &Life, out: &mut Snapshot) {
         &[],
         flag(control.leading().is_some()),
     );
+    out.gauge(
+        "clock_skew_seconds",
+        "Difference between this broker's clock and that of most brokers; 0 up to five seconds.",
+        &[],
+        control.clock().skew_ms().unsigned_abs() as f64 / 1_000.0,
+    );
     out.counter(
         "metadata_appends",
         "Batches that this broker, as the controller, has appended to the metadata log: writes to the store.",

@@ -20,4 +20,13 @@ pub struct Now {
     pub monotonic: MonotonicMs,
     /// Stored in records: when an offset was committed, when a group became empty.
     pub wall: Timestamp,
+    /// By how much `wall` may be ahead of the true time. 0 while the clocks of the brokers agree.
+    pub doubt_ms: i64,
+}
+
+impl Now {
+    /// The time by which offsets and transactional ids expire.
+    pub fn earliest(self) -> Timestamp {
+        Timestamp(self.wall.0.saturating_sub(self.doubt_ms))
+    }
 }

@@ -81,6 +81,7 @@ impl Target {
             is_tiered: false, // a replay does not look at the log start
             producer_id_expiration_ms: i64::MAX,
             now: Timestamp(reactor::wall_ms()),
+            earliest: Timestamp(0),
         };
         let found = recovery::find_end(&dir, &partition, owner.state, rules, receipts)?;
         if let Some((base_offset, _)) = found.last {

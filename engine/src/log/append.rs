@@ -142,7 +142,7 @@ impl State {
         let last_offset = base_offset.saturating_add(info.last_offset_delta.into());
         let log_append_time = match (context.origin, self.config.message_timestamp_type) {
             (Origin::Replication, _) | (_, TimestampType::CreateTime) => Timestamp::NONE,
-            (_, TimestampType::LogAppendTime) => context.now,
+            (_, TimestampType::LogAppendTime) => self.config.clock.latest(context.now),
         };
         if let Some(duplicate) = self.check_producer(info, context.origin, base_offset)? {
             let log_append_time = if log_append_time.is_some() {

@@ -2,6 +2,7 @@
 
 use super::tier::Tiering;
 use crate::batch::TimestampType;
+use crate::clock::Clock;
 
 /// How old records are removed (`cleanup.policy`). Both ways may apply.
 #[derive(Copy, Clone, Debug, PartialEq, Eq)]
@@ -83,6 +84,8 @@ pub struct LogConfig {
     pub cleaner_load_factor: f64,
     /// Bytes that a compaction may read and write. No limit unless the number is positive.
     pub cleaner_bytes_per_second: f64,
+    /// Corrects the time that callers pass, wherever it decides when data expires.
+    pub clock: Clock,
 }
 
 const DAY_MS: i64 = 24 * 60 * 60 * 1000;
@@ -113,6 +116,7 @@ impl Default for LogConfig {
             cleaner_dedupe_buffer_bytes: 128 << 20,
             cleaner_load_factor: 0.9,
             cleaner_bytes_per_second: f64::INFINITY,
+            clock: Clock::default(),
         }
     }
 }

@@ -443,7 +443,8 @@ impl Log {
     pub fn expire_producers(&self, now: Timestamp) {
         let mut state = self.inner.state.borrow_mut();
         let expiration_ms = state.config.producer_id_expiration_ms;
-        state.producers.expire(now, expiration_ms);
+        let earliest = state.config.clock.earliest(now);
+        state.producers.expire(earliest, expiration_ms);
     }
 
     /// Closes every file that has nothing to sync. The next read or write opens it again (3 us). For a process that

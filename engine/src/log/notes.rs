@@ -8,6 +8,7 @@ use std::ops::Range;
 use reactor::{File, OpenMode, disk};
 
 use super::handle::Log;
+use super::purge::Purge;
 use super::state::State;
 use types::Offset;
 
@@ -19,6 +20,7 @@ const REFETCH: &str = "ringlog-refetch-";
 pub(crate) struct Notes {
     /// The gaps in the offsets are no damage, although the topic is not compacted.
     pub(super) has_gaps: bool,
+    pub(super) purges: Vec<Purge>,
     is_torn: bool,
     refetch: Option<Range<Offset>>,
 }
@@ -26,6 +28,10 @@ pub(crate) struct Notes {
 impl Notes {
     /// Returns whether the file is a note.
     pub(super) fn read_name(&mut self, name: &str) -> bool {
+        if let Some(purge) = Purge::parse(name) {
+            self.purges.push(purge);
+            return true;
+        }
         match (name, parse_refetch(name)) {
             (HAS_GAPS, _) => self.has_gaps = true,
             (TORN, _) => self.is_torn = true,

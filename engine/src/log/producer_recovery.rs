@@ -84,7 +84,7 @@ impl Known<'_> {
             at.is_ok()
         });
         states.advance_to(self.end_offset);
-        states.expire(self.rules.now, self.rules.producer_id_expiration_ms);
+        states.expire(self.rules.earliest, self.rules.producer_id_expiration_ms);
         Ok((states, snapshots))
     }
 

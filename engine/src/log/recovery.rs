@@ -207,6 +207,8 @@ pub(crate) struct RecoveryRules {
     pub(crate) is_tiered: bool,
     pub(crate) producer_id_expiration_ms: i64,
     pub(crate) now: Timestamp,
+    /// The time by which producers expire.
+    pub(crate) earliest: Timestamp,
 }
 
 impl RecoveryRules {
@@ -217,6 +219,7 @@ impl RecoveryRules {
             is_tiered: config.tiering.is_some(),
             producer_id_expiration_ms: config.producer_id_expiration_ms,
             now,
+            earliest: config.clock.earliest(now),
         }
     }
 }

@@ -65,9 +65,10 @@ impl State {
             // have removed theirs.
             return Ok((Retained::default(), Vec::new()));
         }
+        let earliest = self.config.clock.earliest(now);
         let mut expired = match self.config.tiering {
-            Some(tiering) => self.expired_in_tiers(tiering, now)?,
-            None => self.expired(now)?,
+            Some(tiering) => self.expired_in_tiers(tiering, earliest)?,
+            None => self.expired(earliest)?,
         };
         if expired.is_active && self.active.segment.size_bytes > 0 {
             // During a direct write, the next call removes the segment.

@@ -251,8 +251,9 @@ impl State {
         if self.snapshots.contains(&offset) && !self.aid_snapshots.contains(&offset) {
             return Ok(());
         }
+        let earliest = self.config.clock.earliest(State::now());
         self.producers
-            .expire(State::now(), self.config.producer_id_expiration_ms);
+            .expire(earliest, self.config.producer_id_expiration_ms);
         let path = FileName::new(offset, FileKind::ProducerSnapshot, Suffix::Live).in_dir(&self.dir);
         let bytes = if planted::is(Bug::ProducersLostOnRoll) {
             producer_snapshot::encode(&Default::default(), i64::MAX)

@@ -5,6 +5,7 @@
 //!                        TruncateTo(x)   our log diverges from the leader's, or its latest epoch has no record
 //!                        StartOverAt(x)  our whole log lies before the leader's log start
 //!                        StartOverWith   our log is empty, and starts inside the leader's first batch
+//!                        StartOverAfter  the leader has purged tombstones or markers that we lack
 //!                        StartAtTieredEnd  the bucket has records that we need not or cannot copy
 //!                        Commit          we were the leader, and our last records are not yet on our disk
 //!           --error-----> Paused until
@@ -17,6 +18,7 @@
 //! | records, but our log has more records after the fetch offset, not yet on our disk | sync them, fetch again from the new end | the leader may lack these records, and only a fetch from our log end shows it; appending behind them would make the logs diverge |
 //! | records, but our log ends before the fetch offset | fetch again from the log end | the closed log has lost records; appending would leave a hole |
 //! | records of an earlier epoch than our latest, or after a gap, and our latest epoch has no record | remove that epoch, fetch again | all records stay |
+//! | records, and a purge beyond our log end that is not the one after which our copy began | start an empty log at the leader's log start | we lack committed records, so we are not in sync; the leader has all of them |
 //! | a diverging epoch (KIP-595) | truncate to the lower of both ends of that epoch, fetch again | both logs are equal within an epoch, up to the lower end; the leader has all committed records |
 //! | out of range, the leader's log starts after our log end | start an empty log at the leader's log start | the leader has deleted the records before |
 //! | a batch that begins before our empty log, because DeleteRecords ended inside it | start the log at that batch, append it, adopt the leader's log start | our log had no record |
@@ -28,6 +30,7 @@ use std::time::Duration;
 
 use reactor::Instant;
 
+use crate::log::Purge;
 use crate::planted::{self, Bug};
 use types::{LeaderEpoch, Offset};
 
@@ -51,6 +54,10 @@ pub trait FollowerLog {
     fn last_record_epoch(&self) -> Option<LeaderEpoch>;
     /// The greatest epoch in the log that is not above `epoch`, and its end offset.
     fn end_of_epoch(&self, epoch: LeaderEpoch) -> Option<(LeaderEpoch, Offset)>;
+    /// See [`crate::log::Log::last_purge`].
+    fn last_purge(&self) -> Option<Purge> {
+        None
+    }
 }
 
 impl FollowerLog for crate::log::Log {
@@ -84,6 +91,10 @@ impl FollowerLog for crate::log::Log {
 
     fn end_of_epoch(&self, epoch: LeaderEpoch) -> Option<(LeaderEpoch, Offset)> {
         self.offset_for_leader_epoch(epoch)
+    }
+
+    fn last_purge(&self) -> Option<Purge> {
+        self.last_purge()
     }
 }
 
@@ -148,6 +159,8 @@ pub struct FetchedPartition {
     pub first_batch: Option<(Offset, LeaderEpoch)>,
     /// `None`: the bucket has no record of the leader's log.
     pub tiered: Option<Tiered>,
+    /// The leader's last purge, if it reaches beyond the fetch offset.
+    pub purge: Option<Purge>,
 }
 
 /// The state of the leader's log in tiered storage.
@@ -173,6 +186,11 @@ pub enum FollowerAction {
         start: Offset,
         high_watermark: Offset,
         log_start: Offset,
+    },
+    /// [`FollowerAction::StartOverAt`], and remember that the copy begins after this purge.
+    StartOverAfter {
+        purge: Purge,
+        start: Offset,
     },
     /// Replace the log by one that ends at the tiered end, with the producers and the epochs that the bucket has there.
     StartAtTieredEnd,
@@ -251,6 +269,12 @@ impl Follower {
                 None if log.end_offset() < self.position.offset => None,
                 None if !self.avoids_bucket && may_skip_to_tiered_end(fetched, log) => {
                     Some(FollowerAction::StartAtTieredEnd)
+                }
+                None if has_missed_purge(fetched, log) => {
+                    let start = fetched.log_start;
+                    fetched
+                        .purge
+                        .map(|purge| FollowerAction::StartOverAfter { purge, start })
                 }
                 None if has_epoch_to_remove(fetched, log) => {
                     Some(FollowerAction::TruncateTo(log.end_offset()))
@@ -353,6 +377,11 @@ impl Follower {
 fn may_skip_to_tiered_end(fetched: &FetchedPartition, log: &impl FollowerLog) -> bool {
     let is_ahead = |tiered: Tiered| !tiered.is_copy_disabled && tiered.end > log.end_offset();
     fetched.tiered.is_some_and(is_ahead) && log.start_offset() == log.end_offset()
+}
+
+/// This also holds for an empty log, which must remember the purge before its first append.
+fn has_missed_purge(fetched: &FetchedPartition, log: &impl FollowerLog) -> bool {
+    fetched.purge.is_some() && fetched.purge != log.last_purge() && !planted::is(Bug::PurgeIgnored)
 }
 
 /// Whether the latest epoch has no record, and the leader's first batch can neither continue nor replace it.
@@ -474,6 +503,7 @@ mod tests {
             diverging: None,
             first_batch: None,
             tiered: None,
+            purge: None,
         }
     }
 

@@ -386,6 +386,7 @@ impl World {
             diverging,
             first_batch: records.first().map(|record| (asked.offset, record.epoch)),
             tiered: None,
+            purge: None,
         };
         follower.handle_fetched(now, &fetched, &broker.log);
         match follower.poll_action() {
@@ -400,6 +401,7 @@ impl World {
                 broker.high_watermark = broker.high_watermark.min(to.0);
             }
             Some(FollowerAction::StartOverWith { .. }) => unreachable!("each batch has one record"),
+            Some(FollowerAction::StartOverAfter { .. }) => unreachable!("the model has no compaction"),
             Some(FollowerAction::StartAtTieredEnd) => unreachable!("the model has no bucket"),
             Some(FollowerAction::Commit) => broker.log.durable = broker.log.records.len(),
             None => return,

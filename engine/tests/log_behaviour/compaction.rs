@@ -1,7 +1,8 @@
 use std::collections::BTreeMap;
 
 use engine::batch::{BatchBuilder, Batches};
-use engine::log::{CleanupPolicy, Compacted, Log, LogConfig, OpenState};
+use engine::clock::Clock;
+use engine::log::{CleanupPolicy, Compacted, Log, LogConfig, OpenState, Purging};
 use types::{Offset, ProducerEpoch, ProducerId, Sequence, Timestamp};
 
 use crate::support::*;
@@ -127,6 +128,51 @@ fn tombstones_stay_for_their_time_and_then_go() {
             assert_eq!(tombstones(&log), 1 - round, "at {now}");
         }
         assert_eq!(table(&rows(&log)).len(), 1);
+        log.close().await.unwrap();
+    });
+}
+
+/// Breaks in production: a replica that was away keeps a deleted key, or its copy begins again without end.
+#[test]
+fn a_purge_waits_for_replicas_and_for_the_time_and_is_remembered() {
+    run(async {
+        let fixture = Fixture::new();
+        let log = fixture.open(compacted()).await;
+        let round = async |key: &[u8], value: Option<&[u8]>, after_ms: i64, purging| {
+            let mut builder = BatchBuilder::new(Offset(0));
+            builder.append(NOW, Some(key), value);
+            produce(&log, builder).await;
+            log.roll(NOW).await.unwrap();
+            log.compact_with(Timestamp(NOW.0 + after_ms), purging)
+                .await
+                .unwrap()
+                .unwrap();
+            (rows(&log).len(), log.last_purge().map(|purge| purge.below.0))
+        };
+        assert_eq!(round(b"gone", None, 0, Purging::Allowed).await, (1, None));
+        assert_eq!(
+            round(b"other", Some(b"1"), 1000, Purging::Postponed).await,
+            (2, None)
+        );
+        log.set_config(std::rc::Rc::new(LogConfig {
+            clock: Clock::unconfirmed(),
+            ..compacted()
+        }));
+        assert_eq!(
+            round(b"other", Some(b"2"), 1000, Purging::Allowed).await,
+            (2, None)
+        );
+        log.set_config(std::rc::Rc::new(compacted()));
+        assert_eq!(
+            round(b"other", Some(b"3"), 1000, Purging::Allowed).await,
+            (1, Some(1))
+        );
+        let purge = log.last_purge();
+        assert_eq!([0, 1].map(|end| log.purge_beyond(Offset(end))), [purge, None]);
+        log.close().await.unwrap();
+
+        let log = fixture.open(compacted()).await;
+        assert_eq!(log.last_purge(), purge);
         log.close().await.unwrap();
     });
 }

@@ -45,6 +45,7 @@ pub fn run(bytes: &[u8]) {
     let mut now = Now {
         monotonic: MonotonicMs(1),
         wall: Timestamp(1_700_000_000_000),
+        doubt_ms: 0,
     };
     coordinator.loaded(now, &ClusterImage::empty("cluster").into(), LeaderEpoch(0));
     act(&mut coordinator);

@@ -22,6 +22,7 @@ pub fn run(bytes: &[u8]) {
     let mut now = Now {
         monotonic: MonotonicMs(1),
         wall: Timestamp(1_700_000_000_000),
+        doubt_ms: 0,
     };
     coordinator.loaded(now, &ClusterImage::empty("cluster").into(), LeaderEpoch(1));
     act(&mut coordinator, now);

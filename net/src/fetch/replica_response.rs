@@ -6,7 +6,7 @@ use bytes::{Bytes, BytesMut};
 use uuid::Uuid;
 
 use super::replica_request::REPLICA_FETCH_VERSION;
-use super::response::{EpochEndOffset, GROWTH_TAG, REMOTE_TIER_TAG};
+use super::response::{EpochEndOffset, GROWTH_TAG, PURGE_TAG, REMOTE_TIER_TAG};
 use crate::frame::without_frame;
 use crate::shape::ShapeError;
 use crate::wire::{Encoding, Reader, Tag, WireError};
@@ -33,6 +33,8 @@ pub struct ReplicaFetchedPartition {
     pub remote_tier: Option<Bytes>,
     /// See [`super::FetchPartitionResponse::growth_bytes`].
     pub growth_bytes: u32,
+    /// See [`super::FetchPartitionResponse::purge`].
+    pub purge: Option<(i64, u64)>,
     /// Whole batches. Long ones share the frame's memory.
     pub records: BytesMut,
 }
@@ -102,6 +104,7 @@ fn read_partition(
         diverging_epoch: None,
         remote_tier: None,
         growth_bytes: 0,
+        purge: None,
         records: BytesMut::new(),
     };
     let _last_stable_offset = reader.i64()?;
@@ -121,6 +124,10 @@ fn read_partition(
         }
         if tag == GROWTH_TAG {
             partition.growth_bytes = u32::try_from(reader.i32()?).unwrap_or(0);
+            return Ok(Tag::Known);
+        }
+        if tag == PURGE_TAG {
+            partition.purge = Some((reader.i64()?, reader.i64()?.cast_unsigned()));
             return Ok(Tag::Known);
         }
         if tag != 0 {
@@ -172,6 +179,7 @@ mod tests {
                             }),
                             remote_tier: Some(Bytes::from_static(b"tier")),
                             growth_bytes: 70_000,
+                            purge: Some(Box::new((9, u64::MAX))),
                             ..FetchPartitionResponse::failed(4, ErrorCode::None)
                         },
                         partition(5, &LONG),
@@ -214,6 +222,7 @@ mod tests {
         );
         assert_eq!(response.partitions[2].remote_tier.as_deref(), Some(&b"tier"[..]));
         assert_eq!(response.partitions[2].growth_bytes, 70_000);
+        assert_eq!(response.partitions[2].purge, Some((9, u64::MAX)));
         assert_eq!(response.partitions[4].error, ErrorCode::NotLeaderOrFollower);
         assert_eq!(response.partitions[3].topic_id, Uuid::from_u128(2));
     }

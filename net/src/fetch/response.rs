@@ -19,6 +19,8 @@ use types::ErrorCode;
 pub(super) const REMOTE_TIER_TAG: u32 = 10_200;
 /// The tag of [`FetchPartitionResponse::growth_bytes`].
 pub(super) const GROWTH_TAG: u32 = 10_201;
+/// The tag of [`FetchPartitionResponse::purge`].
+pub(super) const PURGE_TAG: u32 = 10_202;
 
 #[derive(Debug, Clone)]
 pub struct FetchResponse {
@@ -58,6 +60,9 @@ pub struct FetchPartitionResponse {
     /// For a replica that the balancer adds: so many bytes of the records make up for the growth of the leader's log, and do not
     /// count for its rate. Only ringlog knows this field.
     pub growth_bytes: u32,
+    /// For a follower that may have missed tombstones or markers: the offset below which compaction has removed some, and the id of
+    /// that compaction. Only ringlog knows this field. It is boxed, because it is rare.
+    pub purge: Option<Box<(i64, u64)>>,
     /// `None` is written as null: what Kafka answers to read-uncommitted fetches.
     pub aborted_transactions: Option<Vec<AbortedTransaction>>,
     /// -1 = read from this broker.
@@ -91,6 +96,7 @@ impl FetchPartitionResponse {
             snapshot_id: None,
             remote_tier: None,
             growth_bytes: 0,
+            purge: None,
             aborted_transactions: None,
             preferred_read_replica: -1,
             records: Vec::new(),
@@ -204,6 +210,9 @@ impl FetchPartitionResponse {
         }
         if self.growth_bytes > 0 {
             fields.push((GROWTH_TAG, self.growth_bytes.to_be_bytes().to_vec()));
+        }
+        if let Some((below, id)) = self.purge.as_deref() {
+            fields.push((PURGE_TAG, [below.to_be_bytes(), id.to_be_bytes()].concat()));
         }
         fields
     }

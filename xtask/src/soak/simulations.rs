@@ -18,7 +18,7 @@ const FINDING: &str = "finding: ";
 const ENGINE_HUNT_SEEDS: &str = "3000";
 
 /// Each simulation with its seeds in one round, which take some seconds.
-const ROUND: [(&str, u64); 25] = [
+const ROUND: [(&str, u64); 27] = [
     ("engine", 500),
     ("quorum", 1000),
     ("faults", 200),
@@ -41,6 +41,8 @@ const ROUND: [(&str, u64); 25] = [
     ("full-disk", 40),
     ("late-fetch", 10),
     ("predecessor", 5),
+    ("clocks", 3),
+    ("absence", 3),
     ("repair-retry", 1),
     ("checkpoint", 10),
     ("first-requests", 5),

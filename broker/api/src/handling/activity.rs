@@ -67,6 +67,9 @@ pub async fn answer(
                 Ok(activity::encode(&report))
             }
         },
+        Some(Question::Clock) => context
+            .require_on_cluster(AclOperation::Describe)
+            .map(|()| activity::encode(&shard.node.control.clock().skew_ms())),
         Some(Question::Bucket) => context
             .require_on_cluster(AclOperation::Describe)
             .map(|()| activity::encode(&tiers::bucket(&shard.node, context))),

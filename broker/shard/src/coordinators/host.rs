@@ -18,6 +18,7 @@ use coordinator::{
     Token, TransactionResult,
 };
 use engine::batch::BatchBuilder;
+use engine::clock::Clock;
 use engine::planted::{self, Bug};
 use futures_util::future::{Either, select};
 use metadata::image::{ClusterImage, Delta};
@@ -36,6 +37,7 @@ const NO_SEQUENCE: Sequence = Sequence(-1);
 /// See the module's documentation.
 pub struct Host<C: Coordinator> {
     coordinator: RefCell<C>,
+    clock: Clock,
     partition: Rc<Partition>,
     waiting: RefCell<HashMap<Token, oneshot::Sender<C::Response>>>,
     next_token: Cell<u64>,
@@ -86,6 +88,7 @@ impl<C: Hosted> Host<C> {
     pub(super) fn new(partition: Rc<Partition>, coordinator: C, deadlines: CommitDeadlines) -> Rc<Host<C>> {
         Rc::new(Host {
             coordinator: RefCell::new(coordinator),
+            clock: partition.log.config().clock.clone(),
             partition,
             waiting: RefCell::default(),
             next_token: Cell::new(0),
@@ -127,7 +130,9 @@ impl<C: Hosted> Host<C> {
     /// Serves requests: the log has been replayed.
     pub(super) fn start(self: &Rc<Self>, shard: &Rc<Shard>) {
         let epoch = LeaderEpoch(self.partition.leader_epoch());
-        self.coordinator.borrow_mut().loaded(now(), &shard.image(), epoch);
+        self.coordinator
+            .borrow_mut()
+            .loaded(now(&self.clock), &shard.image(), epoch);
         self.loaded.set(true);
         self.started.notify_waiters();
         self.act();
@@ -164,7 +169,9 @@ impl<C: Hosted> Host<C> {
         if !self.loaded.get() || self.stopped.get() {
             return;
         }
-        self.coordinator.borrow_mut().on_image(now(), image, delta);
+        self.coordinator
+            .borrow_mut()
+            .on_image(now(&self.clock), image, delta);
         self.act();
     }
 
@@ -209,7 +216,7 @@ impl<C: Hosted> Host<C> {
     }
 
     fn handle(&self, event: Event<C::Request, C::Reply>) {
-        self.coordinator.borrow_mut().handle(now(), event);
+        self.coordinator.borrow_mut().handle(now(&self.clock), event);
         self.act();
     }
 
@@ -249,7 +256,9 @@ impl<C: Hosted> Host<C> {
         match self.write(producer, records) {
             Ok(end) => {
                 self.has_failed.set(false);
-                self.deadlines.borrow_mut().appended(now().monotonic, ticket);
+                self.deadlines
+                    .borrow_mut()
+                    .appended(monotonic(reactor::now()), ticket);
                 self.wait_for(end, Uncommitted::Records(ticket));
             }
             Err(error) => {
@@ -267,7 +276,7 @@ impl<C: Hosted> Host<C> {
                 };
                 self.coordinator
                     .borrow_mut()
-                    .handle(now(), Event::AppendFailed { ticket, failure });
+                    .handle(now(&self.clock), Event::AppendFailed { ticket, failure });
             }
         }
     }
@@ -403,7 +412,7 @@ impl<C: Hosted> Host<C> {
     /// are committed.
     fn expire_commits(&self) {
         loop {
-            let expired = self.deadlines.borrow_mut().pop_expired(now().monotonic);
+            let expired = self.deadlines.borrow_mut().pop_expired(monotonic(reactor::now()));
             let Some(ticket) = expired else { return };
             self.handle(Event::CommitTimedOut { ticket });
             if !self.has_warned.replace(true) {
@@ -429,7 +438,7 @@ impl<C: Hosted> Host<C> {
                 changed.await;
                 continue;
             };
-            let wait = deadline.0.saturating_sub(now().monotonic.0);
+            let wait = deadline.0.saturating_sub(monotonic(reactor::now()).0);
             if wait == 0 {
                 self.handle(Event::Tick);
                 continue;
@@ -444,10 +453,16 @@ impl<C: Hosted> Host<C> {
 }
 
 /// Both clocks, read now.
-fn now() -> Now {
-    let monotonic = reactor::now().saturating_since(reactor::Instant::default());
+fn now(clock: &Clock) -> Now {
+    let instant = reactor::now();
+    let (earliest, latest) = clock.bounds(instant, Timestamp(reactor::wall_ms()));
     Now {
-        monotonic: MonotonicMs(u64::try_from(monotonic.as_millis()).unwrap_or(u64::MAX)),
-        wall: Timestamp(reactor::wall_ms()),
+        monotonic: monotonic(instant),
+        wall: latest,
+        doubt_ms: latest.0.saturating_sub(earliest.0),
     }
+}
+
+fn monotonic(instant: reactor::Instant) -> MonotonicMs {
+    MonotonicMs(instant.as_nanos() / 1_000_000)
 }

@@ -44,6 +44,8 @@ pub struct PartitionRead {
     pub bytes: u32,
     /// For a follower: see [`net::fetch::FetchPartitionResponse::growth_bytes`].
     pub growth_bytes: u32,
+    /// For a follower: see [`net::fetch::FetchPartitionResponse::purge`].
+    pub purge: Option<Box<(i64, u64)>>,
     /// For read_committed: aborted transactions that may have records in `records`.
     pub aborted: Vec<AbortedTransaction>,
     /// The replica from which the client should read instead (KIP-392).
@@ -98,6 +100,7 @@ impl PartitionRead {
             preferred_replica: None,
             diverging: None,
             growth_bytes: 0,
+            purge: None,
             is_withheld: false,
             remote: None,
         }

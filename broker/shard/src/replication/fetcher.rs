@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use bytes::BytesMut;
 use engine::batch::{Batch, BatchHeader};
-use engine::log::{AppendError, DiskFault, FollowerAppendError};
+use engine::log::{AppendError, DiskFault, FollowerAppendError, Purge};
 use engine::replica::{Diverging, FetchedPartition, FollowerAction, Refusal, Tiered};
 use engine::thresholds;
 use futures_util::future::{Either, select};
@@ -440,6 +440,10 @@ fn to_fetched(
         }),
         first_batch: first_batch.map(|header| (header.base_offset(), header.leader_epoch())),
         tiered,
+        purge: fetched.purge.map(|(below, id)| Purge {
+            below: Offset(below),
+            id,
+        }),
     }
 }
 

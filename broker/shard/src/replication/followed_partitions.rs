@@ -592,6 +592,8 @@ impl FollowedPartitions {
                 if let Some(throttled) = &throttled {
                     read.growth_bytes = throttled.charge(&self.turns, slice.bytes);
                 }
+                let purge = partition.log.purge_beyond(from);
+                read.purge = purge.map(|purge| Box::new((purge.below.0, purge.id)));
                 read.records = slice.pieces;
                 read.bytes = slice.bytes;
             }

@@ -100,7 +100,7 @@ pub async fn truncate_leader(
     let (end, last_epoch) = (log.end_offset(), partition.last_record_epoch());
     let (removed_from, new_end) = match change {
         Change::TruncateTo(to) => (to, to),
-        Change::StartOverAt(start) => (Offset::ZERO, start),
+        Change::StartOverAt(start) | Change::AfterPurge { start, .. } => (Offset::ZERO, start),
         Change::AtTieredEnd { part, .. } => (Offset::ZERO, part.end),
     };
     let check = || check_truncation(partition, epoch, end, new_end);

@@ -10,7 +10,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use engine::directory::PartitionCheckpoint;
-use engine::log::{Log, RemotePart, TruncateError};
+use engine::log::{Log, Purge, RemotePart, TruncateError};
 use engine::replica::FollowerAction;
 use node::log_dirs::{DirIndex, DirectoryError};
 use tiered::format::Indexes;
@@ -51,6 +51,11 @@ impl RepairError {
 pub enum Change<'a> {
     TruncateTo(Offset),
     StartOverAt(Offset),
+    /// See [`engine::log::Log::start_over_after`].
+    AfterPurge {
+        purge: Purge,
+        start: Offset,
+    },
     /// See [`engine::log::Log::start_over_at_tiered_end`]. `indexes` are those of the segment that ends at `part.end`.
     AtTieredEnd {
         start: Offset,
@@ -77,6 +82,7 @@ pub async fn repair(
         FollowerAction::StartOverAt(start) | FollowerAction::StartOverWith { start, .. } => {
             Change::StartOverAt(start)
         }
+        FollowerAction::StartOverAfter { purge, start } => Change::AfterPurge { purge, start },
         FollowerAction::Append { .. } | FollowerAction::Commit | FollowerAction::StartAtTieredEnd => {
             return Ok(());
         }
@@ -103,7 +109,10 @@ pub async fn apply(
     let had_records = log.start_offset() < end;
     let truncated_to = change_log(shard, partition, change).await?;
     let (topic, index) = (&partition.topic, partition.id.partition);
-    if had_records && truncated_to < high_watermark {
+    if let Change::AfterPurge { purge, .. } = change {
+        tracing::info!(%topic, partition = index.0, %end, purged_below = %purge.below,
+            "copying the whole log: the leader has removed tombstones or markers that this replica lacks");
+    } else if had_records && truncated_to < high_watermark {
         tracing::warn!(%topic, partition = index.0, %end, %high_watermark, %truncated_to,
             "truncated committed records: they are damaged here, or the leader lacks them after an unclean election");
     } else if let Change::AtTieredEnd { start, .. } = change {
@@ -142,6 +151,7 @@ pub(super) async fn change_log(
     let end = match change {
         Change::TruncateTo(to) => log.truncate(to).await?,
         Change::StartOverAt(start) => log.start_over(start).await?,
+        Change::AfterPurge { purge, start } => log.start_over_after(purge, start).await?,
         Change::AtTieredEnd { start, part, indexes } => {
             let (snapshot, epochs) = (&indexes.producer_snapshot, &indexes.leader_epochs);
             log.start_over_at_tiered_end(start, part, snapshot, epochs)

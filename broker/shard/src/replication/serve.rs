@@ -228,6 +228,7 @@ fn respond(session_id: i32, answers: Answers) -> FetchResponse {
                 .map(|(epoch, end_offset)| EpochEndOffset { epoch, end_offset }),
             remote_tier: tier.map(|tier| tier.encode()),
             growth_bytes: read.growth_bytes,
+            purge: read.purge,
             records: read.records,
             ..FetchPartitionResponse::failed(key.partition.0, read.code)
         };

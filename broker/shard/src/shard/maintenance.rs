@@ -4,7 +4,8 @@
 use std::rc::Rc;
 use std::time::Duration;
 
-use engine::log::{CompactError, ReadError, ScrubRules};
+use engine::clock::MajorityTime;
+use engine::log::{CompactError, Purging, ReadError, ScrubRules};
 use node::log_dirs::DirIndex;
 use types::Timestamp;
 
@@ -52,6 +53,9 @@ async fn upkeep(shard: Rc<Shard>) {
     let mut expired_at = reactor::now();
     loop {
         reactor::sleep(UPKEEP_EVERY).await;
+        if shard.id() == ShardId(0) {
+            shard.node.control.clock().compare(MajorityTime::Unknown);
+        }
         let is_expiry_due = reactor::now().saturating_since(expired_at) >= expire_every;
         if is_expiry_due {
             expired_at = reactor::now();
@@ -159,11 +163,29 @@ async fn clean(shard: Rc<Shard>) {
 pub(super) async fn clean_partition(shard: &Shard, partition: &Partition) {
     partition.cleaner_due_ms.set(i64::MAX);
     partition.cleaner_seen.set(partition.log.cleanable_end());
-    match partition.log.compact(Timestamp(reactor::wall_ms())).await {
+    let now = Timestamp(reactor::wall_ms());
+    match partition.log.compact_with(now, purging(shard, partition)).await {
         Ok(Some(compacted)) => shard.metrics.upkeep.compacted(&compacted),
         Ok(None) => {}
         Err(CompactError::Offline(fault)) if fault.is_gone() => {}
         Err(error) => report(partition, &error, "compaction"),
+    }
+}
+
+/// Each purge would make a replica that catches up begin again, so a long copy would never end. A dead replica delays nothing.
+fn purging(shard: &Shard, partition: &Partition) -> Purging {
+    let image = shard.image();
+    let has_late_replica = image
+        .partition(partition.id.topic_id, partition.id.partition)
+        .is_some_and(|state| {
+            let late = state.replicas.iter().filter(|id| !state.isr.contains(id));
+            late.filter_map(|id| image.broker(*id))
+                .any(|broker| state.may_join_isr(broker))
+        });
+    if has_late_replica {
+        Purging::Postponed
+    } else {
+        Purging::Allowed
     }
 }
 

@@ -54,6 +54,8 @@ pub struct Context<'a> {
     pub random: &'a mut dyn FnMut() -> u64,
     pub now: Instant,
     pub wall_clock: Timestamp,
+    /// For the answer to a heartbeat: the time of day that most brokers have reached.
+    pub majority_clock: Option<Timestamp>,
     /// How long ago a majority last heard this controller. Another one may lead since.
     pub majority_silence: Duration,
     /// Voters of the quorum, all of which are brokers. Empty with etcd and ZooKeeper.

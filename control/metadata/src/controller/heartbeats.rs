@@ -75,6 +75,8 @@ impl Controller {
                 is_fenced: matches!(next, Next::Fenced | Next::MayStop),
                 should_shut_down: next == Next::MayStop,
                 majority_silence_ms: u64::try_from(context.majority_silence.as_millis()).unwrap_or(u64::MAX),
+                compares_clocks: true,
+                majority_clock_ms: context.majority_clock.map(|time| time.0),
             }),
             records,
         })

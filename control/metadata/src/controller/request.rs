@@ -203,6 +203,9 @@ pub struct BrokerHeartbeat {
     pub want_fence: bool,
     /// The broker wants to stop: the controller first moves its leaderships.
     pub want_shutdown: bool,
+    /// The broker's time of day. Earlier releases send none.
+    #[serde(default)]
+    pub clock_ms: Option<i64>,
     pub offline_log_dirs: Vec<DirectoryId>,
 }
 

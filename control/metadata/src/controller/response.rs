@@ -140,6 +140,12 @@ pub struct BrokerStatus {
     /// its heartbeat.
     #[serde(default)]
     pub majority_silence_ms: u64,
+    /// False for a controller of an earlier release.
+    #[serde(default)]
+    pub compares_clocks: bool,
+    /// The time of day that most brokers have reached. `None` if the controller has heard too few.
+    #[serde(default)]
+    pub majority_clock_ms: Option<i64>,
 }
 
 /// The state of a partition after AlterPartition, or why it was not changed.

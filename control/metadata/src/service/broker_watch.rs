@@ -4,6 +4,7 @@ use std::cell::{Cell, RefCell};
 use std::rc::Rc;
 use std::time::Duration;
 
+use engine::clock::BrokerClocks;
 use reactor::Instant;
 use reactor::sync::Notify;
 use types::{Offset, Timestamp};
@@ -31,6 +32,7 @@ pub(super) struct BrokerWatch {
     is_alone: bool,
     session: Duration,
     heartbeat_times: RefCell<HeartbeatTimes>,
+    clocks: RefCell<BrokerClocks>,
     /// When a shared store last confirmed that this controller has not been replaced.
     confirmed: Cell<Instant>,
     /// Notified when a deadline may have moved forward.
@@ -55,6 +57,7 @@ impl BrokerWatch {
             is_alone,
             session,
             heartbeat_times: RefCell::default(),
+            clocks: RefCell::default(),
             confirmed: Cell::default(),
             changed: Notify::new(),
         }
@@ -99,6 +102,8 @@ impl BrokerWatch {
     pub(super) fn heartbeat(&self, heartbeat: &BrokerHeartbeat) -> Option<BrokerStatus> {
         let now = reactor::now();
         self.heartbeat_times.borrow_mut().heard(now, heartbeat.broker_id);
+        let time = heartbeat.clock_ms.map(Timestamp);
+        self.clocks.borrow_mut().heard(now, heartbeat.broker_id, time);
         let image = self.state.image();
         if self.majority_silence(&image) >= self.session {
             return None;
@@ -160,9 +165,13 @@ impl BrokerWatch {
 
     /// Records that are due by now.
     pub(super) fn tick(&self, image: &ClusterImage, next_offset: Offset) -> Vec<Record> {
-        self.with_context(next_offset, Duration::ZERO, |context| match self.is_alone {
-            true => self.controller.remove_expired_tokens(context, image),
-            false => self.controller.tick(context, image),
+        self.with_context(next_offset, Duration::ZERO, |context| {
+            // Delegation tokens are removed by this time.
+            context.wall_clock = self.state.metrics().clock().earliest(context.wall_clock);
+            match self.is_alone {
+                true => self.controller.remove_expired_tokens(context, image),
+                false => self.controller.tick(context, image),
+            }
         })
     }
 
@@ -177,6 +186,10 @@ impl BrokerWatch {
             _ => Duration::ZERO,
         };
         self.with_context(next_offset, majority_silence, |context| {
+            if matches!(request, Request::BrokerHeartbeat(_)) {
+                let registered = image.brokers().keys().copied();
+                context.majority_clock = self.clocks.borrow().majority(context.now, registered);
+            }
             self.controller.decide(context, request, image)
         })
     }
@@ -194,6 +207,7 @@ impl BrokerWatch {
             random: &mut random,
             now: reactor::now(),
             wall_clock: Timestamp(reactor::wall_ms()),
+            majority_clock: None,
             majority_silence,
             liveness: &mut self.liveness.borrow_mut(),
             mutation_quota: &mut self.mutation_quota.borrow_mut(),

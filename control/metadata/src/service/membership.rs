@@ -5,9 +5,10 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
+use engine::clock::MajorityTime;
 use reactor::sync::Notify;
 use reactor::{Instant, oneshot};
-use types::{BrokerEpoch, DirectoryId, ErrorCode, Offset};
+use types::{BrokerEpoch, DirectoryId, ErrorCode, Offset, Timestamp};
 
 use super::call_router::CallRouter;
 use super::port::CallError;
@@ -50,6 +51,8 @@ const SESSION_MARGIN_PERCENT: u32 = 5;
 const SILENT_HEARTBEATS: u32 = 6;
 /// Minimum silence before the controller is suspected.
 const SILENT_MIN: Duration = Duration::from_millis(500);
+/// The time of day in an answer that took longer is too inexact.
+const CLOCK_ROUND_TRIP_MAX: Duration = Duration::from_secs(2);
 const RETRY_PAUSE: Duration = Duration::from_millis(50);
 /// Pause after the store rejected a write. It will not recover soon, and a full etcd writes an alarm into its
 /// log for each try.
@@ -289,6 +292,7 @@ impl Membership {
             Ok(decided) => {
                 self.heard.set(reactor::now());
                 if let Response::BrokerHeartbeat(status) = decided.response {
+                    self.compare_clocks(sent, status);
                     self.apply_status(sent, status, decided.offset).await;
                     self.heard.set(reactor::now()); // it was not the controller that took so long
                 }
@@ -325,6 +329,7 @@ impl Membership {
             metadata_offset: self.state.offset(),
             want_fence: false,
             want_shutdown: self.leaving.get(),
+            clock_ms: Some(reactor::wall_ms()),
             offline_log_dirs: self.session.offline(),
         })
     }
@@ -336,6 +341,20 @@ impl Membership {
         let length = self.session_timeout.saturating_sub(margin);
         self.session
             .extend(asked + length.saturating_sub(majority_silence));
+    }
+
+    /// The first comparison lets records expire. So it waits for the metadata, in which a retention may have been raised.
+    fn compare_clocks(&self, sent: Instant, status: BrokerStatus) {
+        if status.is_caught_up && reactor::now().saturating_since(sent) <= CLOCK_ROUND_TRIP_MAX {
+            self.state
+                .metrics()
+                .clock()
+                .compare(match status.majority_clock_ms {
+                    Some(ms) => MajorityTime::At(Timestamp(ms)),
+                    None if status.compares_clocks => MajorityTime::Unknown,
+                    None => MajorityTime::NotCompared,
+                });
+        }
     }
 
     async fn apply_status(&self, sent: Instant, status: BrokerStatus, offset: Offset) {

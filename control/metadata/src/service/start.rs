@@ -156,6 +156,12 @@ pub(super) async fn prepare(
     publish: Box<dyn Publish>,
 ) -> Result<Prepared, StartError> {
     let is_alone = config.network.is_none();
+    if is_alone {
+        config
+            .metrics
+            .clock()
+            .compare(engine::clock::MajorityTime::NotCompared);
+    }
     let mut member = config.member;
     let mut network = None;
     if let Some(open) = config.network {

@@ -15,6 +15,7 @@ use crate::batch::Batch;
 use crate::log::AbortedTransaction;
 use crate::log::file_name::{FileKind, FileName, Suffix};
 use crate::log::offset_index::relative;
+use crate::log::purge::Purge;
 use crate::log::scrub::Step;
 use crate::log::segment::write_whole;
 use crate::log::segment_index::{LargestTimestamp, SegmentIndex};
@@ -33,6 +34,8 @@ pub(super) struct Cleaner {
     pub(super) filter: Filter,
     /// Transaction indexes of the segments with aborted transactions, in order.
     pub(super) transaction_files: Vec<(Offset, PathBuf)>,
+    /// The offset of the last purge before this round.
+    pub(super) purged_below: Offset,
     pub(super) hash_keys: [u64; 4],
 }
 
@@ -76,6 +79,7 @@ pub(super) struct Cleaned {
     pub(super) size_bytes: u64,
     pub(super) largest: LargestTimestamp,
     pub(super) has_transactions: bool,
+    pub(super) purge: Option<Purge>,
     pub(super) file: File,
 }
 
@@ -119,6 +123,7 @@ pub(super) struct Cleaning {
     at: usize,
     position: u64,
     is_changed: bool,
+    purged_below: Option<Offset>,
     cleaned: Option<Cleaned>,
 }
 
@@ -140,6 +145,7 @@ impl Cleaning {
             output: None,
             at: 0,
             position: 0,
+            purged_below: None,
             cleaned: None,
         }
     }
@@ -174,7 +180,13 @@ impl Cleaning {
                 let verdict = self
                     .cleaner
                     .filter
-                    .judge(&batch, &self.map, &mut self.transactions, is_last)
+                    .judge(
+                        &batch,
+                        &self.map,
+                        &mut self.transactions,
+                        is_last,
+                        &mut self.purged_below,
+                    )
                     .map_err(|error| source.undecodable(self.position, error))?;
                 spent += end - self.position;
                 self.position = end;
@@ -219,6 +231,14 @@ impl Cleaning {
 
     /// Writes the segment to the disk under its `.swap` name, the log last: `.log.swap` means that all files are there.
     fn seal(&mut self) -> Result<(), CompactError> {
+        let purge = self.purged_below.map(|below| Purge {
+            below: below.max(self.cleaner.purged_below),
+            id: reactor::random_u64(),
+        });
+        // The purge is stored first, because a start puts every `.swap` segment into the log.
+        if let Some((purge, last)) = purge.zip(self.group.sources.last()) {
+            purge.store(&self.cleaner.dir).map_err(|error| last.io(error))?;
+        }
         let index = self.transactions.take_index();
         let Some((mut output, last)) = self.output.take().zip(self.group.sources.last()) else {
             return Ok(());
@@ -241,6 +261,7 @@ impl Cleaning {
             size_bytes: output.size_bytes,
             largest: output.index.largest(),
             has_transactions: !index.is_empty(),
+            purge,
             file: output.file,
         });
         Ok(())

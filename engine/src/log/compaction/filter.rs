@@ -23,8 +23,10 @@ pub(super) enum LastRecord {
 /// The rules of one compaction.
 #[derive(Clone, Debug)]
 pub(super) struct Filter {
-    pub(super) now: Timestamp,
-    pub(super) delete_retention_ms: i64,
+    /// Delete horizons up to this time have passed. `None`: all tombstones and markers stay.
+    pub(super) expired_to: Option<Timestamp>,
+    /// The delete horizon of batches that need one and have none.
+    pub(super) new_horizon: Timestamp,
     pub(super) last_records: Arc<HashMap<ProducerId, LastRecord>>,
 }
 
@@ -45,17 +47,19 @@ pub enum FilterError {
 }
 
 impl Filter {
-    /// Decides which records of a batch stay. The last batch of a segment always stays, even if it is empty.
+    /// Decides which records of a batch stay. The last batch of a segment always stays, even if it is empty. Raises `purged_below`
+    /// if a tombstone or a marker expires.
     pub(super) fn judge(
         &self,
         batch: &Batch<'_>,
         map: &OffsetMap,
         transactions: &mut Transactions,
         is_last_of_segment: bool,
+        purged_below: &mut Option<Offset>,
     ) -> Result<Verdict, FilterError> {
         let is_control = batch.attributes().is_control();
         let horizon = batch.header().delete_horizon();
-        let is_past_horizon = horizon.is_some_and(|horizon| self.now >= horizon);
+        let is_past_horizon = horizon.is_some_and(|horizon| self.expired_to >= Some(horizon));
         let (is_superfluous_marker, discards_records) = if is_control {
             let is_superfluous = transactions.is_superfluous(batch);
             (is_superfluous, is_superfluous && is_past_horizon)
@@ -72,6 +76,9 @@ impl Filter {
             });
         }
         if discards_records {
+            if is_control {
+                *purged_below = Some(batch.header().next_offset());
+            }
             return if stays_empty {
                 rewrite(batch, &[], None).map(Verdict::Rewritten)
             } else {
@@ -87,6 +94,8 @@ impl Filter {
             if is_control || keeps(&record, map, is_past_horizon) {
                 needs_horizon |= record.value.is_none();
                 kept.push(record);
+            } else if is_past_horizon && record.value.is_none() {
+                *purged_below = Some(batch.header().next_offset());
             }
         }
         needs_horizon &= horizon.is_none();
@@ -96,8 +105,7 @@ impl Filter {
         if kept.is_empty() && !stays_empty {
             return Ok(Verdict::Dropped);
         }
-        let new_horizon =
-            needs_horizon.then(|| Timestamp(self.now.0.saturating_add(self.delete_retention_ms)));
+        let new_horizon = needs_horizon.then_some(self.new_horizon);
         rewrite(batch, &kept, new_horizon).map(Verdict::Rewritten)
     }
 

@@ -23,6 +23,7 @@
 //!   that finds no batches sets its delete horizon. Control batches that mark no transaction stay.
 //!
 //! Differences from Kafka:
+//! - The log remembers that it has removed tombstones or markers, for followers that have missed them ([`super::Purge`]).
 //! - The last batch of every rewritten segment stays, even if it is empty, so that a segment shows exactly which
 //!   offsets it covers. Kafka keeps only the last batch of a round.
 //! - Only segments below the recovery point are compacted, because the segments that a `.swap` replaces must be on the

@@ -8,6 +8,7 @@ use super::filter::{Filter, LastRecord};
 use super::{CompactError, Source};
 use crate::log::file_name::FileKind;
 use crate::log::handle::Log;
+use crate::log::purge::Purging;
 use crate::log::state::State;
 use crate::log::transaction_index;
 use crate::log::window::{SCAN_BYTES, ScanError, Window};
@@ -20,6 +21,7 @@ pub(super) struct Plan {
     pub(super) first_dirty: Offset,
     /// Base offset of the first segment that compaction must not touch.
     pub(super) uncleanable: Offset,
+    pub(super) purging: Purging,
 }
 
 impl Log {
@@ -32,7 +34,11 @@ impl Log {
 }
 
 impl State {
-    pub(super) fn plan_compaction(&mut self, now: Timestamp) -> Result<Option<Plan>, ScanError> {
+    pub(super) fn plan_compaction(
+        &mut self,
+        now: Timestamp,
+        purging: Purging,
+    ) -> Result<Option<Plan>, ScanError> {
         if !self.config.cleanup_policy.compact {
             return Ok(None);
         }
@@ -40,7 +46,7 @@ impl State {
             .cleaned_to
             .filter(|cleaned| *cleaned >= self.log_start && *cleaned <= self.end_offset)
             .unwrap_or(self.log_start);
-        let uncleanable = self.first_uncleanable(first_dirty, now)?;
+        let uncleanable = self.first_uncleanable(first_dirty, self.config.clock.earliest(now))?;
         let (mut clean_bytes, mut dirty_bytes) = (0, 0);
         let mut first_dirty_segment = None;
         for source in self.sources(uncleanable) {
@@ -60,6 +66,7 @@ impl State {
         Ok(is_due.then_some(Plan {
             first_dirty,
             uncleanable,
+            purging,
         }))
     }
 
@@ -152,7 +159,8 @@ impl State {
         sources.collect()
     }
 
-    pub(super) fn cleaner(&self, now: Timestamp) -> Cleaner {
+    pub(super) fn cleaner(&self, now: Timestamp, purging: Purging) -> Cleaner {
+        let (earliest, latest) = self.config.clock.bounds(reactor::now(), now);
         let last_records = self.producers.iter().map(|(id, entry)| {
             let last = match entry.last_batch() {
                 Some(batch) => LastRecord::Data(batch.last_offset),
@@ -166,11 +174,12 @@ impl State {
             map_bytes: self.config.cleaner_dedupe_buffer_bytes,
             map_load_factor: self.config.cleaner_load_factor,
             filter: Filter {
-                now,
-                delete_retention_ms: self.config.delete_retention_ms,
+                expired_to: (purging == Purging::Allowed).then_some(earliest),
+                new_horizon: Timestamp(latest.0.saturating_add(self.config.delete_retention_ms)),
                 last_records: Arc::new(last_records.collect()),
             },
             transaction_files: self.transaction_files_by_segment(),
+            purged_below: self.last_purge().map_or(Offset::ZERO, |purge| purge.below),
             hash_keys: std::array::from_fn(|_| reactor::random_u64()),
         }
     }

@@ -12,6 +12,7 @@ use super::{CompactError, Compacted};
 use crate::log::fault::{copy_of, is_shortage};
 use crate::log::handle::Log;
 use crate::log::pace::Pace;
+use crate::log::purge::Purging;
 use crate::log::scrub::Step;
 use crate::log::trash;
 use types::{Offset, Timestamp};
@@ -46,6 +47,15 @@ impl Sliced for Cleaning {
 impl Log {
     /// Compacts the log if it is due. `None` if it is not due, or if a compaction is already running.
     pub async fn compact(&self, now: Timestamp) -> Result<Option<Compacted>, CompactError> {
+        self.compact_with(now, Purging::Allowed).await
+    }
+
+    /// [`Log::compact`] for a log with other replicas, which may still need its tombstones and markers.
+    pub async fn compact_with(
+        &self,
+        now: Timestamp,
+        purging: Purging,
+    ) -> Result<Option<Compacted>, CompactError> {
         let plan = {
             let mut state = self.inner.state.borrow_mut();
             state.check_online()?;
@@ -53,7 +63,7 @@ impl Log {
             if state.is_compacting {
                 return Ok(None);
             }
-            match state.plan_compaction(now) {
+            match state.plan_compaction(now, purging) {
                 Ok(Some(plan)) => {
                     state.is_compacting = true;
                     plan
@@ -113,7 +123,7 @@ impl Log {
         let (sources, cleaner, end_offset) = {
             let state = self.inner.state.borrow();
             state.check_online()?;
-            let cleaner = Arc::new(state.cleaner(now));
+            let cleaner = Arc::new(state.cleaner(now, plan.purging));
             (state.sources(plan.uncleanable), cleaner, state.end_offset)
         };
         // Commit first: the cleaner keeps only the last batch of each producer, which may lie behind the compacted
@@ -187,6 +197,10 @@ impl Log {
         let (swapped, delay_ms) = {
             let mut state = self.inner.state.borrow_mut();
             state.check_online()?;
+            // The id changes in the same step as the records that followers get.
+            if let Some(purge) = cleaned.purge {
+                state.replace_purge(purge);
+            }
             let swapped = state.swap_in(group, cleaned);
             let swapped = swapped.map_err(|error| state.fail("swap compacted segment", error))?;
             (swapped, state.config.file_delete_delay_ms)

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use futures_util::future::{join, join3};
+use futures_util::future::{join, join4};
 use kafka_protocol::messages::describe_configs_request::DescribeConfigsResource;
 use kafka_protocol::messages::describe_quorum_request::{PartitionData, TopicData};
 use kafka_protocol::messages::{
@@ -49,6 +49,8 @@ pub struct Observation {
     pub buckets: Vec<(i32, Bucket)>,
     /// By broker.
     pub missing_offsets: Vec<(i32, MissingOffsets)>,
+    /// By how much each broker's clock is ahead of most brokers.
+    pub clock_skews_ms: Vec<(i32, i64)>,
     /// Empty also while a broker does not answer.
     pub links: Vec<LinkStatus>,
     pub topics: Vec<Topic>,
@@ -162,8 +164,8 @@ impl Observation {
         }
     }
 
-    /// Asks about buckets, damaged replicas and mirrors. Asks only brokers that have just described their directories, so that a broker
-    /// that hangs costs no second timeout.
+    /// Asks about buckets, damaged replicas, clocks and mirrors. Asks only brokers that have just described their directories, so that a
+    /// broker that hangs costs no second timeout.
     async fn ask_ringlog(&mut self, cluster: &Cluster) {
         let mut brokers: Vec<i32> = self.directories.iter().map(|dir| dir.broker).collect();
         brokers.dedup();
@@ -172,6 +174,11 @@ impl Observation {
             let answer = cluster.ask_privately(broker, &Question::Damage).await.ok()??;
             let missing: Vec<MissingOffsets> = activity::decode(&answer)?;
             Some(missing.into_iter().map(move |missing| (broker, missing)))
+        };
+        let clock = async |broker| {
+            let answer = cluster.ask_privately(broker, &Question::Clock).await.ok()??;
+            let skew_ms: i64 = activity::decode(&answer)?;
+            Some((broker, skew_ms))
         };
         // The asked broker asks all others, and would wait for one that hangs.
         let is_asked = self.metadata_log != MetadataLog::Unknown && self.unreachable_brokers.is_empty();
@@ -188,12 +195,14 @@ impl Observation {
                 .and_then(link_statuses)
                 .ok()
         };
-        let (buckets, damage, links) = join3(
+        let (buckets, damage, clocks, links) = join4(
             join_all(brokers.iter().copied().map(bucket)),
             join_all(brokers.iter().copied().map(damage)),
+            join_all(brokers.iter().copied().map(clock)),
             links,
         )
         .await;
+        self.clock_skews_ms = clocks.into_iter().flatten().collect();
         self.links = links.unwrap_or_default();
         self.buckets = buckets.into_iter().flatten().collect();
         self.missing_offsets = damage.into_iter().flatten().flatten().collect();

@@ -148,7 +148,7 @@ fn obstacle_to_decommission(seen: &Observation) -> Option<&'static str> {
 }
 
 /// The worst first, and within a status causes before their effects.
-const RULES: [Rule; 23] = [
+const RULES: [Rule; 24] = [
     Rule {
         code: "no_controller",
         status: Status::Unavailable,
@@ -257,6 +257,16 @@ const RULES: [Rule; 23] = [
             partitions(seen, |topic, partition| {
                 partition.has_leader() && seen.added_replicas.lacks_replica(topic, partition)
             })
+        },
+    },
+    Rule {
+        code: "clocks_differ",
+        status: Status::Degraded,
+        problem: "brokers whose clock differs from that of most brokers",
+        action: "check NTP on all machines; meanwhile retention uses the earlier time",
+        find: |seen| {
+            let skewed = seen.clock_skews_ms.iter().filter(|(_, ms)| *ms != 0);
+            any(skewed.map(|(id, ms)| format!("{id} ({:+} s)", ms / 1_000)))
         },
     },
     Rule {
@@ -742,5 +752,12 @@ mod tests {
             (partition.replicas, partition.isr) = (vec![1], vec![1]);
         });
         assert_eq!(unreplicated, "healthy internal_topics_unreplicated[t]");
+    }
+
+    /// Breaks in production: a wrong clock stays unnoticed until a second one makes it the majority.
+    #[test]
+    fn a_skewed_clock_is_named() {
+        let found = verdict(|seen| seen.clock_skews_ms = vec![(1, 0), (2, -90_000)]);
+        assert_eq!(found, "degraded clocks_differ[2 (-90 s)]");
     }
 }

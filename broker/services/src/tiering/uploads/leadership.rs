@@ -64,6 +64,13 @@ pub(super) fn mode_of(config: &TopicConfig) -> Mode {
     }
 }
 
+/// The machine's time, and by how much it may be ahead of the true time.
+fn now_and_doubt_ms(limits: &Limits) -> (Timestamp, u64) {
+    let now = wall_now();
+    let earliest = limits.shard.node.control.clock().earliest(now);
+    (now, now.0.abs_diff(earliest.0))
+}
+
 pub(super) fn wall_now() -> Timestamp {
     Timestamp(reactor::wall_ms())
 }
@@ -181,23 +188,32 @@ impl Leadership {
         })
     }
 
-    fn policy(&self, limits: &Limits, partition: &Partition) -> Policy {
+    /// Uploads and their pauses follow the machine's clock. The retention is longer by as much as that clock may be ahead.
+    fn policy(&self, limits: &Limits, partition: &Partition, doubt_ms: u64) -> Policy {
         self.join_round(limits, partition.log.end_offset());
+        let policy = policy_of(limits, partition);
         Policy {
+            retention_ms: policy.retention_ms.map(|ms| ms.saturating_add(doubt_ms)),
             urgent_below: self.urgent_below(limits).unwrap_or(Offset::ZERO),
-            ..policy_of(limits, partition)
+            ..policy
         }
     }
 
     /// Shows the open log to the rules, and publishes the status. Returns whether an action is due.
     pub(super) fn look(&self, limits: &Limits, partition: &Partition) -> bool {
-        let (now, log, policy) = (wall_now(), &partition.log, self.policy(limits, partition));
+        let (now, doubt_ms) = now_and_doubt_ms(limits);
+        let (log, policy) = (&partition.log, self.policy(limits, partition, doubt_ms));
         let facts = LogFacts::of(log);
         let mut uploader = self.uploader.borrow_mut();
         let uploader =
             uploader.get_or_insert_with(|| Box::new(Uploader::new(now, self.writer, reactor::random_u64())));
         let lag = uploader.handle_tick(now, &facts, &policy);
-        let due_at = uploader.next_deadline(now, &facts, &policy);
+        let mut due_at = uploader.next_deadline(now, &facts, &policy);
+        if doubt_ms > 0 {
+            // The doubt may end while the log is closed.
+            let check_ms = limits.shard.node.config.log.retention_check_interval_ms;
+            due_at = due_at.map(|at| at.min(Timestamp(now.0.saturating_add_unsigned(check_ms))));
+        }
         self.due_at.set(due_at);
         self.seen
             .set(Some((facts.log_start, facts.end, log.cleaned_offset())));
@@ -230,10 +246,11 @@ impl Leadership {
         if !self.look(limits, partition) {
             return None;
         }
-        let policy = self.policy(limits, partition);
+        let (now, doubt_ms) = now_and_doubt_ms(limits);
+        let policy = self.policy(limits, partition, doubt_ms);
         let mut uploader = self.uploader.borrow_mut();
         let uploader = uploader.as_mut()?;
-        let action = uploader.poll_action(wall_now(), &LogFacts::of(&partition.log), &policy);
+        let action = uploader.poll_action(now, &LogFacts::of(&partition.log), &policy);
         if let Some(refusal) = uploader.refusal() {
             self.log_failure(limits, refusal);
         }

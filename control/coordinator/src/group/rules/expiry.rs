@@ -183,7 +183,7 @@ fn rule_for(group: &Group) -> Expires {
 }
 
 fn is_expired(expires: &Expires, committed: &Committed, out: &Outbox) -> bool {
-    let now = out.now.wall.0;
+    let now = out.now.earliest().0;
     let since = match expires {
         Expires::Never => return false,
         Expires::SinceCommit | Expires::SinceEmpty(None) => committed.value.commit_timestamp,

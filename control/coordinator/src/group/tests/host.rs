@@ -78,6 +78,7 @@ impl TestHost {
         Now {
             monotonic: MonotonicMs(self.now_ms),
             wall: Timestamp(EPOCH_MS + self.now_ms as i64),
+            doubt_ms: 0,
         }
     }
 

@@ -45,7 +45,7 @@ pub(in crate::transaction) fn abort_timed_out(coordinator: &mut TransactionCoord
 pub(in crate::transaction) fn remove_expired(coordinator: &mut TransactionCoordinator) {
     let oldest = coordinator
         .now
-        .wall
+        .earliest()
         .0
         .saturating_sub(coordinator.config.id_expiration_ms);
     let is_unused = |transaction: &Transaction| {

@@ -63,6 +63,7 @@ impl TestHost {
         Now {
             monotonic: MonotonicMs(self.now_ms),
             wall: Timestamp(EPOCH_MS + self.now_ms as i64),
+            doubt_ms: 0,
         }
     }
 

@@ -118,6 +118,7 @@ impl Cluster {
             metadata_offset: self.image.position().offset,
             want_fence: false,
             want_shutdown: false,
+            clock_ms: None,
             offline_log_dirs: Vec::new(),
         }
     }
@@ -138,6 +139,7 @@ impl Cluster {
             random: &mut random,
             now: self.now,
             wall_clock: wall_clock(self.now),
+            majority_clock: None,
             majority_silence: Duration::ZERO,
             voters: &voters,
             liveness: &mut self.liveness,
@@ -222,6 +224,7 @@ impl Cluster {
             random: &mut random,
             now: self.now,
             wall_clock: wall_clock(self.now),
+            majority_clock: None,
             majority_silence: Duration::ZERO,
             voters: &voters,
             liveness: &mut self.liveness,

@@ -1,0 +1,110 @@
+//! Purges: compactions that have removed expired tombstones or transaction markers.
+//!
+//! A replica that ends before a purged record never gets it. It would keep the deleted value, or end an aborted transaction with the
+//! producer's next commit. So a log remembers its last purge, and a follower that has missed it copies the whole log again
+//! (invariant 22). An empty file in the partition's directory has the purge in its name.
+
+use std::io;
+use std::path::{Path, PathBuf};
+
+use reactor::{File, OpenMode, disk};
+
+use super::handle::Log;
+use super::state::State;
+use super::truncate::TruncateError;
+use crate::planted::{self, Bug};
+use types::Offset;
+
+const PREFIX: &str = "ringlog-purged-";
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Purge {
+    /// All purged records were below this offset, also those of earlier purges.
+    pub below: Offset,
+    /// A random number. A follower with its leader's id has begun its copy after the purge. The offset cannot show that: a marker
+    /// stays as long as its transaction has records, so a later purge may remove an earlier record.
+    pub id: u64,
+}
+
+/// Whether a compaction removes expired tombstones and markers.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Purging {
+    Allowed,
+    Postponed,
+}
+
+impl Purge {
+    pub(super) fn parse(name: &str) -> Option<Purge> {
+        let (below, id) = name.strip_prefix(PREFIX)?.split_once('-')?;
+        let purge = Purge {
+            below: Offset(below.parse().ok()?),
+            id: id.parse().ok()?,
+        };
+        (!planted::is(Bug::PurgeForgotten)).then_some(purge)
+    }
+
+    /// Blocks until the file is on stable storage.
+    pub(super) fn store(self, dir: &Path) -> io::Result<()> {
+        File::open(&self.path(dir), OpenMode::Create)?;
+        disk::sync_dir(dir)
+    }
+
+    fn path(self, dir: &Path) -> PathBuf {
+        dir.join(format!("{PREFIX}{}-{}", self.below, self.id))
+    }
+}
+
+impl Log {
+    /// The last purge of this log, or of the log from which it was copied.
+    pub fn last_purge(&self) -> Option<Purge> {
+        self.inner.state.borrow().last_purge()
+    }
+
+    /// The last purge, if a replica that ends at `end` may have missed records by it. That replica lacks committed records, so it is
+    /// not in sync and may give up its log.
+    #[inline]
+    pub fn purge_beyond(&self, end: Offset) -> Option<Purge> {
+        let state = self.inner.state.borrow();
+        let purge = state.last_purge()?;
+        // A truncation after an unclean election leaves the purge beyond the end of the log.
+        (end < purge.below.min(state.high_watermark)).then_some(purge)
+    }
+
+    /// [`Log::start_over`] for a copy of a log with this purge. The old records go first: beside the new file, they would pass for a
+    /// part of the copy after a crash.
+    #[reactor::boxed(?Send)]
+    pub async fn start_over_after(&self, purge: Purge, start: Offset) -> Result<Offset, TruncateError> {
+        let end = self.start_over(start).await?;
+        let dir = self.dir();
+        let stored = reactor::background(move || purge.store(&dir)).await;
+        let mut state = self.inner.state.borrow_mut();
+        // The caller must write its checkpoint in any case. Without the purge, the next response starts the log over again.
+        match stored {
+            Ok(()) => state.replace_purge(purge),
+            Err(error) => drop(state.refuse("store purge", error)),
+        }
+        Ok(end)
+    }
+}
+
+impl State {
+    /// A crash can leave several files, in an unknown order. Together they count as a new purge.
+    #[inline]
+    pub(super) fn last_purge(&self) -> Option<Purge> {
+        let purges = self.integrity.notes.purges.iter().copied();
+        purges.reduce(|one, other| Purge {
+            below: one.below.max(other.below),
+            id: one.id.wrapping_add(other.id),
+        })
+    }
+
+    /// Call it after [`Purge::store`].
+    pub(super) fn replace_purge(&mut self, purge: Purge) {
+        for earlier in std::mem::replace(&mut self.integrity.notes.purges, vec![purge]) {
+            if earlier != purge {
+                // A file that stays costs at most one needless copy.
+                let _best_effort = disk::remove_file(&earlier.path(&self.dir));
+            }
+        }
+    }
+}

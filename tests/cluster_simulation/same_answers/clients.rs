@@ -1,0 +1,114 @@
+//! The clients of these scenarios. They use the first partition as a table of numbers.
+
+use std::cell::Cell;
+use std::collections::BTreeMap;
+use std::rc::Rc;
+use std::time::Duration;
+
+use kafka_protocol::messages::ElectLeadersRequest;
+use reactor::sim::seeds::Violation;
+
+use crate::access::{Access, Leaders, pause};
+use crate::cluster::Cluster;
+use crate::invariants::SAME_ANSWERS;
+use crate::transactional_producer::{Outcomes, TransactionalProducer};
+use crate::{requests, steps, transactions};
+
+/// The last committed record of each key. `None` is a tombstone.
+pub type Table = BTreeMap<u8, Option<u8>>;
+
+/// Runs a client to its end.
+pub fn run<T: 'static>(
+    cluster: &mut Cluster,
+    what: &str,
+    client: impl AsyncFnOnce(Rc<Access>) -> T + 'static,
+) -> Result<T, Violation> {
+    let (access, result) = (steps::access(cluster), Rc::new(Cell::new(None)));
+    let (name, slot) = (format!("client-{}", cluster.world.polls()), result.clone());
+    let process = cluster.start_client(&name, async move { slot.set(Some(client(access).await)) });
+    steps::wait_for(cluster, process, what)?;
+    Ok(result.take().expect("the client has ended"))
+}
+
+/// Runs a new producer, which aborts the open transaction of the one before.
+pub fn write(
+    cluster: &mut Cluster,
+    work: impl AsyncFnOnce(TransactionalProducer) + 'static,
+) -> Result<(), Violation> {
+    run(cluster, "a producer writes", async |access| {
+        let mut producer = TransactionalProducer::new(access, true, Outcomes::default());
+        producer.identify().await;
+        work(producer).await;
+    })
+}
+
+/// Kills all brokers but these, starts those of them that are down, and leaves them the time to catch up.
+pub fn run_only(cluster: &mut Cluster, brokers: &[usize]) -> Result<(), Violation> {
+    cluster.absent = (0..cluster.brokers.len())
+        .filter(|index| !brokers.contains(index))
+        .collect();
+    for index in cluster.absent.iter().filter(|index| cluster.is_running(**index)) {
+        cluster
+            .world
+            .kill(cluster.brokers[*index].process.expect("it runs"));
+    }
+    cluster.start_missing();
+    steps::step(cluster, Duration::from_secs(4))
+}
+
+/// Makes each broker the leader in turn. Its log must start at 0, and a `read_committed` consumer must get these keys and values.
+pub fn check_each_leader(cluster: &mut Cluster, expected: &[(u8, u8)]) -> Result<(), Violation> {
+    let count = cluster.brokers.len();
+    for broker in 0..count {
+        let table = run(cluster, "the next replica leads", async move |access| {
+            let leaders = elect(&access, broker, count).await;
+            read(&access, leaders).await
+        })?;
+        let values = table
+            .iter()
+            .flatten()
+            .filter_map(|(key, value)| Some((*key, (*value)?)));
+        if !values.eq(expected.iter().copied()) {
+            return Err(Violation {
+                invariant: SAME_ANSWERS,
+                text: format!("broker {} serves {table:?} instead of {expected:?}", broker + 1),
+            });
+        }
+    }
+    Ok(())
+}
+
+async fn elect(access: &Access, broker: usize, count: usize) -> Leaders {
+    let order = requests::reassignment(0, (0..count).map(|step| ((broker + step) % count) as i32 + 1));
+    let election = ElectLeadersRequest::default().with_topic_partitions(None);
+    loop {
+        let _repeated = access.ask(broker, &order).await;
+        let _repeated = access.ask(broker, &election).await;
+        match access.leaders(&Leaders::default()).await {
+            Some(leaders) if leaders.of(0).is_some_and(|(leader, _)| leader == broker) => return leaders,
+            _ => pause().await,
+        }
+    }
+}
+
+/// Reads up to the last stable offset. `None` if the log does not start at 0.
+pub async fn read(access: &Access, mut leaders: Leaders) -> Option<Table> {
+    let (mut next, mut table, mut aborted_now) = (0, Table::new(), Default::default());
+    loop {
+        match transactions::fetch(access, &leaders, 0, next).await {
+            Some(part) if part.error_code == types::ErrorCode::OffsetOutOfRange.code() => return None,
+            Some(part) if part.error_code == 0 => {
+                next = transactions::take(&part, next, &mut aborted_now, |record| {
+                    table.extend(record.key.map(|key| (key[0], record.value.map(|value| value[0]))));
+                });
+                if next >= part.last_stable_offset {
+                    return Some(table);
+                }
+            }
+            _ => {
+                pause().await;
+                leaders = access.leaders(&leaders).await.unwrap_or(leaders);
+            }
+        }
+    }
+}
