@@ -4,7 +4,7 @@ import signal
 import subprocess
 
 from broker import java
-from suite import TIMEOUT_SECONDS, wait_until
+from suite import wait_until
 
 
 class Client:
@@ -39,7 +39,9 @@ class Client:
         self.await_end(0)
 
     def await_end(self, expected):
-        code = self.process.wait(TIMEOUT_SECONDS)
+        # At a timeout, wait_until keeps the stacks before the process is killed.
+        wait_until(lambda: self.process.poll() is not None, f"the {self.name} to end")
+        code = self.process.returncode
         assert code == expected, f"the {self.name} has ended with {code}, expected {expected}: {self.tail()}"
 
     def tail(self):

@@ -4,6 +4,7 @@ import json
 import shutil
 import urllib.error
 import urllib.request
+from pathlib import Path
 
 import records
 from application import Application
@@ -38,7 +39,8 @@ class Worker(Application):
             "consumer.session.timeout.ms": "6000",
             "scheduled.rebalance.max.delay.ms": "0",
         }.items()))
-        super().__init__(broker.home, "connect", "org.apache.kafka.connect.cli.ConnectDistributed", properties)
+        # From its source, because the folder of its class would put the connectors on the class path.
+        super().__init__(broker.home, "connect", Path(__file__).with_name("Launcher.java"), properties)
 
     def ask(self, method, path, body=None):
         request = urllib.request.Request(self.address + path, method=method, headers={"Content-Type": "application/json"},
