@@ -13,6 +13,7 @@ use crate::driver::Driver;
 #[cfg(feature = "simulation")]
 use crate::driver::{REAL_FILE, sim_only};
 use crate::file::{OpenMode, open_os};
+use crate::file_system_type::FileSystemType;
 use crate::opened::{Opened, OsFile};
 #[cfg(feature = "simulation")]
 use crate::sim::{self, SimFile};
@@ -22,7 +23,7 @@ use crate::{background, core, sys};
 /// request.
 ///
 /// If the file system rejects O_DIRECT, at the open or at the first transfer, the file uses the page cache. A synced
-/// write is then a write and a sync: slower, but just as durable.
+/// write is then a write and an fsync: slower, but just as durable. The same holds where `RWF_DSYNC` is not known to work.
 #[derive(Clone, Debug)]
 pub struct DirectFile {
     kind: Kind,
@@ -47,6 +48,7 @@ impl DirectFile {
         let is_direct = sys::file::set_direct(&file, true).is_ok();
         Ok(DirectFile {
             kind: Kind::Os(Arc::new(Direct {
+                has_dsync: FileSystemType::of(&file).is_native(),
                 file: Opened::new(file),
                 is_direct: AtomicBool::new(is_direct),
             })),
@@ -57,6 +59,7 @@ impl DirectFile {
     pub(crate) fn reopen(file: &std::fs::File) -> io::Result<DirectFile> {
         Ok(DirectFile {
             kind: Kind::Os(Arc::new(Direct {
+                has_dsync: false,
                 file: Opened::new(sys::file::reopen_direct(file)?),
                 is_direct: AtomicBool::new(true),
             })),
@@ -191,6 +194,8 @@ struct Direct {
     file: OsFile,
     /// Becomes false once, together with the descriptor's flag.
     is_direct: AtomicBool,
+    /// `RWF_DSYNC` makes a direct write durable.
+    has_dsync: bool,
 }
 
 impl Direct {
@@ -211,7 +216,11 @@ impl Direct {
         let mut done = 0;
         while done < buf.len() {
             let was_direct = self.is_direct();
-            let sync = if was_direct { sync } else { Sync::No };
+            let sync = if was_direct && self.has_dsync {
+                sync
+            } else {
+                Sync::No
+            };
             let range = done..buf.len();
             let (back, result) = driver
                 .write_from(&self.file, buf, range, offset + done as u64, sync)
@@ -222,7 +231,7 @@ impl Direct {
                 Err(e) => return (buf, Err(e)),
             }
         }
-        if self.is_direct() || sync == Sync::No {
+        if self.is_direct() && self.has_dsync || sync == Sync::No {
             return (buf, Ok(()));
         }
         // also if O_DIRECT was rejected half-way: the sync then covers the earlier part again

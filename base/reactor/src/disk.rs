@@ -11,9 +11,10 @@ use crate::file::{File, OpenMode};
 pub use crate::file_error::FileError;
 use crate::file_error::of_sync;
 pub use crate::filesystem::FileSystem;
+pub use crate::lock::{DirLock, has_writer, lock};
 pub use crate::overwrite::{DurableBy, Overwritable, overwritable};
 #[cfg(feature = "simulation")]
-use crate::sim::{SimLock, current_disk};
+use crate::sim::current_disk;
 use crate::sys;
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -209,6 +210,32 @@ pub fn sync_dir(path: &Path) -> io::Result<()> {
     fs::File::open(path)?.sync_all().map_err(of_sync)
 }
 
+/// Fsyncs a directory and each of its files. It replaces `syncfs` where that is not reliable: see [`FileSystem::can_sync_all`].
+pub fn sync_files(dir: &Path) -> io::Result<()> {
+    for entry in read_dir(dir)?.iter().filter(|entry| !entry.is_dir) {
+        match File::open(&dir.join(&entry.name), OpenMode::Read) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => {}
+            opened => opened?.sync_data_blocking()?,
+        }
+    }
+    sync_dir(dir)
+}
+
+/// Whether a path exists only because its file system ignores case: the directory lists it with another spelling.
+pub fn is_case_alias(path: &Path) -> io::Result<bool> {
+    let (Some(parent), Some(name)) = (path.parent(), path.file_name().and_then(|name| name.to_str())) else {
+        return Ok(false);
+    };
+    // A listing is costly, and needless if another spelling finds nothing.
+    let spellings = [name.to_ascii_uppercase(), name.to_ascii_lowercase()];
+    match spellings.iter().find(|other| *other != name) {
+        Some(other) if is_there(&parent.join(other))? && is_there(path)? => {
+            Ok(read_dir(parent)?.iter().all(|entry| entry.name != name))
+        }
+        _ => Ok(false),
+    }
+}
+
 pub fn space(path: &Path) -> io::Result<Space> {
     #[cfg(feature = "simulation")]
     if let Some(disk) = current_disk() {
@@ -240,72 +267,4 @@ pub fn usage(path: &Path) -> io::Result<Usage> {
         used_bytes,
         available_bytes,
     })
-}
-
-/// A lock that is held until dropped, or until the process ends.
-#[derive(Debug)]
-pub struct DirLock {
-    _held: Held,
-}
-
-#[derive(Debug)]
-#[allow(dead_code)] // why: held for their drops
-enum Held {
-    Os(fs::File),
-    #[cfg(feature = "simulation")]
-    Sim(SimLock),
-}
-
-impl Drop for Held {
-    fn drop(&mut self) {
-        // Closing is not enough. A child that another thread is starting has a copy of the descriptor until its `exec`, and the lock
-        // would last as long as that copy.
-        if let Held::Os(file) = self {
-            let _ends_with_the_last_copy = file.unlock();
-        }
-    }
-}
-
-/// Takes an exclusive lock. `path` is the lock file, created if missing, or a directory, whose lock file is `.lock`.
-///
-/// # Errors
-/// `WouldBlock` if another process, or another lock of this process, holds the lock.
-pub fn lock(path: &Path) -> io::Result<DirLock> {
-    #[cfg(feature = "simulation")]
-    if let Some(disk) = current_disk() {
-        let _held = Held::Sim(disk.lock(path)?);
-        return Ok(DirLock { _held });
-    }
-    let path = if path.is_dir() {
-        path.join(".lock")
-    } else {
-        path.to_owned()
-    };
-    let file = fs::OpenOptions::new()
-        .write(true)
-        .create(true)
-        .truncate(false)
-        .open(path)?;
-    sys::file::lock(&file)?;
-    let _held = Held::Os(file);
-    Ok(DirLock { _held })
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    /// Breaks in production: a directory that was just released is "in use by another process".
-    #[test]
-    fn a_dropped_lock_is_free_although_a_child_has_its_descriptor() {
-        let temp = tempfile::tempdir().unwrap();
-        let first = lock(temp.path()).unwrap();
-        let Held::Os(file) = &first._held else {
-            panic!("no simulation runs");
-        };
-        let _inherited = file.try_clone().unwrap();
-        assert!(lock(temp.path()).is_err());
-        drop(first);
-        lock(temp.path()).unwrap();
-    }
 }

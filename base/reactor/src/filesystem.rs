@@ -5,6 +5,7 @@ use std::io;
 use std::path::Path;
 use std::sync::Arc;
 
+use crate::file_system_type::FileSystemType;
 use crate::kernel::{SYNCFS_REPORTS_ERRORS, kernel_version};
 #[cfg(feature = "simulation")]
 use crate::sim::{self, SimDisk};
@@ -21,7 +22,10 @@ pub struct FileSystem {
 
 #[derive(Clone, Debug)]
 enum Kind {
-    Os(Arc<fs::File>),
+    Os {
+        directory: Arc<fs::File>,
+        can_sync_all: bool,
+    },
     #[cfg(feature = "simulation")]
     Sim {
         disk: SimDisk,
@@ -38,15 +42,21 @@ impl FileSystem {
             let kind = Kind::Sim { disk, directory };
             return Ok(FileSystem { kind });
         }
-        let kind = Kind::Os(Arc::new(fs::File::open(directory)?));
+        let directory = Arc::new(fs::File::open(directory)?);
+        let can_sync_all = FileSystemType::of(&*directory).is_native()
+            && kernel_version().is_none_or(|version| version >= SYNCFS_REPORTS_ERRORS);
+        let kind = Kind::Os {
+            directory,
+            can_sync_all,
+        };
         Ok(FileSystem { kind })
     }
 
-    /// Whether [`FileSystem::sync_all`] reports failed write-backs. If not, the caller must sync each file that it
-    /// relies on.
-    pub fn reports_errors(&self) -> bool {
+    /// Whether [`FileSystem::sync_all`] reaches the disk, and reports failed write-backs. If not, the caller must fsync each file that
+    /// it relies on.
+    pub fn can_sync_all(&self) -> bool {
         match &self.kind {
-            Kind::Os(_) => kernel_version().is_none_or(|version| version >= SYNCFS_REPORTS_ERRORS),
+            Kind::Os { can_sync_all, .. } => *can_sync_all,
             #[cfg(feature = "simulation")]
             Kind::Sim { .. } => true,
         }
@@ -56,10 +66,10 @@ impl FileSystem {
     ///
     /// # Errors
     /// Also if a write-back of any file failed since the open or the last call. The lost data is unknown then. Some
-    /// kernels cannot report this, see [`FileSystem::reports_errors`].
+    /// kernels cannot report this, see [`FileSystem::can_sync_all`].
     pub fn sync_all_blocking(&self) -> io::Result<()> {
         match &self.kind {
-            Kind::Os(directory) => sys::file::sync_file_system(directory),
+            Kind::Os { directory, .. } => sys::file::sync_file_system(directory),
             #[cfg(feature = "simulation")]
             Kind::Sim { disk, directory } => disk.sync_all(directory),
         }

@@ -38,6 +38,7 @@ mod driver;
 mod epoll;
 mod file;
 mod file_error;
+mod file_system_type;
 mod filesystem;
 #[cfg(feature = "simulation")]
 mod free_port;
@@ -47,6 +48,7 @@ mod kernel;
 mod lending;
 mod limits;
 mod listener;
+mod lock;
 pub mod mailbox;
 mod metrics;
 pub mod oneshot;

@@ -5,13 +5,10 @@ use std::io;
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 
+use crate::file_system_type::FileSystemType;
 #[cfg(feature = "simulation")]
 use crate::sim::current_disk;
 use crate::sys;
-
-/// `f_type` of the file systems that write in place. Others copy on write, or are unknown.
-const EXT4: i64 = 0xef53;
-const XFS: i64 = 0x5846_5342;
 
 /// The event that makes a direct write to written blocks durable.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -46,9 +43,9 @@ pub fn overwritable(path: &Path, flushed: &Path) -> io::Result<Option<Overwritab
     let Some(file) = sys::file::open_unshared(path)? else {
         return Ok(None);
     };
-    let (metadata, magic) = (file.metadata()?, sys::cache::file_system_magic(&file)?);
+    let (metadata, file_system) = (file.metadata()?, FileSystemType::of(&file));
     let bytes = metadata.len();
-    if bytes == 0 || ![EXT4, XFS].contains(&magic) {
+    if bytes == 0 || !file_system.writes_in_place() {
         return Ok(None);
     }
     // A page that stays waits in a socket. A write through the page cache would change it there.
@@ -57,7 +54,7 @@ pub fn overwritable(path: &Path, flushed: &Path) -> io::Result<Option<Overwritab
         return Ok(None);
     }
     // Not on XFS: `cp` may share the blocks with a copy at any time, and the next write then moves them.
-    let is_flushed_along = magic == EXT4
+    let is_flushed_along = file_system == FileSystemType::Ext4
         && sys::file::takes_direct_io(&file)
         && fs::metadata(flushed)?.dev() == metadata.dev()
         && lacks_fua(metadata.dev());
@@ -92,7 +89,7 @@ mod tests {
         fs::write(&path, vec![7; 64 << 10]).unwrap();
         let file = fs::File::options().write(true).open(&path).unwrap();
         file.sync_all().unwrap();
-        let is_in_place = [EXT4, XFS].contains(&sys::cache::file_system_magic(&file).unwrap());
+        let is_in_place = FileSystemType::of(&file).writes_in_place();
         let bytes = || overwritable(&path, dir.path()).unwrap().map(|found| found.bytes);
         assert_eq!(bytes(), None, "it is open");
         drop(file);

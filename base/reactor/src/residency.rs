@@ -10,6 +10,7 @@
 use std::cell::Cell;
 use std::io;
 
+use crate::file_system_type::FileSystemType;
 use crate::opened::OsFile;
 use crate::sys;
 use crate::sys::cache::page_bytes;
@@ -31,16 +32,12 @@ pub(crate) enum ResidencyMethod {
     Unknown,
 }
 
-/// Magic numbers of `statfs(2)`: file systems whose files have no pages of their own.
-const OVERLAYFS: i64 = 0x794c_7630;
-const AUFS: i64 = 0x6175_6673;
-const ZFS: i64 = 0x2fc1_2fc1;
-
 impl ResidencyMethod {
     pub(crate) fn of(file: &std::fs::File) -> ResidencyMethod {
-        match sys::cache::file_system_magic(file) {
-            Ok(ZFS) => return ResidencyMethod::Unknown,
-            Ok(OVERLAYFS | AUFS) => return ResidencyMethod::Mapping,
+        // The files of these have no pages of their own.
+        match FileSystemType::of(file) {
+            FileSystemType::Zfs => return ResidencyMethod::Unknown,
+            FileSystemType::Union => return ResidencyMethod::Mapping,
             _ => {}
         }
         if sys::cache::pages_cached(file, 0, 1).is_ok() {

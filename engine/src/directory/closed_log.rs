@@ -54,6 +54,9 @@ fn rename_all(dirs: &[PathBuf]) -> io::Result<Vec<PathBuf>> {
         else {
             continue;
         };
+        if disk::is_case_alias(dir)? {
+            continue; // the directory belongs to another topic
+        }
         let to = parent.join(aside_dir_name(name));
         match disk::rename(dir, &to) {
             Ok(()) => doomed.push(to),

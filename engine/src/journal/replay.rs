@@ -30,8 +30,7 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap, btree_map};
 use std::path::{Path, PathBuf};
 
-use reactor::disk::FileSystem;
-use reactor::{File, OpenMode, disk};
+use reactor::disk::{self, FileSystem};
 
 use super::aside::{self, AsideWriter};
 use super::contents::{Contents, Receipts, journal_files, list};
@@ -220,11 +219,13 @@ pub(super) fn replay_into_segments(
         progress.replay(&contents, &open)?;
         to_void.extend(oldest_first(contents.into_files()));
     }
-    let (replayed, segments) = progress.finish()?;
-    if !file_system.reports_errors() {
-        segments.iter().try_for_each(|path| sync_file(path))?;
-    }
-    if !replayed.ends.is_empty() && !planted::is(Bug::ReplayNotSynced) {
+    let (replayed, dirs) = progress.finish()?;
+    if !file_system.can_sync_all() {
+        // Also files that the replay has not changed: a killed broker may have left their records in the page cache.
+        for dir in &dirs {
+            disk::sync_files(dir).map_err(|source| JournalError::io(dir, "sync", source))?;
+        }
+    } else if !replayed.ends.is_empty() && !planted::is(Bug::ReplayNotSynced) {
         file_system
             .sync_all_blocking()
             .map_err(|source| JournalError::io(log_dir, "sync file system", source))?;
@@ -289,9 +290,9 @@ impl Progress {
         }
     }
 
-    /// Completes all destinations. Returns the segments that were written, which are not synced yet.
+    /// Completes all destinations. Returns the directories of the logs, which are not synced yet.
     fn finish(self) -> Result<(Replayed, Vec<PathBuf>), JournalError> {
-        let (mut replayed, mut segments) = (self.replayed, Vec::new());
+        let (mut replayed, mut dirs) = (self.replayed, Vec::new());
         for (key, destination) in self.destinations {
             let durable_end = self.durable_ends.get(key);
             // A copy of the entries lacks the trailers and gaps of their frames, so it gets the result of these.
@@ -303,10 +304,10 @@ impl Progress {
                 Destination::Segments(target) => {
                     let loss = target.loss(durable_end);
                     replayed.findings.insert(key, target.findings);
-                    target.finish().map(|(end, written)| {
+                    target.finish().map(|(end, dir)| {
                         replayed.ends.insert(key, end);
                         replayed.lost.extend(loss.map(|loss| (key, loss)));
-                        segments.extend(written);
+                        dirs.push(dir);
                     })
                 }
                 Destination::Aside(writer) => finish_copy(writer).map_err(not_put_aside),
@@ -317,7 +318,7 @@ impl Progress {
             };
             wait_if_full(key, finished, &mut replayed)?;
         }
-        Ok((replayed, segments))
+        Ok((replayed, dirs))
     }
 }
 
@@ -338,12 +339,6 @@ fn wait_if_full(
         }
         step => step,
     }
-}
-
-fn sync_file(path: &Path) -> Result<(), JournalError> {
-    File::open(path, OpenMode::ReadWrite)
-        .and_then(|file| file.sync_data_blocking())
-        .map_err(|source| JournalError::io(path, "sync", source))
 }
 
 /// Invalidates all files of a journal that was closed properly, the oldest first.

@@ -40,8 +40,6 @@ pub(super) struct Target {
     /// Base offset of the last segment, and its size including `buffer`. `None` if there is no segment yet.
     segment: Option<(Offset, u64)>,
     buffer: Vec<u8>,
-    /// Segments that replay wrote to.
-    written: Vec<PathBuf>,
     epochs: EpochCache,
     are_epochs_stale: bool,
 }
@@ -100,7 +98,6 @@ impl Target {
             findings: found.findings,
             segment: found.last,
             buffer: Vec::new(),
-            written: Vec::new(),
             epochs: found.epochs,
             are_epochs_stale: found.are_epochs_stale,
         })
@@ -172,15 +169,15 @@ impl Target {
         })
     }
 
-    /// Writes all batches, without a sync. Returns the end of the log and the segments that were written. The log opens
+    /// Writes all batches, without a sync. Returns the end of the log and its directory. The log opens
     /// from this end and does not read the epochs before it, so they are written here.
-    pub(super) fn finish(mut self) -> Result<(Offset, Vec<PathBuf>), JournalError> {
+    pub(super) fn finish(mut self) -> Result<(Offset, PathBuf), JournalError> {
         self.flush()?;
         if self.are_epochs_stale {
             write_epochs(&self.dir.join(LEADER_EPOCH_CHECKPOINT), &self.epochs.encode())
                 .map_err(|source| JournalError::io(&self.dir, "write leader epochs", source))?;
         }
-        Ok((self.end_offset, self.written))
+        Ok((self.end_offset, self.dir))
     }
 
     fn begin_segment(&mut self, base_offset: Offset) -> Result<(), JournalError> {
@@ -204,9 +201,6 @@ impl Target {
             .and_then(|file| file.write_all_at(&self.buffer, position))
             .map_err(|source| JournalError::io(&self.dir, "write segment", source))?;
         self.buffer.clear();
-        if self.written.last() != Some(&path) {
-            self.written.push(path);
-        }
         Ok(())
     }
 

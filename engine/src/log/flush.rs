@@ -252,7 +252,7 @@ const SYNC_ALL_FROM_SIMULATED: u64 = 4;
 /// Whether one sync of the file system serves these logs better than a sync of each file.
 pub(crate) fn are_many(flushes: &[Flush], file_system: &FileSystem) -> bool {
     let files: usize = flushes.iter().map(Flush::file_count).sum();
-    files as u64 >= thresholds::pick(SYNC_ALL_FROM, SYNC_ALL_FROM_SIMULATED) && file_system.reports_errors()
+    files as u64 >= thresholds::pick(SYNC_ALL_FROM, SYNC_ALL_FROM_SIMULATED) && file_system.can_sync_all()
 }
 
 /// Syncs the files of some logs one by one. An error means that the disk failed, and affects all logs. Blocking.

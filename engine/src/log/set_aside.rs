@@ -39,7 +39,7 @@ pub(crate) struct Rescue {
     taken: Taken,
     active: Option<File>,
     length: Option<LengthToNote>,
-    log_dir: PathBuf,
+    dir: PathBuf,
     /// Batches that the segment lacks and cannot take.
     left: Vec<(EntryHeader, Bytes)>,
     /// Error of the attempt to write them to a separate file.
@@ -64,7 +64,8 @@ impl Rescue {
         let Some((first, _)) = self.left.first() else {
             return Ok(());
         };
-        let mut writer = AsideWriter::create(&self.log_dir, first.partition)?;
+        let log_dir = self.dir.parent().unwrap_or(Path::new("."));
+        let mut writer = AsideWriter::create(log_dir, first.partition)?;
         for (header, batch) in &self.left {
             writer.push(header, batch)?;
         }
@@ -79,6 +80,13 @@ pub(crate) fn rescue_all(rescues: &mut [Rescue], file_system: &FileSystem) -> io
     // This includes directory entries, and files that an earlier, failed sync of these logs had taken.
     file_system.sync_all_blocking()?;
     for rescue in rescues {
+        // A directory that is missing or unreadable may be the reason why the log is offline, and must not block the journal.
+        if !file_system.can_sync_all()
+            && let Err(error) = reactor::disk::sync_files(&rescue.dir)
+            && is_disk_failure(&error)
+        {
+            return Err(error);
+        }
         match rescue.note_length().and_then(|()| rescue.put_aside()) {
             Err(error) if is_disk_failure(&error) => return Err(error),
             result => rescue.failure = result.err(),
@@ -137,7 +145,7 @@ impl Inner {
             // The descriptor of the writes since the last sync. It stays open as long as there is unsynced data.
             active: state.active.segment.opened(),
             length: state.length_to_note(state.active.tail.written()),
-            log_dir: state.dir.parent().unwrap_or(Path::new(".")).to_owned(),
+            dir: state.dir.to_path_buf(),
             left: state.unwritten_entries(),
             failure: None,
         })

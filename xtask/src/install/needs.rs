@@ -40,6 +40,7 @@ const NEEDS: &[Need] = &[
     of_system("root", &[ROOT]),
     of_system("curl", &[program("curl", "curl")]),
     of_system("etcd", &[program("etcd", "etcd-server"), program("etcdctl", "etcd-client")]),
+    of_system("fuse", &[program("fuse-overlayfs", "fuse-overlayfs"), program("lowntfs-3g", "ntfs-3g")]),
     of_system("gdb", &[program("gdb", "gdb")]),
     of_system("ip", &[program("ip", "iproute2"), NFTABLES]),
     of_system("kcat", &[program("kcat", "kcat")]),

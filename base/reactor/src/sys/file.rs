@@ -44,16 +44,27 @@ pub(crate) fn open_unshared(path: &Path) -> io::Result<Option<std::fs::File>> {
     if !metadata.is_file() || metadata.nlink() != 1 {
         return Ok(None);
     }
-    // The kernel grants a write lease only for the only open descriptor. Whoever opens the file before the lease is given up
-    // causes a signal, which would end the process if it were not one that is ignored.
-    let fd = file.as_raw_fd();
-    // SAFETY: no pointers.
-    let granted = unsafe {
-        libc::fcntl(fd, F_SETSIG, libc::SIGURG) == 0
-            && libc::fcntl(fd, libc::F_SETLEASE, libc::F_WRLCK) == 0
-            && libc::fcntl(fd, libc::F_SETLEASE, libc::F_UNLCK) == 0
-    };
-    Ok(granted.then_some(file))
+    // The kernel grants a write lease only for the only open descriptor.
+    Ok(try_lease(&file, libc::F_WRLCK).is_ok().then_some(file))
+}
+
+/// Whether any descriptor of the file is open for writing. False if the kernel does not say, as for another user's file.
+pub(crate) fn has_writer(read_only: &impl AsRawFd) -> bool {
+    try_lease(read_only, libc::F_RDLCK).is_err_and(|error| error.kind() == io::ErrorKind::WouldBlock)
+}
+
+/// Takes a lease, and gives it up. A process that opens the file in between causes a signal, so an ignored signal is chosen first.
+fn try_lease(fd: &impl AsRawFd, kind: libc::c_int) -> io::Result<()> {
+    let steps = [
+        (F_SETSIG, libc::SIGURG),
+        (libc::F_SETLEASE, kind),
+        (libc::F_SETLEASE, libc::F_UNLCK),
+    ];
+    for (command, argument) in steps {
+        // SAFETY: no pointers.
+        check(unsafe { libc::fcntl(fd.as_raw_fd(), command, argument) })?;
+    }
+    Ok(())
 }
 
 /// The position of the first block that was never written, or the length. Blocks that are only reserved count as holes,
@@ -204,7 +215,19 @@ fn advise(fd: &impl AsRawFd, offset: u64, len: u64, advice: libc::c_int) -> io::
     }
 }
 
-/// Takes an exclusive lock on an open file. Fails with `WouldBlock` if somebody else holds it.
+/// Sets the lock of fcntl(2) on a whole file to `F_WRLCK` or `F_UNLCK`. It belongs to the open file, and not to the process. Fails with
+/// `WouldBlock` if somebody else holds it.
+pub(crate) fn set_record_lock(fd: &impl AsRawFd, kind: libc::c_int) -> io::Result<()> {
+    // SAFETY: flock is plain numbers, and zeros mean the whole file. The kernel only reads it.
+    check(unsafe {
+        let mut range: libc::flock = std::mem::zeroed();
+        range.l_type = kind as libc::c_short;
+        libc::fcntl(fd.as_raw_fd(), libc::F_OFD_SETLK, &raw const range)
+    })
+    .map(drop)
+}
+
+/// Takes the exclusive lock of flock(2). Fails with `WouldBlock` if somebody else holds it.
 pub(crate) fn lock(fd: &impl AsRawFd) -> io::Result<()> {
     // SAFETY: no pointers.
     check(unsafe { libc::flock(fd.as_raw_fd(), libc::LOCK_EX | libc::LOCK_NB) }).map(drop)

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use config::BrokerConfig;
-use engine::directory::{DirName, read_meta_properties};
+use engine::directory::{DirName, DirectoryError as EngineError, read_meta_properties};
 use engine::log::file_name::PARTITION_METADATA;
 use metadata::controller::RINGLOG_FEATURE;
 use metadata::image::{BrokerImage, ClusterImage};
@@ -13,6 +13,19 @@ use types::BrokerId;
 use super::checkpoints::ids_by_topic;
 use super::directories::{Directories, lock};
 use super::error::DirectoryError;
+
+/// Fails while another process writes the metadata log in `dir`. The lock is not enough: a stopping Kafka releases it together with its
+/// partitions, and closes the metadata log later.
+pub(super) fn check_metadata_closed(dir: &Path) -> Result<(), EngineError> {
+    let log = dir.join(LOG_DIR);
+    // An unreadable log is reported when it is opened.
+    let entries = reactor::disk::read_dir(&log).unwrap_or_default();
+    let active = entries.iter().rfind(|entry| entry.name.ends_with(".log"));
+    match active.is_some_and(|segment| reactor::disk::has_writer(&log.join(&segment.name))) {
+        true => Err(EngineError::InUse { dir: dir.to_owned() }),
+        false => Ok(()),
+    }
+}
 
 /// Sets the node id to that of the existing data, unless it is configured. A new directory changes nothing.
 pub fn adopt_node_id(config: BrokerConfig) -> Result<BrokerConfig, DirectoryError> {

@@ -12,7 +12,7 @@ use metadata::store::embedded::LOG_DIR;
 use types::{BrokerId, DirectoryId, TopicPartition, UuidText};
 use uuid::Uuid;
 
-use super::adoption::{Metadata, check_complete};
+use super::adoption::{Metadata, check_complete, check_metadata_closed};
 use super::directories::{Directories, Directory};
 use super::error::DirectoryError;
 use super::first_release;
@@ -188,6 +188,7 @@ impl Locked {
 
     /// Opens the directory with the metadata log, and begins or continues its first start.
     fn take_first(&mut self, path: &Path) -> Result<Attempt, DirectoryError> {
+        check_metadata_closed(path)?;
         let directory = DataDirectory::open(path)?;
         let id = first_start::begin(path, self.store, new_id())?;
         self.identify(path, directory, id)

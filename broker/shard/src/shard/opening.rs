@@ -493,6 +493,7 @@ fn write_topic_name(directory: &Path, topic_id: Uuid) -> std::io::Result<()> {
         if found.map_or(true, |found| found == topic_id) {
             return Ok(());
         }
+        check_spelling(directory)?;
         let stray = stray_dir(directory);
         tracing::warn!(dir = %directory.display(), stray = %stray.display(), "renamed the directory of a deleted topic with the same name");
         reactor::disk::rename(directory, &stray)?;
@@ -504,10 +505,24 @@ fn write_topic_name(directory: &Path, topic_id: Uuid) -> std::io::Result<()> {
         return Err(std::io::ErrorKind::NotFound.into());
     }
     reactor::disk::create_dir_all(directory)?;
+    // Only now, because two shards may create the directory at once.
+    check_spelling(directory)?;
     // Sync before writing the file: its existence means that these steps are done.
     directory.parent().map_or(Ok(()), reactor::disk::sync_dir)?;
     // Atomic, because half a file would keep the partition from opening.
     reactor::disk::write_atomic(&path, partition_metadata::encode(topic_id).as_bytes())
+}
+
+/// Timeline of the loss otherwise: the file system ignores case. The topic `Orders` finds the directory of `orders`, and renames it as
+/// that of a deleted topic.
+fn check_spelling(directory: &Path) -> std::io::Result<()> {
+    match reactor::disk::is_case_alias(directory)? {
+        true => Err(std::io::Error::other(
+            "the file system ignores case, and has this directory with another spelling: use another topic name, or a \
+             case-sensitive file system",
+        )),
+        false => Ok(()),
+    }
 }
 
 impl Slot {
