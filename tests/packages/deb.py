@@ -1,6 +1,7 @@
 """The life of the Debian package, on an overlay of this machine's files. What dpkg changes stays in a tmpfs of a private namespace."""
 
 import json
+import re
 import shlex
 import signal
 import socket
@@ -112,6 +113,7 @@ def run(t, package, home):
         machine.run("bash", "-c", ". /usr/share/bash-completion/completions/ringlog && complete -p ringlog")
         assert machine.run("systemd-analyze", "verify", UNIT)[1:] == ("", "")
         machine.run("systemd-analyze", "security", "--offline=true", "--threshold=20", UNIT)  # of 100; lower is safer
+        assert not re.search("^(PrivateTmp|DynamicUser)=", machine.run("cat", UNIT)[1], re.M), "a stop would erase a log directory in /tmp"
 
         # A quorum of one, so that the watchdog runs under the filter, too.
         edited = "ringlog.store=quorum://1@127.0.0.1:9192\nbroker.session.timeout.ms=9000\n"
