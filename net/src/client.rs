@@ -261,16 +261,13 @@ impl Client {
         header_version: i16,
         encode: Encode<'_>,
     ) -> Result<Bytes, ClientError> {
-        let timeout = self.options.timeout;
         let asked = async {
             self.send_encoded::<()>(api_key, version, encode)
                 .await?
                 .raw(header_version)
                 .await
         };
-        reactor::timeout(timeout, asked)
-            .await
-            .unwrap_or(Err(ClientError::Timeout(timeout)))
+        self.in_time(asked).await
     }
 
     /// Sends an encoded request of ringlog's own, whose headers have no tagged fields. Returns the body of the answer.
@@ -288,10 +285,16 @@ impl Client {
             let chunks = vec![SendChunk::Bytes(head.freeze()), SendChunk::Bytes(body.into())];
             Ok(turn.ask(chunks).frame().await?)
         };
+        self.in_time(asked).await
+    }
+
+    async fn in_time(
+        &self,
+        asked: impl Future<Output = Result<Bytes, ClientError>>,
+    ) -> Result<Bytes, ClientError> {
         let timeout = self.options.timeout;
-        reactor::timeout(timeout, asked)
-            .await
-            .unwrap_or(Err(ClientError::Timeout(timeout)))
+        let answered = reactor::timeout(timeout, asked).await;
+        answered.unwrap_or(Err(ClientError::Timeout(timeout)))
     }
 
     /// Sends at the highest common version; the answer is waited for through what is returned.
