@@ -77,7 +77,6 @@ impl Seams {
     }
 
     /// The extent's bytes before [`Seams::range`]. If the previous download has failed, their positions.
-    #[reactor::boxed(?Send)]
     pub async fn head(self) -> Result<Vec<u8>, Range<u64>> {
         match self.head {
             Some(seam) => seam.bytes.await.map_err(|_| seam.positions),
