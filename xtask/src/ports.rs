@@ -7,15 +7,17 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use crate::shell::{self, Done};
 
 const PORT_FIRST: u16 = 10_000;
+/// A tuned machine has nearly only ephemeral ports. Some of those are used then.
+const PORTS_MIN: u16 = 2_000;
 
 static PORTS_TRIED: AtomicU32 = AtomicU32::new(0);
 
 /// A free port that this process has not chosen before. It lies below the ephemeral ports, because any outgoing connection could
 /// take one of those before the broker binds it.
 pub fn free_port() -> Done<u16> {
-    let count = u32::from(first_ephemeral()?.saturating_sub(PORT_FIRST));
-    // Each process begins elsewhere, so that two commands can run side by side.
-    let number = || std::process::id() + PORTS_TRIED.fetch_add(1, Ordering::Relaxed);
+    let count = u32::from(first_ephemeral()?.saturating_sub(PORT_FIRST).max(PORTS_MIN));
+    // Consecutive pids begin far apart, so that two commands can run side by side.
+    let number = || std::process::id() * 101 + PORTS_TRIED.fetch_add(1, Ordering::Relaxed);
     (0..count)
         .map(|_| PORT_FIRST + (number() % count) as u16)
         .find(|port| TcpListener::bind(("127.0.0.1", *port)).is_ok())
@@ -39,6 +41,7 @@ mod tests {
     fn ports_are_distinct_and_not_ephemeral() {
         let ports: BTreeSet<u16> = (0..20).map(|_| free_port().expect("a free port")).collect();
         assert_eq!(ports.len(), 20);
-        assert!(ports.last() < Some(&first_ephemeral().expect("the range")));
+        let end = first_ephemeral().expect("the range").max(PORT_FIRST + PORTS_MIN);
+        assert!(ports.last() < Some(&end));
     }
 }
