@@ -232,6 +232,34 @@ types::planted_bugs! {
         PurgeForgotten,
     }
 
+    /// The scenario `second-process` of clusters is a schedule for these.
+    OF_SECOND_PROCESS {
+        /// A process with a copy of a live broker's directory counts as its successor.
+        CopyTakesLiveId,
+        /// A process whose id a later one has taken goes on, and registers again.
+        SupersededRegistersAgain,
+        /// A broker starts on the directory of a superseded process.
+        SupersededRestarts,
+    }
+
+    /// The scenario `blind-leader` of clusters is a schedule for these.
+    OF_BLIND_LEADER {
+        /// Heartbeats renew the session of a leader that has not read its deposal.
+        UnreadDeposalIgnored,
+    }
+
+    /// The scenario `wrong-address` of clusters is a schedule for these.
+    OF_WRONG_ADDRESS {
+        /// A broker does not check which broker its connection has reached.
+        WrongBrokerKept,
+    }
+
+    /// The scenario `late-witness` of clusters is a schedule for these.
+    OF_LATE_WITNESS {
+        /// After a crash of all replicas, a log that no other one confirms leads within seconds.
+        LateWitnessNotAwaited,
+    }
+
     /// The scenario `repair-retry` of clusters is a schedule for these.
     OF_REPAIR_RETRY {
         /// An abandoned repair is tried again only if its log is open.

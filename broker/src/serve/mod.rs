@@ -9,5 +9,6 @@ mod registration;
 mod serve;
 mod service_manager;
 mod shards;
+mod superseded;
 
 pub use serve::{ServeError, Serving, run, serve};

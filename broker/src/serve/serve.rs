@@ -2,6 +2,7 @@
 //! for the signal, stop in order.
 
 use std::net::SocketAddr;
+use std::path::PathBuf;
 use std::pin::pin;
 use std::rc::Rc;
 use std::sync::{Arc, OnceLock};
@@ -57,7 +58,7 @@ use super::listeners::OpenListeners;
 use super::publish::ShardPublisher;
 use super::service_manager::ServiceManager;
 use super::shards::Shards;
-use super::{offline_directories, registration};
+use super::{offline_directories, registration, superseded};
 use crate::admin::{self, Life, Running, Stage};
 use crate::watchdog::Guard;
 
@@ -72,6 +73,14 @@ pub enum ServeError {
     ControllerFault(#[from] ServiceFault),
     #[error("the controller rejected this broker: {0}")]
     Registration(CallError),
+    #[error("{0}")]
+    Superseded(ServiceFault),
+    #[error(
+        "another process has taken over this broker's node id, so its data is outdated: to use it nevertheless, stop that process \
+         and remove {}",
+        mark.display()
+    )]
+    SupersededDirectory { mark: PathBuf },
     #[error("{0}")]
     Listen(#[from] ListenError),
     #[error("{0}")]
@@ -202,6 +211,8 @@ async fn run_under<G>(
     let config = Arc::new(config);
     let bucket = open_bucket(&config, bucket)?;
     let locked = Locked::open_after_predecessor(&config, config.store.scheme(), PREDECESSOR_TIMEOUT).await?;
+    let first_dir = locked.first().to_owned();
+    superseded::check(&first_dir)?;
     let meeting = Meeting::unique();
     let secret = store::cluster_secret(&config);
     let transition = Transition::resume(&config, locked.first(), log_dirs::was_member(locked.first()));
@@ -384,7 +395,10 @@ async fn run_under<G>(
         tracing::info!(?signal, "stopping");
         Ok(())
     };
-    let controller_ended = async { Ok(controller.ended().await?) };
+    let controller_ended = async {
+        let ended = controller.ended().await;
+        ended.map_err(|fault| superseded::mark_after(fault, &first_dir))
+    };
     let directories_failed = async {
         let watch = offline_directories::watch(&node.log_dirs, main.clone(), own_port.clone(), node.clone());
         Err(ServeError::Directory(watch.await))

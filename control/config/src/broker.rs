@@ -176,6 +176,8 @@ pub struct ClusterTiming {
     /// `None`: leaderships are not moved back.
     pub leader_balance_interval_ms: Option<u64>,
     pub unclean_election_interval_ms: u64,
+    /// How long an election waits for an absent in-sync replica, if the other logs may be incomplete.
+    pub election_wait_ms: u64,
     /// Interval at which expired delegation tokens are removed.
     pub token_check_interval_ms: u64,
 }
@@ -538,6 +540,7 @@ pub(super) fn read(settings: Settings) -> BrokerConfig {
                 is_enabled.then(|| interval.saturating_mul(1000))
             },
             unclean_election_interval_ms: reader.amount("unclean.leader.election.interval.ms"),
+            election_wait_ms: reader.amount("ringlog.election.wait.ms"),
             token_check_interval_ms: reader.amount("delegation.token.expiry.check.interval.ms"),
         },
         quorum: QuorumTiming {

@@ -144,6 +144,11 @@ pub(super) const SECTION: Section = Section {
              the broker is suspended (SIGSTOP, a debugger) for longer than broker.session.timeout.ms. \
              Clients then find the new leaders at once, not after their own request timeouts.",
         ),
+        long("ringlog.election.wait.ms").default("300000").at_least(3000).ms().doc(
+            "After a crash of all replicas: how long a partition waits for an absent in-sync replica, if \
+             only one is back, or if each has a torn write. Then the best log leads, and the election \
+             counts as unclean. Set it above the time that your slowest machine needs after a power cut.",
+        ),
         string("ringlog.io.backend")
             .default("auto")
             .one_of(&["auto", "io_uring", "epoll"])

@@ -2,6 +2,8 @@
 
 use std::collections::BTreeSet;
 
+use engine::planted::{self, Bug};
+
 use super::balance;
 use super::decider::{Context, Controller, Decision};
 use super::error::ApiError;
@@ -13,13 +15,15 @@ use crate::image::{BrokerImage, ClusterImage};
 use crate::record::{BrokerRegistrationChangeRecord, Record, RegisterBrokerRecord, UnregisterBrokerRecord};
 use types::{BrokerEpoch, BrokerId, DirectoryId, ErrorCode, LeanCollect, UuidText};
 
+/// Name of the listener that a broker registers for its control thread.
+pub const CONTROL_LISTENER: &str = "CONTROLLER";
+
 impl Controller {
     /// A new process gets a new epoch and starts fenced. A repeated request of the same process keeps its
     /// epoch.
     ///
-    /// A process that has one of the registered log directories is the successor: the lock on the directory
-    /// proves that the previous process is dead. A process that has none of them, while the registered one is
-    /// alive, is a second broker with the same id. A request that knows an older registration than the
+    /// While the registered process is alive, another one is a second broker with the same id, unless it
+    /// [is the successor](is_successor). A request that knows an older registration than the
     /// current one is stale: it waited at a controller that was cut off from the store until a successor had
     /// registered. (Or the process is behind with the log, and asks again.)
     pub(super) fn register_broker(
@@ -39,15 +43,8 @@ impl Controller {
                     "A later process of that broker has registered.",
                 ));
             }
-            // Kafka before 3.7 registered no directories. A process with its metadata log has its
-            // directories, too.
-            let is_successor = predecessor.log_dirs.is_empty()
-                || request
-                    .log_dirs
-                    .iter()
-                    .any(|directory| predecessor.log_dirs.contains(directory));
             let is_alive = !predecessor.fenced && context.liveness.is_live(now, id);
-            if is_alive && !is_successor {
+            if is_alive && !is_successor(&request, predecessor) {
                 return Err(ApiError::new(
                     ErrorCode::DuplicateBrokerRegistration,
                     "Another broker is registered with that broker id.",
@@ -185,6 +182,26 @@ pub(super) fn change_of(broker: &BrokerImage) -> BrokerRegistrationChangeRecord 
         broker_epoch: broker.epoch,
         ..BrokerRegistrationChangeRecord::default()
     }
+}
+
+/// Whether the request shows that the registered process has ended.
+///
+/// The lock on a registered log directory shows it, unless the directory is a copy. So the new process also needs the mark of that
+/// process's clean shutdown, or one of its addresses.
+fn is_successor(request: &RegisterBroker, registered: &BrokerImage) -> bool {
+    // Kafka before 3.7 registered no directories. A process with its metadata log has its directories, too.
+    let has_directory =
+        registered.log_dirs.is_empty() || request.log_dirs.iter().any(|id| registered.log_dirs.contains(id));
+    let has_address = request.endpoints.iter().any(|new| {
+        registered
+            .endpoints
+            .iter()
+            .any(|old| old.host == new.host && old.port == new.port)
+    });
+    // The copy of a single broker has its own metadata log, and never meets the original.
+    let is_single = request.endpoints.iter().all(|new| new.name != CONTROL_LISTENER);
+    let has_stopped = request.previous_shutdown == PreviousShutdown::Clean;
+    has_directory && (has_stopped || has_address || is_single || planted::is(Bug::CopyTakesLiveId))
 }
 
 fn check_registration(request: &RegisterBroker, image: &ClusterImage) -> Result<(), ApiError> {

@@ -44,7 +44,10 @@ impl Controller {
         // The epoch may be slightly larger than the offset of the registration. Do not require an offset
         // beyond the log's end.
         let registered_at = broker.epoch.0.min(image.position().offset.0);
-        let is_caught_up = request.metadata_offset.0 >= registered_at;
+        let deposed_for = context.liveness.deposed_for(now, broker.id);
+        let is_caught_up = request.metadata_offset.0 >= registered_at && deposed_for.is_none();
+        // The broker deducts this from its session.
+        let deducted = context.majority_silence.max(deposed_for.unwrap_or_default());
         let next = next(context, request, broker, is_caught_up, image);
         let is_alone = image.brokers().len() == 1;
         let mut records = match next {
@@ -74,7 +77,7 @@ impl Controller {
                 is_caught_up,
                 is_fenced: matches!(next, Next::Fenced | Next::MayStop),
                 should_shut_down: next == Next::MayStop,
-                majority_silence_ms: u64::try_from(context.majority_silence.as_millis()).unwrap_or(u64::MAX),
+                majority_silence_ms: u64::try_from(deducted.as_millis()).unwrap_or(u64::MAX),
                 compares_clocks: true,
                 majority_clock_ms: context.majority_clock.map(|time| time.0),
             }),

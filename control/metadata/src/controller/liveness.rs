@@ -11,6 +11,7 @@
 //! |---|---|---|
 //! | no heartbeat | it hangs, or is unreachable | after `broker.session.timeout.ms` |
 //! | its process is gone | it crashed | at once |
+//! | heartbeats, but it does not read that it was deposed | it has lost the store | after [`UNREAD_SESSIONS`] and one more |
 //! | many brokers silent at the same time | the network or the store has failed | one session later |
 //! | no event for half a session | the controller was suspended; heartbeats are unread | half a session later |
 //! | a third fence within a minute | it flaps | and stays fenced for 1 s, then 2, 4 .. 60 s |
@@ -23,6 +24,7 @@ use engine::planted::{self, Bug};
 use reactor::Instant;
 use types::{BrokerId, LeanCollect, Offset};
 
+use super::deposals::Deposals;
 use super::features::all_report_logs;
 use super::log_comparison::LogReports;
 use crate::image::ClusterImage;
@@ -36,6 +38,9 @@ const HOLD_MAX: Duration = Duration::from_secs(60);
 /// A controller is replaced after a silence of at least this, or of half a session. This is the default of
 /// `controller.quorum.fetch.timeout.ms`, and the time after which brokers suspect the controller.
 const SILENCE_BEFORE_TAKEOVER: Duration = Duration::from_millis(500);
+/// The heartbeats of a broker count for so many sessions after a deposal that it does not read. It stops serving after the first.
+/// The second spares a slow broker the failover of all its partitions.
+const UNREAD_SESSIONS: u32 = 2;
 /// Delay before the rest of the work that did not fit one tick.
 const CONTINUE_AFTER: Duration = Duration::from_millis(50);
 
@@ -52,6 +57,7 @@ struct Broker {
     /// writes gets the same fencing again and again; it counts as one failure.
     is_fencing: bool,
     flaps: Flaps,
+    deposals: Deposals,
 }
 
 impl Default for Broker {
@@ -62,6 +68,7 @@ impl Default for Broker {
             shutdown_offset: None,
             is_fencing: false,
             flaps: Flaps::default(),
+            deposals: Deposals::default(),
         }
     }
 }
@@ -229,10 +236,26 @@ impl Liveness {
         }
         let state = self.brokers.entry(broker).or_default();
         state.metadata_offset = metadata_offset;
+        state.deposals.read_up_to(metadata_offset);
+        if state.deposals.unread_for(now) > Some(self.session_timeout * UNREAD_SESSIONS) {
+            return;
+        }
         state.is_fencing = false;
         if let Some(session) = &mut state.session {
             *session = Session::begin(now);
         }
+    }
+
+    /// The metadata log up to `offset` may have taken a leadership from the broker.
+    pub fn deposed(&mut self, now: Instant, broker: BrokerId, offset: Offset) {
+        if !planted::is(Bug::UnreadDeposalIgnored) {
+            self.brokers.entry(broker).or_default().deposals.push(now, offset);
+        }
+    }
+
+    /// How long the broker has been deposed without knowing it, according to its heartbeats.
+    pub(super) fn deposed_for(&self, now: Instant, broker: BrokerId) -> Option<Duration> {
+        self.brokers.get(&broker)?.deposals.unread_for(now)
     }
 
     /// The broker's process is dead: nothing listens on its port. A later heartbeat revokes this.

@@ -30,6 +30,7 @@ impl Stage {
             session_timeout_ms: SESSION_MS,
             leader_balance_interval_ms: None,
             unclean_election_interval_ms: 300_000,
+            election_wait_ms: 300_000,
             token_check_interval_ms: 3_600_000,
         });
         let now = Instant::from_nanos(5_000_000_000);
@@ -312,4 +313,17 @@ fn next_failure_after_a_logged_fence_counts_again() {
         assert_eq!(stage.silent(), [0; 0]);
     }
     assert!(stage.is_held(2));
+}
+
+#[test]
+fn a_broker_that_does_not_read_its_deposal_is_fenced() {
+    // It has no session, so its other partitions would stay unavailable.
+    let mut stage = Stage::new(3);
+    stage.liveness.deposed(stage.now, BrokerId(1), Offset(9));
+    for offset in -100..=10 {
+        stage.liveness.deposed(stage.now, BrokerId(2), Offset(offset));
+    }
+    assert_eq!(stage.pass(60_000, &[1, 2, 3]), Some((3 * SESSION_MS, vec![2])));
+    let deposed_for = [1, 2].map(|id| stage.liveness.deposed_for(stage.now, BrokerId(id)));
+    assert_eq!(deposed_for, [None, Some(Duration::from_millis(3 * SESSION_MS))]);
 }

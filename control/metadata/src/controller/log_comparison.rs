@@ -7,8 +7,8 @@
 //! | reports | decision | why no acknowledged record is lost |
 //! |---|---|---|
 //! | of all witnesses | elect the best; if no tail is intact, after [`GRACE`] or the reports of all replicas | one intact witness is enough: a log with a later epoch, or a longer one, has all its committed records |
-//! | of two witnesses | the same, after [`GRACE`] | only damage on both can hide a record |
-//! | of one witness, with an intact tail | elect it after [`GRACE`] | only damage that leaves no sign can hide a record |
+//! | of two witnesses, one with an intact tail | elect the best after [`GRACE`] | only damage on both can hide a record, and only if it leaves no sign |
+//! | of two witnesses with torn tails, or of one with an intact tail | elect the best after `ringlog.election.wait.ms` | the absent witness has had the time to boot. Without it, this is an unclean election |
 //! | of one witness, with a torn tail | wait | the absent witness may be the only complete one |
 //! | of some witnesses, with `ringlog.durability=page-cache` | wait | a power cut takes acknowledged records from all that it hits |
 //! | of all replicas, and there is no witness | elect the best | none: all complete logs are damaged, so this is an unclean election |
@@ -34,8 +34,8 @@ use crate::image::{ClusterImage, PartitionImage};
 use crate::record::Record;
 use types::{BrokerEpoch, BrokerId, LeaderEpoch, Offset, PartitionId};
 
-/// How long an election waits for absent witnesses, from the first report on. Brokers that are started together report within this
-/// time of each other. A guess, which leaves room below ten seconds from a start to a leader.
+/// How long an election with a trusted log waits for absent replicas, from the first report on. A guess, which leaves room below ten
+/// seconds from a start to a leader.
 pub(super) const GRACE: Duration = Duration::from_secs(3);
 
 /// The reports for partitions without a leader. They are only in memory: brokers repeat them until there is a leader.
@@ -61,6 +61,7 @@ impl Controller {
     ) -> Result<Decision, ApiError> {
         let broker = check_broker_epoch(request.broker_id, request.broker_epoch, image)?;
         let (now, reports) = (context.now, context.liveness.log_reports());
+        let wait_max = Duration::from_millis(self.config.cluster.election_wait_ms);
         let records = self.with_election_configs(image, |mut configs| {
             let mut elections = BTreeMap::new();
             for log in &request.logs {
@@ -69,9 +70,9 @@ impl Controller {
                 };
                 let round = reports.round(now, log);
                 round.logs.insert(broker.id, (broker.epoch, *log));
-                let has_waited = now.saturating_since(round.began) >= GRACE;
+                let waited = now.saturating_since(round.began);
                 let mut change = configs.change(found);
-                change.compared = choose(found.2, image, &round.current(found.2, image), has_waited);
+                change.compared = choose(found.2, image, &round.current(found.2, image), waited, wait_max);
                 if change.compared.is_some() {
                     let record = build(change, image, found, Candidates::default());
                     elections.extend(record.map(|record| ((log.topic_id, log.partition), record)));
@@ -164,7 +165,8 @@ fn choose(
     partition: &PartitionImage,
     image: &ClusterImage,
     reports: &[Report],
-    has_waited: bool,
+    waited: Duration,
+    wait_max: Duration,
 ) -> Option<Elected> {
     let replicas = partition.replicas.iter().copied();
     let mut absent = replicas.filter(|id| reports.iter().all(|(reporter, _)| reporter != id));
@@ -173,6 +175,11 @@ fn choose(
         .filter(|(id, _)| is_witness(partition, *id))
         .collect();
     let is_synced = witnesses.iter().all(|(_, log)| log.tail != LogTail::Unsynced);
+    let has_intact = witnesses.iter().any(|(_, log)| log.tail == LogTail::Intact);
+    let has_all = absent.clone().all(|id| !is_witness(partition, id));
+    let is_trusted =
+        has_all || (witnesses.len() > 1 && has_intact) || planted::is(Bug::LateWitnessNotAwaited);
+    let has_waited = waited >= if is_trusted { GRACE } else { wait_max };
     let is_ready = match witnesses.as_slice() {
         // A broker without the replica's directory has nothing to report.
         [] => absent.all(|id| {
@@ -182,22 +189,20 @@ fn choose(
                     .is_none_or(|broker| !partition.has_directory_on(broker))
         }),
         _ if planted::is(Bug::FirstLogElected) => true,
-        _ if absent.clone().all(|id| !is_witness(partition, id)) => {
+        _ if has_all => {
             // A replica that has left the ISR a moment earlier may have what a torn log lacks.
-            has_waited
-                || absent.next().is_none()
-                || witnesses.iter().any(|(_, log)| log.tail == LogTail::Intact)
+            has_waited || absent.next().is_none() || has_intact
         }
         [only] => has_waited && stands_alone(partition, only),
         [_, _, ..] => has_waited && is_synced,
     };
     is_ready.then_some(Elected {
         leader: Some(best(partition, reports)?.0),
-        may_lose_records: witnesses.is_empty() || !is_synced,
+        may_lose_records: witnesses.is_empty() || !is_synced || !is_trusted,
     })
 }
 
-/// Whether a log counts as complete although no second witness confirms it.
+/// Whether a log may lead although no second witness confirms it.
 fn stands_alone(partition: &PartitionImage, (replica, log): &Report) -> bool {
     // If the metadata names no directory, a new disk passes for the old one.
     let is_same_disk = partition

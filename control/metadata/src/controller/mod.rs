@@ -18,6 +18,7 @@ mod decider;
 mod delegation_tokens;
 mod delete_topics;
 mod deleted_folders;
+mod deposals;
 mod directories;
 mod elect_leaders;
 mod elections;
@@ -48,6 +49,7 @@ pub use balance::{
     has_noted_throttles, is_cordoned, is_decommissioned, knows_balancer, open_directories, running_mark,
     running_marks,
 };
+pub use brokers::CONTROL_LISTENER;
 pub use decider::{Context, Controller, Decision, METADATA_VERSION};
 pub use deleted_folders::DeletedFolder;
 pub use error::ApiError;

@@ -136,8 +136,8 @@ pub struct BrokerStatus {
     pub is_fenced: bool,
     /// The broker leads no partition any more, and may stop.
     pub should_shut_down: bool,
-    /// How long ago a majority last heard the controller. The broker's session starts that much earlier than
-    /// its heartbeat.
+    /// How long ago a majority last heard the controller, or the age of a deposal that the broker has not read, if that is more.
+    /// The broker's session starts that much earlier than its heartbeat.
     #[serde(default)]
     pub majority_silence_ms: u64,
     /// False for a controller of an earlier release.

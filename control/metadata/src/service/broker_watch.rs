@@ -1,6 +1,7 @@
 //! Liveness of brokers at the active controller. A heartbeat that needs no records is answered at once.
 
 use std::cell::{Cell, RefCell};
+use std::collections::BTreeSet;
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -17,7 +18,7 @@ use crate::controller::{
     Response,
 };
 use crate::delegation_token::TokenIndex;
-use crate::image::ClusterImage;
+use crate::image::{ClusterImage, Delta};
 use crate::record::Record;
 use config::ClusterTiming;
 use types::BrokerId;
@@ -77,6 +78,10 @@ impl BrokerWatch {
         let silent = predecessor.map(|(id, suspicion)| (id, suspicion.silent_since));
         let mut liveness = self.liveness.borrow_mut();
         liveness.took_over(now, image, silent);
+        // Only the earlier controllers knew whom they had deposed.
+        for broker in image.brokers().keys() {
+            liveness.deposed(now, *broker, image.position().offset);
+        }
         if let Some((dead, _)) = predecessor.filter(|(_, suspicion)| suspicion.is_gone) {
             liveness.gone(now, dead);
         }
@@ -86,6 +91,15 @@ impl BrokerWatch {
             .took_over(now, image, predecessor);
         // The store has just accepted this controller.
         self.confirmed.set(now);
+    }
+
+    /// The metadata log up to `offset` has taken leaderships from these brokers.
+    pub(super) fn deposed(&self, brokers: &BTreeSet<BrokerId>, offset: Offset) {
+        for broker in brokers {
+            self.liveness
+                .borrow_mut()
+                .deposed(reactor::now(), *broker, offset);
+        }
     }
 
     /// The brokers that may have crashed together with this one: see [`Liveness::suspect_outage`].
@@ -214,4 +228,20 @@ impl BrokerWatch {
             token_index: &mut self.token_index.borrow_mut(),
         })
     }
+}
+
+/// The brokers that lead a partition in `before`, but not in `after`. The cost grows with the number of changes.
+pub(super) fn deposed_leaders(
+    before: &ClusterImage,
+    after: &ClusterImage,
+    delta: &Delta,
+) -> BTreeSet<BrokerId> {
+    let mut deposed = BTreeSet::new();
+    for (topic_id, changes) in &delta.topics {
+        for id in &changes.partitions_changed {
+            let leader = |image: &ClusterImage| image.partition(*topic_id, *id)?.leader;
+            deposed.extend(leader(before).filter(|old| Some(*old) != leader(after)));
+        }
+    }
+    deposed
 }

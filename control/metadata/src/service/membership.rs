@@ -6,17 +6,18 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use engine::clock::MajorityTime;
+use engine::planted::{self, Bug};
 use reactor::sync::Notify;
 use reactor::{Instant, oneshot};
-use types::{BrokerEpoch, DirectoryId, ErrorCode, Offset, Timestamp};
+use types::{BrokerEpoch, ControllerEpoch, DirectoryId, ErrorCode, Offset, Timestamp};
 
 use super::call_router::CallRouter;
-use super::port::CallError;
-use super::probe::CONTROL_LISTENER;
+use super::port::{CallError, ServiceFault};
 use super::session::Session;
 use super::shared_state::{SharedState, Suspicion};
 use crate::controller::{
-    BrokerHeartbeat, BrokerStatus, PreviousShutdown, RegisterBroker, Request, Response, UnfenceBroker,
+    BrokerHeartbeat, BrokerStatus, CONTROL_LISTENER, PreviousShutdown, RegisterBroker, Request, Response,
+    UnfenceBroker,
 };
 use crate::record::{BrokerEndpoint, FeatureRange};
 
@@ -53,6 +54,8 @@ const SILENT_HEARTBEATS: u32 = 6;
 const SILENT_MIN: Duration = Duration::from_millis(500);
 /// The time of day in an answer that took longer is too inexact.
 const CLOCK_ROUND_TRIP_MAX: Duration = Duration::from_secs(2);
+/// A controller takes a dead process for alive for up to two sessions and a half, if many brokers have died with it.
+const PREDECESSOR_SESSIONS: u32 = 3;
 const RETRY_PAUSE: Duration = Duration::from_millis(50);
 /// Pause after the store rejected a write. It will not recover soon, and a full etcd writes an alarm into its
 /// log for each try.
@@ -172,6 +175,30 @@ impl Membership {
         self.leaving.get()
     }
 
+    /// Resolves when a later process has registered with this broker's id. This one must stop then (invariant 24).
+    pub(super) async fn superseded(&self) -> ServiceFault {
+        let me = &self.state.me;
+        loop {
+            let changed = self.state.changed().notified();
+            if let Some(epoch) = self.own_epoch()
+                && let Some(owner) = self.state.image().broker(me.id)
+                && owner.epoch > epoch
+                && owner.incarnation_id != me.incarnation_id
+            {
+                let first = owner.endpoints.first();
+                let address = first.map(|first| config::host_and_port(&first.host, first.port));
+                return ServiceFault::Superseded(address.unwrap_or_default());
+            }
+            changed.await;
+        }
+    }
+
+    fn own_epoch(&self) -> Option<BrokerEpoch> {
+        self.session
+            .broker_epoch()
+            .filter(|_| !planted::is(Bug::SupersededRegistersAgain))
+    }
+
     async fn register(&self, registration: &Registration) -> Result<BrokerEpoch, CallError> {
         let image = self.state.image();
         let mut endpoints = registration.endpoints.clone();
@@ -184,7 +211,10 @@ impl Membership {
                 ..BrokerEndpoint::default()
             });
         }
-        let known_epoch = image.broker(self.state.me.id).map(|broker| broker.epoch);
+        // A process that has registered replaces no registration but its own. Timeline of the loss otherwise: a successor
+        // acknowledges records and stops. This process registers as cleanly stopped, and leads without those records.
+        let registered = image.broker(self.state.me.id).map(|broker| broker.epoch);
+        let known_epoch = self.own_epoch().or(registered);
         let request = RegisterBroker {
             broker_id: self.state.me.id,
             cluster_id: image.cluster_id().to_owned(),
@@ -207,21 +237,27 @@ impl Membership {
     }
 
     /// Retries until a controller answers: a starting cluster has none for a while. Also retries until this
-    /// process knows the registration that it replaces. If the earlier process lost its disk, it looks like a
+    /// process knows the registration that it replaces. If the earlier process had another disk or address, it looks like a
     /// second broker with this id until its session ends.
     async fn register_with_retries(&self, registration: &Registration) -> Result<BrokerEpoch, CallError> {
-        let began = reactor::now();
+        let mut first_rejection: Option<(Option<ControllerEpoch>, Instant)> = None;
         loop {
-            let may_be_dead = reactor::now().saturating_since(began) < self.session_timeout * 2;
-            match self.register(registration).await {
-                Err(error)
-                    if (is_temporary(&error) || (is_taken(&error) && may_be_dead))
-                        && !self.state.is_stopping() =>
-                {
-                    reactor::sleep(registration_pause(&error)).await;
-                }
+            let error = match self.register(registration).await {
+                Err(error) if !self.state.is_stopping() => error,
                 other => return other,
+            };
+            if is_taken(&error) {
+                // Each new controller begins the sessions anew.
+                let controller = self.state.last_controller().map(|last| last.epoch);
+                first_rejection.take_if(|(by, _)| *by != controller);
+                let (_, since) = *first_rejection.get_or_insert((controller, reactor::now()));
+                if reactor::now().saturating_since(since) >= self.session_timeout * PREDECESSOR_SESSIONS {
+                    return Err(error);
+                }
+            } else if !is_temporary(&error) {
+                return Err(error);
             }
+            reactor::sleep(registration_pause(&error)).await;
         }
     }
 

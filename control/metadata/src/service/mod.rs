@@ -43,6 +43,7 @@ mod start;
 mod store_watch;
 mod wire;
 
+pub use crate::controller::CONTROL_LISTENER;
 pub use admission::AdmissionError;
 pub use elections::Elections;
 pub use log_writes::{LogWrites, Refusal};
@@ -50,7 +51,6 @@ pub use membership::Registration;
 pub use metrics::ControlMetrics;
 pub use peers::{ControlNetwork, OpenNetwork, Peer, PeerError, Peers};
 pub use port::{CallError, ControllerHandle, ControllerPort, ServiceFault};
-pub use probe::CONTROL_LISTENER;
 pub use remote::{RemoteCalls, RemoteConnection};
 pub use runner::Publish;
 pub use session::Session;

@@ -50,6 +50,9 @@ pub enum ServiceFault {
     /// The records of other controllers cannot be applied.
     #[error("the metadata log cannot be followed: {0}")]
     Follow(String),
+    /// Holds the address of the later process.
+    #[error("another process, at {0}, has taken over this broker's node id")]
+    Superseded(String),
     #[error("the controller's thread is gone")]
     ThreadLost,
 }

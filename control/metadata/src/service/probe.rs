@@ -8,12 +8,10 @@ use super::broker_watch::BrokerWatch;
 use super::peers::{PeerError, Peers};
 use super::shared_state::SharedState;
 use super::wire::{Question, Reply};
+use crate::controller::CONTROL_LISTENER;
 use crate::image::BrokerImage;
 use config::Endpoint;
 use types::BrokerId;
-
-/// Name of the listener that a broker registers for its control thread.
-pub const CONTROL_LISTENER: &str = "CONTROLLER";
 
 /// The kernel keeps the listener of a killed process for a moment, and accepts connections that nobody will
 /// answer.

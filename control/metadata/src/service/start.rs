@@ -271,6 +271,8 @@ pub(super) async fn serve(
             reactor::spawn(runner.watch.clone().ask_store()).detach();
         }
     }
+    let member = membership.clone();
+    let superseded = Box::pin(async move { member.superseded().await });
     reactor::spawn(async move {
         while let Some(command) = ordered.recv().await {
             let membership = membership.clone();
@@ -309,8 +311,9 @@ pub(super) async fn serve(
         state.stopped().await;
         reactor::sleep(STOP_TIMEOUT).await;
     };
-    match select(Box::pin(runner.run()), Box::pin(timed_out)).await {
+    match select(Box::pin(runner.run()), select(superseded, Box::pin(timed_out))).await {
         Either::Left((ended, _)) => ended,
+        Either::Right((Either::Left((fault, _)), _)) => Err(fault),
         // An append may be under way. Its callers got `Undecided`; the next start reads from the log whether
         // it succeeded.
         Either::Right(_) => {
@@ -386,7 +389,7 @@ impl ControllerService {
         }
     }
 
-    /// Resolves when the thread has ended by itself, which happens only if the metadata log failed: the
+    /// Resolves when the thread has ended by itself, because the metadata log failed or another process has the id: the
     /// broker must stop. Otherwise pending; meant for a `select` beside the broker's work.
     pub fn ended(&mut self) -> impl Future<Output = Result<(), ServiceFault>> {
         let outcome = &mut self.outcome;

@@ -12,6 +12,9 @@ type Log = (i32, i64, LogTail);
 const INTACT: Log = (0, 20, LogTail::Intact);
 const TORN: Log = (0, 20, LogTail::Torn);
 
+/// The default of `ringlog.election.wait.ms`.
+const WAIT_MAX: Duration = Duration::from_secs(300);
+
 /// Three brokers with the partition `t-0`, which broker 1 leads.
 fn cluster(min_insync: &str) -> Cluster {
     let mut cluster = Cluster::new(0, "");
@@ -141,7 +144,7 @@ fn two_of_three_elect_a_leader() {
     for (min_insync, returning) in [("1", [1, 2]), ("1", [3, 2]), ("2", [1, 3])] {
         let mut cluster = after_outage(min_insync, &returning);
         assert_eq!(returning.map(|id| cluster.report(id, TORN)), [None, None]);
-        let leader = cluster.report_twice(&returning.map(|id| (id, TORN)));
+        let leader = cluster.report_twice(&[(returning[0], TORN), (returning[1], INTACT)]);
         assert_eq!(
             leader,
             returning.into_iter().min(),
@@ -155,7 +158,10 @@ fn a_single_log_leads_only_without_a_sign_of_damage() {
         let mut cluster = cluster("2");
         cluster.set_isr("t", 0, &[1, 3]);
         cluster.crash_all(&[1, 2]);
-        cluster.report_twice(&[(1, (0, 20, tail)), (2, (0, 5, LogTail::Intact))])
+        let logs = [(1, (0, 20, tail)), (2, (0, 5, LogTail::Intact))];
+        assert_eq!(cluster.report_twice(&logs), None);
+        cluster.now += WAIT_MAX;
+        cluster.report_twice(&logs)
     };
     assert_eq!(leader_with(LogTail::Intact), Some(1));
     assert_eq!(leader_with(LogTail::Torn), None, "a torn log leads");
@@ -212,6 +218,26 @@ fn every_planted_bug_of_elections_is_found_by_its_schedule() {
             other => panic!("{other:?} has no schedule"),
         };
         planted::assert_found(*bug, schedule, loss);
+    }
+}
+
+/// Breaks in production: after a power cut, the only complete log is on the machine that boots last, and is truncated.
+#[test]
+fn doubtful_logs_wait_for_a_machine_that_boots_late() {
+    for logs in [&[(1, TORN), (2, TORN)][..], &[(1, INTACT)]] {
+        let waiting = || {
+            let mut cluster = after_outage("2", &[1, 2, 3]);
+            assert_eq!(cluster.report_twice(logs), None);
+            cluster.now += WAIT_MAX - 3 * GRACE;
+            assert_eq!(cluster.report_twice(logs), None);
+            cluster
+        };
+        let mut cluster = waiting();
+        assert_eq!(cluster.report(3, (0, 21, LogTail::Intact)), Some(3));
+        assert!(!cluster.is_recovering());
+        let mut cluster = waiting();
+        assert_eq!(cluster.report_twice(logs), Some(1), "the machine is gone");
+        assert!(cluster.is_recovering());
     }
 }
 
