@@ -57,6 +57,9 @@ const SHARED_ATTEMPT_MAX: Duration = Duration::from_millis(300);
 /// request meets a connection that is about to go. Kafka's `connections.max.idle.ms` of clients.
 const IDLE_MAX: Duration = Duration::from_secs(9 * 60);
 
+/// A doubted connection stays for this time, so that the retries of an election do not each cost a handshake. A guess.
+const DOUBTED_AGE_MAX: Duration = Duration::from_secs(1);
+
 /// Longer than a slow follower stays in the ISR by default.
 const MARKERS_TIMEOUT: Duration = Duration::from_secs(40);
 
@@ -127,6 +130,7 @@ enum Connection {
     },
     Open {
         client: Rc<Client>,
+        opened: Instant,
         last_used: Instant,
     },
 }
@@ -167,10 +171,22 @@ impl ConnectionPool {
         answer
     }
 
+    /// An answer suggests that `to` has led to another broker than the intended one. A later request resolves the name again.
+    /// Requests that are in flight go on.
+    pub fn doubt(&self, to: &Endpoint) {
+        self.0.by_key.borrow_mut().retain(|key, connection| {
+            let is_old =
+                matches!(connection, Connection::Open { opened, .. } if now() >= *opened + DOUBTED_AGE_MAX);
+            !(is_old && key.host == to.host && key.port == to.port)
+        });
+    }
+
     #[reactor::boxed(?Send)]
     async fn client(&self, key: &Key) -> Result<Rc<Client>, ClientError> {
         let attempt = match self.0.by_key.borrow_mut().get_mut(key) {
-            Some(Connection::Open { client, last_used }) if !client.is_lost() => {
+            Some(Connection::Open {
+                client, last_used, ..
+            }) if !client.is_lost() => {
                 *last_used = now();
                 return Ok(client.clone());
             }
@@ -217,6 +233,7 @@ impl Connections {
     fn keep(self: &Rc<Self>, key: Key, client: &Rc<Client>) {
         let open = Connection::Open {
             client: client.clone(),
+            opened: now(),
             last_used: now(),
         };
         self.by_key.borrow_mut().insert(key.clone(), open);
@@ -230,6 +247,7 @@ impl Connections {
             Some(Connection::Open {
                 client: current,
                 last_used,
+                ..
             }) if Rc::as_ptr(current) == client.as_ptr() => match current.is_lost() {
                 true => Some(now()),
                 false => Some(*last_used + IDLE_MAX),

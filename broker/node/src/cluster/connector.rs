@@ -11,6 +11,7 @@ use net::tls::ClientTlsError;
 use net::transport::Transport;
 use types::BrokerId;
 
+use crate::cluster::identities::Identities;
 use crate::cluster::reachability::Reachability;
 use crate::cluster::transition::Transition;
 use crate::machine::address;
@@ -26,6 +27,7 @@ pub struct Connector {
     tls: Option<BrokerTls>,
     transition: Transition,
     reachability: Reachability,
+    identities: Identities,
 }
 
 impl Connector {
@@ -76,6 +78,7 @@ impl Connector {
     /// Takes the registrations of the first image, or of one in which they have changed.
     pub fn follow(&self, image: &ClusterImage, own: BrokerId) {
         self.transition.follow(image, own);
+        self.identities.follow(image);
         self.reachability.follow(reactor::now(), image, own);
     }
 
@@ -87,12 +90,12 @@ impl Connector {
         self.tls.as_ref()
     }
 
-    /// Both sides prove that they belong to the cluster.
+    /// Both sides prove that they belong to the cluster. The peer must be the broker that has registered `endpoint`, if one has.
     #[reactor::boxed(?Send)]
     pub async fn connect(&self, endpoint: &Endpoint) -> io::Result<Transport> {
         self.reachability.attempting(reactor::now(), endpoint);
         let connected = self
-            .open_and_prove(endpoint)
+            .open_checked(endpoint)
             .await
             .map_err(|error| match is_closed(&error) {
                 true => io::Error::new(io::ErrorKind::ConnectionAborted, CLOSED),
@@ -108,7 +111,7 @@ impl Connector {
     /// Like [`Connector::connect`], for the console and the schema registry: the attempts do not count for the broker's readiness.
     #[reactor::boxed(?Send)]
     pub async fn connect_aside(&self, endpoint: &Endpoint) -> io::Result<Transport> {
-        self.open_and_prove(endpoint).await
+        self.open_checked(endpoint).await
     }
 
     /// Connects as any client does, without the proof.
@@ -116,6 +119,12 @@ impl Connector {
     pub async fn connect_unproven(&self, endpoint: &Endpoint) -> io::Result<Transport> {
         let addresses = address::resolve(endpoint).await?;
         reactor::connect_to_any(&addresses, |address| self.open(address, endpoint)).await
+    }
+
+    async fn open_checked(&self, endpoint: &Endpoint) -> io::Result<Transport> {
+        let transport = self.open_and_prove(endpoint).await?;
+        self.identities.check(&transport, endpoint).await?;
+        Ok(transport)
     }
 
     async fn open_and_prove(&self, endpoint: &Endpoint) -> io::Result<Transport> {

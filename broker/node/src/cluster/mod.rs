@@ -4,6 +4,7 @@
 pub mod connection_pool;
 pub mod connector;
 pub mod control_channel;
+mod identities;
 pub mod quorum_wire;
 pub mod reachability;
 pub mod store;

@@ -138,3 +138,17 @@ fn an_idle_connection_closes() {
         assert_eq!((accepted.count.get(), accepted.open.get()), (1, 0));
     });
 }
+
+#[test]
+fn a_doubted_connection_is_replaced_unless_it_is_new() {
+    // After two voters have swapped their addresses, a third one would ask the wrong one for ever.
+    run(async |_, _, to, accepted| {
+        let pool = ConnectionPool::default();
+        for (pause, count) in [(Duration::ZERO, 1), (Duration::ZERO, 1), (DOUBTED_AGE_MAX, 2)] {
+            reactor::sleep(pause).await;
+            pool.doubt(&to);
+            ask(&pool, &to, Purpose::Elections).await.expect("an answer");
+            assert_eq!(accepted.count.get(), count);
+        }
+    });
+}

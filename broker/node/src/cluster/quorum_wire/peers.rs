@@ -8,7 +8,7 @@ use std::time::Duration;
 use config::Endpoint;
 use futures_util::future::LocalBoxFuture;
 use kafka_protocol::protocol::Request as Message;
-use metadata::quorum::{NoAnswer, Request, Response};
+use metadata::quorum::{NoAnswer, Refusal, Request, Response};
 use metadata::store::kraft::{QuorumNetwork, QuorumPeers, QuorumServer};
 use net::client::ClientError;
 use reactor::Instant;
@@ -61,6 +61,9 @@ impl QuorumPeers for WirePeers {
             }
             let cluster_id = peers.cluster_id();
             let answer = peers.send(&to, cluster_id.as_deref(), &request).await?;
+            if answer.as_ref().is_none_or(may_be_misrouted) {
+                peers.connections.doubt(&to);
+            }
             // A replica without an id may be rejected by another one that has learned the id sooner.
             if answer.is_none() && searching.is_none() {
                 peers.warn(&to, "a member refuses this one: has it another cluster id?");
@@ -100,6 +103,7 @@ impl WirePeers {
         if own.consider(to, &offer) {
             return Ok(());
         }
+        self.connections.doubt(to);
         self.warn(
             to,
             "a member has other voters or another cluster id: check ringlog.store, or set ringlog.cluster.id to join it",
@@ -156,6 +160,20 @@ async fn ask<R: Message>(
         tracing::debug!(host = to.host, port = to.port, %error, "a member of the quorum");
         no_answer(&error)
     })
+}
+
+/// Whether a member would give this response to a request that was meant for another one. Voters connect before they have an image,
+/// so the connector cannot check whom they reach.
+fn may_be_misrouted(response: &Response) -> bool {
+    matches!(
+        response.refusal(),
+        Some(
+            Refusal::NotLeader
+                | Refusal::InvalidVoterKey
+                | Refusal::UnknownLeaderEpoch
+                | Refusal::InvalidRequest
+        )
+    )
 }
 
 fn no_answer(error: &ClientError) -> NoAnswer {
