@@ -19,7 +19,7 @@ use crate::nemesis;
 use crate::plan::{Plan, StoreKind};
 
 pub const PORT: u16 = 9092;
-const CONTROL_PORT: u16 = 9093;
+pub const CONTROL_PORT: u16 = 9093;
 /// Most shards of a broker that restarts with another number of them.
 const SHARDS_MAX: u64 = 3;
 /// A broker has the first [`Plan::log_dirs`] of these.
@@ -57,7 +57,20 @@ pub enum Ways {
 pub struct Broker {
     pub host: HostId,
     pub process: Option<ProcessId>,
+    pub advertised_host: String,
     shard_count: usize,
+}
+
+impl Broker {
+    /// Adds a machine with this name. The broker is not started yet.
+    pub fn new(world: &World, name: String, shard_count: usize) -> Broker {
+        Broker {
+            host: world.add_host(&name),
+            process: None,
+            advertised_host: name,
+            shard_count,
+        }
+    }
 }
 
 impl Cluster {
@@ -76,11 +89,7 @@ impl Cluster {
 
     fn in_world(world: Rc<World>, name: &'static str, seed: u64, plan: Plan) -> Cluster {
         let brokers = (0..plan.brokers)
-            .map(|index| Broker {
-                host: world.add_host(&format!("{name}-{}", index + 1)),
-                process: None,
-                shard_count: plan.shards,
-            })
+            .map(|index| Broker::new(&world, format!("{name}-{}", index + 1), plan.shards))
             .collect();
         let store = MemoryCluster::new(nemesis::quick_store());
         Cluster {
@@ -244,7 +253,10 @@ impl Cluster {
         let pairs = [
             format!("node.id={}", index + 1),
             format!("listeners=PLAINTEXT://0.0.0.0:{PORT}"),
-            format!("advertised.listeners=PLAINTEXT://{name}-{}:{PORT}", index + 1),
+            format!(
+                "advertised.listeners=PLAINTEXT://{}:{PORT}",
+                self.brokers[index].advertised_host
+            ),
             format!("ringlog.control.listener=0.0.0.0:{CONTROL_PORT}"),
             format!("log.dirs={}", self.log_dirs().join(",")),
             format!("ringlog.cores={}", cores.join(",")),

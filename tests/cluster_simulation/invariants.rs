@@ -27,6 +27,8 @@ pub const DEPOSED: &str = "a deposed controller writes nothing";
 pub const STEADY: &str = "a resumed broker deposes no controller";
 /// An isolated broker serves reads no longer than its session, and never while the next leader serves.
 pub const DEPOSED_LEADER: &str = "an isolated leader stops before the next one starts";
+/// A copy does not displace a live broker, and a superseded process never takes its id back.
+pub const ONE_PROCESS: &str = "one process owns a broker's id";
 /// Leaders continue to serve while the store rejects writes.
 pub const SERVES: &str = "leaders serve while the store is full";
 /// A broker stops, starts, follows the metadata and deletes topics, although another program takes every free block of its disk.

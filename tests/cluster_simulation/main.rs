@@ -16,6 +16,7 @@ mod flapping;
 mod full_disk;
 mod full_store;
 mod groups;
+mod identity;
 mod invariants;
 mod isolation;
 mod late_fetch;
@@ -58,13 +59,17 @@ use reactor::sync::lock;
 use crate::scenario::Entry;
 
 /// The longer ones come last.
-static SCENARIOS: [Entry; 25] = [
+static SCENARIOS: [Entry; 29] = [
     Entry::of::<first_requests::FirstRequests>(),
     Entry::of::<late_fetch::LateFetch>(),
     Entry::of::<predecessor::Predecessor>(),
     Entry::of::<checkpoint::Checkpoint>(),
     Entry::of::<same_answers::Clocks>(),
     Entry::of::<same_answers::Absence>(),
+    Entry::of::<identity::SecondProcess>(),
+    Entry::of::<identity::BlindLeader>(),
+    Entry::of::<identity::WrongAddress>(),
+    Entry::of::<identity::LateWitness>(),
     Entry::of::<suspension::Suspension>(),
     Entry::of::<takeover::Takeover>(),
     Entry::of::<restarts::Restarts>(),

@@ -17,6 +17,7 @@ use crate::checkpoint::Checkpoint;
 use crate::damage::{Damage, RepairRetry};
 use crate::faults::Faults;
 use crate::groups::Groups;
+use crate::identity::{BlindLeader, LateWitness, SecondProcess, WrongAddress};
 use crate::late_fetch::LateFetch;
 use crate::mirror::Mirror;
 use crate::predecessor::Predecessor;
@@ -161,12 +162,16 @@ fn long_schedule<S: Scenario>(bugs: &[broker::Bug]) -> Hunt {
     hunt
 }
 
-fn schedules() -> [Hunt; 5] {
+fn schedules() -> [Hunt; 9] {
     [
         Hunt::of::<LateFetch>(&[broker::Bug::OF_LATE_FETCH], &[]),
         Hunt::of::<Predecessor>(&[broker::Bug::OF_PREDECESSOR], &[]),
         Hunt::of::<Clocks>(&[broker::Bug::OF_CLOCKS], &[]),
         Hunt::of::<Absence>(&[broker::Bug::OF_ABSENCE], &[]),
+        Hunt::of::<SecondProcess>(&[broker::Bug::OF_SECOND_PROCESS], &[]),
+        Hunt::of::<BlindLeader>(&[broker::Bug::OF_BLIND_LEADER], &[]),
+        Hunt::of::<WrongAddress>(&[broker::Bug::OF_WRONG_ADDRESS], &[]),
+        Hunt::of::<LateWitness>(&[broker::Bug::OF_LATE_WITNESS], &[]),
         Hunt::of::<Checkpoint>(&[&[broker::Bug::CheckpointWithoutSync]], &[]),
     ]
 }

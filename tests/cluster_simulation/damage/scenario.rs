@@ -14,7 +14,11 @@ use crate::scenario::Scenario;
 use crate::{metadata, replicas, steps};
 
 /// Days become seconds.
-const PROPERTIES: &[&str] = &["ringlog.scrub.interval.ms=1000", "ringlog.log.idle.ms=1000"];
+const PROPERTIES: &[&str] = &[
+    "ringlog.scrub.interval.ms=1000",
+    "ringlog.log.idle.ms=1000",
+    "ringlog.election.wait.ms=3000",
+];
 const EPISODES: usize = 3;
 
 pub struct Damage;

@@ -1,0 +1,12 @@
+//! Schedules in which a process, an address or a log is not what the cluster takes it for.
+
+mod blind_leader;
+mod late_witness;
+mod second_process;
+mod steps;
+mod wrong_address;
+
+pub use blind_leader::BlindLeader;
+pub use late_witness::LateWitness;
+pub use second_process::SecondProcess;
+pub use wrong_address::WrongAddress;
