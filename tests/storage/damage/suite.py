@@ -17,7 +17,7 @@ from cluster import Cluster
 from suite import TARGET, Skip
 
 SETTINGS = {"min.insync.replicas": "2", "transaction.state.log.num.partitions": "1", "offsets.topic.num.partitions": "1",
-            "ringlog.scrub.interval.ms": "1000"}
+            "ringlog.scrub.interval.ms": "1000", "ringlog.election.wait.ms": "10000"}
 PARTS = {"stories": stories, "rounds": rounds}
 
 
