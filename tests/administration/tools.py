@@ -6,17 +6,19 @@ import tempfile
 from pathlib import Path
 
 from broker import RINGLOG, java
+from kafka_tools import kafka_tool
 from suite import command, wait_until
 
 
 def tool(cluster, name, *arguments, check=True):
-    return command(java("tools-4.3.1", name, "--bootstrap-server", cluster.bootstrap, *arguments), check=check)
+    cluster.await_same_metadata()
+    return kafka_tool(name, "--bootstrap-server", cluster.bootstrap, *arguments, check=check)
 
 
 def cluster_tool(cluster, action, *arguments, check=True):
     """Runs ClusterTool, which expects the action as its first argument."""
-    line = java("tools-4.3.1", "org.apache.kafka.tools.ClusterTool", action, "--bootstrap-server", cluster.bootstrap, *arguments)
-    return command(line, check=check)
+    cluster.await_same_metadata()
+    return kafka_tool("org.apache.kafka.tools.ClusterTool", action, "--bootstrap-server", cluster.bootstrap, *arguments, check=check)
 
 
 def topics(cluster, *arguments, check=True):

@@ -11,6 +11,7 @@ import time
 
 import wire
 from broker import CACHE, RINGLOG, TARGET, Broker, StartFailed, java
+from kafka_tools import kafka_tool
 from suite import TIMEOUT_SECONDS, command, wait_until
 
 PYTHON = CACHE / "python/bin/python"
@@ -66,6 +67,15 @@ class Hands:
         self.kafka.remove()
 
 
+def has_started(ringlog):
+    """False if the start is refused because the directory is in use."""
+    try:
+        ringlog.start()
+    except StartFailed as refusal:
+        assert "is in use by another process" in str(refusal), refusal
+    return ringlog.alive
+
+
 def there_and_back(t):
     hands = Hands(t, "back", KAFKA)
     kafka, ringlog = hands.kafka.start(), hands.ringlog
@@ -73,7 +83,7 @@ def there_and_back(t):
     with t.case("Kafka: a client quota and a default for all brokers"):
         for entity in [["--entity-type", "users", "--entity-name", "alice", "--alter", "--add-config", "producer_byte_rate=1048576"],
                        ["--entity-type", "brokers", "--entity-default", "--alter", "--add-config", "log.retention.ms=700000000"]]:
-            command(java(TOOLS, "kafka.admin.ConfigCommand", "--bootstrap-server", kafka.bootstrap, *entity))
+            kafka_tool("kafka.admin.ConfigCommand", "--bootstrap-server", kafka.bootstrap, *entity)
     idempotent = idempotent_batch(t, kafka)
     kafka.stop()
     put_beside(kafka.data_dir)
@@ -110,17 +120,21 @@ def there_and_back(t):
     hands.program("compare", "back in Kafka:", COMPARED)
     with t.case("back in Kafka: settings that ringlog does not use are preserved"):
         at = ["--bootstrap-server", kafka.bootstrap, "--describe"]
-        _, out, _ = command(java(TOOLS, "kafka.admin.ConfigCommand", *at, "--entity-type", "users", "--entity-name", "alice"))
+        _, out, _ = kafka_tool("kafka.admin.ConfigCommand", *at, "--entity-type", "users", "--entity-name", "alice")
         assert "producer_byte_rate=1048576" in out and "SCRAM-SHA-256" in out, out
-        _, out, _ = command(java(TOOLS, "kafka.admin.ConfigCommand", *at, "--entity-type", "brokers", "--entity-default"))
+        _, out, _ = kafka_tool("kafka.admin.ConfigCommand", *at, "--entity-type", "brokers", "--entity-default")
         assert "log.retention.ms=700000000" in out, out
-        _, out, _ = command(java(TOOLS, "org.apache.kafka.tools.AclCommand", "--bootstrap-server", kafka.bootstrap, "--list"))
+        _, out, _ = kafka_tool("org.apache.kafka.tools.AclCommand", "--bootstrap-server", kafka.bootstrap, "--list")
         assert "User:alice" in out and "READ" in out, out
     still_idempotent(t, kafka, idempotent)
     hands.program("go-on", "back in Kafka, gone on:", WENT_ON)
 
-    with t.case("ringlog adopts it a second time"):
+    with t.case("ringlog adopts it a second time, but only when Kafka has closed the metadata log"):
+        assert not has_started(ringlog), "Kafka still runs"
         kafka.stop()
+        # A stopping Kafka has this file open for longer than it holds its lock.
+        with open(max(kafka.data_dir.glob("__cluster_metadata-0/*.log")), "ab"):
+            assert not has_started(ringlog), "the metadata log is still open"
         ringlog.start()
     hands.program("compare", "adopted again:", COMPARED)
     hands.remove()

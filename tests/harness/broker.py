@@ -91,7 +91,7 @@ def java(jars, *arguments, heap="512m"):
     """Command line of a JVM program whose jars are in one folder of the cache. `+` joins several folders."""
     path = os.pathsep.join(f"{CACHE / 'java' / folder}" + ("" if folder.startswith("classes") else "/*") for folder in jars.split("+"))
     # xtask/src/install/java.rs archives the classes of Kafka's tools. Another JDK ignores the archive, and must not say so in a tool's output.
-    archive = CACHE / "java" / f"{jars}.jsa"
+    archive = CACHE / "java" / f"{jars.removesuffix('+classes')}.jsa"
     sharing = [f"-XX:SharedArchiveFile={archive}", "-Xlog:cds*=off"] if archive.exists() else []
     # why these flags: on two cores, short-lived JVMs would otherwise spend their time in the optimising compiler
     return ["java", f"-Xmx{heap}", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", *sharing,

@@ -360,6 +360,16 @@ class Cluster:
                 return False
         return True
 
+    def await_same_metadata(self):
+        """Waits until all running brokers know the changes that one of them knows now. A client may then ask any of them."""
+        if self.target == "kafka":
+            time.sleep(1)  # it shows its offset only through JMX
+            return
+        offsets = {node: node.metrics()["ringlog_metadata_offset{}"] for node in self.nodes if node.alive}
+        newest = max(offsets.values())
+        behind = [node for node, offset in offsets.items() if offset < newest]
+        wait_until(lambda: all(node.metrics()["ringlog_metadata_offset{}"] >= newest for node in behind), "the same metadata on all brokers")
+
     def await_in_sync(self, *topics, seconds=TIMEOUT_SECONDS, replicas=None):
         """Waits for complete ISRs and returns the time that it took."""
         began = time.monotonic()

@@ -10,6 +10,7 @@ import signal
 import sys
 from pathlib import Path
 
+import kafka_tools
 import needs
 from suite import TARGET, Suite
 
@@ -34,6 +35,7 @@ def main(path, pace, result):
         suite._fail("suite", f"{type(problem).__name__}: {problem}")
     finally:
         suite.close()
+        kafka_tools.close()
         cpu_seconds = sum(os.times()[:4])  # of this process, and of all descendants that were waited for
         Path(result).write_text(json.dumps({"passed": suite.passed, "skipped": suite.skipped, "failures": suite.failures,
                                             "cpu_seconds": cpu_seconds}))

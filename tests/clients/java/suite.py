@@ -3,6 +3,7 @@
 import re
 
 from broker import java
+from kafka_tools import kafka_tool
 from suite import TARGET, command, wait_until
 
 CASES = ["admin: create and describe topics", "produce and consume", "group: join and leave", "commit and resume",
@@ -19,6 +20,8 @@ def run(t):
 
 
 def tool(name, *arguments, **more):
+    if name.endswith(("Command", "Shell")):
+        return kafka_tool(f"org.apache.kafka.tools.{name}", *arguments, **more)
     return command(java("tools-4.3.1", f"org.apache.kafka.tools.{name}", *arguments), **more)
 
 
@@ -39,14 +42,14 @@ def console_tools(t, broker):
 
     with t.case("ConfigCommand: alter and describe"):
         entity = ["--entity-type", "topics", "--entity-name", "tool-topic"]
-        _, out, _ = command(java("tools-4.3.1", "kafka.admin.ConfigCommand", *at, *entity, "--alter", "--add-config", "max.message.bytes=65536"))
+        _, out, _ = kafka_tool("kafka.admin.ConfigCommand", *at, *entity, "--alter", "--add-config", "max.message.bytes=65536")
         assert "Completed updating config" in out, out
-        _, out, _ = command(java("tools-4.3.1", "kafka.admin.ConfigCommand", *at, *entity, "--describe"))
+        _, out, _ = kafka_tool("kafka.admin.ConfigCommand", *at, *entity, "--describe")
         assert "max.message.bytes=65536" in out and "retention.ms=3600000" in out, out
-        command(java("tools-4.3.1", "kafka.admin.ConfigCommand", *at, *entity, "--alter", "--delete-config", "max.message.bytes"))
-        _, out, _ = command(java("tools-4.3.1", "kafka.admin.ConfigCommand", *at, *entity, "--describe"))
+        kafka_tool("kafka.admin.ConfigCommand", *at, *entity, "--alter", "--delete-config", "max.message.bytes")
+        _, out, _ = kafka_tool("kafka.admin.ConfigCommand", *at, *entity, "--describe")
         assert "max.message.bytes=65536" not in out, out
-        _, out, _ = command(java("tools-4.3.1", "kafka.admin.ConfigCommand", *at, "--entity-type", "brokers", "--entity-default", "--describe"))
+        _, out, _ = kafka_tool("kafka.admin.ConfigCommand", *at, "--entity-type", "brokers", "--entity-default", "--describe")
         assert "Default configs for brokers" in out, out
 
     with t.case("console producer and consumer"):

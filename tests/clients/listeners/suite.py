@@ -6,6 +6,7 @@ import ssl
 
 from broker import RINGLOG, free_port, java
 from certificates import Certificates
+from kafka_tools import kafka_tool
 from suite import command, wait_until
 from wire import API_VERSIONS, Wire, request
 
@@ -40,7 +41,8 @@ def run(t):
             added = ",".join([f"listeners=[{plaintext},{login}]", PROTOCOLS, "listener.name.login.sasl.enabled.mechanisms=SCRAM-SHA-256",
                               "listener.name.login.ssl.keystore.type=PEM",
                               f"listener.name.login.ssl.keystore.location={broker.home}/broker-both.pem"])
-            command(java("classes+tools-4.3.1", "Configs", broker.bootstrap, f"--entity-type brokers --entity-name 1 --alter --add-config {added}"))
+            kafka_tool("kafka.admin.ConfigCommand", "--bootstrap-server", broker.bootstrap,
+                       "--entity-type", "brokers", "--entity-name", "1", "--alter", "--add-config", added)
             wait_until(lambda: "new listener" if is_open(port) else None, "the new listener")
             assert brokers() == [f"127.0.0.1:{port}"], brokers()
             assert answers(old_client), "the old listener has closed a connection"

@@ -6,6 +6,7 @@ Nobody logs in, so all clients are `User:ANONYMOUS`. Without entries everything 
 import json
 
 from broker import CACHE, RINGLOG, TARGET, java
+from kafka_tools import kafka_tool
 from suite import command, wait_until
 from wire import UNKNOWN_TOPIC_OR_PARTITION, Wire, int32, string
 
@@ -22,7 +23,7 @@ REFUSED = ["Produce 3-13", "Fetch 4-18", "Metadata 0-13"]
 
 
 def acls(broker, *arguments):
-    return command(java("tools-4.3.1", "org.apache.kafka.tools.AclCommand", "--bootstrap-server", broker.bootstrap, *arguments))[1]
+    return kafka_tool("org.apache.kafka.tools.AclCommand", "--bootstrap-server", broker.bootstrap, *arguments)[1]
 
 
 def ringlog(broker, *arguments):

@@ -7,6 +7,7 @@ import socket
 
 import wire
 from broker import RINGLOG, java
+from kafka_tools import kafka_tool
 from suite import CACHE, TARGET, command, wait_until
 
 JAVA = ["a producer above its quota learns how long it is throttled", "a producer with another client id is not throttled",
@@ -29,12 +30,12 @@ def is_open(connection):
 def run(t):
     broker = t.broker({"ringlog.cores": "2"})
     with t.case("kafka-configs sets quotas of clients, users and addresses"):
-        out = command(java("classes+tools-4.3.1", "Configs", broker.bootstrap,
-                           f"--entity-type clients --entity-name librdkafka-producer --alter --add-config producer_byte_rate={BYTE_RATE}",
-                           "--entity-type users --entity-name ANONYMOUS --entity-type clients --entity-name librdkafka-consumer "
-                           f"--alter --add-config consumer_byte_rate={BYTE_RATE}",
-                           "--entity-type ips --entity-name 127.0.0.2 --alter --add-config connection_creation_rate=1",
-                           "--entity-type users --entity-type clients --describe"))[1]
+        calls = [f"--entity-type clients --entity-name librdkafka-producer --alter --add-config producer_byte_rate={BYTE_RATE}",
+                 "--entity-type users --entity-name ANONYMOUS --entity-type clients --entity-name librdkafka-consumer "
+                 f"--alter --add-config consumer_byte_rate={BYTE_RATE}",
+                 "--entity-type ips --entity-name 127.0.0.2 --alter --add-config connection_creation_rate=1",
+                 "--entity-type users --entity-type clients --describe"]
+        out = "".join(kafka_tool("kafka.admin.ConfigCommand", "--bootstrap-server", broker.bootstrap, *call.split())[1] for call in calls)
         assert out.count("Completed updating config") == 3, out
         assert "user-principal 'ANONYMOUS', client-id 'librdkafka-consumer' are consumer_byte_rate=100000.0" in out, out
 

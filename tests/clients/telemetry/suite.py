@@ -5,7 +5,8 @@ import subprocess
 
 import wire
 from broker import java
-from suite import CACHE, command, wait_until
+from kafka_tools import kafka_tool
+from suite import CACHE, wait_until
 from wire import Wire, int8, int32, string
 
 INCREMENTAL_ALTER_CONFIGS, CLIENT_METRICS, INVALID_CONFIG = 44, 16, 40
@@ -31,7 +32,7 @@ def run(t):
     broker = t.broker({"ringlog.client.metrics.enable": "true"})
 
     def tool(*arguments):
-        return command(java("tools-4.3.1", "org.apache.kafka.tools.ClientMetricsCommand", "--bootstrap-server", broker.bootstrap, *arguments))[1]
+        return kafka_tool("org.apache.kafka.tools.ClientMetricsCommand", "--bootstrap-server", broker.bootstrap, *arguments)[1]
 
     def value(name, client):
         found = re.search(rf'^kafka_client_producer_{name}{{.*client_id="{client}".*}} (.*)$', broker.http("/metrics/clients")[1], re.MULTILINE)
