@@ -200,6 +200,18 @@ types::planted_bugs! {
         BatchEpochNotChecked,
     }
 
+    /// The scenario `damaged-offsets` of clusters is a schedule for these.
+    OF_DAMAGED_OFFSETS {
+        /// A coordinator replays batches without a check of their CRC.
+        ReplayedCrcNotChecked,
+        /// A gap between two segments of a compacted log counts as the work of compaction.
+        LostSegmentTakenForCompaction,
+        /// A coordinator skips a quarantined range although another replica has its records.
+        RepairableRangeSkipped,
+        /// Followers and coordinators wait for ever at a range that no replica can read.
+        LostRangeNotGivenUp,
+    }
+
     /// The scenario `late-fetch` of clusters is a schedule for these.
     OF_LATE_FETCH {
         /// A leader counts the fetch of a follower that follows in an earlier epoch.
@@ -222,6 +234,8 @@ types::planted_bugs! {
         ClockJumpBelieved,
         /// The controller tells the time before it has heard most brokers.
         MinorityTellsTime,
+        /// Segments in object storage expire by the machine's clock alone.
+        RemoteExpiryByOwnClock,
     }
 
     /// The scenario `absence` of clusters is a schedule for these.
@@ -230,6 +244,8 @@ types::planted_bugs! {
         PurgeIgnored,
         /// A restart forgets that compaction has removed tombstones and markers.
         PurgeForgotten,
+        /// Tombstones and markers expire while a replica copies the log.
+        PurgeNotPostponed,
     }
 
     /// The scenario `second-process` of clusters is a schedule for these.

@@ -249,33 +249,45 @@ impl Member {
         let Some(&offset) = self.next.get(&partition) else {
             return;
         };
-        let request = OffsetCommitRequest {
-            group_id: GROUP.into(),
-            generation_id_or_member_epoch: self.epoch,
-            member_id: self.id.clone(),
-            topics: vec![OffsetCommitTopic {
-                name: TOPIC.into(),
-                partitions: vec![OffsetCommitPartition {
-                    partition_index: partition,
-                    committed_offset: Offset(offset),
-                    committed_leader_epoch: LeaderEpoch::NONE,
-                    committed_metadata: None,
-                }],
-                ..OffsetCommitTopic::default()
-            }],
-            ..OffsetCommitRequest::default()
-        };
-        let Some(answer) = self.ask(WITH_EPOCH, &request).await else {
-            return;
-        };
-        let code = answer.topics.first().and_then(|topic| topic.partitions.first());
-        if code.is_some_and(|partition| partition.error_code.is_ok()) {
+        if commit_offset(&self.access, GROUP, (&self.id, self.epoch), partition, offset).await {
             let mut truth = self.truth.borrow_mut();
             truth.committed.insert(partition, offset);
             truth.commits += 1;
             self.next.insert(partition, offset + 1);
         }
     }
+}
+
+/// Returns whether the commit was acknowledged. A client outside the group has no member id, and the epoch -1.
+pub async fn commit_offset(
+    access: &Access,
+    group: &'static str,
+    (member_id, epoch): (&str, i32),
+    partition: i32,
+    offset: i64,
+) -> bool {
+    let request = OffsetCommitRequest {
+        group_id: group.into(),
+        generation_id_or_member_epoch: epoch,
+        member_id: member_id.into(),
+        topics: vec![OffsetCommitTopic {
+            name: TOPIC.into(),
+            partitions: vec![OffsetCommitPartition {
+                partition_index: partition,
+                committed_offset: Offset(offset),
+                committed_leader_epoch: LeaderEpoch::NONE,
+                committed_metadata: None,
+            }],
+            ..OffsetCommitTopic::default()
+        }],
+        ..OffsetCommitRequest::default()
+    };
+    let of = Coordinated::Group(group);
+    let Some(answer) = access.ask_coordinator(of, WITH_EPOCH, &request).await else {
+        return false;
+    };
+    let code = answer.topics.first().and_then(|topic| topic.partitions.first());
+    code.is_some_and(|partition| partition.error_code.is_ok())
 }
 
 /// The group's offset, or -1. `None` after an error, or while a transaction may change a stable offset.

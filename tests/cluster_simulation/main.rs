@@ -59,7 +59,7 @@ use reactor::sync::lock;
 use crate::scenario::Entry;
 
 /// The longer ones come last.
-static SCENARIOS: [Entry; 29] = [
+static SCENARIOS: [Entry; 30] = [
     Entry::of::<first_requests::FirstRequests>(),
     Entry::of::<late_fetch::LateFetch>(),
     Entry::of::<predecessor::Predecessor>(),
@@ -74,6 +74,7 @@ static SCENARIOS: [Entry; 29] = [
     Entry::of::<takeover::Takeover>(),
     Entry::of::<restarts::Restarts>(),
     Entry::of::<isolation::Isolations>(),
+    Entry::of::<damage::DamagedOffsets>(),
     Entry::of::<transactions::Transactions>(),
     Entry::of::<groups::Groups>(),
     Entry::of::<shares::Shares>(),

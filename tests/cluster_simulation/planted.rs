@@ -14,7 +14,7 @@ use tiered::planted as remote;
 
 use crate::balance::{Balance, MoveRate};
 use crate::checkpoint::Checkpoint;
-use crate::damage::{Damage, RepairRetry};
+use crate::damage::{Damage, DamagedOffsets, RepairRetry};
 use crate::faults::Faults;
 use crate::groups::Groups;
 use crate::identity::{BlindLeader, LateWitness, SecondProcess, WrongAddress};
@@ -186,6 +186,7 @@ fn hunts() -> Vec<Hunt> {
         of_balance(),
         long_schedule::<MoveRate>(broker::Bug::OF_MOVE_RATE),
         long_schedule::<RepairRetry>(broker::Bug::OF_REPAIR_RETRY),
+        long_schedule::<DamagedOffsets>(broker::Bug::OF_DAMAGED_OFFSETS),
         Hunt::of::<Damage>(&[broker::Bug::OF_DAMAGE], &[]),
         Hunt::of::<Tiered>(&[broker::Bug::OF_TIERED], &[]).and(remote::Bug::OF_TIERED),
         Hunt::of::<LongOutage>(&[], &[]).and(remote::Bug::OF_OUTAGE),

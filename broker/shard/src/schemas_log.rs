@@ -111,21 +111,13 @@ async fn read_batches(
     let mut kept = BytesMut::new();
     let mut last = None;
     if from < end {
+        // A damaged batch is never skipped: the writer would give its ids to other schemas.
         let (bytes, next) = read_chunk(log, from, end).await.map_err(|error| failed(&error))?;
         let aborted = log.aborted_transactions(from, next.max(from));
         let aborted = aborted.map_err(|error| failed(&error.into()))?;
         // A copy of a few records, which lets markers and aborted batches stay behind.
         kept.reserve(bytes.len());
-        for batch in Batches::new(&bytes) {
-            let batch = match batch.and_then(|batch| batch.verify_crc().map(|()| batch)) {
-                Ok(batch) => batch,
-                Err(_) if last.is_some() => break,
-                // Not skipped: the writer would give the ids of this batch to other schemas.
-                Err(why) => return Err(failed(&WholeLogError::Batch { at: from, why })),
-            };
-            if batch.next_offset() <= from {
-                continue;
-            }
+        for batch in Batches::new(&bytes).map_while(Result::ok) {
             if is_data(&batch, &aborted) {
                 kept.extend_from_slice(batch.bytes());
             }
@@ -150,9 +142,9 @@ fn is_data(batch: &Batch<'_>, aborted: &[AbortedTransaction]) -> bool {
 fn failed(error: &WholeLogError) -> ErrorCode {
     tracing::debug!(topic = TOPIC, %error, "cannot read records");
     match error {
-        WholeLogError::Batch { .. } | WholeLogError::Read(ReadError::Damaged { .. }) => {
-            ErrorCode::CorruptMessage
-        }
+        WholeLogError::Batch { .. }
+        | WholeLogError::Misplaced { .. }
+        | WholeLogError::Read(ReadError::Damaged { .. }) => ErrorCode::CorruptMessage,
         WholeLogError::Read(_) | WholeLogError::Io(_) => ErrorCode::KafkaStorageError,
     }
 }

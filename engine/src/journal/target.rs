@@ -138,7 +138,13 @@ impl Target {
             || next_offset.0 - base.0 > i64::from(i32::MAX);
         if is_full {
             self.flush()?;
-            self.begin_segment(base_offset)?;
+            // As at a roll: a gap between two segments would look like a loss.
+            let is_within_reach = next_offset.0 - self.end_offset.0 <= i64::from(i32::MAX);
+            self.begin_segment(if is_within_reach {
+                self.end_offset
+            } else {
+                base_offset
+            })?;
         }
         self.buffer.extend_from_slice(entry.body);
         if let Some((_, size)) = &mut self.segment {

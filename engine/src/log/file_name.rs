@@ -5,6 +5,7 @@
 //! 00000000000000000042.index       offset -> position
 //! 00000000000000000042.timeindex   timestamp -> offset
 //! 00000000000000000042.txnindex    aborted transactions
+//! 00000000000000000042.txncrc      checksums of the aborted transactions
 //! 00000000000000000042.quarantine  ranges that the scrubber found bad
 //! 00000000000000000042.snapshot    producer state before offset 42
 //! leader-epoch-checkpoint          epoch -> first offset
@@ -34,6 +35,7 @@ pub enum FileKind {
     OffsetIndex,
     TimeIndex,
     TransactionIndex,
+    TransactionChecksums,
     Quarantine,
     ProducerSnapshot,
 }
@@ -45,11 +47,12 @@ impl FileKind {
     /// The log is removed first, because a power failure may undo the last removals. A log without its transaction
     /// index would show aborted records to readers of committed records. An index without its log is removed by the
     /// next start.
-    pub const OF_SEGMENT: [FileKind; 5] = [
+    pub const OF_SEGMENT: [FileKind; 6] = [
         FileKind::Log,
         FileKind::OffsetIndex,
         FileKind::TimeIndex,
         FileKind::TransactionIndex,
+        FileKind::TransactionChecksums,
         FileKind::Quarantine,
     ];
 
@@ -59,6 +62,7 @@ impl FileKind {
             FileKind::OffsetIndex => "index",
             FileKind::TimeIndex => "timeindex",
             FileKind::TransactionIndex => "txnindex",
+            FileKind::TransactionChecksums => "txncrc",
             FileKind::Quarantine => "quarantine",
             FileKind::ProducerSnapshot => "snapshot",
         }
@@ -70,6 +74,7 @@ impl FileKind {
             FileKind::OffsetIndex,
             FileKind::TimeIndex,
             FileKind::TransactionIndex,
+            FileKind::TransactionChecksums,
             FileKind::Quarantine,
             FileKind::ProducerSnapshot,
         ]

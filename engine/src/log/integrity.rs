@@ -2,19 +2,22 @@
 //!
 //! A log that another replica can repair has two further checks. Each can misjudge a log from Kafka or from an earlier release, and
 //! only another replica can tell:
-//! - Offsets that are missing at the end of a segment are lost, unless the log was compacted at some time.
+//! - Offsets that are missing at the end of a segment are lost. For a log that was compacted at some time, see `super::seamless`.
 //! - The leader epoch of a batch is the one that `leader-epoch-checkpoint` names. No checksum covers either.
 
 use std::io;
 use std::ops::Range;
 
+use bytes::Bytes;
 use reactor::disk;
 
 use super::damage::{Damage, DamageAt};
 use super::file_name::FileKind;
 use super::handle::Log;
 use super::notes::Notes;
+use super::scrub::Quarantine;
 use super::state::State;
+use crate::batch::BatchBuilder;
 use crate::planted::{self, Bug};
 use types::{LeaderEpoch, Offset, Timestamp};
 
@@ -30,6 +33,8 @@ pub(crate) struct Integrity {
     pub(super) is_scrub_paused: bool,
     /// Recovery has read the producers and the aborted transactions around a bad range. They may lack what that range had.
     pub(super) has_skipped_damage: bool,
+    /// The end of the log when it was loaded.
+    pub(super) loaded_end: Offset,
     /// An offset at which a read has failed. Its segment is verified next.
     pub(super) suspect: Option<Offset>,
     /// The first batch whose leader epoch differs from the log's epochs.
@@ -39,12 +44,13 @@ pub(crate) struct Integrity {
 }
 
 impl Integrity {
-    pub(super) fn new(notes: Notes, has_skipped_damage: bool) -> Integrity {
+    pub(super) fn new(notes: Notes, has_skipped_damage: bool, loaded_end: Offset) -> Integrity {
         Integrity {
             is_replicated: false,
             notes,
             is_scrub_paused: false,
             has_skipped_damage,
+            loaded_end,
             suspect: None,
             false_epoch: None,
             active_verified: None,
@@ -146,6 +152,20 @@ impl Log {
         self.inner.state.borrow_mut().accept_gaps();
     }
 
+    /// A batch without records, which a follower stores in place of offsets that no replica can read. So its log has no gap, and begins
+    /// each leader epoch where this one does. The batch ends early if another epoch begins within `lost`.
+    pub fn empty_batch(&self, lost: Range<Offset>) -> Option<Bytes> {
+        let state = self.inner.state.borrow();
+        let mut starts = state.epochs.entries().iter().map(|entry| entry.start_offset);
+        let end = starts
+            .find(|start| *start > lost.start)
+            .map_or(lost.end, |start| start.min(lost.end));
+        let batch = BatchBuilder::new(lost.start)
+            .leader_epoch(state.epochs.epoch_of(lost.start).unwrap_or(LeaderEpoch::NONE))
+            .last_offset(end.saturating_add(-1));
+        batch.build().ok().map(Bytes::from)
+    }
+
     /// The leader epoch of the last record before `offset`.
     pub fn epoch_before(&self, offset: Offset) -> Option<LeaderEpoch> {
         self.inner.state.borrow().epochs.epoch_before(offset)
@@ -173,7 +193,7 @@ impl State {
     /// Fails if a read would skip the offsets from `from` to the end of this closed segment, which has no batch for them.
     pub(super) fn check_gap(&self, base_offset: Offset, from: Offset) -> Result<(), DamageAt> {
         let found = self.end_of_closed(base_offset);
-        if from >= found || !self.expects_no_gaps() {
+        if from >= found || !(self.expects_no_gaps() || self.is_seamless_at(found)) {
             return Ok(());
         }
         Err(DamageAt {
@@ -187,6 +207,11 @@ impl State {
 
     pub(super) fn accept_gaps(&mut self) {
         self.note_gaps();
+        let mut ranges = self.quarantines.values().flat_map(Quarantine::ranges);
+        if let Some(last) = ranges.rfind(|range| range.is_gap()).copied() {
+            self.accept_gap_before(last.next_offset);
+            self.compaction_stop = None;
+        }
         self.quarantines.retain(|_, quarantine| {
             *quarantine = quarantine.without_gap();
             !quarantine.is_empty()

@@ -147,6 +147,7 @@ pub(crate) fn remove_orphans(dir: &Path, base_offsets: &[Offset]) -> io::Result<
             FileKind::OffsetIndex
             | FileKind::TimeIndex
             | FileKind::TransactionIndex
+            | FileKind::TransactionChecksums
             | FileKind::Quarantine => {
                 remove(&name.in_dir(dir))?;
                 removed += 1;

@@ -14,6 +14,7 @@ use types::Offset;
 
 const HAS_GAPS: &str = "ringlog-has-gaps";
 const TORN: &str = "ringlog-torn-tail";
+const SEAMLESS_FROM: &str = "ringlog-seamless-from-";
 const REFETCH: &str = "ringlog-refetch-";
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -21,6 +22,8 @@ pub(crate) struct Notes {
     /// The gaps in the offsets are no damage, although the topic is not compacted.
     pub(super) has_gaps: bool,
     pub(super) purges: Vec<Purge>,
+    /// See [`super::seamless`].
+    pub(super) seamless_from: Option<Offset>,
     is_torn: bool,
     refetch: Option<Range<Offset>>,
 }
@@ -30,6 +33,14 @@ impl Notes {
     pub(super) fn read_name(&mut self, name: &str) -> bool {
         if let Some(purge) = Purge::parse(name) {
             self.purges.push(purge);
+            return true;
+        }
+        if let Some(from) = name
+            .strip_prefix(SEAMLESS_FROM)
+            .and_then(|from| from.parse().ok())
+        {
+            // A crash may leave two of them. The higher one claims less.
+            self.seamless_from = self.seamless_from.max(Some(Offset(from)));
             return true;
         }
         match (name, parse_refetch(name)) {
@@ -85,6 +96,13 @@ impl State {
     pub(super) fn note_gaps(&mut self) {
         self.integrity.notes.has_gaps = true;
         self.set_note(HAS_GAPS, true);
+    }
+
+    pub(super) fn note_seamless_from(&mut self, from: Offset) {
+        self.set_note(&format!("{SEAMLESS_FROM}{from}"), true);
+        if let Some(before) = self.integrity.notes.seamless_from.replace(from) {
+            self.set_note(&format!("{SEAMLESS_FROM}{before}"), false);
+        }
     }
 
     /// Does not sync the directory. A note that cannot be written holds until the log closes.

@@ -16,7 +16,7 @@ use super::segment::read_batch;
 use super::tail::floor_position;
 use super::transaction_index::{self, AbortedTransaction, Marker, TransactionIndexes};
 use super::window::{BatchAt, SCAN_BYTES, ScanError, Window};
-use crate::batch::{Batch, ControlRecordType};
+use crate::batch::{Batch, BatchHeader, ControlRecordType};
 use crate::planted::{self, Bug};
 use types::{Offset, Timestamp};
 
@@ -91,22 +91,7 @@ impl Known<'_> {
     /// The content of the snapshot at the end of the segments. If that file is missing or damaged, rebuilds the content from
     /// an earlier one of `snapshots` and the batch headers. Changes no file.
     pub(crate) fn snapshot_at_end(&self, snapshots: &[Offset]) -> Result<Vec<u8>, ScanError> {
-        let mut states = ProducerStates::new(self.log_start);
-        for offset in snapshots
-            .iter()
-            .rev()
-            .take_while(|offset| **offset >= self.log_start)
-        {
-            match read(self.dir, *offset, self.rules) {
-                Ok(read) => {
-                    states = read;
-                    break;
-                }
-                Err(error)
-                    if matches!(error.kind(), io::ErrorKind::NotFound | io::ErrorKind::InvalidData) => {}
-                Err(error) => return Err(error.into()),
-            }
-        }
+        let mut states = self.newest_states(snapshots, self.log_start)?;
         let from = states.end_offset();
         if from < self.end_offset {
             let after = self
@@ -120,6 +105,43 @@ impl Known<'_> {
             &states,
             self.rules.producer_id_expiration_ms,
         ))
+    }
+
+    /// The state in the last valid one of `snapshots` from `start` on, or an empty state at `start`.
+    fn newest_states(&self, snapshots: &[Offset], start: Offset) -> io::Result<ProducerStates> {
+        for offset in snapshots.iter().rev().take_while(|offset| **offset >= start) {
+            match read(self.dir, *offset, self.rules) {
+                Err(error)
+                    if matches!(error.kind(), io::ErrorKind::NotFound | io::ErrorKind::InvalidData) => {}
+                read => return read,
+            }
+        }
+        Ok(ProducerStates::new(start))
+    }
+
+    /// The entries for the transaction index of one segment, according to its batches. `unwritten` has those that its file lacks. `None`
+    /// if damage hides some batches. Changes no file.
+    pub(crate) fn aborted_in(
+        &self,
+        base_offset: Offset,
+        unwritten: &[&[u8]],
+    ) -> Result<Option<Vec<AbortedTransaction>>, ScanError> {
+        let bases = self.segments.iter().map(|segment| segment.base_offset);
+        let bases: Vec<Offset> = bases.take_while(|base| *base <= base_offset).collect();
+        let mut states = self.newest_states(&bases, bases.first().copied().unwrap_or(base_offset))?;
+        let (from, mut aborted) = (states.end_offset(), Vec::new());
+        let is_needed = |segment: &&Found| (from..=base_offset).contains(&segment.base_offset);
+        for segment in self.segments.iter().filter(is_needed) {
+            aborted.clear();
+            if !self.replay_segment(segment, from, &mut states, &mut aborted)? {
+                return Ok(None);
+            }
+        }
+        for batch in unwritten.iter().filter_map(|bytes| Batch::only(bytes).ok()) {
+            let marker = batch.attributes().is_control().then(|| content(&batch));
+            aborted.extend(self.note(batch.header(), marker, &mut states));
+        }
+        Ok(Some(aborted))
     }
 
     /// Replays every batch between the end of `states` and the end of the log.
@@ -144,6 +166,14 @@ impl Known<'_> {
             if planted::is(Bug::TransactionIndexNotRestored) {
                 continue;
             }
+            let mut from = from;
+            if is_there
+                && base_offset < from
+                && !transaction_index::can_restore(self.dir, base_offset, from, &aborted)?
+                && let Some(all) = self.aborted_in(base_offset, &[])?
+            {
+                (from, aborted) = (Offset::ZERO, all);
+            }
             if (is_there || !aborted.is_empty())
                 && transaction_index::restore(self.dir, base_offset, from, &aborted)?
             {
@@ -153,14 +183,16 @@ impl Known<'_> {
         Ok(())
     }
 
+    /// Returns whether it could read all batches.
     fn replay_segment(
         &self,
         segment: &Found,
         from: Offset,
         states: &mut ProducerStates,
         aborted: &mut Vec<AbortedTransaction>,
-    ) -> Result<(), ScanError> {
+    ) -> Result<bool, ScanError> {
         let base_offset = segment.base_offset;
+        let mut is_complete = !self.quarantines.contains_key(&base_offset);
         let file = File::open(
             &FileName::new(base_offset, FileKind::Log, Suffix::Live).in_dir(self.dir),
             OpenMode::Read,
@@ -183,50 +215,67 @@ impl Known<'_> {
                     // batches.
                     Err(ScanError::Damaged(damage)) => {
                         tracing::warn!(dir = %self.dir.display(), segment = %base_offset, %damage, "producers not read");
+                        is_complete = false;
                         break;
                     }
                     Err(error) => return Err(error),
                 };
                 if batch.header.last_offset() >= from {
-                    aborted.extend(self.note(&file, &batch, states)?);
+                    let is_control = batch.header.attributes().is_control();
+                    let marker = is_control
+                        .then(|| self.marker(base_offset, &file, &batch))
+                        .transpose()?;
+                    aborted.extend(self.note(&batch.header, marker, states));
                 }
                 position = batch.end();
             }
         }
-        Ok(())
+        Ok(is_complete)
+    }
+
+    /// A disk error is returned: an abort marker mistaken for another kind would be removed from the transaction index.
+    fn marker(&self, base_offset: Offset, file: &File, batch: &BatchAt) -> io::Result<MarkerContent> {
+        if batch.size_bytes > MARKER_BATCH_BYTES_MAX {
+            return Ok((Marker::Unreadable, None));
+        }
+        let bytes = read_batch(file, batch)?;
+        if let Some(valid) = Batch::only(&bytes)
+            .ok()
+            .filter(|batch| batch.verify_crc().is_ok())
+        {
+            return Ok(content(&valid));
+        }
+        // One bit distinguishes a commit from an abort. The index was written when the marker was intact.
+        Ok(
+            match transaction_index::has_marker(self.dir, base_offset, batch.header.last_offset())? {
+                true => (Marker::Of(ControlRecordType::Abort), None),
+                false => (Marker::Unreadable, None),
+            },
+        )
     }
 
     /// Records a batch. Returns the transaction that it aborts, if any.
     fn note(
         &self,
-        file: &File,
-        batch: &BatchAt,
+        header: &BatchHeader,
+        marker: Option<MarkerContent>,
         states: &mut ProducerStates,
-    ) -> io::Result<Option<AbortedTransaction>> {
-        let Some(producer) = batch.header.producer() else {
-            return Ok(None);
-        };
-        let attributes = batch.header.attributes();
-        let (kind, coordinator_epoch) = if attributes.is_control() {
-            marker(file, batch)?
-        } else {
-            (Marker::Unreadable, None)
-        };
-        let last_offset = batch.header.last_offset();
-        let aborted = match kind {
-            Marker::Of(ControlRecordType::Abort) => states.aborted_by(producer.id, last_offset),
+    ) -> Option<AbortedTransaction> {
+        let (producer, last_offset) = (header.producer()?, header.last_offset());
+        let aborted = match marker {
+            Some((Marker::Of(ControlRecordType::Abort), _)) => states.aborted_by(producer.id, last_offset),
             _ => None,
         };
         states.record(&Appended {
             producer,
-            base_offset: batch.header.base_offset(),
+            base_offset: header.base_offset(),
             last_offset,
-            max_timestamp: batch.header.max_timestamp(),
+            max_timestamp: header.max_timestamp(),
             now: self.rules.now,
-            is_transactional: attributes.is_transactional(),
-            marker: attributes.is_control().then_some(coordinator_epoch),
+            is_transactional: header.attributes().is_transactional(),
+            marker: marker.map(|(_, coordinator_epoch)| coordinator_epoch),
         });
-        Ok(aborted)
+        aborted
     }
 }
 
@@ -285,15 +334,9 @@ fn read(dir: &Path, offset: Offset, rules: &RecoveryRules) -> io::Result<Produce
     ))
 }
 
-/// Kind and coordinator epoch of a marker, as far as they are readable. A disk error is returned: an abort marker
-/// mistaken for another kind would be removed from the transaction index.
-fn marker(file: &File, batch: &BatchAt) -> io::Result<(Marker, Option<i32>)> {
-    if batch.size_bytes > MARKER_BATCH_BYTES_MAX {
-        return Ok((Marker::Unreadable, None));
-    }
-    let bytes = read_batch(file, batch)?;
-    Ok(match Batch::only(&bytes) {
-        Ok(batch) => (transaction_index::marker(&batch), coordinator_epoch(&batch)),
-        Err(_) => (Marker::Unreadable, None),
-    })
+/// Kind and coordinator epoch of a marker, as far as they are readable.
+type MarkerContent = (Marker, Option<i32>);
+
+fn content(control: &Batch<'_>) -> MarkerContent {
+    (transaction_index::marker(control), coordinator_epoch(control))
 }

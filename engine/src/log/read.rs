@@ -7,13 +7,16 @@
 //! all available bytes needs no batch header. Other reads cost one index search, and a scan of at most
 //! `index.interval.bytes` and one batch. The scan finds the start after a seek, or the end if `max_bytes` limits the
 //! answer.
+//!
+//! No checksum covers the base offset of a batch, so a read compares the headers that it sees with their neighbours.
 
 use std::io;
 use std::sync::Arc;
 
-use reactor::SendChunk;
+use reactor::{File, SendChunk};
 use thiserror::Error;
 
+use super::damage::DamageAt;
 use super::fault::DiskFault;
 use super::offset_index::relative;
 use super::read_from::{Absent, ReadFrom, Within};
@@ -91,7 +94,7 @@ pub enum ReadError {
     Damaged {
         partition: Arc<str>,
         offset: Offset,
-        damage: super::damage::DamageAt,
+        damage: DamageAt,
     },
     /// Only [`Log::read_within`](super::Log::read_within) returns this.
     #[error(transparent)]
@@ -323,6 +326,9 @@ impl State {
             return Ok(ReadSlice::empty(from));
         };
         let file = segment.file(dir)?;
+        if from < self.integrity.loaded_end && file.is_resident(start.position, bytes.into()) {
+            self.check_offsets(&file, start, end, from)?;
+        }
         let piece = SendChunk::File {
             file,
             offset: start.position,
@@ -333,6 +339,41 @@ impl State {
             bytes,
             next_offset,
         })
+    }
+
+    /// Checks the offsets of all batches from `start` up to position `end`, as far as the page cache has their headers.
+    ///
+    /// Only batches that are older than the open log need this: the page cache got the newer ones from this process, not from the disk.
+    fn check_offsets(
+        &self,
+        file: &File,
+        start: BatchLocation,
+        end: u64,
+        from: Offset,
+    ) -> Result<(), DamageAt> {
+        let segment = match start.base_offset == self.active.segment.base_offset {
+            true => start.base_offset..self.end_offset,
+            false => start.base_offset..self.end_of_closed(start.base_offset),
+        };
+        let within = Within {
+            file,
+            read_from: ReadFrom::Memory,
+        };
+        let mut window = Window::new(&within, self.readable_bytes(start.base_offset), SCAN_BYTES);
+        let (mut position, mut expected) = (start.position, start.base_offset);
+        // The header after the slice shows whether the offset of its last batch was raised.
+        while let Ok(Some(batch)) = window.header(position) {
+            if batch.header.last_offset() < from {
+                expected = expected.max(from);
+            }
+            batch.check_follows(expected)?;
+            if position >= end {
+                break;
+            }
+            batch.check_within(&segment)?;
+            (position, expected) = (batch.end(), batch.header.next_offset());
+        }
+        Ok(())
     }
 
     /// Bytes of a segment that are in its file.
@@ -465,6 +506,9 @@ impl State {
         };
         let wanted = |batch: &BatchAt| batch.header.last_offset() >= below;
         let found = segment.find_from(dir, from, size_bytes, read_from, wanted)?;
+        if let Some(batch) = found {
+            batch.check_within(&(base_offset..segment_end))?;
+        }
         let position = found.map_or(size_bytes, |batch| batch.position);
         let next_offset = found.map_or(below, |batch| batch.header.base_offset().min(below));
         let location = BatchLocation {
@@ -510,6 +554,7 @@ impl State {
         let mut end = floor.max(start.position);
         let mut next_offset = None;
         while let Some(batch) = window.header(end)? {
+            batch.check_follows(next_offset.unwrap_or(start.base_offset))?;
             let is_first = batch.position == start.position;
             if !span.allows(batch.end() - start.position, is_first) {
                 // the index may point to this batch; then its header gives the offset of the next read

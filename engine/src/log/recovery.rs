@@ -436,6 +436,7 @@ impl Recovery {
             integrity: Integrity::new(
                 self.notes.clone(),
                 !self.start.clean && !self.quarantines.is_empty(),
+                end_offset,
             ),
             quarantines: std::mem::take(&mut self.quarantines),
             report: std::mem::take(&mut self.report),
@@ -545,8 +546,13 @@ impl Recovery {
         let mut quarantined = Vec::new();
         for entry in entries {
             match FileName::parse(&entry.name) {
-                Some(name) if name.kind == FileKind::TransactionIndex && name.suffix == Suffix::Live => {
-                    self.transactions.base_offsets.insert(name.base_offset);
+                // Checksums without their index show that it has vanished.
+                Some(FileName {
+                    base_offset,
+                    kind: FileKind::TransactionIndex | FileKind::TransactionChecksums,
+                    suffix: Suffix::Live,
+                }) => {
+                    self.transactions.base_offsets.insert(base_offset);
                 }
                 Some(name) if name.kind == FileKind::OffsetIndex && name.suffix == Suffix::Live => {
                     self.indexed.insert(name.base_offset);

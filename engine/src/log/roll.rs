@@ -196,7 +196,12 @@ impl State {
         if self.config.preallocate {
             self.preallocate();
         }
-        self.closed.insert(closed.segment.base_offset, closed.segment);
+        let closed_base = closed.segment.base_offset;
+        self.closed.insert(closed_base, closed.segment);
+        match base_offset == self.end_offset {
+            true => self.note_segment_end(closed_base, true),
+            false => self.accept_gap_before(base_offset),
+        }
         self.producers.advance_to(base_offset);
         let _slower_start = self.take_snapshot(base_offset);
         if !planted::is(Bug::DirectoryNotSyncedAfterRoll) {

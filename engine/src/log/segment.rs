@@ -3,6 +3,7 @@
 //! The size and the path of a segment are always known. Its file is opened for the first read or write, and closed
 //! after some idle time. Readers hold clones of the file, so closing or deleting a segment does not disturb them.
 
+use std::cell::Cell;
 use std::io;
 use std::path::{Path, PathBuf};
 
@@ -29,6 +30,10 @@ pub(crate) struct Segment {
     pub(crate) suffix: Suffix,
     /// Time of the last scrub. `NONE`: not since the log was opened.
     pub(crate) verified: Timestamp,
+    /// A roll or the scrubber has seen that the last batch ends where the next segment begins.
+    pub(super) reaches_next: bool,
+    /// CRC of the whole transaction index when it last matched its checksums. It saves a fetch the read of a second file.
+    pub(super) checked_transactions: Cell<Option<u32>>,
     file: Option<File>,
     /// The same file, open for direct writes. The inner `None`: it could not be opened.
     direct: Option<Option<DirectFile>>,
@@ -49,6 +54,8 @@ impl Segment {
             size_bytes,
             suffix: Suffix::Live,
             verified: Timestamp::NONE,
+            reaches_next: false,
+            checked_transactions: Cell::new(None),
             file: None,
             direct: None,
             final_bytes: u64::MAX,

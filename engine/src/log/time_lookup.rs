@@ -183,7 +183,9 @@ impl State {
             let mut position = stretch.start;
             while let Some(found) = window.find(position, &wanted_batch)? {
                 let bytes = read_batch(&file, &found)?;
-                if let Some(record) = find_in_batch(&bytes, &wanted_record)? {
+                let record =
+                    find_in_batch(&bytes, &wanted_record).inspect_err(|_| self.suspect(base_offset))?;
+                if let Some(record) = record {
                     return Ok(Some(record));
                 }
                 position = found.end();
@@ -228,6 +230,7 @@ fn find_in_batch(
 ) -> Result<Option<TimestampOffset>, ScanError> {
     let invalid = |error| std::io::Error::new(std::io::ErrorKind::InvalidData, error);
     let batch = Batch::only(bytes).map_err(invalid)?;
+    batch.verify_crc().map_err(invalid)?;
     let records = batch.records(MAX_DECOMPRESSED_BYTES).map_err(invalid)?;
     for record in &records {
         let record = record.map_err(invalid)?;

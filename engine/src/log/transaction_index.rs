@@ -14,7 +14,7 @@
 //! An entry is written just before its marker is appended, and is synced with the marker. After the recovery point, a
 //! crash may tear or lose entries, or leave entries whose markers are gone. The next start corrects the entries while
 //! it rebuilds the producer state. Before the recovery point, the file is as durable as the log. It is removed after
-//! the segment's log, never before.
+//! the segment's log, never before. `super::transaction_checksums` finds damage in it.
 
 use std::collections::BTreeSet;
 use std::io;
@@ -29,6 +29,7 @@ use super::file_name::{FileKind, FileName, Suffix};
 use super::handle::Log;
 use super::read::ReadError;
 use super::state::State;
+use super::transaction_checksums::{self, Checksums};
 use crate::batch::{Batch, ControlRecordType};
 use crate::planted::{self, Bug};
 use types::{Offset, ProducerId};
@@ -158,14 +159,48 @@ fn parse_into(entries: &mut Vec<AbortedTransaction>, bytes: &[u8]) -> Result<(),
 
 /// Reads a file. A missing file has no entries.
 pub(crate) fn load(path: &Path) -> io::Result<Vec<AbortedTransaction>> {
+    parse(&read_or_empty(path)?).map_err(|error| invalid(path, &error))
+}
+
+pub(super) fn read_or_empty(path: &Path) -> io::Result<Vec<u8>> {
     match disk::read(path) {
-        Ok(bytes) => parse(&bytes).map_err(|error| invalid(path, &error)),
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Vec::new()),
-        Err(error) => Err(error),
+        read => read,
     }
 }
 
-fn invalid(path: &Path, error: &TransactionIndexError) -> io::Error {
+/// The bytes of a segment's index, and its entries before the first invalid one.
+fn read_valid(dir: &Path, base_offset: Offset) -> io::Result<(Vec<u8>, Vec<AbortedTransaction>)> {
+    let stored =
+        read_or_empty(&FileName::new(base_offset, FileKind::TransactionIndex, Suffix::Live).in_dir(dir))?;
+    let mut entries = Vec::new();
+    let _may_be_torn = parse_into(&mut entries, &stored);
+    Ok((stored, entries))
+}
+
+/// Whether the index of a segment names an abort marker at this offset.
+pub(super) fn has_marker(dir: &Path, base_offset: Offset, marker: Offset) -> io::Result<bool> {
+    let (_, entries) = read_valid(dir, base_offset)?;
+    Ok(entries.iter().any(|entry| entry.last_offset == marker))
+}
+
+/// Whether [`restore`] would keep all entries before `from`. It takes a damaged one for a torn one, and removes it with all later ones.
+pub(super) fn can_restore(
+    dir: &Path,
+    base_offset: Offset,
+    from: Offset,
+    found: &[AbortedTransaction],
+) -> io::Result<bool> {
+    let (stored, entries) = read_valid(dir, base_offset)?;
+    let kept = entries.partition_point(|entry| entry.last_offset < from);
+    let checksums = Checksums::load(dir, base_offset)?;
+    Ok(checksums.allow(kept, stored.chunks_exact(ENTRY_BYTES).nth(kept))
+        || found
+            .first()
+            .is_some_and(|next| checksums.allow(kept, Some(&next.encode()))))
+}
+
+pub(super) fn invalid(path: &Path, error: &TransactionIndexError) -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, format!("{}: {error}", path.display()))
 }
 
@@ -182,11 +217,7 @@ pub(crate) fn restore(
     found: &[AbortedTransaction],
 ) -> io::Result<bool> {
     let path = FileName::new(base_offset, FileKind::TransactionIndex, Suffix::Live).in_dir(dir);
-    let stored = match disk::read(&path) {
-        Ok(bytes) => bytes,
-        Err(error) if error.kind() == io::ErrorKind::NotFound => Vec::new(),
-        Err(error) => return Err(error),
-    };
+    let stored = read_or_empty(&path)?;
     let mut entries = Vec::new();
     if let Err(error) = parse_into(&mut entries, &stored) {
         tracing::warn!(path = %path.display(), %error, "transaction index written again from there on");
@@ -201,6 +232,7 @@ pub(crate) fn restore(
     file.write_all_at(&bytes, kept_bytes)?;
     file.set_len(kept_bytes + bytes.len() as u64)?;
     file.sync_data_blocking()?;
+    transaction_checksums::store(dir, base_offset, kept as u64, &bytes);
     Ok(kept + found.len() > 0)
 }
 
@@ -260,8 +292,9 @@ impl State {
     pub(crate) fn note_aborted(&mut self, aborted: &AbortedTransaction) -> io::Result<()> {
         let path = self.active.segment.path(&self.dir, FileKind::TransactionIndex);
         let file = File::open(&path, OpenMode::Create)?;
-        let end = file.len()?;
-        file.write_all_at(&aborted.encode(), end - end % ENTRY_BYTES as u64)?;
+        let (count, entry) = (file.len()? / ENTRY_BYTES as u64, aborted.encode());
+        file.write_all_at(&entry, count * ENTRY_BYTES as u64)?;
+        transaction_checksums::store(&self.dir, self.active.segment.base_offset, count, &entry);
         if self
             .transactions
             .base_offsets
@@ -279,7 +312,9 @@ impl State {
     pub(crate) fn take_back_aborted(&mut self) -> io::Result<()> {
         let path = self.active.segment.path(&self.dir, FileKind::TransactionIndex);
         let file = File::open(&path, OpenMode::ReadWrite)?;
-        file.set_len(file.len()?.saturating_sub(ENTRY_BYTES as u64))
+        let count = (file.len()? / ENTRY_BYTES as u64).saturating_sub(1);
+        transaction_checksums::store(&self.dir, self.active.segment.base_offset, count, &[]);
+        file.set_len(count * ENTRY_BYTES as u64)
     }
 
     pub(crate) fn aborted_transactions(
@@ -289,10 +324,7 @@ impl State {
     ) -> io::Result<Vec<AbortedTransaction>> {
         let mut found = Vec::new();
         for (base, path) in self.transaction_files(from) {
-            let entries = load(&path)?;
-            self.check_segment(base, &entries)
-                .map_err(|error| invalid(&path, &error))?;
-            for entry in entries {
+            for entry in self.checked_transactions(base, &path)? {
                 if entry.touches(from, below) {
                     found.push(entry);
                 }
@@ -306,7 +338,7 @@ impl State {
 
     /// Checks that the entries are of this segment. A file of another segment would hide the transactions that were
     /// aborted here.
-    fn check_segment(
+    pub(super) fn check_segment(
         &self,
         base: Offset,
         entries: &[AbortedTransaction],

@@ -1,6 +1,7 @@
 //! Reads a segment piece by piece, through a bounded buffer that moves over it, and from header to header.
 
 use std::io;
+use std::ops::Range;
 
 use reactor::File;
 use types::Offset;
@@ -202,6 +203,26 @@ pub struct BatchAt {
 impl BatchAt {
     pub fn end(&self) -> u64 {
         self.position + self.size_bytes
+    }
+
+    /// Fails if the batch begins before `expected`, where the previous one ends. A bit has flipped in the base offset of either.
+    pub(crate) fn check_follows(&self, expected: Offset) -> Result<(), DamageAt> {
+        let (position, found) = (self.position, self.header.base_offset());
+        let damage = Damage::OffsetFalls { expected, found };
+        match found < expected {
+            true => Err(DamageAt { position, damage }),
+            false => Ok(()),
+        }
+    }
+
+    /// Fails if the batch ends after the offsets of its segment.
+    pub(crate) fn check_within(&self, segment: &Range<Offset>) -> Result<(), DamageAt> {
+        let (position, base, found) = (self.position, segment.start, self.header.last_offset());
+        let damage = Damage::OffsetRange { base, found };
+        match found >= segment.end {
+            true => Err(DamageAt { position, damage }),
+            false => Ok(()),
+        }
     }
 }
 

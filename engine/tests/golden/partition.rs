@@ -128,6 +128,10 @@ pub fn is_as_ever(partition: &str, dir: &Path, kinds: &[&str]) {
         let entry = entry.expect("an entry");
         let name = entry.file_name().to_string_lossy().into_owned();
         let mut bytes = std::fs::read(entry.path()).expect("readable");
+        if name.ends_with(".txncrc") {
+            store::compare(&format!("checksums-1/{partition}/{name}"), &bytes);
+            continue;
+        }
         if name.ends_with(".snapshot") && as_kafka_keeps(&bytes) != bytes {
             store::compare(&format!("snapshots-2/{partition}/{name}"), &bytes);
             bytes = as_kafka_keeps(&bytes);

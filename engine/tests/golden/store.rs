@@ -6,6 +6,10 @@ use engine::batch::crc::crc32c;
 
 /// CRC-32C of every golden file.
 const CHECKSUMS: &[(&str, u32)] = &[
+    (
+        "checksums-1/partition-2/orders-0/00000000000000000000.txncrc",
+        0xe57e_30e9,
+    ),
     ("directory-1/.kafka_cleanshutdown", 0x3c7d_5ff4),
     ("directory-1/cleaner-offset-checkpoint", 0x79c4_52e4),
     ("directory-1/log-start-offset-checkpoint", 0xddc7_16b5),

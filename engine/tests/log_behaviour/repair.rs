@@ -4,7 +4,10 @@ use std::fs;
 
 use bytes::Bytes;
 use engine::batch::Batches;
-use engine::log::{Flaw, Log, LogConfig, OpenState, PatchProgress, ReadError, RecoveryReport, ScrubRules};
+use engine::log::{
+    CleanupPolicy, CompactError, Flaw, Log, LogConfig, OpenState, PatchProgress, ReadError, RecoveryReport,
+    ScrubRules,
+};
 use types::{LeaderEpoch, Offset, Timestamp};
 
 use crate::support::*;
@@ -385,5 +388,108 @@ fn notes_about_damage_survive_a_restart() {
             let (log, _) = fixture.copy().open_with(small_config(), CLEAN).await;
             assert_eq!((log.is_torn(), log.pending_refetch()), (is_torn, refetch));
         }
+    });
+}
+
+fn compacted() -> LogConfig {
+    LogConfig {
+        cleanup_policy: CleanupPolicy::COMPACT,
+        min_cleanable_dirty_ratio: 0.0,
+        ..small_config()
+    }
+}
+
+async fn open_compacted(fixture: &Fixture) -> Log {
+    let (log, _) = fixture.open_with(compacted(), CLEAN).await;
+    log.set_replicated(true);
+    log.set_high_watermark(END);
+    log
+}
+
+/// Breaks in production: a compacted topic loses keys without a sign, or the gaps of Kafka's cleaner count as damage.
+#[test]
+fn a_compacted_log_misses_only_offsets_that_it_has_seen() {
+    run(async {
+        let (fixture, names) = written().await;
+        let first = fs::read(fixture.path(&names[0])).unwrap();
+        fs::write(fixture.path(&names[0]), &first[..batch_bytes(&first)]).unwrap();
+        let log = open_compacted(&fixture).await;
+        assert_eq!(log.scrub(NOW, RULES).await.unwrap().ranges_found, 0);
+        log.close().await.unwrap();
+
+        let intact = fixture.copy();
+        let log = open_compacted(&intact).await;
+        log.compact(NOW).await.unwrap().unwrap();
+        assert_eq!(log.scrub(NOW, RULES).await.unwrap().ranges_found, 0);
+
+        for kind in [".log", ".index", ".timeindex"] {
+            fs::remove_file(fixture.path(&names[2].replace(".log", kind))).unwrap();
+        }
+        let gap = base_of(&names[2])..base_of(&names[3]);
+        let log = open_compacted(&fixture).await;
+        assert!(matches!(
+            log.read(gap.start, 1, END, true),
+            Err(ReadError::Damaged { .. })
+        ));
+        assert!(matches!(
+            log.compact(NOW).await,
+            Err(CompactError::Damaged { .. })
+        ));
+        assert_eq!(log.first_flaw(), Some(Flaw::Gap(gap.clone())));
+        log.accept_gaps();
+        assert_eq!(log.compact(NOW).await.unwrap().unwrap().cleaned_to, gap.end);
+    });
+}
+
+/// Breaks in production: a consumer skips all records up to a raised offset, or compaction keeps the old value that has it.
+#[test]
+fn a_flipped_base_offset_is_neither_served_nor_compacted() {
+    run(async {
+        let (original, names) = written().await;
+        let intact = fs::read(original.path(&names[1])).unwrap();
+        let (base, size) = (base_of(&names[1]), batch_bytes(&intact));
+        for number in [0, 4, intact.len() / size - 1] {
+            for bit in [0, 2, 9, 63] {
+                let (fixture, mut bytes) = (original.copy(), intact.clone());
+                bytes[number * size + 7 - bit / 8] ^= 1 << (bit % 8);
+                fs::write(fixture.path(&names[1]), bytes).unwrap();
+                let log = open_compacted(&fixture).await;
+                // ZFS does not report its cache.
+                let file = reactor::File::open(&fixture.path(&names[1]), reactor::OpenMode::Read).unwrap();
+                if file.is_resident(0, intact.len() as u64) {
+                    let read = log.read(base, u32::MAX, END, true);
+                    assert!(
+                        matches!(read, Err(ReadError::Damaged { .. })),
+                        "batch {number}, bit {bit}"
+                    );
+                }
+                assert!(matches!(
+                    log.compact(NOW).await,
+                    Err(CompactError::Damaged { .. })
+                ));
+                let offset = base.saturating_add(number as i64);
+                assert_eq!(log.first_flaw(), Some(Flaw::BadRange(offset..offset.next())));
+            }
+        }
+    });
+}
+
+/// Breaks in production: a new replica rejects the batch for lost offsets, or its epochs differ from the leader's afterwards.
+#[test]
+fn empty_batches_keep_the_offsets_and_epochs_of_a_lost_range() {
+    run(async {
+        let (original, _) = written().await;
+        continue_in(&original, LeaderEpoch(2)).await;
+        let (leader, copy) = (original.open(small_config()).await, Fixture::new());
+        let follower = copy.open(small_config()).await;
+        for expected in [(END, LeaderEpoch(0)), (Offset(50), LeaderEpoch(2))] {
+            let batch = leader.empty_batch(follower.end_offset()..Offset(50)).unwrap();
+            follower.append_as_follower(batch[..].into(), NOW).unwrap();
+            assert_eq!(
+                (follower.end_offset(), follower.latest_epoch().unwrap()),
+                expected
+            );
+        }
+        assert!(rows(&follower).is_empty());
     });
 }

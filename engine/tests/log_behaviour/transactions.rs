@@ -253,7 +253,7 @@ fn a_full_disk_refuses_a_marker_and_nothing_else() {
 }
 
 #[test]
-fn another_segments_index_is_refused_by_name() {
+fn another_segments_index_is_rebuilt() {
     // If the log used this index, consumers with `read_committed` would get aborted records.
     run(async {
         let fixture = Fixture::new();
@@ -263,6 +263,7 @@ fn another_segments_index_is_refused_by_name() {
             writer.write(&log, &[("key", Some("value"))]).await;
             writer.end(&log, ControlRecordType::Abort).await;
         }
+        let expected = all_aborted(&log);
         log.close().await.unwrap();
         let mut files = fixture.names();
         files.retain(|name| name.ends_with(".txnindex"));
@@ -272,11 +273,81 @@ fn another_segments_index_is_refused_by_name() {
             ..Default::default()
         };
         let (log, _) = fixture.open_with(small_config(), clean).await;
-        let refused = log.aborted_transactions(log.start_offset(), log.end_offset());
-        let error = format!("{:?}", refused.unwrap_err());
-        assert!(
-            error.contains(&files[1]) && error.contains("of another segment"),
-            "{error}"
+        assert_eq!(all_aborted(&log), expected);
+    });
+}
+
+/// Breaks in production: one flipped bit shows aborted records to `read_committed` consumers, or hides committed ones.
+#[test]
+fn no_damage_of_an_index_or_its_checksums_changes_a_transaction() {
+    run(async {
+        let fixture = Fixture::new();
+        let log = fixture.open(small_config()).await;
+        let (mut long, mut short) = (Writer::new(1), Writer::new(2));
+        long.write(&log, &[("long", Some("aborted"))]).await;
+        log.roll(NOW).await.unwrap();
+        for kind in [ControlRecordType::Commit, ControlRecordType::Abort] {
+            short.write(&log, &[("short", Some("value"))]).await;
+            short.end(&log, kind).await;
+        }
+        long.end(&log, ControlRecordType::Abort).await;
+        let (expected, end) = (all_aborted(&log), log.end_offset());
+        let (index, checksums) = ("00000000000000000001.txnindex", "00000000000000000001.txncrc");
+        let flip = |fixture: &Fixture, name, at: usize| {
+            let mut bytes = std::fs::read(fixture.path(name)).unwrap();
+            bytes[at] ^= 1;
+            std::fs::write(fixture.path(name), bytes).unwrap();
+        };
+        let intact = std::fs::read(fixture.path(index)).unwrap();
+        for at in 0..intact.len() {
+            flip(&fixture, index, at);
+            assert_eq!(all_aborted(&log), expected, "byte {at}");
+            assert_eq!(std::fs::read(fixture.path(index)).unwrap(), intact);
+        }
+        log.close().await.unwrap();
+
+        let damages = [
+            (index, Some(1)),
+            (index, Some(17)),
+            (index, None),
+            (checksums, Some(0)),
+            (checksums, None),
+        ];
+        for (name, at) in damages {
+            for clean in [true, false] {
+                let copy = fixture.copy();
+                match at {
+                    Some(at) => flip(&copy, name, at),
+                    None => std::fs::remove_file(copy.path(name)).unwrap(),
+                }
+                let start = OpenState {
+                    clean,
+                    recovery_point: Some(end),
+                    ..Default::default()
+                };
+                let (log, _) = copy.open_with(small_config(), start).await;
+                assert_eq!(all_aborted(&log), expected, "{name} {at:?} {clean}");
+                let [found, written] =
+                    [&copy, &fixture].map(|dir| std::fs::read(dir.path(checksums)).unwrap());
+                assert_eq!(found, written, "{name} {at:?} {clean}");
+            }
+        }
+
+        // A start that reads a damaged marker again keeps its entry. The type of the last marker lies nine bytes before the end.
+        let segment = "00000000000000000001.log";
+        flip(
+            &fixture,
+            segment,
+            std::fs::read(fixture.path(segment)).unwrap().len() - 9,
+        );
+        std::fs::remove_file(fixture.path(&format!("{:020}.snapshot", end.0))).unwrap();
+        let crashed = OpenState {
+            recovery_point: Some(end),
+            ..Default::default()
+        };
+        assert_eq!(
+            all_aborted(&fixture.open_with(small_config(), crashed).await.0),
+            expected
         );
     });
 }

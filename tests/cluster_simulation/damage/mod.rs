@@ -1,15 +1,17 @@
 //! Damaged disks: replicas lose or change bytes that they have fsynced, and the cluster repairs them without an operator.
 //!
 //! Read in this order: `scenario` runs a seed, `episode` chooses the damage and its circumstances, `stage` plays an episode, and `disk`
-//! changes the files. `retry` is a scenario of its own.
+//! changes the files. `offsets` and `retry` are scenarios of their own.
 
 mod disk;
 mod episode;
+mod offsets;
 mod retry;
 mod scenario;
 mod stage;
 
 pub use disk::{Backup, Replica};
 pub use episode::Kind;
+pub use offsets::DamagedOffsets;
 pub use retry::RepairRetry;
 pub use scenario::Damage;

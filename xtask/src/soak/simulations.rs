@@ -18,7 +18,7 @@ const FINDING: &str = "finding: ";
 const ENGINE_HUNT_SEEDS: &str = "3000";
 
 /// Each simulation with its seeds in one round, which take some seconds.
-const ROUND: [(&str, u64); 27] = [
+const ROUND: [(&str, u64); 28] = [
     ("engine", 500),
     ("quorum", 1000),
     ("faults", 200),
@@ -44,6 +44,7 @@ const ROUND: [(&str, u64); 27] = [
     ("clocks", 3),
     ("absence", 3),
     ("repair-retry", 1),
+    ("damaged-offsets", 3),
     ("checkpoint", 10),
     ("first-requests", 5),
 ];

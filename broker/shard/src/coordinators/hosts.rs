@@ -133,7 +133,7 @@ async fn load_and_start<C: Hosted>(
     partition: Rc<Partition>,
 ) -> Result<(), ErrorCode> {
     let id = partition.id.partition;
-    let loaded = load::replay(&host, &partition).await;
+    let loaded = load::replay(&shard, &host, &partition).await;
     let hosts = C::hosts(&shard.coordinators);
     if !hosts.is_current(id, &host) {
         return Err(ErrorCode::NotCoordinator); // unloaded meanwhile

@@ -2,17 +2,32 @@
 
 use coordinator::TransactionResult;
 use engine::batch::{Batch, BatchError, ControlRecordType, MAX_DECOMPRESSED_BYTES};
+use engine::planted::{self, Bug};
 
 use super::host::Host;
 use super::hosts::Hosted;
 use crate::partition::Partition;
 use crate::partition::whole_log::{WholeLogError, each_batch};
+use crate::shard::Shard;
 
 /// Replays every record of the log, also those above the high watermark: they can vanish only if another broker leads the partition,
 /// and then this coordinator is unloaded. A record that cannot be decoded is skipped with a warning, as in Kafka: the other groups of
-/// the partition must be served.
-pub(super) async fn replay<C: Hosted>(host: &Host<C>, partition: &Partition) -> Result<(), WholeLogError> {
-    each_batch(partition, |batch| replay_batch(host, partition, batch)).await
+/// the partition must be served. So is a damaged range that no replica can repair.
+pub(super) async fn replay<C: Hosted>(
+    shard: &Shard,
+    host: &Host<C>,
+    partition: &Partition,
+) -> Result<(), WholeLogError> {
+    let is_lost = |offset| {
+        !partition.log.is_replicated()
+            || shard
+                .replication
+                .damaged
+                .given_up_from(&partition.id, offset)
+                .is_some()
+            || planted::is(Bug::RepairableRangeSkipped)
+    };
+    each_batch(partition, is_lost, |batch| replay_batch(host, partition, batch)).await
 }
 
 fn replay_batch<C: Hosted>(

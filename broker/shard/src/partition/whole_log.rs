@@ -1,8 +1,12 @@
 //! Reads a partition's log, for topics whose records the broker itself needs.
 
+use std::ops::Range;
+
 use bytes::BytesMut;
-use engine::batch::{Batch, BatchError, Batches};
+use engine::batch::{Batch, BatchError, BatchHeader, Batches};
+use engine::log::damage::{Damage, DamageAt};
 use engine::log::{Log, ReadError, ReadFrom, ReadSlice};
+use engine::planted::{self, Bug};
 use reactor::SendChunk;
 use types::Offset;
 
@@ -20,6 +24,8 @@ pub enum WholeLogError {
     Io(#[from] std::io::Error),
     #[error("at offset {at}: {why}")]
     Batch { at: Offset, why: BatchError },
+    #[error("at offset {at}: the base offset {found} does not fit between the neighbouring batches")]
+    Misplaced { at: Offset, found: Offset },
 }
 
 /// Pages fetched for one chunk before the shard itself waits for the disk. More are needed only if the page
@@ -37,40 +43,114 @@ async fn read(log: &Log, from: Offset, end: Offset) -> Result<ReadSlice, ReadErr
     log.read(from, CHUNK_BYTES, end, true)
 }
 
-/// Reads whole batches from `from` on. Returns them, and the offset after the last one.
+/// Reads whole, valid batches from `from` on. Returns them, and the offset after the last one. Ends before a damaged batch, and has its
+/// segment verified. Fails if that batch is the first one.
 pub async fn read_chunk(log: &Log, from: Offset, end: Offset) -> Result<(BytesMut, Offset), WholeLogError> {
     let slice = read(log, from, end).await?;
-    Ok((SendChunk::gather(&slice.pieces).await?, slice.next_offset))
+    let mut bytes = SendChunk::gather(&slice.pieces).await?;
+    let (mut valid_bytes, mut next) = (0, from);
+    while let Some(rest) = bytes.get(valid_bytes..).filter(|rest| !rest.is_empty()) {
+        match check_first(rest, next..slice.next_offset) {
+            Ok(batch) => (valid_bytes, next) = (valid_bytes + batch.size_bytes(), batch.next_offset()),
+            Err(error) => {
+                log.suspect(next);
+                bytes.truncate(valid_bytes);
+                return if valid_bytes > 0 {
+                    Ok((bytes, next))
+                } else {
+                    Err(error)
+                };
+            }
+        }
+    }
+    Ok((bytes, slice.next_offset))
+}
+
+/// Checks the CRC of the first batch. That does not cover the base offset, so the batch must also end within `offsets`, and before the
+/// next batch.
+fn check_first(bytes: &[u8], offsets: Range<Offset>) -> Result<Batch<'_>, WholeLogError> {
+    let at = offsets.start;
+    let invalid = |why| WholeLogError::Batch { at, why };
+    let (batch, rest) = Batch::split_first(bytes).map_err(invalid)?;
+    if !planted::is(Bug::ReplayedCrcNotChecked) {
+        batch.verify_crc().map_err(invalid)?;
+    }
+    let overlaps = BatchHeader::peek(rest).is_some_and(|next| next.base_offset() < batch.next_offset());
+    if overlaps || !offsets.contains(&batch.last_offset()) {
+        let found = batch.base_offset();
+        return Err(WholeLogError::Misplaced { at, found });
+    }
+    Ok(batch)
 }
 
 /// Calls `visit` for every batch of the log, also above the high watermark. Those records can vanish only if
 /// another broker becomes leader.
+///
+/// Skipping a quarantined range brings outdated records back into effect. So it is an error, unless `is_lost` says that no replica has
+/// the offset.
 pub async fn each_batch(
     partition: &Partition,
+    is_lost: impl Fn(Offset) -> bool,
     mut visit: impl FnMut(&Batch<'_>) -> Result<(), BatchError>,
 ) -> Result<(), WholeLogError> {
     let end = partition.log.end_offset();
     let mut next = partition.log.start_offset();
     while next < end {
-        let (bytes, _) = read_chunk(&partition.log, next, end).await?;
-        let before = next;
-        for batch in Batches::new(&bytes) {
-            // A read returns whole batches. Skipping a damaged rest would bring outdated records back into
-            // effect.
-            let damaged = |at, why| {
-                partition.log.suspect(at);
-                WholeLogError::Batch { at, why }
-            };
-            let batch = batch.map_err(|why| damaged(next, why))?;
-            if batch.next_offset() <= next {
+        let (bytes, _) = match read_chunk(&partition.log, next, end).await {
+            Err(WholeLogError::Read(ReadError::Damaged {
+                offset,
+                damage:
+                    DamageAt {
+                        damage: Damage::Quarantined { next_offset, .. },
+                        ..
+                    },
+                ..
+            })) if is_lost(offset) => {
+                tracing::error!(topic = %partition.topic, partition = partition.id.partition.0, from = %offset, below = %next_offset,
+                    "skipping records that no replica can read");
+                next = next_offset;
                 continue;
             }
-            visit(&batch).map_err(|why| damaged(batch.base_offset(), why))?;
-            next = batch.next_offset();
-        }
-        if next == before {
+            read => read?,
+        };
+        if bytes.is_empty() {
             break;
+        }
+        for batch in Batches::new(&bytes).map_while(Result::ok) {
+            let at = batch.base_offset();
+            visit(&batch).map_err(|why| WholeLogError::Batch { at, why })?;
+            next = batch.next_offset();
         }
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use engine::batch::BatchBuilder;
+    use types::Timestamp;
+
+    use super::*;
+
+    /// Breaks in production: a coordinator loads a wrong offset, or skips all commits up to a raised base offset.
+    #[test]
+    fn no_flipped_bit_of_the_offset_or_the_records_passes() {
+        let [first, second] = [5, 6].map(|offset| {
+            let mut batch = BatchBuilder::new(Offset(offset));
+            batch.append(Timestamp(1), Some(b"key"), Some(b"value"));
+            batch.build().unwrap().to_vec()
+        });
+        for (bytes, end) in [([&first[..], &second[..]].concat(), 1000), (first.clone(), 6)] {
+            assert!(check_first(&bytes, Offset(5)..Offset(end)).is_ok());
+            let leader_epoch = 12..16;
+            for bit in (0..first.len() * 8).filter(|bit| !leader_epoch.contains(&(bit / 8))) {
+                let mut flipped = bytes.clone();
+                flipped[bit / 8] ^= 1 << (bit % 8);
+                assert!(
+                    check_first(&flipped, Offset(5)..Offset(end)).is_err(),
+                    "bit {bit}"
+                );
+            }
+        }
+    }
 }

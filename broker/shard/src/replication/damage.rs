@@ -7,6 +7,8 @@
 //! ```
 //! An unreported or withdrawn replica does not follow. Its fetches would bring it back into the ISR. `super::damage_repair` has
 //! the task that takes a replica through these stages.
+//!
+//! A bad range that no replica can supply is *given up*. Followers then get an empty batch in its place, and coordinators skip it.
 
 use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
@@ -38,6 +40,8 @@ pub struct DamagedReplicas {
     entries: RefCell<BTreeMap<TopicIdPartition, Entry>>,
     /// Offsets that no replica had any more. They stay until the broker stops, or the topic is deleted.
     lost: RefCell<BTreeMap<TopicIdPartition, Range<Offset>>>,
+    /// Bad ranges that no other replica can supply. They stay until the log has no damage.
+    given_up: RefCell<BTreeMap<TopicIdPartition, Vec<Range<Offset>>>>,
     /// Logs that must not take records before the journal has forgotten their earlier ones.
     needs_reset: RefCell<BTreeSet<TopicIdPartition>>,
     found_count: Cell<u64>,
@@ -81,6 +85,7 @@ impl Default for DamagedReplicas {
         DamagedReplicas {
             entries: RefCell::default(),
             lost: RefCell::default(),
+            given_up: RefCell::default(),
             needs_reset: RefCell::default(),
             found_count: Cell::new(0),
             repair_count: Cell::new(0),
@@ -113,6 +118,7 @@ pub fn check(shard: &Rc<Shard>, partition: &Rc<Partition>) {
         log.set_torn(false);
     }
     let Some(flaw) = log.first_flaw() else {
+        damaged.given_up.borrow_mut().remove(&key);
         return partition.is_beyond_repair.set(false);
     };
     let entry = damaged.entry(&key);
@@ -208,7 +214,26 @@ impl DamagedReplicas {
     pub fn forget(&self, key: &TopicIdPartition) {
         self.entries.borrow_mut().remove(key);
         self.lost.borrow_mut().remove(key);
+        self.given_up.borrow_mut().remove(key);
         self.needs_reset.borrow_mut().remove(key);
+    }
+
+    /// The offsets from `from` to the end of its bad range, if that range is given up.
+    pub fn given_up_from(&self, key: &TopicIdPartition, from: Offset) -> Option<Range<Offset>> {
+        let given_up = self.given_up.borrow();
+        let range = given_up.get(key)?.iter().find(|range| range.contains(&from))?;
+        (!planted::is(Bug::LostRangeNotGivenUp)).then_some(from..range.end)
+    }
+
+    /// Returns whether the range was not given up before.
+    pub(super) fn give_up(&self, key: TopicIdPartition, offsets: &Range<Offset>) -> bool {
+        let mut given_up = self.given_up.borrow_mut();
+        let ranges = given_up.entry(key).or_default();
+        let is_new = !offsets.is_empty() && !ranges.contains(offsets);
+        if is_new {
+            ranges.push(offsets.clone());
+        }
+        is_new
     }
 
     pub fn missing_offsets(&self) -> Vec<MissingOffsets> {

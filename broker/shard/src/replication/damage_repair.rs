@@ -9,10 +9,11 @@ use std::time::Duration;
 
 use engine::log::Flaw;
 use engine::planted::{self, Bug};
+use engine::replica::FollowerView;
 use metadata::controller::{DamagedReplica, ReplicaDamage, ReportDamage, Request, Response};
 use metadata::image::PartitionImage;
 use reactor::Instant;
-use types::TopicIdPartition;
+use types::{BrokerId, TopicIdPartition};
 
 use super::damage::{self, DamagedReplicas, Entry, Stage, can_repair, is_overdue};
 use super::refetch::{Refetch, RefetchError};
@@ -113,7 +114,7 @@ impl Repair<'_> {
                 .leader
                 .is_none_or(|leader| leader == own && partition.isr == [own])
         {
-            return self.lead_on().await;
+            return self.lead_on(partition).await;
         }
         let Some(broker_epoch) = self.shard.node.session.broker_epoch() else {
             return;
@@ -140,12 +141,15 @@ impl Repair<'_> {
     }
 
     /// No other replica can take over, so this one serves what it has.
-    async fn lead_on(&self) {
+    async fn lead_on(&self, partition: &PartitionImage) {
         let Some(opened) = self.open().await else { return };
         // A follower that has got beyond the damage has the records, and will take over.
         let from = opened.log.first_flaw().map(|flaw| flaw.offsets().start);
         if opened.leading(|leader| leader.followers().all(|follower| follower.offset <= from)) == Some(true) {
             self.accept_gap(&opened);
+        }
+        if self.may_give_up(&opened) {
+            self.give_up_ranges(&opened, partition);
         }
         if opened.log.first_flaw().is_none() {
             self.enter(Stage::CatchingUp);
@@ -153,17 +157,54 @@ impl Repair<'_> {
         }
     }
 
+    /// Gives up each bad range before whose end all followers fetch. None of them has its records, and none could ever get in sync.
+    fn give_up_ranges(&self, opened: &Partition, partition: &PartitionImage) {
+        for range in opened.log.bad_ranges() {
+            let offsets = range.first_offset..range.next_offset;
+            let lacks = |follower: FollowerView| {
+                self.is_written_off(partition, follower.id)
+                    || follower.offset.is_some_and(|offset| offset < offsets.end)
+            };
+            if opened.leading(|leader| leader.followers().all(lacks)) == Some(true)
+                && self.damaged.give_up(self.key, &offsets)
+            {
+                self.damaged.note_lost(self.shard, self.key, offsets);
+            }
+        }
+    }
+
+    fn is_active(&self, id: BrokerId) -> bool {
+        self.shard
+            .image()
+            .broker(id)
+            .is_some_and(|broker| broker.is_active())
+    }
+
+    /// Whether a reassignment replaces this dead replica. A wait for it would keep that reassignment from ever ending.
+    fn is_written_off(&self, partition: &PartitionImage, id: BrokerId) -> bool {
+        partition.removing_replicas.contains(&id) && !self.is_active(id)
+    }
+
     fn note_brokers(&mut self, partition: &PartitionImage) {
-        let image = self.shard.image();
-        let is_active = |id| image.broker(id).is_some_and(|broker| broker.is_active());
-        let are_active = partition.replicas.iter().copied().all(is_active);
+        let is_present = |id: &BrokerId| self.is_active(*id) || self.is_written_off(partition, *id);
+        let are_active = partition.replicas.iter().all(is_present);
         self.all_active_since = are_active.then(|| self.all_active_since.unwrap_or_else(reactor::now));
+    }
+
+    /// Whether each replica that has the records has had the time to get in sync, and to take over.
+    fn have_all_had_time(&self) -> bool {
+        self.all_active_since.is_some_and(is_overdue)
+    }
+
+    /// The schema registry would not see the loss in a copy, and would assign the lost ids again (invariant 16).
+    fn may_give_up(&self, opened: &Partition) -> bool {
+        self.have_all_had_time() && &*opened.topic != registry::TOPIC
     }
 
     /// Lets readers and followers pass a gap, if all replicas have had the time to supply its offsets.
     fn accept_gap(&self, opened: &Partition) {
         if let Some(Flaw::Gap(offsets)) = opened.log.first_flaw()
-            && self.all_active_since.is_some_and(is_overdue)
+            && self.have_all_had_time()
         {
             opened.log.accept_gaps();
             self.damaged.note_lost(self.shard, self.key, offsets);
@@ -217,6 +258,11 @@ impl Repair<'_> {
         if is_overdue(*self.failing_since.get_or_insert_with(reactor::now)) {
             tracing::error!(topic = %opened.topic, partition = self.key.partition.0, from = %entry.offsets.start, below = %entry.offsets.end,
                 "cannot repair a replica, because the same records are damaged on the leader");
+            if let Some(Flaw::BadRange(offsets)) = opened.log.first_flaw()
+                && self.may_give_up(&opened)
+            {
+                self.damaged.give_up(self.key, &offsets);
+            }
             self.accept_gap(&opened);
             opened.log.set_pending_refetch(None).await;
             self.enter(Stage::Abandoned);
@@ -244,7 +290,9 @@ impl Repair<'_> {
 
     /// Ends an abandoned repair if retention has removed the damage, or if it is time to begin another one.
     async fn end_if_due(&self, entry: &Entry, partition: &PartitionImage) {
-        let is_due = reactor::now().saturating_since(entry.found_at) >= TRY_AGAIN_AFTER
+        // No leader was asked if this was the only replica. A new one then waits at the damage.
+        let was_alone = self.failing_since.is_none();
+        let is_due = (was_alone || reactor::now().saturating_since(entry.found_at) >= TRY_AGAIN_AFTER)
             && can_repair(&self.shard.image(), partition);
         // Only an open log begins a repair, and an idle one has closed by now.
         let opened = match is_due && !planted::is(Bug::ClosedLogNotRepaired) {

@@ -469,9 +469,14 @@ fn append(
     match &appended {
         Ok(_) if bytes > 0 => fetcher.set_doubt(&key, false),
         Ok(_) => {}
-        Err(ReplicateError::Gap { .. } | ReplicateError::Append(FollowerAppendError::Batch(_))) => {
-            fetcher.set_doubt(&key, true)
-        }
+        Err(
+            ReplicateError::Gap { .. }
+            | ReplicateError::Overlap { .. }
+            | ReplicateError::Append(
+                FollowerAppendError::Batch(_)
+                | FollowerAppendError::Append(AppendError::UnexpectedOffset { .. }),
+            ),
+        ) => fetcher.set_doubt(&key, true),
         // A flipped bit has lowered the epoch of the leader's batch, or raised that of an earlier one.
         Err(ReplicateError::Append(FollowerAppendError::Append(AppendError::StaleEpoch { .. }))) => {
             if fetcher.has_doubt(&key) {
@@ -508,6 +513,8 @@ enum ReplicateError {
     Append(#[from] FollowerAppendError),
     #[error("the leader's batch begins at offset {found}, but the log ends at {end} and is not compacted")]
     Gap { end: Offset, found: Offset },
+    #[error("the leader's batch at offset {found} overlaps the next one")]
+    Overlap { found: Offset },
 }
 
 /// Appends whole batches. Returns the new end of the log, which must be committed next.
@@ -518,12 +525,18 @@ fn append_batches(
     mut records: BytesMut,
 ) -> Result<Offset, ReplicateError> {
     while !records.is_empty() {
-        let (batch, _) = Batch::split_first(&records).map_err(FollowerAppendError::from)?;
+        let (batch, rest) = Batch::split_first(&records).map_err(FollowerAppendError::from)?;
         let (size_bytes, found, end) = (
             batch.size_bytes(),
             batch.base_offset(),
             partition.log.end_offset(),
         );
+        // Where gaps are normal, only the next batch shows that a flipped bit has raised this offset.
+        if found > end
+            && Batch::split_first(rest).is_ok_and(|(next, _)| next.base_offset() < batch.next_offset())
+        {
+            return Err(ReplicateError::Overlap { found });
+        }
         if found > end && partition.log.expects_no_gaps() {
             // No checksum covers a base offset. If the leader has verified it, the topic was compacted in the past.
             if !fetcher.has_doubt(&partition.id) {

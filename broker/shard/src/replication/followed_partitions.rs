@@ -13,6 +13,7 @@ use engine::log::{Absent, ReadError, ReadFrom, ReaderId, RemotePart};
 use engine::planted::{self, Bug};
 use engine::replica::FollowerFetch;
 use node::throttles::Lane;
+use reactor::SendChunk;
 use types::{BrokerEpoch, BrokerId, ErrorCode, LeaderEpoch, Offset, Timestamp, TopicIdPartition};
 
 use super::leader_session::REPAIR_SUFFIX;
@@ -578,10 +579,20 @@ impl FollowedPartitions {
                 None => return ReadResult::Throttled(throttled.lane),
             }
         }
-        match partition
+        let slice = partition
             .log
-            .read_within(ReadFrom::Memory, from, left.min(max_bytes), end, true)
+            .read_within(ReadFrom::Memory, from, left.min(max_bytes), end, true);
+        // A repair gets the error instead: it would truncate intact records for an empty batch.
+        if matches!(slice, Err(ReadError::Damaged { .. }))
+            && !self.is_repair
+            && let Some(lost) = shard.replication.damaged.given_up_from(key, from)
+            && let Some(batch) = partition.log.empty_batch(lost)
         {
+            read.bytes = batch.len() as u32; // only a header
+            read.records = vec![SendChunk::Bytes(batch)];
+            return ReadResult::Found(read);
+        }
+        match slice {
             Ok(slice) => {
                 let reader = ReaderId::transient(&self.presence);
                 partition.log.note_read(&reader, from..slice.next_offset);

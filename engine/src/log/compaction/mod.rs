@@ -116,6 +116,8 @@ struct Source {
     base_offset: Offset,
     /// Base offset of the next segment.
     end: Offset,
+    /// Offsets that are missing before `end` are lost, see `super::seamless`.
+    must_reach_end: bool,
     size_bytes: u64,
     path: PathBuf,
 }

@@ -10,7 +10,6 @@ use crate::log::file_name::FileKind;
 use crate::log::handle::Log;
 use crate::log::purge::Purging;
 use crate::log::state::State;
-use crate::log::transaction_index;
 use crate::log::window::{SCAN_BYTES, ScanError, Window};
 use crate::planted::{self, Bug};
 use types::{Offset, Timestamp};
@@ -63,6 +62,9 @@ impl State {
         let ratio = dirty_bytes as f64 / (clean_bytes + dirty_bytes) as f64;
         let is_due =
             ratio > self.config.min_cleanable_dirty_ratio || self.is_overdue(first_dirty_segment, now)?;
+        if is_due {
+            self.check_transaction_indexes()?;
+        }
         Ok(is_due.then_some(Plan {
             first_dirty,
             uncleanable,
@@ -106,8 +108,8 @@ impl State {
     /// coordinator writes it again. Until then the records must stay, because readers know of them.
     fn first_of_undecided(&self, synced: Offset) -> io::Result<Option<Offset>> {
         let mut first = None;
-        for (_, path) in self.transaction_files(synced) {
-            for entry in transaction_index::load(&path)? {
+        for (base_offset, path) in self.transaction_files(synced) {
+            for entry in self.checked_transactions(base_offset, &path)? {
                 if entry.last_offset >= synced {
                     first = Some(first.map_or(entry.first_offset, |first| entry.first_offset.min(first)));
                 }
@@ -153,6 +155,7 @@ impl State {
                 id: segment.id,
                 base_offset: *base_offset,
                 end: self.end_of_closed(*base_offset),
+                must_reach_end: self.is_seamless_at(self.end_of_closed(*base_offset)),
                 size_bytes: segment.size_bytes,
                 path: segment.path(&self.dir, FileKind::Log),
             });

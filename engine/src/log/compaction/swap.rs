@@ -89,6 +89,11 @@ impl State {
             if_there(kind, disk::rename(&segment.path(&self.dir, kind), &live))?;
         }
         segment.suffix = Suffix::Live;
+        if self.transactions.base_offsets.contains(&base_offset) {
+            // This adds the checksums. After an error, the next reader adds them.
+            let path = segment.path(&self.dir, FileKind::TransactionIndex);
+            let _best_effort = self.checked_transactions(base_offset, &path);
+        }
         Ok(())
     }
 }

@@ -1,7 +1,7 @@
 //! Scrubbing: verifies segments that are rarely read, to find disk errors while other replicas still have the records.
 //!
-//! Every closed and synced segment is verified once per period, batch by batch. So is the active one of a replicated log,
-//! which is closed if it has damage. The work runs on the idle thread, at a limited byte rate. After an unclean start, the
+//! Every closed and synced segment is verified once per period, batch by batch. So is the active one of a replicated log.
+//! An active segment with damage is closed. The work runs on the idle thread, at a limited byte rate. After an unclean start, the
 //! state of the old segments is unknown, so they are verified first. A segment in which a read fails is verified at once.
 //!
 //! | found | decision |
@@ -173,7 +173,7 @@ impl Log {
             if let Some(offset) = job.false_epoch {
                 state.note_false_epoch(offset);
             }
-            if job.quarantine.is_empty() || !state.integrity.is_replicated {
+            if job.quarantine.is_empty() {
                 return Ok(false);
             }
             state.active.segment.id == segment_id
@@ -213,7 +213,10 @@ impl Log {
                     true => state.accept_gaps(),
                     false => job.quarantine_gap(),
                 }
+            } else if state.is_seamless_at(job.end) {
+                job.quarantine_gap();
             }
+            state.note_segment_end(base_offset, job.next_offset == job.end);
             let found = job.quarantine;
             let known = state.quarantines.remove(&base_offset).unwrap_or_default();
             if known == found {

@@ -72,7 +72,11 @@ impl Log {
         let state = self.inner.state.borrow();
         let (base_offset, range) = state.first_bad_range()?;
         let segment = state.closed.get(&base_offset)?;
-        let is_possible = range.first_offset >= state.local_start && !state.integrity.has_skipped_damage;
+        // The leader may have removed a tombstone of the gap, whose earlier value this log would keep.
+        let is_compacted_gap = range.is_gap() && state.config.cleanup_policy.compact;
+        let is_possible = range.first_offset >= state.local_start
+            && !state.integrity.has_skipped_damage
+            && !is_compacted_gap;
         is_possible.then_some(Patch {
             base_offset,
             segment_id: segment.id,

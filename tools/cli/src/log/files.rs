@@ -89,6 +89,7 @@ impl LogFile {
                 FileKind::OffsetIndex => Kind::OffsetIndex { base_offset },
                 FileKind::TimeIndex => Kind::TimeIndex { base_offset },
                 FileKind::TransactionIndex => Kind::TransactionIndex { base_offset },
+                FileKind::TransactionChecksums => return None,
                 FileKind::Quarantine => Kind::Quarantine { base_offset },
                 FileKind::ProducerSnapshot => Kind::ProducerSnapshot { offset: base_offset },
             },
