@@ -2,22 +2,25 @@
 
 use std::time::Duration;
 
+use reactor::sim::LinkSpeed;
 use reactor::sim::seeds::Violation;
 
 use super::clients::{check_each_leader, read, run, run_only, write};
-use crate::access::Leaders;
+use crate::access::{Leaders, pause};
 use crate::cluster::Cluster;
 use crate::invariants::COMPACTION_CONTINUES;
 use crate::plan::Plan;
 use crate::producer::create_topic_with;
 use crate::scenario::Scenario;
+use crate::steps;
+use crate::transactional_producer::{Outcomes, TransactionalProducer};
 
 const DELETED: u8 = 1;
 const ABORTED: u8 = 2;
 const BUSY: u8 = 3;
 
 /// Two brokers miss a tombstone and an abort marker. The first returns to a leader that has restarted since its compaction, and the
-/// second finds only the first.
+/// second finds only the first. Then the second is away once more, and returns over a slow link while the purges continue.
 pub struct Absence;
 
 impl Scenario for Absence {
@@ -27,6 +30,8 @@ impl Scenario for Absence {
     fn plan(_: u64) -> Plan {
         Plan {
             min_insync: 1,
+            // Shorter than the absences. Otherwise the producer, and so the purges, would wait for a replica that returns.
+            lag_max: Duration::from_secs(2),
             properties: &[
                 "transaction.state.log.num.partitions=1",
                 "transaction.state.log.min.isr=1",
@@ -85,6 +90,37 @@ impl Scenario for Absence {
         ] {
             run_only(cluster, brokers)?;
         }
-        check_each_leader(cluster, &[(ABORTED, 1), (BUSY, 8)])
+        check_each_leader(cluster, &[(ABORTED, 1), (BUSY, 8)])?;
+        return_slowly(cluster, second, [stays, first])
     }
+}
+
+/// The copy takes longer than the time between two purges, and must end all the same.
+fn return_slowly(cluster: &mut Cluster, broker: usize, others: [usize; 2]) -> Result<(), Violation> {
+    let mut producer = TransactionalProducer::new(steps::access(cluster), true, Outcomes::default());
+    cluster.start_client("deleter", async move {
+        producer.identify().await;
+        for key in 10..50 {
+            producer.put(key, Some(1)).await;
+        }
+        loop {
+            producer.put(DELETED, None).await;
+            producer.commit(None).await;
+            reactor::sleep(Duration::from_millis(400)).await;
+        }
+    });
+    run_only(cluster, &others)?;
+    let min = Duration::from_millis(40);
+    for other in others {
+        let (from, to) = (cluster.brokers[other].host, cluster.brokers[broker].host);
+        cluster
+            .world
+            .set_link(from, to, Some(LinkSpeed { min, max: min }));
+    }
+    run_only(cluster, &[0, 1, 2])?;
+    run(cluster, "the slow replica is in sync", async |access| {
+        while !access.is_fully_replicated().await {
+            pause().await;
+        }
+    })
 }

@@ -2,21 +2,22 @@
 
 use std::time::Duration;
 
+use metadata::image::ConfigResource;
 use reactor::sim::seeds::Violation;
 
 use super::clients::{check_each_leader, run, run_only, write};
-use crate::access::pause;
+use crate::access::{TOPIC, pause};
 use crate::cluster::Cluster;
 use crate::invariants::GROUP_OFFSETS;
 use crate::plan::Plan;
 use crate::scenario::Scenario;
 use crate::transactional_producer::{GROUP, offset_of};
-use crate::{groups, steps};
+use crate::{groups, requests, steps};
 
 const MONTH_MS: i64 = 30 * 24 * 3_600_000;
 
-/// A record and a group offset are written while all clocks are behind. Then the clocks jump ahead, one more at a time. At last all
-/// brokers die, and the first to return has a clock that stays ahead.
+/// A record and a group offset are written while all clocks are behind. Then the clocks jump ahead, one more at a time. All brokers
+/// die, and the first to return has a clock that stays ahead. At last the record moves to object storage, and the others jump again.
 pub struct Clocks;
 
 impl Scenario for Clocks {
@@ -30,6 +31,8 @@ impl Scenario for Clocks {
                 "offsets.topic.num.partitions=1",
                 "log.message.timestamp.type=LogAppendTime",
                 "log.retention.check.interval.ms=300",
+                "ringlog.remote.url=file:///simulated",
+                "remote.log.manager.task.interval.ms=100",
                 "offsets.retention.check.interval.ms=300",
             ],
             ..Plan::quiet(3, 1)
@@ -56,6 +59,10 @@ impl Scenario for Clocks {
         run_only(cluster, &brokers[..1])?;
         run_only(cluster, &brokers)?;
         check_each_leader(cluster, &[(1, 1)])?;
+
+        enable_tiering(cluster)?;
+        set_clocks(cluster, &brokers, MONTH_MS)?;
+        check_each_leader(cluster, &[(1, 1)])?;
         check_group_offset(cluster, offset_of(7))
     }
 }
@@ -68,6 +75,20 @@ fn set_clocks(cluster: &mut Cluster, brokers: &[usize], ahead_ms: i64) -> Result
             .set_wall_offset(cluster.brokers[*broker].host, ahead_ms);
     }
     steps::step(cluster, Duration::from_secs(1))
+}
+
+/// Also waits for the upload.
+fn enable_tiering(cluster: &mut Cluster) -> Result<(), Violation> {
+    let configs = [
+        ("remote.storage.enable", Some("true")),
+        ("local.retention.ms", Some("100")),
+    ];
+    let request = requests::config_change(&ConfigResource::topic(TOPIC), &configs);
+    let answer = run(cluster, "a config changes", async move |access| {
+        access.ask(0, &request).await
+    })?;
+    assert_eq!(answer.expect("no faults").responses[0].error_code, 0);
+    steps::step(cluster, Duration::from_secs(3))
 }
 
 fn check_group_offset(cluster: &mut Cluster, expected: i64) -> Result<(), Violation> {

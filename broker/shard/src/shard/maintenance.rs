@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use engine::clock::MajorityTime;
 use engine::log::{CompactError, Purging, ReadError, ScrubRules};
+use engine::planted::{self, Bug};
 use node::log_dirs::DirIndex;
 use types::Timestamp;
 
@@ -182,7 +183,7 @@ fn purging(shard: &Shard, partition: &Partition) -> Purging {
             late.filter_map(|id| image.broker(*id))
                 .any(|broker| state.may_join_isr(broker))
         });
-    if has_late_replica {
+    if has_late_replica && !planted::is(Bug::PurgeNotPostponed) {
         Purging::Postponed
     } else {
         Purging::Allowed

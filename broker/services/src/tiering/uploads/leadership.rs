@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use config::TopicConfig;
 use engine::log::Log;
+use engine::planted::{self, Bug};
 use net::tiers::Tail;
 use node::remote::counters::PartitionStatus;
 use node::remote::topic_folder;
@@ -67,6 +68,9 @@ pub(super) fn mode_of(config: &TopicConfig) -> Mode {
 /// The machine's time, and by how much it may be ahead of the true time.
 fn now_and_doubt_ms(limits: &Limits) -> (Timestamp, u64) {
     let now = wall_now();
+    if planted::is(Bug::RemoteExpiryByOwnClock) {
+        return (now, 0);
+    }
     let earliest = limits.shard.node.control.clock().earliest(now);
     (now, now.0.abs_diff(earliest.0))
 }
