@@ -64,6 +64,7 @@ pub fn a_snapshot_that_power_left_hides_no_abort_marker() {
         assert_eq!(expected.len(), 1);
         let crash = directory.crash();
         let lost = crash.dir("t").join("00000000000000000000.txnindex");
+        std::fs::write(lost.with_extension("txncrc"), []).unwrap();
         std::fs::write(lost, []).unwrap();
         assert!(crash.dir("t").join("00000000000000000003.snapshot").exists());
         let replayed = crash.replay(&["t"]);
