@@ -182,6 +182,13 @@ groups:
     annotations:
       summary: "Partitions on {{ $labels.instance }} that have lost records for good: {{ $value }}"
       runbook: docs/operate/runbooks.md#ringlogrecordslost
+  - alert: RinglogClockSkew
+    expr: ringlog_clock_skew_seconds > 0
+    for: 5m
+    labels: {severity: warning}
+    annotations:
+      summary: "The clock of {{ $labels.instance }} differs from that of most brokers by {{ $value | humanizeDuration }}"
+      runbook: docs/operate/runbooks.md#ringlogclockskew
   - alert: RinglogFewDescriptors
     expr: process_open_fds / process_max_fds > 0.8 and on (job, instance) ringlog_ready
     for: 5m
