@@ -264,6 +264,26 @@ types::planted_bugs! {
         UnreadDeposalIgnored,
     }
 
+    /// The scenario `blind-broker` of clusters is a schedule for these.
+    OF_BLIND_BROKER {
+        /// A broker keeps a partition although it never learns that it is the leader.
+        UnreadAppointmentIgnored,
+        /// Heartbeats renew the session of a leader that has not received the deletion of its topic.
+        UnreadDeletionIgnored,
+    }
+
+    /// The scenario `controller-copy` of clusters is a schedule for these.
+    OF_CONTROLLER_COPY {
+        /// A process campaigns although the registered process of its broker answers.
+        CopyReplacesController,
+    }
+
+    /// The scenario `outdated-copy` of clusters is a schedule for these.
+    OF_OUTDATED_COPY {
+        /// A directory counts as complete although it does not name the registered process.
+        OutdatedCopyTrusted,
+    }
+
     /// The scenario `wrong-address` of clusters is a schedule for these.
     OF_WRONG_ADDRESS {
         /// A broker does not check which broker its connection has reached.

@@ -59,7 +59,7 @@ use reactor::sync::lock;
 use crate::scenario::Entry;
 
 /// The longer ones come last.
-static SCENARIOS: [Entry; 30] = [
+static SCENARIOS: [Entry; 33] = [
     Entry::of::<first_requests::FirstRequests>(),
     Entry::of::<late_fetch::LateFetch>(),
     Entry::of::<predecessor::Predecessor>(),
@@ -68,6 +68,9 @@ static SCENARIOS: [Entry; 30] = [
     Entry::of::<same_answers::Absence>(),
     Entry::of::<identity::SecondProcess>(),
     Entry::of::<identity::BlindLeader>(),
+    Entry::of::<identity::BlindBroker>(),
+    Entry::of::<identity::ControllerCopy>(),
+    Entry::of::<identity::OutdatedCopy>(),
     Entry::of::<identity::WrongAddress>(),
     Entry::of::<identity::LateWitness>(),
     Entry::of::<suspension::Suspension>(),

@@ -17,7 +17,9 @@ use crate::checkpoint::Checkpoint;
 use crate::damage::{Damage, DamagedOffsets, RepairRetry};
 use crate::faults::Faults;
 use crate::groups::Groups;
-use crate::identity::{BlindLeader, LateWitness, SecondProcess, WrongAddress};
+use crate::identity::{
+    BlindBroker, BlindLeader, ControllerCopy, LateWitness, OutdatedCopy, SecondProcess, WrongAddress,
+};
 use crate::late_fetch::LateFetch;
 use crate::mirror::Mirror;
 use crate::predecessor::Predecessor;
@@ -162,7 +164,7 @@ fn long_schedule<S: Scenario>(bugs: &[broker::Bug]) -> Hunt {
     hunt
 }
 
-fn schedules() -> [Hunt; 9] {
+fn schedules() -> [Hunt; 12] {
     [
         Hunt::of::<LateFetch>(&[broker::Bug::OF_LATE_FETCH], &[]),
         Hunt::of::<Predecessor>(&[broker::Bug::OF_PREDECESSOR], &[]),
@@ -170,6 +172,9 @@ fn schedules() -> [Hunt; 9] {
         Hunt::of::<Absence>(&[broker::Bug::OF_ABSENCE], &[]),
         Hunt::of::<SecondProcess>(&[broker::Bug::OF_SECOND_PROCESS], &[]),
         Hunt::of::<BlindLeader>(&[broker::Bug::OF_BLIND_LEADER], &[]),
+        Hunt::of::<BlindBroker>(&[broker::Bug::OF_BLIND_BROKER], &[]),
+        Hunt::of::<ControllerCopy>(&[broker::Bug::OF_CONTROLLER_COPY], &[]),
+        Hunt::of::<OutdatedCopy>(&[broker::Bug::OF_OUTDATED_COPY], &[]),
         Hunt::of::<WrongAddress>(&[broker::Bug::OF_WRONG_ADDRESS], &[]),
         Hunt::of::<LateWitness>(&[broker::Bug::OF_LATE_WITNESS], &[]),
         Hunt::of::<Checkpoint>(&[&[broker::Bug::CheckpointWithoutSync]], &[]),

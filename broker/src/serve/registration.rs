@@ -2,11 +2,11 @@
 
 use metadata::controller::{FEATURE_RANGES, PreviousShutdown, REMOTE_VERSION_FEATURE};
 use metadata::record::{BrokerEndpoint, FeatureRange};
-use metadata::service::{CONTROL_LISTENER, Registration};
+use metadata::service::{CONTROL_LISTENER, INCARNATIONS_FEATURE, Registration};
 use node::Node;
 use node::cluster::transition;
 use node::listeners::Advertised;
-use node::log_dirs::Directories;
+use node::log_dirs::{Directories, Incarnations};
 use types::LeanSort;
 
 /// The addresses for clients. The first is that of the listener between brokers, so that the others accept this broker there.
@@ -27,7 +27,14 @@ pub fn endpoints(node: &Node) -> Vec<BrokerEndpoint> {
     endpoints
 }
 
-pub fn of(node: &Node, directories: &Directories) -> Registration {
+/// `incarnations` is `None` for a single broker, whose metadata log returns to the past with its directory.
+pub fn of(node: &Node, directories: &Directories, incarnations: Option<Incarnations>) -> Registration {
+    let complete = incarnations.as_ref().filter(|recorded| !recorded.is_incomplete);
+    let incarnations_feature = complete.map(|_| FeatureRange {
+        name: INCARNATIONS_FEATURE.to_owned(),
+        max_supported_version: 1,
+        ..FeatureRange::default()
+    });
     Registration {
         endpoints: endpoints(node),
         features: FEATURE_RANGES
@@ -42,6 +49,7 @@ pub fn of(node: &Node, directories: &Directories) -> Registration {
                 },
             )
             .chain(transition::features(&node.config))
+            .chain(incarnations_feature)
             .collect(),
         rack: node.config.rack.clone(),
         log_dirs: directories.online_ids(),
@@ -52,5 +60,6 @@ pub fn of(node: &Node, directories: &Directories) -> Registration {
             PreviousShutdown::Unclean
         },
         clean_epochs: directories.clean_epochs(),
+        incarnations: incarnations.unwrap_or_default().by_directory,
     }
 }

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use api::dispatch;
 use config::{ADMIN_LISTENER, BrokerConfig, ConsoleMode, Endpoint, IoBackend, StoreUrl};
-use futures_util::future::{Either, LocalBoxFuture, select, select_all};
+use futures_util::future::{Either, LocalBoxFuture, OptionFuture, select, select_all};
 use metadata::acl::Authorizer;
 use metadata::controller::first_producer_ids;
 use metadata::image::ClusterImage;
@@ -33,7 +33,7 @@ use node::cluster::reachability::Reachability;
 use node::cluster::store::{self, StoreConfigError};
 use node::cluster::transition::Transition;
 use node::listeners::{Listeners, OpenError};
-use node::log_dirs::{self, Checkpoint, Directories, FoundPartitions, Locked, ReplayProgress};
+use node::log_dirs::{self, Checkpoint, Directories, FoundPartitions, Incarnations, Locked, ReplayProgress};
 use node::machine::address::{self, ListenError, PREDECESSOR_TIMEOUT};
 use node::machine::backends::ShardBackends;
 use node::machine::cores::Cores;
@@ -279,7 +279,15 @@ async fn run_under<G>(
         Either::Right((started, _)) => started?,
     };
     let directories = locked.complete(&started.image)?;
-    connector.follow(&started.image, BrokerId(config.node_id));
+    let own = BrokerId(config.node_id);
+    let recording = is_cluster.then(|| {
+        Incarnations::record(
+            &directories,
+            incarnation_id,
+            started.image.broker(own).map(AsRef::as_ref),
+        )
+    });
+    connector.follow(&started.image, own);
     let last_run = recover(&directories, &started.image, &config, &life).await?;
     listeners.apply_stored(&started.image, &config).await;
 
@@ -291,7 +299,7 @@ async fn run_under<G>(
     let registry = config.registry.as_ref();
     let registry = registry.map(|_| RegistryHandle::new(started.image.clone()));
     let node = Arc::new(Node {
-        id: BrokerId(config.node_id),
+        id: own,
         incarnation_id,
         cluster_id: directories.cluster_id().to_owned(),
         session: session.clone(),
@@ -357,7 +365,7 @@ async fn run_under<G>(
     };
     life.enter(Stage::Joining(running.clone()));
     let (registered, is_registered) = reactor::oneshot();
-    let registration = registration::of(&node, &directories);
+    let registration = registration::of(&node, &directories, OptionFuture::from(recording).await);
     let creating =
         first_user::create_in_existing_cluster(&config, &registration.endpoints, &started.image, &own_port);
     if matches!(select(Box::pin(creating), &mut signal).await, Either::Right(_)) {

@@ -2,11 +2,13 @@
 
 mod blind_leader;
 mod late_witness;
+mod outdated_copy;
 mod second_process;
 mod steps;
 mod wrong_address;
 
-pub use blind_leader::BlindLeader;
+pub use blind_leader::{BlindBroker, BlindLeader};
 pub use late_witness::LateWitness;
-pub use second_process::SecondProcess;
+pub use outdated_copy::OutdatedCopy;
+pub use second_process::{ControllerCopy, SecondProcess};
 pub use wrong_address::WrongAddress;

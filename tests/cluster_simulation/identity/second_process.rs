@@ -7,10 +7,14 @@ use reactor::sim::seeds::Violation;
 
 use super::steps::{A_WHILE, VICTIM, back_up, check_records, kill, restart_victim, restore};
 use crate::cluster::{Broker, Cluster, LOG_DIRS};
+use crate::damage::Backup;
 use crate::invariants::ONE_PROCESS;
 use crate::plan::Plan;
 use crate::scenario::Scenario;
 use crate::steps;
+
+/// The name of the second machine.
+const COPY: &str = "copy";
 
 /// A second machine has an older copy of a broker's directory. It gets the id only while the first machine hangs, and then keeps it.
 pub struct SecondProcess;
@@ -30,18 +34,17 @@ impl Scenario for SecondProcess {
         let backup = back_up(cluster);
         steps::check_writes(cluster)?;
 
-        let original = cluster.brokers[VICTIM].process.expect("a started broker");
-        let mut other = Broker::new(&cluster.world, "copy".to_owned(), cluster.plan.shards);
-        swap(&mut cluster.brokers[VICTIM], &mut other);
-        cluster.change_files(VICTIM, || disk::create_dir_all(LOG_DIRS[0].as_ref()));
-        restore(cluster, &backup);
-        cluster.start(VICTIM);
-        expect_running(
-            cluster,
-            &other,
-            [false, true],
-            "a copy has started beside a live broker",
-        )?;
+        let mut other = switch_to_copy(cluster, &backup);
+        let original = other.process.expect("a started broker");
+        // The copy cannot ask the original, so only the controller can tell them apart.
+        cluster.world.block(cluster.brokers[VICTIM].host, other.host);
+        for host in [other.advertised_host.clone(), COPY.to_owned()] {
+            let event = format!("a copy has started beside a live broker, as {host}");
+            cluster.brokers[VICTIM].advertised_host = host;
+            cluster.start(VICTIM);
+            expect_running(cluster, &other, [false, true], &event)?;
+        }
+        cluster.world.heal();
 
         cluster.world.pause(original);
         cluster.start(VICTIM);
@@ -62,6 +65,52 @@ impl Scenario for SecondProcess {
         )?;
         check_records(cluster)
     }
+}
+
+/// A second machine has a copy of the controller's directory. The other brokers have lost the store, so only the copy can campaign.
+pub struct ControllerCopy;
+
+impl Scenario for ControllerCopy {
+    const SEEDS: u64 = 3;
+    const NAME: &'static str = "controller-copy";
+
+    fn plan(_: u64) -> Plan {
+        Plan {
+            spare_brokers: 2,
+            ..Plan::quiet(3, 1)
+        }
+    }
+
+    fn live(_: u64, cluster: &mut Cluster) -> Result<(), Violation> {
+        // The victim starts alone, and becomes the controller.
+        steps::step(cluster, A_WHILE / 4)?;
+        cluster.absent.clear();
+        steps::make_topic(cluster)?;
+        steps::check_writes(cluster)?;
+        let backup = back_up(cluster);
+        cluster.at_store(|store| (2..=3).for_each(|id| store.set_partitioned(id, true)));
+
+        let mut original = switch_to_copy(cluster, &backup);
+        cluster.start(VICTIM);
+        expect_running(
+            cluster,
+            &original,
+            [false, true],
+            "a copy has started beside the controller",
+        )?;
+        swap(&mut cluster.brokers[VICTIM], &mut original);
+        cluster.reunite();
+        check_records(cluster)
+    }
+}
+
+/// Makes a new machine with the backup the victim's machine. Returns the original, which keeps running.
+fn switch_to_copy(cluster: &mut Cluster, backup: &Backup) -> Broker {
+    let mut other = Broker::new(&cluster.world, COPY.to_owned(), cluster.plan.shards);
+    swap(&mut cluster.brokers[VICTIM], &mut other);
+    cluster.change_files(VICTIM, || disk::create_dir_all(LOG_DIRS[0].as_ref()));
+    restore(cluster, backup);
+    other
 }
 
 /// Checks after a while whether the copy and the original run.

@@ -2,8 +2,6 @@
 
 use std::collections::BTreeSet;
 
-use engine::planted::{self, Bug};
-
 use super::balance;
 use super::decider::{Context, Controller, Decision};
 use super::error::ApiError;
@@ -45,10 +43,7 @@ impl Controller {
             }
             let is_alive = !predecessor.fenced && context.liveness.is_live(now, id);
             if is_alive && !is_successor(&request, predecessor) {
-                return Err(ApiError::new(
-                    ErrorCode::DuplicateBrokerRegistration,
-                    "Another broker is registered with that broker id.",
-                ));
+                return Err(ApiError::duplicate_broker());
             }
             if request.previous_shutdown == PreviousShutdown::Unclean
                 && context.liveness.awaits_outage(now, id)
@@ -80,7 +75,8 @@ impl Controller {
         })];
         if amended.is_none() {
             let shutdown = request.previous_shutdown;
-            records.extend(self.remove_previous_process(id, shutdown, &request.log_dirs, image));
+            let (online, outdated) = (&request.log_dirs, &request.outdated_log_dirs);
+            records.extend(self.remove_previous_process(id, shutdown, online, outdated, image));
             // The broker died and came back before its session ended.
             let has_failed = shutdown == PreviousShutdown::Unclean;
             if has_failed && predecessor.is_some_and(|broker| broker.is_active()) {
@@ -184,24 +180,12 @@ pub(super) fn change_of(broker: &BrokerImage) -> BrokerRegistrationChangeRecord 
     }
 }
 
-/// Whether the request shows that the registered process has ended.
+/// Whether the new process has locked a directory of the registered one, which has therefore ended.
 ///
-/// The lock on a registered log directory shows it, unless the directory is a copy. So the new process also needs the mark of that
-/// process's clean shutdown, or one of its addresses.
+/// A copy of a directory passes, too. So the control thread asks the registered process first (`service::predecessor`).
 fn is_successor(request: &RegisterBroker, registered: &BrokerImage) -> bool {
     // Kafka before 3.7 registered no directories. A process with its metadata log has its directories, too.
-    let has_directory =
-        registered.log_dirs.is_empty() || request.log_dirs.iter().any(|id| registered.log_dirs.contains(id));
-    let has_address = request.endpoints.iter().any(|new| {
-        registered
-            .endpoints
-            .iter()
-            .any(|old| old.host == new.host && old.port == new.port)
-    });
-    // The copy of a single broker has its own metadata log, and never meets the original.
-    let is_single = request.endpoints.iter().all(|new| new.name != CONTROL_LISTENER);
-    let has_stopped = request.previous_shutdown == PreviousShutdown::Clean;
-    has_directory && (has_stopped || has_address || is_single || planted::is(Bug::CopyTakesLiveId))
+    registered.log_dirs.is_empty() || request.log_dirs.iter().any(|id| registered.log_dirs.contains(id))
 }
 
 fn check_registration(request: &RegisterBroker, image: &ClusterImage) -> Result<(), ApiError> {

@@ -62,6 +62,11 @@ fn is_elsewhere(partition: &PartitionImage, broker: BrokerId, log_dirs: &[Direct
     })
 }
 
+/// Whether the broker's replica may be in one of these directories.
+fn may_be_in(partition: &PartitionImage, broker: BrokerId, log_dirs: &[DirectoryId]) -> bool {
+    !log_dirs.is_empty() && !is_elsewhere(partition, broker, log_dirs)
+}
+
 /// The election configs of topics. Consecutive partitions of a topic share one lookup.
 pub(super) struct ElectionConfigs<'a> {
     image: &'a ClusterImage,
@@ -209,13 +214,17 @@ impl Controller {
     /// which consumers notice the loss. After a clean shutdown nothing was lost, so a restart writes no
     /// record per partition.
     ///
-    /// If the only replica of a tiered partition was in none of the new process's `log_dirs`, it must recover from the
-    /// bucket before it serves. Otherwise an empty log would give out the offsets of uploaded records again.
+    /// A replica in one of the `outdated` directories lacks the records of the previous process, so its log does not count as
+    /// complete in that comparison.
+    ///
+    /// If the only replica of a tiered partition is outdated, or in none of the new process's `log_dirs`, it must recover from the
+    /// bucket before it serves. Otherwise its log would give out the offsets of uploaded records again.
     pub(super) fn remove_previous_process(
         &self,
         broker: BrokerId,
         shutdown: PreviousShutdown,
         log_dirs: &[DirectoryId],
+        outdated: &[DirectoryId],
         image: &ClusterImage,
     ) -> Vec<Record> {
         let without = BTreeSet::from([broker]);
@@ -230,8 +239,9 @@ impl Controller {
                     || partition.leader == Some(broker)
                     || was_unclean && partition.eligible_leader_replicas.contains(&broker)
                     || was_unclean && partition.last_known_elr.contains(&broker);
+                let is_outdated = may_be_in(partition, broker, outdated);
                 let is_lost = is_only_replica
-                    && is_elsewhere(partition, broker, log_dirs)
+                    && (is_outdated || is_elsewhere(partition, broker, log_dirs))
                     && configs.of(found.0).is_in_bucket;
                 if !is_touched || is_only_replica && !was_unclean && !is_lost {
                     continue;
@@ -242,9 +252,10 @@ impl Controller {
                 }
                 change.isr.retain(|member| *member != broker);
                 if was_unclean && !is_only_replica {
-                    let loss = match log_dirs.is_empty() || is_elsewhere(partition, broker, log_dirs) {
-                        true => Loss::Directory,
-                        false => Loss::Process,
+                    let loss = match may_be_in(partition, broker, log_dirs) {
+                        true if is_outdated => Loss::Records,
+                        true => Loss::Process,
+                        false => Loss::Directory,
                     };
                     change.unclean = Some((broker, loss));
                 }
@@ -256,7 +267,7 @@ impl Controller {
 
     /// A broker is unregistered: no partition waits for its replicas.
     pub(super) fn remove_unregistered(&self, broker: BrokerId, image: &ClusterImage) -> Vec<Record> {
-        self.remove_previous_process(broker, PreviousShutdown::Unclean, &[], image)
+        self.remove_previous_process(broker, PreviousShutdown::Unclean, &[], &[], image)
     }
 
     /// `broker` may lead again: elects it for leaderless partitions whose records it has.

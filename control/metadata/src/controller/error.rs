@@ -16,6 +16,14 @@ pub struct ApiError {
 }
 
 impl ApiError {
+    /// A live process has the id that a broker wants to register.
+    pub(crate) fn duplicate_broker() -> ApiError {
+        ApiError::new(
+            ErrorCode::DuplicateBrokerRegistration,
+            "Another broker is registered with that broker id.",
+        )
+    }
+
     pub fn new(code: ErrorCode, message: impl Into<String>) -> Self {
         ApiError {
             code,

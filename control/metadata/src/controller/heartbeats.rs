@@ -17,7 +17,7 @@ use super::request::BrokerHeartbeat;
 use super::response::{BrokerStatus, Response};
 use crate::image::{ApplyError, BrokerImage, ClusterImage};
 use crate::record::{BrokerRegistrationChangeRecord, Record};
-use types::{DirectoryId, ErrorCode};
+use types::{DirectoryId, ErrorCode, Offset};
 
 /// The next state of a broker.
 #[derive(Copy, Clone, Debug, PartialEq, Eq)]
@@ -38,16 +38,19 @@ impl Controller {
     ) -> Result<Decision, ApiError> {
         let broker = check_broker_epoch(request.broker_id, request.broker_epoch, image)?;
         let now = context.now;
+        // A broker of an earlier release does not report this offset, and must not be fenced for a slow deletion.
+        let received = Offset(request.received_offset.unwrap_or(i64::MAX));
+        context.liveness.received(broker.id, received);
         context
             .liveness
             .heartbeat(now, broker.id, request.metadata_offset);
         // The epoch may be slightly larger than the offset of the registration. Do not require an offset
         // beyond the log's end.
         let registered_at = broker.epoch.0.min(image.position().offset.0);
-        let deposed_for = context.liveness.deposed_for(now, broker.id);
-        let is_caught_up = request.metadata_offset.0 >= registered_at && deposed_for.is_none();
+        let overdue_for = context.liveness.overdue_for(now, broker.id);
+        let is_caught_up = request.metadata_offset.0 >= registered_at && overdue_for.is_none();
         // The broker deducts this from its session.
-        let deducted = context.majority_silence.max(deposed_for.unwrap_or_default());
+        let deducted = context.majority_silence.max(overdue_for.unwrap_or_default());
         let next = next(context, request, broker, is_caught_up, image);
         let is_alone = image.brokers().len() == 1;
         let mut records = match next {

@@ -11,7 +11,7 @@
 //! |---|---|---|
 //! | no heartbeat | it hangs, or is unreachable | after `broker.session.timeout.ms` |
 //! | its process is gone | it crashed | at once |
-//! | heartbeats, but it does not read that it was deposed | it has lost the store | after [`UNREAD_SESSIONS`] and one more |
+//! | heartbeats, but it does not read a change of its leaderships | it has lost the store | after [`UNREAD_SESSIONS`] and one more |
 //! | many brokers silent at the same time | the network or the store has failed | one session later |
 //! | no event for half a session | the controller was suspended; heartbeats are unread | half a session later |
 //! | a third fence within a minute | it flaps | and stays fenced for 1 s, then 2, 4 .. 60 s |
@@ -24,7 +24,7 @@ use engine::planted::{self, Bug};
 use reactor::Instant;
 use types::{BrokerId, LeanCollect, Offset};
 
-use super::deposals::Deposals;
+use super::deposals::{LeadershipChange, UnreadChanges};
 use super::features::all_report_logs;
 use super::log_comparison::LogReports;
 use crate::image::ClusterImage;
@@ -38,8 +38,8 @@ const HOLD_MAX: Duration = Duration::from_secs(60);
 /// A controller is replaced after a silence of at least this, or of half a session. This is the default of
 /// `controller.quorum.fetch.timeout.ms`, and the time after which brokers suspect the controller.
 const SILENCE_BEFORE_TAKEOVER: Duration = Duration::from_millis(500);
-/// The heartbeats of a broker count for so many sessions after a deposal that it does not read. It stops serving after the first.
-/// The second spares a slow broker the failover of all its partitions.
+/// The heartbeats of a broker count for so many sessions after the deadline of an unread change. It stops serving after the
+/// first. The second spares a slow broker the failover of all its partitions.
 const UNREAD_SESSIONS: u32 = 2;
 /// Delay before the rest of the work that did not fit one tick.
 const CONTINUE_AFTER: Duration = Duration::from_millis(50);
@@ -57,7 +57,7 @@ struct Broker {
     /// writes gets the same fencing again and again; it counts as one failure.
     is_fencing: bool,
     flaps: Flaps,
-    deposals: Deposals,
+    unread: UnreadChanges,
 }
 
 impl Default for Broker {
@@ -68,7 +68,7 @@ impl Default for Broker {
             shutdown_offset: None,
             is_fencing: false,
             flaps: Flaps::default(),
-            deposals: Deposals::default(),
+            unread: UnreadChanges::default(),
         }
     }
 }
@@ -236,8 +236,8 @@ impl Liveness {
         }
         let state = self.brokers.entry(broker).or_default();
         state.metadata_offset = metadata_offset;
-        state.deposals.read_up_to(metadata_offset);
-        if state.deposals.unread_for(now) > Some(self.session_timeout * UNREAD_SESSIONS) {
+        state.unread.applied_up_to(metadata_offset);
+        if state.unread.overdue_for(now) > Some(self.session_timeout * UNREAD_SESSIONS) {
             return;
         }
         state.is_fencing = false;
@@ -246,16 +246,27 @@ impl Liveness {
         }
     }
 
-    /// The metadata log up to `offset` may have taken a leadership from the broker.
-    pub fn deposed(&mut self, now: Instant, broker: BrokerId, offset: Offset) {
-        if !planted::is(Bug::UnreadDeposalIgnored) {
-            self.brokers.entry(broker).or_default().deposals.push(now, offset);
-        }
+    /// The broker has received the metadata log up to `offset`, and may still be applying it.
+    pub(super) fn received(&mut self, broker: BrokerId, offset: Offset) {
+        let state = self.brokers.entry(broker).or_default();
+        state.unread.received_up_to(offset);
     }
 
-    /// How long the broker has been deposed without knowing it, according to its heartbeats.
-    pub(super) fn deposed_for(&self, now: Instant, broker: BrokerId) -> Option<Duration> {
-        self.brokers.get(&broker)?.deposals.unread_for(now)
+    /// The metadata log up to `offset` may have changed a leadership of the broker.
+    pub fn leadership_changed(
+        &mut self,
+        now: Instant,
+        broker: BrokerId,
+        offset: Offset,
+        change: LeadershipChange,
+    ) {
+        let state = self.brokers.entry(broker).or_default();
+        state.unread.push(now, offset, change);
+    }
+
+    /// How long the broker should have known a change of its leaderships that it has not read, according to its heartbeats.
+    pub(super) fn overdue_for(&self, now: Instant, broker: BrokerId) -> Option<Duration> {
+        self.brokers.get(&broker)?.unread.overdue_for(now)
     }
 
     /// The broker's process is dead: nothing listens on its port. A later heartbeat revokes this.

@@ -319,11 +319,28 @@ fn next_failure_after_a_logged_fence_counts_again() {
 fn a_broker_that_does_not_read_its_deposal_is_fenced() {
     // It has no session, so its other partitions would stay unavailable.
     let mut stage = Stage::new(3);
-    stage.liveness.deposed(stage.now, BrokerId(1), Offset(9));
+    stage
+        .liveness
+        .leadership_changed(stage.now, BrokerId(1), Offset(9), LeadershipChange::Deposed);
     for offset in -100..=10 {
-        stage.liveness.deposed(stage.now, BrokerId(2), Offset(offset));
+        stage
+            .liveness
+            .leadership_changed(stage.now, BrokerId(2), Offset(offset), LeadershipChange::Deposed);
     }
     assert_eq!(stage.pass(60_000, &[1, 2, 3]), Some((3 * SESSION_MS, vec![2])));
-    let deposed_for = [1, 2].map(|id| stage.liveness.deposed_for(stage.now, BrokerId(id)));
-    assert_eq!(deposed_for, [None, Some(Duration::from_millis(3 * SESSION_MS))]);
+    let overdue_for = [1, 2].map(|id| stage.liveness.overdue_for(stage.now, BrokerId(id)));
+    assert_eq!(overdue_for, [None, Some(Duration::from_millis(3 * SESSION_MS))]);
+}
+
+#[test]
+fn a_broker_may_take_long_to_apply_a_deletion_that_it_has_received() {
+    // The deletion of a large topic would fence all its leaders.
+    let mut stage = Stage::new(3);
+    for change in [LeadershipChange::Deleted, LeadershipChange::Appointed] {
+        stage
+            .liveness
+            .leadership_changed(stage.now, BrokerId(1), Offset(99), change);
+    }
+    stage.liveness.received(BrokerId(1), Offset(99));
+    assert_eq!(stage.pass(60_000, &[1, 2, 3]), None);
 }

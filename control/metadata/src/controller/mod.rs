@@ -52,6 +52,7 @@ pub use balance::{
 pub use brokers::CONTROL_LISTENER;
 pub use decider::{Context, Controller, Decision, METADATA_VERSION};
 pub use deleted_folders::DeletedFolder;
+pub use deposals::LeadershipChange;
 pub use error::ApiError;
 pub use features::{
     FEATURE_RANGES, METADATA_VERSION_FEATURE, METADATA_VERSION_MAX, METADATA_VERSION_MIN, RINGLOG_FEATURE,

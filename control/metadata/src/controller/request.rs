@@ -165,6 +165,9 @@ pub struct RegisterBroker {
     /// Those that `cordoned.log.dirs` names. Earlier releases neither send nor read it.
     #[serde(default)]
     pub cordoned_log_dirs: Vec<DirectoryId>,
+    /// Those that are copies from before the process that this one replaces. Earlier releases neither send nor read it.
+    #[serde(default)]
+    pub outdated_log_dirs: Vec<DirectoryId>,
     pub previous_shutdown: PreviousShutdown,
     /// The epoch of the registration that this one replaces; `None`: the process knows of none.
     pub known_epoch: Option<BrokerEpoch>,
@@ -199,6 +202,9 @@ pub struct BrokerHeartbeat {
     /// The last offset of the metadata log that all its shards have applied.
     #[serde(with = "number::offset")]
     pub metadata_offset: Offset,
+    /// The last offset of the metadata log that it has received from the store. Earlier releases send none.
+    #[serde(default)]
+    pub received_offset: Option<i64>,
     /// The broker cannot serve partitions now.
     pub want_fence: bool,
     /// The broker wants to stop: the controller first moves its leaderships.

@@ -14,11 +14,11 @@ use super::heartbeat_times::HeartbeatTimes;
 use super::runner::Predecessor;
 use super::shared_state::SharedState;
 use crate::controller::{
-    ApiError, BrokerHeartbeat, BrokerStatus, Context, Controller, Decision, Liveness, MutationQuota, Request,
-    Response,
+    ApiError, BrokerHeartbeat, BrokerStatus, Context, Controller, Decision, LeadershipChange, Liveness,
+    MutationQuota, Request, Response,
 };
 use crate::delegation_token::TokenIndex;
-use crate::image::{ClusterImage, Delta};
+use crate::image::ClusterImage;
 use crate::record::Record;
 use config::ClusterTiming;
 use types::BrokerId;
@@ -80,7 +80,7 @@ impl BrokerWatch {
         liveness.took_over(now, image, silent);
         // Only the earlier controllers knew whom they had deposed.
         for broker in image.brokers().keys() {
-            liveness.deposed(now, *broker, image.position().offset);
+            liveness.leadership_changed(now, *broker, image.position().offset, LeadershipChange::Deposed);
         }
         if let Some((dead, _)) = predecessor.filter(|(_, suspicion)| suspicion.is_gone) {
             liveness.gone(now, dead);
@@ -93,13 +93,21 @@ impl BrokerWatch {
         self.confirmed.set(now);
     }
 
-    /// The metadata log up to `offset` has taken leaderships from these brokers.
-    pub(super) fn deposed(&self, brokers: &BTreeSet<BrokerId>, offset: Offset) {
-        for broker in brokers {
-            self.liveness
-                .borrow_mut()
-                .deposed(reactor::now(), *broker, offset);
+    /// The metadata log up to `offset` has changed the leaderships of these brokers.
+    pub(super) fn leaderships_changed(
+        &self,
+        changes: &BTreeSet<(BrokerId, LeadershipChange)>,
+        offset: Offset,
+    ) {
+        let mut liveness = self.liveness.borrow_mut();
+        for (broker, change) in changes {
+            liveness.leadership_changed(reactor::now(), *broker, offset, *change);
         }
+    }
+
+    /// Whether the broker has a session that has not ended.
+    pub(super) fn is_live(&self, broker: BrokerId) -> bool {
+        self.liveness.borrow().is_live(reactor::now(), broker)
     }
 
     /// The brokers that may have crashed together with this one: see [`Liveness::suspect_outage`].
@@ -228,20 +236,4 @@ impl BrokerWatch {
             token_index: &mut self.token_index.borrow_mut(),
         })
     }
-}
-
-/// The brokers that lead a partition in `before`, but not in `after`. The cost grows with the number of changes.
-pub(super) fn deposed_leaders(
-    before: &ClusterImage,
-    after: &ClusterImage,
-    delta: &Delta,
-) -> BTreeSet<BrokerId> {
-    let mut deposed = BTreeSet::new();
-    for (topic_id, changes) in &delta.topics {
-        for id in &changes.partitions_changed {
-            let leader = |image: &ClusterImage| image.partition(*topic_id, *id)?.leader;
-            deposed.extend(leader(before).filter(|old| Some(*old) != leader(after)));
-        }
-    }
-    deposed
 }

@@ -14,6 +14,7 @@ use types::{ControllerEpoch, ErrorCode, Offset};
 use super::broker_watch::BrokerWatch;
 use super::peers::{Peer, PeerError, Peers};
 use super::port::{CALL_TIMEOUT, Call, CallError, Decided, Outcome};
+use super::predecessor;
 use super::probe::{self, Found};
 use super::queue::Queue;
 use super::shared_state::{SharedState, Suspicion};
@@ -116,7 +117,7 @@ impl CallRouter {
         .detach();
     }
 
-    fn decide(&self, call: Call) {
+    fn decide(self: &Rc<Self>, call: Call) {
         if let Request::BrokerHeartbeat(heartbeat) = &call.request
             && let Some(status) = self.watch.heartbeat(heartbeat)
         {
@@ -125,6 +126,25 @@ impl CallRouter {
                 offset: self.state.offset(),
             };
             let _asker_may_be_gone = call.answer.send(Ok(decided));
+            return;
+        }
+        if let Request::RegisterBroker(request) = &call.request
+            && let Some(peers) = self.peers.clone()
+            && self.watch.is_live(request.broker_id)
+            && let Some(registered) = predecessor::replaced_by(request, &self.state.image()).cloned()
+        {
+            let (router, request) = (self.clone(), request.clone());
+            reactor::spawn(async move {
+                if !predecessor::has_ended(&*peers, &registered, &request).await {
+                    let refused = CallError::Refused(ApiError::duplicate_broker());
+                    let _asker_may_be_gone = call.answer.send(Err(refused));
+                } else if router.state.leading().is_some() {
+                    router.queue.push(call);
+                } else {
+                    router.submit(call);
+                }
+            })
+            .detach();
             return;
         }
         self.queue.push(call);
@@ -242,7 +262,7 @@ impl CallRouter {
                 let error = ApiError::new(ErrorCode::UnsupportedVersion, message);
                 Some(Err(CallError::Refused(error)))
             }
-            Ok(other @ (Reply::Pong | Reply::Misunderstood(_))) => {
+            Ok(other @ (Reply::Pong | Reply::Process { .. } | Reply::Misunderstood(_))) => {
                 tracing::error!(reply = ?other, "the controller's answer");
                 Some(Err(CallError::NoController))
             }

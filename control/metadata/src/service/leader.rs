@@ -6,13 +6,12 @@ use futures_util::future::{Either, select};
 use reactor::oneshot;
 use types::{ControllerEpoch, ErrorCode, Offset};
 
-use super::broker_watch::deposed_leaders;
 use super::follower::cannot_follow;
 use super::log_writes::Obstacle;
 use super::port::{Call, CallError, Decided, Outcome, ServiceFault};
 use super::probe;
 use super::runner::{Ended, Predecessor, Runner};
-use crate::controller::{ApiError, Response};
+use crate::controller::{ApiError, LeadershipChange, Response};
 use crate::image::{ClusterImage, Delta, MetadataPosition};
 use crate::record::{AbortTransactionRecord, Record};
 use crate::store::{AppendError, Appended, Plan};
@@ -165,10 +164,10 @@ impl Runner {
     /// This controller's decisions are in the log up to `position`: publishes them.
     async fn appended(&mut self, position: MetadataPosition, image: ClusterImage, delta: Delta) {
         self.seen.next = position.offset.next();
-        let deposed = deposed_leaders(&self.seen.image, &image, &delta);
+        let changes = LeadershipChange::between(&self.seen.image, &image, &delta);
         self.seen.image = image.at(position);
         self.publish_image(delta).await;
-        self.watch.deposed(&deposed, position.offset);
+        self.watch.leaderships_changed(&changes, position.offset);
     }
 
     pub(super) async fn lead(&mut self, epoch: ControllerEpoch) -> Result<Ended, ServiceFault> {

@@ -1,6 +1,7 @@
 //! This broker's membership: registers it, then sends heartbeats to the current controller.
 
 use std::cell::{Cell, RefCell};
+use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
@@ -9,7 +10,8 @@ use engine::clock::MajorityTime;
 use engine::planted::{self, Bug};
 use reactor::sync::Notify;
 use reactor::{Instant, oneshot};
-use types::{BrokerEpoch, ControllerEpoch, DirectoryId, ErrorCode, Offset, Timestamp};
+use types::{BrokerEpoch, ControllerEpoch, DirectoryId, ErrorCode, Offset, Timestamp, UuidText};
+use uuid::Uuid;
 
 use super::call_router::CallRouter;
 use super::port::{CallError, ServiceFault};
@@ -19,7 +21,12 @@ use crate::controller::{
     BrokerHeartbeat, BrokerStatus, CONTROL_LISTENER, PreviousShutdown, RegisterBroker, Request, Response,
     UnfenceBroker,
 };
+use crate::image::BrokerImage;
 use crate::record::{BrokerEndpoint, FeatureRange};
+
+/// A process registers this feature if all its log directories have its incarnation id. Kafka, releases up to 0.4.0 and a process
+/// on a full disk do not, so a directory without their ids is no sign of a copy.
+pub const INCARNATIONS_FEATURE: &str = "ringlog.incarnations";
 
 /// The details that a broker registers with.
 #[derive(Clone, Debug, PartialEq)]
@@ -33,9 +40,28 @@ pub struct Registration {
     pub previous_shutdown: PreviousShutdown,
     /// The broker epochs that the marks of a clean shutdown name.
     pub clean_epochs: Vec<BrokerEpoch>,
+    /// The latest processes that have used each log directory, including this one.
+    pub incarnations: BTreeMap<DirectoryId, Vec<Uuid>>,
 }
 
 impl Registration {
+    /// The directories that the registered process has used, but that do not name it: they are copies from before its start.
+    ///
+    /// Timeline of the loss otherwise: the last in-sync replica starts from such a copy, which shows no damage. It leads, and the
+    /// other replicas truncate the records that it lacks.
+    fn outdated_since(&self, registered: &BrokerImage) -> Vec<DirectoryId> {
+        let mut features = registered.features.iter();
+        if !features.any(|feature| feature.name == INCARNATIONS_FEATURE)
+            || planted::is(Bug::OutdatedCopyTrusted)
+        {
+            return Vec::new();
+        }
+        let lacks_it = |ids: &Vec<Uuid>| !ids.contains(&registered.incarnation_id);
+        let used = registered.log_dirs.iter().copied();
+        used.filter(|dir| self.incarnations.get(dir).is_some_and(lacks_it))
+            .collect()
+    }
+
     /// A clean shutdown counts only if it ended the registered process. Otherwise the directory is an older copy, or the
     /// registered process has crashed and its successor has stopped before it could register.
     fn shutdown_of(&self, registered: Option<BrokerEpoch>) -> PreviousShutdown {
@@ -55,7 +81,7 @@ const SILENT_MIN: Duration = Duration::from_millis(500);
 /// The time of day in an answer that took longer is too inexact.
 const CLOCK_ROUND_TRIP_MAX: Duration = Duration::from_secs(2);
 /// A controller takes a dead process for alive for up to two sessions and a half, if many brokers have died with it.
-const PREDECESSOR_SESSIONS: u32 = 3;
+pub(super) const PREDECESSOR_SESSIONS: u32 = 3;
 const RETRY_PAUSE: Duration = Duration::from_millis(50);
 /// Pause after the store rejected a write. It will not recover soon, and a full etcd writes an alarm into its
 /// log for each try.
@@ -213,8 +239,9 @@ impl Membership {
         }
         // A process that has registered replaces no registration but its own. Timeline of the loss otherwise: a successor
         // acknowledges records and stops. This process registers as cleanly stopped, and leads without those records.
-        let registered = image.broker(self.state.me.id).map(|broker| broker.epoch);
-        let known_epoch = self.own_epoch().or(registered);
+        let registered = image.broker(self.state.me.id);
+        let known_epoch = self.own_epoch().or(registered.map(|broker| broker.epoch));
+        let outdated = registered.map_or_else(Vec::new, |broker| registration.outdated_since(broker));
         let request = RegisterBroker {
             broker_id: self.state.me.id,
             cluster_id: image.cluster_id().to_owned(),
@@ -224,11 +251,23 @@ impl Membership {
             rack: registration.rack.clone(),
             log_dirs: registration.log_dirs.clone(),
             cordoned_log_dirs: registration.cordoned_log_dirs.clone(),
-            previous_shutdown: registration.shutdown_of(known_epoch),
+            previous_shutdown: match outdated.is_empty() {
+                true => registration.shutdown_of(known_epoch),
+                false => PreviousShutdown::Unclean,
+            },
+            outdated_log_dirs: outdated.clone(),
             known_epoch,
         };
         match self.router.call(Request::RegisterBroker(request)).await?.response {
-            Response::RegisterBroker(registered) => Ok(registered.broker_epoch),
+            Response::RegisterBroker(registered) => {
+                for directory in outdated {
+                    tracing::warn!(
+                        directory_id = %UuidText(directory.0),
+                        "a log directory is a copy from before this broker's previous start: its replicas count as incomplete"
+                    );
+                }
+                Ok(registered.broker_epoch)
+            }
             other => {
                 tracing::error!(?other, "unexpected kind of answer");
                 Err(CallError::Undecided)
@@ -237,8 +276,8 @@ impl Membership {
     }
 
     /// Retries until a controller answers: a starting cluster has none for a while. Also retries until this
-    /// process knows the registration that it replaces. If the earlier process had another disk or address, it looks like a
-    /// second broker with this id until its session ends.
+    /// process knows the registration that it replaces. If the earlier process had another disk, or its address is silent, it
+    /// looks like a second broker with this id until its session ends.
     async fn register_with_retries(&self, registration: &Registration) -> Result<BrokerEpoch, CallError> {
         let mut first_rejection: Option<(Option<ControllerEpoch>, Instant)> = None;
         loop {
@@ -363,6 +402,7 @@ impl Membership {
             broker_id: self.state.me.id,
             broker_epoch: self.session.broker_epoch()?,
             metadata_offset: self.state.offset(),
+            received_offset: Some(self.state.log.end_offset().0 - 1),
             want_fence: false,
             want_shutdown: self.leaving.get(),
             clock_ms: Some(reactor::wall_ms()),

@@ -83,6 +83,10 @@ impl RemoteConnection {
     pub async fn answer(&self, question: &[u8]) -> Vec<u8> {
         let reply = match Question::decode(question) {
             Ok(Question::Ping) => Reply::Pong,
+            Ok(Question::Identify) => Reply::Process {
+                broker_id: self.calls.state.me.id,
+                incarnation_id: self.calls.state.me.incarnation_id,
+            },
             Ok(Question::Decide(request)) => {
                 if let Request::BrokerHeartbeat(heartbeat) = &*request {
                     self.broker.set(Some(heartbeat.broker_id));

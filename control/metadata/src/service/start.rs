@@ -15,10 +15,11 @@ use types::{BrokerEpoch, Offset};
 use super::admission::{self, AdmissionError};
 use super::broker_watch::BrokerWatch;
 use super::call_router::CallRouter;
-use super::membership::{Membership, Registration};
+use super::membership::{Membership, PREDECESSOR_SESSIONS, Registration};
 use super::metrics::ControlMetrics;
 use super::peers::{OpenNetwork, Peers};
 use super::port::{Call, CallError, ControllerPort, ServiceFault};
+use super::predecessor;
 use super::queue::Queue;
 use super::remote::RemoteCalls;
 use super::replay::{ReplayError, replay};
@@ -31,7 +32,7 @@ use crate::controller::Controller;
 use crate::image::ClusterImage;
 use crate::record::{BrokerEndpoint, Record};
 use crate::store::{AppendError, LeadError, Member, MetaLog, OpenError, Opened, ReadError, StoreConfig};
-use config::BrokerConfig;
+use config::{BrokerConfig, Endpoint};
 
 pub struct ServiceConfig {
     pub broker: Arc<BrokerConfig>,
@@ -69,6 +70,10 @@ pub enum StartError {
     Replay(#[from] ReplayError),
     #[error("the metadata log: {0}")]
     Admission(#[from] AdmissionError),
+    #[error(
+        "another broker is registered with this node id, and answers at {0}: this directory is a copy of its own"
+    )]
+    IdTaken(Endpoint),
     #[error("the control listener: {0}")]
     Network(io::Error),
     #[error("the controller's thread: {0}")]
@@ -224,6 +229,10 @@ pub(super) async fn prepare(
     let formatted = state.log.bootstrap_records()?.unwrap_or_default();
     admission::check_levels(&seen.image, &formatted)?;
     admission::check_bucket(&seen.image, config.broker.remote.is_some())?;
+    if let Some(peers) = peers.as_deref().filter(|_| !state.log.is_local()) {
+        let timeout = session_timeout * PREDECESSOR_SESSIONS;
+        predecessor::await_end(peers, &state.me, &seen.image, timeout).await?;
+    }
     state.set_image(Arc::new(seen.image.clone()));
     let mut runner = Runner {
         state,

@@ -102,6 +102,7 @@ async fn join(handle: &ControllerHandle, image: &ClusterImage, incarnation: u128
         rack: None,
         log_dirs: vec![types::DirectoryId(uuid::Uuid::from_u128(1000))],
         cordoned_log_dirs: Vec::new(),
+        outdated_log_dirs: Vec::new(),
         previous_shutdown: PreviousShutdown::Clean,
         known_epoch: image.broker(node_id).map(|broker| broker.epoch),
     };

@@ -2,6 +2,7 @@
 //! fields they know.
 
 use serde::{Deserialize, Serialize};
+use uuid::Uuid;
 
 use super::port::CallError;
 use crate::controller::{ApiError, Request, Response};
@@ -11,6 +12,8 @@ use types::{BrokerId, ControllerEpoch};
 pub(super) enum Question {
     /// Checks that the process answers.
     Ping,
+    /// Asks which process answers. Releases up to 0.4.0 do not understand it.
+    Identify,
     /// A request to the active controller.
     Decide(Box<Request>),
 }
@@ -18,6 +21,11 @@ pub(super) enum Question {
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) enum Reply {
     Pong,
+    /// The answer to [`Question::Identify`].
+    Process {
+        broker_id: BrokerId,
+        incarnation_id: Uuid,
+    },
     /// The decision, true on every broker that has the metadata log up to `offset`.
     Decided {
         response: Box<Response>,

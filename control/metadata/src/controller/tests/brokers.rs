@@ -164,6 +164,7 @@ fn invalid_registrations_are_rejected() {
             rack: None,
             log_dirs: log_dirs.to_vec(),
             cordoned_log_dirs: Vec::new(),
+            outdated_log_dirs: Vec::new(),
             previous_shutdown: PreviousShutdown::Clean,
             known_epoch: None,
         })

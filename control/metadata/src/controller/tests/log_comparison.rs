@@ -40,6 +40,15 @@ fn after_outage(min_insync: &str, returning: &[i32]) -> Cluster {
 impl Cluster {
     /// Registers and unfences a new process.
     fn start(&mut self, id: i32, shutdown: PreviousShutdown) -> Result<(), ApiError> {
+        self.start_with(id, shutdown, Vec::new())
+    }
+
+    fn start_with(
+        &mut self,
+        id: i32,
+        shutdown: PreviousShutdown,
+        outdated_log_dirs: Vec<DirectoryId>,
+    ) -> Result<(), ApiError> {
         let features =
             FEATURE_RANGES.map(
                 |(name, min_supported_version, max_supported_version)| FeatureRange {
@@ -55,6 +64,7 @@ impl Cluster {
                 .into_iter()
                 .filter(|feature| feature.name != "metadata.version")
                 .collect(),
+            outdated_log_dirs,
             ..registration(id, self.next_offset as u128 + 1, shutdown)
         };
         self.call(Request::RegisterBroker(request))?;
@@ -239,6 +249,24 @@ fn doubtful_logs_wait_for_a_machine_that_boots_late() {
         assert_eq!(cluster.report_twice(logs), Some(1), "the machine is gone");
         assert!(cluster.is_recovering());
     }
+}
+
+/// Breaks in production: an older copy confirms a torn log, and the only complete log is truncated when its machine returns.
+#[test]
+fn an_outdated_directory_is_no_witness() {
+    let leader_with = |outdated| {
+        let mut cluster = after_outage("2", &[1]);
+        cluster
+            .start_with(2, PreviousShutdown::Unclean, vec![outdated])
+            .expect("registered");
+        cluster.report_twice(&[(1, TORN), (2, (0, 7, LogTail::Intact))])
+    };
+    assert_eq!(leader_with(directory(2)), None);
+    assert_eq!(
+        leader_with(directory(9)),
+        Some(1),
+        "the replica is in another directory"
+    );
 }
 
 /// Breaks in production: a power cut takes records from the page caches of two brokers, and the third one, which has them, truncates.

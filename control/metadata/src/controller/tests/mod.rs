@@ -116,6 +116,7 @@ impl Cluster {
             broker_id: BrokerId(id),
             broker_epoch: self.epoch(id),
             metadata_offset: self.image.position().offset,
+            received_offset: None,
             want_fence: false,
             want_shutdown: false,
             clock_ms: None,
@@ -351,6 +352,7 @@ fn registration(id: i32, incarnation: u128, previous_shutdown: PreviousShutdown)
         rack: None,
         log_dirs: vec![directory(id)],
         cordoned_log_dirs: Vec::new(),
+        outdated_log_dirs: Vec::new(),
         previous_shutdown,
         known_epoch: Some(BrokerEpoch(i64::MAX)), // knows every registration
     }
