@@ -22,7 +22,7 @@ pub fn control(life: &Life, out: &mut Snapshot) {
         "clock_skew_seconds",
         "Difference between this broker's clock and that of most brokers; 0 up to five seconds.",
         &[],
-        control.clock().skew_ms().unsigned_abs() as f64 / 1_000.0,
+        life.session().clock().skew_ms().unsigned_abs() as f64 / 1_000.0,
     );
     out.counter(
         "metadata_appends",

@@ -69,7 +69,7 @@ pub async fn answer(
         },
         Some(Question::Clock) => context
             .require_on_cluster(AclOperation::Describe)
-            .map(|()| activity::encode(&shard.node.control.clock().skew_ms())),
+            .map(|()| activity::encode(&shard.node.session.clock().skew_ms())),
         Some(Question::Bucket) => context
             .require_on_cluster(AclOperation::Describe)
             .map(|()| activity::encode(&tiers::bucket(&shard.node, context))),

@@ -55,7 +55,7 @@ async fn upkeep(shard: Rc<Shard>) {
     loop {
         reactor::sleep(UPKEEP_EVERY).await;
         if shard.id() == ShardId(0) {
-            shard.node.control.clock().compare(MajorityTime::Unknown);
+            shard.node.session.clock().compare(MajorityTime::Unknown);
         }
         let is_expiry_due = reactor::now().saturating_since(expired_at) >= expire_every;
         if is_expiry_due {

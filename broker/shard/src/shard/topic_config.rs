@@ -142,6 +142,6 @@ pub fn log_config(shard: &Shard, config: &TopicConfig, dynamic: &BrokerDynamic) 
         cleaner_dedupe_buffer_bytes: shard.node.memory.cleaner_bytes(dynamic),
         cleaner_load_factor: dynamic.cleaner_load_factor,
         cleaner_bytes_per_second: dynamic.cleaner_bytes_per_second / shard_count.max(1) as f64,
-        clock: shard.node.control.clock().clone(),
+        clock: shard.node.session.clock().clone(),
     }
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::rc::Rc;
 use std::time::Duration;
 
-use engine::clock::BrokerClocks;
+use engine::clock::{BrokerClocks, Clock};
 use reactor::Instant;
 use reactor::sync::Notify;
 use types::{Offset, Timestamp};
@@ -33,6 +33,7 @@ pub(super) struct BrokerWatch {
     is_alone: bool,
     session: Duration,
     heartbeat_times: RefCell<HeartbeatTimes>,
+    own_clock: Clock,
     clocks: RefCell<BrokerClocks>,
     /// When a shared store last confirmed that this controller has not been replaced.
     confirmed: Cell<Instant>,
@@ -44,6 +45,7 @@ impl BrokerWatch {
     pub(super) fn new(
         state: Rc<SharedState>,
         controller: Controller,
+        own_clock: Clock,
         timing: &ClusterTiming,
         is_alone: bool,
     ) -> BrokerWatch {
@@ -58,6 +60,7 @@ impl BrokerWatch {
             is_alone,
             session,
             heartbeat_times: RefCell::default(),
+            own_clock,
             clocks: RefCell::default(),
             confirmed: Cell::default(),
             changed: Notify::new(),
@@ -189,7 +192,7 @@ impl BrokerWatch {
     pub(super) fn tick(&self, image: &ClusterImage, next_offset: Offset) -> Vec<Record> {
         self.with_context(next_offset, Duration::ZERO, |context| {
             // Delegation tokens are removed by this time.
-            context.wall_clock = self.state.metrics().clock().earliest(context.wall_clock);
+            context.wall_clock = self.own_clock.earliest(context.wall_clock);
             match self.is_alone {
                 true => self.controller.remove_expired_tokens(context, image),
                 false => self.controller.tick(context, image),

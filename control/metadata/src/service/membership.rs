@@ -422,14 +422,11 @@ impl Membership {
     /// The first comparison lets records expire. So it waits for the metadata, in which a retention may have been raised.
     fn compare_clocks(&self, sent: Instant, status: BrokerStatus) {
         if status.is_caught_up && reactor::now().saturating_since(sent) <= CLOCK_ROUND_TRIP_MAX {
-            self.state
-                .metrics()
-                .clock()
-                .compare(match status.majority_clock_ms {
-                    Some(ms) => MajorityTime::At(Timestamp(ms)),
-                    None if status.compares_clocks => MajorityTime::Unknown,
-                    None => MajorityTime::NotCompared,
-                });
+            self.session.clock().compare(match status.majority_clock_ms {
+                Some(ms) => MajorityTime::At(Timestamp(ms)),
+                None if status.compares_clocks => MajorityTime::Unknown,
+                None => MajorityTime::NotCompared,
+            });
         }
     }
 

@@ -3,7 +3,6 @@
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
 
-use engine::clock::Clock;
 use reactor::sync::lock;
 
 use super::elections::Elections;
@@ -21,7 +20,6 @@ pub struct ControlMetrics {
     bytes: AtomicU64,
     log_writes: LogWrites,
     elections: Elections,
-    clock: Clock,
     /// -1: there is none.
     controller: AtomicI64,
     /// Voters of the quorum that answer this broker; -1: it does not hear all voters.
@@ -39,7 +37,6 @@ impl Default for ControlMetrics {
             bytes: AtomicU64::default(),
             log_writes: LogWrites::default(),
             elections: Elections::default(),
-            clock: Clock::unconfirmed(),
             controller: AtomicI64::new(-1),
             voters_answering: AtomicI64::new(-1),
             voters: AtomicI64::new(-1),
@@ -81,11 +78,6 @@ impl ControlMetrics {
     /// Leader and ISR changes that this broker made as the controller.
     pub fn elections(&self) -> &Elections {
         &self.elections
-    }
-
-    /// This broker's clock, which each heartbeat compares with those of the others.
-    pub fn clock(&self) -> &Clock {
-        &self.clock
     }
 
     /// The active controller, on whichever broker.

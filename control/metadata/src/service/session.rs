@@ -3,6 +3,7 @@
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
 use std::sync::{Mutex, PoisonError};
 
+use engine::clock::Clock;
 use reactor::Instant;
 
 use types::{BrokerEpoch, DirectoryId};
@@ -18,6 +19,7 @@ pub struct Session {
     fenced: AtomicBool,
     /// Log directories that cannot be used. Every heartbeat reports them.
     offline: Mutex<Vec<DirectoryId>>,
+    clock: Clock,
 }
 
 impl Default for Session {
@@ -27,6 +29,7 @@ impl Default for Session {
             live_until: AtomicU64::new(0),
             fenced: AtomicBool::new(true),
             offline: Mutex::default(),
+            clock: Clock::unconfirmed(),
         }
     }
 }
@@ -47,6 +50,11 @@ impl Session {
     /// Whether the broker is fenced, as far as it knows.
     pub fn is_fenced(&self) -> bool {
         self.fenced.load(Ordering::Acquire)
+    }
+
+    /// This broker's clock, which each heartbeat compares with those of the others.
+    pub fn clock(&self) -> &Clock {
+        &self.clock
     }
 
     /// Reports unusable directories with every heartbeat. The controller then moves the leaderships of their

@@ -163,7 +163,7 @@ pub(super) async fn prepare(
     let is_alone = config.network.is_none();
     if is_alone {
         config
-            .metrics
+            .session
             .clock()
             .compare(engine::clock::MajorityTime::NotCompared);
     }
@@ -191,7 +191,14 @@ pub(super) async fn prepare(
         config.metrics,
     ));
     let queue = Rc::new(Queue::default());
-    let watch = Rc::new(BrokerWatch::new(state.clone(), controller, timing, is_alone));
+    let clock = config.session.clock().clone();
+    let watch = Rc::new(BrokerWatch::new(
+        state.clone(),
+        controller,
+        clock,
+        timing,
+        is_alone,
+    ));
     let peers: Option<Rc<dyn Peers>> = network.as_ref().map(|network| network.peers.clone());
     let router = Rc::new(CallRouter::new(
         state.clone(),

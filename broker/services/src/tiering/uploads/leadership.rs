@@ -71,7 +71,7 @@ fn now_and_doubt_ms(limits: &Limits) -> (Timestamp, u64) {
     if planted::is(Bug::RemoteExpiryByOwnClock) {
         return (now, 0);
     }
-    let earliest = limits.shard.node.control.clock().earliest(now);
+    let earliest = limits.shard.node.session.clock().earliest(now);
     (now, now.0.abs_diff(earliest.0))
 }
 
