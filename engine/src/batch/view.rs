@@ -97,6 +97,11 @@ impl<'a> Batch<'a> {
         self.header.next_offset()
     }
 
+    /// Whether the batch at the start of `rest` begins before this one ends. No CRC covers a base offset, so a bit has flipped in either.
+    pub fn overlaps_next(&self, rest: &[u8]) -> bool {
+        BatchHeader::peek(rest).is_some_and(|next| next.base_offset() < self.next_offset())
+    }
+
     pub fn leader_epoch(&self) -> LeaderEpoch {
         self.header.leader_epoch()
     }

@@ -3,7 +3,7 @@
 use std::ops::Range;
 
 use bytes::BytesMut;
-use engine::batch::{Batch, BatchError, BatchHeader, Batches};
+use engine::batch::{Batch, BatchError, Batches};
 use engine::log::damage::{Damage, DamageAt};
 use engine::log::{Log, ReadError, ReadFrom, ReadSlice};
 use engine::planted::{self, Bug};
@@ -75,8 +75,7 @@ fn check_first(bytes: &[u8], offsets: Range<Offset>) -> Result<Batch<'_>, WholeL
     if !planted::is(Bug::ReplayedCrcNotChecked) {
         batch.verify_crc().map_err(invalid)?;
     }
-    let overlaps = BatchHeader::peek(rest).is_some_and(|next| next.base_offset() < batch.next_offset());
-    if overlaps || !offsets.contains(&batch.last_offset()) {
+    if batch.overlaps_next(rest) || !offsets.contains(&batch.last_offset()) {
         let found = batch.base_offset();
         return Err(WholeLogError::Misplaced { at, found });
     }

@@ -532,9 +532,7 @@ fn append_batches(
             partition.log.end_offset(),
         );
         // Where gaps are normal, only the next batch shows that a flipped bit has raised this offset.
-        if found > end
-            && Batch::split_first(rest).is_ok_and(|(next, _)| next.base_offset() < batch.next_offset())
-        {
+        if found > end && batch.overlaps_next(rest) {
             return Err(ReplicateError::Overlap { found });
         }
         if found > end && partition.log.expects_no_gaps() {
