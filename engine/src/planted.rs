@@ -120,6 +120,18 @@ types::planted_bugs! {
         OnlyFileRewoundWithLargeFrame,
         /// A new log start counts as durable before its directory is synced.
         LogStartNotSynced,
+        /// A start reads the producers from before a bad range, although a synced snapshot follows it.
+        BadRangeReplayed,
+    }
+
+    /// Each has a schedule in `engine/tests/log_behaviour/transactions.rs`.
+    OF_TRANSACTION_SCHEDULES {
+        /// A transaction index is used although it differs from its checksums.
+        TransactionIndexNotChecked,
+        /// An abort marker in a range that no replica can read is not rebuilt.
+        LostAbortNotRebuilt,
+        /// A commit marker in a range that no replica can read is not rebuilt.
+        LostCommitNotRebuilt,
     }
 
     /// The scenario `faults` of clusters finds these.
@@ -210,6 +222,12 @@ types::planted_bugs! {
         RepairableRangeSkipped,
         /// Followers and coordinators wait for ever at a range that no replica can read.
         LostRangeNotGivenUp,
+        /// A coordinator skips a lost range together with its transaction markers.
+        LostMarkersNotReplayed,
+        /// A follower asks its leader only for the first of its bad ranges.
+        OnlyFirstRangeGivenUp,
+        /// A bad range that is found after an abandoned repair waits for the next regular attempt.
+        LaterRangeWaits,
     }
 
     /// The scenario `late-fetch` of clusters is a schedule for these.

@@ -51,6 +51,7 @@ const OF_OTHER_TESTS: (&[&[broker::Bug]], &[&[quorum::Bug]]) = (
     &[
         broker::Bug::OF_ENGINE,
         broker::Bug::OF_DISK_SCHEDULES,
+        broker::Bug::OF_TRANSACTION_SCHEDULES,
         broker::Bug::OF_REPLICA_SCHEDULES,
         broker::Bug::OF_CONTROLLER_SCHEDULES,
         broker::Bug::OF_ELECTION_SCHEDULES,

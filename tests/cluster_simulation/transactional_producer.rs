@@ -111,6 +111,12 @@ impl TransactionalProducer {
         assert!(self.end(true).await.is_ok(), "no other producer runs");
     }
 
+    /// Aborts a transaction that would have given the group [`offset_of`] the number.
+    pub async fn abort(&mut self, number: u64) {
+        assert!(self.commit_offset(number).await.is_ok(), "no other producer runs");
+        assert!(self.end(false).await.is_ok(), "no other producer runs");
+    }
+
     async fn write(&mut self, number: u64, is_committed: bool) -> Result<(), Fenced> {
         if self.identity.is_none() {
             self.identify().await;

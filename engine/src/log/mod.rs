@@ -84,7 +84,7 @@ pub use record_cache::{CacheMetrics, RecordCache};
 pub use recovery::{OpenError, OpenState, RecoveryReport, TailFindings, Truncation};
 pub use retention::Retained;
 pub use reuse::ReuseSpace;
-pub use scrub::{Patch, PatchProgress, ScrubRules, Scrubbed};
+pub use scrub::{LostMarkers, Patch, PatchProgress, ScrubRules, Scrubbed};
 pub use tier::{RemotePart, Tiering, UploadSource};
 pub use time_lookup::TimestampOffset;
 pub use transaction_index::AbortedTransaction;

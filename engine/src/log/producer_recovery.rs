@@ -13,6 +13,7 @@ use super::producer_state::{Appended, ProducerStates};
 use super::recovery::{Found, OpenState, RecoveryRules};
 use super::scrub::Quarantine;
 use super::segment::read_batch;
+use super::synced_segments;
 use super::tail::floor_position;
 use super::transaction_index::{self, AbortedTransaction, Marker, TransactionIndexes};
 use super::window::{BatchAt, SCAN_BYTES, ScanError, Window};
@@ -52,6 +53,7 @@ impl Known<'_> {
             Some(recovery_point) => recovery_point.max(self.log_start),
             None => self.log_start,
         };
+        let synced = synced.max(synced_after_damage(self.dir, !self.quarantines.is_empty()));
         while let Some(offset) = snapshots.range(..=synced).next_back().copied() {
             match read(self.dir, offset, self.rules) {
                 Ok(read) => {
@@ -91,20 +93,27 @@ impl Known<'_> {
     /// The content of the snapshot at the end of the segments. If that file is missing or damaged, rebuilds the content from
     /// an earlier one of `snapshots` and the batch headers. Changes no file.
     pub(crate) fn snapshot_at_end(&self, snapshots: &[Offset]) -> Result<Vec<u8>, ScanError> {
+        Ok(producer_snapshot::encode(
+            &self.states_at(self.end_offset, snapshots)?,
+            self.rules.producer_id_expiration_ms,
+        ))
+    }
+
+    /// The state at `end`, where a segment begins or ends. None of `snapshots` may lie after it.
+    pub(super) fn states_at(&self, end: Offset, snapshots: &[Offset]) -> Result<ProducerStates, ScanError> {
         let mut states = self.newest_states(snapshots, self.log_start)?;
         let from = states.end_offset();
-        if from < self.end_offset {
+        if from < end {
             let after = self
                 .segments
                 .partition_point(|segment| segment.base_offset <= from);
-            for segment in self.segments.iter().skip(after.saturating_sub(1)) {
+            let segments = self.segments.iter().skip(after.saturating_sub(1));
+            for segment in segments.take_while(|segment| segment.base_offset < end) {
                 self.replay_segment(segment, from, &mut states, &mut Vec::new())?;
             }
         }
-        Ok(producer_snapshot::encode(
-            &states,
-            self.rules.producer_id_expiration_ms,
-        ))
+        states.advance_to(end);
+        Ok(states)
     }
 
     /// The state in the last valid one of `snapshots` from `start` on, or an empty state at `start`.
@@ -191,6 +200,18 @@ impl Known<'_> {
         states: &mut ProducerStates,
         aborted: &mut Vec<AbortedTransaction>,
     ) -> Result<bool, ScanError> {
+        self.each_header(segment, from, |header, marker| {
+            aborted.extend(self.note(header, marker, states));
+        })
+    }
+
+    /// Visits the readable batches of a segment from `from` on. Returns whether it could read all.
+    pub(super) fn each_header(
+        &self,
+        segment: &Found,
+        from: Offset,
+        mut visit: impl FnMut(&BatchHeader, Option<MarkerContent>),
+    ) -> Result<bool, ScanError> {
         let base_offset = segment.base_offset;
         let mut is_complete = !self.quarantines.contains_key(&base_offset);
         let file = File::open(
@@ -225,7 +246,7 @@ impl Known<'_> {
                     let marker = is_control
                         .then(|| self.marker(base_offset, &file, &batch))
                         .transpose()?;
-                    aborted.extend(self.note(&batch.header, marker, states));
+                    visit(&batch.header, marker);
                 }
                 position = batch.end();
             }
@@ -292,16 +313,25 @@ pub(crate) fn forget_unsynced(dir: &Path, start: &OpenState) -> io::Result<()> {
     if planted::is(Bug::SnapshotBehindReplay) {
         return Ok(());
     }
-    let names = disk::read_dir(dir)?
-        .into_iter()
-        .filter_map(|entry| FileName::parse(&entry.name));
+    let entries = disk::read_dir(dir)?;
+    let names = entries.iter().filter_map(|entry| FileName::parse(&entry.name));
+    let has_damage = names.clone().any(|name| name.kind == FileKind::Quarantine);
     let segments = names.filter(|name| name.kind == FileKind::Log && name.suffix == Suffix::Live);
     let first = segments
         .map(|name| name.base_offset)
         .min()
         .unwrap_or(Offset::ZERO);
-    let synced = start.recovery_point.unwrap_or(Offset::ZERO);
+    let synced = synced_after_damage(dir, has_damage).max(start.recovery_point.unwrap_or(Offset::ZERO));
     list(dir, synced.max(start.log_start.unwrap_or(first)).max(first)).map(drop)
+}
+
+/// The offset up to which the snapshots of a damaged log count, even if the recovery point is older. A replay from an earlier snapshot
+/// would miss the markers in the bad ranges, and would remove them from the transaction index.
+fn synced_after_damage(dir: &Path, has_damage: bool) -> Offset {
+    match has_damage && !planted::is(Bug::BadRangeReplayed) {
+        true => synced_segments::read(dir).ok().flatten().unwrap_or(Offset::ZERO),
+        false => Offset::ZERO,
+    }
 }
 
 /// Offsets that have a snapshot. Snapshots after the end of the log describe lost records, and are removed.
@@ -335,7 +365,7 @@ fn read(dir: &Path, offset: Offset, rules: &RecoveryRules) -> io::Result<Produce
 }
 
 /// Kind and coordinator epoch of a marker, as far as they are readable.
-type MarkerContent = (Marker, Option<i32>);
+pub(super) type MarkerContent = (Marker, Option<i32>);
 
 fn content(control: &Batch<'_>) -> MarkerContent {
     (transaction_index::marker(control), coordinator_epoch(control))

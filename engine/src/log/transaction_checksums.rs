@@ -21,6 +21,7 @@ use super::state::State;
 use super::transaction_index::{self, AbortedTransaction, ENTRY_BYTES, read_or_empty};
 use super::window::ScanError;
 use crate::batch::crc::crc32c;
+use crate::planted::{self, Bug};
 use types::Offset;
 
 const CHECKSUM_BYTES: usize = 4;
@@ -47,6 +48,7 @@ impl Checksums {
     fn allow_all(&self, index: &[u8]) -> bool {
         let mut entries = index.chunks_exact(ENTRY_BYTES);
         (0..self.0.len()).all(|at| self.allow(at, entries.next()))
+            || planted::is(Bug::TransactionIndexNotChecked)
     }
 
     fn cover(&self, entry_count: usize) -> bool {

@@ -73,6 +73,10 @@ fn each_planted_bug_fails_its_schedule() {
                 deletion::a_synced_log_start_survives_a_power_cut,
                 "deleted records come back",
             ),
+            Bug::BadRangeReplayed => (
+                replay::a_start_keeps_the_outcomes_of_markers_in_a_bad_range,
+                "a transaction has lost its outcome",
+            ),
             _ => panic!("{bug:?} has no schedule"),
         };
         assert_fails_with(*bug, schedule, loss);

@@ -80,6 +80,49 @@ pub fn a_snapshot_that_power_left_hides_no_abort_marker() {
     });
 }
 
+/// Breaks in production: after a crash, transactions with damaged markers are open again, and take the outcomes of the next ones.
+#[test]
+pub fn a_start_keeps_the_outcomes_of_markers_in_a_bad_range() {
+    run(async {
+        let directory = Directory::new();
+        let journal = directory.journal_with(lazy_journal()).await;
+        let log = directory.log("t", config(), &journal).await;
+        produce(&log, transaction(7, 0)).await;
+        produce(&log, transaction(8, 0)).await;
+        append_marker(&log, 7, ControlRecordType::Abort);
+        append_marker(&log, 8, ControlRecordType::Commit);
+        log.roll(NOW).await.unwrap();
+        log.sync().await.unwrap();
+        produce(&log, batch(1, 100, None)).await;
+        let expected = log.aborted_transactions(Offset(0), log.end_offset()).unwrap();
+        let crash = directory.crash();
+        let path = crash.dir("t").join("00000000000000000000.log");
+        let mut bytes = std::fs::read(&path).unwrap();
+        // A marker has 78 bytes.
+        let markers = bytes.len() - 2 * 78;
+        bytes[markers..].fill(0xff);
+        std::fs::write(path, bytes).unwrap();
+        let replayed = crash.replay(&["t"]);
+        let journal = crash.journal().await;
+        let start = OpenState {
+            recovery_point: replayed.ends.get(&partition("t")).copied(),
+            ..OpenState::default()
+        };
+        let (log, _) = crash.log_with("t", config(), start, &journal).await;
+        log.set_high_watermark(log.end_offset());
+        assert_eq!(log.bad_ranges().len(), 1);
+        assert_eq!(
+            log.last_stable_offset(),
+            log.end_offset(),
+            "a transaction has lost its outcome"
+        );
+        assert_eq!(
+            log.aborted_transactions(Offset(0), log.end_offset()).unwrap(),
+            expected
+        );
+    });
+}
+
 #[test]
 fn segments_and_directories_that_power_took_are_made_again() {
     // When power fails, the files of a new topic exist only in memory. The journal has every record.

@@ -7,7 +7,9 @@ use engine::batch::{
 };
 use engine::log::{
     AbortedTransaction, AppendContext, AppendError, Appended, CleanupPolicy, Log, LogConfig, OpenState,
+    ScrubRules,
 };
+use engine::planted::{Bug, assert_fails_with};
 use types::{Offset, ProducerEpoch, ProducerId, Sequence, Timestamp};
 
 use crate::support::*;
@@ -301,7 +303,11 @@ fn no_damage_of_an_index_or_its_checksums_changes_a_transaction() {
         let intact = std::fs::read(fixture.path(index)).unwrap();
         for at in 0..intact.len() {
             flip(&fixture, index, at);
-            assert_eq!(all_aborted(&log), expected, "byte {at}");
+            assert_eq!(
+                all_aborted(&log),
+                expected,
+                "a flipped bit changes a transaction: byte {at}"
+            );
             assert_eq!(std::fs::read(fixture.path(index)).unwrap(), intact);
         }
         log.close().await.unwrap();
@@ -350,6 +356,122 @@ fn no_damage_of_an_index_or_its_checksums_changes_a_transaction() {
             expected
         );
     });
+}
+
+/// Breaks in production: on a new replica, a transaction whose marker is lost takes the outcome of its producer's next one.
+#[test]
+fn a_copy_of_a_damaged_log_keeps_the_outcome_of_each_transaction() {
+    run(async {
+        let mut dice = Dice(0x9e37_79b9);
+        let original = Fixture::new();
+        let log = original.open(small_config()).await;
+        let mut writers = [1, 2, 3, 4].map(Writer::new);
+        let kinds = [ControlRecordType::Commit, ControlRecordType::Abort];
+        for _ in 0..100 {
+            let writer = &mut writers[dice.roll(4) as usize];
+            match kinds.get(dice.roll(5) as usize) {
+                Some(kind) => writer.end(&log, *kind).await,
+                None => writer.write(&log, &[("key", Some("value"))]).await,
+            };
+        }
+        // One transaction stays open.
+        writers[0].write(&log, &[("key", Some("open"))]).await;
+        for writer in &writers[1..] {
+            writer.end(&log, ControlRecordType::Commit).await;
+        }
+        log.roll(NOW).await.unwrap();
+        let (expected, end) = (committed(&log), log.end_offset());
+        log.close().await.unwrap();
+
+        for one_in in [2, 3, 4, 8] {
+            let (fixture, mut lost) = (original.copy(), BTreeSet::new());
+            let mut names = fixture.names();
+            names.sort();
+            for name in names.iter().filter(|name| name.ends_with(".log")) {
+                let intact = std::fs::read(fixture.path(name)).unwrap();
+                let (mut bytes, mut position) = (intact.clone(), 0);
+                for batch in Batches::new(&intact).map(Result::unwrap) {
+                    position += batch.size_bytes();
+                    if dice.roll(one_in) == 0 {
+                        bytes[position - 2] ^= 1;
+                        lost.insert(batch.base_offset().0);
+                    }
+                }
+                std::fs::write(fixture.path(name), bytes).unwrap();
+            }
+            let start = OpenState {
+                clean: true,
+                recovery_point: Some(end),
+                ..Default::default()
+            };
+            let (leader, _) = fixture.open_with(small_config(), start).await;
+            let rules = ScrubRules {
+                interval_ms: 1000,
+                bytes_per_second: 0.0,
+            };
+            leader.scrub(NOW, rules).await.unwrap();
+            let copy = Fixture::new();
+            let follower = copy.open(small_config()).await;
+            copy_with_fillers(&leader, &follower).await;
+
+            let open =
+                |log: &Log| [1, 2, 3, 4].map(|id| log.has_open_transaction(ProducerId(id), ProducerEpoch(0)));
+            assert_eq!(
+                open(&follower)[1..],
+                [false; 3],
+                "a transaction has another outcome"
+            );
+            let offsets = |rows: &[Row]| -> Vec<i64> {
+                let offsets = rows.iter().map(|row| row.offset);
+                offsets.filter(|offset| !lost.contains(offset)).collect()
+            };
+            // The open transaction begins later on the copy if its first batch is lost.
+            let mut found = committed(&follower);
+            found.retain(|row| row.offset < leader.last_stable_offset().0);
+            assert_eq!(
+                offsets(&found),
+                offsets(&expected),
+                "a transaction has another outcome"
+            );
+            assert!(
+                open(&follower)[0] || lost.contains(&(end.0 - 4)),
+                "an open transaction has ended"
+            );
+        }
+    });
+}
+
+async fn copy_with_fillers(leader: &Log, follower: &Log) {
+    let (markers, ranges) = (leader.lost_markers().await.unwrap(), leader.bad_ranges());
+    leader.set_high_watermark(leader.end_offset());
+    while follower.end_offset() < leader.end_offset() {
+        let from = follower.end_offset();
+        let mut ranges = ranges.iter();
+        let batch = match ranges.find(|range| (range.first_offset..range.next_offset).contains(&from)) {
+            Some(range) => markers.filler(leader, from..range.next_offset).unwrap().to_vec(),
+            None => bytes_of(&leader.read(from, 1, leader.end_offset(), true).unwrap().pieces),
+        };
+        follower.append_as_follower(batch[..].into(), NOW).unwrap();
+    }
+    commit_all(follower).await;
+}
+
+#[test]
+fn each_planted_bug_fails_its_schedule() {
+    for bug in Bug::OF_TRANSACTION_SCHEDULES {
+        let (schedule, loss): (fn(), _) = match bug {
+            Bug::TransactionIndexNotChecked => (
+                no_damage_of_an_index_or_its_checksums_changes_a_transaction,
+                "a flipped bit changes a transaction",
+            ),
+            Bug::LostAbortNotRebuilt | Bug::LostCommitNotRebuilt => (
+                a_copy_of_a_damaged_log_keeps_the_outcome_of_each_transaction,
+                "a transaction has another outcome",
+            ),
+            _ => panic!("{bug:?} has no schedule"),
+        };
+        assert_fails_with(*bug, schedule, loss);
+    }
 }
 
 #[test]

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use std::rc::Rc;
 use std::time::Duration;
 
+use engine::batch::Batches;
 use engine::log::file_name::FileKind;
 use metadata::image::ConfigResource;
 use reactor::sim::ProcessId;
@@ -18,6 +19,7 @@ use crate::groups::{commit_offset, committed_offset};
 use crate::invariants::GROUP_OFFSETS;
 use crate::plan::Plan;
 use crate::scenario::Scenario;
+use crate::transactional_producer::{self, Outcomes, TransactionalProducer, offset_of};
 use crate::{replicas, requests, steps};
 
 const OFFSETS: &str = "__consumer_offsets";
@@ -28,8 +30,11 @@ const SEGMENT_BYTES: &str = "1024";
 const UNTIL_SETTLED: Duration = Duration::from_secs(3);
 /// A leader waits 30 s for a replica that has the records.
 const UNTIL_GIVEN_UP: Duration = Duration::from_secs(30);
+/// If all replicas are damaged, each may find its damage only when it leads, and then waits as long.
+const UNTIL_ALL_GIVE_UP: Duration = Duration::from_secs(100);
 
-/// A group keeps its offset when a damaged replica takes over, and when an older commit is damaged on the last replica.
+/// A group keeps its offset when a damaged replica takes over, and when an older commit or a transaction marker is damaged on the last
+/// replica or on all replicas.
 pub struct DamagedOffsets;
 
 impl Scenario for DamagedOffsets {
@@ -38,7 +43,11 @@ impl Scenario for DamagedOffsets {
 
     fn plan(_: u64) -> Plan {
         Plan {
-            properties: &["offsets.topic.num.partitions=1", "log.cleaner.backoff.ms=3600000"],
+            properties: &[
+                "offsets.topic.num.partitions=1",
+                "transaction.state.log.num.partitions=1",
+                "log.cleaner.backoff.ms=3600000",
+            ],
             ..Plan::quiet(BROKERS, 1)
         }
     }
@@ -56,7 +65,7 @@ impl Scenario for DamagedOffsets {
             await_in_sync(cluster)?;
             stop(cluster, [leader])?;
             // Only damaged replicas run meanwhile, so no answer is as good as the right one.
-            let question = ask(cluster);
+            let question = ask(cluster, GROUP);
             steps::step(cluster, UNTIL_SETTLED)?;
             check(cluster, question, offset)?;
             steps::step(cluster, UNTIL_SETTLED)?;
@@ -64,22 +73,82 @@ impl Scenario for DamagedOffsets {
             replicas::check_identical(cluster, OFFSETS, 0)?;
         }
 
+        transact(cluster, 10)?;
+        commit(cluster, 7_003)?;
         let leader = await_in_sync(cluster)?;
         stop(cluster, others(leader))?;
         stop(cluster, [leader])?;
         flip_value(cluster, leader, 7_001);
+        flip_marker(cluster, leader, COMMIT);
+        flip_marker(cluster, leader, LAST_ABORT);
         for broker in others(leader) {
             cluster.change_files(broker, || disk::remove_dir_all(Path::new(FOLDER)));
         }
         cluster.start_missing();
         steps::step(cluster, UNTIL_GIVEN_UP)?;
-        let question = ask(cluster);
+        let question = ask(cluster, GROUP);
         check(cluster, question, 7_003)?;
         commit(cluster, 7_004)?;
         steps::step(cluster, UNTIL_SETTLED)?;
         await_in_sync(cluster)?;
-        replicas::check_identical(cluster, OFFSETS, 0)
+        replicas::check_identical(cluster, OFFSETS, 0)?;
+        let question = ask(cluster, transactional_producer::GROUP);
+        check(cluster, question, offset_of(10))?;
+        damage_all_replicas(cluster)
     }
+}
+
+/// All replicas lose two markers. When they have given up these ranges, they lose a commit in a later segment.
+fn damage_all_replicas(cluster: &mut Cluster) -> Result<(), Violation> {
+    transact(cluster, 20)?;
+    commit(cluster, 7_005)?;
+    commit(cluster, 7_006)?;
+    let leader = await_in_sync(cluster)?;
+    stop(cluster, others(leader).chain([leader]))?;
+    for broker in 0..BROKERS {
+        flip_marker(cluster, broker, COMMIT);
+        flip_marker(cluster, broker, LAST_ABORT);
+    }
+    cluster.start_missing();
+    check_after_giving_up(cluster, transactional_producer::GROUP, offset_of(20))?;
+    steps::step(cluster, UNTIL_GIVEN_UP)?;
+
+    let leader = await_in_sync(cluster)?;
+    (0..BROKERS).for_each(|broker| flip_value(cluster, broker, 7_005));
+    stop(cluster, [leader])?;
+    cluster.start_missing();
+    check_after_giving_up(cluster, GROUP, 7_006)
+}
+
+fn check_after_giving_up(cluster: &mut Cluster, group: &'static str, offset: i64) -> Result<(), Violation> {
+    let question = ask(cluster, group);
+    let deadline = cluster.world.now() + UNTIL_ALL_GIVE_UP;
+    while question.offset.get().is_none() && cluster.world.now() < deadline {
+        steps::step(cluster, UNTIL_SETTLED)?;
+    }
+    check(cluster, question, offset)
+}
+
+/// The markers of [`transact`], counted from the end of the log.
+const COMMIT: usize = 2;
+const LAST_ABORT: usize = 0;
+
+/// Commits one transaction, and aborts two. Without the first marker, the group loses its offset. Without the last one, that offset never
+/// becomes stable.
+fn transact(cluster: &mut Cluster, number: u64) -> Result<(), Violation> {
+    let access = steps::access(cluster);
+    let mut producer = TransactionalProducer::new(access.clone(), true, Outcomes::default());
+    let client = cluster.start_client("transactional", async move {
+        producer.identify().await;
+        producer.commit(Some(number)).await;
+        producer.abort(number + 1).await;
+        producer.abort(number + 2).await;
+        let group = transactional_producer::GROUP;
+        while committed_offset(&access, group, 0, true).await.is_none() {
+            pause().await;
+        }
+    });
+    steps::wait_for(cluster, client, "transactions end")
 }
 
 fn others(broker: usize) -> impl Iterator<Item = usize> {
@@ -123,19 +192,19 @@ fn commit(cluster: &mut Cluster, offset: i64) -> Result<(), Violation> {
     steps::wait_for(cluster, client, "offsets are committed")
 }
 
-/// A client that asks for the group's offset until it gets one.
+/// A client that asks for the group's stable offset until it gets one.
 struct Question {
     client: ProcessId,
     offset: Rc<Cell<Option<i64>>>,
 }
 
-fn ask(cluster: &mut Cluster) -> Question {
+fn ask(cluster: &mut Cluster, group: &'static str) -> Question {
     let (access, offset) = (steps::access(cluster), Rc::new(Cell::new(None)));
     let found = offset.clone();
     let client = cluster.start_client("consumer", async move {
         while found.get().is_none() {
             pause().await;
-            found.set(committed_offset(&access, GROUP, 0, false).await);
+            found.set(committed_offset(&access, group, 0, true).await);
         }
     });
     Question { client, offset }
@@ -169,14 +238,19 @@ fn await_in_sync(cluster: &mut Cluster) -> Result<usize, Violation> {
     Ok(leader.get().expect("the observer has ended"))
 }
 
+/// The newest comes first.
+fn segments(cluster: &Cluster, broker: usize) -> impl Iterator<Item = PathBuf> + use<> {
+    let disk = cluster.world.disk(cluster.brokers[broker].host);
+    let names = disk.names(Path::new(FOLDER)).into_iter().rev();
+    names
+        .filter(|name| name.ends_with(".log"))
+        .map(|name| Path::new(FOLDER).join(name))
+}
+
 /// The segment with the last commit of `offset`, and the position of that value.
 fn find(cluster: &Cluster, broker: usize, offset: i64) -> (PathBuf, u64) {
     let disk = cluster.world.disk(cluster.brokers[broker].host);
-    let names = disk.names(Path::new(FOLDER)).into_iter().rev();
-    let mut segments = names
-        .filter(|name| name.ends_with(".log"))
-        .map(|name| Path::new(FOLDER).join(name));
-    let found = segments.find_map(|path| {
+    let found = segments(cluster, broker).find_map(|path| {
         let position = disk
             .cached(&path)?
             .windows(8)
@@ -192,6 +266,22 @@ fn flip_value(cluster: &Cluster, broker: usize, offset: i64) {
         .world
         .disk(cluster.brokers[broker].host)
         .flip_bit(&path, position + 7, 7);
+}
+
+fn flip_marker(cluster: &Cluster, broker: usize, from_end: usize) {
+    let disk = cluster.world.disk(cluster.brokers[broker].host);
+    let mut markers = segments(cluster, broker).flat_map(|path| {
+        let (bytes, mut end, mut markers) = (disk.cached(&path).expect("a segment"), 0, Vec::new());
+        for batch in Batches::new(&bytes).map_while(Result::ok) {
+            end += batch.size_bytes() as u64;
+            if batch.attributes().is_control() {
+                markers.push((path.clone(), end));
+            }
+        }
+        markers.into_iter().rev()
+    });
+    let (path, end) = markers.nth(from_end).expect("the replica has the marker");
+    disk.flip_bit(&path, end - 2, 0);
 }
 
 /// Hits a batch before the commit of `offset`. A replay that continued at the raised offset would skip that commit.

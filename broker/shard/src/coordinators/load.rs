@@ -20,11 +20,7 @@ pub(super) async fn replay<C: Hosted>(
 ) -> Result<(), WholeLogError> {
     let is_lost = |offset| {
         !partition.log.is_replicated()
-            || shard
-                .replication
-                .damaged
-                .given_up_from(&partition.id, offset)
-                .is_some()
+            || shard.replication.damaged.is_given_up(&partition.id, offset)
             || planted::is(Bug::RepairableRangeSkipped)
     };
     each_batch(partition, is_lost, |batch| replay_batch(host, partition, batch)).await

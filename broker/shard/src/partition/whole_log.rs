@@ -5,7 +5,7 @@ use std::ops::Range;
 use bytes::BytesMut;
 use engine::batch::{Batch, BatchError, Batches};
 use engine::log::damage::{Damage, DamageAt};
-use engine::log::{Log, ReadError, ReadFrom, ReadSlice};
+use engine::log::{Log, LostMarkers, ReadError, ReadFrom, ReadSlice};
 use engine::planted::{self, Bug};
 use reactor::SendChunk;
 use types::Offset;
@@ -47,7 +47,8 @@ async fn read(log: &Log, from: Offset, end: Offset) -> Result<ReadSlice, ReadErr
 /// segment verified. Fails if that batch is the first one.
 pub async fn read_chunk(log: &Log, from: Offset, end: Offset) -> Result<(BytesMut, Offset), WholeLogError> {
     let slice = read(log, from, end).await?;
-    let mut bytes = SendChunk::gather(&slice.pieces).await?;
+    let gathered = SendChunk::gather(&slice.pieces).await;
+    let mut bytes = gathered.inspect_err(|_| log.suspect(from))?;
     let (mut valid_bytes, mut next) = (0, from);
     while let Some(rest) = bytes.get(valid_bytes..).filter(|rest| !rest.is_empty()) {
         match check_first(rest, next..slice.next_offset) {
@@ -86,7 +87,7 @@ fn check_first(bytes: &[u8], offsets: Range<Offset>) -> Result<Batch<'_>, WholeL
 /// another broker becomes leader.
 ///
 /// Skipping a quarantined range brings outdated records back into effect. So it is an error, unless `is_lost` says that no replica has
-/// the offset.
+/// the offset. `visit` then gets only the rebuilt transaction markers of that range.
 pub async fn each_batch(
     partition: &Partition,
     is_lost: impl Fn(Offset) -> bool,
@@ -94,6 +95,8 @@ pub async fn each_batch(
 ) -> Result<(), WholeLogError> {
     let end = partition.log.end_offset();
     let mut next = partition.log.start_offset();
+    // The rebuilt markers, and the bad ranges that the log had then.
+    let mut rebuilt = (LostMarkers::default(), Vec::new());
     while next < end {
         let (bytes, _) = match read_chunk(&partition.log, next, end).await {
             Err(WholeLogError::Read(ReadError::Damaged {
@@ -107,6 +110,14 @@ pub async fn each_batch(
             })) if is_lost(offset) => {
                 tracing::error!(topic = %partition.topic, partition = partition.id.partition.0, from = %offset, below = %next_offset,
                     "skipping records that no replica can read");
+                let ranges = partition.log.bad_ranges();
+                if ranges != rebuilt.1 && !planted::is(Bug::LostMarkersNotReplayed) {
+                    rebuilt = (partition.log.lost_markers().await?, ranges);
+                }
+                for marker in rebuilt.0.within(offset..next_offset) {
+                    let visited = Batch::only(marker).and_then(|marker| visit(&marker));
+                    visited.map_err(|why| WholeLogError::Batch { at: offset, why })?;
+                }
                 next = next_offset;
                 continue;
             }

@@ -8,7 +8,8 @@
 //! An unreported or withdrawn replica does not follow. Its fetches would bring it back into the ISR. `super::damage_repair` has
 //! the task that takes a replica through these stages.
 //!
-//! A bad range that no replica can supply is *given up*. Followers then get an empty batch in its place, and coordinators skip it.
+//! A bad range that no replica can supply is *given up*. Followers then get empty batches in its place, and coordinators skip it.
+//! Both get its transaction markers, which the log rebuilds.
 
 use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
@@ -16,6 +17,8 @@ use std::ops::Range;
 use std::rc::Rc;
 use std::time::Duration;
 
+use bytes::Bytes;
+use engine::log::LostMarkers;
 use engine::planted::{self, Bug};
 use metadata::controller::all_report_logs;
 use metadata::image::{ClusterImage, PartitionImage};
@@ -41,7 +44,7 @@ pub struct DamagedReplicas {
     /// Offsets that no replica had any more. They stay until the broker stops, or the topic is deleted.
     lost: RefCell<BTreeMap<TopicIdPartition, Range<Offset>>>,
     /// Bad ranges that no other replica can supply. They stay until the log has no damage.
-    given_up: RefCell<BTreeMap<TopicIdPartition, Vec<Range<Offset>>>>,
+    given_up: RefCell<BTreeMap<TopicIdPartition, GivenUp>>,
     /// Logs that must not take records before the journal has forgotten their earlier ones.
     needs_reset: RefCell<BTreeSet<TopicIdPartition>>,
     found_count: Cell<u64>,
@@ -49,6 +52,20 @@ pub struct DamagedReplicas {
     pub(super) report_turns: Budget,
     /// The leader keeps one fetch session for the repairs of a shard.
     pub(super) refetch_turn: Budget,
+}
+
+#[derive(Default)]
+struct GivenUp {
+    ranges: Vec<Range<Offset>>,
+    markers: LostMarkers,
+}
+
+impl GivenUp {
+    /// The offsets from `from` to the end of its range.
+    fn rest(&self, from: Offset) -> Option<Range<Offset>> {
+        let range = self.ranges.iter().find(|range| range.contains(&from))?;
+        (!planted::is(Bug::LostRangeNotGivenUp)).then_some(from..range.end)
+    }
 }
 
 #[derive(Clone, Debug)]
@@ -218,22 +235,35 @@ impl DamagedReplicas {
         self.needs_reset.borrow_mut().remove(key);
     }
 
-    /// The offsets from `from` to the end of its bad range, if that range is given up.
-    pub fn given_up_from(&self, key: &TopicIdPartition, from: Offset) -> Option<Range<Offset>> {
+    pub fn is_given_up(&self, key: &TopicIdPartition, offset: Offset) -> bool {
         let given_up = self.given_up.borrow();
-        let range = given_up.get(key)?.iter().find(|range| range.contains(&from))?;
-        (!planted::is(Bug::LostRangeNotGivenUp)).then_some(from..range.end)
+        given_up
+            .get(key)
+            .is_some_and(|given_up| given_up.rest(offset).is_some())
     }
 
-    /// Returns whether the range was not given up before.
-    pub(super) fn give_up(&self, key: TopicIdPartition, offsets: &Range<Offset>) -> bool {
+    /// The batch that a follower gets for a fetch at `from`, if that offset is given up.
+    pub(super) fn filler(&self, partition: &Partition, from: Offset) -> Option<Bytes> {
+        let given_up = self.given_up.borrow();
+        let given_up = given_up.get(&partition.id)?;
+        given_up.markers.filler(&partition.log, given_up.rest(from)?)
+    }
+
+    /// Whether [`DamagedReplicas::give_up`] would add anything with this range.
+    pub(super) fn is_new(&self, key: &TopicIdPartition, offsets: &Range<Offset>) -> bool {
+        let given_up = self.given_up.borrow();
+        !offsets.is_empty()
+            && given_up
+                .get(key)
+                .is_none_or(|given_up| !given_up.ranges.contains(offsets))
+    }
+
+    /// `markers` are those of the whole log.
+    pub(super) fn give_up(&self, key: TopicIdPartition, ranges: &[Range<Offset>], markers: LostMarkers) {
         let mut given_up = self.given_up.borrow_mut();
-        let ranges = given_up.entry(key).or_default();
-        let is_new = !offsets.is_empty() && !ranges.contains(offsets);
-        if is_new {
-            ranges.push(offsets.clone());
-        }
-        is_new
+        let given_up = given_up.entry(key).or_default();
+        given_up.ranges.extend_from_slice(ranges);
+        given_up.markers = markers;
     }
 
     pub fn missing_offsets(&self) -> Vec<MissingOffsets> {

@@ -3,17 +3,19 @@
 //! The order prevents this loss: a replica truncates its damaged records while it is in the ISR. The leader dies, the replica is
 //! elected, and the others truncate their logs to match.
 
+use std::ops::Range;
 use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
 use engine::log::Flaw;
+use engine::log::scrub::BadRange;
 use engine::planted::{self, Bug};
 use engine::replica::FollowerView;
 use metadata::controller::{DamagedReplica, ReplicaDamage, ReportDamage, Request, Response};
 use metadata::image::PartitionImage;
 use reactor::Instant;
-use types::{BrokerId, TopicIdPartition};
+use types::{BrokerId, Offset, TopicIdPartition};
 
 use super::damage::{self, DamagedReplicas, Entry, Stage, can_repair, is_overdue};
 use super::refetch::{Refetch, RefetchError};
@@ -36,6 +38,7 @@ pub(super) async fn run(shard: Rc<Shard>, key: TopicIdPartition, number: u64) {
         number,
         failing_since: None,
         all_active_since: None,
+        asked_for: Vec::new(),
     };
     let mut pause = PAUSE;
     while let Some((entry, partition)) = repair.current() {
@@ -67,6 +70,8 @@ struct Repair<'a> {
     failing_since: Option<Instant>,
     /// Since when all replicas are alive, as far as this task has looked.
     all_active_since: Option<Instant>,
+    /// The bad ranges that the log had when this repair was abandoned.
+    asked_for: Vec<BadRange>,
 }
 
 impl Repair<'_> {
@@ -149,7 +154,7 @@ impl Repair<'_> {
             self.accept_gap(&opened);
         }
         if self.may_give_up(&opened) {
-            self.give_up_ranges(&opened, partition);
+            self.give_up_as_leader(&opened, partition).await;
         }
         if opened.log.first_flaw().is_none() {
             self.enter(Stage::CatchingUp);
@@ -158,19 +163,34 @@ impl Repair<'_> {
     }
 
     /// Gives up each bad range before whose end all followers fetch. None of them has its records, and none could ever get in sync.
-    fn give_up_ranges(&self, opened: &Partition, partition: &PartitionImage) {
+    async fn give_up_as_leader(&self, opened: &Partition, partition: &PartitionImage) {
+        let mut lost = Vec::new();
         for range in opened.log.bad_ranges() {
             let offsets = range.first_offset..range.next_offset;
             let lacks = |follower: FollowerView| {
                 self.is_written_off(partition, follower.id)
                     || follower.offset.is_some_and(|offset| offset < offsets.end)
             };
-            if opened.leading(|leader| leader.followers().all(lacks)) == Some(true)
-                && self.damaged.give_up(self.key, &offsets)
-            {
-                self.damaged.note_lost(self.shard, self.key, offsets);
+            if opened.leading(|leader| leader.followers().all(lacks)) == Some(true) {
+                lost.push(offsets);
             }
         }
+        for offsets in self.give_up(opened, lost).await.unwrap_or_default() {
+            self.damaged.note_lost(self.shard, self.key, offsets);
+        }
+    }
+
+    /// Returns the ranges that were not given up before. `None` if the caller must try again.
+    async fn give_up(&self, opened: &Partition, mut lost: Vec<Range<Offset>>) -> Option<Vec<Range<Offset>>> {
+        lost.retain(|offsets| self.damaged.is_new(&self.key, offsets));
+        if !lost.is_empty() {
+            let markers = opened.log.lost_markers().await.inspect_err(|error| {
+                tracing::warn!(topic = %opened.topic, partition = self.key.partition.0, %error, "cannot search for lost transaction markers");
+            });
+            self.current()?;
+            self.damaged.give_up(self.key, &lost, markers.ok()?);
+        }
+        Some(lost)
     }
 
     fn is_active(&self, id: BrokerId) -> bool {
@@ -255,18 +275,28 @@ impl Repair<'_> {
         if !matches!(error, RefetchError::LeaderDamaged) || self.current().is_none() {
             return;
         }
-        if is_overdue(*self.failing_since.get_or_insert_with(reactor::now)) {
-            tracing::error!(topic = %opened.topic, partition = self.key.partition.0, from = %entry.offsets.start, below = %entry.offsets.end,
-                "cannot repair a replica, because the same records are damaged on the leader");
-            if let Some(Flaw::BadRange(offsets)) = opened.log.first_flaw()
-                && self.may_give_up(&opened)
-            {
-                self.damaged.give_up(self.key, &offsets);
-            }
-            self.accept_gap(&opened);
-            opened.log.set_pending_refetch(None).await;
-            self.enter(Stage::Abandoned);
+        // A replica that has just returned gets its time, too. Otherwise nothing would be given up before the next attempt.
+        let is_waiting = self.all_active_since.is_some() && !self.have_all_had_time();
+        if !is_overdue(*self.failing_since.get_or_insert_with(reactor::now)) || is_waiting {
+            return;
         }
+        self.accept_gap(&opened);
+        self.asked_for = opened.log.bad_ranges();
+        opened.log.set_scrub_paused(true);
+        let refetch = Refetch::new(self.shard, &opened, leader, partition.leader_epoch);
+        let salvaged = refetch.salvage().await;
+        opened.log.set_scrub_paused(false);
+        let Ok(mut lost) = salvaged else { return };
+        if planted::is(Bug::OnlyFirstRangeGivenUp) {
+            lost.truncate(1);
+        }
+        if self.may_give_up(&opened) && self.give_up(&opened, lost).await.is_none() {
+            return;
+        }
+        tracing::error!(topic = %opened.topic, partition = self.key.partition.0, from = %entry.offsets.start, below = %entry.offsets.end,
+            "cannot repair a replica, because the same records are damaged on the leader");
+        opened.log.set_pending_refetch(None).await;
+        self.enter(Stage::Abandoned);
     }
 
     async fn end_if_in_sync(&self, entry: &Entry, partition: &PartitionImage) {
@@ -292,8 +322,13 @@ impl Repair<'_> {
     async fn end_if_due(&self, entry: &Entry, partition: &PartitionImage) {
         // No leader was asked if this was the only replica. A new one then waits at the damage.
         let was_alone = self.failing_since.is_none();
-        let is_due = (was_alone || reactor::now().saturating_since(entry.found_at) >= TRY_AGAIN_AFTER)
-            && can_repair(&self.shard.image(), partition);
+        // A coordinator finds a later bad range only when it has passed the earlier ones, and then waits there.
+        let has_new_range = self.shard.partitions.opened(&self.key).is_some_and(|opened| {
+            let ranges = opened.log.bad_ranges();
+            ranges.iter().any(|range| !self.asked_for.contains(range)) && !planted::is(Bug::LaterRangeWaits)
+        });
+        let has_waited = reactor::now().saturating_since(entry.found_at) >= TRY_AGAIN_AFTER;
+        let is_due = (was_alone || has_new_range || has_waited) && can_repair(&self.shard.image(), partition);
         // Only an open log begins a repair, and an idle one has closed by now.
         let opened = match is_due && !planted::is(Bug::ClosedLogNotRepaired) {
             true => self.open().await,

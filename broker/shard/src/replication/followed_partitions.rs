@@ -585,10 +585,9 @@ impl FollowedPartitions {
         // A repair gets the error instead: it would truncate intact records for an empty batch.
         if matches!(slice, Err(ReadError::Damaged { .. }))
             && !self.is_repair
-            && let Some(lost) = shard.replication.damaged.given_up_from(key, from)
-            && let Some(batch) = partition.log.empty_batch(lost)
+            && let Some(batch) = shard.replication.damaged.filler(&partition, from)
         {
-            read.bytes = batch.len() as u32; // only a header
+            read.bytes = batch.len() as u32; // a header, and at most a marker
             read.records = vec![SendChunk::Bytes(batch)];
             return ReadResult::Found(read);
         }

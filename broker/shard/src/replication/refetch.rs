@@ -109,6 +109,25 @@ impl<'a> Refetch<'a> {
         Ok(())
     }
 
+    /// For a log whose first bad range the leader cannot read: patches the ranges that it can read, and returns the offsets of the others.
+    pub(super) async fn salvage(mut self) -> Result<Vec<Range<Offset>>, RefetchError> {
+        let (shard, partition) = (self.shard, self.partition);
+        let _turn = shard.replication.damaged.refetch_turn.reserve(1).await;
+        let mut lost = Vec::new();
+        for range in partition.log.bad_ranges() {
+            partition.mark_used();
+            let asked = match partition.log.begin_patch_of(range) {
+                Some(patch) => self.patch(patch).await.map(drop),
+                None => self.fetch(range.first_offset).await.map(drop),
+            };
+            match asked {
+                Err(RefetchError::LeaderDamaged) => lost.push(range.first_offset..range.next_offset),
+                asked => asked?,
+            }
+        }
+        Ok(lost)
+    }
+
     /// Returns whether the leader's batches have filled the range.
     async fn patch(&mut self, mut patch: Patch) -> Result<bool, RefetchError> {
         let partition = self.partition;

@@ -20,9 +20,10 @@
 //! offset where the log continues. All other records stay readable (see `read`). A file beside the segment stores the
 //! ranges (see `quarantine`), and is removed with it. Compaction stops before such a segment, because it does not
 //! know the keys in the bad range. Retention removes the segment like any other. A replica fetches the range again
-//! from its leader (see `patch`).
+//! from its leader (see `patch`). If no replica has it, only its transaction markers are rebuilt (see `lost_markers`).
 
 mod job;
+mod lost_markers;
 mod patch;
 mod quarantine;
 mod read;
@@ -33,6 +34,7 @@ use std::path::Path;
 
 use reactor::disk;
 
+pub use lost_markers::LostMarkers;
 pub use patch::{Patch, PatchProgress};
 pub use quarantine::{BadRange, Quarantine, QuarantineError, RANGES_MAX};
 

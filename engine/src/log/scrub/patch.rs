@@ -69,8 +69,15 @@ impl Log {
 
     /// The patch for the first bad range. `None` if only a truncation repairs the log.
     pub fn begin_patch(&self) -> Option<Patch> {
+        let (_, range) = self.inner.state.borrow().first_bad_range()?;
+        self.begin_patch_of(range)
+    }
+
+    /// The patch for one of [`Log::bad_ranges`].
+    pub fn begin_patch_of(&self, range: BadRange) -> Option<Patch> {
         let state = self.inner.state.borrow();
-        let (base_offset, range) = state.first_bad_range()?;
+        let mut quarantines = state.quarantines.iter();
+        let (&base_offset, _) = quarantines.find(|(_, quarantine)| quarantine.ranges().contains(&range))?;
         let segment = state.closed.get(&base_offset)?;
         // The leader may have removed a tombstone of the gap, whose earlier value this log would keep.
         let is_compacted_gap = range.is_gap() && state.config.cleanup_policy.compact;
