@@ -210,6 +210,8 @@ types::planted_bugs! {
         BadRangeNotRepaired,
         /// The leader epoch of a batch is not compared with the log's epochs.
         BatchEpochNotChecked,
+        /// A slice of a segment is sent without a check of its base offsets.
+        SentOffsetsNotChecked,
     }
 
     /// The scenario `damaged-offsets` of clusters is a schedule for these.

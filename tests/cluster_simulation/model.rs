@@ -119,8 +119,6 @@ pub struct State {
     served: BTreeMap<(usize, i32), Served>,
     /// A disk is damaged. Leaders send records without a check of their CRC, so readers may get invalid batches, and ask again.
     pub has_damage: bool,
-    /// Batches with a flipped bit in their base offset, which no CRC covers. Readers treat them as invalid.
-    pub misplaced_batches: Vec<Vec<u8>>,
     violation: Option<Violation>,
     pub figures: Figures,
 }
@@ -138,7 +136,6 @@ impl Model {
             idempotent: BTreeSet::new(),
             served: BTreeMap::new(),
             has_damage: false,
-            misplaced_batches: Vec::new(),
             violation: None,
             figures: Figures::default(),
         })))
@@ -170,8 +167,7 @@ impl State {
 
     /// Whether a reader must drop this batch, and all later ones of the response, because of damage that the test has caused.
     pub fn is_damaged(&self, batch: &Batch<'_>) -> bool {
-        let is_misplaced = || self.misplaced_batches.iter().any(|bytes| bytes == batch.bytes());
-        self.has_damage && (batch.verify_crc().is_err() || is_misplaced())
+        self.has_damage && batch.verify_crc().is_err()
     }
 
     pub fn add_idempotent(&mut self, producer: u32) {

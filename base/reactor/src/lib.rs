@@ -43,6 +43,7 @@ mod filesystem;
 #[cfg(feature = "simulation")]
 mod free_port;
 pub mod gssapi;
+mod inspector;
 mod join;
 mod kernel;
 mod lending;
@@ -101,6 +102,7 @@ pub use direct::DirectFile;
 pub use file::{File, OpenMode};
 #[cfg(feature = "simulation")]
 pub use free_port::free_port;
+pub use inspector::{Inspect, Inspector};
 pub use join::join_all;
 pub use kernel::{KernelVersion, REPORTS_WRITEBACK_ERRORS, SYNCFS_REPORTS_ERRORS, kernel_version};
 pub use limits::{FileUse, file_use, raise_file_limit};

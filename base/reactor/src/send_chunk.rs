@@ -10,6 +10,7 @@ use bytes::{Buf, Bytes, BytesMut};
 use crate::cold::{self, Chunk, Reader, Started};
 use crate::core;
 use crate::file::File;
+use crate::inspector::Inspector;
 use crate::metrics::Counters;
 use crate::residency::{self, Residency};
 use crate::timers::{Elapsed, timeout};
@@ -23,6 +24,8 @@ pub enum SendChunk {
         file: File,
         offset: u64,
         len: u32,
+        /// Whoever sends the slice shows it the bytes first.
+        inspector: Inspector,
     },
 }
 
@@ -39,14 +42,21 @@ impl SendChunk {
         self.len() == 0
     }
 
-    /// Reads all pieces into memory.
+    /// Reads all pieces into memory. Fails if an inspector rejects its slice.
     pub async fn gather(pieces: &[SendChunk]) -> io::Result<BytesMut> {
         let mut bytes = BytesMut::with_capacity(pieces.iter().map(SendChunk::len).sum());
         for piece in pieces {
             match piece {
                 SendChunk::Bytes(piece) => bytes.extend_from_slice(piece),
-                SendChunk::File { file, offset, len } => {
-                    bytes.extend_from_slice(&file.read(*offset, *len as usize).await?);
+                SendChunk::File {
+                    file,
+                    offset,
+                    len,
+                    inspector,
+                } => {
+                    let read = file.read(*offset, *len as usize).await?;
+                    inspector.clone().show(*offset, &read)?;
+                    bytes.extend_from_slice(&read);
                 }
             }
         }
@@ -91,7 +101,9 @@ impl Outgoing {
         let mut pieces = VecDeque::from(pieces);
         pieces.retain(|piece| !piece.is_empty());
         for piece in &pieces {
-            if let SendChunk::File { file, offset, len } = piece
+            if let SendChunk::File {
+                file, offset, len, ..
+            } = piece
                 && let Ok(os) = file.os()
             {
                 os.readers.note(*offset, u64::from(*len));
@@ -111,7 +123,10 @@ impl Outgoing {
 
     /// Makes sure that the next `send_some` does not block the thread on the disk.
     async fn prepare(&mut self) -> io::Result<()> {
-        let Some(SendChunk::File { file, offset, len }) = self.pieces.front() else {
+        let Some(SendChunk::File {
+            file, offset, len, ..
+        }) = self.pieces.front()
+        else {
             return Ok(());
         };
         let os = file.os()?;
@@ -162,7 +177,10 @@ impl Outgoing {
         let mut end = None;
         let mut next = None;
         for (at, piece) in self.pieces.iter().enumerate() {
-            let SendChunk::File { file, offset, len } = piece else {
+            let SendChunk::File {
+                file, offset, len, ..
+            } = piece
+            else {
                 continue;
             };
             let Ok(os) = file.os() else { return };
@@ -208,24 +226,31 @@ impl Outgoing {
     /// Sends as much as the socket accepts in one call, at most `SLICE_BYTES`. Never waits.
     fn send_some(&mut self, socket: RawFd) -> io::Result<usize> {
         let bytes_follow = matches!(self.pieces.get(1), Some(SendChunk::Bytes(_)));
-        match self.pieces.front() {
+        match self.pieces.front_mut() {
             None => Ok(0),
             Some(SendChunk::Bytes(_)) => {
                 let n = self.send_bytes(socket)?;
                 self.advance_bytes(n);
                 Ok(n)
             }
-            Some(SendChunk::File { file, offset, len }) => {
+            Some(SendChunk::File {
+                file,
+                offset,
+                len,
+                inspector,
+            }) => {
                 let len = *len as usize;
                 let n = match &self.front {
                     Front::Read(Chunk { bytes, .. }) => {
                         let part = &bytes[..bytes.len().min(SLICE_BYTES)];
                         let more = part.len() < bytes.len() || (part.len() == len && bytes_follow);
+                        inspector.show(*offset, part)?;
                         sys::socket::send(socket, &[io::IoSlice::new(part)], more)?
                     }
                     Front::Cached { until } => {
                         let known = usize::try_from(until.saturating_sub(*offset)).unwrap_or(usize::MAX);
                         let part = len.min(known).min(SLICE_BYTES);
+                        inspector.show_cached(file, *offset + part as u64)?;
                         sys::file::send_file(socket, file.os()?, *offset, part)?
                     }
                     Front::Unknown => unreachable!("`prepare` has looked"),

@@ -9,7 +9,10 @@ use std::time::Duration;
 use bytes::{Bytes, BytesMut};
 use common::page_cache::{directory, evict, has_cachestat};
 use common::{assert_same, drain, pair, pattern, piece};
-use reactor::{BackendChoice, Config, File, OpenMode, SendChunk, metrics, sleep, spawn, timeout, yield_now};
+use reactor::{
+    BackendChoice, Config, File, Inspect, Inspector, OpenMode, SendChunk, metrics, sleep, spawn, timeout,
+    yield_now,
+};
 
 const MIB: usize = 1 << 20;
 
@@ -33,6 +36,7 @@ fn slice(file: &File, offset: usize, len: usize) -> SendChunk {
         file: file.clone(),
         offset: offset as u64,
         len: len as u32,
+        inspector: Inspector::NONE,
     }
 }
 
@@ -414,5 +418,55 @@ on_both! {
         }
         // The first consumer is alone at the start.
         assert!(metrics().cold_bytes <= 36 * MIB as u64, "{}", metrics().cold_bytes);
+    }
+}
+
+/// Compares every `STEP`th byte with the pattern.
+#[derive(Clone, Debug)]
+struct Sampler {
+    content: Bytes,
+    wanted: u64,
+}
+
+const STEP: u64 = 5_000;
+
+impl Inspect for Sampler {
+    fn wanted(&self) -> u64 {
+        self.wanted
+    }
+
+    fn inspect(&mut self, bytes: &[u8]) -> std::io::Result<()> {
+        let is_equal = bytes[0] == self.content[self.wanted as usize];
+        self.wanted += STEP;
+        is_equal.then_some(()).ok_or(ErrorKind::InvalidData.into())
+    }
+
+    fn boxed_clone(&self) -> Box<dyn Inspect> {
+        Box::new(self.clone())
+    }
+}
+
+on_both! {
+    /// Breaks in production: a consumer gets a whole response with a damaged offset, from the disk or from the page cache.
+    async fn a_rejected_slice_never_arrives_whole() {
+        let dir = directory();
+        let content = Bytes::copy_from_slice(&pattern(2 * MIB));
+        let last = (content.len() as u64 - 1) / STEP * STEP;
+        for (number, is_cold) in [false, true].into_iter().enumerate() {
+            let path = dir.path().join(number.to_string());
+            let file = write(&path, &content);
+            for expected in [None, Some(ErrorKind::InvalidData)] {
+                if is_cold {
+                    evict(&path);
+                }
+                let inspector = Inspector::new(Sampler { content: content.clone(), wanted: STEP });
+                let len = (content.len() as u64 - STEP) as u32;
+                let piece = SendChunk::File { file: file.clone(), offset: STEP, len, inspector };
+                let (result, got) = sent(vec![piece]).await;
+                assert_eq!(result.err().map(|error| error.kind()), expected, "cold: {is_cold}");
+                assert_eq!(got.len() == len as usize, expected.is_none());
+                file.write_all_at(&[!content[last as usize]], last).expect("write");
+            }
+        }
     }
 }

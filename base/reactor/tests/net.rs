@@ -197,7 +197,7 @@ on_both! {
         file.write_all_at(&content, 0).expect("write");
         let (client, server) = pair().await;
         let sender = spawn(async move {
-            let slice = |offset, len| SendChunk::File { file: file.clone(), offset, len };
+            let slice = |offset, len| SendChunk::File { file: file.clone(), offset, len, inspector: reactor::Inspector::NONE };
             server.send(vec![
                 SendChunk::Bytes(Bytes::from_static(b"head")),
                 slice(123, 3 << 20),

@@ -78,6 +78,7 @@ async fn send(file: &File, len: usize) -> Vec<u8> {
         file: file.clone(),
         offset: 0,
         len: len as u32,
+        inspector: reactor::Inspector::NONE,
     };
     server.send(vec![slice]).await.expect("sent");
     drop(server);

@@ -16,6 +16,7 @@ use super::file_name::FileKind;
 use super::handle::Log;
 use super::notes::Notes;
 use super::scrub::Quarantine;
+use super::slice_check::FailedCheck;
 use super::state::State;
 use crate::batch::BatchBuilder;
 use crate::planted::{self, Bug};
@@ -33,8 +34,7 @@ pub(crate) struct Integrity {
     pub(super) is_scrub_paused: bool,
     /// Recovery has read the producers and the aborted transactions around a bad range. They may lack what that range had.
     pub(super) has_skipped_damage: bool,
-    /// The end of the log when it was loaded.
-    pub(super) loaded_end: Offset,
+    pub(super) failed_check: FailedCheck,
     /// An offset at which a read has failed. Its segment is verified next.
     pub(super) suspect: Option<Offset>,
     /// The first batch whose leader epoch differs from the log's epochs.
@@ -44,13 +44,13 @@ pub(crate) struct Integrity {
 }
 
 impl Integrity {
-    pub(super) fn new(notes: Notes, has_skipped_damage: bool, loaded_end: Offset) -> Integrity {
+    pub(super) fn new(notes: Notes, has_skipped_damage: bool) -> Integrity {
         Integrity {
             is_replicated: false,
             notes,
             is_scrub_paused: false,
             has_skipped_damage,
-            loaded_end,
+            failed_check: FailedCheck::default(),
             suspect: None,
             false_epoch: None,
             active_verified: None,

@@ -55,6 +55,7 @@ pub(crate) mod segment_syncs;
 mod segment_write;
 pub(crate) mod set_aside;
 mod settle;
+mod slice_check;
 mod state;
 mod synced_segments;
 mod tail;

@@ -8,18 +8,20 @@
 //! `index.interval.bytes` and one batch. The scan finds the start after a seek, or the end if `max_bytes` limits the
 //! answer.
 //!
-//! No checksum covers the base offset of a batch, so a read compares the headers that it sees with their neighbours.
+//! No checksum covers the base offset of a batch, so a read compares the headers that it sees with their neighbours. The
+//! others are checked while the slice is sent (`super::slice_check`).
 
 use std::io;
 use std::sync::Arc;
 
-use reactor::{File, SendChunk};
+use reactor::SendChunk;
 use thiserror::Error;
 
 use super::damage::DamageAt;
 use super::fault::DiskFault;
 use super::offset_index::relative;
 use super::read_from::{Absent, ReadFrom, Within};
+use super::slice_check::FileSlice;
 use super::state::State;
 use super::window::{BatchAt, SCAN_BYTES, ScanError, Window};
 use types::Offset;
@@ -326,54 +328,18 @@ impl State {
             return Ok(ReadSlice::empty(from));
         };
         let file = segment.file(dir)?;
-        if from < self.integrity.loaded_end && file.is_resident(start.position, bytes.into()) {
-            self.check_offsets(&file, start, end, from)?;
-        }
-        let piece = SendChunk::File {
-            file,
-            offset: start.position,
-            len: bytes,
+        let slice = FileSlice {
+            positions: start.position..end,
+            segment: start.base_offset,
+            // If a header has given `next_offset`, it may be the raised one.
+            offsets: from..next_offset.min(limit_offset),
         };
+        let piece = slice.into_chunk(file, &self.integrity.failed_check)?;
         Ok(ReadSlice {
             pieces: vec![piece],
             bytes,
             next_offset,
         })
-    }
-
-    /// Checks the offsets of all batches from `start` up to position `end`, as far as the page cache has their headers.
-    ///
-    /// Only batches that are older than the open log need this: the page cache got the newer ones from this process, not from the disk.
-    fn check_offsets(
-        &self,
-        file: &File,
-        start: BatchLocation,
-        end: u64,
-        from: Offset,
-    ) -> Result<(), DamageAt> {
-        let segment = match start.base_offset == self.active.segment.base_offset {
-            true => start.base_offset..self.end_offset,
-            false => start.base_offset..self.end_of_closed(start.base_offset),
-        };
-        let within = Within {
-            file,
-            read_from: ReadFrom::Memory,
-        };
-        let mut window = Window::new(&within, self.readable_bytes(start.base_offset), SCAN_BYTES);
-        let (mut position, mut expected) = (start.position, start.base_offset);
-        // The header after the slice shows whether the offset of its last batch was raised.
-        while let Ok(Some(batch)) = window.header(position) {
-            if batch.header.last_offset() < from {
-                expected = expected.max(from);
-            }
-            batch.check_follows(expected)?;
-            if position >= end {
-                break;
-            }
-            batch.check_within(&segment)?;
-            (position, expected) = (batch.end(), batch.header.next_offset());
-        }
-        Ok(())
     }
 
     /// Bytes of a segment that are in its file.

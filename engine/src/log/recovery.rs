@@ -436,7 +436,6 @@ impl Recovery {
             integrity: Integrity::new(
                 self.notes.clone(),
                 !self.start.clean && !self.quarantines.is_empty(),
-                end_offset,
             ),
             quarantines: std::mem::take(&mut self.quarantines),
             report: std::mem::take(&mut self.report),

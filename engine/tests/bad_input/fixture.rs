@@ -306,7 +306,9 @@ pub fn read_from(log: &Log, from: i64) -> Result<Read, String> {
     for piece in &slice.pieces {
         match piece {
             SendChunk::Bytes(piece) => bytes.extend_from_slice(piece),
-            SendChunk::File { file, offset, len } => {
+            SendChunk::File {
+                file, offset, len, ..
+            } => {
                 let at = bytes.len();
                 bytes.resize(at + *len as usize, 0);
                 file.read_exact_at(&mut bytes[at..], *offset)

@@ -232,7 +232,9 @@ fn values(log: &Log) -> Vec<(i64, String)> {
         for piece in &slice.pieces {
             let bytes = match piece {
                 SendChunk::Bytes(bytes) => bytes.to_vec(),
-                SendChunk::File { file, offset, len } => {
+                SendChunk::File {
+                    file, offset, len, ..
+                } => {
                     let mut bytes = vec![0; *len as usize];
                     file.read_exact_at(&mut bytes, *offset).expect("readable");
                     bytes

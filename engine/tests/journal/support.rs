@@ -223,7 +223,9 @@ pub fn bytes(log: &Log) -> Vec<u8> {
         for piece in slice.pieces {
             match piece {
                 SendChunk::Bytes(bytes) => all.extend_from_slice(&bytes),
-                SendChunk::File { file, offset, len } => {
+                SendChunk::File {
+                    file, offset, len, ..
+                } => {
                     let mut part = vec![0; len as usize];
                     file.read_exact_at(&mut part, offset)
                         .expect("the slice is in the file");

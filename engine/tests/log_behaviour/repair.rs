@@ -454,15 +454,16 @@ fn a_flipped_base_offset_is_neither_served_nor_compacted() {
                 bytes[number * size + 7 - bit / 8] ^= 1 << (bit % 8);
                 fs::write(fixture.path(&names[1]), bytes).unwrap();
                 let log = open_compacted(&fixture).await;
-                // ZFS does not report its cache.
-                let file = reactor::File::open(&fixture.path(&names[1]), reactor::OpenMode::Read).unwrap();
-                if file.is_resident(0, intact.len() as u64) {
-                    let read = log.read(base, u32::MAX, END, true);
-                    assert!(
-                        matches!(read, Err(ReadError::Damaged { .. })),
-                        "batch {number}, bit {bit}"
-                    );
+                // The first reader may fail only during the send. Its retry gets an error.
+                if let Ok(slice) = log.read(base, u32::MAX, END, true) {
+                    let sent = reactor::SendChunk::gather(&slice.pieces).await;
+                    assert!(sent.is_err(), "batch {number}, bit {bit}");
                 }
+                let read = log.read(base, u32::MAX, END, true);
+                assert!(
+                    matches!(read, Err(ReadError::Damaged { .. })),
+                    "batch {number}, bit {bit}"
+                );
                 assert!(matches!(
                     log.compact(NOW).await,
                     Err(CompactError::Damaged { .. })

@@ -38,7 +38,9 @@ pub fn bytes_of(pieces: &[SendChunk]) -> std::io::Result<Vec<u8>> {
     for piece in pieces {
         match piece {
             SendChunk::Bytes(piece) => bytes.extend_from_slice(piece),
-            SendChunk::File { file, offset, len } => {
+            SendChunk::File {
+                file, offset, len, ..
+            } => {
                 let from = bytes.len();
                 bytes.resize(from + *len as usize, 0);
                 file.read_exact_at(&mut bytes[from..], *offset)?;

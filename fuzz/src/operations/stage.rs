@@ -279,7 +279,9 @@ impl Stage {
         for piece in &slice.pieces {
             match piece {
                 SendChunk::Bytes(piece) => bytes.extend_from_slice(piece),
-                SendChunk::File { file, offset, len } => {
+                SendChunk::File {
+                    file, offset, len, ..
+                } => {
                     let at = bytes.len();
                     bytes.resize(at + *len as usize, 0);
                     file.read_exact_at(&mut bytes[at..], *offset)

@@ -5,7 +5,7 @@ use std::collections::VecDeque;
 use std::io::{self, BufRead, IoSlice, Write};
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
-use reactor::{File, SendChunk, Socket};
+use reactor::{File, Inspector, SendChunk, Socket};
 use rustls::Connection;
 use rustls::pki_types::CertificateDer;
 use types::Principal;
@@ -163,10 +163,16 @@ impl TlsStream {
         while let Some(chunk) = chunks.front_mut() {
             unsent += match chunk {
                 SendChunk::Bytes(_) => self.encrypt_bytes(&mut chunks)?,
-                SendChunk::File { file, offset, len } => {
+                SendChunk::File {
+                    file,
+                    offset,
+                    len,
+                    inspector,
+                } => {
                     let part = match read_resident(file, *offset, *len, &mut room)? {
-                        0 if *len > 0 => self.encrypt_cold(file, *offset, *len).await?,
+                        0 if *len > 0 => self.encrypt_cold(file, *offset, *len, inspector).await?,
                         part => {
+                            inspector.show(*offset, &room[..part])?;
                             self.encrypt(&[IoSlice::new(&room[..part])])?;
                             part
                         }
@@ -219,12 +225,19 @@ impl TlsStream {
     }
 
     /// Reads and sends a part of a file that is not in the page cache. Returns its length.
-    async fn encrypt_cold(&self, file: &File, offset: u64, len: u32) -> io::Result<usize> {
+    async fn encrypt_cold(
+        &self,
+        file: &File,
+        offset: u64,
+        len: u32,
+        inspector: &mut Inspector,
+    ) -> io::Result<usize> {
         let read = file.read(offset, (len as usize).min(COLD_PART_BYTES)).await?;
         if read.is_empty() {
             let text = format!("the file ends at or before {offset}, but {len} more bytes were to be sent");
             return Err(io::Error::new(io::ErrorKind::UnexpectedEof, text));
         }
+        inspector.show(offset, &read)?;
         for part in read.chunks(PART_BYTES) {
             self.encrypt(&[IoSlice::new(part)])?;
             self.flush().await?;

@@ -181,6 +181,7 @@ fn both_directions_carry_bytes_and_slices_of_files() {
                     file,
                     offset: 1000,
                     len: 2_500_000,
+                    inspector: reactor::Inspector::NONE,
                 },
                 SendChunk::Bytes(records.slice(..200_000)),
             ];

@@ -63,6 +63,7 @@ fn records_travel_from_a_file_to_the_client() {
                             file,
                             offset: 2,
                             len: 5,
+                            inspector: reactor::Inspector::NONE,
                         },
                     ],
                     ..FetchPartitionResponse::failed(0, ErrorCode::None)

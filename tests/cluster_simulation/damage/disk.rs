@@ -170,11 +170,6 @@ impl Replica<'_> {
         let (path, batch) = self.any_batch(chance)?;
         let field = field(chance, batch.len());
         let done = self.flip(&path, batch.start + field.start..batch.start + field.end, chance);
-        let bytes = self.disk().cached(&path)?;
-        let model = &self.cluster.model;
-        if field == BASE_OFFSET {
-            model.with(|state| state.misplaced_batches.push(bytes[batch.clone()].to_vec()));
-        }
         Some(format!("{done}, in bytes {field:?} of the batch at {batch:?}"))
     }
 

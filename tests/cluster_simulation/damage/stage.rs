@@ -233,10 +233,7 @@ impl<'a> Stage<'a> {
         }
         self.await_in_sync()?;
         self.cluster.world.note("the replicas are equal and in sync");
-        self.cluster.model.with(|state| {
-            state.has_damage = false;
-            state.misplaced_batches.clear();
-        });
+        self.cluster.model.with(|state| state.has_damage = false);
         Ok(())
     }
 

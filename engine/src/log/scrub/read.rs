@@ -3,7 +3,7 @@
 
 use std::ops::Bound;
 
-use reactor::{SendChunk, disk};
+use reactor::disk;
 
 use super::quarantine::{BadRange, Stretch};
 use crate::log::damage::{Damage, DamageAt};
@@ -11,6 +11,7 @@ use crate::log::file_name::FileKind;
 use crate::log::offset_index::{OffsetIndex, relative};
 use crate::log::read::{Prefer, ReadError, ReadSlice, Span};
 use crate::log::read_from::ReadFrom;
+use crate::log::slice_check::FileSlice;
 use crate::log::state::State;
 use crate::log::window::{SCAN_BYTES, ScanError, Window};
 use types::Offset;
@@ -127,11 +128,12 @@ impl State {
             if stretch.is_last && end == stretch.end && below >= segment_end {
                 slice.next_offset = segment_end;
             }
-            slice.pieces.push(SendChunk::File {
-                file,
-                offset: first.position,
-                len: slice.bytes,
-            });
+            let batches = FileSlice {
+                positions: first.position..end,
+                segment: base_offset,
+                offsets: from..slice.next_offset.min(segment_end),
+            };
+            slice.pieces = vec![batches.into_chunk(file, &self.integrity.failed_check)?];
         }
         Ok(Some(slice))
     }

@@ -121,11 +121,17 @@ impl SimSocket {
         for piece in pieces {
             let bytes = match piece {
                 SendChunk::Bytes(bytes) => bytes,
-                SendChunk::File { file, offset, len } => {
+                SendChunk::File {
+                    file,
+                    offset,
+                    len,
+                    mut inspector,
+                } => {
                     let bytes = file.read(offset, len as usize).await?;
                     if bytes.len() < len as usize {
                         return Err(io::ErrorKind::UnexpectedEof.into());
                     }
+                    inspector.show(offset, &bytes)?;
                     bytes
                 }
             };

@@ -580,6 +580,7 @@ fn file_slices_are_sent() {
             file,
             offset: 2,
             len: 3,
+            inspector: crate::Inspector::NONE,
         };
         let pieces = vec![
             SendChunk::Bytes(Bytes::from_static(b"<")),

@@ -1,0 +1,64 @@
+//! Checks a slice of a file while it is sent.
+//!
+//! A slice that is not in the page cache is read only during its send, so its owner cannot check it beforehand without a second read.
+//! A failed check ends the send before the last byte of the slice. The peer then has an incomplete message, and discards it.
+
+use std::fmt::Debug;
+use std::io;
+
+use crate::file::File;
+
+/// A check that walks forward over a file, and skips the bytes that it does not need.
+pub trait Inspect: Debug + Send + Sync {
+    /// The file offset of the next byte that it needs.
+    fn wanted(&self) -> u64;
+    /// Takes at least one of these bytes, which begin at [`Inspect::wanted`].
+    fn inspect(&mut self, bytes: &[u8]) -> io::Result<()>;
+    fn boxed_clone(&self) -> Box<dyn Inspect>;
+}
+
+/// The check of one slice, if it has any.
+#[derive(Debug)]
+pub struct Inspector(Option<Box<dyn Inspect>>);
+
+/// One read covers many small messages, and costs little more than the system call.
+const READ_BYTES: usize = 4096;
+
+impl Inspector {
+    pub const NONE: Inspector = Inspector(None);
+
+    pub fn new(check: impl Inspect + 'static) -> Inspector {
+        Inspector(Some(Box::new(check)))
+    }
+
+    /// Shows it the bytes of the file from `offset` on. Calls may repeat bytes, but must not leave any out.
+    pub fn show(&mut self, offset: u64, bytes: &[u8]) -> io::Result<()> {
+        while let Some(wanted) = self.wanted_below(offset + bytes.len() as u64)
+            && let Some((check, skipped)) = self.0.as_mut().zip(wanted.checked_sub(offset))
+        {
+            check.inspect(&bytes[skipped as usize..])?; // below the length of `bytes`
+        }
+        Ok(())
+    }
+
+    /// Reads the bytes that it needs below `end`. Blocks unless they are in the page cache.
+    pub(crate) fn show_cached(&mut self, file: &File, end: u64) -> io::Result<()> {
+        let mut buffer = [0; READ_BYTES];
+        while let Some(offset) = self.wanted_below(end) {
+            let bytes = &mut buffer[..(end - offset).min(READ_BYTES as u64) as usize];
+            file.read_exact_at(bytes, offset)?;
+            self.show(offset, bytes)?;
+        }
+        Ok(())
+    }
+
+    fn wanted_below(&self, end: u64) -> Option<u64> {
+        Some(self.0.as_ref()?.wanted()).filter(|wanted| *wanted < end)
+    }
+}
+
+impl Clone for Inspector {
+    fn clone(&self) -> Inspector {
+        Inspector(self.0.as_deref().map(Inspect::boxed_clone))
+    }
+}
