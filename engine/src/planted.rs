@@ -268,6 +268,12 @@ types::planted_bugs! {
         PurgeNotPostponed,
     }
 
+    /// The scenario `last-copy` of clusters is a schedule for these.
+    OF_LAST_COPY {
+        /// A follower discards its log although the only other replica cannot read these records.
+        LastCopyDiscarded,
+    }
+
     /// The scenario `second-process` of clusters is a schedule for these.
     OF_SECOND_PROCESS {
         /// A process with a copy of a live broker's directory counts as its successor.

@@ -5,6 +5,7 @@ use reactor::sim::seeds::Violation;
 use crate::cluster::Cluster;
 use crate::plan::Plan;
 use crate::reader::Reader;
+use crate::same_answers::with_each_leader;
 use crate::scenario::Scenario;
 use crate::{metadata, replicas, steps};
 
@@ -38,6 +39,12 @@ impl Scenario for Faults {
         });
         steps::wait_for(cluster, last, "all records are read")?;
         replicas::check(cluster)?;
+        // The model compares each record with those that other readers got.
+        if cluster.plan.brokers == 3 && seed.is_multiple_of(3) {
+            with_each_leader(cluster, async |access, _| {
+                Reader::new(1_001, access).read_all().await
+            })?;
+        }
         metadata::check(cluster)
     }
 }

@@ -59,12 +59,13 @@ use reactor::sync::lock;
 use crate::scenario::Entry;
 
 /// The longer ones come last.
-static SCENARIOS: [Entry; 33] = [
+static SCENARIOS: [Entry; 34] = [
     Entry::of::<first_requests::FirstRequests>(),
     Entry::of::<late_fetch::LateFetch>(),
     Entry::of::<predecessor::Predecessor>(),
     Entry::of::<checkpoint::Checkpoint>(),
     Entry::of::<same_answers::Clocks>(),
+    Entry::of::<same_answers::LastCopy>(),
     Entry::of::<same_answers::Absence>(),
     Entry::of::<identity::SecondProcess>(),
     Entry::of::<identity::BlindLeader>(),

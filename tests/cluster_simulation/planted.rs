@@ -23,7 +23,7 @@ use crate::identity::{
 use crate::late_fetch::LateFetch;
 use crate::mirror::Mirror;
 use crate::predecessor::Predecessor;
-use crate::same_answers::{Absence, Clocks};
+use crate::same_answers::{Absence, Clocks, LastCopy};
 use crate::scenario::{Scenario, Simulated};
 use crate::schema_registry::Registry;
 use crate::shares::Shares;
@@ -165,12 +165,13 @@ fn long_schedule<S: Scenario>(bugs: &[broker::Bug]) -> Hunt {
     hunt
 }
 
-fn schedules() -> [Hunt; 12] {
+fn schedules() -> [Hunt; 13] {
     [
         Hunt::of::<LateFetch>(&[broker::Bug::OF_LATE_FETCH], &[]),
         Hunt::of::<Predecessor>(&[broker::Bug::OF_PREDECESSOR], &[]),
         Hunt::of::<Clocks>(&[broker::Bug::OF_CLOCKS], &[]),
         Hunt::of::<Absence>(&[broker::Bug::OF_ABSENCE], &[]),
+        Hunt::of::<LastCopy>(&[broker::Bug::OF_LAST_COPY], &[]),
         Hunt::of::<SecondProcess>(&[broker::Bug::OF_SECOND_PROCESS], &[]),
         Hunt::of::<BlindLeader>(&[broker::Bug::OF_BLIND_LEADER], &[]),
         Hunt::of::<BlindBroker>(&[broker::Bug::OF_BLIND_BROKER], &[]),

@@ -13,8 +13,9 @@ use reactor::sim::seeds::Violation;
 
 use crate::access::{Access, Leaders, pause};
 use crate::cluster::Cluster;
-use crate::invariants::ALL_OR_NOTHING;
+use crate::invariants::{ALL_OR_NOTHING, SAME_ANSWERS};
 use crate::plan::Plan;
+use crate::same_answers::with_each_leader;
 use crate::scenario::Scenario;
 use crate::steps;
 use crate::transactional_producer::{Outcomes, PARTITIONS, TransactionalProducer};
@@ -58,7 +59,10 @@ impl Scenario for Transactions {
         cluster.world.kill(producing);
         let found = Found::default();
         let reader = steps::access(cluster);
-        let reading = cluster.start_client("committed-reader", read_committed(reader, found.clone()));
+        let result = found.clone();
+        let reading = cluster.start_client("committed-reader", async move {
+            result.replace(Some(read_committed(reader, Leaders::default()).await));
+        });
         let until = cluster.world.now() + SETTLED;
         while cluster.world.is_running(reading) && cluster.world.now() < until {
             cluster.run_for(Duration::from_millis(200));
@@ -74,7 +78,19 @@ impl Scenario for Transactions {
         if !outcomes.values().any(|outcome| *outcome == Some(true)) {
             return Err(violation("no transaction was committed".to_owned()));
         }
-        judge(&outcomes, &found).map_err(violation)
+        judge(&outcomes, &found).map_err(violation)?;
+        let answers = with_each_leader(cluster, read_committed)?;
+        match answers.iter().position(|answer| *answer != found) {
+            None => Ok(()),
+            Some(broker) => Err(Violation {
+                invariant: SAME_ANSWERS,
+                text: format!(
+                    "broker {} serves {:?} instead of {found:?}",
+                    broker + 1,
+                    answers[broker]
+                ),
+            }),
+        }
     }
 }
 
@@ -106,10 +122,9 @@ fn judge(outcomes: &BTreeMap<u64, Option<bool>>, found: &[Vec<u64>]) -> Result<(
 }
 
 /// Reads both partitions as a consumer with `isolation.level=read_committed`, up to the end of the log: the last transaction has to end.
-async fn read_committed(access: Rc<Access>, found: Found) {
+async fn read_committed(access: Rc<Access>, mut leaders: Leaders) -> Vec<Vec<u64>> {
     let mut all = Vec::new();
     for partition in 0..PARTITIONS {
-        let mut leaders = Leaders::default();
         let (mut next, mut values, mut aborted_now) = (0, Vec::new(), BTreeSet::new());
         loop {
             if let Some(known) = access.leaders(&leaders).await {
@@ -131,7 +146,7 @@ async fn read_committed(access: Rc<Access>, found: Found) {
         }
         all.push(values);
     }
-    *found.borrow_mut() = Some(all);
+    all
 }
 
 type Part = kafka_protocol::messages::fetch_response::PartitionData;

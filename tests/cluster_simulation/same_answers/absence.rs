@@ -45,42 +45,7 @@ impl Scenario for Absence {
 
     fn live(seed: u64, cluster: &mut Cluster) -> Result<(), Violation> {
         let [stays, first, second] = [0, 1, 2].map(|step| ((seed + step) % 3) as usize);
-        let configs = [
-            ("cleanup.policy", "compact"),
-            ("delete.retention.ms", "200"),
-            ("segment.ms", "100"),
-            ("flush.messages", "1"),
-            ("min.cleanable.dirty.ratio", "0"),
-        ];
-        run(cluster, "a topic is created", async move |access| {
-            create_topic_with(&access, 3, &configs).await
-        })?;
-        write(cluster, async |mut producer| {
-            producer.put(DELETED, Some(1)).await;
-            producer.put(ABORTED, Some(1)).await;
-            producer.commit(None).await;
-            producer.put(ABORTED, Some(2)).await;
-        })?;
-
-        run_only(cluster, &[stays])?;
-        write(cluster, async |mut producer| {
-            producer.put(DELETED, None).await;
-            for value in 1..=8 {
-                producer.put(BUSY, Some(value)).await;
-                producer.commit(None).await;
-                reactor::sleep(Duration::from_millis(300)).await;
-            }
-        })?;
-        let table = run(cluster, "a consumer reads", async |access| {
-            read(&access, Leaders::default()).await
-        })?;
-        if table.as_ref().is_none_or(|table| table.contains_key(&DELETED)) {
-            return Err(Violation {
-                invariant: COMPACTION_CONTINUES,
-                text: format!("the leader serves {table:?}"),
-            });
-        }
-
+        purge_alone(cluster, stays)?;
         for brokers in [
             &[][..],
             &[stays, first],
@@ -93,6 +58,46 @@ impl Scenario for Absence {
         check_each_leader(cluster, &[(ABORTED, 1), (BUSY, 8)])?;
         return_slowly(cluster, second, [stays, first])
     }
+}
+
+/// All brokers get the first records. Then only one runs, and purges a tombstone and an abort marker.
+pub(super) fn purge_alone(cluster: &mut Cluster, stays: usize) -> Result<(), Violation> {
+    let configs = [
+        ("cleanup.policy", "compact"),
+        ("delete.retention.ms", "200"),
+        ("segment.ms", "100"),
+        ("flush.messages", "1"),
+        ("min.cleanable.dirty.ratio", "0"),
+    ];
+    run(cluster, "a topic is created", async move |access| {
+        create_topic_with(&access, 3, &configs).await
+    })?;
+    write(cluster, async |mut producer| {
+        producer.put(DELETED, Some(1)).await;
+        producer.put(ABORTED, Some(1)).await;
+        producer.commit(None).await;
+        producer.put(ABORTED, Some(2)).await;
+    })?;
+
+    run_only(cluster, &[stays])?;
+    write(cluster, async |mut producer| {
+        producer.put(DELETED, None).await;
+        for value in 1..=8 {
+            producer.put(BUSY, Some(value)).await;
+            producer.commit(None).await;
+            reactor::sleep(Duration::from_millis(300)).await;
+        }
+    })?;
+    let table = run(cluster, "a consumer reads", async |access| {
+        read(access, Leaders::default()).await
+    })?;
+    if table.as_ref().is_none_or(|table| table.contains_key(&DELETED)) {
+        return Err(Violation {
+            invariant: COMPACTION_CONTINUES,
+            text: format!("the leader serves {table:?}"),
+        });
+    }
+    Ok(())
 }
 
 /// The copy takes longer than the time between two purges, and must end all the same.

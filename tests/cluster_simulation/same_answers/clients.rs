@@ -58,12 +58,8 @@ pub fn run_only(cluster: &mut Cluster, brokers: &[usize]) -> Result<(), Violatio
 
 /// Makes each broker the leader in turn. Its log must start at 0, and a `read_committed` consumer must get these keys and values.
 pub fn check_each_leader(cluster: &mut Cluster, expected: &[(u8, u8)]) -> Result<(), Violation> {
-    let count = cluster.brokers.len();
-    for broker in 0..count {
-        let table = run(cluster, "the next replica leads", async move |access| {
-            let leaders = elect(&access, broker, count).await;
-            read(&access, leaders).await
-        })?;
+    let tables = with_each_leader(cluster, read)?;
+    for (broker, table) in tables.into_iter().enumerate() {
         let values = table
             .iter()
             .flatten()
@@ -78,24 +74,46 @@ pub fn check_each_leader(cluster: &mut Cluster, expected: &[(u8, u8)]) -> Result
     Ok(())
 }
 
-async fn elect(access: &Access, broker: usize, count: usize) -> Leaders {
-    let order = requests::reassignment(0, (0..count).map(|step| ((broker + step) % count) as i32 + 1));
+/// Makes each broker the leader of all partitions in turn, and runs a client then. Each broker must have a replica of each partition.
+pub fn with_each_leader<T: 'static>(
+    cluster: &mut Cluster,
+    client: impl AsyncFn(Rc<Access>, Leaders) -> T + Copy + 'static,
+) -> Result<Vec<T>, Violation> {
+    let (broker_count, partitions) = (cluster.brokers.len(), 0..cluster.plan.partitions);
+    let with_leader = |broker| {
+        let partitions = partitions.clone();
+        run(cluster, "the next replica leads", async move |access| {
+            let mut leaders = Leaders::default();
+            for partition in partitions {
+                leaders = elect(&access, partition, broker, broker_count).await;
+            }
+            client(access, leaders).await
+        })
+    };
+    (0..broker_count).map(with_leader).collect()
+}
+
+async fn elect(access: &Access, partition: usize, broker: usize, count: usize) -> Leaders {
+    let replicas = (0..count).map(|step| ((broker + step) % count) as i32 + 1);
+    let order = requests::reassignment(partition as i32, replicas);
     let election = ElectLeadersRequest::default().with_topic_partitions(None);
     loop {
         let _repeated = access.ask(broker, &order).await;
         let _repeated = access.ask(broker, &election).await;
         match access.leaders(&Leaders::default()).await {
-            Some(leaders) if leaders.of(0).is_some_and(|(leader, _)| leader == broker) => return leaders,
+            Some(leaders) if leaders.of(partition).is_some_and(|(leader, _)| leader == broker) => {
+                return leaders;
+            }
             _ => pause().await,
         }
     }
 }
 
 /// Reads up to the last stable offset. `None` if the log does not start at 0.
-pub async fn read(access: &Access, mut leaders: Leaders) -> Option<Table> {
+pub async fn read(access: Rc<Access>, mut leaders: Leaders) -> Option<Table> {
     let (mut next, mut table, mut aborted_now) = (0, Table::new(), Default::default());
     loop {
-        match transactions::fetch(access, &leaders, 0, next).await {
+        match transactions::fetch(&access, &leaders, 0, next).await {
             Some(part) if part.error_code == types::ErrorCode::OffsetOutOfRange.code() => return None,
             Some(part) if part.error_code == 0 => {
                 next = transactions::take(&part, next, &mut aborted_now, |record| {

@@ -18,7 +18,7 @@ const FINDING: &str = "finding: ";
 const ENGINE_HUNT_SEEDS: &str = "3000";
 
 /// Each simulation with its seeds in one round, which take some seconds.
-const ROUND: [(&str, u64); 28] = [
+const ROUND: &[(&str, u64)] = &[
     ("engine", 500),
     ("quorum", 1000),
     ("faults", 200),
@@ -43,6 +43,11 @@ const ROUND: [(&str, u64); 28] = [
     ("predecessor", 5),
     ("clocks", 3),
     ("absence", 3),
+    ("last-copy", 3),
+    ("second-process", 3),
+    ("blind-leader", 3),
+    ("wrong-address", 3),
+    ("late-witness", 3),
     ("repair-retry", 1),
     ("damaged-offsets", 3),
     ("checkpoint", 10),
@@ -56,7 +61,11 @@ pub fn build() -> Done {
 
 /// Runs all fixed seeds, of which the gate runs only the first.
 pub fn fixed_seeds() -> Done {
-    shell::all_of(ROUND.map(|(name, _)| run(name, simulation(name).env("SEEDS", "all"))))
+    shell::all_of(
+        ROUND
+            .iter()
+            .map(|(name, _)| run(name, simulation(name).env("SEEDS", "all"))),
+    )
 }
 
 /// Each planted bug must be found, or the simulations prove less than they claim.
@@ -72,7 +81,7 @@ pub fn search(time: Duration, first_seed: u64) -> Done {
     let began = Instant::now();
     let mut results = Vec::new();
     for round in 0.. {
-        for (name, count) in ROUND {
+        for &(name, count) in ROUND {
             if round > 0 && began.elapsed() > time {
                 return shell::all_of(results);
             }

@@ -329,7 +329,7 @@ fn spawn_repair(
     fetcher.mark_changed(&key);
     let number = fetcher.number_of(&key);
     reactor::spawn(async move {
-        let repaired = repair(&shard, &partition, epoch, action).await;
+        let repaired = repair(&shard, &partition, fetcher.leader, epoch, action).await;
         if let Err(error) = &repaired {
             error.report(&shard, &partition);
         }

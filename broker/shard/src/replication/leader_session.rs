@@ -18,7 +18,7 @@ use crate::shard::Shard;
 
 /// Why the session with a leader ended.
 #[derive(Debug, thiserror::Error)]
-pub(super) enum FetchError {
+pub enum FetchError {
     #[error("{0}")]
     Link(#[from] LinkError),
     #[error("{0}")]

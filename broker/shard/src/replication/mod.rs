@@ -19,6 +19,7 @@ mod fetchers;
 mod followed_partitions;
 mod follower_throttle;
 mod isr_changes;
+mod last_copy;
 mod leader_session;
 mod leader_throttle;
 mod link;

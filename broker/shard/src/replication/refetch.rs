@@ -2,7 +2,7 @@
 //!
 //! A bad range is overwritten in place if the leader has the same batches. Otherwise the log is truncated before the damage, and
 //! replication fetches the rest. The truncated records may be the last intact copy, so the leader must first show that it can
-//! read the damaged offset.
+//! read the damaged offset. `super::last_copy` protects the other records.
 
 use std::ops::Range;
 use std::rc::Rc;
@@ -24,7 +24,7 @@ use crate::shard::Shard;
 const BUSY_CHECK_EVERY: Duration = Duration::from_millis(10);
 
 #[derive(Debug, thiserror::Error)]
-pub(super) enum RefetchError {
+pub enum RefetchError {
     #[error("{0}")]
     Fetch(#[from] FetchError),
     #[error("the same records are damaged on the leader")]
@@ -37,10 +37,12 @@ pub(super) enum RefetchError {
     Disk(#[from] DiskFault),
     #[error("{0}")]
     Truncate(#[from] RepairError),
+    #[error("cannot save the records that the leader cannot read: {0}")]
+    Save(std::io::Error),
 }
 
 /// The leader's response to a fetch at one offset.
-enum Answer {
+pub(super) enum Answer {
     Records(Bytes),
     /// Its local log begins behind the offset, or has no committed record there.
     Nothing,
@@ -48,13 +50,14 @@ enum Answer {
 
 /// One attempt, with the leader of one epoch.
 pub(super) struct Refetch<'a> {
-    shard: &'a Rc<Shard>,
-    partition: &'a Rc<Partition>,
+    pub(super) shard: &'a Rc<Shard>,
+    pub(super) partition: &'a Rc<Partition>,
     leader: BrokerId,
-    epoch: LeaderEpoch,
+    pub(super) epoch: LeaderEpoch,
     link: Option<LeaderLink>,
-    /// As of the leader's last response.
-    leader_log_start: Option<Offset>,
+    /// The log start and the high watermark of the leader's last response.
+    pub(super) leader_log_start: Option<Offset>,
+    pub(super) leader_high_watermark: Offset,
 }
 
 impl<'a> Refetch<'a> {
@@ -71,6 +74,7 @@ impl<'a> Refetch<'a> {
             epoch,
             link: None,
             leader_log_start: None,
+            leader_high_watermark: Offset::NONE,
         }
     }
 
@@ -158,12 +162,13 @@ impl<'a> Refetch<'a> {
     }
 
     /// Removes the segment that has `from`, and all later ones.
-    async fn truncate(&self, from: Offset) -> Result<(), RefetchError> {
+    async fn truncate(&mut self, from: Offset) -> Result<(), RefetchError> {
         let log = &self.partition.log;
         let to = log.segment_start(from);
         // The leader may have removed a tombstone whose earlier value this log would keep.
         let is_compacted = self.partition.config().cleanup_policy.compact && log.cleaned_offset() > Some(to);
-        let change = if from.min(to) < log.local_start_offset() || is_compacted {
+        let starts_over = from.min(to) < log.local_start_offset() || is_compacted;
+        let change = if starts_over {
             let start = log.start_offset();
             Change::StartOverAt(
                 self.leader_log_start
@@ -172,6 +177,8 @@ impl<'a> Refetch<'a> {
         } else {
             Change::TruncateTo(to)
         };
+        self.keep_last_copy(if starts_over { log.start_offset() } else { to })
+            .await?;
         repair::apply(self.shard, self.partition, self.epoch, change).await?;
         // That does nothing in another epoch.
         match log.end_offset() <= to.max(log.start_offset()) {
@@ -181,7 +188,7 @@ impl<'a> Refetch<'a> {
     }
 
     /// Fails unless the first batch is valid. Returns the valid ones.
-    async fn fetch(&mut self, offset: Offset) -> Result<Answer, RefetchError> {
+    pub(super) async fn fetch(&mut self, offset: Offset) -> Result<Answer, RefetchError> {
         let max_bytes = to_i32(self.shard.node.config.replication.fetch_max_bytes);
         let mut wanted = ReplicaFetchPartition {
             partition: self.partition.id,
@@ -197,6 +204,7 @@ impl<'a> Refetch<'a> {
         };
         let fetched = link.fetch_once(wanted).await?.ok_or(RefetchError::NoRecords)?;
         self.leader_log_start = Some(Offset(fetched.log_start_offset)).filter(|start| start.is_some());
+        self.leader_high_watermark = Offset(fetched.high_watermark);
         match fetched.error {
             ErrorCode::None if !fetched.records.is_empty() => {}
             ErrorCode::None if fetched.high_watermark > offset.0 => return Err(RefetchError::NoRecords),

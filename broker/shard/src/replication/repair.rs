@@ -14,8 +14,9 @@ use engine::log::{Log, Purge, RemotePart, TruncateError};
 use engine::replica::FollowerAction;
 use node::log_dirs::{DirIndex, DirectoryError};
 use tiered::format::Indexes;
-use types::{LeaderEpoch, Offset, TopicIdPartition, TopicPartition};
+use types::{BrokerId, LeaderEpoch, Offset, TopicIdPartition, TopicPartition};
 
+use super::refetch::{Refetch, RefetchError};
 use crate::partition::{Busy, Partition};
 use crate::shard::Shard;
 
@@ -25,6 +26,8 @@ pub enum RepairError {
     Log(#[from] TruncateError),
     #[error("{0}")]
     Checkpoint(#[from] DirectoryError),
+    #[error("the leader may lack the records: {0}")]
+    LastCopy(Box<RefetchError>),
     /// This error and the following ones are those of a mirror's leader. Its log is unchanged after them.
     #[error("this replica no longer copies the source in that leader epoch")]
     Superseded,
@@ -74,6 +77,7 @@ const ROOM_CHECK_EVERY: Duration = Duration::from_millis(500);
 pub async fn repair(
     shard: &Rc<Shard>,
     partition: &Rc<Partition>,
+    leader: BrokerId,
     epoch: LeaderEpoch,
     action: FollowerAction,
 ) -> Result<(), RepairError> {
@@ -82,7 +86,12 @@ pub async fn repair(
         FollowerAction::StartOverAt(start) | FollowerAction::StartOverWith { start, .. } => {
             Change::StartOverAt(start)
         }
-        FollowerAction::StartOverAfter { purge, start } => Change::AfterPurge { purge, start },
+        FollowerAction::StartOverAfter { purge, start } => {
+            let mut refetch = Refetch::new(shard, partition, leader, epoch);
+            let kept = refetch.keep_last_copy(start).await;
+            kept.map_err(|error| RepairError::LastCopy(Box::new(error)))?;
+            Change::AfterPurge { purge, start }
+        }
         FollowerAction::Append { .. } | FollowerAction::Commit | FollowerAction::StartAtTieredEnd => {
             return Ok(());
         }

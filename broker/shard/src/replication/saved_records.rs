@@ -1,4 +1,4 @@
-//! Saves the records that a mirror's leader is about to truncate. The mirror may have their only copy.
+//! Saves the records that a replica is about to truncate, because it may have their only copy.
 //!
 //! The file is a segment without indexes, in the partition's log directory:
 //! `ringlog-truncated/<topic>-<partition>/<Unix time in ms>/<first offset>.log`. Only an operator deletes it. It lies deeper than a
@@ -53,6 +53,12 @@ async fn copy(
     loop {
         // Retention goes on meanwhile.
         from = from.max(log.local_start_offset());
+        // A bad range has no records to save, and must not hide those behind it.
+        for range in log.bad_ranges() {
+            if (range.first_offset..range.next_offset).contains(&from) {
+                from = range.next_offset;
+            }
+        }
         if from >= end {
             break;
         }
