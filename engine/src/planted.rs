@@ -86,6 +86,8 @@ types::planted_bugs! {
         JournalAcknowledgedOutOfOrder,
         /// The files of a journal are voided by their names, not the oldest first.
         JournalVoidedByName,
+        /// A replay relies on `syncfs` on a file system that ignores it.
+        SyncfsTrusted,
         /// A start reads the producers from a snapshot behind what was synced before the journal's replay.
         SnapshotBehindReplay,
         /// A start does not sync a segment that has no batch behind the recovery point.

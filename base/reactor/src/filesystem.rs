@@ -58,7 +58,7 @@ impl FileSystem {
         match &self.kind {
             Kind::Os { can_sync_all, .. } => *can_sync_all,
             #[cfg(feature = "simulation")]
-            Kind::Sim { .. } => true,
+            Kind::Sim { disk, .. } => disk.can_sync_all(),
         }
     }
 

@@ -77,8 +77,8 @@ fn take_both(file: &fs::File) -> io::Result<()> {
     Ok(())
 }
 
-/// Whether a process, also this one, has the file open for writing. False if that is unknown, as on a network file system or for the file
-/// of another user.
+/// Whether a process, also this one, has the file open for writing. The kernel does not tell for a network file system or for another
+/// user's file, and the answer is then false.
 pub fn has_writer(path: &Path) -> bool {
     let is_written = |file: fs::File| FileSystemType::of(&file).is_native() && sys::file::has_writer(&file);
     !is_simulated() && fs::File::open(path).is_ok_and(is_written)

@@ -220,7 +220,7 @@ pub(super) fn replay_into_segments(
         to_void.extend(oldest_first(contents.into_files()));
     }
     let (replayed, dirs) = progress.finish()?;
-    if !file_system.can_sync_all() {
+    if !file_system.can_sync_all() && !planted::is(Bug::SyncfsTrusted) {
         // Also files that the replay has not changed: a killed broker may have left their records in the page cache.
         for dir in &dirs {
             disk::sync_files(dir).map_err(|source| JournalError::io(dir, "sync", source))?;

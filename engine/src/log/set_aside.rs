@@ -78,7 +78,9 @@ impl Rescue {
 pub(crate) fn rescue_all(rescues: &mut [Rescue], file_system: &FileSystem) -> io::Result<()> {
     rescues.iter().try_for_each(Rescue::sync)?;
     // This includes directory entries, and files that an earlier, failed sync of these logs had taken.
-    file_system.sync_all_blocking()?;
+    if file_system.can_sync_all() {
+        file_system.sync_all_blocking()?;
+    }
     for rescue in rescues {
         // A directory that is missing or unreadable may be the reason why the log is offline, and must not block the journal.
         if !file_system.can_sync_all()

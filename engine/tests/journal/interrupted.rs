@@ -105,6 +105,16 @@ fn log_bytes(disk: &SimDisk) -> Vec<u8> {
     disk.cached(&path).unwrap()
 }
 
+/// Breaks in production: on FUSE, a power cut after a start loses the records that only the journal had.
+#[test]
+pub fn a_replay_syncs_each_file_where_syncfs_does_nothing() {
+    let disk = after_a_cut();
+    disk.ignore_syncfs();
+    start(&disk, None).expect("no power cut");
+    let durable = disk.durable(&log_dir().join("00000000000000000000.log"));
+    assert!(durable == Some(log_bytes(&disk)), "acknowledged records are lost");
+}
+
 /// Breaks in production: a move between log directories gives up waiting for its reset, the log opens again, and a crash
 /// loses the records that share the reset's frame.
 #[test]

@@ -20,6 +20,10 @@ fn each_planted_bug_fails_its_schedule() {
                 interrupted::a_replay_cut_off_anywhere_brings_nothing_back_that_was_cut,
                 "truncated records are replayed",
             ),
+            Bug::SyncfsTrusted => (
+                interrupted::a_replay_syncs_each_file_where_syncfs_does_nothing,
+                "acknowledged records are lost",
+            ),
             Bug::SnapshotBehindReplay => (
                 replay::a_snapshot_that_power_left_hides_no_abort_marker,
                 "an aborted transaction counts as committed",

@@ -50,6 +50,9 @@ pub fn run_seed(seed: u64, trace: bool) -> Report<Figures> {
     if let Some(reuse) = &mut reuse {
         faults::reuse_segments(&mut world, reuse);
     }
+    if seed % 11 == 1 && !fails_checkpoint {
+        world.disk.ignore_syncfs();
+    }
     let world = Rc::new(world);
     world.disk.note(&format!("{mix:?}"));
     world.disk.note(&format!("{:?}", world.journal));

@@ -75,6 +75,15 @@ impl SimDisk {
         self.machine().foreign_bytes = bytes;
     }
 
+    /// From now on, a sync of the whole file system succeeds without any effect, as on FUSE.
+    pub fn ignore_syncfs(&self) {
+        self.machine().ignores_syncfs = true;
+    }
+
+    pub(crate) fn can_sync_all(&self) -> bool {
+        !self.machine().ignores_syncfs
+    }
+
     /// The size of the file system.
     pub fn total_bytes(&self) -> u64 {
         self.machine().space().0

@@ -74,6 +74,7 @@ pub(super) struct Machine {
     limit_bytes: Option<u64>,
     /// The size of another program's files.
     pub(super) foreign_bytes: u64,
+    pub(super) ignores_syncfs: bool,
     /// The size of all blocks when another program took the rest of the disk.
     filled_at_bytes: Option<u64>,
     /// Number of operations in this run.
@@ -104,6 +105,7 @@ impl Machine {
             wall_offset_ms: 0,
             limit_bytes: None,
             foreign_bytes: 0,
+            ignores_syncfs: false,
             filled_at_bytes: None,
             operations: 0,
             halt_after: None,

@@ -280,6 +280,9 @@ impl SimDisk {
 
     /// Syncs the whole disk: all paths are on one file system.
     pub(crate) fn sync_all(&self, path: &Path) -> io::Result<()> {
+        if !self.can_sync_all() {
+            return Ok(());
+        }
         self.run("sync all", path, Machine::sync_everything)
     }
 
