@@ -163,6 +163,24 @@ fn a_stop_that_cannot_write_the_producers_is_not_a_clean_one() {
     });
 }
 
+/// Breaks in production: a clock that jumps ahead makes a log forget its producers, and store their retries twice.
+#[test]
+fn producers_do_not_expire_by_an_unconfirmed_clock() {
+    run(async {
+        let config = engine::log::LogConfig {
+            producer_id_expiration_ms: 1,
+            clock: engine::clock::Clock::unconfirmed(),
+            ..small_config()
+        };
+        let fixture = Fixture::new();
+        let log = fixture.open(config.clone()).await;
+        produce(&log, from_producer(producer(0), 3)).await;
+        log.expire_producers(Timestamp(NOW.0 + 1_000_000));
+        log.close().await.unwrap();
+        assert_eq!(fixture.open(config).await.producers().len(), 1);
+    });
+}
+
 #[test]
 fn silent_producers_are_forgotten_when_they_are_looked_for() {
     // `producer.id.expiration.check.interval.ms` sets the interval. The maintenance of every second must not expire

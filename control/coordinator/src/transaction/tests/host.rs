@@ -18,6 +18,7 @@ pub(super) struct TestHost {
     pub(super) coordinator: TransactionCoordinator,
     pub(super) version: TransactionVersion,
     pub(super) now_ms: u64,
+    pub(super) doubt_ms: i64,
     /// Whether appends are replicated at once.
     pub(super) commits: bool,
     /// Whether partitions get their markers at once.
@@ -38,6 +39,7 @@ impl TestHost {
             coordinator: TransactionCoordinator::new(TransactionConfig::default()),
             version: TransactionVersion::V1,
             now_ms: 1000,
+            doubt_ms: 0,
             commits: true,
             writes_markers: true,
             has_producer_ids: true,
@@ -63,7 +65,7 @@ impl TestHost {
         Now {
             monotonic: MonotonicMs(self.now_ms),
             wall: Timestamp(EPOCH_MS + self.now_ms as i64),
-            doubt_ms: 0,
+            doubt_ms: self.doubt_ms,
         }
     }
 

@@ -45,6 +45,19 @@ fn a_producer_may_abort_what_has_timed_out() {
     assert_eq!(host.markers.len(), 1);
 }
 
+/// Breaks in production: a clock that jumps ahead fences every transactional producer.
+#[test]
+fn an_id_expires_only_when_all_clocks_have_passed_its_time() {
+    let mut host = TestHost::new();
+    host.init(None).unwrap();
+    host.doubt_ms = 2 * DAY_MS as i64;
+    host.advance(8 * DAY_MS);
+    assert!(host.transaction().is_some());
+    host.doubt_ms = 0;
+    host.advance(DAY_MS / 20);
+    assert!(host.transaction().is_none());
+}
+
 #[test]
 fn unused_ids_are_forgotten_for_good() {
     let mut host = TestHost::new();
