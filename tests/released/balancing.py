@@ -1,4 +1,4 @@
-"""Upgrades an uneven cluster of the last release. No replica moves, and the balancer waits until all brokers have it."""
+"""Upgrades an uneven cluster of 0.3.0. No replica moves, and the balancer waits until all brokers have it."""
 
 import json
 import time

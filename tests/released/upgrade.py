@@ -12,7 +12,8 @@ from certificates import Certificates
 from cluster import STEADY
 from suite import command, wait_until
 
-LAST_RELEASE = "bf762b75"
+LAST_RELEASE = "0fd8a07e"
+RELEASE_WITHOUT_BALANCER = "bf762b75"
 # It lacks the protections between brokers and the probe /in-sync, and ignored settings that are rejected now.
 EARLIER_RELEASE = "9327fa14"
 VARIABLE = "RINGLOG_TEST_RELEASE"
@@ -32,8 +33,10 @@ COMMON_CLUSTERS = [
     ("quorum", "ringlog's TLS and a secret", KAFKAS_TLS | SECRET | {"inter.broker.listener.name": "SSL", "ringlog.control.tls": "required"}),
     ("etcd", "Kafka's TLS", KAFKAS_TLS | AUTHORIZER),
 ]
+LATER_CLUSTERS = [("quorum", "Kafka's TLS and a secret", KAFKAS_TLS | SECRET | AUTHORIZER), *COMMON_CLUSTERS]
 CLUSTERS = {
-    LAST_RELEASE: [("quorum", "Kafka's TLS and a secret", KAFKAS_TLS | SECRET | AUTHORIZER), *COMMON_CLUSTERS],
+    LAST_RELEASE: LATER_CLUSTERS,
+    RELEASE_WITHOUT_BALANCER: LATER_CLUSTERS,
     EARLIER_RELEASE: [
         ("quorum", "Kafka's TLS and a secret", KAFKAS_TLS | SECRET | AUTHORIZER | FOREIGN),
         ("quorum", "a protocol that no listener has", KAFKAS_TLS | SECRET | {"security.inter.broker.protocol": "SASL_SSL"}),

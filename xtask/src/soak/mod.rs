@@ -21,7 +21,7 @@ The minutes are those of the last three parts. The builds and the other parts co
                   seeds        all fixed seeds of the simulations, which must reach every case
                   hunts        the simulations must find each planted bug
                   instructions a record must stay within its budget of instructions
-                  upgrade      rolling upgrades from the last two releases, and back; the first run builds them
+                  upgrade      rolling upgrades from the last three releases, and back; the first run builds them
                   drills       every fault of three real brokers, on each metadata store
                   conformance  the contract of a metadata store, also on etcd with one and five members
                   damage       100 rounds of damage to a replica of three real brokers
