@@ -18,6 +18,8 @@ use crate::{replicas, steps};
 const STATE_TOPIC: &str = "__transaction_state";
 /// Enough for the elections after an outage, and for all replicas to catch up.
 const A_WHILE: Duration = Duration::from_secs(15);
+/// Enough for a start, and shorter than a session.
+const UNTIL_TIMER_FIRES: Duration = Duration::from_millis(300);
 
 /// All brokers die, and the transaction coordinator's broker returns with an older copy of its directory. That copy ends with an open
 /// transaction, which has timed out. An abort before the registration would take the offset and the epoch of another record.
@@ -54,7 +56,14 @@ impl Scenario for Predecessor {
             partition: 0,
         };
         replica.damage(Kind::OldDirectory, &backup, &mut Chance::new(seed));
+        // While the others are silent, the registration waits. So the coordinator's timer fires before it.
+        for other in (0..cluster.brokers.len()).filter(|other| *other != broker) {
+            let hosts = [broker, other].map(|index| cluster.brokers[index].host);
+            cluster.world.block(hosts[0], hosts[1]);
+        }
         cluster.start_missing();
+        steps::step(cluster, UNTIL_TIMER_FIRES)?;
+        cluster.reunite();
         steps::step(cluster, A_WHILE)?;
         replicas::check_identical(cluster, STATE_TOPIC, 0)
     }
