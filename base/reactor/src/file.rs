@@ -274,10 +274,10 @@ impl File {
 
     /// Whether the whole range is in the page cache, so that reading it does not wait for the disk. Also false if the
     /// file system cannot report it (ZFS). Only a hint, because pages can be evicted at any time.
+    #[cfg(feature = "simulation")]
     pub fn is_resident(&self, offset: u64, len: u64) -> bool {
         match &self.kind {
             Kind::Os(os) => residency::has_all(os, offset, len),
-            #[cfg(feature = "simulation")]
             Kind::Sim(file) => file.is_resident(),
         }
     }

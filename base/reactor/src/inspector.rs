@@ -24,6 +24,9 @@ pub struct Inspector(Option<Box<dyn Inspect>>);
 /// One read covers many small messages, and costs little more than the system call.
 const READ_BYTES: usize = 4096;
 
+/// The read after a large message: the next one is likely to be large, too, and only its header is needed.
+const HEADER_READ_BYTES: usize = 64;
+
 impl Inspector {
     pub const NONE: Inspector = Inspector(None);
 
@@ -44,8 +47,12 @@ impl Inspector {
     /// Reads the bytes that it needs below `end`. Blocks unless they are in the page cache.
     pub(crate) fn show_cached(&mut self, file: &File, end: u64) -> io::Result<()> {
         let mut buffer = [0; READ_BYTES];
+        let mut read_end = None;
         while let Some(offset) = self.wanted_below(end) {
-            let bytes = &mut buffer[..(end - offset).min(READ_BYTES as u64) as usize];
+            let is_near = read_end.is_some_and(|read_end| offset < read_end + READ_BYTES as u64 / 2);
+            let read_bytes = if is_near { READ_BYTES } else { HEADER_READ_BYTES };
+            let bytes = &mut buffer[..(end - offset).min(read_bytes as u64) as usize];
+            read_end = Some(offset + bytes.len() as u64);
             file.read_exact_at(bytes, offset)?;
             self.show(offset, bytes)?;
         }

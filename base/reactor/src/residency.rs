@@ -71,6 +71,7 @@ pub(crate) fn of(file: &OsFile, offset: u64, len: u64) -> Residency {
 }
 
 /// Whether the page cache has every page of a range. Slower than [`of`] on kernels without `cachestat`.
+#[cfg(feature = "simulation")]
 pub(crate) fn has_all(file: &OsFile, offset: u64, len: u64) -> bool {
     missing(file, offset, len) == 0
 }

@@ -82,20 +82,24 @@ impl SliceCheck {
     fn walk(mut self, file: &File) -> Result<(), ScanError> {
         let mut window = Window::new(file, self.slice.positions.end, SCAN_BYTES);
         while let Some(batch) = window.header(self.slice.positions.start)? {
-            self.pass(batch.header)?;
+            self.pass(&batch)?;
         }
         Ok(())
     }
 
-    /// Checks the next batch, and moves behind it.
-    fn pass(&mut self, header: BatchHeader) -> Result<(), DamageAt> {
+    fn pass_header(&mut self, header: BatchHeader) -> Result<(), DamageAt> {
         let Range { start: position, end } = self.slice.positions;
-        let batch = BatchAt {
+        let size_bytes = walkable_size(&header, end - position);
+        self.pass(&BatchAt {
             position,
-            size_bytes: walkable_size(&header, end - position)
-                .map_err(|damage| DamageAt { position, damage })?,
+            size_bytes: size_bytes.map_err(|damage| DamageAt { position, damage })?,
             header,
-        };
+        })
+    }
+
+    /// Checks the next batch, and moves behind it.
+    fn pass(&mut self, batch: &BatchAt) -> Result<(), DamageAt> {
+        let header = &batch.header;
         let offsets = &self.slice.offsets;
         // The first batch may begin before the reader's offset, but must reach it.
         let ends_early = header.last_offset() < offsets.start;
@@ -119,7 +123,7 @@ impl Inspect for SliceCheck {
             return Ok(());
         };
         self.header_bytes = 0;
-        self.pass(header).map_err(|damage| {
+        self.pass_header(header).map_err(|damage| {
             // Within this slice, so that no read of an intact neighbour clears the failure.
             let Range { start, end } = self.slice.offsets;
             let offset = self.expected.min(end.saturating_add(-1)).max(start);
