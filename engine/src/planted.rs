@@ -20,8 +20,6 @@ types::planted_bugs! {
         ProducersLostOnRoll,
         /// A compacted segment takes the place of its sources before it is on the disk.
         CompactionNotSynced,
-        /// A start throws a finished compaction away whose sources are gone.
-        CompactionDiscarded,
         /// The recovery point that is written down is the end of the log.
         RecoveryPointAhead,
         /// The torn end of a segment stays behind the batches that are whole.
@@ -94,6 +92,8 @@ types::planted_bugs! {
         TruncationNotSyncedAtStart,
         /// Compaction takes a marker before the batches of its transaction.
         MarkerBeforeBatches,
+        /// A start throws a finished compaction away whose sources are gone.
+        CompactionDiscarded,
         /// A reused segment keeps the old bytes behind its batches, and a start checks only their CRCs.
         FormerLifeKept,
         /// A start believes a receipt whose bytes have not reached the disk.
@@ -328,6 +328,12 @@ types::planted_bugs! {
     OF_REPAIR_RETRY {
         /// An abandoned repair is tried again only if its log is open.
         ClosedLogNotRepaired,
+    }
+
+    /// The scenario `lone-coordinator` of clusters is a schedule for these.
+    OF_LONE_COORDINATOR {
+        /// A coordinator serves the state that it has loaded before all in-sync replicas have it.
+        UnreplicatedStateServed,
     }
 
     /// The scenario `transactions` of clusters finds these.

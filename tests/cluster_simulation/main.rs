@@ -21,10 +21,12 @@ mod invariants;
 mod isolation;
 mod late_fetch;
 mod logs;
+mod lone_coordinator;
 mod metadata;
 mod mirror;
 mod model;
 mod nemesis;
+mod offsets_steps;
 mod plan;
 mod planted;
 mod predecessor;
@@ -59,10 +61,11 @@ use reactor::sync::lock;
 use crate::scenario::Entry;
 
 /// The longer ones come last.
-static SCENARIOS: [Entry; 34] = [
+static SCENARIOS: [Entry; 35] = [
     Entry::of::<first_requests::FirstRequests>(),
     Entry::of::<late_fetch::LateFetch>(),
     Entry::of::<predecessor::Predecessor>(),
+    Entry::of::<lone_coordinator::LoneCoordinator>(),
     Entry::of::<checkpoint::Checkpoint>(),
     Entry::of::<same_answers::Clocks>(),
     Entry::of::<same_answers::LastCopy>(),

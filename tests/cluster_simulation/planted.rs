@@ -21,6 +21,7 @@ use crate::identity::{
     BlindBroker, BlindLeader, ControllerCopy, LateWitness, OutdatedCopy, SecondProcess, WrongAddress,
 };
 use crate::late_fetch::LateFetch;
+use crate::lone_coordinator::LoneCoordinator;
 use crate::mirror::Mirror;
 use crate::predecessor::Predecessor;
 use crate::same_answers::{Absence, Clocks, LastCopy};
@@ -165,10 +166,11 @@ fn long_schedule<S: Scenario>(bugs: &[broker::Bug]) -> Hunt {
     hunt
 }
 
-fn schedules() -> [Hunt; 13] {
+fn schedules() -> [Hunt; 14] {
     [
         Hunt::of::<LateFetch>(&[broker::Bug::OF_LATE_FETCH], &[]),
         Hunt::of::<Predecessor>(&[broker::Bug::OF_PREDECESSOR], &[]),
+        Hunt::of::<LoneCoordinator>(&[broker::Bug::OF_LONE_COORDINATOR], &[]),
         Hunt::of::<Clocks>(&[broker::Bug::OF_CLOCKS], &[]),
         Hunt::of::<Absence>(&[broker::Bug::OF_ABSENCE], &[]),
         Hunt::of::<LastCopy>(&[broker::Bug::OF_LAST_COPY], &[]),

@@ -398,3 +398,58 @@ pub fn compaction_keeps_a_marker_as_long_as_its_batches() {
         .collect();
     assert_eq!(records, [(0, 2), (2, 1)], "a committed transaction has no end");
 }
+
+/// Three segments become one. The process is killed at each operation in turn, also between the removal of the sources and the last rename.
+#[test]
+pub fn a_compaction_cut_off_anywhere_keeps_the_last_record_of_each_key() {
+    let compacted = || LogConfig {
+        cleanup_policy: CleanupPolicy::COMPACT,
+        min_cleanable_dirty_ratio: 0.0,
+        ..config()
+    };
+    let written = SimDisk::new();
+    let outcome = run(&written, SimConfig::new(7), async move {
+        create_log_dir();
+        let log = open(compacted(), None).await;
+        for keys in [3, 2, 1] {
+            produce(&log, batch(keys, 10, None)).await;
+            log.roll(NOW).await.unwrap();
+        }
+        log.sync().await.unwrap();
+    });
+    assert_eq!(outcome.unwrap(), Outcome::Done(()));
+    let reopen = move || async move {
+        let log = open(compacted(), None).await;
+        log.set_high_watermark(log.end_offset());
+        log
+    };
+    for operation in 0.. {
+        let disk = written.fork();
+        let halt = Halt::Kill;
+        let killed = SimConfig {
+            halt_after: Some(HaltAfter { halt, operation }),
+            ..SimConfig::new(8)
+        };
+        let compaction = async move { reopen().await.compact(NOW).await.is_ok() };
+        let outcome = run(&disk, killed, compaction).unwrap();
+        let read = run(&disk, SimConfig::new(9), async move { bytes(&reopen().await) });
+        let Outcome::Done(bytes) = read.unwrap() else {
+            panic!("the machine has halted");
+        };
+        let batches = Batches::new(&bytes)
+            .flatten()
+            .filter(|batch| batch.record_count() > 0);
+        let found = Vec::from_iter(batches.map(|batch| (batch.base_offset().0, batch.record_count())));
+        // Each batch has the last record of one key.
+        let bases = Vec::from_iter(found.iter().map(|(base, _)| *base));
+        assert_eq!(
+            bases,
+            [0, 3, 5],
+            "acknowledged records are lost, operation {operation}"
+        );
+        if let Outcome::Done(has_compacted) = outcome {
+            assert!(has_compacted);
+            return assert_eq!(found, [(0, 1), (3, 1), (5, 1)]);
+        }
+    }
+}

@@ -36,6 +36,10 @@ fn each_planted_bug_fails_its_schedule() {
                 interrupted::compaction_keeps_a_marker_as_long_as_its_batches,
                 "a committed transaction has no end",
             ),
+            Bug::CompactionDiscarded => (
+                interrupted::a_compaction_cut_off_anywhere_keeps_the_last_record_of_each_key,
+                "acknowledged records are lost",
+            ),
             Bug::FormerLifeKept | Bug::ReuseBeginsBeforeSync | Bug::ReuseEndsBeforeSync => (
                 reuse::a_start_finds_all_that_was_acknowledged_and_nothing_of_the_deleted_segment,
                 "bytes of a deleted segment are served",

@@ -1,28 +1,23 @@
 //! Damage in `__consumer_offsets`, whose records the broker itself interprets.
 
-use std::cell::Cell;
 use std::path::{Path, PathBuf};
-use std::rc::Rc;
 use std::time::Duration;
 
 use engine::batch::Batches;
 use engine::log::file_name::FileKind;
 use metadata::image::ConfigResource;
-use reactor::sim::ProcessId;
+use reactor::disk;
 use reactor::sim::seeds::Violation;
-use reactor::{Signal, disk};
 
-use super::stage::BROKERS;
 use crate::access::pause;
 use crate::cluster::Cluster;
 use crate::groups::{commit_offset, committed_offset};
-use crate::invariants::GROUP_OFFSETS;
+use crate::offsets_steps::{BROKERS, OFFSETS, ask, await_in_sync, check, others, stop};
 use crate::plan::Plan;
 use crate::scenario::Scenario;
 use crate::transactional_producer::{self, Outcomes, TransactionalProducer, offset_of};
 use crate::{replicas, requests, steps};
 
-const OFFSETS: &str = "__consumer_offsets";
 const FOLDER: &str = "/data/__consumer_offsets-0";
 const GROUP: &str = "watched";
 /// A segment holds fewer than ten commits.
@@ -151,22 +146,6 @@ fn transact(cluster: &mut Cluster, number: u64) -> Result<(), Violation> {
     steps::wait_for(cluster, client, "transactions end")
 }
 
-fn others(broker: usize) -> impl Iterator<Item = usize> {
-    (0..BROKERS).filter(move |other| *other != broker)
-}
-
-fn stop(cluster: &mut Cluster, brokers: impl IntoIterator<Item = usize>) -> Result<(), Violation> {
-    // The wait would otherwise start them again.
-    cluster.absent.extend(0..BROKERS);
-    for broker in brokers {
-        let process = cluster.brokers[broker].process.expect("a started broker");
-        cluster.world.signal(process, Signal::Terminate);
-        steps::wait_for(cluster, process, "a broker stops")?;
-    }
-    cluster.absent.clear();
-    Ok(())
-}
-
 fn shrink_segments(cluster: &mut Cluster) -> Result<(), Violation> {
     let access = steps::access(cluster);
     let operator = cluster.start_client("operator", async move {
@@ -190,52 +169,6 @@ fn commit(cluster: &mut Cluster, offset: i64) -> Result<(), Violation> {
         }
     });
     steps::wait_for(cluster, client, "offsets are committed")
-}
-
-/// A client that asks for the group's stable offset until it gets one.
-struct Question {
-    client: ProcessId,
-    offset: Rc<Cell<Option<i64>>>,
-}
-
-fn ask(cluster: &mut Cluster, group: &'static str) -> Question {
-    let (access, offset) = (steps::access(cluster), Rc::new(Cell::new(None)));
-    let found = offset.clone();
-    let client = cluster.start_client("consumer", async move {
-        while found.get().is_none() {
-            pause().await;
-            found.set(committed_offset(&access, group, 0, true).await);
-        }
-    });
-    Question { client, offset }
-}
-
-fn check(cluster: &mut Cluster, question: Question, committed: i64) -> Result<(), Violation> {
-    steps::wait_for(cluster, question.client, "the group has a coordinator")?;
-    match question.offset.get() {
-        Some(found) if found == committed => Ok(()),
-        found => Err(Violation {
-            invariant: GROUP_OFFSETS,
-            text: format!("the group has committed {committed}, and finds {found:?}"),
-        }),
-    }
-}
-
-/// Starts the brokers that are down. Returns the leader.
-fn await_in_sync(cluster: &mut Cluster) -> Result<usize, Violation> {
-    let (access, leader) = (steps::access(cluster), Rc::new(Cell::new(None)));
-    let found = leader.clone();
-    let observer = cluster.start_client("observer", async move {
-        while found.get().is_none() {
-            pause().await;
-            let topic = access.topic_named(OFFSETS).await;
-            let partition = topic.and_then(|mut topic| topic.partitions.pop());
-            let in_sync = partition.filter(|partition| partition.isr_nodes.len() == BROKERS);
-            found.set(in_sync.and_then(|partition| usize::try_from(partition.leader_id.0 - 1).ok()));
-        }
-    });
-    steps::wait_for(cluster, observer, "all replicas are in sync")?;
-    Ok(leader.get().expect("the observer has ended"))
 }
 
 /// The newest comes first.

@@ -22,7 +22,6 @@ use types::{ErrorCode, RequestOf, ResourceType, Sequence};
 use super::Coordinators;
 use super::ask;
 use super::confirmation::{self, Claim};
-use super::host::Loaded;
 use super::hosts::{Hosted, Hosts};
 use crate::shard::topic_config::{overrides, view};
 use crate::shard::{Shard, ShardGone};
@@ -41,7 +40,7 @@ impl Hosted for GroupCoordinator {
         request.is_read()
     }
 
-    fn perform(_: Rc<Shard>, _: Loaded, call: Infallible) -> LocalBoxFuture<'static, Infallible> {
+    fn perform(_: Rc<Shard>, call: Infallible) -> LocalBoxFuture<'static, Infallible> {
         match call {}
     }
 }

@@ -58,26 +58,6 @@ pub struct Host<C: Coordinator> {
     ended: Notify,
 }
 
-/// The log from which a coordinator was loaded.
-#[derive(Clone)]
-pub struct Loaded {
-    partition: Rc<Partition>,
-    end: Offset,
-}
-
-impl Loaded {
-    /// Waits until all in-sync replicas have what was loaded. Never resolves if this broker stops leading.
-    ///
-    /// Timeline otherwise: this broker tells others what it has found decided and dies, and the next leader never had the
-    /// decision.
-    pub async fn is_replicated(&self) {
-        let partition = &self.partition;
-        if partition.commit(self.end).await.is_err() || partition.replicated(self.end).await.is_err() {
-            std::future::pending::<()>().await;
-        }
-    }
-}
-
 enum Uncommitted {
     Records(Ticket),
     /// The channel notifies the marker's sender when the coordinator has applied it.
@@ -127,8 +107,16 @@ impl<C: Hosted> Host<C> {
         load(&mut self.coordinator.borrow_mut())
     }
 
-    /// Serves requests: the log has been replayed.
-    pub(super) fn start(self: &Rc<Self>, shard: &Rc<Shard>) {
+    /// Starts once the replayed log is committed on all in-sync replicas. Until then a successor may lack its last records, so no
+    /// client may learn of them, and no marker may follow from them.
+    pub(super) async fn start_when_replicated(self: Rc<Self>, shard: Rc<Shard>) {
+        let end = self.partition.log.end_offset();
+        if planted::is(Bug::UnreplicatedStateServed) || self.replicate(end).await {
+            self.start(&shard);
+        }
+    }
+
+    fn start(self: &Rc<Self>, shard: &Rc<Shard>) {
         let epoch = LeaderEpoch(self.partition.leader_epoch());
         self.coordinator
             .borrow_mut()
@@ -312,29 +300,32 @@ impl<C: Hosted> Host<C> {
                 self.appended.notified().await;
                 continue;
             };
-            if let Err(fault) = self.partition.commit(end).await {
-                if self.stopped.get() && fault.is_gone() {
-                    return; // its clients have their answers, and the log was closed or deleted afterwards
-                }
-                tracing::error!(topic = C::TOPIC, partition = self.partition.id.partition.0, %fault, "a coordinator's records are not durable: unloading it");
-                self.stop();
-                return;
-            }
-            // Timeline of the loss otherwise: the offset is on this disk only, the client learns that it is
-            // committed, this broker dies, and the group reads records again that it had processed.
-            // A stopped host must not wait: the wait keeps the partition open, which may have to move or to close.
-            if planted::is(Bug::CoordinatorAnswersEarly) {
+            if self.replicate(end).await {
                 self.report_committed(end);
-                continue;
-            }
-            let Some(replicated) = self.unless_stopped(self.partition.replicated(end)).await else {
-                return;
-            };
-            match replicated {
-                Ok(()) => self.report_committed(end),
-                Err(Unacknowledged) => self.stop(),
             }
         }
+    }
+
+    /// Waits until all in-sync replicas have the log below `end`. If they never will, it stops this host and returns `false`.
+    async fn replicate(&self, end: Offset) -> bool {
+        if let Err(fault) = self.partition.commit(end).await {
+            // A stopped host has answered its clients, and its log may have been closed or deleted since.
+            if !(self.stopped.get() && fault.is_gone()) {
+                tracing::error!(topic = C::TOPIC, partition = self.partition.id.partition.0, %fault, "a coordinator's records are not durable: unloading it");
+                self.stop();
+            }
+            return false;
+        }
+        // Timeline of the loss otherwise: the offset is on this disk only, the client learns that it is
+        // committed, this broker dies, and the group reads records again that it had processed.
+        if planted::is(Bug::CoordinatorAnswersEarly) {
+            return !self.stopped.get();
+        }
+        // A stopped host must not wait: the wait keeps the partition open, which may have to move or to close.
+        if let Some(Err(Unacknowledged)) = self.unless_stopped(self.partition.replicated(end)).await {
+            self.stop();
+        }
+        !self.stopped.get()
     }
 
     /// Tells the coordinator what is replicated, in log order: offsets of a producer's next transaction must not count
@@ -374,10 +365,6 @@ impl<C: Hosted> Host<C> {
 
     /// Does the coordinator's work outside its partition, until the partition gets another leader.
     async fn run_calls(self: Rc<Self>, shard: Rc<Shard>) {
-        let loaded = Loaded {
-            partition: self.partition.clone(),
-            end: self.partition.log.end_offset(),
-        };
         while !self.stopped.get() {
             let called = self.called.notified();
             let calls = std::mem::take(&mut *self.calls.borrow_mut());
@@ -386,9 +373,9 @@ impl<C: Hosted> Host<C> {
                 continue;
             }
             for call in calls {
-                let (host, shard, loaded) = (self.clone(), shard.clone(), loaded.clone());
+                let (host, shard) = (self.clone(), shard.clone());
                 let work = async move {
-                    if let Some(reply) = host.unless_stopped(C::perform(shard, loaded, call)).await {
+                    if let Some(reply) = host.unless_stopped(C::perform(shard, call)).await {
                         host.handle(Event::Reply(reply));
                     }
                 };

@@ -13,7 +13,7 @@ use reactor::Instant;
 use types::{ErrorCode, PartitionId, TopicIdPartition};
 
 use super::commit_deadlines::CommitDeadlines;
-use super::host::{Host, Loaded};
+use super::host::Host;
 use super::{Coordinators, load};
 use crate::partition::{Marker, Partition};
 use crate::shard::Shard;
@@ -21,7 +21,7 @@ use crate::shard::Shard;
 /// Time between two loads of a partition that cannot be read. Clients retry often, and each load reads the whole log.
 const RELOAD_PAUSE: Duration = Duration::from_secs(1);
 
-/// How long a request waits for a load that another one began. Most loads take milliseconds, and librdkafka pauses for up to three
+/// How long a request waits for a load and its replication. Most loads take milliseconds, and librdkafka pauses for up to three
 /// seconds after a refusal.
 const LOAD_TIMEOUT: Duration = Duration::from_secs(1);
 
@@ -36,7 +36,7 @@ pub trait Hosted: Coordinator + Sized {
     fn is_read(request: &Self::Request) -> bool;
 
     /// Does what the coordinator asks for outside its partition. Dropped when the partition gets another leader.
-    fn perform(shard: Rc<Shard>, loaded: Loaded, call: Self::Call) -> LocalBoxFuture<'static, Self::Reply>;
+    fn perform(shard: Rc<Shard>, call: Self::Call) -> LocalBoxFuture<'static, Self::Reply>;
 }
 
 pub struct Hosts<C: Coordinator> {
@@ -72,8 +72,8 @@ impl<C: Hosted> Hosts<C> {
         self.by_partition.borrow().values().cloned().collect()
     }
 
-    /// The coordinator of a partition that this broker leads. If there is none yet, it is loaded from the partition's log. Other
-    /// requests meanwhile wait for [`LOAD_TIMEOUT`]; then the coordinator answers them with COORDINATOR_LOAD_IN_PROGRESS.
+    /// The coordinator of a partition that this broker leads. If there is none yet, it is loaded from the partition's log.
+    /// Requests meanwhile wait for [`LOAD_TIMEOUT`]; then the coordinator answers them with COORDINATOR_LOAD_IN_PROGRESS.
     ///
     /// # Errors
     /// The partition is not led here, or its log cannot be read.
@@ -116,6 +116,7 @@ impl<C: Hosted> Hosts<C> {
         })
         .detach();
         has_ended.await.unwrap_or(Err(ErrorCode::NotCoordinator))?;
+        host.await_load(LOAD_TIMEOUT).await;
         Ok(host)
     }
 
@@ -144,7 +145,7 @@ async fn load_and_start<C: Hosted>(
         hosts.failed_at.borrow_mut().insert(id, reactor::now());
         return Err(ErrorCode::CoordinatorNotAvailable);
     }
-    host.start(&shard);
+    reactor::spawn(host.start_when_replicated(shard)).detach();
     Ok(())
 }
 

@@ -10,8 +10,8 @@ use crate::partition::Partition;
 use crate::partition::whole_log::{WholeLogError, each_batch};
 use crate::shard::Shard;
 
-/// Replays every record of the log, also those above the high watermark: they can vanish only if another broker leads the partition,
-/// and then this coordinator is unloaded. A record that cannot be decoded is skipped with a warning, as in Kafka: the other groups of
+/// Replays every record of the log, also those above the high watermark: they may be acknowledged. The coordinator starts when
+/// the high watermark has passed them. A record that cannot be decoded is skipped with a warning, as in Kafka: the other groups of
 /// the partition must be served. So is a damaged range that no replica can repair.
 pub(super) async fn replay<C: Hosted>(
     shard: &Shard,

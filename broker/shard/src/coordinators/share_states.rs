@@ -23,7 +23,6 @@ use types::{BrokerId, ErrorCode, RequestOf};
 
 use super::Coordinators;
 use super::ask;
-use super::host::Loaded;
 use super::hosts::{Hosted, Hosts};
 use crate::shard::Shard;
 
@@ -40,7 +39,7 @@ impl Hosted for ShareCoordinator {
         matches!(request, Request::Read { .. } | Request::Summary { .. })
     }
 
-    fn perform(_: Rc<Shard>, _: Loaded, call: Infallible) -> LocalBoxFuture<'static, Infallible> {
+    fn perform(_: Rc<Shard>, call: Infallible) -> LocalBoxFuture<'static, Infallible> {
         match call {}
     }
 }

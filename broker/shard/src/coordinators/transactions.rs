@@ -12,7 +12,6 @@ use node::access::RequestContext;
 use types::{ErrorCode, RequestOf, ResourceType};
 
 use super::ask;
-use super::host::Loaded;
 use super::hosts::{Hosted, Hosts};
 use super::{Coordinators, markers};
 use crate::shard::{Shard, ShardGone};
@@ -33,12 +32,11 @@ impl Hosted for TransactionCoordinator {
         matches!(request, Request::Describe { .. } | Request::List)
     }
 
-    fn perform(shard: Rc<Shard>, loaded: Loaded, call: Call) -> LocalBoxFuture<'static, Reply> {
+    fn perform(shard: Rc<Shard>, call: Call) -> LocalBoxFuture<'static, Reply> {
         Box::pin(async move {
             match call {
                 Call::AllocateProducerId => Reply::ProducerId(shard.producer_ids.next(&shard).await),
                 Call::WriteMarkers(markers) => {
-                    loaded.is_replicated().await;
                     markers::write(&shard, &markers).await;
                     Reply::MarkersWritten {
                         transactional_id: markers.transactional_id,
