@@ -3,6 +3,7 @@
 mod arrows;
 mod background;
 mod build;
+mod cloud_disk;
 mod cluster;
 mod compare;
 mod dataset;
@@ -60,6 +61,7 @@ fn main() -> ExitCode {
         "package" => package::run(rest),
         "fuzz-smoke" => fuzz::smoke(rest),
         "compare" => compare::run(rest),
+        cloud_disk::SERVE => cloud_disk::serve(rest),
         "cluster" => cluster::run(rest),
         "console" => figures::console(rest),
         "tiered" => figures::tiered(rest),

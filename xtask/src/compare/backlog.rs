@@ -5,53 +5,34 @@ use super::figures::{CPU, RATE};
 use super::load::{Length, Load};
 use super::row::Row;
 use super::session::{Run, Session};
-use super::spread::Spread;
-use super::{machine, process, turn};
+use super::{process, turn};
 use crate::shell::Done;
 use std::time::Duration;
 
 /// The consumer waits at the end of the topic for this time before it leaves.
 const VISIT: Duration = Duration::from_millis(300);
 
-fn producer() -> Done<Load> {
-    Ok(Spread::of(Row::New6x63)
-        .ok_or("no load for a new topic")?
-        .load(""))
-}
-
 fn consumer(options: &str) -> Load {
     Load::new(&format!("consume --connections 2 {options}"))
 }
 
-fn backlog(session: &Session) -> Length {
-    Length::Records(session.options.scale.recent_bytes / 2 / 1024)
-}
-
-/// Lets a JVM compile the code of large fetches.
-pub fn warm(session: &Session, broker: &Broker<'_>, topic: &str) -> Done {
-    producer()?.run(session, broker, topic, backlog(session))?;
-    let length = Length::Seconds(Duration::ZERO, session.options.scale.turn);
-    consumer("--again").run(session, broker, topic, length).map(drop)
-}
-
 /// The topic must be new, because a second read of the same records would find them in the page cache.
-pub fn measure(run: &Run<'_>, session: &mut Session, broker: &Broker<'_>, topic: &str) -> Done {
-    let producer = producer()?;
-    producer.run(session, broker, topic, Length::Records(1))?;
-    if run.row == Row::Returning {
+pub fn measure(run: &Run<'_>, session: &mut Session, broker: &Broker<'_>) -> Done {
+    let topic = run.case.row.name();
+    let backlog = Length::Records(session.options.scale.backlog_bytes / 1024);
+    if run.case.row == Row::Returning {
         consumer("--from latest").run(session, broker, topic, Length::Seconds(Duration::ZERO, VISIT))?;
     }
     let compiler = turn::Compiler::watch(broker);
-    let produced = producer.run(session, broker, topic, backlog(session))?;
-    if run.row == Row::Returning {
+    let produced = turn::load(run.case.row)?.run(session, broker, topic, backlog)?;
+    if run.case.row == Row::Returning {
         // A backlog needs new memory, which is not free.
         let name = "producers, while a consumer is away";
         session.is_unsteady = compiler.is_busy();
         run.add(session, name, RATE, produced.number("mb_per_s")?);
         run.add(session, name, CPU, produced.cpu_seconds_per_gb()?);
-        run.mark(run.row, session, name, RATE, &produced);
+        run.mark(run.case.row, session, name, RATE, &produced);
     }
-    machine::sync(run.place)?;
     let before = process::bytes_read(broker.pid())?;
     let compiler = turn::Compiler::watch(broker);
     let report = consumer("").run(session, broker, topic, Length::All)?;
@@ -61,7 +42,7 @@ pub fn measure(run: &Run<'_>, session: &mut Session, broker: &Broker<'_>, topic:
     let per_byte = from_disk as f64 / report.number("bytes")?;
     run.add(
         session,
-        &turn::title(run.row),
+        &turn::title(run.case.row),
         "bytes from the disk per byte",
         per_byte,
     );

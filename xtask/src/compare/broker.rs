@@ -1,8 +1,8 @@
 //! A broker process on core 0, with its own data directory.
 
+use super::case::Disk;
 use super::encryption::TlsListener;
 use super::kafka;
-use super::memory_limit::MemoryLimit;
 use super::place::Folder;
 use super::session::Session;
 use crate::ports::free_port;
@@ -59,13 +59,13 @@ pub struct Home {
     pub port: u16,
     second_port: u16,
     folder: Folder,
+    /// Has Kafka's second log directory.
+    cloud_folder: Option<Folder>,
     jars: Option<PathBuf>,
     binary: PathBuf,
     /// For ringlog, as on its command line.
     settings: Vec<String>,
     tls: Option<TlsListener>,
-    /// The control group exists until this is dropped.
-    memory_limit: Option<MemoryLimit>,
     /// A program and its arguments, which run the broker and keep its process id.
     wrapper: Vec<String>,
 }
@@ -76,24 +76,38 @@ impl Home {
         Home::named(session, contender, place, contender.name())
     }
 
+    /// The same for a Kafka with a log directory on each disk of the run.
+    pub fn of_kafka_on_all_disks(session: &Session) -> Done<Home> {
+        let name = Contender::Kafka.name();
+        let cloud = session.cloud_disk.as_ref();
+        let home = Home {
+            cloud_folder: cloud
+                .map(|disk| Folder::make(disk.mount_point(), name))
+                .transpose()?,
+            ..Home::of_ringlog(&session.binary, &session.place(Disk::Local), name)?
+        };
+        home.for_contender(session, Contender::Kafka)
+    }
+
     /// The same for one of several brokers of a contender.
     pub fn named(session: &Session, contender: Contender, place: &Path, name: &str) -> Done<Home> {
+        Home::of_ringlog(&session.binary, place, name)?.for_contender(session, contender)
+    }
+
+    fn for_contender(mut self, session: &Session, contender: Contender) -> Done<Home> {
         let options = &session.options;
-        let (mut binary, mut settings) = (&session.binary, options.settings.clone());
-        if contender == Contender::Other {
-            binary = options.other_binary.as_ref().unwrap_or(binary);
-            settings.extend_from_slice(&options.other_settings);
+        self.contender = contender;
+        self.jars.clone_from(&session.jars);
+        self.settings.clone_from(&options.settings);
+        match contender {
+            Contender::Other => {
+                self.binary = options.other_binary.clone().unwrap_or(self.binary);
+                self.settings.extend_from_slice(&options.other_settings);
+            }
+            Contender::Kafka => kafka::prepare(self.jars()?, &self, self.second_port)?,
+            Contender::Ringlog | Contender::Ceiling => {}
         }
-        let home = Home {
-            contender,
-            jars: session.jars.clone(),
-            settings,
-            ..Home::of_ringlog(binary, place, name)?
-        };
-        if contender == Contender::Kafka {
-            kafka::prepare(home.jars()?, home.path(), home.port, home.second_port)?;
-        }
-        Ok(home)
+        Ok(self)
     }
 
     /// The same for a ringlog outside a comparison.
@@ -107,7 +121,7 @@ impl Home {
             binary: binary.to_owned(),
             settings: Vec::new(),
             tls: None,
-            memory_limit: None,
+            cloud_folder: None,
             wrapper: Vec::new(),
         })
     }
@@ -128,11 +142,11 @@ impl Home {
         self
     }
 
-    /// Both brokers apply retention every second, not every five minutes. The files of a deleted topic stay for a second, not a minute.
+    /// Both brokers apply retention every second, not every five minutes. The files of a deleted topic stay for 0.1 s, not a minute.
     pub fn with_prompt_retention(mut self) -> Done<Home> {
         let properties = [
             "log.retention.check.interval.ms=1000",
-            "log.segment.delete.delay.ms=1000",
+            "log.segment.delete.delay.ms=100",
         ];
         match self.contender {
             Contender::Kafka => kafka::add_properties(self.path(), &properties.join("\n"))?,
@@ -152,14 +166,21 @@ impl Home {
         Ok(self)
     }
 
-    pub fn with_memory_limit(mut self) -> Done<Home> {
-        let limit = MemoryLimit::make(self.contender.name())?;
-        self.wrapper = self.memory_limit.insert(limit).wrapper();
-        Ok(self)
-    }
-
     pub fn path(&self) -> &Path {
         self.folder.path()
+    }
+
+    /// The folder with the data on this disk. Only Kafka can have more than one.
+    pub fn path_on(&self, disk: Disk) -> &Path {
+        let cloud = self.cloud_folder.as_ref().filter(|_| disk == Disk::Cloud);
+        cloud.unwrap_or(&self.folder).path()
+    }
+
+    /// The folders on all disks.
+    pub fn paths(&self) -> impl Iterator<Item = &Path> {
+        std::iter::once(&self.folder)
+            .chain(&self.cloud_folder)
+            .map(Folder::path)
     }
 
     fn jars(&self) -> Done<&Path> {
@@ -245,6 +266,12 @@ impl<'home> Broker<'home> {
         format!("127.0.0.1:{}", self.home.port)
     }
 
+    /// Runs a command of ringlog against this broker.
+    pub fn command(&self, session: &Session, words: &[&str]) -> Done {
+        let mut command = shell::program(&session.binary);
+        shell::output(command.args(words).args(["--bootstrap", &self.bootstrap()])).map(drop)
+    }
+
     /// The listener with TLS.
     pub fn encrypted(&self) -> Done<&TlsListener> {
         let tls = self.home.tls.as_ref();
@@ -299,12 +326,17 @@ impl<'home> Broker<'home> {
     pub fn kill(self) {
         drop(self);
     }
+
+    /// The same for a broker that its owner will replace.
+    pub fn kill_in_place(&mut self) {
+        let _ = self.child.kill();
+        let _ = self.child.wait();
+    }
 }
 
 impl Drop for Broker<'_> {
     fn drop(&mut self) {
-        let _ = self.child.kill();
-        let _ = self.child.wait();
+        self.kill_in_place();
     }
 }
 

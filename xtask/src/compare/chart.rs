@@ -4,33 +4,27 @@
 //! cannot know the colours of the page that shows it.
 
 use super::broker::Contender;
-use super::figures::Figure;
-use super::summary::Line;
+use super::case::Disk;
+use super::figures::{Figures, RATE};
+use super::summary::{self, COLUMNS};
 
-/// One for each figure of [`Line::compared`], with the exponent that turns its ratio into ringlog's lead.
-const PANELS: [(&str, i32); 3] = [("throughput", 1), ("CPU per GB", -1), ("p99 or time", -1)];
-const LABELS_WIDTH: f64 = 420.0;
-const PANEL_WIDTH: f64 = 170.0;
-const HEAD_HEIGHT: f64 = 56.0;
+const LABELS_WIDTH: f64 = 450.0;
+const PANEL_WIDTH: f64 = 116.0;
+const HEAD_HEIGHT: f64 = 72.0;
 const LINE_HEIGHT: f64 = 22.0;
 /// Length of a bar for a factor of two.
-const DOUBLING: f64 = 25.0;
+const DOUBLING: f64 = 18.0;
 /// Bars end at a factor of eight. Their labels have the whole factor.
 const DOUBLINGS_MAX: f64 = 3.0;
 /// Blue and orange differ for colour-blind readers, too.
 const OURS: &str = "#0969da";
 const THEIRS: &str = "#c4510a";
 
-pub fn svg(lines: &[Line<'_>], rival: Contender) -> String {
-    let ratios = |line: &Line<'_>| {
-        line.compared
-            .map(|figure| figure.and_then(Figure::ratio).filter(|ratio| *ratio > 0.0))
-    };
-    let lines: Vec<&Line<'_>> = lines
-        .iter()
-        .filter(|line| ratios(line).iter().any(Option::is_some))
-        .collect();
-    let width = LABELS_WIDTH + PANEL_WIDTH * PANELS.len() as f64;
+pub fn svg(figures: &Figures, rival: Contender) -> String {
+    let lines = summary::headlines(figures, rival);
+    let panels = Disk::ALL.map(|disk| COLUMNS.map(|(column, _)| (disk, column)));
+    let panels = panels.as_flattened();
+    let width = LABELS_WIDTH + PANEL_WIDTH * panels.len() as f64;
     let height = HEAD_HEIGHT + LINE_HEIGHT * lines.len() as f64 + 10.0;
     let mut out = vec![
         format!(
@@ -53,15 +47,24 @@ pub fn svg(lines: &[Line<'_>], rival: Contender) -> String {
                 r##"<rect y="{top}" width="{width}" height="{LINE_HEIGHT}" fill="#f3f5f7"/>"##
             ));
         }
-        out.push(text(10.0, top + 15.0, "start", "inherit", line.what));
-        for (panel, ratio) in ratios(line).into_iter().enumerate() {
-            let marks = line.compared[panel].map(Figure::signs).unwrap_or_default();
-            out.extend(ratio.map(|ratio| bar(axis(panel), top, ratio.powi(PANELS[panel].1), &marks)));
+        let label = format!("{} ({})", line.what, line.unit);
+        out.push(text(10.0, top + 15.0, "start", "inherit", &label));
+        for (panel, cell) in line.cells.iter().enumerate() {
+            let lead = |ratio: f64| if line.unit == RATE { ratio } else { 1.0 / ratio };
+            let ratio = cell.ratio().filter(|ratio| *ratio > 0.0);
+            out.extend(ratio.map(|ratio| bar(axis(panel), top, lead(ratio), &cell.signs())));
         }
     }
-    for (panel, (title, _)) in PANELS.into_iter().enumerate() {
+    for (panel, (disk, column)) in panels.iter().enumerate() {
         let x = axis(panel);
-        out.push(text(x, HEAD_HEIGHT - 10.0, "middle", "inherit", title));
+        out.push(text(
+            x,
+            HEAD_HEIGHT - 26.0,
+            "middle",
+            "inherit",
+            &format!("{} disk:", disk.name()),
+        ));
+        out.push(text(x, HEAD_HEIGHT - 10.0, "middle", "inherit", column));
         out.push(format!(
             r##"<path d="M{x} {HEAD_HEIGHT}V{}" stroke="#59636e"/>"##,
             height - 10.0
@@ -103,27 +106,26 @@ fn text(x: f64, y: f64, anchor: &str, colour: &str, content: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::super::figures::{CPU, Figures, Mark, P99, RATE};
+    use super::super::figures::{Mark, P99, TIME};
     use super::super::row::Row;
-    use super::super::summary;
     use super::*;
 
     /// A chart that draws Kafka's wins smaller, or on ringlog's side, would mislead its reader.
     #[test]
     fn wins_of_both_brokers_have_the_same_length() {
         let mut figures = Figures::default();
-        for (unit, ours, theirs) in [(RATE, 100.0, 200.0), (CPU, 1.0, 2.0), (P99, 900.0, 9.0)] {
+        for (unit, ours, theirs) in [(RATE, 100.0, 200.0), (P99, 900.0, 9.0), (TIME, 1.0, 2.0)] {
             figures.add(Row::Small, "a < b", unit, Contender::Ringlog, ours);
             figures.add(Row::Small, "a < b", unit, Contender::Kafka, theirs);
         }
         figures.mark(Row::Small, "a < b", P99, Contender::Kafka, Mark::Unsteady);
-        let svg = svg(&summary::lines(&figures), Contender::Kafka);
-        for (x, length, colour) in [
-            (axis(0) - 25.0, 25, THEIRS),
-            (axis(1), 25, OURS),
-            (axis(2) - 75.0, 75, THEIRS),
+        let svg = svg(&figures, Contender::Kafka);
+        for (x, y, length, colour) in [
+            (axis(2) - 18.0, 76, 18, THEIRS),
+            (axis(2) - 54.0, 98, 54, THEIRS),
+            (axis(2), 120, 18, OURS),
         ] {
-            let bar = format!(r#"<rect x="{x}" y="60" width="{length}" height="14" fill="{colour}"/>"#);
+            let bar = format!(r#"<rect x="{x}" y="{y}" width="{length}" height="14" fill="{colour}"/>"#);
             assert!(svg.contains(&bar), "{bar} in {svg}");
         }
         assert_eq!(svg.matches(">2.0×<").count(), 2);

@@ -1,11 +1,11 @@
 //! Cost of a large group, and latency of small transactions.
 
 use super::broker::Contender;
+use super::case::KAFKA_SYNCED;
 use super::figures::number;
 use super::load::{Length, Load, Report};
-use super::produce::KAFKA_SYNCED;
 use super::session::{Run, Session};
-use crate::shell::{self, Done};
+use crate::shell::Done;
 
 const PRODUCERS: [u32; 2] = [1, 16];
 
@@ -60,9 +60,10 @@ pub fn transactions(run: &Run<'_>, session: &mut Session) -> Done {
             let report = run.timed(session, &broker, &load(producers), &topic)?;
             add_transactions(run, session, producers, "from the page cache", &report)?;
         }
-        let mut sync = shell::program(&session.binary);
-        sync.args(["config", "set", "--topic", "__transaction_state", KAFKA_SYNCED]);
-        shell::output(sync.args(["--bootstrap", &broker.bootstrap()]))?;
+        broker.command(
+            session,
+            &["config", "set", "--topic", "__transaction_state", KAFKA_SYNCED],
+        )?;
     }
     for producers in PRODUCERS {
         let load = load(producers).topic_config(KAFKA_SYNCED);

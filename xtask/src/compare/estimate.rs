@@ -1,75 +1,66 @@
-//! Estimates the duration of a run. Steps that depend on the machine have the seconds that they took on two virtual cores.
+//! Estimates durations, so that a run can keep its time limit. The seconds are those of two slow virtual cores.
 
 use super::broker::Contender;
-use super::options::{Options, Scale};
+use super::case::{Disk, Durability};
+use super::options::Options;
 use super::row::Row;
-use super::stage::Stage;
-use super::turn;
 use std::time::Duration;
 
 /// Formatting Kafka's storage, and starting it.
-const KAFKA_START_S: f64 = 14.0;
+const KAFKA_START_S: f64 = 25.0;
+/// Creating a turn's topic, and deleting it.
+const TOPIC_S: f64 = 1.5;
+/// The cloud disk's write-back after a turn without fsync, as a multiple of the turn. It is a mean over brokers and rows.
+const WRITE_BACK_TURNS: f64 = 1.2;
 /// Filling a topic with large batches.
-const FILL_BYTES_PER_S: f64 = 250e6;
+const FILL_BYTES_PER_S: f64 = 125e6;
 
+/// The whole run, without a time limit.
 pub fn duration(options: &Options) -> Duration {
-    let scale = &options.scale;
-    let mut stages: Vec<Stage> = options.rows.iter().filter_map(|row| row.stage()).collect();
-    stages.dedup();
-    let in_turns = options.rows.iter().filter(|row| row.stage().is_some());
-    let mut environments = Vec::from_iter(in_turns.map(|row| row.environment()));
-    environments.dedup();
-    let mut seconds = 0.0;
-    if !stages.is_empty() {
-        for &who in &options.contenders {
-            seconds += stages
-                .iter()
-                .map(|stage| stage_seconds(*stage, scale))
-                .sum::<f64>();
-            seconds += environments.len() as f64
-                * match who {
-                    Contender::Kafka => KAFKA_START_S + 1.1 * scale.shared_warm_max.as_secs_f64(),
-                    _ => scale.turn.as_secs_f64() * 2.0,
-                };
-        }
-    }
-    for &row in &options.rows {
-        for who in options.contenders_of(row) {
-            seconds += round_seconds(row, who, scale) * options.rounds as f64;
-            if who == Contender::Kafka && row.stage().is_some() {
-                seconds += 1.5 * scale.turn.as_secs_f64(); // the warm-up for this row
-            }
-        }
-    }
-    let places = if options.loop_image.is_some() { 2.0 } else { 1.0 };
-    Duration::from_secs_f64(seconds * places)
-}
-
-fn stage_seconds(stage: Stage, scale: &Scale) -> f64 {
-    match stage {
-        Stage::Retained(partitions) => {
-            4.0 + f64::from(partitions) / 100.0 + 2.2 * scale.kept_bytes as f64 / FILL_BYTES_PER_S
-        }
-        Stage::Empty(_) | Stage::PerTurn(_) => 1.0,
-        Stage::Recent => 1.0 + scale.recent_bytes as f64 / FILL_BYTES_PER_S,
-    }
-}
-
-fn round_seconds(row: Row, who: Contender, scale: &Scale) -> f64 {
-    let start = if who == Contender::Kafka {
-        KAFKA_START_S
-    } else {
-        0.0
+    let has_turns = options.rows.iter().any(|row| row.stage().is_some());
+    let warm_up = match has_turns && options.contenders.contains(&Contender::Kafka) {
+        true => Duration::from_secs_f64(KAFKA_START_S) + options.scale.shared_warm_max,
+        false => Duration::ZERO,
     };
-    match row {
-        Row::PerfTest => 3.0 + scale.perf_test_records as f64 / 30e3,
-        Row::Recover => 2.2 * start + scale.restart_bytes[0] as f64 / 2.0 / FILL_BYTES_PER_S,
-        Row::Disk => 2.0 + 7.0 * scale.disk_each.as_secs_f64(),
-        Row::FirstRead | Row::Returning => 3.0 + scale.recent_bytes as f64 / 2.0 / FILL_BYTES_PER_S,
-        Row::Replicas => 2.0 + 2.0 * (scale.turn_warm + scale.turn).as_secs_f64(),
-        _ if row.stage().is_some() => 1.3 + (scale.turn_warm + turn::length(row, scale)).as_secs_f64(),
-        _ => start + (scale.memory_settles + scale.warm_max + 3 * scale.measured).as_secs_f64(),
-    }
+    let all_rounds = |(disk, row)| rounds(options, disk, row, options.rounds);
+    warm_up + options.schedule().into_iter().map(all_rounds).sum()
+}
+
+/// The preparation of a row, and this many rounds.
+pub fn rounds(options: &Options, disk: Disk, row: Row, count: usize) -> Duration {
+    let scale = &options.scale;
+    let each_broker = match row {
+        Row::Retention => 4.0 * scale.kept_bytes as f64 / FILL_BYTES_PER_S,
+        Row::Spread1000x2 => f64::from(scale.partitions) / 70.0,
+        _ => 2.0 * scale.turn_warm.as_secs_f64(),
+    };
+    round(options, disk, row) * count as u32
+        + Duration::from_secs_f64(each_broker * options.contenders.len() as f64)
+}
+
+/// One round of a row on one disk, with all its brokers.
+pub fn round(options: &Options, disk: Disk, row: Row) -> Duration {
+    let scale = &options.scale;
+    let turn = (scale.turn_warm + scale.turn).as_secs_f64();
+    let write_back = match disk {
+        Disk::Cloud => scale.turn.as_secs_f64() * WRITE_BACK_TURNS,
+        Disk::Local => 0.0,
+    };
+    let seconds = |who: Contender| {
+        let start = if who == Contender::Kafka {
+            KAFKA_START_S
+        } else {
+            0.0
+        };
+        match row {
+            Row::Recover => 2.2 * start + scale.restart_bytes[0] as f64 / 2.0 / FILL_BYTES_PER_S,
+            Row::Disk => 9.0 + 7.0 * scale.disk_each.as_secs_f64(),
+            Row::Replicas => 2.0 + 2.0 * turn,
+            _ if row.stage().is_some() => Durability::ALL.len() as f64 * (TOPIC_S + turn) + write_back,
+            _ => start + (scale.memory_settles + scale.warm_max + 3 * scale.measured).as_secs_f64(),
+        }
+    };
+    Duration::from_secs_f64(options.contenders_of(row).into_iter().map(seconds).sum())
 }
 
 #[cfg(test)]
@@ -80,6 +71,6 @@ mod tests {
     #[test]
     fn the_summary_is_planned_for_about_half_an_hour() {
         let planned = duration(&Options::parse(&[]).expect("the defaults"));
-        assert!((20..33).contains(&(planned.as_secs() / 60)), "{planned:?}");
+        assert!((20..35).contains(&(planned.as_secs() / 60)), "{planned:?}");
     }
 }

@@ -1,7 +1,7 @@
 //! Measured figures, and their ratios.
 
 use super::broker::Contender;
-use super::row::Row;
+use super::case::Case;
 
 /// Units that the summary looks for.
 pub const RATE: &str = "MB/s";
@@ -43,7 +43,7 @@ impl Mark {
 /// One line of the table.
 #[derive(Debug)]
 pub struct Figure {
-    pub row: Row,
+    pub case: Case,
     pub what: String,
     pub unit: &'static str,
     values: Vec<(Contender, f64)>,
@@ -84,9 +84,9 @@ impl Figure {
         Some(number(self.median(contender)?) + &marks.map(Mark::markdown).collect::<String>())
     }
 
-    /// The marks of any broker, as plain text.
-    pub fn signs(&self) -> String {
-        let used = Mark::ALL.into_iter().filter(|mark| self.is_marked(*mark));
+    /// The marks as plain text.
+    pub fn signs(&self, contender: Contender) -> String {
+        let used = Mark::ALL.into_iter().filter(|mark| self.has(contender, *mark));
         used.map(Mark::sign).collect()
     }
 
@@ -149,26 +149,33 @@ pub struct Figures {
 
 impl Figures {
     /// Adds a round's value to its line.
-    pub fn add(&mut self, row: Row, what: &str, unit: &'static str, who: Contender, value: f64) {
-        self.line(row, what, unit).values.push((who, value));
+    pub fn add(&mut self, case: impl Into<Case>, what: &str, unit: &'static str, who: Contender, value: f64) {
+        self.line(case.into(), what, unit).values.push((who, value));
     }
 
-    pub fn mark(&mut self, row: Row, what: &str, unit: &'static str, who: Contender, mark: Mark) {
-        self.line(row, what, unit).marks.push((who, mark));
+    pub fn mark(
+        &mut self,
+        case: impl Into<Case>,
+        what: &str,
+        unit: &'static str,
+        who: Contender,
+        mark: Mark,
+    ) {
+        self.line(case.into(), what, unit).marks.push((who, mark));
     }
 
-    pub fn find(&self, what: &str, unit: &str) -> Option<&Figure> {
+    pub fn find(&self, case: Case, what: &str, unit: &str) -> Option<&Figure> {
         self.lines
             .iter()
-            .find(|figure| figure.what == what && figure.unit == unit)
+            .find(|figure| figure.case == case && figure.what == what && figure.unit == unit)
     }
 
-    fn line(&mut self, row: Row, what: &str, unit: &'static str) -> &mut Figure {
-        let known = |figure: &Figure| figure.row == row && figure.what == what && figure.unit == unit;
+    fn line(&mut self, case: Case, what: &str, unit: &'static str) -> &mut Figure {
+        let known = |figure: &Figure| figure.case == case && figure.what == what && figure.unit == unit;
         let at = self.lines.iter().position(known).unwrap_or(self.lines.len());
         if at == self.lines.len() {
             self.lines.push(Figure {
-                row,
+                case,
                 what: what.to_owned(),
                 unit,
                 values: Vec::new(),
@@ -181,6 +188,7 @@ impl Figures {
 
 #[cfg(test)]
 mod tests {
+    use super::super::row::Row;
     use super::*;
 
     fn figure(ours: &[f64], rival: Contender, theirs: &[f64]) -> Figure {

@@ -1,6 +1,9 @@
 //! One Apache Kafka broker, which is also the controller, with the JVM options of Kafka's start script.
 
+use super::broker::{Broker, Home};
+use super::case::Disk;
 use super::encryption::TlsListener;
+use super::session::Session;
 use crate::shell::{self, Done};
 use std::fs;
 use std::path::Path;
@@ -26,15 +29,16 @@ pub const READY: &str = "Kafka Server started";
 
 /// Writes the properties and formats the storage. Addresses, single replicas and two delays differ from Kafka's defaults. By default, Kafka
 /// deletes the files of a deleted topic after a minute, which would be during the measurement of the next topic.
-pub fn prepare(jars: &Path, home: &Path, port: u16, controller: u16) -> Done {
-    let properties = home.join("server.properties");
+pub fn prepare(jars: &Path, home: &Home, controller: u16) -> Done {
+    let (properties, port) = (home.path().join("server.properties"), home.port);
+    let log_dirs = Vec::from_iter(home.paths().map(|path| path.join("data").display().to_string()));
     let text = format!(
         "process.roles=broker,controller\nnode.id=1\ncontroller.quorum.voters=1@127.0.0.1:{controller}\n\
          controller.listener.names=CONTROLLER\nlisteners=PLAINTEXT://127.0.0.1:{port},CONTROLLER://127.0.0.1:{controller}\n\
          listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT\nlog.dirs={}\n\
          offsets.topic.replication.factor=1\ntransaction.state.log.replication.factor=1\ntransaction.state.log.min.isr=1\n\
          log.initial.task.delay.ms=1000\nlog.segment.delete.delay.ms=1000\n",
-        home.join("data").display()
+        log_dirs.join(",")
     );
     fs::write(&properties, text).map_err(|why| format!("{}: {why}", properties.display()))?;
     let mut format = shell::program("java");
@@ -44,6 +48,16 @@ pub fn prepare(jars: &Path, home: &Path, port: u16, controller: u16) -> Done {
         .arg(format!("{}/*", jars.display()));
     format.args(["kafka.tools.StorageTool", "format", "-t", CLUSTER_ID, "-c"]);
     shell::output(format.arg(&properties)).map(|_| ())
+}
+
+/// Makes Kafka create new partitions on this disk, by cordoning its other log directory (KIP-1066).
+pub fn select_disk(session: &Session, broker: &Broker<'_>, disk: Disk) -> Done {
+    let home = broker.home();
+    let Some(other) = home.paths().find(|path| *path != home.path_on(disk)) else {
+        return Ok(());
+    };
+    let cordon = format!("cordoned.log.dirs={}", other.join("data").display());
+    broker.command(session, &["config", "set", "--broker", "1", &cordon])
 }
 
 /// Adds a listener with TLS to the properties.

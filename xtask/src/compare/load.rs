@@ -9,8 +9,11 @@ use std::process::Stdio;
 use std::time::{Duration, UNIX_EPOCH};
 
 /// Above this share of its core, the load is the limit and not the broker.
-pub const SATURATED: f64 = 0.97;
-/// The line of the disk in the summary.
+const SATURATED: f64 = 0.97;
+/// With a time limit for the run, a load that takes this much longer than planned is killed.
+const OVERDUE: Duration = Duration::from_secs(60);
+/// The lines of the disk in the summary.
+pub const DISK_LATENCY: &str = "the disk alone: synced write of 4 KiB";
 pub const DISK_RATE: &str = "the disk alone: synced writes of 64 KiB to written blocks of 100 files";
 
 /// Arguments of the load, without those for broker, topic and length.
@@ -82,6 +85,17 @@ impl Load {
         if self.is_background {
             command.args(["chrt", "--idle", "0"]);
         }
+        if session.options.time_limit.is_some() {
+            let planned = match length {
+                Length::Seconds(warmup, measured) => warmup + measured,
+                Length::Records(_) | Length::All => OVERDUE,
+            };
+            command.args([
+                "timeout",
+                "--foreground",
+                &(planned + OVERDUE).as_secs().to_string(),
+            ]);
+        }
         command.arg(&session.binary).arg("bench").args(&self.words);
         command.args(["--json", "--topic", topic]);
         match self.is_encrypted {
@@ -114,10 +128,11 @@ pub struct FirstAck {
 impl FirstAck {
     /// Starts to send. The broker may start later.
     pub fn begin(session: &Session, port: u16, topic: &str, partitions: u32) -> Done<FirstAck> {
+        let timeout_ms = session.options.time_limit.map_or("600000", |_| "120000");
         let mut command = pinned(LOAD_CORE);
         command
             .arg(&session.binary)
-            .args(["bench", "first-ack", "--json", "--timeout-ms", "600000"]);
+            .args(["bench", "first-ack", "--json", "--timeout-ms", timeout_ms]);
         command.args(["--bootstrap", &format!("127.0.0.1:{port}"), "--topic", topic]);
         command.args(["--partitions", &partitions.to_string()]);
         let probe = start(command)?;
@@ -273,7 +288,6 @@ pub fn disk_report(session: &Session, place: &Path, each: Duration) -> Done<Repo
 /// Bandwidth and latency of the disk without a broker: name, unit and value of each figure.
 pub fn disk(session: &Session, place: &Path) -> Done<Vec<(&'static str, &'static str, f64)>> {
     const APPENDS: &str = "the disk alone: synced appends to four files";
-    const SMALL: &str = "the disk alone: synced write of 4 KiB";
     let report = disk_report(session, place, session.options.scale.disk_each)?;
     let figures = [
         (DISK_RATE, "MB/s", "files_dsync_mb_per_s"),
@@ -291,9 +305,9 @@ pub fn disk(session: &Session, place: &Path) -> Done<Vec<(&'static str, &'static
         (APPENDS, "MB/s", "append_mb_per_s"),
         (APPENDS, "CPU s/GB", "append_cpu_s_per_gb"),
         ("the disk alone: reads", "MB/s", "read_mb_per_s"),
-        (SMALL, "p50 us", "small_write_p50_us"),
-        (SMALL, "p99 us", "small_write_p99_us"),
-        (SMALL, "CPU us", "small_write_cpu_us"),
+        (DISK_LATENCY, "p50 us", "small_write_p50_us"),
+        (DISK_LATENCY, "p99 us", "small_write_p99_us"),
+        (DISK_LATENCY, "CPU us", "small_write_cpu_us"),
     ];
     // --binary may name an earlier release, which lacks some keys
     let found = figures.map(|(what, unit, key)| Some((what, unit, report.number(key).ok()?)));

@@ -55,12 +55,6 @@ pub fn withheld_seconds() -> f64 {
     seconds_of("cpu", 8)
 }
 
-/// Seconds in which a core has had nothing to do.
-pub fn idle_seconds(core: &str) -> f64 {
-    let name = format!("cpu{core}");
-    seconds_of(&name, 4) + seconds_of(&name, 5)
-}
-
 /// A column of the line `name` in `/proc/stat`.
 fn seconds_of(name: &str, column: usize) -> f64 {
     let text = fs::read_to_string("/proc/stat").unwrap_or_default();

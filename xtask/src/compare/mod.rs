@@ -3,12 +3,12 @@
 //! The broker is pinned to core 0, the load (`ringlog bench`) to core 1. Only one broker is under load at a time. Because the speed of a
 //! shared machine changes, both brokers are measured in each round, and every other round begins with the second one. Tables show medians.
 //!
-//! [`options`] is the command line, [`row`] lists the measurements, [`estimate`] adds up their durations, and [`session`] is what they share.
-//! [`place`] creates data directories, [`broker`] and [`kafka`] start brokers there, [`load`] runs the load.
+//! [`options`] is the command line, [`row`] lists the measurements, and a [`case`] is a row on one disk at one durability. [`estimate`]
+//! adds up their durations, and [`session`] is what they share. [`place`] creates data directories, [`broker`] and [`kafka`] start brokers
+//! there, [`load`] runs the load.
 //!
-//! Most rows of the summary share two brokers, which [`turns`] starts and warms once. A [`stage`] is the topic of some rows, and a [`turn`]
-//! is one measurement on it. Their loads are in [`spread`], [`latency`], [`backlog`] and [`perf_test`]. [`memory_limit`] restricts both
-//! brokers for the sustained row.
+//! Most rows of the summary share their brokers, which [`turns`] starts and [`warm_up`] warms. A [`stage`] is the topic of a row, and a
+//! [`turn`] is one measurement on it. Their loads are in [`spread`], [`latency`] and [`backlog`].
 //!
 //! The other rows start their own brokers. [`warming`] decides when these are warm. [`machine`] gives each the same memory and disk, with
 //! [`caches`] and [`process`]. The measurements are in [`produce`], [`reading`], [`behind`], [`partitions`], [`restart`], [`idle`],
@@ -20,6 +20,7 @@ mod backlog;
 mod behind;
 mod broker;
 mod caches;
+mod case;
 mod chart;
 mod coordinators;
 mod encryption;
@@ -30,10 +31,8 @@ mod kafka;
 mod latency;
 mod load;
 mod machine;
-mod memory_limit;
 mod options;
 mod partitions;
-mod perf_test;
 mod place;
 mod process;
 mod produce;
@@ -50,10 +49,12 @@ mod stage;
 mod summary;
 mod turn;
 mod turns;
+mod warm_up;
 mod warming;
 
-pub use broker::Home;
-pub use place::{LoopImage, remove_leftovers};
+pub use broker::{Home, LOAD_CORE};
+pub use place::{Folder, LoopImage, remove_leftovers};
+pub use process::is_root;
 
 use crate::shell::Done;
 

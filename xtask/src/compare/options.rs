@@ -1,6 +1,7 @@
 //! The command line of `compare`.
 
 use super::broker::Contender;
+use super::case::Disk;
 use super::row::Row;
 use crate::shell::Done;
 use std::path::PathBuf;
@@ -11,42 +12,42 @@ usage: cargo xtask compare [ROW]... [OPTION]...
 
 sets of rows:
   summary             the rows of README.md and docs/reference/performance.md (default; under 35 minutes)
-  spread              6x63 6x15 6x1000 100x63 100x15 1000x2 (partitions x records a batch)
+  spread              6x15 6x63 100x15 retention 100x63 1000x2 (partitions x records a batch)
   all                 every row (some two hours)
 
 rows of the summary:
-  6x63 6x15 6x1000 lz4 6x63-tls perf-test 100x63 100x15 100-paced beside 1000x2 1000-paced
-  6x63-new 100x63-new page-cache small latency light consume first-read returning
-  sustained (needs root) ram-disk replicas recover disk
+  6x15 6x63 100x15 retention 100x63 1000x2 small light first-read recover disk
 other rows:
-  produce batches behind cold neighbour partitions restart idle start
+  6x63-tls returning replicas produce batches behind cold neighbour partitions restart idle start
   groups transactions tls permissions ceiling
 
   --quick             small data and short runs, to test the command; the figures mean nothing
-  --rounds N          interleaved rounds, of which the table has the median (default 3; without this option,
-                      the summary begins no second or third round after 30 minutes)
+  --rounds N          interleaved rounds, of which the table has the median (default 3)
+  --minutes N         time limit: a row gets further rounds only while there is time for the first round of all
+                      later rows (default 35 for the summary, otherwise none)
+  --disk DISK         local, cloud or both (default both); cloud is a model of AWS's gp3 with XFS, which needs root,
+                      xfsprogs and 8 GiB of memory. Rows that start their own brokers run only on the local disk
   --target BROKER     ringlog, kafka or both (default both)
   --against FILE      compare with this ringlog instead of Kafka; its column is `other`
   --against-set K=V   a property of that ringlog, e.g. ringlog.io.backend=epoll; without --against, it is the same build
   --set K=V           a property of every ringlog
   --data-dir DIR      data directories of the brokers (default: the folder for temporary files)
-  --loop-image SIZE   measure each row also on a default ext4 of that size (e.g. 40G) in a file, loop-mounted (root)
   --binary FILE       the ringlog for broker and load (default: build the profile dist)
   --perf              profile the broker during the measurement, and count its system calls afterwards
   --write             write the summary into docs/reference/performance.md and README.md
 
 All figures go to target/compare/compare.md. A ratio is ringlog's figure divided by the other broker's.";
 
-/// Leaves five of the summary's 35 minutes for the first rounds of its last rows.
-const SUMMARY_LATE_AFTER: Duration = Duration::from_secs(30 * 60);
+const SUMMARY_TIME_LIMIT: Duration = Duration::from_secs(35 * 60);
 
 #[derive(Debug)]
 pub struct Options {
     pub rows: Vec<Row>,
     pub scale: Scale,
     pub rounds: usize,
-    /// After this time, the remaining rows get one round only.
-    pub late_after: Option<Duration>,
+    pub time_limit: Option<Duration>,
+    /// In the order of their turns. Kafka is warmest on the last one, so that is the disk on which its core is the limit.
+    pub disks: Vec<Disk>,
     pub contenders: Vec<Contender>,
     /// Properties of every ringlog.
     pub settings: Vec<String>,
@@ -54,7 +55,6 @@ pub struct Options {
     pub other_binary: Option<PathBuf>,
     pub other_settings: Vec<String>,
     pub data_dir: PathBuf,
-    pub loop_image: Option<String>,
     pub binary: Option<PathBuf>,
     pub perf: bool,
     pub write: bool,
@@ -77,12 +77,11 @@ pub struct Scale {
     /// A turn has a part that is not measured, and then the measured one.
     pub turn_warm: Duration,
     pub turn: Duration,
-    /// Bytes that a topic of spread batches retains.
+    /// Bytes that the topic of the row `retention` retains.
     pub kept_bytes: u64,
-    /// Amount of data in the row `consume`. A backlog has half of it.
-    pub recent_bytes: u64,
-    /// Records of a run of `kafka-producer-perf-test`.
-    pub perf_test_records: u64,
+    /// Bytes that the consumer of a backlog reads.
+    pub backlog_bytes: u64,
+    pub cloud_disk_mib: usize,
     /// Time of each measurement of `ringlog bench disk`.
     pub disk_each: Duration,
     /// Pause after deletions, until the disk is idle.
@@ -108,12 +107,12 @@ impl Scale {
             warm_min: Duration::from_secs(70),
             warm_max: Duration::from_secs(120),
             measured: Duration::from_secs(10),
-            shared_warm_max: Duration::from_secs(90),
+            shared_warm_max: Duration::from_secs(120),
             turn_warm: Duration::from_secs(1),
-            turn: Duration::from_secs(4),
-            kept_bytes: 2 << 30,
-            recent_bytes: 2_000_000_000,
-            perf_test_records: 300_000,
+            turn: Duration::from_secs(3),
+            kept_bytes: 500 << 20,
+            backlog_bytes: 500_000_000,
+            cloud_disk_mib: 8 << 10,
             disk_each: Duration::from_millis(500),
             settle: Duration::from_secs(5),
             memory_settles: Duration::from_secs(60),
@@ -133,12 +132,12 @@ impl Scale {
             warm_min: Duration::ZERO,
             warm_max: Duration::from_secs(3),
             measured: Duration::from_secs(2),
-            shared_warm_max: Duration::ZERO,
+            shared_warm_max: Duration::from_secs(1),
             turn_warm: Duration::from_millis(200),
             turn: Duration::from_millis(500),
             kept_bytes: 32 << 20,
-            recent_bytes: 100_000_000,
-            perf_test_records: 20_000,
+            backlog_bytes: 50_000_000,
+            cloud_disk_mib: 2 << 10,
             disk_each: Duration::from_millis(50),
             settle: Duration::from_millis(500),
             memory_settles: Duration::ZERO,
@@ -158,13 +157,13 @@ impl Options {
             rows: Vec::new(),
             scale: Scale::full(),
             rounds: 0,
-            late_after: None,
+            time_limit: None,
+            disks: vec![Disk::Cloud, Disk::Local],
             contenders: vec![Contender::Ringlog, Contender::Kafka],
             settings: Vec::new(),
             other_binary: None,
             other_settings: Vec::new(),
             data_dir: std::env::temp_dir(),
-            loop_image: None,
             binary: None,
             perf: false,
             write: false,
@@ -183,10 +182,18 @@ impl Options {
             match argument.as_str() {
                 "help" | "--help" => return Err(USAGE.to_owned()),
                 "--quick" => options.scale = Scale::quick(),
-                "--rounds" => {
-                    let text = value()?;
-                    let rounds = text.parse().ok().filter(|rounds| (1..=100).contains(rounds));
-                    options.rounds = rounds.ok_or_else(|| format!("--rounds {text}: expected 1 to 100"))?;
+                "--rounds" => options.rounds = count(argument, &value()?, 100)?,
+                "--minutes" => {
+                    options.time_limit =
+                        Some(Duration::from_secs(60) * count(argument, &value()?, 1000)? as u32)
+                }
+                "--disk" => {
+                    options.disks = match value()?.as_str() {
+                        "local" => vec![Disk::Local],
+                        "cloud" => vec![Disk::Cloud],
+                        "both" => vec![Disk::Cloud, Disk::Local],
+                        other => return Err(format!("--disk {other}: expected local, cloud or both")),
+                    }
                 }
                 "--target" => {
                     options.contenders = match value()?.as_str() {
@@ -197,7 +204,6 @@ impl Options {
                     }
                 }
                 "--data-dir" => options.data_dir = options.path(&value()?, "DIR")?,
-                "--loop-image" => options.loop_image = Some(value()?),
                 "--binary" => options.binary = Some(options.path(&value()?, "FILE")?),
                 "--against" => options.other_binary = Some(options.path(&value()?, "FILE")?),
                 "--against-set" => options.other_settings.push(property(value()?)?),
@@ -218,13 +224,12 @@ impl Options {
         if self.rows.is_empty() {
             self.rows = Row::summary();
         }
-        let bases: Vec<Row> = self.rows.iter().filter_map(|row| row.paced_by()).collect();
-        self.rows.extend(bases);
         self.rows.sort();
         self.rows.dedup();
+        if self.rows == Row::summary() && self.rounds == 0 && !self.perf {
+            self.time_limit.get_or_insert(SUMMARY_TIME_LIMIT);
+        }
         if self.rounds == 0 {
-            let is_plain_summary = self.rows == Row::summary() && !self.perf && self.loop_image.is_none();
-            self.late_after = is_plain_summary.then_some(SUMMARY_LATE_AFTER);
             self.rounds = if self.scale.is_quick { 1 } else { 3 };
         }
         if self.other_binary.is_some() || !self.other_settings.is_empty() {
@@ -235,8 +240,11 @@ impl Options {
         }
         let is_summary = Row::summary().iter().all(|row| self.rows.contains(row))
             && self.contenders == [Contender::Ringlog, Contender::Kafka];
-        if self.write && (!is_summary || self.scale.is_quick || self.perf || self.loop_image.is_some()) {
-            return Err("--write needs the whole summary with ringlog and Kafka, without --quick, --perf and --loop-image".into());
+        if self.write && (!is_summary || self.scale.is_quick || self.perf || self.disks.len() < 2) {
+            return Err("--write needs the whole summary with ringlog and Kafka on both disks, without --quick and --perf".into());
+        }
+        if self.schedule().is_empty() {
+            return Err("these rows run only on the local disk: leave out --disk cloud".into());
         }
         Ok(self)
     }
@@ -252,6 +260,16 @@ impl Options {
         std::path::absolute(path).map_err(|why| format!("{path}: {why}"))
     }
 
+    /// Each row with each disk on which it runs.
+    pub fn schedule(&self) -> Vec<(Disk, Row)> {
+        let all = self
+            .disks
+            .iter()
+            .flat_map(|disk| self.rows.iter().map(|row| (*disk, *row)));
+        all.filter(|(disk, row)| *disk == Disk::Local || row.stage().is_some() || *row == Row::Disk)
+            .collect()
+    }
+
     /// The brokers that a row measures.
     pub fn contenders_of(&self, row: Row) -> Vec<Contender> {
         let all = self.contenders.iter().copied();
@@ -262,6 +280,11 @@ impl Options {
             _ => all.collect(),
         }
     }
+}
+
+fn count(option: &str, text: &str, max: usize) -> Done<usize> {
+    let count = text.parse().ok().filter(|count| (1..=max).contains(count));
+    count.ok_or_else(|| format!("{option} {text}: expected 1 to {max}"))
 }
 
 fn property(text: String) -> Done<String> {
@@ -291,6 +314,10 @@ mod tests {
             "--target rabbit",
             "--quick --write",
             "small --write",
+            "--disk local --write",
+            "--disk tape",
+            "recover --disk cloud",
+            "--minutes 0",
             "--against old --write",
             "--against old --target kafka",
             "--against-set epoll",
@@ -308,19 +335,12 @@ mod tests {
     }
 
     #[test]
-    fn only_the_default_rounds_of_the_summary_have_a_time_limit() {
-        let is_limited = |line| parse(line).expect("a good line").late_after.is_some();
+    fn only_the_default_rounds_of_the_summary_have_a_default_time_limit() {
+        let is_limited = |line| parse(line).expect("a good line").time_limit.is_some();
         assert_eq!(
             ["", "summary --write", "--rounds 3", "all"].map(is_limited),
             [true, true, false, false]
         );
-    }
-
-    /// A paced row has no rate without the row at full speed.
-    #[test]
-    fn rows_are_completed_and_ordered() {
-        let options = parse("small 1000-paced small").expect("a good line");
-        assert_eq!(options.rows, [Row::Spread1000x2, Row::Paced1000, Row::Small]);
     }
 
     #[test]

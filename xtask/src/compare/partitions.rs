@@ -1,8 +1,8 @@
 //! Many partitions with little load each.
 
 use super::broker::{Broker, Contender};
+use super::case::KAFKA_SYNCED;
 use super::load::Load;
-use super::produce::KAFKA_SYNCED;
 use super::session::{Run, Session};
 use crate::shell::Done;
 
@@ -53,6 +53,6 @@ fn batches(run: &Run<'_>, session: &mut Session, broker: &Broker<'_>, load: &Loa
     run.add(session, name, "p99 ms", report.milliseconds("p99_us")?);
     run.add(session, name, "broker CPU us/batch", report.cpu_us_per_record()?);
     run.add(session, name, "given up unsent", report.number("unsent")?);
-    run.mark(run.row, session, name, "batches/s", &report);
+    run.mark(run.case.row, session, name, "batches/s", &report);
     Ok(())
 }

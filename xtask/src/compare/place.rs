@@ -1,6 +1,7 @@
 //! Data directories of the brokers: a folder, or an ext4 image in a file.
 
 use super::process;
+use crate::cloud_disk;
 use crate::shell::{self, Done};
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -124,7 +125,7 @@ pub fn remove_leftovers(parent: &Path) {
         ));
         let image = path.join("image");
         if image.is_file() {
-            let _ = shell::output(shell::program("umount").arg(path.join("mount")));
+            cloud_disk::unmount(&path.join("mount"));
             let devices = shell::output(
                 shell::program("losetup")
                     .args(["-n", "-O", "NAME", "-j"])

@@ -10,10 +10,6 @@ use super::turn;
 use crate::shell::Done;
 use std::time::Duration;
 
-const PAGE_CACHE: &str = "ringlog.durability=page-cache";
-/// Makes Kafka sync every batch before it acknowledges it.
-pub const KAFKA_SYNCED: &str = "flush.messages=1";
-
 /// Topics at full speed stay at some 3 GB, and their brokers delete as much as they write, as they do in production. Without a limit,
 /// the warm-up would write 50 GB. A virtual disk then falls to the speed of its host's storage, whichever broker uses it.
 const RETENTION: [&str; 3] = [
@@ -45,28 +41,7 @@ fn name_of(records: u32) -> String {
 pub fn large(run: &Run<'_>, session: &mut Session) -> Done {
     let home = home_with_retention(run, session)?;
     let broker = home.start()?;
-    let mut report = bandwidth(run, Row::Produce, session, &broker, 64)?;
-    if run.contender.is_ringlog() {
-        drop(broker);
-        drop(home);
-        report = unsynced(run, session)?;
-    }
-    tell(
-        run,
-        Row::Produce,
-        session,
-        "the same, both from the page cache",
-        &report,
-    )
-}
-
-/// ringlog with Kafka's durability, on a broker of its own.
-fn unsynced(run: &Run<'_>, session: &mut Session) -> Done<Report> {
-    session.reset_machine(run.place);
-    let home = home_with_retention(run, session)?;
-    let broker = home.start()?;
-    let load = batches_of(64).topic_config(PAGE_CACHE);
-    steady(run, session, &broker, &load, "page-cache")
+    bandwidth(run, Row::Produce, session, &broker, 64).map(drop)
 }
 
 /// Measures on the topic of the warm-up. A new one would need new memory from either broker until its retention begins.
@@ -167,9 +142,6 @@ pub fn one_record() -> Load {
 
 /// Measures the ceiling, for the column of that name in the other rows.
 pub fn ceiling(run: &Run<'_>, session: &mut Session) -> Done {
-    if !run.suffix.is_empty() {
-        return Ok(()); // the file system makes no difference because this server writes nothing
-    }
     let home = run.home(session)?;
     let broker = home.start()?;
     for (row, records) in [(Row::Produce, 64), (Row::Batches, 15), (Row::Batches, 1000)] {
@@ -177,7 +149,7 @@ pub fn ceiling(run: &Run<'_>, session: &mut Session) -> Done {
     }
     let report = run.timed(session, &broker, &one_record(), "one-by-one")?;
     let small = Run {
-        row: Row::Small,
+        case: Row::Small.into(),
         ..*run
     };
     turn::add_report(&small, session, &report)

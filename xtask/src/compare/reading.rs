@@ -29,7 +29,7 @@ fn reader() -> Load {
 }
 
 /// Reads a topic again and again.
-pub fn repeating_reader() -> Load {
+fn repeating_reader() -> Load {
     Load::new("consume --connections 4 --again")
 }
 
@@ -76,7 +76,7 @@ pub fn cold(run: &Run<'_>, session: &mut Session) -> Done {
     run.add(session, &name, "MB/s", report.number("mb_per_s")?);
     run.add(session, &name, "CPU s/GB", report.cpu_seconds_per_gb()?);
     run.add(session, &name, "load's core busy %", report.load_busy() * 100.0);
-    run.mark(run.row, session, &name, "MB/s", &report);
+    run.mark(run.case.row, session, &name, "MB/s", &report);
     let disk = load::cold_reads(session, &caches::segments_of(home.path(), TWIN))?;
     run.add(
         session,
@@ -135,7 +135,7 @@ pub fn neighbour(run: &Run<'_>, session: &mut Session) -> Done {
     );
     run.add(session, "the cold reader meanwhile", "s", read.number("seconds")?);
     run.mark(
-        run.row,
+        run.case.row,
         session,
         &format!("{name}, beside a cold reader"),
         "p99.9 ms",

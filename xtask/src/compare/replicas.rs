@@ -35,7 +35,7 @@ pub fn measure(run: &Run<'_>, session: &mut Session) -> Done {
         run,
         session,
         &brokers,
-        &spread.load(""),
+        &spread.load(),
         "spread",
         &turn::title(Row::Replicas),
     )

@@ -1,10 +1,12 @@
 //! The report of a run: all figures for `target/compare`, and the summary for the documents.
 
 use super::broker::Contender;
+use super::case::Disk;
 use super::figures::{Figure, Figures, legend, number};
 use super::session::Session;
 use super::{chart, place, profile, summary};
 use crate::shell::{self, Done};
+use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
 
@@ -45,11 +47,24 @@ fn head(session: &Session) -> String {
         .iter()
         .map(|what| format!(" Not equal for both brokers: {what}."))
         .collect();
-    let shortened: String = session
-        .shortened
-        .iter()
-        .map(|row| format!(" `{}` had fewer rounds.", row.name()))
-        .collect();
+    let mut short_rows: BTreeMap<(Disk, usize), Vec<String>> = BTreeMap::new();
+    for (disk, row) in session.options.schedule() {
+        let rounds = session.rounds_begun.get(&(disk, row)).copied().unwrap_or(0);
+        if rounds < session.options.rounds {
+            short_rows
+                .entry((disk, rounds))
+                .or_default()
+                .push(format!("`{}`", row.name()));
+        }
+    }
+    let sentence = |((disk, rounds), names): ((Disk, usize), Vec<String>)| {
+        format!(
+            "\nOn the {} disk, {} had {rounds} of these rounds.",
+            disk.name(),
+            names.join(", ")
+        )
+    };
+    let shortened: String = short_rows.into_iter().map(sentence).collect();
     let kafka = if session.jars.is_some() {
         ", Kafka 4.3.1"
     } else {
@@ -57,7 +72,7 @@ fn head(session: &Session) -> String {
     };
     format!(
         "`{}`: median of {} rounds in turns; ringlog {}{kafka}; broker on core 0, load on core 1, loopback TCP.{quick}\n\
-         Machine: {cores} cores ({}), {memory}, Linux {}; data on {}. {}.{not_done}{shortened}\n",
+         Machine: {cores} cores ({}), {memory}, Linux {}; local disk: {}. {}.{not_done}{shortened}\n",
         session.options.line,
         session.options.rounds,
         session.commit,
@@ -71,7 +86,7 @@ fn head(session: &Session) -> String {
 /// Every figure, with the values of its rounds.
 fn table(figures: &Figures) -> String {
     let mut figures: Vec<&Figure> = figures.lines.iter().collect();
-    figures.sort_by_key(|figure| figure.row);
+    figures.sort_by_key(|figure| figure.case);
     let columns: Vec<Contender> = Contender::ALL
         .into_iter()
         .filter(|who| figures.iter().any(|figure| figure.median(*who).is_some()))
@@ -94,8 +109,9 @@ fn table(figures: &Figures) -> String {
         let cells: Vec<String> = columns.iter().map(cell).collect();
         let ratio = figure.ratio().map(number).unwrap_or_default();
         out += &format!(
-            "| {} | {} | {} | {} | {ratio} |\n",
-            figure.row.name(),
+            "| {}{} | {} | {} | {} | {ratio} |\n",
+            figure.case.row.name(),
+            figure.case.suffix(),
             figure.what,
             figure.unit,
             cells.join(" | ")
@@ -108,10 +124,9 @@ fn table(figures: &Figures) -> String {
 pub fn save(session: &Session) -> Done<String> {
     let folder = profile::folder()?;
     let mut text = format!("{}\n{}", head(session), table(&session.figures));
-    let lines = summary::lines(&session.figures);
-    if let (&[_, rival], false) = (&session.options.contenders[..], lines.is_empty()) {
-        text += &format!("\n{}", summary::table(&lines, rival));
-        put(&folder.join(CHART), &chart::svg(&lines, rival))?;
+    if let [_, rival] = session.options.contenders[..] {
+        text += &format!("\n{}", summary::tables(&session.figures, rival));
+        put(&folder.join(CHART), &chart::svg(&session.figures, rival))?;
     }
     for note in &session.notes {
         text += &format!("\n- failed: {note}\n");
@@ -122,19 +137,19 @@ pub fn save(session: &Session) -> Done<String> {
 
 /// Writes the summary and its chart into the document, and the short table into the README.
 pub fn write(session: &Session) -> Done {
-    let lines = summary::lines(&session.figures);
+    let figures = &session.figures;
     let document = shell::root().join(DOCUMENT);
     put(
         &document.with_file_name(CHART),
-        &chart::svg(&lines, Contender::Kafka),
+        &chart::svg(figures, Contender::Kafka),
     )?;
     let section = format!(
-        "{}\n![The ratios of the table as bars]({CHART})\n\n{}",
-        summary::table(&lines, Contender::Kafka),
+        "{}\n![The main ratios as bars]({CHART})\n\n{}",
+        summary::tables(figures, Contender::Kafka),
         head(session)
     );
     fill(&document, &section)?;
-    fill(&shell::root().join(README), &summary::short_table(&lines))
+    fill(&shell::root().join(README), &summary::short_table(figures))
 }
 
 fn fill(path: &Path, content: &str) -> Done {
@@ -188,7 +203,7 @@ mod tests {
         figures.add(Row::Cold, "x", "MB/s", Contender::Other, 40.0);
         assert_eq!(
             table(&figures),
-            "| row | what | | ringlog | other | ratio |\n|---|---|---|---|---|---|\n| cold | x | MB/s | 20 (30; 10; 20) | 40 | 0.5 |\n"
+            "| row | what | | ringlog | other | ratio |\n|---|---|---|---|---|---|\n| cold, local disk | x | MB/s | 20 (30; 10; 20) | 40 | 0.5 |\n"
         );
     }
 }

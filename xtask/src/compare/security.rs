@@ -28,7 +28,7 @@ pub fn tls(run: &Run<'_>, session: &mut Session) -> Done {
     add("MB/s", report.number("mb_per_s")?);
     add("CPU s/GB", report.cpu_seconds_per_gb()?);
     add("load's core busy %", report.load_busy() * 100.0);
-    run.mark(run.row, session, name, "MB/s", &report);
+    run.mark(run.case.row, session, name, "MB/s", &report);
     handshakes(run, session, &broker)
 }
 

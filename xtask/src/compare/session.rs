@@ -1,10 +1,11 @@
 //! One run of `compare`: options, programs and results.
 
 use super::broker::{Broker, Contender, Home};
+use super::case::{Case, Disk};
 use super::figures::{Figures, Mark};
 use super::load::{self, Length, Load, Report};
 use super::options::Options;
-use super::place::{LoopImage, remove_leftovers};
+use super::place::remove_leftovers;
 use super::row::Row;
 use super::warming::Warming;
 use super::{
@@ -12,9 +13,10 @@ use super::{
     restart, security, turns,
 };
 use crate::build;
+use crate::cloud_disk::CloudDisk;
 use crate::install;
 use crate::shell::{self, Done};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
@@ -30,37 +32,36 @@ pub struct Session {
     pub notes: Vec<String>,
     /// Preparations that this machine or user did not allow. The figures are still valid, but less comparable.
     pub not_done: BTreeSet<String>,
-    /// Data directories, each with a suffix for the names of its lines.
-    places: Vec<(PathBuf, &'static str)>,
-    image: Option<LoopImage>,
+    pub cloud_disk: Option<CloudDisk>,
+    /// Rows whose first round has not begun.
+    waiting: Vec<(Disk, Row)>,
     pub round: usize,
     /// The broker of the current run was not warm yet.
     pub is_unsteady: bool,
     began: Instant,
-    /// Rows that got fewer rounds, because the run was late.
-    pub shortened: BTreeSet<Row>,
+    /// The number of rounds that each row has begun.
+    pub rounds_begun: BTreeMap<(Disk, Row), usize>,
     /// The commit of the sources at the start of the run. Its own tables change them.
     pub commit: String,
 }
 
 impl Session {
     pub fn open(options: Options) -> Done<Session> {
+        let waiting = options.schedule();
+        let has_cloud = waiting.iter().any(|(disk, _)| *disk == Disk::Cloud);
+        let with_advice = |why| format!("{why}; `--disk local` runs without it");
+        if has_cloud {
+            CloudDisk::check().map_err(with_advice)?;
+        }
         let has_kafka = options.contenders.contains(&Contender::Kafka);
         let jars = has_kafka.then(install::kafka).transpose()?;
         let binary = match &options.binary {
             Some(binary) => binary.clone(),
             None => build::dist_broker()?,
         };
+        let began = Instant::now();
         remove_leftovers(&options.data_dir);
-        let mut places = vec![(options.data_dir.clone(), "")];
-        let image = match &options.loop_image {
-            None => None,
-            Some(size) => {
-                let image = LoopImage::make(&options.data_dir, size)?;
-                places.push((image.mount_point(), ", ext4 image"));
-                Some(image)
-            }
-        };
+        let cloud_disk = has_cloud.then(|| CloudDisk::mount(&options.data_dir, options.scale.cloud_disk_mib));
         Ok(Session {
             options,
             binary,
@@ -68,12 +69,12 @@ impl Session {
             figures: Figures::default(),
             notes: Vec::new(),
             not_done: BTreeSet::new(),
-            places,
-            image,
+            cloud_disk: cloud_disk.transpose().map_err(with_advice)?,
+            waiting,
             round: 0,
             is_unsteady: false,
-            began: Instant::now(),
-            shortened: BTreeSet::new(),
+            began,
+            rounds_begun: BTreeMap::new(),
             commit: shell::output(shell::program("git").args(["describe", "--always", "--dirty"]))
                 .unwrap_or_default()
                 .trim()
@@ -82,35 +83,33 @@ impl Session {
     }
 
     pub fn run(mut self) -> Done {
-        let minutes = estimate::duration(&self.options).as_secs_f64() / 60.0;
-        shell::step(&format!("this run takes about {} minutes", minutes.ceil()));
-        let (in_turns, alone): (Vec<Row>, Vec<Row>) =
-            self.options.rows.iter().partition(|row| row.stage().is_some());
-        for (place, suffix) in self.places.clone() {
-            for rows in in_turns.chunk_by(|one, next| one.environment() == next.environment()) {
-                if let Err(why) = turns::run(&mut self, rows, &place, suffix) {
-                    self.fail(format!("brokers in turns{suffix}: {why}"));
-                }
-            }
+        let planned = estimate::duration(&self.options).min(self.options.time_limit.unwrap_or(Duration::MAX));
+        shell::step(&format!(
+            "this run takes about {} minutes",
+            planned.as_secs().div_ceil(60)
+        ));
+        if let Err(why) = turns::run(&mut self) {
+            self.fail(format!("brokers in turns: {why}"));
         }
+        self.waiting.retain(|(_, row)| row.stage().is_none());
+        let alone = self.waiting.clone();
         for round in 0..self.options.rounds {
-            self.round = round;
-            for &row in &alone {
-                for (place, suffix) in self.places.clone() {
-                    for contender in self.contenders(row) {
-                        let run = Run {
-                            row,
-                            contender,
-                            place: &place,
-                            suffix,
-                        };
-                        run.alone(&mut self);
+            for &(disk, row) in &alone {
+                if !self.begin_round(disk, row, round) {
+                    continue;
+                }
+                let (case, place) = (Case { disk, ..row.into() }, &self.place(disk));
+                for contender in self.contenders(row) {
+                    Run {
+                        case,
+                        contender,
+                        place,
                     }
+                    .alone(&mut self);
                 }
                 report::save(&self)?;
             }
         }
-        drop(self.image.take());
         println!("\n{}", report::save(&self)?);
         self.progress("done");
         if self.options.write {
@@ -134,17 +133,41 @@ impl Session {
         self.notes.push(why);
     }
 
-    /// The brokers of a row in this round. Every other round begins with the second one. A late run has none after the first round.
-    pub fn contenders(&mut self, row: Row) -> Vec<Contender> {
-        if self.round > 0
-            && self
-                .options
-                .late_after
-                .is_some_and(|limit| self.began.elapsed() > limit)
-        {
-            self.shortened.insert(row);
-            return Vec::new();
+    /// The folder for data directories on this disk.
+    pub fn place(&self, disk: Disk) -> PathBuf {
+        match (disk, &self.cloud_disk) {
+            (Disk::Cloud, Some(cloud)) => cloud.mount_point().to_owned(),
+            _ => self.options.data_dir.clone(),
         }
+    }
+
+    /// Returns whether the time limit allows this round. The first rounds of all rows come before any further one. Further turns on
+    /// the local disk come before those on the cloud disk, whose figures vary less.
+    pub fn begin_round(&mut self, disk: Disk, row: Row, round: usize) -> bool {
+        self.waiting.retain(|waiting| *waiting != (disk, row));
+        let reserved = self.waiting.iter().map(|&(later_disk, later_row)| {
+            let comes_first = (disk, later_disk) == (Disk::Cloud, Disk::Local) && later_row.stage().is_some();
+            let count = if comes_first { self.options.rounds } else { 1 };
+            estimate::rounds(&self.options, later_disk, later_row, count)
+        });
+        let needed = match round {
+            0 => Duration::ZERO,
+            _ => estimate::round(&self.options, disk, row) + reserved.sum(),
+        };
+        if self
+            .options
+            .time_limit
+            .is_some_and(|limit| self.began.elapsed() + needed > limit)
+        {
+            return false;
+        }
+        self.round = round;
+        *self.rounds_begun.entry((disk, row)).or_default() += 1;
+        true
+    }
+
+    /// The brokers of a row in this round. Every other round begins with the second one.
+    pub fn contenders(&self, row: Row) -> Vec<Contender> {
         let mut contenders = self.options.contenders_of(row);
         if !self.round.is_multiple_of(2) {
             contenders.reverse();
@@ -161,34 +184,37 @@ impl Session {
     }
 }
 
-/// One row with one broker, in one data directory and one round.
+/// One case with one broker, in one round.
 pub struct Run<'a> {
-    pub row: Row,
+    pub case: Case,
     pub contender: Contender,
     pub place: &'a Path,
-    pub suffix: &'static str,
 }
 
 impl Run<'_> {
-    /// Announces a measurement, runs it and notes its failure.
-    pub fn attempt(&self, session: &mut Session, measure: impl FnOnce(&mut Session) -> Done) {
-        let name = format!("{}{}, {}", self.row.name(), self.suffix, self.contender.name());
+    /// Announces a measurement, runs it and notes its failure. Returns whether it succeeded.
+    pub fn attempt(&self, session: &mut Session, measure: impl FnOnce(&mut Session) -> Done) -> bool {
+        let name = format!(
+            "{}{}, {}",
+            self.case.row.name(),
+            self.case.suffix(),
+            self.contender.name()
+        );
         session.progress(&format!(
             "{name}, round {} of {}",
             session.round + 1,
             session.options.rounds
         ));
         let began = (Instant::now(), machine::withheld_seconds());
-        if let Err(why) = measure(session) {
-            session.fail(format!("{name}: {why}"));
-        }
+        let measured = measure(session).map_err(|why| session.fail(format!("{name}: {why}")));
         self.add_withheld(session, began);
+        measured.is_ok()
     }
 
     /// Measures a row that starts its own brokers.
     fn alone(&self, session: &mut Session) {
         // These rows take seconds, and the reset of the machine takes a minute.
-        let is_brief = self.row.is_in_summary();
+        let is_brief = self.case.row.is_in_summary() || self.case.row == Row::Replicas;
         if !is_brief {
             session.reset_machine(self.place);
         }
@@ -204,7 +230,7 @@ impl Run<'_> {
     }
 
     fn measure(&self, session: &mut Session) -> Done {
-        match self.row {
+        match self.case.row {
             Row::Replicas => replicas::measure(self, session),
             Row::Recover => restart::recover(self, session),
             Row::Disk => self.measure_disk(session),
@@ -234,28 +260,31 @@ impl Run<'_> {
 
     /// Adds a figure to a line of this row.
     pub fn add(&self, session: &mut Session, what: &str, unit: &'static str, value: f64) {
-        self.add_to(self.row, session, what, unit, value);
+        self.add_to(self.case.row, session, what, unit, value);
     }
 
     /// Adds a figure to a line of another row.
     pub fn add_to(&self, row: Row, session: &mut Session, what: &str, unit: &'static str, value: f64) {
-        let what = format!("{what}{}", self.suffix);
+        let case = Case { row, ..self.case };
         eprintln!("   {what}: {} {unit}", super::figures::number(value));
-        session.figures.add(row, &what, unit, self.contender, value);
+        session.figures.add(case, what, unit, self.contender, value);
         if session.is_unsteady {
             session
                 .figures
-                .mark(row, &what, unit, self.contender, Mark::Unsteady);
+                .mark(case, what, unit, self.contender, Mark::Unsteady);
         }
     }
 
     /// Marks a line whose load used its whole core.
     pub fn mark(&self, row: Row, session: &mut Session, what: &str, unit: &'static str, report: &Report) {
         if report.is_load_saturated() {
-            let what = format!("{what}{}", self.suffix);
-            session
-                .figures
-                .mark(row, &what, unit, self.contender, Mark::Saturated);
+            session.figures.mark(
+                Case { row, ..self.case },
+                what,
+                unit,
+                self.contender,
+                Mark::Saturated,
+            );
         }
     }
 
@@ -352,7 +381,8 @@ impl Run<'_> {
         if !session.options.perf || session.round > 0 {
             return load.run(session, broker, topic, length);
         }
-        let name = format!("{}-{}-{topic}", self.row.name(), self.contender.name());
+        let case = self.case.suffix().replace(", ", "-").replace(' ', "-");
+        let name = format!("{}{case}-{}-{topic}", self.case.row.name(), self.contender.name());
         let running = load.begin(session, broker, topic, length)?;
         let recorded = profile::record(broker, &name, warmup, measured);
         let report = running.finish()?;

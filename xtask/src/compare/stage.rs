@@ -1,11 +1,14 @@
-//! A stage is the topic that some rows share. Both brokers keep it for all rounds of these rows, because filling it takes longer than a turn.
+//! A stage is the topic on which the brokers take the turns of a row. It has the name of the row.
 
 use super::broker::Broker;
+use super::caches;
+use super::case::{Case, Durability};
 use super::load::{Length, Load};
 use super::row::Row;
 use super::session::Session;
-use super::{caches, reading};
-use crate::shell::{self, Done};
+use super::spread::Spread;
+use crate::shell::Done;
+use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
 /// The least that Kafka accepts.
@@ -16,73 +19,99 @@ const RECORD_BYTES: u64 = 1034;
 const BATCH_RECORDS_MAX: u64 = 1000;
 /// Number of groups of partitions whose segments roll at different times.
 const PHASES: u32 = 6;
-const TIMEOUT: Duration = Duration::from_secs(60);
-const POLL: Duration = Duration::from_millis(100);
+const TIMEOUT: Duration = Duration::from_secs(45);
+const POLL: Duration = Duration::from_millis(50);
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Stage {
-    /// This many partitions, whose retention deletes as much as producers write.
-    Retained(u32),
-    /// The load of the row creates the topic.
-    Empty(Row),
-    /// The same, and each turn deletes the topic. It has no retention, so the turns of all rounds would fill the disk.
-    PerTurn(Row),
-    /// Records that have just been written.
-    Recent,
+    /// Each turn has a new topic. One topic for all turns would fill the disk.
+    PerTurn,
+    /// All turns share a new topic, which takes long to create.
+    Shared,
+    /// All turns share a topic whose retention deletes as much as producers write.
+    Retained,
 }
 
-impl Stage {
-    pub fn topic(self) -> String {
-        match self {
-            Stage::Retained(partitions) => format!("spread{partitions}"),
-            Stage::Empty(row) | Stage::PerTurn(row) => row.name().to_owned(),
-            Stage::Recent => "recent".to_owned(),
-        }
-    }
-
-    pub fn prepare(self, session: &Session, broker: &Broker<'_>) -> Done {
-        let scale = &session.options.scale;
-        match self {
-            Stage::Retained(partitions) => {
-                fill(session, broker, &self.topic(), partitions.min(scale.partitions))
-            }
-            Stage::Empty(_) | Stage::PerTurn(_) => Ok(()),
-            Stage::Recent => reading::write(session, broker, &[&self.topic()], scale.recent_bytes),
-        }
+/// Comes before the first turn of a row.
+pub fn prepare(session: &Session, broker: &Broker<'_>, row: Row) -> Done {
+    match row.stage() {
+        Some(Stage::Shared) => create(session, broker, row.name(), partitions(session, row), &[]),
+        Some(Stage::Retained) => fill(session, broker, row.name(), partitions(session, row)),
+        Some(Stage::PerTurn) | None => Ok(()),
     }
 }
 
-/// The limits of each partition of a topic.
-#[derive(Debug, PartialEq, Eq)]
-pub struct Retention {
-    retention_bytes: u64,
-    segment_bytes: u64,
+/// Gives the topic its durability, and checks that it is on the disk of the case.
+pub fn begin_turn(session: &Session, broker: &Broker<'_>, case: Case, durability: Durability) -> Done {
+    let (topic, config) = (case.row.name(), durability.topic_config(broker.home().contender));
+    if case.row.stage() == Some(Stage::PerTurn) {
+        create(session, broker, topic, partitions(session, case.row), &[config])?;
+    }
+    broker.command(session, &["config", "set", "--topic", topic, config])?;
+    let folder = broker.home().path_on(case.disk);
+    match segments(broker, topic)
+        .iter()
+        .find(|segment| !segment.starts_with(folder))
+    {
+        Some(segment) => Err(format!(
+            "{} is not on the {} disk",
+            segment.display(),
+            case.disk.name()
+        )),
+        None => Ok(()),
+    }
 }
 
-impl Retention {
-    pub fn of(kept_bytes: u64, partitions: u32) -> Retention {
-        let retention_bytes = kept_bytes / u64::from(partitions);
-        Retention {
-            retention_bytes,
-            segment_bytes: (retention_bytes / 2).max(SEGMENT_BYTES_MIN),
-        }
+/// Call it also after a failed turn.
+pub fn end_turn(session: &Session, broker: &Broker<'_>, row: Row) -> Done {
+    match row.stage() {
+        Some(Stage::PerTurn) => remove(session, broker, row.name()),
+        _ => Ok(()),
     }
+}
 
-    /// The load then creates its topic with these limits.
-    pub fn apply(&self, load: Load) -> Load {
-        load.topic_config(&format!("retention.bytes={}", self.retention_bytes))
-            .topic_config(&format!("segment.bytes={}", self.segment_bytes))
-            .topic_config("file.delete.delay.ms=100")
+/// Comes after the last turn of a row.
+pub fn finish(session: &Session, broker: &Broker<'_>, row: Row) -> Done {
+    remove(session, broker, row.name())
+}
+
+fn partitions(session: &Session, row: Row) -> u32 {
+    match Spread::of(row) {
+        Some(spread) => spread.partitions.min(session.options.scale.partitions),
+        None if row == Row::Small => 8,
+        None => 1,
+    }
+}
+
+/// Creates a topic with a record in each partition, because a broker may create files only for the first record.
+pub fn create(
+    session: &Session,
+    broker: &Broker<'_>,
+    topic: &str,
+    partitions: u32,
+    configs: &[&str],
+) -> Done {
+    let load = Load::new(&format!(
+        "produce --batch-records 1 --partitions {partitions} --request-batches {partitions}"
+    ));
+    let load = configs.iter().copied().fold(load, Load::topic_config);
+    let began = Instant::now();
+    loop {
+        // Kafka's controller answers before its broker leads the partitions.
+        match load.run(session, broker, topic, Length::Records(partitions.into())) {
+            Err(_) if began.elapsed() < TIMEOUT / 2 => std::thread::sleep(POLL),
+            done => return done.map(drop),
+        }
     }
 }
 
 /// Brings a topic into its steady state, with large batches.
 ///
-/// Partitions of equal size would all roll in the same second, once for each GiB. A turn would then have all rolls and deletions, or none.
+/// Partitions of equal size would all roll in the same second, and a turn would have all rolls and deletions, or none.
 /// So the topic gets its partitions in steps, and the earlier ones are ahead by a part of a segment.
 fn fill(session: &Session, broker: &Broker<'_>, topic: &str, partitions: u32) -> Done {
-    let retention = Retention::of(session.options.scale.kept_bytes, partitions);
-    let step_bytes = retention.segment_bytes / u64::from(PHASES);
+    let segment_bytes = (session.options.scale.kept_bytes / u64::from(partitions)).max(SEGMENT_BYTES_MIN);
+    let step_bytes = segment_bytes / u64::from(PHASES);
     let step_batches = (step_bytes / RECORD_BYTES).div_ceil(BATCH_RECORDS_MAX);
     let batch_records = step_bytes / RECORD_BYTES / step_batches;
     let write = |partitions: u32, steps: u64, connections: u32| {
@@ -90,8 +119,8 @@ fn fill(session: &Session, broker: &Broker<'_>, topic: &str, partitions: u32) ->
             "produce --record-bytes 1024 --acks all --in-flight 16 --batch-records {batch_records} --partitions {partitions} --connections {connections}"
         ));
         let records = u64::from(partitions) * steps * step_batches * batch_records;
-        retention
-            .apply(load)
+        load.topic_config(&format!("retention.bytes={segment_bytes}"))
+            .topic_config(&format!("segment.bytes={segment_bytes}"))
             .run(session, broker, topic, Length::Records(records))
             .map(|_| ())
     };
@@ -99,56 +128,43 @@ fn fill(session: &Session, broker: &Broker<'_>, topic: &str, partitions: u32) ->
         write(partitions * phase / PHASES, 1, 1)?; // one connection gives each partition the same
         grow(session, broker, topic, partitions * (phase + 1) / PHASES)?;
     }
-    write(
-        partitions,
-        (retention.retention_bytes + retention.segment_bytes).div_ceil(step_bytes),
-        2,
-    )?;
+    write(partitions, (2 * segment_bytes).div_ceil(step_bytes), 2)?;
     wait_until("retention has deleted nothing", || {
         let first = format!("{topic}-0/{:020}.log", 0);
-        let segments = caches::segments_of(broker.home().path(), topic);
-        !segments.iter().any(|segment| segment.ends_with(&first))
+        !segments(broker, topic)
+            .iter()
+            .any(|segment| segment.ends_with(&first))
     })?;
     // Every active segment must have been opened after a deletion, as on a broker that has run for days.
     write(partitions, PHASES.into(), 2)
 }
 
 fn grow(session: &Session, broker: &Broker<'_>, topic: &str, partitions: u32) -> Done {
-    topic_command(
+    broker.command(
         session,
-        broker,
-        &["add-partitions", topic, &partitions.to_string()],
+        &["topic", "add-partitions", topic, &partitions.to_string()],
     )?;
     // Kafka's controller answers before its broker knows the partitions.
-    let last = broker
-        .home()
-        .path()
-        .join(format!("data/{topic}-{}", partitions - 1));
+    let (home, last) = (broker.home(), format!("data/{topic}-{}", partitions - 1));
     wait_until("the new partitions do not exist", || {
-        broker.home().contender.is_ringlog() || last.exists()
+        home.contender.is_ringlog() || home.paths().any(|path| path.join(&last).exists())
     })
-}
-
-/// Call it also after a failed turn, and after a warm-up with the load of the row.
-pub fn end_turn(session: &Session, broker: &Broker<'_>, row: Row) -> Done {
-    match row.stage() {
-        Some(stage @ Stage::PerTurn(_)) => remove(session, broker, &stage.topic()),
-        _ => Ok(()),
-    }
 }
 
 /// Deletes a topic, and waits until its segments are gone. Their removal must not fall into a turn.
 pub fn remove(session: &Session, broker: &Broker<'_>, topic: &str) -> Done {
-    topic_command(session, broker, &["delete", "--if-exists", topic])?;
+    broker.command(session, &["topic", "delete", "--if-exists", topic])?;
     wait_until("the deleted topic still has segments", || {
-        caches::segments_of(broker.home().path(), topic).is_empty()
+        segments(broker, topic).is_empty()
     })
 }
 
-fn topic_command(session: &Session, broker: &Broker<'_>, words: &[&str]) -> Done {
-    let mut command = shell::program(&session.binary);
-    command.arg("topic").args(words);
-    shell::output(command.args(["--bootstrap", &broker.bootstrap()])).map(|_| ())
+fn segments(broker: &Broker<'_>, topic: &str) -> Vec<PathBuf> {
+    broker
+        .home()
+        .paths()
+        .flat_map(|path| caches::segments_of(path, topic))
+        .collect()
 }
 
 fn wait_until(otherwise: &str, is_reached: impl Fn() -> bool) -> Done {
@@ -160,20 +176,4 @@ fn wait_until(otherwise: &str, is_reached: impl Fn() -> bool) -> Done {
         std::thread::sleep(POLL);
     }
     Ok(())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    /// Kafka rejects a topic with smaller segments.
-    #[test]
-    fn a_segment_is_half_of_the_retention_and_at_least_a_mebibyte() {
-        let limits = |partitions| {
-            let retention = Retention::of(2 << 30, partitions);
-            (retention.retention_bytes, retention.segment_bytes)
-        };
-        assert_eq!(limits(4), (512 << 20, 256 << 20));
-        assert_eq!(limits(2048), (1 << 20, 1 << 20));
-    }
 }

@@ -1,172 +1,239 @@
-//! The summary: one line for each load, with the figures by which a user chooses a broker.
+//! The summary: for each load, the ratios of both brokers at each durability and on each disk.
 
 use super::broker::Contender;
-use super::figures::{CPU, Figure, Figures, MEMORY, P99, RATE, TIME, WRITTEN, legend, number};
-use super::load::DISK_RATE;
+use super::case::{Case, Disk, Durability};
+use super::figures::{CPU, Figure, Figures, P99, RATE, TIME, WRITTEN, legend, number};
+use super::load::{DISK_LATENCY, DISK_RATE};
 use super::row::Row;
 
-/// Headings of [`Line::compared`].
-pub const COMPARED: [&str; 3] = ["MB/s", "CPU s/GB", "p99 or time, ms"];
+/// The columns of each disk. Without a durability, each broker has its default.
+pub const COLUMNS: [(&str, Option<Durability>); 3] = [
+    ("neither fsyncs", Some(Durability::PageCache)),
+    ("both fsync", Some(Durability::Fsync)),
+    ("defaults", None),
+];
 
+/// One figure of one load.
 pub struct Line<'a> {
     row: Row,
     pub what: &'a str,
-    /// Rate, processor time and latency. A higher rate is better, and lower times are better.
-    pub compared: [Option<&'a Figure>; 3],
-    written: Option<&'a Figure>,
-    memory: Option<&'a Figure>,
+    pub unit: &'static str,
+    /// The [`COLUMNS`] of each disk.
+    pub cells: Vec<Cell<'a>>,
 }
 
-/// The lines of the measured rows that belong to the summary.
-pub fn lines(figures: &Figures) -> Vec<Line<'_>> {
-    let is_shown = |figure: &&Figure| {
-        figure.row.is_in_summary()
-            && [RATE, TIME].contains(&figure.unit)
-            && (figure.row != Row::Disk || figure.what == DISK_RATE)
-    };
-    let mut lines = Vec::new();
-    for figure in figures.lines.iter().filter(is_shown) {
-        let find = |unit| figures.find(&figure.what, unit);
+pub struct Cell<'a> {
+    ours: Option<&'a Figure>,
+    theirs: Option<&'a Figure>,
+    rival: Contender,
+}
+
+/// The tables of the document.
+pub fn tables(figures: &Figures, rival: Contender) -> String {
+    let of_units = |units: &[&str]| Vec::from_iter(units.iter().flat_map(|unit| lines(figures, rival, unit)));
+    let mut throughput = of_units(&[RATE]);
+    throughput.retain(|line| line.row != Row::Light);
+    let parts = [
+        ("**Throughput.** ringlog is better above 1.", throughput),
+        (
+            "**Latency and start.** ringlog is better below 1.",
+            of_units(&[P99, TIME]),
+        ),
+        ("**Cost.** ringlog is better below 1.", of_units(&[CPU, WRITTEN])),
+    ];
+    let mut out = String::new();
+    for (title, lines) in parts.iter().filter(|(_, lines)| !lines.is_empty()) {
+        let name = |line: &Line<'_>| match line.unit {
+            TIME => format!("`{}`: {}", line.row.name(), line.what),
+            _ => format!("`{}`", line.row.name()),
+        };
+        out += &format!("{title}\n\n{}\n", table(lines, name));
+    }
+    out + &disks(figures) + &legend_of(parts.iter().flat_map(|(_, lines)| lines))
+}
+
+/// The table of the README.
+pub fn short_table(figures: &Figures) -> String {
+    let lines = headlines(figures, Contender::Kafka);
+    format!(
+        "{}\n{}{}",
+        table(&lines, |line| line.what.to_owned()),
+        disks(figures),
+        legend_of(lines.iter())
+    )
+}
+
+/// The figure by which a user judges each load. No throughput is left out, nor is the p99 that is worst for ringlog.
+pub fn headlines(figures: &Figures, rival: Contender) -> Vec<Line<'_>> {
+    let highest = |line: &Line<'_>| line.cells.iter().filter_map(Cell::ratio).fold(0.0, f64::max);
+    let mut latencies = lines(figures, rival, P99);
+    let worst = latencies.iter().map(highest).fold(0.0, f64::max);
+    latencies.retain(|line| line.row == Row::Light || highest(line) == worst);
+    let mut shown = lines(figures, rival, RATE);
+    shown.retain(|line| line.row != Row::Light); // its rate is fixed
+    shown.extend(latencies);
+    shown.extend(lines(figures, rival, TIME));
+    shown
+}
+
+fn lines<'a>(figures: &'a Figures, rival: Contender, unit: &str) -> Vec<Line<'a>> {
+    let is_compared = |row: Row| row.stage().is_some() || row == Row::Recover;
+    let mut lines: Vec<Line<'a>> = Vec::new();
+    for figure in &figures.lines {
+        let (row, what) = (figure.case.row, figure.what.as_str());
+        if figure.unit != unit || !is_compared(row) || lines.iter().any(|line| line.what == what) {
+            continue;
+        }
+        let cell = |disk, column: Option<Durability>| {
+            let find = |durability| {
+                figures.find(
+                    Case {
+                        row,
+                        disk,
+                        durability,
+                    },
+                    what,
+                    unit,
+                )
+            };
+            let of = |who| find(column).or_else(|| find(column.or(Some(Durability::default_of(who)))));
+            Cell {
+                ours: of(Contender::Ringlog),
+                theirs: of(rival),
+                rival,
+            }
+        };
+        let cells = Disk::ALL.map(|disk| COLUMNS.map(|(_, column)| cell(disk, column)));
         lines.push(Line {
-            row: figure.row,
-            what: &figure.what,
-            compared: [find(RATE), find(CPU), find(P99).or(find(TIME))],
-            written: find(WRITTEN),
-            memory: find(MEMORY),
+            row,
+            what,
+            unit: figure.unit,
+            cells: cells.into_iter().flatten().collect(),
         });
     }
     lines.sort_by_key(|line| line.row);
     lines
 }
 
-pub fn table(lines: &[Line<'_>], rival: Contender) -> String {
+fn table(lines: &[Line<'_>], name: impl Fn(&Line<'_>) -> String) -> String {
+    let headings = Disk::ALL.map(|disk| COLUMNS.map(|(column, _)| format!("{} disk: {column}", disk.name())));
+    let headings = headings.as_flattened();
     let mut out = format!(
-        "| row | {} | disk bytes per byte | ringlog's MiB |\n|{}\n",
-        heading(rival),
-        "---|".repeat(10)
+        "| load | unit | {} |\n|{}\n",
+        headings.join(" | "),
+        "---|".repeat(headings.len() + 2)
     );
     for line in lines {
-        let memory = line.memory.and_then(|figure| figure.cell(Contender::Ringlog));
-        out += &format!(
-            "| `{}` | {} | {} | {} |\n",
-            line.row.name(),
-            line.cells(rival),
-            pair(line.written, rival),
-            memory.unwrap_or_default()
-        );
+        let cells: Vec<String> = line.cells.iter().map(Cell::text).collect();
+        out += &format!("| {} | {} | {} |\n", name(line), line.unit, cells.join(" | "));
     }
-    out + &legend_of(lines.iter())
+    out
 }
 
-/// The table of the README. It always has the row in which ringlog's throughput compares worst.
-pub fn short_table(lines: &[Line<'_>]) -> String {
-    let ratios = lines
-        .iter()
-        .filter_map(|line| Some((line.row, line.compared[0]?.ratio()?)));
-    let worst = ratios
-        .min_by(|one, other| one.1.total_cmp(&other.1))
-        .map(|(row, _)| row);
-    let shown = lines
-        .iter()
-        .filter(|line| line.row.is_in_readme() || Some(line.row) == worst);
-    let mut out = format!("| {} |\n|{}\n", heading(Contender::Kafka), "---|".repeat(7));
-    for line in shown.clone() {
-        out += &format!("| {} |\n", line.cells(Contender::Kafka));
-    }
-    out + &legend_of(shown)
-}
-
-fn heading(rival: Contender) -> String {
-    format!(
-        "load: ringlog / {} | {} | ratio",
-        rival.name(),
-        COMPARED.join(" | ratio | ")
-    )
+/// A sentence for each disk, as measured without a broker.
+fn disks(figures: &Figures) -> String {
+    let sentence = |disk: Disk| {
+        let case = Case {
+            disk,
+            ..Row::Disk.into()
+        };
+        let median = |what, unit| figures.find(case, what, unit)?.median(Contender::Ringlog);
+        Some(format!(
+            "Without a broker, the {} disk fsyncs {} MB/s in writes of 64 KiB, and one write of 4 KiB in {} ms.\n",
+            disk.name(),
+            number(median(DISK_RATE, RATE)?),
+            number(median(DISK_LATENCY, "p50 us")? / 1e3)
+        ))
+    };
+    Disk::ALL.into_iter().filter_map(sentence).collect()
 }
 
 fn legend_of<'a>(lines: impl Iterator<Item = &'a Line<'a>>) -> String {
-    legend(&lines.flat_map(|line| line.compared).flatten().collect::<Vec<_>>())
+    let cells = lines.flat_map(|line| &line.cells);
+    legend(&Vec::from_iter(
+        cells.flat_map(|cell| [cell.ours, cell.theirs]).flatten(),
+    ))
 }
 
-impl Line<'_> {
-    fn cells(&self, rival: Contender) -> String {
-        let cells = self.compared.map(|figure| {
-            let ratio = figure.and_then(Figure::ratio).map(number).unwrap_or_default();
-            match (self.row, figure) {
-                (Row::Disk, Some(figure)) => {
-                    format!("{} | ", figure.cell(Contender::Ringlog).unwrap_or_default())
-                }
-                _ => format!("{} | {ratio}", pair(figure, rival)),
-            }
-        });
-        format!("{} | {}", self.what, cells.join(" | "))
+impl Cell<'_> {
+    pub fn ratio(&self) -> Option<f64> {
+        let theirs = self.theirs?.median(self.rival).filter(|median| *median > 0.0)?;
+        Some(self.ours?.median(Contender::Ringlog)? / theirs)
     }
-}
 
-/// Both brokers' medians. A dash stands for a measurement that failed.
-fn pair(figure: Option<&Figure>, rival: Contender) -> String {
-    let both = |figure: &Figure| {
-        [Contender::Ringlog, rival]
-            .map(|who| figure.cell(who).unwrap_or("-".to_owned()))
-            .join(" / ")
-    };
-    figure.map(both).unwrap_or_default()
+    /// The marks of both figures, as plain text.
+    pub fn signs(&self) -> String {
+        let signs = self
+            .sides()
+            .map(|(figure, who)| figure.map(|figure| figure.signs(who)));
+        signs.into_iter().flatten().collect()
+    }
+
+    /// The ratio, then both medians. A dash stands for a measurement that is missing.
+    fn text(&self) -> String {
+        let medians = self.sides().map(|(figure, who)| figure?.cell(who));
+        if medians == [None, None] {
+            return String::new();
+        }
+        let both = medians.map(|median| median.unwrap_or("-".to_owned())).join(" / ");
+        match self.ratio() {
+            Some(ratio) => format!("**{}** ({both})", number(ratio)),
+            None => both,
+        }
+    }
+
+    fn sides(&self) -> [(Option<&Figure>, Contender); 2] {
+        [(self.ours, Contender::Ringlog), (self.theirs, self.rival)]
+    }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    #[test]
-    fn the_readme_shows_the_worst_row_and_the_first_read() {
-        let mut figures = Figures::default();
-        for (row, ours) in [
-            (Row::Lz4, 90.0),
-            (Row::Consume, 30.0),
-            (Row::Spread6x63, 200.0),
-            (Row::FirstRead, 50.0),
-        ] {
-            figures.add(row, row.name(), RATE, Contender::Ringlog, ours);
-            figures.add(row, row.name(), RATE, Contender::Kafka, 100.0);
+    fn add(figures: &mut Figures, row: Row, unit: &'static str, durability: Durability, values: [f64; 2]) {
+        let case = Case {
+            row,
+            disk: Disk::Cloud,
+            durability: Some(durability),
+        };
+        for (who, value) in [Contender::Ringlog, Contender::Kafka].into_iter().zip(values) {
+            figures.add(case, row.name(), unit, who, value);
         }
-        let table = short_table(&lines(&figures));
-        let names = table.lines().skip(2).filter_map(|line| line.split(' ').nth(1));
-        assert_eq!(Vec::from_iter(names), ["6x63", "consume", "first-read"]);
+    }
+
+    /// With the wrong pair, the column of the defaults would flatter ringlog.
+    #[test]
+    fn the_defaults_set_our_fsync_against_the_page_cache_of_kafka() {
+        let mut figures = Figures::default();
+        add(
+            &mut figures,
+            Row::Small,
+            RATE,
+            Durability::PageCache,
+            [400.0, 200.0],
+        );
+        add(&mut figures, Row::Small, RATE, Durability::Fsync, [100.0, 10.0]);
+        figures.add(Row::Recover, "start", TIME, Contender::Ringlog, 70.0);
+        assert_eq!(
+            Vec::from_iter(short_table(&figures).trim().lines().skip(2)),
+            [
+                "| small | MB/s |  |  |  | **2** (400 / 200) | **10** (100 / 10) | **0.5** (100 / 200) |",
+                "| start | ms |  |  | 70 / - |  |  |  |"
+            ]
+        );
     }
 
     #[test]
-    fn a_load_has_one_line_with_both_brokers() {
+    fn the_readme_shows_the_light_load_and_the_worst_latency() {
         let mut figures = Figures::default();
-        figures.add(Row::Disk, DISK_RATE, RATE, Contender::Ringlog, 400.0);
-        figures.add(Row::Disk, "reads", RATE, Contender::Ringlog, 900.0);
-        figures.add(Row::Cold, "cold", RATE, Contender::Ringlog, 900.0);
-        figures.add(Row::Recover, "start", TIME, Contender::Ringlog, 70.0);
-        for (unit, ours, theirs) in [
-            (RATE, 100.0, 200.0),
-            (CPU, 2.0, 8.0),
-            (P99, 30.0, 10.0),
-            (WRITTEN, 1.5, 1.0),
-        ] {
-            figures.add(Row::Spread6x63, "six", unit, Contender::Ringlog, ours);
-            figures.add(Row::Spread6x63, "six", unit, Contender::Kafka, theirs);
+        for (row, ours) in [(Row::Small, 2.0), (Row::Spread1000x2, 9.0), (Row::Light, 1.0)] {
+            add(&mut figures, row, P99, Durability::Fsync, [ours, 3.0]);
         }
-        figures.add(Row::Spread6x63, "six", MEMORY, Contender::Ringlog, 250.0);
-        let lines = lines(&figures);
-        let (long, short) = (table(&lines, Contender::Kafka), short_table(&lines));
+        let shown = headlines(&figures, Contender::Kafka);
         assert_eq!(
-            long.lines().skip(2).collect::<Vec<_>>(),
-            [
-                "| `6x63` | six | 100 / 200 | 0.5 | 2 / 8 | 0.25 | 30 / 10 | 3 | 1.5 / 1 | 250 |",
-                "| `recover` | start |  |  |  |  | 70 / - |  |  |  |",
-                &format!("| `disk` | {DISK_RATE} | 400 |  |  |  |  |  |  |  |"),
-            ]
+            Vec::from_iter(shown.iter().map(|line| line.what)),
+            ["1000x2", "light"]
         );
-        assert_eq!(short.lines().count(), 4);
-        for (table, bars) in [(long, 11), (short, 8)] {
-            assert!(
-                table.lines().all(|line| line.matches('|').count() == bars),
-                "{table}"
-            );
-        }
     }
 }

@@ -1,142 +1,174 @@
-//! Brokers that start once, and then take turns under the load of each row.
+//! Brokers that stay up, and take turns under the load of each row.
 //!
-//! A JVM needs more than a minute of load to become fast, which a run cannot afford for each row and round. Turns that are seconds apart also
-//! meet the same speed of a shared machine. The waiting broker is not suspended, because Kafka's controller would fence it.
+//! A JVM needs minutes of load to become fast, so one Kafka serves all rows and both disks. Turns that are seconds apart also meet the same
+//! speed of a shared machine. The waiting broker is not suspended, because Kafka's controller would fence it.
 
 use super::broker::{Broker, Contender, Home};
-use super::load::{Length, Load};
-use super::place::remove_leftovers;
-use super::row::{Environment, Row};
+use super::case::{Case, Disk, Durability};
+use super::row::Row;
 use super::session::{Run, Session};
-use super::stage::{self, Retention, Stage};
-use super::turn::{self, Compiler};
-use super::{backlog, latency, machine, process, produce, report};
+use super::{kafka, machine, process, report, stage, turn, warm_up};
 use crate::shell::Done;
 use std::path::Path;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
-const WARM_UP: &str = "warmup";
-const WARM_UP_PARTITIONS: u32 = 12;
-/// Before its first round, a row warms a JVM for at most this many windows.
-const ROW_WINDOWS_MAX: usize = 3;
-/// The same for TLS, which has much code of its own.
-const TLS_WINDOWS_MAX: usize = 15;
-/// Shared memory, which every Linux mounts as tmpfs.
-const RAM_DISK: &str = "/dev/shm";
-
-/// All `rows` have the same environment.
-pub fn run(session: &mut Session, rows: &[Row], place: &Path, suffix: &'static str) -> Done {
-    let Some(environment) = rows.first().map(|row| row.environment()) else {
-        return Ok(());
-    };
-    let place = match environment {
-        Environment::RamDisk => Path::new(RAM_DISK),
-        Environment::Plain | Environment::MemoryLimit => place,
-    };
-    remove_leftovers(place);
-    let home = |who: &Contender| {
-        let home = Home::make(session, *who, place)?.with_prompt_retention()?;
-        match environment {
-            Environment::MemoryLimit => home.with_memory_limit(),
-            _ if rows.contains(&Row::Encrypted) => home.with_tls(),
-            _ => Ok(home),
-        }
-    };
-    let homes: Vec<Home> = session.options.contenders.iter().map(home).collect::<Done<_>>()?;
-    let mut brokers = Vec::new();
-    for home in &homes {
-        session.progress(&format!("starting and warming {}", home.contender.name()));
-        let broker = home.start()?;
-        warm(session, &broker)?;
-        brokers.push(broker);
-    }
-    let mut turns = Turns {
-        brokers,
-        place,
-        suffix,
-    };
-    for rows in rows.chunk_by(|one, next| one.stage() == next.stage()) {
-        if let Some(stage) = rows[0].stage() {
-            turns.measure_stage(session, stage, rows)?;
+pub fn run(session: &mut Session) -> Done {
+    let mut schedule = session.options.schedule();
+    schedule.retain(|(_, row)| row.stage().is_some());
+    let has_kafka = !schedule.is_empty() && session.options.contenders.contains(&Contender::Kafka);
+    let home = has_kafka
+        .then(|| home(session, Contender::Kafka, Disk::Local))
+        .transpose()?;
+    let mut kafka = home.as_ref().map(|home| start(session, home)).transpose()?;
+    for rows in schedule.chunk_by(|one, next| one.0 == next.0) {
+        let disk = rows[0].0;
+        if let Err(why) = run_on(session, disk, rows, kafka.as_mut()) {
+            session.fail(format!("brokers in turns, {} disk: {why}", disk.name()));
         }
     }
     Ok(())
 }
 
-struct Turns<'a> {
-    brokers: Vec<Broker<'a>>,
-    place: &'a Path,
-    suffix: &'static str,
+/// Each disk gets new ringlogs, because one with two log directories would be another configuration.
+fn run_on(
+    session: &mut Session,
+    disk: Disk,
+    rows: &[(Disk, Row)],
+    mut kafka: Option<&mut Broker<'_>>,
+) -> Done {
+    if let Some(kafka) = &mut kafka {
+        revive(session, kafka);
+        kafka::select_disk(session, kafka, disk)?;
+    }
+    let ringlogs = session.options.contenders.iter().filter(|who| who.is_ringlog());
+    let homes: Vec<Home> = ringlogs
+        .map(|who| home(session, *who, disk))
+        .collect::<Done<_>>()?;
+    let ringlogs = homes
+        .iter()
+        .map(|home| start(session, home))
+        .collect::<Done<_>>()?;
+    let mut turns = Turns {
+        ringlogs,
+        kafka,
+        disk,
+        place: &session.place(disk),
+    };
+    for (_, row) in rows {
+        turns.measure_row(session, *row);
+        report::save(session)?;
+    }
+    Ok(())
 }
 
-impl Turns<'_> {
-    fn measure_stage(&mut self, session: &mut Session, stage: Stage, rows: &[Row]) -> Done {
-        let topic = stage.topic();
-        if self.with_each(session, &format!("preparing {topic}"), |session, broker| {
-            stage.prepare(session, broker)
-        }) {
-            for &row in rows {
-                self.measure_row(session, row, &topic);
-                report::save(session)?;
-            }
-        }
-        self.with_each(session, &format!("deleting {topic}"), |session, broker| {
-            stage::remove(session, broker, &topic)
-        });
-        Ok(())
+fn home(session: &Session, contender: Contender, disk: Disk) -> Done<Home> {
+    let home = match contender {
+        Contender::Kafka => Home::of_kafka_on_all_disks(session)?,
+        _ => Home::make(session, contender, &session.place(disk))?,
+    };
+    let home = home.with_prompt_retention()?;
+    match session.options.rows.contains(&Row::Encrypted) {
+        true => home.with_tls(),
+        false => Ok(home),
     }
+}
 
-    /// Runs a step on every broker, and returns whether all succeeded.
-    fn with_each(
-        &mut self,
-        session: &mut Session,
-        what: &str,
-        step: impl Fn(&Session, &Broker<'_>) -> Done,
-    ) -> bool {
+fn start<'home>(session: &Session, home: &'home Home) -> Done<Broker<'home>> {
+    session.progress(&format!("starting and warming {}", home.contender.name()));
+    let broker = home.start()?;
+    warm_up::run(session, &broker)?;
+    Ok(broker)
+}
+
+/// Restarts a broker that has ended, so that a crash costs only its own row.
+fn revive(session: &mut Session, broker: &mut Broker<'_>) {
+    if broker.is_running() {
+        return;
+    }
+    let home = broker.home();
+    session.fail(format!("{} has ended:\n{}", home.contender.name(), broker.said()));
+    match home.start() {
+        Ok(restarted) => *broker = restarted,
+        Err(why) => session.fail(why),
+    }
+}
+
+struct Turns<'a, 'kafka> {
+    ringlogs: Vec<Broker<'a>>,
+    kafka: Option<&'a mut Broker<'kafka>>,
+    disk: Disk,
+    place: &'a Path,
+}
+
+impl Turns<'_, '_> {
+    /// A failure ends the row after its round, because a repetition could wait for the same timeouts.
+    fn measure_row(&mut self, session: &mut Session, row: Row) {
+        if !session.begin_round(self.disk, row, 0) {
+            return;
+        }
         self.revive(session);
         let failures = session.notes.len();
-        for broker in &self.brokers {
-            let name = format!("{what}, {}", broker.home().contender.name());
-            session.progress(&name);
-            if let Err(why) = step(session, broker) {
-                session.fail(format!("{name}: {why}"));
+        self.with_each(session, row, "preparing", stage::prepare);
+        for round in 0..session.options.rounds {
+            if session.notes.len() > failures || (round > 0 && !session.begin_round(self.disk, row, round)) {
+                break;
             }
+            self.measure_round(session, row);
         }
-        session.notes.len() == failures
+        self.with_each(session, row, "deleting", stage::finish);
     }
 
-    fn measure_row(&mut self, session: &mut Session, row: Row, topic: &str) {
-        for round in 0..session.options.rounds {
-            session.round = round;
+    fn with_each(
+        &self,
+        session: &mut Session,
+        row: Row,
+        what: &str,
+        step: fn(&Session, &Broker<'_>, Row) -> Done,
+    ) {
+        for broker in self.brokers() {
+            if let Err(why) = step(session, broker, row) {
+                session.fail(format!(
+                    "{what} {}, {}: {why}",
+                    row.name(),
+                    broker.home().contender.name()
+                ));
+            }
+        }
+    }
+
+    fn measure_round(&mut self, session: &mut Session, row: Row) {
+        for durability in Durability::ALL {
             for contender in session.contenders(row) {
-                self.revive(session);
                 let run = Run {
-                    row,
+                    case: Case {
+                        row,
+                        disk: self.disk,
+                        durability: Some(durability),
+                    },
                     contender,
                     place: self.place,
-                    suffix: self.suffix,
                 };
-                run.attempt(session, |session| self.take_turn(&run, session, topic));
+                if !run.attempt(session, |session| self.take_turn(&run, session, durability)) {
+                    // A ringlog that hangs would fail all later rows, and its restart costs little.
+                    let own = self
+                        .ringlogs
+                        .iter_mut()
+                        .filter(|broker| broker.home().contender == contender);
+                    own.for_each(Broker::kill_in_place);
+                    self.revive(session);
+                }
             }
         }
     }
 
-    fn take_turn(&self, run: &Run<'_>, session: &mut Session, topic: &str) -> Done {
+    fn take_turn(&self, run: &Run<'_>, session: &mut Session, durability: Durability) -> Done {
         let (own, waiting): (Vec<_>, Vec<_>) = self
-            .brokers
-            .iter()
+            .brokers()
             .partition(|broker| broker.home().contender == run.contender);
         let broker = own.first().ok_or("the broker was not started")?;
-        if session.round == 0 && run.contender == Contender::Kafka {
-            let warmed = match run.row {
-                Row::PerfTest => Ok(()),
-                Row::FirstRead | Row::Returning => backlog::warm(session, broker, topic),
-                _ => warm_for_row(run, session, broker, topic),
-            };
-            warmed.and(stage::end_turn(session, broker, run.row))?;
-        }
-        let measured = self.measure(run, session, broker, &waiting, topic);
-        measured.and(stage::end_turn(session, broker, run.row))
+        let measured = stage::begin_turn(session, broker, run.case, durability)
+            .and_then(|()| self.measure(run, session, broker, &waiting));
+        measured.and(stage::end_turn(session, broker, run.case.row))
     }
 
     fn measure(
@@ -145,21 +177,19 @@ impl Turns<'_> {
         session: &mut Session,
         broker: &Broker<'_>,
         waiting: &[&Broker<'_>],
-        topic: &str,
     ) -> Done {
-        // No broker may pay for the write-back of the other one.
+        // No turn may pay for the write-back of an earlier one.
         machine::sync(self.place)?;
         let waiting_seconds = || {
-            waiting
+            let seconds = waiting
                 .iter()
-                .map(|broker| process::cpu_seconds(broker.pid()))
-                .sum::<Done<f64>>()
+                .filter_map(|broker| process::cpu_seconds(broker.pid()).ok());
+            seconds.sum::<f64>()
         };
-        let (began, before) = (Instant::now(), waiting_seconds()?);
-        turn::measure(run, session, broker, topic)?;
-        session.is_unsteady = false;
+        let (began, before) = (Instant::now(), waiting_seconds());
+        turn::measure(run, session, broker)?;
         if !waiting.is_empty() {
-            let share = (waiting_seconds()? - before) / began.elapsed().as_secs_f64();
+            let share = (waiting_seconds() - before) / began.elapsed().as_secs_f64();
             run.add(
                 session,
                 "processor time of the waiting broker",
@@ -170,75 +200,14 @@ impl Turns<'_> {
         Ok(())
     }
 
-    /// Restarts brokers that have ended, so that a crash costs only its own turn.
+    fn brokers(&self) -> impl Iterator<Item = &Broker<'_>> {
+        self.ringlogs.iter().chain(self.kafka.as_deref())
+    }
+
     fn revive(&mut self, session: &mut Session) {
-        for broker in &mut self.brokers {
-            if broker.is_running() {
-                continue;
-            }
-            let home = broker.home();
-            session.fail(format!("{} has ended:\n{}", home.contender.name(), broker.said()));
-            match home.start() {
-                Ok(restarted) => *broker = restarted,
-                Err(why) => session.fail(why),
-            }
-        }
+        self.ringlogs
+            .iter_mut()
+            .for_each(|broker| revive(session, broker));
+        self.kafka.iter_mut().for_each(|broker| revive(session, broker));
     }
-}
-
-/// Runs the kinds of requests that the rows have: once for ringlog, and for Kafka until its compiler is nearly idle.
-fn warm(session: &Session, broker: &Broker<'_>) -> Done {
-    let scale = &session.options.scale;
-    let produce = |options: &str| {
-        Load::new(&format!(
-            "produce --acks all --partitions {WARM_UP_PARTITIONS} --connections 2 {options}"
-        ))
-    };
-    let mut loads = vec![
-        Retention::of(scale.kept_bytes / 8, WARM_UP_PARTITIONS).apply(produce("--batch-records 15")),
-        produce("--batch-records 2 --request-batches 6"),
-        produce("--batch-records 63 --compression lz4"),
-        produce::one_record(),
-        latency::stream(),
-    ];
-    if broker.encrypted().is_ok() {
-        loads.push(produce("--batch-records 63").encrypted());
-    }
-    let began = Instant::now();
-    loop {
-        let compiler = Compiler::watch(broker);
-        for load in &loads {
-            load.run(session, broker, WARM_UP, window(session))?;
-        }
-        let is_warm = began.elapsed() >= scale.warm_min && !compiler.is_busy();
-        if broker.home().contender.is_ringlog() || is_warm || began.elapsed() >= scale.shared_warm_max {
-            return stage::remove(session, broker, WARM_UP);
-        }
-        eprintln!(
-            "   {} s of load; the compiler takes {:.0} % of the core",
-            began.elapsed().as_secs(),
-            compiler.share() * 100.0
-        );
-    }
-}
-
-/// A new load makes a JVM compile further code, and compile some again.
-fn warm_for_row(run: &Run<'_>, session: &Session, broker: &Broker<'_>, topic: &str) -> Done {
-    let load = turn::load(run, session)?;
-    let windows_max = match run.row {
-        Row::Encrypted => TLS_WINDOWS_MAX,
-        _ => ROW_WINDOWS_MAX,
-    };
-    for _ in 0..windows_max {
-        let compiler = Compiler::watch(broker);
-        load.run(session, broker, topic, window(session))?;
-        if !compiler.is_busy() || session.options.scale.is_quick {
-            break;
-        }
-    }
-    Ok(())
-}
-
-fn window(session: &Session) -> Length {
-    Length::Seconds(Duration::ZERO, session.options.scale.turn / 2)
 }

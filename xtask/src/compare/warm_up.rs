@@ -1,0 +1,94 @@
+//! Warms the brokers that take turns.
+
+use super::broker::{BROKER_CORE, Broker, Contender, LOAD_CORE};
+use super::case::{Disk, Durability};
+use super::load::{Length, Load};
+use super::row::Row;
+use super::session::Session;
+use super::turn::{self, Compiler};
+use super::{kafka, stage};
+use crate::shell::{self, Done};
+use std::time::{Duration, Instant};
+
+const TOPIC: &str = "warmup";
+const PARTITIONS: u32 = 48;
+/// Segments roll during the warm-up, as they do in the row `retention`.
+const SEGMENTS: &str = "segment.bytes=5242880";
+/// Before its first round, a row warms a JVM for at most this many windows.
+const ROW_WINDOWS_MAX: usize = 3;
+/// The same for TLS, which has much code of its own.
+const TLS_WINDOWS_MAX: usize = 30;
+
+/// ringlog only needs to create its journal and its buffers. Kafka gets all loads, until its compiler is nearly idle.
+pub fn run(session: &Session, broker: &Broker<'_>) -> Done {
+    let scale = &session.options.scale;
+    if broker.home().contender.is_ringlog() {
+        let length = Length::Seconds(Duration::ZERO, scale.turn);
+        turn::load(Row::Spread100x15)?.run(session, broker, TOPIC, length)?;
+        return stage::remove(session, broker, TOPIC);
+    }
+    kafka::select_disk(session, broker, Disk::Local)?;
+    // With a second core, the compiler gets about twice as far in the same time.
+    pin(broker, &format!("{BROKER_CORE},{LOAD_CORE}"))?;
+    let began = Instant::now();
+    while began.elapsed() < scale.shared_warm_max {
+        let compiler = Compiler::watch(broker);
+        for durability in Durability::ALL {
+            // A Kafka that is not warm shows in the marks of its figures.
+            if let Err(why) = cycle(session, broker, durability).and(stage::remove(session, broker, TOPIC)) {
+                eprintln!("   a load of the warm-up failed: {why}");
+            }
+        }
+        let (seconds, percent) = (began.elapsed().as_secs(), compiler.share() * 100.0);
+        eprintln!("   {seconds} s of load; the compiler takes {percent:.0} % of a core");
+        if began.elapsed() >= scale.warm_min && !compiler.is_busy() {
+            break;
+        }
+    }
+    pin(broker, BROKER_CORE)
+}
+
+/// A new load makes a JVM compile further code, and compile some again.
+pub fn for_row(session: &Session, broker: &Broker<'_>, row: Row) -> Done {
+    let windows_max = match row {
+        Row::Encrypted => TLS_WINDOWS_MAX,
+        _ => ROW_WINDOWS_MAX,
+    };
+    for _ in 0..windows_max {
+        let compiler = Compiler::watch(broker);
+        turn::load(row)?.run(session, broker, row.name(), window(session))?;
+        if !compiler.is_busy() || session.options.scale.is_quick {
+            break;
+        }
+    }
+    Ok(())
+}
+
+/// The topic is new each time, as in a turn. Compiled code that has never seen an empty log would be discarded at the first one.
+fn cycle(session: &Session, broker: &Broker<'_>, durability: Durability) -> Done {
+    let configs = [SEGMENTS, durability.topic_config(Contender::Kafka)];
+    stage::create(session, broker, TOPIC, PARTITIONS, &configs)?;
+    for row in [
+        Row::Spread6x15,
+        Row::Spread100x63,
+        Row::Spread1000x2,
+        Row::Small,
+        Row::Light,
+    ] {
+        turn::load(row)?.run(session, broker, TOPIC, window(session))?;
+    }
+    let consumer = Load::new("consume --connections 2 --again");
+    consumer.run(session, broker, TOPIC, window(session)).map(drop)
+}
+
+fn window(session: &Session) -> Length {
+    Length::Seconds(Duration::ZERO, session.options.scale.turn_warm)
+}
+
+/// The second call reaches threads that began during the first. A call fails if a thread ends meanwhile.
+fn pin(broker: &Broker<'_>, cores: &str) -> Done {
+    let pid = broker.pid().to_string();
+    let all_threads = || shell::output(shell::program("taskset").args(["-acp", cores, &pid])).map(drop);
+    let _ = all_threads();
+    all_threads().or_else(|_| all_threads())
+}
