@@ -23,6 +23,8 @@ pub enum Guarded {
     SegmentReused,
     /// A write gets a receipt instead of a sync.
     Receipt,
+    /// A checkpoint syncs a portion of its logs, and leaves the others for later.
+    CheckpointPortion,
     /// A checkpoint syncs the whole file system.
     FileSystemSync,
 }

@@ -14,6 +14,8 @@ use bytes::Bytes;
 
 use crate::background;
 use crate::core;
+use crate::device::Device;
+use crate::device_queue::PIECE_BYTES;
 use crate::direct::BlockRange;
 use crate::file::read_up_to;
 use crate::metrics::Counters;
@@ -28,8 +30,8 @@ use crate::task::{Task, spawn};
 /// fetch of 1 MiB from one partition overlaps reading and sending.
 pub(crate) const READ_BYTES: usize = 512 * 1024;
 
-/// Size of a read while synced writes wait behind it; see [`crate::device`].
-const SHORT_READ_BYTES: usize = READ_BYTES / 2;
+/// Parallel reads of one reactor. On the virtio disk of docs/reference/performance.md, 1, 2, 4 and 8 give 0.88, 0.91, 0.95 and 1.0 GB/s.
+pub(crate) const READS_MAX: usize = 4;
 
 /// How long a peer may leave read bytes unsent while other readers wait for the budget. A guess, longer than a round
 /// trip across a continent.
@@ -103,14 +105,14 @@ pub(crate) fn try_begin(file: &OsFile, offset: u64, len: usize) -> Option<Starte
 pub(crate) fn read_ahead(file: &OsFile, offset: u64, reader: Reader) {
     let core = core::current();
     let reads = match reader {
-        Reader::Sequential if core.device.is_quiet() => READS_AHEAD,
+        Reader::Sequential if file.device().is_quiet() => READS_AHEAD,
         Reader::Sequential | Reader::Unknown => 1,
     };
     let (begun, mut offset) = core.read_aheads.renew(file, offset);
     let truncations = file.truncations();
     for count in begun..reads {
         let left = file.final_bytes().map_or(0, |len| len.saturating_sub(offset));
-        let len = window(offset, usize::try_from(left).unwrap_or(usize::MAX));
+        let len = window(file.device(), offset, usize::try_from(left).unwrap_or(usize::MAX));
         if len == 0
             || !core.read_aheads.has_room(count)
             || residency::of(file, offset, len as u64) != Residency::Missing
@@ -170,12 +172,10 @@ pub(crate) fn is_contended() -> bool {
 }
 
 /// The length of the first read of a file slice. It ends at a block boundary, so that the next read begins at one.
-pub(crate) fn window(offset: u64, len: usize) -> usize {
-    let is_written_to = core::with(|core| core.device.is_written_to()).unwrap_or(false);
-    let most = if is_written_to {
-        SHORT_READ_BYTES
-    } else {
-        READ_BYTES
+pub(crate) fn window(device: Device, offset: u64, len: usize) -> usize {
+    let most = match device.is_quiet() {
+        true => READ_BYTES,
+        false => PIECE_BYTES as usize,
     };
     let skip = (offset % crate::BLOCK_BYTES as u64) as usize;
     len.min(most - skip)
@@ -185,7 +185,8 @@ fn start(file: OsFile, offset: u64, len: usize, reservation: Reservation) -> Sta
     core::with(|core| Counters::add(&core.counters.cold_reads, 1));
     Started(spawn(async move {
         let core = core::current();
-        let _slot = core.device.slot().await;
+        let _slot = core.cold_reads.reserve(1).await;
+        let _turn = file.device().turn(len as u64).await;
         let is_again = file.id().is_ok_and(|id| core.reread.note(id, offset, len));
         let is_shared = is_again || file.readers.is_shared(offset);
         let bytes = match file.direct_file() {
@@ -213,11 +214,11 @@ mod tests {
     #[test]
     fn windows_end_at_block_boundaries() {
         for offset in [0u64, 1, 4095, 4096, 100_000] {
-            let len = window(offset, usize::MAX);
+            let len = window(Device::default(), offset, usize::MAX);
             assert!((offset + len as u64).is_multiple_of(4096));
             let blocks = BlockRange::around(offset, len).expect("a range");
             assert!(blocks.bytes <= READ_BYTES && len > 0);
-            assert_eq!(window(offset, 10), 10);
+            assert_eq!(window(Device::default(), offset, 10), 10);
         }
     }
 }

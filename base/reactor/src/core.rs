@@ -11,7 +11,6 @@ use std::sync::Arc;
 use std::task::{Context, Poll, Wake, Waker};
 
 use crate::config::Backend;
-use crate::device::DeviceQueue;
 use crate::driver::Driver;
 use crate::lending::Lender;
 use crate::metrics::Counters;
@@ -50,7 +49,8 @@ pub(crate) struct Core {
     pub(crate) computing: Budget,
     pub(crate) read_aheads: ReadAheads,
     pub(crate) reread: Reread,
-    pub(crate) device: DeviceQueue,
+    /// One unit for each cold read in flight.
+    pub(crate) cold_reads: Budget,
     pub(crate) lender: Lender,
     tasks: RefCell<Slab<Slot>>,
     ready: RefCell<VecDeque<Key>>,
@@ -151,7 +151,7 @@ impl Core {
             computing: Budget::new(1),
             read_aheads: ReadAheads::default(),
             reread: Reread::default(),
-            device: DeviceQueue::default(),
+            cold_reads: Budget::new(crate::cold::READS_MAX),
             lender: Lender::default(),
             tasks: RefCell::new(Slab::new()),
             ready: RefCell::new(VecDeque::new()),

@@ -1,161 +1,182 @@
-//! Limits a reactor's cold reads, because its synced writes share the device's queue.
+//! Lets the writes that producers wait for go first at a disk. All other work takes turns, in pieces.
 //!
-//! A device serves its queue in order, so a synced write waits for every large read before it. Measured on the virtio
-//! disk of docs/reference/performance.md, with reads of 512 KiB beside a 16 KiB write every millisecond: 1, 2, 4 and 8 parallel
-//! reads give 0.88, 0.91, 0.95 and 1.0 GB/s. The median write takes 0.9, 1.9, 7 and 15 ms, and 0.2 ms without reads.
-//! One read of 256 KiB at a time gives 0.85 GB/s and 0.5 ms. A cloud disk with a byte quota delays both reads and
-//! writes, for a second and more, once the reads have used up the quota. So reads also pause while writes take much
-//! longer beside reads than alone.
+//! All threads of the process share one [`DeviceQueue`] for each file system. While nobody produces, a turn begins at once.
 
-use std::cell::Cell;
+use std::future::{Future, poll_fn};
+use std::os::unix::fs::MetadataExt;
+use std::pin::Pin;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::sync::{Arc, Mutex};
+use std::task::{Poll, Wake, Waker};
+use std::thread::Thread;
 use std::time::Duration;
 
 use crate::clock::{Instant, now};
-use crate::sync::{Budget, Reservation};
+use crate::core;
+use crate::device_queue::{DeviceQueue, TURN_MAX};
+use crate::sync::lock;
 use crate::timers::sleep;
 
-/// Parallel reads while there are no synced writes.
-const READS_MAX: usize = 4;
-/// After a synced write, another one is expected for this time. A guess.
-const WRITING_FOR: Duration = Duration::from_millis(20);
-/// Without a synced write for this time, nobody produces. A guess.
+/// Without a write for this time, nobody produces. A guess.
 const QUIET_AFTER: Duration = Duration::from_secs(1);
-/// Beside reads, a write counts as slow if it takes more than this many times its duration alone, and more than
-/// `SLOW_MIN`. A guess.
-const SLOWER_MAX: u32 = 4;
-const SLOW_MIN: Duration = Duration::from_millis(2);
-/// Bounds of the pause between two reads. With the longest pause, reads of 256 KiB still give 5 MB/s.
-const PAUSE_MIN: Duration = Duration::from_millis(1);
-const PAUSE_MAX: Duration = Duration::from_millis(50);
+/// The queue learns of one write in this time, so that busy shards do not contend for its lock.
+const SAMPLE_EVERY: Duration = Duration::from_micros(500);
+/// A simulated disk is quiet and busy in turns, so that seeds reach the code for both.
+const SIMULATED_PHASE_NANOS: u64 = 7_000_000;
 
-/// One reactor's share of the device's queue.
-pub(crate) struct DeviceQueue {
-    slots: Budget,
-    /// When the last synced write began or ended.
-    written: Cell<Option<Instant>>,
-    /// Smoothed duration of a synced write without parallel reads.
-    alone: Cell<Option<Duration>>,
-    /// Pause before the next read.
-    pause: Cell<Duration>,
+/// The disk under a file system. A simulated one has no queue.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Device(Option<&'static Shared>);
+
+#[derive(Debug, Default)]
+struct Shared {
+    /// The end of the last sampled write, in nanoseconds. 0: there was none.
+    written: AtomicU64,
+    queue: Mutex<DeviceQueue>,
 }
 
-impl Default for DeviceQueue {
-    fn default() -> DeviceQueue {
-        DeviceQueue {
-            slots: Budget::new(READS_MAX),
-            written: Cell::new(None),
-            alone: Cell::new(None),
-            pause: Cell::default(),
-        }
-    }
-}
+/// The right to give the disk some bytes of background work. Drop it when the disk has done them.
+#[derive(Debug)]
+#[must_use = "the turn ends when this is dropped"]
+pub struct Turn(Option<(&'static Shared, u64)>);
 
-/// A running synced write.
-pub(crate) struct Write {
-    began: Instant,
-    is_beside_reads: bool,
-}
-
-impl DeviceQueue {
-    pub(crate) fn begin_write(&self) -> Write {
-        let began = now();
-        self.written.set(Some(began));
-        Write {
-            began,
-            is_beside_reads: self.is_read(),
-        }
+impl Device {
+    pub(crate) fn of(file: &std::fs::File) -> Device {
+        static ALL: Mutex<Vec<(u64, &'static Shared)>> = Mutex::new(Vec::new());
+        let Ok(id) = file.metadata().map(|metadata| metadata.dev()) else {
+            return Device(None);
+        };
+        let mut all = lock(&ALL);
+        let known = all.iter().find(|(known, _)| *known == id);
+        Device(Some(known.map(|(_, shared)| *shared).unwrap_or_else(|| {
+            let shared = &*Box::leak(Box::default());
+            all.push((id, shared));
+            shared
+        })))
     }
 
-    pub(crate) fn end_write(&self, write: Write) {
-        let ended = now();
-        self.written.set(Some(ended));
-        let took = ended.saturating_since(write.began);
-        if write.is_beside_reads || self.is_read() {
-            self.pause.set(self.pause_after(took));
-        } else {
-            let alone = self.alone.get().map_or(took, |alone| (alone * 7 + took) / 8);
-            self.alone.set(Some(alone));
+    /// Records the end of a write that a producer has waited for.
+    pub(crate) fn note_write(self, began: Instant) {
+        let (Some(shared), now) = (self.0, now()) else {
+            return;
+        };
+        if shared.since_write(now).is_none_or(|since| since >= SAMPLE_EVERY) {
+            shared.written.store(now.as_nanos(), Relaxed);
+            lock(&shared.queue).note_write(began, now);
         }
     }
 
-    /// The next pause: longer if writes are slow beside reads, otherwise shorter.
-    fn pause_after(&self, took: Duration) -> Duration {
-        let slow = (self.alone.get().unwrap_or_default() * SLOWER_MAX).max(SLOW_MIN);
-        let pause = self.pause.get();
-        if took > slow {
-            (pause * 2).clamp(PAUSE_MIN, PAUSE_MAX)
-        } else if pause > PAUSE_MIN / 8 {
-            pause * 7 / 8
-        } else {
-            Duration::ZERO
+    /// Whether no producer would wait behind a full queue.
+    pub fn is_quiet(self) -> bool {
+        match self.0 {
+            Some(shared) => shared.since_write(now()).is_none_or(|since| since >= QUIET_AFTER),
+            None => !core::is_simulated() || (now().as_nanos() / SIMULATED_PHASE_NANOS).is_multiple_of(2),
         }
     }
 
-    fn is_read(&self) -> bool {
-        self.slots.available() < self.slots.total()
-    }
-
-    /// Whether there are synced writes, which wait behind reads.
-    pub(crate) fn is_written_to(&self) -> bool {
-        self.was_written_within(WRITING_FOR)
-    }
-
-    /// Whether not even occasional writes would wait behind a full queue.
-    pub(crate) fn is_quiet(&self) -> bool {
-        !self.was_written_within(QUIET_AFTER)
-    }
-
-    fn was_written_within(&self, time: Duration) -> bool {
-        self.written
-            .get()
-            .is_some_and(|at| now().saturating_since(at) < time)
-    }
-
-    /// Waits until a read may start.
-    pub(crate) async fn slot(&self) -> Reservation {
-        if !self.is_written_to() {
-            let slot = self.slots.reserve(1).await;
-            // Writes may have begun during the wait.
-            if !self.is_written_to() {
-                return slot;
+    /// Waits until the disk may get `bytes` of background work. Keep them at [`PIECE_BYTES`](crate::disk::PIECE_BYTES) or below.
+    pub async fn turn(self, bytes: u64) -> Turn {
+        let (turn, mut timer) = (self.queue(bytes), None);
+        poll_fn(|cx| {
+            while !turn.has_begun(cx.waker()) {
+                if Pin::new(timer.insert(sleep(TURN_MAX))).poll(cx).is_pending() {
+                    return Poll::Pending;
+                }
             }
+            Poll::Ready(())
+        })
+        .await;
+        turn
+    }
+
+    /// Like [`Device::turn`], for helper threads. A reactor's thread does not wait, because its own tasks may have the earlier turns.
+    pub(crate) fn turn_blocking(self, bytes: u64) -> Turn {
+        if core::with(|_| ()).is_some() {
+            return Turn(None);
         }
-        let all = self.slots.reserve(READS_MAX).await;
-        if !self.pause.get().is_zero() {
-            sleep(self.pause.get()).await;
+        let (turn, waker) = (self.queue(bytes), Arc::new(Parked(std::thread::current())).into());
+        while !turn.has_begun(&waker) {
+            std::thread::park_timeout(TURN_MAX);
         }
-        all
+        turn
+    }
+
+    fn queue(self, bytes: u64) -> Turn {
+        let shared = self.0.filter(|_| !self.is_quiet());
+        Turn(shared.map(|shared| (shared, lock(&shared.queue).push(bytes, now()))))
+    }
+}
+
+impl Shared {
+    fn since_write(&self, now: Instant) -> Option<Duration> {
+        let written = Some(self.written.load(Relaxed)).filter(|nanos| *nanos > 0)?;
+        Some(now.saturating_since(Instant::from_nanos(written)))
+    }
+}
+
+impl Turn {
+    fn has_begun(&self, waker: &Waker) -> bool {
+        let Some((shared, number)) = self.0 else {
+            return true;
+        };
+        let mut queue = lock(&shared.queue);
+        let (admitted, has_begun) = (queue.admit(now()), queue.has_begun(number, waker));
+        drop(queue);
+        admitted.into_iter().for_each(Waker::wake);
+        has_begun
+    }
+}
+
+impl Drop for Turn {
+    fn drop(&mut self) {
+        let Some((shared, number)) = self.0 else { return };
+        let (mut queue, now) = (lock(&shared.queue), now());
+        queue.remove(number, now);
+        let admitted = queue.admit(now);
+        drop(queue);
+        admitted.into_iter().for_each(Waker::wake);
+    }
+}
+
+struct Parked(Thread);
+
+impl Wake for Parked {
+    fn wake(self: Arc<Self>) {
+        self.0.unpark();
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::device_queue::PIECE_BYTES;
 
-    fn after(queue: &DeviceQueue, took: &[u64]) -> Duration {
-        for ms in took {
-            queue.pause.set(queue.pause_after(Duration::from_millis(*ms)));
-        }
-        queue.pause.get()
+    fn written_device() -> Device {
+        let shared: &'static Shared = Box::leak(Box::default());
+        shared.written.store(u64::MAX, Relaxed);
+        Device(Some(shared))
     }
 
-    /// Breaks in production: a consumer of old data uses up the quota of a slow disk, and every producer waits for it.
+    /// Breaks in production: each shard and each helper thread fills the disk's queue as if it were alone, or one waits for ever.
     #[test]
-    fn reads_pause_while_writes_are_slow() {
-        let queue = DeviceQueue::default();
-        queue.alone.set(Some(Duration::from_micros(300)));
-        assert_eq!(after(&queue, &[1, 1, 2]), Duration::ZERO);
-        assert_eq!(after(&queue, &[9]), PAUSE_MIN);
-        assert_eq!(after(&queue, &[9; 20]), PAUSE_MAX);
-        assert_eq!(after(&queue, &[1; 100]), Duration::ZERO);
+    fn reactors_and_helper_threads_wait_for_each_other() {
+        let (device, began) = (written_device(), now());
+        let _never_ends = device.turn_blocking(PIECE_BYTES);
+        let helper = std::thread::spawn(move || (device.turn_blocking(PIECE_BYTES), now()));
+        let of_reactor = crate::run(crate::Config::default(), async {
+            (device.turn(PIECE_BYTES).await, now())
+        });
+        let last = helper.join().unwrap().1.max(of_reactor.unwrap().1);
+        assert!(
+            last >= began + 2 * TURN_MAX,
+            "each has waited for the turn before it"
+        );
     }
 
-    /// Breaks in production: on a disk that is always slow, no consumer can catch up.
     #[test]
-    fn a_write_is_slow_only_compared_with_its_time_alone() {
-        let queue = DeviceQueue::default();
-        queue.alone.set(Some(Duration::from_millis(10)));
-        assert_eq!(after(&queue, &[40; 20]), Duration::ZERO);
-        assert_eq!(after(&queue, &[41]), PAUSE_MIN);
+    fn a_disk_without_writes_has_no_queue() {
+        let device = Device(Some(Box::leak(Box::default())));
+        assert!(device.turn_blocking(PIECE_BYTES).0.is_none());
+        assert!(written_device().turn_blocking(PIECE_BYTES).0.is_some());
     }
 }

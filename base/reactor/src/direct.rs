@@ -95,6 +95,19 @@ impl DirectFile {
         self.write_front(buf, offset, Sync::Data).await
     }
 
+    /// Writes zeros to whole blocks, without a sync. Unlike the other writes, this one does not count as a producer's: take a
+    /// [turn](crate::disk::Device::turn) for it.
+    pub async fn write_zeros(&self, offset: u64, len: usize) -> io::Result<()> {
+        check_blocks(len, offset)?;
+        let mut zeros = AlignedBuf::with_capacity(len);
+        zeros.extend_with_zeros(len);
+        match &self.kind {
+            Kind::Os(direct) => direct.write_all(zeros, offset, Sync::No).await.1,
+            #[cfg(feature = "simulation")]
+            Kind::Sim(file) => file.write_direct(offset, &zeros, Sync::No).await,
+        }
+    }
+
     async fn write_front(&self, buf: AlignedBuf, offset: u64, sync: Sync) -> (AlignedBuf, io::Result<()>) {
         let (len, mut buf) = (buf.len(), buf);
         buf.truncate(len - len % BLOCK_BYTES);
@@ -204,9 +217,9 @@ impl Direct {
     }
 
     async fn write(&self, buf: AlignedBuf, offset: u64, sync: Sync) -> (AlignedBuf, io::Result<()>) {
-        let write = core::current().device.begin_write();
+        let began = crate::now();
         let written = self.write_all(buf, offset, sync).await;
-        core::with(|core| core.device.end_write(write));
+        self.file.device().note_write(began);
         written
     }
 

@@ -7,6 +7,8 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 
 use crate::core::is_simulated;
+pub use crate::device::{Device, Turn};
+pub use crate::device_queue::{OPERATION_BYTES, PIECE_BYTES};
 use crate::file::{File, OpenMode};
 pub use crate::file_error::FileError;
 use crate::file_error::of_sync;

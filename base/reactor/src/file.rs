@@ -9,6 +9,7 @@ use std::time::{Duration, SystemTime};
 use bytes::Bytes;
 
 use crate::core;
+use crate::device_queue::PIECE_BYTES;
 #[cfg(feature = "simulation")]
 use crate::driver::sim_only;
 use crate::opened::{Opened, OsFile};
@@ -126,21 +127,26 @@ impl File {
     }
 
     /// Like [`File::read_at`], for large amounts that are read once. Data that was not in the page cache does not stay
-    /// there, so it does not evict data that others read often.
+    /// there, so it does not evict data that others read often. It takes a [turn](crate::disk::Device::turn) for each piece.
     pub fn read_once_at(&self, buf: &mut [u8], offset: u64) -> io::Result<usize> {
         let os = match &self.kind {
             Kind::Os(os) => os,
             #[cfg(feature = "simulation")]
             Kind::Sim(file) => return file.read_at(buf, offset),
         };
-        if let Ok(count) = sys::file::read_resident_at(os, buf, offset)
-            && count == buf.len()
-        {
-            return Ok(count);
+        let piece_bytes = match os.device().is_quiet() {
+            true => buf.len().max(1),
+            false => PIECE_BYTES as usize,
+        };
+        let mut filled = 0;
+        for piece in buf.chunks_mut(piece_bytes) {
+            let count = read_once(os, piece, offset + filled as u64)?;
+            filled += count;
+            if count < piece.len() {
+                break;
+            }
         }
-        let count = os.read_at(buf, offset)?;
-        let _ = sys::file::drop_cached(os, offset, count as u64);
-        Ok(count)
+        Ok(filled)
     }
 
     /// Drops the file's clean pages from the page cache. For a file that will not be read soon.
@@ -378,6 +384,21 @@ impl File {
 /// Smaller reads are often the first of a sequence, for which the kernel's read-ahead into the page cache is better. A
 /// guess.
 const COLD_BYTES_MIN: usize = 64 * 1024;
+
+fn read_once(file: &OsFile, buf: &mut [u8], offset: u64) -> io::Result<usize> {
+    let (device, len) = (file.device(), buf.len() as u64);
+    // Even a read that does not wait starts the disk.
+    let needs_turn = !device.is_quiet() && residency::of(file, offset, len) == Residency::Missing;
+    let _turn = needs_turn.then(|| device.turn_blocking(len));
+    if let Ok(count) = sys::file::read_resident_at(file, buf, offset)
+        && count == buf.len()
+    {
+        return Ok(count);
+    }
+    let count = file.read_at(buf, offset)?;
+    let _ = sys::file::drop_cached(file, offset, count as u64);
+    Ok(count)
+}
 
 /// Blocking: call it on helper threads.
 pub(crate) fn read_up_to(file: &std::fs::File, offset: u64, len: usize) -> io::Result<Bytes> {

@@ -5,6 +5,7 @@ use std::io;
 use std::path::Path;
 use std::sync::Arc;
 
+use crate::device::Device;
 use crate::file_system_type::FileSystemType;
 use crate::kernel::{SYNCFS_REPORTS_ERRORS, kernel_version};
 #[cfg(feature = "simulation")]
@@ -24,6 +25,7 @@ pub struct FileSystem {
 enum Kind {
     Os {
         directory: Arc<fs::File>,
+        device: Device,
         can_sync_all: bool,
     },
     #[cfg(feature = "simulation")]
@@ -46,10 +48,19 @@ impl FileSystem {
         let can_sync_all = FileSystemType::of(&*directory).is_native()
             && kernel_version().is_none_or(|version| version >= SYNCFS_REPORTS_ERRORS);
         let kind = Kind::Os {
+            device: Device::of(&directory),
             directory,
             can_sync_all,
         };
         Ok(FileSystem { kind })
+    }
+
+    pub fn device(&self) -> Device {
+        match &self.kind {
+            Kind::Os { device, .. } => *device,
+            #[cfg(feature = "simulation")]
+            Kind::Sim { .. } => Device::default(),
+        }
     }
 
     /// Whether [`FileSystem::sync_all`] reaches the disk, and reports failed write-backs. If not, the caller must fsync each file that

@@ -32,6 +32,7 @@ mod compute;
 mod config;
 mod core;
 mod device;
+mod device_queue;
 mod direct;
 pub mod disk;
 mod driver;
@@ -81,6 +82,7 @@ mod timers;
 mod turn;
 mod uring;
 mod withheld;
+mod write_back;
 
 /// `#[reactor::boxed(?Send)]` makes an `async fn` return a boxed future, for one allocation in each call.
 ///

@@ -7,6 +7,7 @@ use std::os::unix::fs::MetadataExt;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 
+use crate::device::Device;
 use crate::direct::DirectFile;
 use crate::file_error::FileError;
 use crate::readers::Readers;
@@ -21,6 +22,7 @@ pub(crate) struct Opened {
     file: std::fs::File,
     /// The inner `None`: the file system rejects O_DIRECT.
     direct_file: OnceLock<Option<DirectFile>>,
+    device: OnceLock<Device>,
     truncations: AtomicU64,
     /// Bytes from this position on may still change.
     final_bytes: AtomicU64,
@@ -35,6 +37,7 @@ impl Opened {
         Arc::new(Opened {
             file,
             direct_file: OnceLock::new(),
+            device: OnceLock::new(),
             truncations: AtomicU64::new(0),
             final_bytes: AtomicU64::new(u64::MAX),
             residency_method: OnceLock::new(),
@@ -55,6 +58,10 @@ impl Opened {
             },
         };
         opened.clone().filter(DirectFile::is_direct)
+    }
+
+    pub(crate) fn device(&self) -> Device {
+        *self.device.get_or_init(|| Device::of(&self.file))
     }
 
     pub(crate) fn residency_method(&self) -> ResidencyMethod {

@@ -135,7 +135,7 @@ impl Outgoing {
             Front::Cached { until } if *offset < until => return Ok(()),
             Front::Cached { .. } | Front::Unknown => {}
         }
-        let window = cold::window(*offset, *len as usize);
+        let window = cold::window(os.device(), *offset, *len as usize);
         // Dropped if it is for another position: it would hold budget while this task waits for more.
         let ahead = self.ahead.take();
         let ahead = ahead.filter(|ahead| (ahead.piece, ahead.offset) == (self.gone, *offset));
@@ -194,7 +194,7 @@ impl Outgoing {
         }
         match (next, end) {
             (Some((at, os, offset, left)), _) => {
-                let window = cold::window(offset, left);
+                let window = cold::window(os.device(), offset, left);
                 if !cold::is_read_ahead(os, offset)
                     && residency::of(os, offset, window as u64) == Residency::Missing
                 {

@@ -170,6 +170,12 @@ pub struct Task<T> {
     join: Rc<Join<T>>,
 }
 
+impl<T> std::fmt::Debug for Task<T> {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Task").finish_non_exhaustive()
+    }
+}
+
 impl<T> Task<T> {
     /// Drops the future now, or at the end of its current poll. Its result is then `Lost::Aborted`.
     pub fn abort(&self) {

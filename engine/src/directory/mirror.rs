@@ -121,7 +121,7 @@ impl Mirror {
             self.copied.insert(partial.name, partial.stat);
         } else if count > 0 {
             // Otherwise the disk would get the whole file at once, at its fsync.
-            partial.copy.start_writeback(position, count as u64)?;
+            partial.copy.write_back_blocking(position..partial.copied_bytes)?;
             self.partial = Some(partial);
         }
         Ok(count as u64)

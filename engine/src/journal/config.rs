@@ -10,10 +10,9 @@ use crate::log::{RecordCache, ReuseSpace};
 /// have the measurements behind the defaults.
 #[derive(Clone, Debug)]
 pub struct JournalConfig {
-    /// Size of a file, a multiple of 4096. A frame must fit into one file. Smaller: the first start writes less before
-    /// it is ready.
+    /// Size of a file, a multiple of 4096. A frame must fit into one file. The first file has at most 4 MiB.
     pub file_bytes: u64,
-    /// Maximum number of files in the ring. Files are created when they are needed. More: a checkpoint may take longer
+    /// Maximum number of such files in the ring. Files are created when they are needed. More: a checkpoint may take longer
     /// before producers wait for it, and a start after a crash reads more.
     pub files_max: usize,
     /// Free space that a new file must leave on the disk.
@@ -27,9 +26,9 @@ pub struct JournalConfig {
     pub group_bytes_max: usize,
     /// Batches of at least this size bypass the journal: they are written to their segment, which is synced at once.
     pub direct_bytes: usize,
-    /// Replaces `direct_bytes` while the journal is behind, with at least [`Self::backlog_bytes`] to write. Appends
-    /// then wait for the disk, and the disk writes every batch of the journal twice.
+    /// Bytes that are worth a write to the segment while the disk is busy: as one batch, or as what a log gathers for its next write.
     pub direct_behind_bytes: usize,
+    /// The disk is behind if batches of this size wait for it.
     pub backlog_bytes: u64,
     /// If the producers of one log have this many bytes in flight, batches of any size bypass the journal. Smaller: more
     /// syncs of segments. Larger: the disk gets more bytes twice.

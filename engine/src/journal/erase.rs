@@ -17,12 +17,12 @@
 use std::rc::Rc;
 use std::time::Duration;
 
+use reactor::disk::PIECE_BYTES;
 use reactor::{AlignedBuf, Instant};
 
-use super::format::BLOCK_BYTES;
+use super::growth;
 use super::ring_file::RingFile;
 use super::shared::{Shared, State};
-use super::writer;
 use crate::log::fault::is_shortage;
 use crate::planted::{self, Bug};
 
@@ -39,8 +39,6 @@ const INTERVALS_WAITED: u32 = 2;
 /// A busy ring keeps a file full for only a part of a round, and a look must fall into that time.
 const LOOKS_PER_INTERVAL: u32 = 20;
 const PAUSE_MIN: Duration = Duration::from_millis(10);
-/// Size of one write of zeros. An append may wait for the disk that long: 2 ms at 125 MB/s.
-const WRITE_BYTES: u64 = 256 << 10;
 /// Old bytes behind the last frame of a file that later rounds may never reach: the largest frame did not fit there.
 const REST_BYTES_MAX: u64 = 2 << 20;
 
@@ -111,7 +109,7 @@ fn leave_frames(shared: &Rc<Shared>, sequence: u64) -> Option<Step> {
         shared.checkpoint.notify_one();
     } else {
         drop(state);
-        writer::make_file_if_wanted(shared);
+        growth::make_file_if_wanted(shared);
     }
     shared.work.notify_one();
     None
@@ -154,7 +152,7 @@ fn step_when_due(state: &mut State, sequence: u64) -> Step {
 }
 
 fn zeros_for(file: &mut RingFile) -> Step {
-    let (position, bytes) = file.begin_erasing(WRITE_BYTES);
+    let (position, bytes) = file.begin_erasing(PIECE_BYTES);
     Step::Zeros { position, bytes }
 }
 
@@ -178,9 +176,8 @@ async fn write_zeros(shared: &Shared, position: u64, bytes: u64) -> bool {
         return false;
     };
     let mut zeros = AlignedBuf::with_capacity(bytes as usize);
-    while (zeros.len() as u64) < bytes {
-        zeros.extend_from_slice(&[0; BLOCK_BYTES]);
-    }
+    zeros.extend_with_zeros(bytes as usize);
+    let _turn = shared.file_system.device().turn(bytes).await;
     let (_zeros, result) = file.write_synced(zeros, position).await;
     if let Some(ring) = shared.state.borrow_mut().files.erasing() {
         match result {

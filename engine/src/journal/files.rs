@@ -8,7 +8,7 @@
 use std::collections::VecDeque;
 use std::path::{Path, PathBuf};
 
-use reactor::{AlignedBuf, DirectFile, File, OpenMode, disk};
+use reactor::{AlignedBuf, DirectFile, OpenMode, disk};
 use uuid::Uuid;
 
 use super::error::JournalError;
@@ -21,8 +21,12 @@ pub const JOURNAL_DIR: &str = "ringlog-journal";
 /// Extension of a journal's files.
 pub const FILE_EXTENSION: &str = "journal";
 const SHARD_PREFIX: &str = "shard-";
-/// Size of the writes that fill a new file with zeros.
-const ZERO_BYTES: usize = 1 << 20;
+/// Size of the writes that fill the first file with zeros.
+const ZERO_BYTES: u64 = 1 << 20;
+/// The first producer waits for the first file, so that one is small. It must have room for the largest frame.
+const FIRST_FILE_BYTES_MAX: u64 = 4 << 20;
+/// The ring does not grow before this part of the current file is used.
+const USED_PART_MIN: u64 = 16;
 
 /// Directory of a shard's journal.
 pub fn shard_dir(log_dir: &Path, shard: u32) -> PathBuf {
@@ -99,7 +103,7 @@ impl Files {
             next_number = next_number.max(number.saturating_add(1));
             let path = dir.join(&entry.name);
             if let Some(file) = layout.take_over(&path, number)? {
-                free.push_back(RingFile::taken_over(file, layout.file_bytes));
+                free.push_back(file);
             } else {
                 disk::remove_file(&path).map_err(|source| JournalError::io(&path, "remove", source))?;
             }
@@ -107,9 +111,8 @@ impl Files {
         let current = match free.pop_front() {
             Some(file) => file,
             None => {
-                let file = layout.make_file(next_number)?;
                 next_number += 1;
-                RingFile::new(file)
+                layout.make_first_file(next_number - 1)?
             }
         };
         for level in dir.ancestors().take(3) {
@@ -130,7 +133,7 @@ impl Files {
 
     /// File and position for a frame of `bytes`; `None` while no file is free, or the place is being erased.
     pub(super) fn place(&mut self, bytes: u64, sequence: u64) -> Option<(DirectFile, u64)> {
-        if self.current.position() + bytes > self.layout.file_bytes && !self.switch() {
+        if bytes > self.current.room() && !self.switch() {
             return None;
         }
         let position = self.current.add_frame(bytes, sequence)?;
@@ -203,10 +206,14 @@ impl Files {
     /// Number of the file to create if the ring needs one soon and may grow. The caller creates the file and passes it
     /// to [`Files::made`].
     pub(super) fn wants_file(&mut self) -> Option<u32> {
+        let room = self.free.iter().chain([&self.current]).map(RingFile::room);
+        let is_used = self.current.position() > self.current.bytes / USED_PART_MIN;
         // A large frame may not fit although the file is less than half full.
-        let is_near_end = self.is_in_need || self.current.position() > self.layout.file_bytes / 2;
-        let count = 1 + self.full.len() + self.free.len();
-        if !is_near_end || !self.free.is_empty() || self.is_making || count >= self.files_max {
+        let is_near_end = self.is_waiting() || is_used && room.sum::<u64>() < self.layout.file_bytes / 2;
+        // The small first file does not count: in a ring of two, no checkpoint would end before that file is full.
+        let all = self.full.iter().chain(&self.free).chain([&self.current]);
+        let count = all.filter(|file| file.bytes == self.layout.file_bytes).count();
+        if !is_near_end || self.is_making || count >= self.files_max {
             return None;
         }
         self.is_making = true;
@@ -214,27 +221,36 @@ impl Files {
         Some(self.next_number - 1)
     }
 
+    /// Whether the writer waits for a free file.
+    pub(super) fn is_waiting(&self) -> bool {
+        self.is_in_need && self.free.is_empty()
+    }
+
     /// Records that a file could not be created. Returns whether the attempt before had succeeded.
     pub(super) fn growth_failed(&mut self) -> bool {
         !std::mem::replace(&mut self.cannot_grow, true)
     }
 
-    pub(super) fn made(&mut self, file: Option<DirectFile>) {
+    pub(super) fn made(&mut self, file: Option<RingFile>) {
         self.is_making = false;
         self.cannot_grow = file.is_none();
-        self.free.extend(file.map(RingFile::new));
+        self.free.extend(file);
     }
 
-    /// Size of the largest frame that fits into a file, behind its header and the empty frame of a rewind.
+    /// Size of the largest frame that fits into every file, behind its header and the empty frame of a rewind.
     pub(super) fn frame_bytes_max(&self) -> u64 {
-        self.layout.file_bytes - 2 * BLOCK_BYTES as u64
+        self.layout.first_file_bytes() - 2 * BLOCK_BYTES as u64
     }
 }
 
 impl Layout {
+    fn first_file_bytes(&self) -> u64 {
+        self.file_bytes.min(FIRST_FILE_BYTES_MAX)
+    }
+
     /// Gives an existing file the identity of this journal, which invalidates its frames. `None` if the file has
     /// another size.
-    fn take_over(&self, path: &Path, number: u32) -> Result<Option<DirectFile>, JournalError> {
+    fn take_over(&self, path: &Path, number: u32) -> Result<Option<RingFile>, JournalError> {
         let failed = |operation| move |source| JournalError::io(path, operation, source);
         let file = DirectFile::open(path, OpenMode::ReadWrite).map_err(failed("open"))?;
         if is_in_use(&file, path)? {
@@ -242,17 +258,23 @@ impl Layout {
                 path: path.to_owned(),
             });
         }
-        if file.len().map_err(failed("measure"))? != self.file_bytes {
+        let bytes = file.len().map_err(failed("measure"))?;
+        if bytes != self.file_bytes && bytes != self.first_file_bytes() {
             return Ok(None);
         }
-        self.replace_header(&file, path, number)?;
-        Ok(Some(file))
+        self.replace_header(&file, path, (number, bytes))?;
+        Ok(Some(RingFile::taken_over(file, bytes)))
     }
 
     /// Gives a file another identity. Segments must have all its frames. If the write fails, the file is removed: a
     /// start takes half a header before whole frames for damage, and every later start would fail.
-    fn replace_header(&self, file: &DirectFile, path: &Path, number: u32) -> Result<(), JournalError> {
-        let Err(source) = self.write_header(file, number) else {
+    fn replace_header(
+        &self,
+        file: &DirectFile,
+        path: &Path,
+        (number, bytes): (u32, u64),
+    ) -> Result<(), JournalError> {
+        let Err(source) = self.write_header(file, number, bytes) else {
             return Ok(());
         };
         // why synced: if a power cut restored the file, the next start would fail after all
@@ -261,12 +283,12 @@ impl Layout {
         Err(JournalError::io(path, "write header", source))
     }
 
-    fn write_header(&self, file: &DirectFile, number: u32) -> std::io::Result<()> {
+    fn write_header(&self, file: &DirectFile, number: u32, file_bytes: u64) -> std::io::Result<()> {
         let header = FileHeader {
             journal_id: self.journal_id,
             shard: self.shard,
             file_number: number,
-            file_bytes: self.file_bytes,
+            file_bytes,
         };
         let mut block = AlignedBuf::with_capacity(BLOCK_BYTES);
         block.extend_from_slice(&header.encode());
@@ -274,44 +296,47 @@ impl Layout {
         file.sync_data_blocking()
     }
 
-    /// Creates a file. First fills it with zeros, so that later writes change no metadata, then writes its header.
-    /// Blocking.
-    pub(super) fn make_file(&self, number: u32) -> Result<DirectFile, JournalError> {
-        let path = self.dir.join(file_name(number));
-        // Even an attempt that fails would take the last byte from the metadata log for a moment.
-        if self.reserved_bytes > 0
-            && disk::space(&self.dir).is_ok_and(|space| space.free < self.file_bytes + self.reserved_bytes)
-        {
-            let full = std::io::ErrorKind::StorageFull.into();
-            return Err(JournalError::io(&path, "create journal file", full));
-        }
-        let made = self.fill(&path, number);
-        if made.is_err() {
-            let _half = disk::remove_file(&path);
-        }
-        made.map_err(|source| JournalError::io(&path, "create journal file", source))
+    /// Creates the first file. Blocking.
+    fn make_first_file(&self, number: u32) -> Result<RingFile, JournalError> {
+        let (file, bytes) = (self.begin_file(number)?, self.first_file_bytes());
+        let mut zeros = AlignedBuf::with_capacity(bytes.min(ZERO_BYTES) as usize);
+        zeros.extend_with_zeros(zeros.capacity());
+        let filled = (0..bytes).step_by(ZERO_BYTES as usize).try_for_each(|position| {
+            zeros.truncate((bytes - position).min(ZERO_BYTES) as usize);
+            file.write_blocking(&zeros, position)
+        });
+        self.end_file(number, filled.map(|()| RingFile::new(file, bytes)))
     }
 
-    fn fill(&self, path: &Path, number: u32) -> std::io::Result<DirectFile> {
-        let plain = File::open(path, OpenMode::CreateNew)?;
-        let file = DirectFile::open(path, OpenMode::ReadWrite)?;
-        let mut zeros = AlignedBuf::with_capacity(ZERO_BYTES);
-        while zeros.len() < ZERO_BYTES {
-            zeros.extend_from_slice(&[0; BLOCK_BYTES]);
-        }
-        let mut position = 0;
-        while position < self.file_bytes {
-            let step = usize::try_from(self.file_bytes - position)
-                .unwrap_or(ZERO_BYTES)
-                .min(ZERO_BYTES);
-            zeros.truncate(step);
-            file.write_blocking(&zeros, position)?;
-            position += step as u64;
-        }
-        plain.sync_data_blocking()?;
-        self.write_header(&file, number)?;
-        disk::sync_dir(&self.dir)?;
-        Ok(file)
+    /// Creates an empty file. Fill it with zeros, so that later writes change no metadata, and call [`Layout::end_file`]. Blocking.
+    pub(super) fn begin_file(&self, number: u32) -> Result<DirectFile, JournalError> {
+        let path = self.dir.join(file_name(number));
+        // Even an attempt that fails would take the last byte from the metadata log for a moment.
+        let is_full = self.reserved_bytes > 0
+            && disk::space(&self.dir).is_ok_and(|space| space.free < self.file_bytes + self.reserved_bytes);
+        let created = match is_full {
+            true => Err(std::io::ErrorKind::StorageFull.into()),
+            false => DirectFile::open(&path, OpenMode::CreateNew),
+        };
+        created.map_err(|source| JournalError::io(&path, "create journal file", source))
+    }
+
+    /// Syncs the zeros of a new file, and then writes its header. Removes the file after an error. Blocking.
+    pub(super) fn end_file(
+        &self,
+        number: u32,
+        filled: std::io::Result<RingFile>,
+    ) -> Result<RingFile, JournalError> {
+        let made = filled.and_then(|ring| {
+            ring.file.sync_data_blocking()?;
+            self.write_header(&ring.file, number, ring.bytes)?;
+            disk::sync_dir(&self.dir).map(|()| ring)
+        });
+        made.map_err(|source| {
+            let path = self.dir.join(file_name(number));
+            let _half = disk::remove_file(&path);
+            JournalError::io(&path, "create journal file", source)
+        })
     }
 }
 
@@ -358,7 +383,7 @@ pub(super) fn retire(path: &Path) -> Result<(), JournalError> {
         file_bytes: header.file_bytes,
         reserved_bytes: 0,
     };
-    match layout.replace_header(&file, path, header.file_number) {
+    match layout.replace_header(&file, path, (header.file_number, header.file_bytes)) {
         // A file system that copies on write needs space for the header. The removal has invalidated the frames, too.
         Err(error) if error.is_disk_full() && matches!(disk::is_there(path), Ok(false)) => Ok(()),
         replaced => replaced,
@@ -388,7 +413,7 @@ mod tests {
                 reserved_bytes: 0,
             };
             disk::create_dir_all(&layout.dir).unwrap();
-            layout.make_file(1).unwrap();
+            layout.make_first_file(1).unwrap();
             let path = layout.dir.join(file_name(1));
             faults_later.set_faults(Faults {
                 write_error_ppm: 1_000_000,

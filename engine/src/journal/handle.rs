@@ -10,24 +10,18 @@ use reactor::disk::FileSystem;
 use super::config::JournalConfig;
 use super::error::{JournalError, JournalFault};
 use super::files::{self, Files, Layout};
-use super::format::{EntryHeader, EntryKind};
+use super::format::{EntryHeader, EntryKind, FRAME_HEADER_BYTES, entry_bytes, frame_bytes};
 use super::ring_file::OF_EARLIER_RUN;
 use super::shared::{JournalMetrics, Shared};
 use super::{checkpoint, erase, settle, writer};
 use crate::log::RecordCache;
 use crate::log::handle::Inner as LogInner;
+use crate::log::route::Load;
 use crate::log::segment_syncs::SegmentSyncs;
 
 /// Maximum bytes that the tail cache of one log keeps after they are written. The file serves older records just as
 /// well.
 const KEPT_BYTES_MAX: u64 = 256 << 10;
-
-/// With at most this many recently written logs, even small batches of busy ones may bypass the journal. Measured with
-/// four; the number is a guess.
-const SYNCED_ALONE_MAX: usize = 16;
-
-/// Four logs with 76 KiB in flight each are as fast without the journal as with it, and the disk gets half of the bytes.
-const BACKLOG_PART_BESIDE_OTHERS: u64 = 4;
 
 /// Receipted bytes that start a checkpoint, for each log that it must sync. A start after a crash checks as much.
 const RECEIPTED_BYTES_PER_LOG: u64 = 4 << 20;
@@ -108,14 +102,20 @@ impl Journal {
         self.shared.state.borrow().files.layout.dir.clone()
     }
 
-    /// Whether a batch of this size goes through the journal. Larger batches go directly to their segment. The limit is
-    /// lower when the journal `is_behind`.
-    pub(crate) fn takes(&self, body_bytes: usize, is_behind: bool) -> bool {
-        self.shared.takes(body_bytes, is_behind)
+    /// Whether a frame has room for a batch of this size.
+    pub(crate) fn has_frame_for(&self, body_bytes: usize) -> bool {
+        let payload = (FRAME_HEADER_BYTES + entry_bytes(body_bytes)) as u64;
+        frame_bytes(payload) <= self.shared.state.borrow().files.frame_bytes_max()
     }
 
-    pub(crate) fn is_behind(&self) -> bool {
-        self.shared.is_behind()
+    /// What the shard's logs ask of the disk.
+    pub(crate) fn load(&self) -> Load {
+        let state = self.shared.state.borrow();
+        Load {
+            active_logs: state.unsettled.len(),
+            waiting_bytes: state.backlog_bytes + self.segment_syncs().waiting_bytes(),
+            syncs_overlap: self.segment_syncs().overlap(),
+        }
     }
 
     /// Resolves when this write and all earlier ones are on stable storage.
@@ -134,15 +134,9 @@ impl Journal {
         request.sequence = request.sequence.max(sequence);
     }
 
-    /// Whether a sync of each busy log costs less than writing their small batches twice. With many logs, one write of the
-    /// journal replaces many syncs.
-    pub(crate) fn has_few_busy_logs(&self) -> bool {
-        self.shared.state.borrow().unsettled.len() <= SYNCED_ALONE_MAX
-    }
-
     /// Whether a log may roll now. If so, the next of many must wait.
     pub(crate) fn take_turn_to_roll(&self) -> bool {
-        let (now, is_one_of_few) = (reactor::now(), self.has_few_busy_logs());
+        let (now, is_one_of_few) = (reactor::now(), self.load().has_few_logs());
         let mut state = self.shared.state.borrow_mut();
         let may_roll = is_one_of_few || now >= state.next_roll;
         if may_roll {
@@ -219,18 +213,10 @@ impl Journal {
     /// Whether a sync writes this many bytes of one log directly to its segment. While the tail caches exceed their
     /// limit, it uses the page cache: that write frees memory at once, and slows producers down.
     pub(crate) fn writes_directly(&self, unwritten_bytes: u64, backlog_bytes: u64) -> bool {
-        let is_much = unwritten_bytes >= self.shared.config.direct_write_bytes;
-        (is_much || unwritten_bytes > 0 && self.is_worth_own_syncs(backlog_bytes)) && !self.is_over_budget()
-    }
-
-    /// Whether all batches of a log bypass the journal if its producers have this many bytes in flight. Fewer suffice
-    /// beside a few other busy logs, because the disk then has work while this one waits for its producers.
-    pub(crate) fn is_worth_own_syncs(&self, backlog_bytes: u64) -> bool {
-        let alone = self.shared.config.direct_backlog_bytes;
-        backlog_bytes >= alone
-            || backlog_bytes >= alone / BACKLOG_PART_BESIDE_OTHERS
-                && self.has_few_busy_logs()
-                && self.segment_syncs().overlap()
+        let (config, load) = (&self.shared.config, self.load());
+        let is_much = unwritten_bytes >= config.direct_write_bytes;
+        let is_busy = load.is_behind(config) || load.favours_own_syncs(backlog_bytes, config);
+        (is_much || unwritten_bytes > 0 && is_busy) && !self.is_over_budget()
     }
 
     pub(crate) fn segment_syncs(&self) -> &SegmentSyncs {

@@ -25,6 +25,7 @@ mod error;
 mod files;
 pub mod format;
 mod group;
+mod growth;
 mod handle;
 mod journaled;
 mod moved;

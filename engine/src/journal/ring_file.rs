@@ -11,6 +11,7 @@ use super::format::BLOCK_BYTES;
 
 pub(super) struct RingFile {
     pub(super) file: DirectFile,
+    pub(super) bytes: u64,
     frames: Option<Span>,
     old: Option<Span>,
     /// A write of zeros is in flight, from this position to the end of the old frames.
@@ -31,9 +32,10 @@ pub(super) const OF_EARLIER_RUN: u64 = 0;
 
 impl RingFile {
     /// A file that is filled with zeros.
-    pub(super) fn new(file: DirectFile) -> RingFile {
+    pub(super) fn new(file: DirectFile, bytes: u64) -> RingFile {
         RingFile {
             file,
+            bytes,
             frames: None,
             old: None,
             erasing_from: None,
@@ -49,13 +51,18 @@ impl RingFile {
         };
         RingFile {
             old: Some(old),
-            ..RingFile::new(file)
+            ..RingFile::new(file, file_bytes)
         }
     }
 
     /// Position of the next frame.
     pub(super) fn position(&self) -> u64 {
         self.frames.map_or(BLOCK_BYTES as u64, |frames| frames.end)
+    }
+
+    /// The bytes that further frames of this round may take.
+    pub(super) fn room(&self) -> u64 {
+        self.bytes - self.position()
     }
 
     /// Returns the position of the frame. `None` while zeros are being written there: they could land on the frame.

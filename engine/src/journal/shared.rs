@@ -25,7 +25,7 @@ use super::config::JournalConfig;
 use super::erase;
 use super::error::JournalFault;
 use super::files::Files;
-use super::format::{BLOCK_BYTES, EntryHeader, EntryKind, FRAME_HEADER_BYTES, entry_bytes, frame_bytes};
+use super::format::{BLOCK_BYTES, EntryHeader, EntryKind, FRAME_HEADER_BYTES, frame_bytes};
 use super::group::Group;
 use crate::log::handle::Inner as LogInner;
 use crate::log::segment_syncs::SegmentSyncs;
@@ -44,6 +44,8 @@ pub(crate) struct Shared {
     pub(super) checkpoint: Notify,
     /// A checkpoint has ended, successfully or not.
     pub(super) checkpointed: Notify,
+    /// Each caller that waits for a checkpoint has a clone.
+    pub(super) checkpoint_waiters: Rc<()>,
     /// A log has bytes that its file lacks.
     pub(super) unwritten: Notify,
     /// The tail caches hold half of the unwritten bytes that they may hold.
@@ -83,7 +85,7 @@ pub(super) struct State {
     pub(super) unsettled: VecDeque<Weak<LogInner>>,
     pub(super) unwritten_bytes: u64,
     /// Bytes of appends that are not durable yet.
-    backlog_bytes: u64,
+    pub(super) backlog_bytes: u64,
     pub(super) bytes_since_checkpoint: u64,
     /// Bytes that have got receipts since the last checkpoint.
     pub(super) receipted_bytes: u64,
@@ -92,6 +94,8 @@ pub(super) struct State {
     pub(super) next_roll: Instant,
     pub(super) checkpoints: u64,
     pub(super) is_checkpointing: bool,
+    /// The ring would fill up before the checkpoint ends. One frame at a time leaves it more of the disk.
+    pub(super) is_checkpoint_late: bool,
     pub(super) is_closing: bool,
     pub(super) metrics: JournalMetrics,
 }
@@ -244,12 +248,14 @@ impl Shared {
                 next_roll: Instant::default(),
                 checkpoints: 0,
                 is_checkpointing: false,
+                is_checkpoint_late: false,
                 is_closing: false,
                 metrics: JournalMetrics::default(),
             }),
             work: Notify::new(),
             checkpoint: Notify::new(),
             checkpointed: Notify::new(),
+            checkpoint_waiters: Rc::default(),
             unwritten: Notify::new(),
             pressure: Notify::new(),
             erase: Notify::new(),
@@ -294,23 +300,6 @@ impl Shared {
         state.next_sequence
     }
 
-    /// Whether a batch of this size goes through the journal. Large batches go directly to their segment. The limit is
-    /// lower if the journal is behind.
-    pub(super) fn takes(&self, body_bytes: usize, is_behind: bool) -> bool {
-        let payload = (FRAME_HEADER_BYTES + entry_bytes(body_bytes)) as u64;
-        let direct_bytes = if is_behind {
-            self.config.direct_behind_bytes.min(self.config.direct_bytes)
-        } else {
-            self.config.direct_bytes
-        };
-        body_bytes < direct_bytes && frame_bytes(payload) <= self.state.borrow().files.frame_bytes_max()
-    }
-
-    /// Whether appends wait for the disk.
-    pub(super) fn is_behind(&self) -> bool {
-        self.state.borrow().backlog_bytes >= self.config.backlog_bytes
-    }
-
     pub(super) fn next_write(&self) -> Next {
         let mut state = self.state.borrow_mut();
         let state = &mut *state;
@@ -322,8 +311,9 @@ impl Shared {
         };
         let is_alone = state.in_flight.is_empty();
         let is_worth = state.groups.len() > 1 || group.len() >= CONCURRENT_BYTES_MIN;
-        let may_overlap =
-            state.in_flight.len() < self.config.writes_in_flight_max && state.durable >= state.written_alone;
+        let may_overlap = state.in_flight.len() < self.config.writes_in_flight_max
+            && state.durable >= state.written_alone
+            && !state.is_checkpoint_late;
         if !(is_alone || is_worth && may_overlap) {
             return Next::Wait;
         }

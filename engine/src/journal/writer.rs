@@ -3,12 +3,9 @@
 use std::rc::Rc;
 use std::time::Duration;
 
-use super::files::Layout;
+use super::growth::make_file_if_wanted;
 use super::shared::{Next, Shared, Write};
 use crate::log::fault::is_shortage;
-
-/// Pause after a file could not be created: a full disk stays full for a while.
-const GROW_AGAIN_AFTER: Duration = Duration::from_secs(1);
 
 const WRITE_AGAIN_AFTER: Duration = Duration::from_millis(50);
 
@@ -62,30 +59,4 @@ async fn write_frame(shared: &Shared, write: Write) -> std::io::Result<()> {
         buf = back;
         reactor::sleep(WRITE_AGAIN_AFTER).await;
     }
-}
-
-/// Creates a file on a helper thread, before the ring is full.
-pub(super) fn make_file_if_wanted(shared: &Rc<Shared>) {
-    let wanted = {
-        let mut state = shared.state.borrow_mut();
-        let number = state.files.wants_file();
-        number.map(|number| (state.files.layout.clone(), number))
-    };
-    if let Some((layout, number)) = wanted {
-        reactor::spawn(make_file(shared.clone(), layout, number)).detach();
-    }
-}
-
-async fn make_file(shared: Rc<Shared>, layout: Layout, number: u32) {
-    let made = reactor::background(move || layout.make_file(number)).await;
-    if let Err(error) = &made {
-        // There is no space for a larger ring, so producers wait for checkpoints instead.
-        if shared.state.borrow_mut().files.growth_failed() {
-            tracing::warn!(%error, "the journal does not grow");
-            shared.work.notify_one();
-        }
-        reactor::sleep(GROW_AGAIN_AFTER).await;
-    }
-    shared.state.borrow_mut().files.made(made.ok());
-    shared.work.notify_one();
 }

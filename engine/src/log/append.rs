@@ -10,15 +10,18 @@ use std::io;
 use bytes::{Bytes, BytesMut};
 use thiserror::Error;
 
-use super::config::Durability;
 use super::fault::{DiskFault, is_disk_failure, is_disk_full};
 use super::producer_state::{self, ProducerError, Verdict};
+use super::reuse::receipt::Receipt;
+use super::route::Route;
 use super::state::State;
 use super::transaction_index::{self, AbortedTransaction};
 use crate::batch::{
     Batch, BatchInfo, EndTransactionMarker, Origin, TimestampType, assign, set_log_append_time,
     set_max_timestamp,
 };
+use crate::journal::Journal;
+use crate::journal::format::{EntryHeader, EntryKind};
 use crate::planted::{self, Bug};
 use types::{LeaderEpoch, Offset, Timestamp};
 
@@ -195,6 +198,9 @@ impl State {
         if was_led && !self.is_led {
             self.readers.leadership_ended();
         }
+        if self.is_led && self.end_offset == Offset::ZERO {
+            self.readers.expect_first(reactor::now());
+        }
         let gap = base_offset.0 - self.end_offset.0;
         let position = self.active.segment.size_bytes;
         let stored = self.store(buffer.freeze(), base_offset, last_offset.next(), gap);
@@ -223,7 +229,7 @@ impl State {
         self.record_producer(marker, info, base_offset, last_offset, max_timestamp, context.now);
         self.flush.note_append(context.now);
         match sequence {
-            Some(sequence) => self.is_newly_dirty |= self.flush.note_journaled(sequence),
+            Some(sequence) => self.follow_ups.is_newly_dirty |= self.flush.note_journaled(sequence),
             None => self.flush.note_unjournaled(self.end_offset),
         }
         if self.is_content_with_page_cache() {
@@ -368,19 +374,31 @@ impl State {
         next_offset: Offset,
         gap: i64,
     ) -> Result<Option<u64>, AppendError> {
-        let header = self.journal_entry(&batch, base_offset, gap);
-        let stays_in_memory = header.is_some() || self.is_written_by_syncs();
-        let Some(port) = self.journal.as_ref().filter(|_| stays_in_memory) else {
+        let route = self.route(batch.len(), gap);
+        let Some(port) = self.journal.as_ref().filter(|_| route != Route::PageCache) else {
             self.settle()
                 .map_err(|error| self.append_failed("write segment", error, batch.len() as u64))?;
             self.write_through(&batch)?;
             self.keep_written(batch, base_offset, next_offset);
             return Ok(None);
         };
-        let journal = port.journal.clone();
-        let sequence = header.map(|header| self.push_to_journal(&journal, &header, &batch));
-        let size_bytes = batch.len() as u64;
+        let (journal, size_bytes) = (port.journal.clone(), batch.len() as u64);
         let gap = u32::try_from(gap).unwrap_or(u32::MAX); // the journal takes only gaps that fit
+        let sequence = (route == Route::Journal)
+            .then_some(port.partition)
+            .map(|partition| {
+                let header = EntryHeader {
+                    kind: EntryKind::Batch,
+                    partition,
+                    offset: base_offset,
+                    body_bytes: size_bytes as u32, // it fits into a frame
+                    gap,
+                };
+                self.push_to_journal(&journal, &header, &batch)
+            });
+        if route == Route::Segment {
+            journal.segment_syncs().add_waiting(&mut self.waiting, size_bytes);
+        }
         let position = self.active.segment.size_bytes;
         self.active
             .tail
@@ -400,15 +418,20 @@ impl State {
                 Err(error) => return Err(self.fail("write segment", error).into()),
             }
         }
-        self.is_newly_unsettled |= !std::mem::replace(&mut self.active.tail.is_queued, true);
+        self.follow_ups.is_newly_unsettled |= !std::mem::replace(&mut self.active.tail.is_queued, true);
         Ok(sequence)
     }
 
-    /// Whether a batch that bypasses the journal waits in memory for the next sync. With `ringlog.durability=page-cache`
-    /// it goes to the page cache at once, except during a direct write or a reuse.
-    fn is_written_by_syncs(&self) -> bool {
-        let waits_for_sync = self.config.durability == Durability::Journal;
-        waits_for_sync || self.active.tail.is_being_written() || self.active.reused.is_some()
+    /// Adds the batch to the journal's next write, and returns the sequence of that write.
+    ///
+    /// The first batch after a sync follows a receipt for that sync. Without it, a replay that finds a hole before the batch
+    /// could not distinguish lost records from a large batch that was never synced.
+    fn push_to_journal(&mut self, journal: &Journal, header: &EntryHeader, batch: &[u8]) -> u64 {
+        if let Some(recovery_point) = self.flush.take_new_recovery_point() {
+            let (header, body) = Receipt::of_sync(header.partition, recovery_point);
+            journal.push(&header, body);
+        }
+        journal.push(header, batch)
     }
 
     /// Keeps a batch in memory for readers at the end of the log, although the segment file has it. Without a journal
@@ -424,7 +447,7 @@ impl State {
         let tail = &mut self.active.tail;
         tail.push(base_offset, next_offset, 0, position, batch);
         tail.note_written(size_bytes);
-        self.is_newly_unsettled |= !std::mem::replace(&mut tail.is_queued, true);
+        self.follow_ups.is_newly_unsettled |= !std::mem::replace(&mut tail.is_queued, true);
         self.keep_recent();
     }
 

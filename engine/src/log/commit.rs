@@ -81,6 +81,8 @@ impl State {
 
     fn take_flush(&mut self, active: File, write: Option<SegmentWrite>) -> Flush {
         let taken = self.flush.begin();
+        self.waiting = None;
+        let handed_to_disk = std::mem::replace(&mut self.active.handed_to_disk, self.active.tail.written());
         let epochs = || (self.dir.join(LEADER_EPOCH_CHECKPOINT), self.epochs.encode());
         let bytes = write
             .as_ref()
@@ -89,6 +91,7 @@ impl State {
             target: self.end_offset,
             length: self.length_to_note(bytes),
             active,
+            dirty_bytes: bytes.saturating_sub(handed_to_disk),
             write,
             closed: taken.closed,
             derived: taken.derived,
@@ -328,13 +331,16 @@ const AIDED_BY_CHECKPOINT_BYTES: u64 = 4 << 20;
 /// the sync for the others.
 async fn flush_loop(inner: Rc<Inner>) {
     loop {
+        let slot = inner.slot_for_write().await;
         let has_receipt = inner.write_with_receipt().await;
         if has_receipt {
             inner.synced.notify_waiters();
         }
         let needs_sync = !has_receipt || inner.state.borrow().must_end_reuse();
         // Boxed, so that the task of a write with a receipt stays small.
-        if needs_sync && !Box::pin(sync_once(&inner)).await {
+        let is_put_off = needs_sync && !Box::pin(sync_once(&inner)).await;
+        drop(slot);
+        if is_put_off {
             inner.synced.notify_waiters(); // the file is free again
             reactor::sleep(ROOM_RETRY).await;
             continue;
@@ -351,9 +357,6 @@ async fn flush_loop(inner: Rc<Inner>) {
 async fn sync_once(inner: &Rc<Inner>) -> bool {
     let port = inner.state.borrow().journal.clone();
     let syncs = port.as_ref().map(|port| port.journal.segment_syncs());
-    if let Some(syncs) = syncs {
-        syncs.gather(inner).await;
-    }
     if !inner.switch_files().await {
         return false;
     }
@@ -484,6 +487,7 @@ impl Inner {
         flush.let_epochs_wait(epochs, log_bytes);
         let mut flush = state.begin_flush(WritePath::PageCache).ok()?;
         flush.aids = state.recovery_aids(AIDED_BY_CHECKPOINT_BYTES);
+        state.flush.note_checkpoint();
         Some(flush)
     }
 

@@ -3,6 +3,7 @@
 
 use std::io;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use reactor::disk::FileSystem;
 use reactor::{File, OpenMode};
@@ -20,6 +21,8 @@ use types::Offset;
 pub(crate) struct Flush {
     pub(crate) target: Offset,
     pub(crate) active: File,
+    /// Bytes of the active segment whose write-back has not begun.
+    pub(crate) dirty_bytes: u64,
     /// A direct write of the batches that the active segment's file lacks. `None`: the file has them.
     pub(crate) write: Option<SegmentWrite>,
     /// Only if the active segment is reused. Such a log is never one of many in a sync.
@@ -263,20 +266,53 @@ pub(crate) fn sync_each(flushes: &mut [Flush]) -> Result<(), FlushError> {
     })
 }
 
-/// Writes the files of some logs to the disk, so that [`sync_file_system`] finds little left. An error means that the disk
-/// failed, and affects all logs. Blocking.
-pub(crate) fn write_back(flushes: &mut [Flush]) -> Result<(), FlushError> {
-    for flush in flushes.iter_mut() {
-        // Only a hint: the wait below reports its errors.
-        let _hint = flush.active.start_writeback(0, i64::MAX as u64);
+/// An fsync that takes longer has made a round trip to the disk.
+const QUICK_SYNC_MAX: Duration = Duration::from_micros(200);
+const SLOW_SYNCS_MAX: u32 = 6;
+
+/// Counts by how many the slow fsyncs of a checkpoint have lately outnumbered the quick ones.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct SlowSyncs(u32);
+
+impl SlowSyncs {
+    fn note(&mut self, took: Duration) {
+        self.0 = self
+            .0
+            .saturating_add_signed(if took > QUICK_SYNC_MAX { 1 } else { -1 });
     }
-    for flush in flushes.iter_mut() {
-        flush.write_aids();
-        match flush.stage_epochs() {
-            Ok(is_staged) => flush.is_staged = is_staged,
-            Err(error) => flush.keep_own(Err(error))?,
+
+    pub(crate) fn are_too_many(self) -> bool {
+        self.0 >= SLOW_SYNCS_MAX
+    }
+}
+
+/// Writes the active segments of some logs to the disk, and then syncs the logs in order. The first fsync commits the file system's
+/// journal for all. On a disk without a volatile cache, the others have nothing left to do. Elsewhere they are slow, and this stops
+/// early. Returns the number of synced logs. An error means that the disk failed, and affects all logs. Blocking.
+pub(crate) fn sync_while_quick(flushes: &mut [Flush], slow: &mut SlowSyncs) -> Result<usize, FlushError> {
+    start_write_back(flushes);
+    wait_for_write_back(flushes)?;
+    for (index, flush) in flushes.iter_mut().enumerate() {
+        if slow.are_too_many() {
+            return Ok(index);
+        }
+        let began = reactor::now();
+        sync_each(std::slice::from_mut(flush))?;
+        if index > 0 {
+            slow.note(reactor::now().saturating_since(began));
         }
     }
+    Ok(flushes.len())
+}
+
+fn start_write_back(flushes: &[Flush]) {
+    for flush in flushes {
+        // Only a hint: the wait reports its errors.
+        let _hint = flush.active.start_writeback(0, i64::MAX as u64);
+    }
+}
+
+fn wait_for_write_back(flushes: &[Flush]) -> Result<(), FlushError> {
     for flush in flushes {
         match flush.active.wait_writeback_blocking() {
             Err(_) if planted::is(Bug::WriteBackErrorIgnored) => {}
@@ -284,6 +320,20 @@ pub(crate) fn write_back(flushes: &mut [Flush]) -> Result<(), FlushError> {
         }
     }
     Ok(())
+}
+
+/// Writes the files of some logs to the disk, so that [`sync_file_system`] finds little left. An error means that the disk
+/// failed, and affects all logs. Blocking.
+pub(crate) fn write_back(flushes: &mut [Flush]) -> Result<(), FlushError> {
+    start_write_back(flushes);
+    for flush in flushes.iter_mut() {
+        flush.write_aids();
+        match flush.stage_epochs() {
+            Ok(is_staged) => flush.is_staged = is_staged,
+            Err(error) => flush.keep_own(Err(error))?,
+        }
+    }
+    wait_for_write_back(flushes)
 }
 
 /// Ends the sync of logs that [`write_back`] has handled. Needs two syncs at most, however many files are replaced. The

@@ -43,6 +43,8 @@ pub(crate) struct FlushState {
     /// Highest offset for which a sync was requested.
     wanted: Offset,
     is_running: bool,
+    /// The running sync is part of a checkpoint, and ends together with those of other logs.
+    is_in_checkpoint: bool,
     /// The files are being truncated, and are read again afterwards. Implies `is_running`.
     is_truncating: bool,
     /// When the oldest unsynced batch was appended.
@@ -259,6 +261,14 @@ impl FlushState {
         self.is_running
     }
 
+    pub(crate) fn note_checkpoint(&mut self) {
+        self.is_in_checkpoint = true;
+    }
+
+    pub(crate) fn is_in_checkpoint(&self) -> bool {
+        self.is_in_checkpoint
+    }
+
     /// Everything is on the disk, and no sync is running.
     pub(crate) fn is_clean(&self, end_offset: Offset) -> bool {
         self.recovery_point == end_offset
@@ -352,6 +362,7 @@ impl FlushState {
 
     /// Ends a sync. Returns true if no other sync is wanted.
     pub(crate) fn end(&mut self, is_online: bool) -> bool {
+        self.is_in_checkpoint = false;
         self.is_gap_awaited &= self.has_gap();
         let has_all = !self.wants_sync() && !self.is_gap_awaited;
         let is_done = !is_online || has_all;

@@ -116,9 +116,9 @@ impl Log {
             let mut state = self.inner.state.borrow_mut();
             self.inner.tell_journal(&mut state);
             let unsynced = state.end_offset.0 - state.flush.recovery_point().0;
-            let is_flush_due = std::mem::take(&mut state.is_flush_due);
+            let is_flush_due = std::mem::take(&mut state.follow_ups.is_flush_due);
             let is_flush_due = is_flush_due || unsynced >= state.config.flush_messages;
-            (is_flush_due, state.newly_cached.bytes > 0)
+            (is_flush_due, state.cached.has_unreported())
         };
         if is_cached {
             self.inner.report_cached();
@@ -286,7 +286,7 @@ impl Log {
 
     /// Everything below has been compacted. Stored in `cleaner-offset-checkpoint`.
     pub fn cleaned_offset(&self) -> Option<Offset> {
-        self.inner.state.borrow().cleaned_to
+        self.inner.state.borrow().compaction.cleaned_to
     }
 
     /// Moves the high watermark.
@@ -540,10 +540,10 @@ impl Inner {
     /// Registers the log with the journal if it has new data to sync or to write.
     pub(super) fn tell_journal(self: &Rc<Self>, state: &mut State) {
         let Some(port) = &state.journal else { return };
-        if std::mem::take(&mut state.is_newly_dirty) {
+        if std::mem::take(&mut state.follow_ups.is_newly_dirty) {
             port.journal.note_dirty(Rc::downgrade(self));
         }
-        if std::mem::take(&mut state.is_newly_unsettled) {
+        if std::mem::take(&mut state.follow_ups.is_newly_unsettled) {
             port.journal.note_unsettled(Rc::downgrade(self));
         }
     }
@@ -552,8 +552,7 @@ impl Inner {
 impl State {
     /// Marks the snapshot of a removed segment as deleted. Returns its new path.
     pub(crate) fn discard_snapshot(&mut self, offset: Offset) -> Option<PathBuf> {
-        // The next start begins with the newest snapshot.
-        if self.snapshots.last() == Some(&offset) || !self.snapshots.remove(&offset) {
+        if !self.snapshots.remove_unless_newest(offset) {
             return None;
         }
         let path = FileName::new(offset, FileKind::ProducerSnapshot, Suffix::Live).in_dir(&self.dir);

@@ -184,7 +184,10 @@ impl Log {
 
 impl State {
     pub(super) fn expects_no_gaps(&self) -> bool {
-        let was_compacted = self.cleaned_to.is_some_and(|cleaned| cleaned > self.local_start);
+        let was_compacted = self
+            .compaction
+            .cleaned_to
+            .is_some_and(|cleaned| cleaned > self.local_start);
         self.integrity.is_replicated
             && !(self.config.cleanup_policy.compact || was_compacted || self.integrity.notes.has_gaps)
             && !planted::is(Bug::GapsNotChecked)
@@ -210,7 +213,7 @@ impl State {
         let mut ranges = self.quarantines.values().flat_map(Quarantine::ranges);
         if let Some(last) = ranges.rfind(|range| range.is_gap()).copied() {
             self.accept_gap_before(last.next_offset);
-            self.compaction_stop = None;
+            self.compaction.stop = None;
         }
         self.quarantines.retain(|_, quarantine| {
             *quarantine = quarantine.without_gap();

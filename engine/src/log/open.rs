@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use uuid::Uuid;
 
+use super::compaction::Progress;
 use super::config::LogConfig;
 use super::durable_start::DurableStart;
 use super::flush_state::FlushState;
@@ -15,6 +16,7 @@ use super::read::ReadMemos;
 use super::recovery::{self, Loaded, OpenError, OpenState, RecoveryReport, RecoveryRules};
 use super::roll::jitter_ms;
 use super::segment::Segment;
+use super::snapshots::Snapshots;
 use super::state::{ActiveSegment, JournalPort, State};
 use super::tail_cache::TailCache;
 use super::tier::Tier;
@@ -111,6 +113,7 @@ impl Identity {
             saved_index: (0, 0),
             aided_bytes: 0,
             handed_to_disk: loaded.active.size_bytes,
+            write_back: None,
             is_roll_due: false,
             read_behind_tail: None,
             reused: None,
@@ -140,25 +143,20 @@ impl Identity {
             high_watermark: loaded.local_start,
             epochs: loaded.epochs,
             producers: loaded.producers,
-            snapshots: loaded.snapshots,
+            snapshots: Snapshots::found(loaded.snapshots),
             flush,
             journal: self.journal,
-            aid_snapshots: Vec::new(),
-            is_newly_dirty: false,
-            is_newly_unsettled: false,
+            waiting: None,
+            follow_ups: Default::default(),
             is_led: false,
-            newly_cached: Default::default(),
-            cache_share: None,
+            cached: Default::default(),
             readers: Default::default(),
-            is_flush_due: false,
             fault: None,
             is_doomed: false,
             is_journal_bypassed: false,
             is_short_of_room: false,
             memos: ReadMemos::default(),
-            cleaned_to: self.cleaned_to.filter(|cleaned| *cleaned <= loaded.end_offset),
-            is_compacting: false,
-            compaction_stop: None,
+            compaction: Progress::at(self.cleaned_to.filter(|cleaned| *cleaned <= loaded.end_offset)),
             transactions: loaded.transactions,
             quarantines: loaded.quarantines,
             integrity: loaded.integrity,

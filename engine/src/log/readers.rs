@@ -251,6 +251,17 @@ impl Readers {
         });
     }
 
+    /// A new log expects its first consumer like one that is absent, unless a reader has come already.
+    pub(super) fn expect_first(&mut self, now: Instant) {
+        if !self.readers.iter().any(|reader| reader.is_expected(now)) {
+            self.expect(AbsentConsumer {
+                committed_from: Offset::ZERO,
+                next_offset: Offset::ZERO,
+                last_seen: now,
+            });
+        }
+    }
+
     /// The consumers go to the new leader. Those that read from this replica catch up again.
     pub(super) fn leadership_ended(&mut self) {
         self.readers

@@ -1,6 +1,6 @@
 //! Decides which written batches of a log stay in memory: a few, or those that the shard's [`RecordCache`] keeps for readers.
 //!
-//! Invariant: the bytes that the tail cache counts as cached are those of the log's share and of `newly_cached`.
+//! Invariant: the bytes that the tail cache counts as cached are those of the log's share and the unreported ones.
 
 use std::ops::Range;
 use std::rc::Rc;
@@ -12,6 +12,20 @@ use super::readers::{AbsentConsumer, Claim, ReaderId};
 use super::record_cache::{CHUNKS_PER_TURN, CacheShare, Kept, RecordCache};
 use super::segment_write::CachedPiece;
 use super::state::State;
+
+/// The batches of a log's tail that the record cache keeps.
+#[derive(Debug, Default)]
+pub(crate) struct Cached {
+    share: Option<CacheShare>,
+    /// Those that the cache does not know of yet.
+    unreported: Kept,
+}
+
+impl Cached {
+    pub(super) fn has_unreported(&self) -> bool {
+        self.unreported.bytes > 0
+    }
+}
 
 impl Log {
     /// Records that a consumer or follower got the offsets `read`, or waits at the end of the log if there are none. The
@@ -36,7 +50,7 @@ impl Log {
     /// Whether the record cache keeps records of this log that a consumer has yet to read. Closing the log would drop them.
     pub fn has_cached_backlog(&self) -> bool {
         let state = self.inner.state.borrow();
-        state.cache_share.is_some() && state.readers.has_backlog(reactor::now(), state.end_offset)
+        state.cached.share.is_some() && state.readers.has_backlog(reactor::now(), state.end_offset)
     }
 }
 
@@ -59,7 +73,7 @@ impl State {
     /// A compacted log has none: readers would get records that compaction has removed.
     fn usable_cache(&self) -> Option<&RecordCache> {
         let of_shard = self.journal.as_ref()?.journal.cache();
-        let cache = self.cache_share.as_ref().map_or(of_shard, CacheShare::cache);
+        let cache = self.cached.share.as_ref().map_or(of_shard, CacheShare::cache);
         (!self.config.cleanup_policy.compact && cache.is_enabled()).then_some(cache)
     }
 
@@ -96,28 +110,27 @@ impl State {
     }
 
     fn hand_over(&mut self, pieces: &[CachedPiece]) {
-        self.newly_cached = self.newly_cached.with(self.active.tail.hand_over(pieces));
+        self.cached.unreported = self.cached.unreported.with(self.active.tail.hand_over(pieces));
     }
 
     /// Drops all written batches, and returns their room to the record cache.
     pub(super) fn leave_cache(&mut self) {
-        self.cache_share = None;
-        self.newly_cached = Kept::default();
+        self.cached = Cached::default();
         self.active.tail.leave_cache().free();
     }
 
     /// Drops the batches of the oldest write that the record cache keeps.
     pub(super) fn drop_oldest_chunk(&mut self) {
-        if let Some(share) = &mut self.cache_share {
+        if let Some(share) = &mut self.cached.share {
             self.active.tail.drop_cached(share.pop());
         }
-        self.cache_share.take_if(|share| share.is_empty());
+        self.cached.share.take_if(|share| share.is_empty());
     }
 
     /// Drops the batches of the oldest write that the record cache keeps, unless they have a claim. Returns whether it did.
     pub(super) fn drop_unclaimed_chunk(&mut self) -> bool {
         let claim = self.claim_of_oldest_chunk();
-        match (&mut self.cache_share, claim) {
+        match (&mut self.cached.share, claim) {
             (None, _) => return false,
             (Some(share), Some(claim)) => share.keep(claim),
             (Some(_), None) => self.drop_oldest_chunk(),
@@ -126,7 +139,7 @@ impl State {
     }
 
     fn claim_of_oldest_chunk(&self) -> Option<Claim> {
-        let share = self.cache_share.as_ref()?;
+        let share = self.cached.share.as_ref()?;
         let (cache, oldest, now) = (share.cache(), share.oldest()?, reactor::now());
         if oldest.end_offset <= self.local_start || oldest.has_expired(now) {
             return None;
@@ -141,7 +154,7 @@ impl State {
 
     /// Drops some of the batches that stayed for readers, if these have passed them or are gone. The cache drops the rest.
     fn drop_passed_chunks(&mut self) {
-        let share = self.cache_share.as_ref();
+        let share = self.cached.share.as_ref();
         if share.is_some_and(CacheShare::is_kept_for_reader) {
             for _ in 0..CHUNKS_PER_TURN {
                 if !self.drop_unclaimed_chunk() {
@@ -156,7 +169,7 @@ impl Inner {
     /// Reports newly kept batches to the shard's record cache, which may then drop older ones of any log.
     pub(super) fn report_cached(self: &Rc<Self>) {
         let mut state = self.state.borrow_mut();
-        let kept = std::mem::take(&mut state.newly_cached);
+        let kept = std::mem::take(&mut state.cached.unreported);
         let Some(port) = state.journal.as_ref().filter(|_| kept.bytes > 0) else {
             return;
         };
@@ -166,7 +179,7 @@ impl Inner {
             .tail
             .first_unwritten_offset()
             .unwrap_or(state.end_offset);
-        let share = state.cache_share.get_or_insert_with(|| cache.share(self));
+        let share = state.cached.share.get_or_insert_with(|| cache.share(self));
         let now = reactor::now();
         share.push(now, kept, end_offset);
         state.readers.note_write(now, end_offset, kept.bytes);

@@ -9,9 +9,6 @@ use super::state::State;
 use super::{offset_index, time_index};
 use types::Offset;
 
-/// Snapshots of checkpoints to keep: the newest may not be on the disk yet.
-const KEPT_MAX: usize = 2;
-
 impl State {
     /// The files for the current end of the log. `None` if less than `every_bytes` were appended since the last ones.
     pub(crate) fn recovery_aids(&self, every_bytes: u64) -> Option<RecoveryAids> {
@@ -21,7 +18,7 @@ impl State {
             .segment
             .size_bytes
             .saturating_sub(self.active.aided_bytes);
-        if unaided < every_bytes || self.snapshots.contains(&offset) {
+        if unaided < every_bytes || self.snapshots.contains(offset) {
             return None;
         }
         let index = &self.active.index;
@@ -45,9 +42,9 @@ impl State {
                 index.times.encode_from(times),
             ),
         ];
-        let obsolete = (self.aid_snapshots.len() >= KEPT_MAX)
-            .then(|| self.aid_snapshots.first().copied())
-            .flatten()
+        let obsolete = self
+            .snapshots
+            .obsolete_aid()
             .map(|offset| (offset, self.snapshot_path(offset)));
         Some(RecoveryAids {
             offset,
@@ -63,12 +60,9 @@ impl State {
     /// Records that the files are on stable storage.
     pub(crate) fn note_recovery_aids(&mut self, aids: &RecoveryAids) {
         if let Some((obsolete, _)) = &aids.obsolete {
-            self.snapshots.remove(obsolete);
-            self.aid_snapshots.retain(|offset| offset != obsolete);
+            self.snapshots.remove_aid(*obsolete);
         }
-        if self.snapshots.insert(aids.offset) {
-            self.aid_snapshots.push(aids.offset);
-        }
+        self.snapshots.add_aid(aids.offset);
         // If the log rolled since then, the roll wrote the whole index of that segment.
         let is_same = aids
             .index_parts

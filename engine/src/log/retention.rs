@@ -101,7 +101,7 @@ impl State {
                 removed.push((segment, removal != Removal::BeforeStart && self.wants_reuse()));
                 self.transactions.base_offsets.remove(&base_offset);
                 self.quarantines.remove(&base_offset);
-                self.compaction_stop.take_if(|stop| *stop <= base_offset);
+                self.compaction.stop.take_if(|stop| *stop <= base_offset);
                 self.local_start = self.local_start.max(end);
                 if removal != Removal::Uploaded {
                     self.advance_log_start(end);

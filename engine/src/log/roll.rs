@@ -184,6 +184,7 @@ impl State {
             saved_index: (0, 0),
             aided_bytes: 0,
             handed_to_disk: 0,
+            write_back: None,
             is_roll_due: false,
             // Readers of the old segment will continue in this one.
             read_behind_tail: self.active.read_behind_tail,
@@ -253,7 +254,7 @@ impl State {
     /// after a clean stop reads no headers, and relies on the file.
     pub(crate) fn take_snapshot(&mut self, offset: Offset) -> io::Result<()> {
         // A snapshot of a checkpoint has no sync of its own. Write it again, and sync it with the other files.
-        if self.snapshots.contains(&offset) && !self.aid_snapshots.contains(&offset) {
+        if self.snapshots.has_lasting(offset) {
             return Ok(());
         }
         let earliest = self.config.clock.earliest(State::now());
@@ -267,7 +268,7 @@ impl State {
         };
         match write_whole(&path, &bytes) {
             Ok(_) => {
-                self.snapshots.insert(offset);
+                self.snapshots.add(offset);
                 self.flush.derived_written(path);
                 Ok(())
             }

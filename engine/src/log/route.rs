@@ -1,15 +1,113 @@
-//! Decides how a batch becomes durable: through the journal, by a sync of its segment, or by a receipt.
+//! Decides how a batch becomes durable.
 //!
-//! One write of the journal serves all logs, but the disk gets its bytes a second time for the segments. A sync of a segment
-//! costs more requests to the disk, so it must cover enough bytes. A reused segment needs no sync ([`super::reuse`]).
+//! One write of the journal serves all logs, but the disk gets its bytes a second time for the segments. A write to the segment costs an
+//! operation for each log, so it must cover enough bytes. The batches that wait show which of the two the disk lacks.
 
 use super::config::Durability;
 use super::handle::Log;
-use super::reuse::receipt::Receipt;
 use super::state::State;
-use crate::journal::Journal;
-use crate::journal::format::{EntryHeader, EntryKind};
-use types::Offset;
+use crate::journal::JournalConfig;
+
+/// With at most this many active logs, a sync of each costs less than writing their small batches twice. Measured with four; the number
+/// is a guess.
+const FEW_LOGS_MAX: usize = 16;
+/// Four logs with 76 KiB in flight each are as fast without the journal as with it, and the disk gets half of the bytes.
+const BACKLOG_PART_BESIDE_OTHERS: u64 = 4;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Route {
+    /// Into the journal's next frame. The segment gets the batch later.
+    Journal,
+    /// Into the tail, until the log's next write. A sync follows that write, or a receipt in a reused segment.
+    Segment,
+    /// Into the segment's file at once.
+    PageCache,
+}
+
+/// What the logs of one journal ask of the disk.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Load {
+    /// Logs that were written recently.
+    pub(crate) active_logs: usize,
+    /// Bytes of batches that wait for the journal, or for a write to their segment.
+    pub(crate) waiting_bytes: u64,
+    /// Syncs of several logs keep the disk busy.
+    pub(crate) syncs_overlap: bool,
+}
+
+/// What the route depends on in the batch's own log.
+#[derive(Clone, Copy, Debug, Default)]
+struct Facts {
+    is_content_with_page_cache: bool,
+    /// A direct write is in flight, or the segment is reused.
+    is_file_held: bool,
+    /// The batch is part of a backlog, or no frame can describe it.
+    must_bypass_journal: bool,
+    takes_receipts: bool,
+    /// The segment takes nothing until its file is cut, and the next one begun.
+    is_ending_reuse: bool,
+    /// Every commit waits for the segment anyway.
+    has_gap: bool,
+    /// A sync would have to wait for the checkpoint.
+    is_in_checkpoint: bool,
+    was_written_directly: bool,
+    /// Bytes that its producers had in flight at its last direct write.
+    in_flight_bytes: u64,
+}
+
+impl Load {
+    pub(crate) fn has_few_logs(&self) -> bool {
+        self.active_logs <= FEW_LOGS_MAX
+    }
+
+    /// Whether the disk limits the producers.
+    pub(crate) fn is_behind(&self, config: &JournalConfig) -> bool {
+        self.waiting_bytes >= config.backlog_bytes
+    }
+
+    /// Whether a log whose producers have this many bytes in flight should sync all its batches itself. Fewer suffice beside a few other
+    /// busy logs, because the disk then has work while this one waits for its producers.
+    pub(crate) fn favours_own_syncs(&self, in_flight_bytes: u64, config: &JournalConfig) -> bool {
+        let alone = config.direct_backlog_bytes;
+        let is_beside_others = self.has_few_logs() && self.syncs_overlap;
+        in_flight_bytes >= alone || is_beside_others && in_flight_bytes >= alone / BACKLOG_PART_BESIDE_OTHERS
+    }
+}
+
+fn choose(batch_bytes: usize, log: &Facts, load: &Load, config: &JournalConfig) -> Route {
+    if log.is_content_with_page_cache {
+        return if log.is_file_held {
+            Route::Segment
+        } else {
+            Route::PageCache
+        };
+    }
+    let is_own_write_due = log.must_bypass_journal
+        || batch_bytes >= config.direct_bytes
+        || load.favours_own_syncs(log.in_flight_bytes, config);
+    let is_large = batch_bytes >= config.direct_behind_bytes;
+    let is_disk_behind = load.is_behind(config);
+    // A log's write takes about twice what waits for it on average.
+    let gathers_enough =
+        2 * load.waiting_bytes >= load.active_logs as u64 * config.direct_behind_bytes as u64;
+    let is_written_anyway = log.was_written_directly || !load.has_few_logs();
+    // The first rule that applies decides.
+    let rules = [
+        (is_own_write_due, Route::Segment),
+        (log.is_ending_reuse, Route::Journal),
+        (
+            log.takes_receipts && batch_bytes >= config.receipt_bytes,
+            Route::Segment,
+        ),
+        // Small batches still go through the journal, so that the next sync closes the gap.
+        (log.has_gap && is_large, Route::Segment),
+        (log.is_in_checkpoint, Route::Journal),
+        (is_large && (is_written_anyway || is_disk_behind), Route::Segment),
+        (is_disk_behind && gathers_enough, Route::Segment),
+    ];
+    let first = rules.into_iter().find(|(applies, _)| *applies);
+    first.map_or(Route::Journal, |(_, route)| route)
+}
 
 impl Log {
     /// Makes batches of any size go only to their segment, as large ones do. For a replica that copies a backlog: the producers of
@@ -20,53 +118,136 @@ impl Log {
 }
 
 impl State {
-    /// The header of the batch's entry in the journal. `None` if the batch goes only to its segment: there is no journal,
-    /// the topic does not use it, producers have many bytes in flight, or the batch is large or part of a backlog.
-    pub(super) fn journal_entry(&self, batch: &[u8], base_offset: Offset, gap: i64) -> Option<EntryHeader> {
-        let port = self.journal.as_ref()?;
-        let journal = &port.journal;
-        if self.config.durability != Durability::Journal
-            || self.is_journal_bypassed
-            || self.gets_receipt(batch.len())
-            || journal.is_worth_own_syncs(self.active.tail.backlog_bytes())
-            || !journal.takes(batch.len(), self.journals_only_small_batches(journal))
-        {
-            return None;
-        }
-        Some(EntryHeader {
-            kind: EntryKind::Batch,
-            partition: port.partition,
-            offset: base_offset,
-            body_bytes: u32::try_from(batch.len()).ok()?,
-            gap: u32::try_from(gap).ok()?,
-        })
-    }
-
-    /// Adds the batch to the journal's next write, and returns the sequence of that write.
-    ///
-    /// The first batch after a sync follows a receipt for that sync. Without it, a replay that finds a hole before the batch
-    /// could not distinguish lost records from a large batch that was never synced.
-    pub(super) fn push_to_journal(&mut self, journal: &Journal, header: &EntryHeader, batch: &[u8]) -> u64 {
-        if let Some(recovery_point) = self.flush.take_new_recovery_point() {
-            let (header, body) = Receipt::of_sync(header.partition, recovery_point);
-            journal.push(&header, body);
-        }
-        journal.push(header, batch)
-    }
-
-    fn journals_only_small_batches(&self, journal: &Journal) -> bool {
-        if self.must_end_reuse() {
-            return false; // the segment takes nothing until its file is cut, and the next one begun
-        }
-        // The segment of a busy log is written directly in any case. If its larger batches bypass the journal, the disk
-        // gets them only once. Many logs keep the disk busy together, and their syncs overlap.
+    /// The route of the next batch. `gap`: the offsets between the log's end and the batch.
+    pub(super) fn route(&self, batch_bytes: usize, gap: i64) -> Route {
+        let Some(journal) = self.journal.as_ref().map(|port| &port.journal) else {
+            return Route::PageCache; // its commit syncs the segment
+        };
         let tail = &self.active.tail;
-        let is_syncing_alone = tail.is_being_written() || !self.flush.is_running();
-        let is_busy = is_syncing_alone && (tail.is_past_page_cache() || !journal.has_few_busy_logs());
-        // Larger batches relieve a journal that lags. If a checkpoint is syncing the segment, their sync would have to wait.
-        let relieves_journal = journal.is_behind() && !self.flush.is_running();
-        // After a gap (a batch that only the segment has), every commit waits for the segment. Small batches still go through
-        // the journal, so that the next sync closes the gap.
-        self.flush.has_gap() || is_busy || relieves_journal
+        let facts = Facts {
+            is_content_with_page_cache: self.config.durability == Durability::PageCache,
+            is_file_held: tail.is_being_written() || self.active.reused.is_some(),
+            must_bypass_journal: self.is_journal_bypassed
+                || u32::try_from(gap).is_err()
+                || !journal.has_frame_for(batch_bytes),
+            takes_receipts: self.can_write_with_receipt(),
+            is_ending_reuse: self.must_end_reuse(),
+            has_gap: self.flush.has_gap(),
+            is_in_checkpoint: self.flush.is_in_checkpoint(),
+            was_written_directly: tail.is_past_page_cache(),
+            in_flight_bytes: tail.backlog_bytes(),
+        };
+        choose(batch_bytes, &facts, &journal.load(), journal.config())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::Route::{Journal, PageCache, Segment};
+    use super::*;
+
+    const KIB: u64 = 1 << 10;
+
+    fn log(change: fn(&mut Facts)) -> Facts {
+        let mut facts = Facts::default();
+        change(&mut facts);
+        facts
+    }
+
+    /// Breaks in production: a disk that limits bytes gets each one twice, or one that limits operations gets a write for each batch.
+    #[test]
+    fn the_route_follows_the_batch_its_log_and_the_load() {
+        let plain = Facts::default();
+        let load = |active_logs, waiting_kib| Load {
+            active_logs,
+            waiting_bytes: waiting_kib * KIB,
+            syncs_overlap: false,
+        };
+        let (idle, overlapping) = (
+            load(1, 0),
+            Load {
+                syncs_overlap: true,
+                ..load(4, 0)
+            },
+        );
+        let page_cache = log(|log| log.is_content_with_page_cache = true);
+        let held = Facts {
+            is_file_held: true,
+            ..page_cache
+        };
+        let (gap, checkpoint) = (
+            log(|log| log.has_gap = true),
+            log(|log| log.is_in_checkpoint = true),
+        );
+        let (reused, busy) = (
+            log(|log| log.takes_receipts = true),
+            log(|log| log.in_flight_bytes = 64 * KIB),
+        );
+        let cases = [
+            ("a light load", 64, plain, idle, Journal),
+            ("a huge batch", 512, checkpoint, idle, Segment),
+            ("no fsync", 512, page_cache, idle, PageCache),
+            ("no fsync, during a direct write", 1, held, idle, Segment),
+            (
+                "a backlog",
+                1,
+                log(|log| log.must_bypass_journal = true),
+                idle,
+                Segment,
+            ),
+            ("a reused segment", 12, reused, idle, Segment),
+            ("a small batch in it", 11, reused, idle, Journal),
+            (
+                "the end of its reuse",
+                64,
+                Facts {
+                    is_ending_reuse: true,
+                    ..reused
+                },
+                idle,
+                Journal,
+            ),
+            ("after a gap", 32, gap, idle, Segment),
+            ("a small batch after a gap", 31, gap, idle, Journal),
+            (
+                "after a direct write",
+                32,
+                log(|log| log.was_written_directly = true),
+                idle,
+                Segment,
+            ),
+            ("many logs", 32, plain, load(17, 0), Segment),
+            ("during a checkpoint", 64, checkpoint, load(100, 4_000), Journal),
+            ("one busy log", 15, busy, idle, Journal),
+            ("a few busy logs", 15, busy, overlapping, Segment),
+            (
+                "much in flight",
+                1,
+                log(|log| log.in_flight_bytes = 256 * KIB),
+                idle,
+                Segment,
+            ),
+            (
+                "a few logs with little in flight",
+                15,
+                plain,
+                load(6, 150),
+                Journal,
+            ),
+            ("bytes are the limit", 15, plain, load(100, 1_600), Segment),
+            ("also for small batches", 2, plain, load(100, 4_000), Segment),
+            (
+                "operations would be the limit",
+                15,
+                plain,
+                load(100, 1_500),
+                Journal,
+            ),
+            ("a thousand logs", 2, plain, load(1_000, 4_000), Journal),
+        ];
+        for (case, batch_kib, log, load, expected) in cases {
+            let route = choose(batch_kib * KIB as usize, &log, &load, &JournalConfig::default());
+            assert_eq!(route, expected, "{case}");
+        }
     }
 }

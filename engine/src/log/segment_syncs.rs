@@ -4,16 +4,22 @@
 //! would miss these, and each sync would cover half of what producers have in flight. So a log waits for them, but only
 //! while syncs of other logs keep the disk busy. With four logs and batches of 64 KiB, that saves a quarter of the processor
 //! time.
+//!
+//! Many logs also wait for each other: only a few write at a time. In the disk's queue a write would wait just as long, but here it
+//! still takes the batches that arrive meanwhile. So a disk that limits its operations gets larger ones.
 
 use std::cell::Cell;
+use std::rc::Rc;
 use std::time::Duration;
 
-use reactor::sync::Notify;
+use reactor::sync::{Budget, Notify, Reservation};
 use reactor::{Instant, now};
 
 use super::handle::Inner;
 use super::state::State;
 
+/// Logs that write and sync their segments at the same time. The disk of docs/reference/performance.md is no faster with 80 than with 20.
+const WRITES_MAX: usize = 24;
 /// A sync of this many bytes gains nothing from more: the disk of docs/reference/performance.md is as fast with 320 KiB.
 const GATHERED_BYTES_MAX: u64 = 512 << 10;
 /// A log waits as long as the last sync took, but at most this time. A guess.
@@ -23,6 +29,9 @@ const OVERLAP_REMEMBERED: Duration = Duration::from_millis(100);
 
 /// The syncs with direct writes of all logs of one journal.
 pub(crate) struct SegmentSyncs {
+    /// One unit for each log that writes.
+    slots: Budget,
+    waiting_bytes: Rc<Cell<u64>>,
     running: Cell<usize>,
     last_took: Cell<Duration>,
     overlapped: Cell<Option<Instant>>,
@@ -36,14 +45,40 @@ pub(super) struct Running<'s> {
     began: Instant,
 }
 
+/// Bytes of one log that count as [waiting](SegmentSyncs::waiting_bytes) until this is dropped.
+#[derive(Debug)]
+pub(crate) struct Waiting {
+    bytes: u64,
+    of_all: Rc<Cell<u64>>,
+}
+
+impl Drop for Waiting {
+    fn drop(&mut self) {
+        self.of_all.set(self.of_all.get() - self.bytes);
+    }
+}
+
 impl SegmentSyncs {
     pub(crate) fn new() -> SegmentSyncs {
         SegmentSyncs {
+            slots: Budget::new(WRITES_MAX),
+            waiting_bytes: Rc::default(),
             running: Cell::default(),
             last_took: Cell::default(),
             overlapped: Cell::default(),
             changed: Notify::new(),
         }
+    }
+
+    /// Bytes of batches that bypassed the journal, and whose write has not begun.
+    pub(crate) fn waiting_bytes(&self) -> u64 {
+        self.waiting_bytes.get()
+    }
+
+    pub(super) fn add_waiting(&self, of_log: &mut Option<Waiting>, bytes: u64) {
+        let of_all = self.waiting_bytes.clone();
+        of_all.set(of_all.get() + bytes);
+        of_log.get_or_insert_with(|| Waiting { bytes: 0, of_all }).bytes += bytes;
     }
 
     pub(super) fn begin(&self) -> Running<'_> {
@@ -61,8 +96,7 @@ impl SegmentSyncs {
             .is_some_and(|at| now().saturating_since(at) < OVERLAP_REMEMBERED)
     }
 
-    /// Waits until the next sync of `log` should begin.
-    pub(super) async fn gather(&self, log: &Inner) {
+    async fn gather(&self, log: &Inner) {
         let should_wait = || self.running.get() > 0 && log.state.borrow().expects_batches();
         if !should_wait() {
             return;
@@ -87,6 +121,18 @@ impl Drop for Running<'_> {
         if self.syncs.running.replace(self.syncs.running.get() - 1) == 1 {
             self.syncs.changed.notify_waiters();
         }
+    }
+}
+
+impl Inner {
+    /// Waits until the log's next write should begin. Keep the result until that write and its sync have ended.
+    pub(super) async fn slot_for_write(&self) -> Option<Reservation> {
+        let port = self.state.borrow().journal.clone()?;
+        let syncs = port.journal.segment_syncs();
+        if self.state.borrow().active.reused.is_none() && !syncs.slots.has_waiters() {
+            syncs.gather(self).await;
+        }
+        Some(syncs.slots.reserve(1).await)
     }
 }
 

@@ -5,6 +5,7 @@ use std::io;
 use std::rc::Rc;
 
 use reactor::BLOCK_BYTES;
+use reactor::disk::PIECE_BYTES;
 
 use super::fault::is_shortage;
 use super::handle::Inner;
@@ -18,7 +19,9 @@ use crate::thresholds::{self, Guarded};
 const SLICES_MAX: usize = 512;
 
 /// Written bytes of one log after which the disk is asked to store them.
-const WRITEBACK_BYTES: u64 = 256 << 10;
+const WRITEBACK_BYTES: u64 = PIECE_BYTES;
+/// With this many, the log no longer waits for its turn at the disk.
+const WRITEBACK_DUE_BYTES: u64 = 4 * PIECE_BYTES;
 
 /// Waiting bytes at which a log writes them through the page cache. One write of 256 KiB costs a third less per byte
 /// than four of 64 KiB.
@@ -49,7 +52,7 @@ impl State {
             thresholds::reached(Guarded::WriteBehind);
         } else if waiting >= direct_behind_bytes {
             thresholds::reached(Guarded::DirectBehind);
-            self.is_flush_due = true;
+            self.follow_ups.is_flush_due = true;
         }
         !is_direct
     }
@@ -57,8 +60,12 @@ impl State {
     /// Whether the tail may wait for a sync that writes it directly. A sync uses the page cache when the tails exceed their
     /// budget, and would then only add work.
     fn may_leave_tail_to_sync(&self) -> bool {
+        self.has_tail_budget() && self.is_written_directly()
+    }
+
+    fn has_tail_budget(&self) -> bool {
         let has_budget = |port: &JournalPort| !port.journal.is_near_budget();
-        self.journal.as_ref().is_some_and(has_budget) && self.is_written_directly()
+        self.journal.as_ref().is_some_and(has_budget)
     }
 
     /// Whether syncs write the tail with O_DIRECT if it has enough bytes.
@@ -88,6 +95,7 @@ impl State {
             thresholds::reached(Guarded::LateReaderForgotten);
         }
         self.allocate_ahead(&file, self.active.tail.written() + unwritten);
+        self.waiting = None;
         let mut write = SegmentWrite::new(direct, self.active.tail.begin_direct_write());
         if self.active.reused.is_some() {
             write.keep_length();
@@ -124,7 +132,7 @@ impl State {
         }
         let file = self.active.segment.file(&self.dir)?;
         self.allocate_ahead(&file, self.active.tail.written() + unwritten);
-        self.is_flush_due = false;
+        self.follow_ups.is_flush_due = false;
         while self.active.tail.unwritten_bytes() > 0 {
             let tail = &self.active.tail;
             let mut slices: Vec<io::IoSlice<'_>> = tail.unwritten(SLICES_MAX).map(io::IoSlice::new).collect();
@@ -164,15 +172,38 @@ impl State {
         (is_direct || self.awaits_spare()) && self.may_leave_tail_to_sync()
     }
 
+    /// Whether the tail stays in memory until the checkpoint ends. Its sync would otherwise find new dirty pages.
+    fn waits_for_checkpoint(&self) -> bool {
+        self.flush.is_in_checkpoint() && self.has_tail_budget()
+    }
+
     /// Starts the write-back of the file as soon as enough bytes are written. Otherwise, the checkpoint would queue
     /// tens of megabytes at once. The journal's writes would wait behind them: 22 ms at p99 instead of one.
     fn begin_writeback(&mut self, file: &reactor::File) {
         let (from, to) = (self.active.handed_to_disk, self.active.tail.written());
-        if self.journal.is_some() && to.saturating_sub(from) >= WRITEBACK_BYTES {
+        let bytes = to.saturating_sub(from);
+        let Some(port) = self.journal.as_ref().filter(|_| bytes >= WRITEBACK_BYTES) else {
+            return;
+        };
+        if bytes >= WRITEBACK_DUE_BYTES {
             // Only a hint: the sync reports any error.
-            let _hint = file.start_writeback(from, to - from);
-            self.active.handed_to_disk = to;
+            let _hint = file.start_writeback(from, bytes);
+        } else if self
+            .active
+            .write_back
+            .as_ref()
+            .is_none_or(|task| task.is_finished())
+        {
+            let (file, journal) = (file.clone(), port.journal.clone());
+            self.active.write_back = Some(reactor::spawn(async move {
+                if let Err(error) = file.write_back(from..to).await {
+                    journal.shared.fail("write back", error);
+                }
+            }));
+        } else {
+            return;
         }
+        self.active.handed_to_disk = to;
     }
 }
 
@@ -203,7 +234,7 @@ impl Inner {
                 self.report_cached();
                 return;
             }
-            let settled = match !is_idle && state.waits_for_direct_write() {
+            let settled = match !is_idle && state.waits_for_direct_write() || state.waits_for_checkpoint() {
                 true => Ok(()),
                 false => state.settle(),
             };

@@ -1,15 +1,16 @@
 //! The whole state of a log, behind one `RefCell`. The methods are in the files of their topics: `append`, `roll`,
 //! `commit`, `read`, `retention`, `compaction`.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
 use std::sync::Arc;
 
-use reactor::Instant;
+use reactor::{Instant, Task};
 use uuid::Uuid;
 
+use super::compaction;
 use super::config::LogConfig;
 use super::durable_start::DurableStart;
 use super::epoch_cache::EpochCache;
@@ -19,12 +20,14 @@ use super::integrity::Integrity;
 use super::producer_state::ProducerStates;
 use super::read::ReadMemos;
 use super::readers::Readers;
-use super::record_cache::{CacheShare, Kept};
+use super::recent::Cached;
 use super::reuse::Reused;
 use super::reuse::spares::Spares;
 use super::scrub::Quarantine;
 use super::segment::Segment;
 use super::segment_index::SegmentIndex;
+use super::segment_syncs::Waiting;
+use super::snapshots::Snapshots;
 use super::tail_cache::TailCache;
 use super::tier::Tier;
 use super::transaction_index::TransactionIndexes;
@@ -52,6 +55,8 @@ pub(crate) struct ActiveSegment {
     pub(crate) aided_bytes: u64,
     /// Bytes of the file whose write-back was started.
     pub(crate) handed_to_disk: u64,
+    /// The last write-back that waits for its turns.
+    pub(crate) write_back: Option<Task<()>>,
     /// The segment became due to close during a direct write, or while it is reused.
     pub(crate) is_roll_due: bool,
     /// When a reader last needed records from the file because the tail no longer had them.
@@ -79,6 +84,17 @@ impl std::fmt::Debug for JournalPort {
     }
 }
 
+/// Work that needs the log's handle, which does it when the state is no longer borrowed.
+#[derive(Debug, Default)]
+pub(crate) struct FollowUps {
+    /// The journal must learn that synced segments lack entries.
+    pub(crate) is_newly_dirty: bool,
+    /// The journal must learn that the file lacks bytes.
+    pub(crate) is_newly_unsettled: bool,
+    /// The tail has enough bytes for a direct write, which a sync runs.
+    pub(crate) is_flush_due: bool,
+}
+
 /// One partition's log.
 ///
 /// Invariants, checked by [`State::assert_invariants`]:
@@ -103,13 +119,12 @@ pub(crate) struct State {
     pub(crate) high_watermark: Offset,
     pub(crate) epochs: EpochCache,
     pub(crate) producers: ProducerStates,
-    /// Offsets of the producer snapshot files.
-    pub(crate) snapshots: BTreeSet<Offset>,
+    pub(crate) snapshots: Snapshots,
     pub(crate) flush: FlushState,
     /// `None`: commits sync the segment.
     pub(crate) journal: Option<JournalPort>,
-    /// Snapshots that checkpoints wrote in addition to those of segments. At most two, the newest last.
-    pub(crate) aid_snapshots: Vec<Offset>,
+    /// The batches that wait for the next write of the segment.
+    pub(crate) waiting: Option<Waiting>,
     pub(crate) fault: Option<DiskFault>,
     /// The log is being deleted. Syncs no longer wait for free space, which may appear only after the deletion.
     pub(crate) is_doomed: bool,
@@ -117,25 +132,13 @@ pub(crate) struct State {
     pub(crate) is_journal_bypassed: bool,
     /// The last check found too little free space for a producer's batch.
     pub(crate) is_short_of_room: bool,
-    /// The journal must learn that synced segments lack entries (`is_newly_dirty`), or that the file lacks bytes
-    /// (`is_newly_unsettled`).
-    pub(crate) is_newly_dirty: bool,
-    pub(crate) is_newly_unsettled: bool,
+    pub(crate) follow_ups: FollowUps,
     /// The last batch came from a producer, not from a leader. Consumers usually read from the leader.
     pub(crate) is_led: bool,
-    /// Batches of the tail that the shard's record cache does not know of yet.
-    pub(crate) newly_cached: Kept,
-    /// The others.
-    pub(crate) cache_share: Option<CacheShare>,
-    /// The tail has enough bytes for a direct write, which a sync runs.
-    pub(crate) is_flush_due: bool,
+    pub(crate) cached: Cached,
     pub(crate) memos: ReadMemos,
     pub(crate) readers: Readers,
-    /// Everything below has been compacted; `None`: nothing yet.
-    pub(crate) cleaned_to: Option<Offset>,
-    pub(crate) is_compacting: bool,
-    /// A segment that compaction could not read. Compaction stops there.
-    pub(crate) compaction_stop: Option<Offset>,
+    pub(crate) compaction: compaction::Progress,
     pub(crate) transactions: TransactionIndexes,
     /// The bad ranges of closed segments.
     pub(crate) quarantines: BTreeMap<Offset, Quarantine>,

@@ -260,7 +260,7 @@ impl State {
             partition: self.partition.clone(),
             config: self.config.clone(),
             journal: self.journal.clone(),
-            cleaned_to: self.cleaned_to,
+            cleaned_to: self.compaction.cleaned_to,
             segment_ids_used: self.next_segment_id,
         };
         let mut after = identity.state_of(loaded, State::now());

@@ -3,6 +3,7 @@
 mod alone;
 mod deletion;
 mod full_disk;
+mod growth;
 mod handled;
 mod interrupted;
 mod losses;

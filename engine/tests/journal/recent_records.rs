@@ -67,6 +67,14 @@ impl Shard {
         opened.expect("the log opens").0
     }
 
+    /// A log that no longer expects its first consumer. It has one small batch.
+    async fn old_log(&self, topic: &str) -> Log {
+        let log = self.log(topic).await;
+        produce(&log, batch(1, 10, None)).await;
+        sleep(1201 * SECOND).await;
+        log
+    }
+
     fn memory_bytes(&self) -> u64 {
         self.cache.metrics().memory_bytes
     }
@@ -166,7 +174,7 @@ fn a_read_in_a_gap_finds_the_batch_that_only_memory_has() {
 fn memory_stays_small_without_consumers_and_with_one_at_the_end() {
     // The cache took gigabytes that nobody read, and new memory costs more processor time than the records do.
     on_shard(256 * MIB, async |shard| {
-        let (unread, read) = (shard.log("unread").await, shard.log("read").await);
+        let (unread, read) = (shard.old_log("unread").await, shard.log("read").await);
         let mut consumer = Consumer::waiting(&read).await;
         for _ in 0..100 {
             produce_large(&read, 1).await;
@@ -179,15 +187,31 @@ fn memory_stays_small_without_consumers_and_with_one_at_the_end() {
 }
 
 #[test]
+fn the_first_consumer_of_a_new_log_reads_from_memory() {
+    // It read the disk, at a tenth of Kafka's rate on a cloud disk.
+    on_shard(256 * MIB, async |shard| {
+        let (log, unread) = (shard.log("t").await, shard.log("unread").await);
+        produce_large(&log, 200).await;
+        produce_large(&unread, 200).await;
+        sleep(900 * SECOND).await;
+        let mut first = Consumer::at(&log, 0);
+        assert!((0..200).all(|_| first.fetch()));
+        assert!(!log.has_cached_backlog() && unread.has_cached_backlog());
+        sleep(330 * SECOND).await;
+        assert!(shard.memory_bytes() <= SMALL_BYTES && !unread.has_cached_backlog());
+    });
+}
+
+#[test]
 fn a_log_that_nobody_reads_leaves_the_cache_until_its_first_read() {
     // Each copy into the cache goes to memory that the processor has long evicted.
     on_shard(256 * MIB, async |shard| {
-        let log = shard.log("t").await;
+        let log = shard.old_log("t").await;
         produce_large(&log, 60).await;
         assert!(shard.cache.metrics().bytes > 0);
         produce_large(&log, 20).await;
         assert_eq!(shard.cache.metrics().bytes, 0);
-        let mut consumer = Consumer::at(&log, 79);
+        let mut consumer = Consumer::at(&log, 80);
         assert!(!consumer.fetch());
         produce_large(&log, 5).await;
         assert!((0..5).all(|_| consumer.fetch()));
@@ -198,8 +222,8 @@ fn a_log_that_nobody_reads_leaves_the_cache_until_its_first_read() {
 fn a_consumer_that_stays_a_minute_behind_reads_from_memory_once_it_is_known() {
     // Otherwise it reads the disk while producers write to it, and both are slow.
     on_shard(256 * MIB, async |shard| {
-        let (log, unread) = (shard.log("t").await, shard.log("unread").await);
-        let mut consumer = Consumer::at(&log, 0);
+        let (log, unread) = (shard.old_log("t").await, shard.old_log("unread").await);
+        let mut consumer = Consumer::at(&log, 1);
         let mut from_files = Vec::new();
         for second in 0..200 {
             produce_large(&log, 1).await;
@@ -209,7 +233,7 @@ fn a_consumer_that_stays_a_minute_behind_reads_from_memory_once_it_is_known() {
             }
             sleep(SECOND).await;
         }
-        // Its second read has made it known. The newest records of that time were those from offset 45 on.
+        // Its second read has made it known. The newest records of that time were those from second 45 on.
         assert_eq!(from_files, (0..45).collect::<Vec<_>>());
         // The other log has written three times as much, and keeps nothing.
         assert!(shard.memory_bytes() <= 4 * MIB + SMALL_BYTES);
@@ -220,8 +244,8 @@ fn a_consumer_that_stays_a_minute_behind_reads_from_memory_once_it_is_known() {
 fn a_limit_that_rises_with_the_cache_reaches_a_consumer_far_behind() {
     // The broker keeps the limit close to the memory in use. A lag beyond that limit would never be cached.
     on_shard(256 * MIB, async |shard| {
-        let log = shard.log("t").await;
-        let mut consumer = Consumer::at(&log, 0);
+        let log = shard.old_log("t").await;
+        let mut consumer = Consumer::at(&log, 1);
         for second in 0..200 {
             let limit = shard.cache.metrics().bytes + MIB;
             shard.limit.store(limit * SHARD_COUNT, Ordering::Relaxed);
@@ -301,9 +325,9 @@ fn a_backlog_gives_way_to_present_consumers_and_to_a_lower_limit() {
 fn a_consumer_that_needs_the_files_anyway_takes_no_memory_from_others() {
     // A backfill would send consumers to the disk that are only a little behind.
     on_shard(2 * MIB, async |shard| {
-        let (near, far) = (shard.log("near").await, shard.log("far").await);
+        let (near, far) = (shard.log("near").await, shard.old_log("far").await);
         produce_large(&far, 15).await;
-        let mut backfill = Consumer::at(&far, 0);
+        let mut backfill = Consumer::at(&far, 1);
         let mut consumer = Consumer::waiting(&near).await;
         produce_large(&near, 20).await;
         assert!(!backfill.fetch() && !backfill.fetch());

@@ -94,6 +94,7 @@ pub fn run_seed(seed: u64, trace: bool) -> Report<Figures> {
         figures.epochs_of_large_logs = thresholds::count(Guarded::EpochsOfLargeLog);
         figures.segments_reused = thresholds::count(Guarded::SegmentReused);
         figures.receipts = thresholds::count(Guarded::Receipt);
+        figures.checkpoint_portions = thresholds::count(Guarded::CheckpointPortion);
         figures.file_system_syncs = thresholds::count(Guarded::FileSystemSync);
     });
     let figures = *world.figures.borrow();

@@ -88,6 +88,7 @@ figures! {
     direct_writes_behind,
     readers_forgotten,
     epochs_of_large_logs,
+    checkpoint_portions,
     file_system_syncs,
     segments_reused,
     receipts,

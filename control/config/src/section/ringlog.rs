@@ -235,9 +235,9 @@ pub(super) const SECTION: Section = Section {
             .bytes()
             .doc(
                 "Most memory for recent records of busy partitions, from which consumers and followers are served. \
-                 It grows while they are behind or were stopped in the last 20 minutes, and shrinks while memory is \
-                 short. Each core gets an equal part, at least 16 MiB. -1: 60 % of the memory that the process may \
-                 use, after 256 MiB for each core, or less if requests and responses need the rest.",
+                 It grows while they are behind, were stopped in the last 20 minutes, or have yet to read a new partition, \
+                 and shrinks while memory is short. Each core gets an equal part, at least 16 MiB. -1: 60 % of the \
+                 memory that the process may use, after 256 MiB for each core, or less if requests and responses need the rest.",
             ),
         long("ringlog.journal.file.bytes")
             .default("33554432")
@@ -245,7 +245,7 @@ pub(super) const SECTION: Section = Section {
             .bytes()
             .doc(
                 "Size of a journal file, rounded down to a multiple of 4096. Each core has its own journal \
-                 in each of log.dirs.",
+                 in each of log.dirs, which begins with one more file of 4 MiB if this size is larger.",
             ),
         int("ringlog.journal.file.count")
             .default("8")

@@ -167,7 +167,7 @@ impl Cleaning {
             };
             loop {
                 if spent >= slice_bytes {
-                    output.start_writeback();
+                    output.write_back();
                     return Ok(Step {
                         bytes: spent,
                         is_done: false,
@@ -328,13 +328,10 @@ impl Output {
         Ok(())
     }
 
-    /// Starts writing now, so that the sync at the end is not one long burst.
-    fn start_writeback(&mut self) {
+    /// Writes to the disk now, so that the sync at the end is not one long burst.
+    fn write_back(&mut self) {
         let written = self.size_bytes - self.pending.len() as u64;
-        // only a hint
-        let _ = self
-            .file
-            .start_writeback(self.written_back, written - self.written_back);
+        let _the_sync_reports_it = self.file.write_back_blocking(self.written_back..written);
         self.written_back = written;
     }
 

@@ -164,3 +164,23 @@ impl Source {
         }
     }
 }
+
+/// How far the compaction of a log has come.
+#[derive(Debug)]
+pub(crate) struct Progress {
+    /// Everything below has been compacted; `None`: nothing yet.
+    pub(super) cleaned_to: Option<Offset>,
+    /// A segment that compaction could not read. Compaction stops there.
+    pub(super) stop: Option<Offset>,
+    is_running: bool,
+}
+
+impl Progress {
+    pub(super) fn at(cleaned_to: Option<Offset>) -> Progress {
+        Progress {
+            cleaned_to,
+            stop: None,
+            is_running: false,
+        }
+    }
+}

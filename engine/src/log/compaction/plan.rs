@@ -42,6 +42,7 @@ impl State {
             return Ok(None);
         }
         let first_dirty = self
+            .compaction
             .cleaned_to
             .filter(|cleaned| *cleaned >= self.log_start && *cleaned <= self.end_offset)
             .unwrap_or(self.log_start);
@@ -86,7 +87,7 @@ impl State {
             .floor_segment(synced.min(undecided))
             .min(self.active.segment.base_offset);
         let damaged = self.quarantines.first_key_value().map(|(base, _)| *base);
-        for stop in [damaged, self.compaction_stop].into_iter().flatten() {
+        for stop in [damaged, self.compaction.stop].into_iter().flatten() {
             uncleanable = uncleanable.min(stop);
         }
         let lag_ms = self.config.min_compaction_lag_ms;

@@ -60,12 +60,12 @@ impl Log {
             let mut state = self.inner.state.borrow_mut();
             state.check_online()?;
             let log_start = state.log_start;
-            if state.is_compacting {
+            if state.compaction.is_running {
                 return Ok(None);
             }
             match state.plan_compaction(now, purging) {
                 Ok(Some(plan)) => {
-                    state.is_compacting = true;
+                    state.compaction.is_running = true;
                     plan
                 }
                 Ok(None) => return Ok(None),
@@ -96,7 +96,7 @@ impl Log {
                 Ok(round_end) if round_end > first_dirty => {
                     compacted.rounds += 1;
                     compacted.cleaned_to = round_end;
-                    self.inner.state.borrow_mut().cleaned_to = Some(round_end);
+                    self.inner.state.borrow_mut().compaction.cleaned_to = Some(round_end);
                 }
                 Ok(_) => break, // retention deleted everything that was left to compact
                 // Retention deleted a segment during the compaction, which ends here.
@@ -231,7 +231,7 @@ impl Log {
             CompactError::Damaged { segment, .. } | CompactError::Undecodable { segment, .. } => *segment,
             CompactError::Offline(_) | CompactError::Io { .. } => return error,
         };
-        self.inner.state.borrow_mut().compaction_stop = Some(segment);
+        self.inner.state.borrow_mut().compaction.stop = Some(segment);
         if let Err(fault) = self.scrub_segment(segment, now).await {
             return fault.into();
         }
@@ -244,6 +244,6 @@ struct Running<'a>(&'a Log);
 
 impl Drop for Running<'_> {
     fn drop(&mut self) {
-        self.0.inner.state.borrow_mut().is_compacting = false;
+        self.0.inner.state.borrow_mut().compaction.is_running = false;
     }
 }

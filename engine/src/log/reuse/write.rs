@@ -33,15 +33,10 @@ pub(crate) struct ReceiptedWrite {
 impl State {
     /// Whether the next write continues the bytes that a start would believe. It does not after a write through the page
     /// cache.
-    fn can_write_with_receipt(&self) -> bool {
+    pub(crate) fn can_write_with_receipt(&self) -> bool {
         let reused = self.active.reused.as_ref();
         reused.is_some_and(|reused| reused.covered == Some(self.active.tail.written()))
             && self.is_written_directly()
-    }
-
-    /// Whether a batch of this size gets a receipt, instead of a copy in the journal.
-    pub(crate) fn gets_receipt(&self, batch_bytes: usize) -> bool {
-        self.can_write_with_receipt() && self.is_large(batch_bytes) && !self.must_end_reuse()
     }
 
     pub(crate) fn is_large(&self, batch_bytes: usize) -> bool {
@@ -106,7 +101,7 @@ impl State {
         let sequence = port.journal.push_receipt(&header, receipt.as_bytes(), to - from);
         reused.covered = Some(to);
         reused.awaited.get_or_insert((sequence, to));
-        self.is_newly_dirty |= self.flush.note_receipt(sequence, target);
+        self.follow_ups.is_newly_dirty |= self.flush.note_receipt(sequence, target);
         thresholds::reached(Guarded::Receipt);
     }
 }

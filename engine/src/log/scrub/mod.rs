@@ -230,7 +230,7 @@ impl Log {
             state.tell(base_offset, &known, &found, job.first_damage);
             let counts = (missing(&found, &known), missing(&known, &found));
             if found.is_empty() {
-                state.compaction_stop.take_if(|stop| *stop == base_offset);
+                state.compaction.stop.take_if(|stop| *stop == base_offset);
             } else {
                 state.quarantines.insert(base_offset, found.clone());
             }

@@ -196,7 +196,7 @@ impl State {
             aborted,
             epochs: epochs.filter(|entry| entry.start_offset < segment.end).collect(),
             segments: earlier.collect(),
-            snapshots: self.snapshots.range(..=segment.end).copied().collect(),
+            snapshots: self.snapshots.up_to(segment.end).collect(),
             quarantines: self.quarantines.clone(),
             rules: RecoveryRules::of(&self.config, State::now()),
         })
