@@ -269,9 +269,13 @@ impl Readers {
             .for_each(|reader| reader.has_caught_up = false);
     }
 
-    /// Whether a consumer is expected to read records below `end`.
+    /// Whether a consumer is expected to read records below `end`. The first consumer of a small log does not count: it may never come,
+    /// and thousands of idle logs would stay open for it.
     pub(super) fn has_backlog(&self, now: Instant, end: Offset) -> bool {
-        let is_behind = |reader: &Reader| reader.is_expected(now) && reader.read.end < end;
+        let is_large = (self.intake.as_ref()).is_some_and(|intake| intake.last.bytes >= UNREAD_BYTES);
+        let counts =
+            |reader: &Reader| reader.is_expected(now) && (is_large || reader.read.end > Offset::ZERO);
+        let is_behind = |reader: &Reader| counts(reader) && reader.read.end < end;
         self.readers.iter().any(is_behind)
     }
 

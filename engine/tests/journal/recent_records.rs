@@ -203,6 +203,18 @@ fn the_first_consumer_of_a_new_log_reads_from_memory() {
 }
 
 #[test]
+fn a_small_new_log_does_not_stay_open_for_its_first_consumer() {
+    // Each idle partition of a new topic kept its files and its memory for 20 minutes.
+    on_shard(256 * MIB, async |shard| {
+        let log = shard.log("t").await;
+        produce_large(&log, 60).await;
+        assert!(!log.has_cached_backlog());
+        produce_large(&log, 20).await;
+        assert!(log.has_cached_backlog());
+    });
+}
+
+#[test]
 fn a_log_that_nobody_reads_leaves_the_cache_until_its_first_read() {
     // Each copy into the cache goes to memory that the processor has long evicted.
     on_shard(256 * MIB, async |shard| {
