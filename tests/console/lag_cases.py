@@ -123,13 +123,19 @@ def permissions(t, c, shell):
         assert wait_until(lambda: as_carol(c.cluster[2], question)[1], "the answer of the leader")["end"] == 100
 
 
+def complete_lag(page):
+    """If a leader answers late, the page shows a lower bound until its next update."""
+    return wait_until(lambda: re.fullmatch(r"[\d,]+", page.locator("#lag").inner_text()), "the lag of all partitions").group()
+
+
 def narrow(t, c):
     with t.case("lag: a phone shows it without scrolling sideways, and a finger reads a chart"), \
             c.tab(GROUP, viewport=NARROW, has_touch=True) as page:
+        lag = complete_lag(page)
         page.locator("#chart .canvas").scroll_into_view_if_needed()
         box = page.locator("#chart .canvas").bounding_box()
         page.touchscreen.tap(box["x"] + box["width"] - 2, box["y"] + 20)
-        expect(page.locator("#chart .reading b")).to_have_text(page.locator("#lag").inner_text())
+        expect(page.locator("#chart .reading b")).to_have_text(lag)
         page.get_by_role("heading", level=1).tap()
         expect(page.locator("#chart .reading")).to_be_hidden()
         for path in [GROUP, "group?name=hanging", "groups", "topics", "topic-groups?name=entries"]:
@@ -143,7 +149,7 @@ def narrow(t, c):
 def pointer(t, page):
     with t.case("lag: the value under the pointer outlasts a live update"):
         page.goto(GROUP)
-        lag = page.locator("#lag").inner_text()
+        lag = complete_lag(page)
         box = page.locator("#chart .canvas").bounding_box()
         page.mouse.move(box["x"] + box["width"] - 1, box["y"] + 20)
         expect(page.locator("#chart .reading b")).to_have_text(lag)
