@@ -18,6 +18,8 @@ use crate::{replicas, steps};
 const STATE_TOPIC: &str = "__transaction_state";
 /// Enough for the elections after an outage, and for all replicas to catch up.
 const A_WHILE: Duration = Duration::from_secs(15);
+/// The copy needs the current high watermark. Otherwise its coordinator waits for the followers, and never starts its timer.
+const UNTIL_CHECKPOINT: Duration = Duration::from_millis(400);
 /// Enough for a start, and shorter than a session.
 const UNTIL_TIMER_FIRES: Duration = Duration::from_millis(300);
 
@@ -34,6 +36,7 @@ impl Scenario for Predecessor {
             properties: &[
                 "transaction.state.log.num.partitions=1",
                 "transaction.abort.timed.out.transaction.cleanup.interval.ms=10",
+                "replica.high.watermark.checkpoint.interval.ms=100",
             ],
             ..Plan::quiet(3, PARTITIONS)
         }
@@ -43,6 +46,7 @@ impl Scenario for Predecessor {
         steps::make_topic(cluster)?;
         begin_transaction(cluster, "first-producer")?;
         let broker = coordinator(cluster)?;
+        steps::step(cluster, UNTIL_CHECKPOINT)?;
         let backup = Backup::of(&cluster.world.disk(cluster.brokers[broker].host));
         begin_transaction(cluster, "second-producer")?;
         steps::step(cluster, TRANSACTION_TIMEOUT)?;
