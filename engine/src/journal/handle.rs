@@ -108,7 +108,7 @@ impl Journal {
         frame_bytes(payload) <= self.shared.state.borrow().files.frame_bytes_max()
     }
 
-    /// What the shard's logs ask of the disk.
+    /// The present write load of this journal's logs.
     pub(crate) fn load(&self) -> Load {
         let state = self.shared.state.borrow();
         Load {

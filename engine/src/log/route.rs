@@ -24,7 +24,7 @@ pub(super) enum Route {
     PageCache,
 }
 
-/// What the logs of one journal ask of the disk.
+/// The write load of the logs of one journal.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Load {
     /// Logs that were written recently.
@@ -35,7 +35,7 @@ pub(crate) struct Load {
     pub(crate) syncs_overlap: bool,
 }
 
-/// What the route depends on in the batch's own log.
+/// The state of the batch's own log, as far as it affects the route.
 #[derive(Clone, Copy, Debug, Default)]
 struct Facts {
     is_content_with_page_cache: bool,
