@@ -5,6 +5,7 @@ import os
 import sys
 from pathlib import Path
 
+import network
 from broker import TARGET
 from suite import Skip
 
@@ -18,6 +19,9 @@ def run(t):
         with t.case("console"):
             raise Skip("only ringlog has a console")
         return
+    if os.geteuid() == 0:
+        # Chromium aborts its requests with ERR_NETWORK_CHANGED whenever an address comes or goes. As root, other suites add addresses.
+        network.isolate()
     chosen = os.environ.get("RINGLOG_TEST_PAGE")
     with importlib.import_module("browser").chromium() as browser:
         for part in chosen.split(",") if chosen else PARTS:

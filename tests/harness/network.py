@@ -4,6 +4,7 @@ An interruption drops packets silently at the receiver, as a broken switch does:
 Clients and the store's members run outside of the namespaces, at the address of the bridge. Needs root and nftables.
 """
 
+import ctypes
 import itertools
 import os
 import random
@@ -11,7 +12,8 @@ import subprocess
 
 from suite import need_root
 
-# The kernel removes the links of a namespace some time after its end, so the next network needs other names.
+CLONE_NEWNET = 0x40000000
+# Each network of a process has its own names.
 _made = itertools.count()
 
 
@@ -20,6 +22,13 @@ def run(line, **more):
                           stderr=subprocess.STDOUT, **more)
     if done.returncode:
         raise AssertionError(f"network namespaces need root and nftables: {line} -> {done.stdout.decode().strip()}")
+
+
+def isolate():
+    """Moves this thread, and all that it starts later, into a network namespace that has only loopback. Needs root."""
+    if ctypes.CDLL(None, use_errno=True).unshare(CLONE_NEWNET):
+        raise OSError(ctypes.get_errno(), "cannot create a network namespace")
+    run("ip link set lo up")
 
 
 class Network:
@@ -90,6 +99,8 @@ class Network:
     def remove(self):
         quiet = {"stdin": subprocess.DEVNULL, "stdout": subprocess.DEVNULL, "stderr": subprocess.DEVNULL}
         for host in self.hosts:
+            # The kernel would remove the link only later, during another case.
+            subprocess.run(["ip", "link", "del", f"{self.name}v{host}"], **quiet)
             subprocess.run(["ip", "netns", "del", self.space(host)], **quiet)
         subprocess.run(["nft", f"delete table inet {self.name}"], **quiet)
         subprocess.run(["ip", "link", "del", self.name], **quiet)
