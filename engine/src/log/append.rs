@@ -7,21 +7,17 @@
 
 use std::io;
 
-use bytes::{Bytes, BytesMut};
+use bytes::BytesMut;
 use thiserror::Error;
 
 use super::fault::{DiskFault, is_disk_failure, is_disk_full};
 use super::producer_state::{self, ProducerError, Verdict};
-use super::reuse::receipt::Receipt;
-use super::route::Route;
 use super::state::State;
 use super::transaction_index::{self, AbortedTransaction};
 use crate::batch::{
     Batch, BatchInfo, EndTransactionMarker, Origin, TimestampType, assign, set_log_append_time,
     set_max_timestamp,
 };
-use crate::journal::Journal;
-use crate::journal::format::{EntryHeader, EntryKind};
 use crate::planted::{self, Bug};
 use types::{LeaderEpoch, Offset, Timestamp};
 
@@ -115,17 +111,6 @@ pub enum AppendError {
     },
 }
 
-/// Smallest allocation ahead, and the size at which a segment starts to allocate. Idle partitions reserve nothing.
-const ALLOCATE_MIN_BYTES: u64 = 1 << 20;
-/// Largest allocation ahead. It takes 23 us on ext4.
-const ALLOCATE_MAX_BYTES: u64 = 64 << 20;
-/// Free disk space that producers leave to the broker itself. A guess: some thousand checkpoints and metadata changes.
-const ROOM_KEPT_BYTES: u64 = 16 << 20;
-/// Growth of a log between two checks of the free disk space (2 us each). While space is short, every batch checks.
-const ROOM_CHECK_BYTES: u64 = 256 << 10;
-/// Blocks are reserved only if this many such reservations fit on the disk. A guess.
-const ROOM_FACTOR: u64 = 16;
-
 impl State {
     pub(crate) fn append(
         &mut self,
@@ -194,16 +179,10 @@ impl State {
             self.note_aborted(aborted)
                 .map_err(|error| self.append_failed("write transaction index", error, size_bytes))?;
         }
-        let was_led = std::mem::replace(&mut self.is_led, context.origin != Origin::Replication);
-        if was_led && !self.is_led {
-            self.readers.leadership_ended();
-        }
-        if self.is_led && self.end_offset == Offset::ZERO {
-            self.readers.expect_first(reactor::now());
-        }
-        let gap = base_offset.0 - self.end_offset.0;
+        self.readers
+            .note_append(context.origin, self.end_offset, reactor::now);
         let position = self.active.segment.size_bytes;
-        let stored = self.store(buffer.freeze(), base_offset, last_offset.next(), gap);
+        let stored = self.store(buffer.freeze(), base_offset, last_offset.next());
         if stored.is_err()
             && aborted.is_some()
             && let Err(error) = self.take_back_aborted()
@@ -332,149 +311,13 @@ impl State {
         self.producers.advance_to(last_offset.next());
     }
 
-    /// Rejects a producer's batch before the disk is completely full. The metadata log, group offsets, checkpoints and
-    /// deletes need free space to continue. A file system may also need some to use reserved blocks.
-    fn check_room(&mut self, size_bytes: u64) -> Result<(), AppendError> {
-        let position = self.active.segment.size_bytes;
-        let is_due = position / ROOM_CHECK_BYTES != (position + size_bytes) / ROOM_CHECK_BYTES;
-        if !is_due && !self.is_short_of_room {
-            return Ok(());
-        }
-        // If the free space is unknown, the write shows whether there is room.
-        let free = reactor::disk::space(&self.dir).map_or(u64::MAX, |space| space.free);
-        let unwritten_bytes = self
-            .journal
-            .as_ref()
-            .map_or(0, |port| port.journal.unwritten_bytes());
-        let needed = size_bytes.saturating_add(ROOM_KEPT_BYTES + unwritten_bytes);
-        self.is_short_of_room = free < needed;
-        if self.is_short_of_room {
-            return Err(self.disk_full(size_bytes));
-        }
-        // Over the memory budget, write the tail to the segment first. If that fails, for example for lack of
-        // descriptors, reject the batch: unwritten records must not fill the memory.
-        let is_over_budget = self
-            .journal
-            .as_ref()
-            .is_some_and(|port| port.journal.is_over_budget());
-        if is_over_budget && let Err(error) = self.settle() {
-            self.is_short_of_room = true;
-            return Err(self.append_failed("write segment", error, size_bytes));
-        }
-        Ok(())
-    }
-
-    /// Stores the batch at the end of the log: in the journal and the in-memory tail, only in the tail for the next sync
-    /// of the segment, or directly in the segment. Returns the sequence of the journal's write if the journal has the
-    /// batch. On failure, the end of the log does not move.
-    fn store(
-        &mut self,
-        batch: Bytes,
-        base_offset: Offset,
-        next_offset: Offset,
-        gap: i64,
-    ) -> Result<Option<u64>, AppendError> {
-        let route = self.route(batch.len(), gap);
-        let Some(port) = self.journal.as_ref().filter(|_| route != Route::PageCache) else {
-            self.settle()
-                .map_err(|error| self.append_failed("write segment", error, batch.len() as u64))?;
-            self.write_through(&batch)?;
-            self.keep_written(batch, base_offset, next_offset);
-            return Ok(None);
-        };
-        let (journal, size_bytes) = (port.journal.clone(), batch.len() as u64);
-        let gap = u32::try_from(gap).unwrap_or(u32::MAX); // the journal takes only gaps that fit
-        let sequence = (route == Route::Journal)
-            .then_some(port.partition)
-            .map(|partition| {
-                let header = EntryHeader {
-                    kind: EntryKind::Batch,
-                    partition,
-                    offset: base_offset,
-                    body_bytes: size_bytes as u32, // it fits into a frame
-                    gap,
-                };
-                self.push_to_journal(&journal, &header, &batch)
-            });
-        if route == Route::Segment {
-            journal.segment_syncs().add_waiting(&mut self.waiting, size_bytes);
-        }
-        let position = self.active.segment.size_bytes;
-        self.active
-            .tail
-            .push(base_offset, next_offset, gap, position, batch);
-        journal.account_unwritten(size_bytes, 0);
-        if sequence.is_none() && self.active.reused.is_none() {
-            journal.account_direct(size_bytes);
-        }
-        // A sync that is due anyway writes the batch, directly if there are enough bytes.
-        let is_sync_due = sequence.is_none() || self.flush.has_gap();
-        let is_write_due = !is_sync_due && self.is_write_due();
-        if is_write_due || journal.is_over_budget() {
-            match self.settle() {
-                Ok(()) => self.keep_recent(),
-                // The batch is in memory. Later batches of producers are rejected until there is room.
-                Err(error) if !is_disk_failure(&error) => self.is_short_of_room = true,
-                Err(error) => return Err(self.fail("write segment", error).into()),
-            }
-        }
-        self.follow_ups.is_newly_unsettled |= !std::mem::replace(&mut self.active.tail.is_queued, true);
-        Ok(sequence)
-    }
-
-    /// Adds the batch to the journal's next write, and returns the sequence of that write.
-    ///
-    /// The first batch after a sync follows a receipt for that sync. Without it, a replay that finds a hole before the batch
-    /// could not distinguish lost records from a large batch that was never synced.
-    fn push_to_journal(&mut self, journal: &Journal, header: &EntryHeader, batch: &[u8]) -> u64 {
-        if let Some(recovery_point) = self.flush.take_new_recovery_point() {
-            let (header, body) = Receipt::of_sync(header.partition, recovery_point);
-            journal.push(&header, body);
-        }
-        journal.push(header, batch)
-    }
-
-    /// Keeps a batch in memory for readers at the end of the log, although the segment file has it. Without a journal
-    /// no task would ever drop the batch, so it is not kept.
-    fn keep_written(&mut self, batch: Bytes, base_offset: Offset, next_offset: Offset) {
-        let size_bytes = batch.len() as u64;
-        let position = self.active.segment.size_bytes;
-        let Some(port) = &self.journal else {
-            self.active.tail.restart(position + size_bytes);
-            return;
-        };
-        port.journal.account_direct(size_bytes);
-        let tail = &mut self.active.tail;
-        tail.push(base_offset, next_offset, 0, position, batch);
-        tail.note_written(size_bytes);
-        self.follow_ups.is_newly_unsettled |= !std::mem::replace(&mut tail.is_queued, true);
-        self.keep_recent();
-    }
-
-    /// Writes at the end of the segment file, which has all earlier batches. On failure, the size of the file does not
-    /// change.
-    fn write_through(&mut self, batch: &[u8]) -> Result<(), AppendError> {
-        let size_bytes = batch.len() as u64;
-        let position = self.active.segment.size_bytes;
-        let file = match self.active.segment.file(&self.dir) {
-            Ok(file) => file,
-            Err(error) => return Err(self.append_failed("open segment", error, size_bytes)),
-        };
-        self.allocate_ahead(&file, position + size_bytes);
-        let Err(error) = file.write_all_at(batch, position) else {
-            self.active.segment.set_final_bytes(position + size_bytes);
-            return Ok(());
-        };
-        // The next start would take a partial batch for damage.
-        if let Err(error) = file.set_len(position) {
-            return Err(self.fail("truncate after a failed write", error).into());
-        }
-        self.active.allocated_bytes = position;
-        Err(self.append_failed("write", error, size_bytes))
-    }
-
     /// Takes the log offline if the disk failed. Any other error only rejects the append.
-    fn append_failed(&mut self, operation: &'static str, error: io::Error, size_bytes: u64) -> AppendError {
+    pub(super) fn append_failed(
+        &mut self,
+        operation: &'static str,
+        error: io::Error,
+        size_bytes: u64,
+    ) -> AppendError {
         if is_disk_failure(&error) {
             return self.fail(operation, error).into();
         }
@@ -489,31 +332,11 @@ impl State {
         }
     }
 
-    fn disk_full(&self, size_bytes: u64) -> AppendError {
+    pub(super) fn disk_full(&self, size_bytes: u64) -> AppendError {
         AppendError::DiskFull {
             partition: self.partition.clone(),
             offset: self.end_offset,
             size_bytes,
-        }
-    }
-
-    /// Reserves disk blocks in steps that double with the segment. Writes to reserved blocks cost a third less.
-    pub(super) fn allocate_ahead(&mut self, file: &reactor::File, needed: u64) {
-        let size_bytes = self.active.segment.size_bytes;
-        if needed <= self.active.allocated_bytes || size_bytes < ALLOCATE_MIN_BYTES {
-            return;
-        }
-        let ahead = size_bytes.clamp(ALLOCATE_MIN_BYTES, ALLOCATE_MAX_BYTES);
-        let target = (needed + ahead).min(u64::from(self.config.segment_bytes).max(needed));
-        let from = self.active.allocated_bytes.max(size_bytes);
-        // On a nearly full disk, blocks reserved for one log would make appends to other logs fail.
-        let is_roomy = reactor::disk::space(&self.dir)
-            .is_ok_and(|space| space.free / ROOM_FACTOR > target.saturating_sub(from));
-        // Best effort: if no blocks can be reserved, the write itself shows whether there is room.
-        if is_roomy && target > from && file.allocate(from, target - from).is_ok() {
-            self.active.allocated_bytes = target;
-        } else {
-            self.active.allocated_bytes = needed.max(from);
         }
     }
 }

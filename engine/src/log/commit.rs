@@ -81,7 +81,7 @@ impl State {
 
     fn take_flush(&mut self, active: File, write: Option<SegmentWrite>) -> Flush {
         let taken = self.flush.begin();
-        self.waiting = None;
+        self.routing.write_began();
         let handed_to_disk = std::mem::replace(&mut self.active.handed_to_disk, self.active.tail.written());
         let epochs = || (self.dir.join(LEADER_EPOCH_CHECKPOINT), self.epochs.encode());
         let bytes = write

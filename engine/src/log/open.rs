@@ -14,11 +14,9 @@ use super::flush_state::FlushState;
 use super::handle::Log;
 use super::read::ReadMemos;
 use super::recovery::{self, Loaded, OpenError, OpenState, RecoveryReport, RecoveryRules};
-use super::roll::jitter_ms;
 use super::segment::Segment;
 use super::snapshots::Snapshots;
 use super::state::{ActiveSegment, JournalPort, State};
-use super::tail_cache::TailCache;
 use super::tier::Tier;
 use crate::journal::Journal;
 use types::{Offset, PartitionId, Timestamp, TopicIdPartition};
@@ -102,23 +100,7 @@ impl Identity {
             .iter()
             .map(|found| (found.base_offset, segment(found)))
             .collect();
-        let active = ActiveSegment {
-            segment: segment(&loaded.active),
-            index: loaded.active_index,
-            created: now,
-            checked: Timestamp::NONE,
-            allocated_bytes: loaded.active.size_bytes,
-            jitter_ms: jitter_ms(&self.config),
-            tail: TailCache::new(loaded.active.size_bytes),
-            saved_index: (0, 0),
-            aided_bytes: 0,
-            handed_to_disk: loaded.active.size_bytes,
-            write_back: None,
-            is_roll_due: false,
-            read_behind_tail: None,
-            reused: None,
-            large_bytes: 0,
-        };
+        let active = ActiveSegment::new(segment(&loaded.active), loaded.active_index, &self.config, now);
         let mut flush = FlushState::new(loaded.end_offset);
         if loaded.has_epoch_file {
             flush.note_epoch_file();
@@ -146,14 +128,12 @@ impl Identity {
             snapshots: Snapshots::found(loaded.snapshots),
             flush,
             journal: self.journal,
-            waiting: None,
+            routing: Default::default(),
             follow_ups: Default::default(),
-            is_led: false,
             cached: Default::default(),
             readers: Default::default(),
             fault: None,
             is_doomed: false,
-            is_journal_bypassed: false,
             is_short_of_room: false,
             memos: ReadMemos::default(),
             compaction: Progress::at(self.cleaned_to.filter(|cleaned| *cleaned <= loaded.end_offset)),

@@ -12,6 +12,7 @@ use std::time::Duration;
 use reactor::Instant;
 use types::Offset;
 
+use crate::batch::Origin;
 use crate::thresholds;
 
 /// Older records leave the memory even if there is room, so that an idle broker becomes small again. It is also the time for
@@ -100,6 +101,7 @@ pub(crate) struct Readers {
     readers: Vec<Reader>,
     intake: Option<Intake>,
     bytes_since_read: u64,
+    is_led: bool,
 }
 
 #[derive(Debug)]
@@ -251,8 +253,24 @@ impl Readers {
         });
     }
 
+    /// Records that a batch is appended at `end_offset`.
+    pub(super) fn note_append(&mut self, origin: Origin, end_offset: Offset, now: impl FnOnce() -> Instant) {
+        let was_led = std::mem::replace(&mut self.is_led, origin != Origin::Replication);
+        if was_led && !self.is_led {
+            self.leadership_ended();
+        }
+        if self.is_led && end_offset == Offset::ZERO {
+            self.expect_first(now());
+        }
+    }
+
+    /// The last batch came from a producer, not from a leader. Consumers usually read from the leader.
+    pub(super) fn is_led(&self) -> bool {
+        self.is_led
+    }
+
     /// A new log expects its first consumer like one that is absent, unless a reader has come already.
-    pub(super) fn expect_first(&mut self, now: Instant) {
+    fn expect_first(&mut self, now: Instant) {
         if !self.readers.iter().any(|reader| reader.is_expected(now)) {
             self.expect(AbsentConsumer {
                 committed_from: Offset::ZERO,
@@ -263,7 +281,7 @@ impl Readers {
     }
 
     /// The consumers go to the new leader. Those that read from this replica catch up again.
-    pub(super) fn leadership_ended(&mut self) {
+    fn leadership_ended(&mut self) {
         self.readers
             .iter_mut()
             .for_each(|reader| reader.has_caught_up = false);

@@ -58,7 +58,7 @@ impl State {
     /// The cache, if it keeps the batches of this log. A log that nobody reads uses the same few buffers again and again
     /// instead, which stay in the processor's cache.
     pub(super) fn record_cache(&self) -> Option<&RecordCache> {
-        self.usable_cache().filter(|_| match self.is_led {
+        self.usable_cache().filter(|_| match self.readers.is_led() {
             true => !self.readers.is_unread(reactor::now()),
             false => self.readers.has_any(reactor::now()),
         })
@@ -67,7 +67,7 @@ impl State {
     /// The cache, if it would keep the batches of this log for a reader. It does not for followers without readers.
     pub(super) fn cache_for_readers(&self) -> Option<&RecordCache> {
         self.usable_cache()
-            .filter(|_| self.is_led || self.readers.has_any(reactor::now()))
+            .filter(|_| self.readers.is_led() || self.readers.has_any(reactor::now()))
     }
 
     /// A compacted log has none: readers would get records that compaction has removed.

@@ -172,24 +172,12 @@ impl State {
         }
         let segment = segment.with_file(file);
         self.judge_reuse(now);
-        let tail = self.active.tail.next_segment();
         let active = ActiveSegment {
-            segment,
-            index: SegmentIndex::new(base_offset),
-            created: now,
             checked: now,
-            allocated_bytes: 0,
-            jitter_ms: jitter_ms(&self.config),
-            tail,
-            saved_index: (0, 0),
-            aided_bytes: 0,
-            handed_to_disk: 0,
-            write_back: None,
-            is_roll_due: false,
+            tail: self.active.tail.next_segment(),
             // Readers of the old segment will continue in this one.
             read_behind_tail: self.active.read_behind_tail,
-            reused: None,
-            large_bytes: 0,
+            ..ActiveSegment::new(segment, SegmentIndex::new(base_offset), &self.config, now)
         };
         let closed = std::mem::replace(&mut self.active, active);
         // If the journal has this log in its queue, it will find the new tail instead of the old one.

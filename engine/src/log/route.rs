@@ -5,8 +5,9 @@
 
 use super::config::Durability;
 use super::handle::Log;
+use super::segment_syncs::Waiting;
 use super::state::State;
-use crate::journal::JournalConfig;
+use crate::journal::{Journal, JournalConfig};
 
 /// With at most this many active logs, a sync of each costs less than writing their small batches twice. Measured with four; the number
 /// is a guess.
@@ -22,6 +23,25 @@ pub(super) enum Route {
     Segment,
     /// Into the segment's file at once.
     PageCache,
+}
+
+/// The part of a log's state that only the choice of routes needs.
+#[derive(Debug, Default)]
+pub(crate) struct Routing {
+    /// See [`Log::set_journal_bypassed`].
+    is_journal_bypassed: bool,
+    /// The batches that wait for the next write of the segment. They count in the [`Load`].
+    waiting: Option<Waiting>,
+}
+
+impl Routing {
+    pub(super) fn add_waiting(&mut self, journal: &Journal, bytes: u64) {
+        journal.segment_syncs().add_waiting(&mut self.waiting, bytes);
+    }
+
+    pub(super) fn write_began(&mut self) {
+        self.waiting = None;
+    }
 }
 
 /// The write load of the logs of one journal.
@@ -113,7 +133,7 @@ impl Log {
     /// Makes batches of any size go only to their segment, as large ones do. For a replica that copies a backlog: the producers of
     /// all other logs would wait for its bytes in the journal.
     pub fn set_journal_bypassed(&self, is_bypassed: bool) {
-        self.inner.state.borrow_mut().is_journal_bypassed = is_bypassed;
+        self.inner.state.borrow_mut().routing.is_journal_bypassed = is_bypassed;
     }
 }
 
@@ -127,7 +147,7 @@ impl State {
         let facts = Facts {
             is_content_with_page_cache: self.config.durability == Durability::PageCache,
             is_file_held: tail.is_being_written() || self.active.reused.is_some(),
-            must_bypass_journal: self.is_journal_bypassed
+            must_bypass_journal: self.routing.is_journal_bypassed
                 || u32::try_from(gap).is_err()
                 || !journal.has_frame_for(batch_bytes),
             takes_receipts: self.can_write_with_receipt(),

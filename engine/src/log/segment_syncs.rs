@@ -140,13 +140,13 @@ impl State {
     /// Whether producers have fewer bytes in flight than at the last write. A follower gets nothing more before its sync.
     fn expects_batches(&self) -> bool {
         let tail = &self.active.tail;
-        self.is_led && tail.unwritten_bytes() < tail.backlog_bytes().min(GATHERED_BYTES_MAX)
+        self.readers.is_led() && tail.unwritten_bytes() < tail.backlog_bytes().min(GATHERED_BYTES_MAX)
     }
 
     /// Ends the wait in [`SegmentSyncs::gather`] if the expected batches have arrived.
     pub(super) fn wake_gathering_sync(&self) {
         if let Some(port) = &self.journal
-            && self.is_led
+            && self.readers.is_led()
             && self.active.tail.backlog_bytes() > 0
             && !self.active.tail.is_being_written()
             && !self.expects_batches()

@@ -95,7 +95,7 @@ impl State {
             thresholds::reached(Guarded::LateReaderForgotten);
         }
         self.allocate_ahead(&file, self.active.tail.written() + unwritten);
-        self.waiting = None;
+        self.routing.write_began();
         let mut write = SegmentWrite::new(direct, self.active.tail.begin_direct_write());
         if self.active.reused.is_some() {
             write.keep_length();

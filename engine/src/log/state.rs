@@ -23,10 +23,11 @@ use super::readers::Readers;
 use super::recent::Cached;
 use super::reuse::Reused;
 use super::reuse::spares::Spares;
+use super::roll::jitter_ms;
+use super::route::Routing;
 use super::scrub::Quarantine;
 use super::segment::Segment;
 use super::segment_index::SegmentIndex;
-use super::segment_syncs::Waiting;
 use super::snapshots::Snapshots;
 use super::tail_cache::TailCache;
 use super::tier::Tier;
@@ -65,6 +66,34 @@ pub(crate) struct ActiveSegment {
     pub(crate) reused: Option<Box<Reused>>,
     /// Bytes of the batches that bypassed the journal, or would in a reused segment.
     pub(crate) large_bytes: u64,
+}
+
+impl ActiveSegment {
+    /// A segment whose file has all its batches.
+    pub(super) fn new(
+        segment: Segment,
+        index: SegmentIndex,
+        config: &LogConfig,
+        now: Timestamp,
+    ) -> ActiveSegment {
+        ActiveSegment {
+            index,
+            created: now,
+            checked: Timestamp::NONE,
+            allocated_bytes: segment.size_bytes,
+            jitter_ms: jitter_ms(config),
+            tail: TailCache::new(segment.size_bytes),
+            saved_index: (0, 0),
+            aided_bytes: 0,
+            handed_to_disk: segment.size_bytes,
+            write_back: None,
+            is_roll_due: false,
+            read_behind_tail: None,
+            reused: None,
+            large_bytes: 0,
+            segment,
+        }
+    }
 }
 
 /// The journal of the log's directory and shard, and the log's partition in it.
@@ -123,18 +152,13 @@ pub(crate) struct State {
     pub(crate) flush: FlushState,
     /// `None`: commits sync the segment.
     pub(crate) journal: Option<JournalPort>,
-    /// The batches that wait for the next write of the segment.
-    pub(crate) waiting: Option<Waiting>,
+    pub(crate) routing: Routing,
     pub(crate) fault: Option<DiskFault>,
     /// The log is being deleted. Syncs no longer wait for free space, which may appear only after the deletion.
     pub(crate) is_doomed: bool,
-    /// See [`super::Log::set_journal_bypassed`].
-    pub(crate) is_journal_bypassed: bool,
     /// The last check found too little free space for a producer's batch.
     pub(crate) is_short_of_room: bool,
     pub(crate) follow_ups: FollowUps,
-    /// The last batch came from a producer, not from a leader. Consumers usually read from the leader.
-    pub(crate) is_led: bool,
     pub(crate) cached: Cached,
     pub(crate) memos: ReadMemos,
     pub(crate) readers: Readers,
