@@ -159,18 +159,18 @@ mod tests {
 
     /// Breaks in production: each shard and each helper thread fills the disk's queue as if it were alone, or one waits for ever.
     #[test]
-    fn reactors_and_helper_threads_wait_for_each_other() {
-        let (device, began) = (written_device(), now());
+    fn reactors_and_helper_threads_share_one_queue() {
+        let device = written_device();
         let _never_ends = device.turn_blocking(PIECE_BYTES);
-        let helper = std::thread::spawn(move || (device.turn_blocking(PIECE_BYTES), now()));
-        let of_reactor = crate::run(crate::Config::default(), async {
-            (device.turn(PIECE_BYTES).await, now())
+        let helper = std::thread::spawn(move || device.turn_blocking(PIECE_BYTES));
+        let of_reactor = crate::run(crate::Config::default(), device.turn(PIECE_BYTES));
+        let mut numbers = [helper.join().unwrap(), of_reactor.unwrap()].map(|turn| {
+            let (shared, number) = turn.0.expect("a place in the queue");
+            assert!(lock(&shared.queue).has_begun(number, Waker::noop()));
+            number
         });
-        let last = helper.join().unwrap().1.max(of_reactor.unwrap().1);
-        assert!(
-            last >= began + 2 * TURN_MAX,
-            "each has waited for the turn before it"
-        );
+        numbers.sort_unstable();
+        assert_eq!(numbers, [2, 3]);
     }
 
     #[test]

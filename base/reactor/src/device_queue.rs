@@ -19,8 +19,7 @@ pub const OPERATION_BYTES: u64 = 64 << 10;
 const DELAY_MAX: Duration = Duration::from_millis(1);
 /// The window grows by a quarter in this time, and is reset after as long without background work.
 const GROW_EVERY: Duration = Duration::from_millis(100);
-/// A turn leaves the window after this time. So background work gets 13 MB/s on a disk that producers saturate, and a thread that
-/// loses its core holds up nobody for long.
+/// A turn leaves the window after this time. So a thread that loses its core holds up nobody for long.
 pub(crate) const TURN_MAX: Duration = Duration::from_millis(20);
 
 #[derive(Debug, Default)]
