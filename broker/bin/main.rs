@@ -27,7 +27,7 @@ use error::CommandError;
 /// times a second. The C library would return their pages to the kernel, get them back zeroed, and search
 /// free lists in between (14 % of the processor time of small requests).
 #[global_allocator]
-static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+static ALLOCATOR: reactor::Allocator = reactor::Allocator;
 
 /// A Kafka-wire-compatible event streaming broker, and its tools.
 #[derive(Debug, Parser)]

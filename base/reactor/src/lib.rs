@@ -23,6 +23,7 @@
 
 mod addresses;
 mod aligned;
+mod allocator;
 mod arena;
 mod background;
 mod chance;
@@ -92,6 +93,7 @@ pub use async_recursion::async_recursion as boxed;
 
 pub use addresses::connect_to_any;
 pub use aligned::{AlignedBuf, BLOCK_BYTES};
+pub use allocator::Allocator;
 pub use arena::Arena;
 pub use background::{
     background, background_foreign, background_idle, background_low_priority, has_free_helper, lower_priority,
