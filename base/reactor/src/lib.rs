@@ -31,6 +31,7 @@ mod clock;
 mod cold;
 mod compute;
 mod config;
+mod control_groups;
 mod core;
 mod device;
 mod device_queue;

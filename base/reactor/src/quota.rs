@@ -1,12 +1,12 @@
 //! The quotas of a container: processor and memory limits of control groups, versions 1 and 2.
 //!
-//! `/proc/self/cgroup` names the group, `/proc/self/mountinfo` its directory. Each parent group has quotas of its own,
-//! and the lowest one counts.
+//! Each parent group has quotas of its own, and the lowest one counts.
 
 #![allow(unsafe_code, reason = "asks libc for the size of memory")]
 
 use std::path::{Path, PathBuf};
 
+use crate::control_groups::{ControlGroups, read_text};
 use crate::core::is_simulated;
 
 /// Limits of version 2. Above the first, the kernel kills the process. Above the second, it slows the process down to a
@@ -26,7 +26,7 @@ pub fn quota() -> Quota {
     if is_simulated() {
         return Quota::default();
     }
-    Quota::find(|path| std::fs::read_to_string(path).ok())
+    Quota::find(read_text)
 }
 
 /// Memory that this process may use: the machine's, or less if a container limits it.
@@ -55,9 +55,9 @@ pub fn free_memory() -> Option<FreeMemory> {
     if is_simulated() {
         return None;
     }
-    let read = |path: &Path| std::fs::read_to_string(path).ok();
-    let machine = free_memory_of(&read(Path::new("/proc/meminfo"))?)?;
-    let container = free_in_groups(read).unwrap_or(machine);
+    let machine = free_memory_of(&read_text(Path::new("/proc/meminfo"))?)?;
+    let container = ControlGroups::current().and_then(|groups| free_in_groups(&groups, read_text));
+    let container = container.unwrap_or(machine);
     let share = |free: &FreeMemory| free.available as f64 / free.total.max(1) as f64;
     Some(if share(&container) < share(&machine) {
         container
@@ -68,9 +68,7 @@ pub fn free_memory() -> Option<FreeMemory> {
 
 /// The control group whose limit is closest. The kernel can take back the page cache; as for a machine, half of the part
 /// that was used lately counts as needed.
-fn free_in_groups(read: impl Fn(&Path) -> Option<String>) -> Option<FreeMemory> {
-    let groups = read(Path::new("/proc/self/cgroup"))?;
-    let mounts = read(Path::new("/proc/self/mountinfo"))?;
+fn free_in_groups(groups: &ControlGroups, read: impl Fn(&Path) -> Option<String>) -> Option<FreeMemory> {
     let free = |dir: &PathBuf, [limit, used, inactive, active]: [&str; 4]| {
         let total = bytes_of(&read(&dir.join(limit))?)?;
         let used = bytes_of(&read(&dir.join(used))?)?;
@@ -85,8 +83,7 @@ fn free_in_groups(read: impl Fn(&Path) -> Option<String>) -> Option<FreeMemory> 
         let available = total.saturating_sub(used.saturating_sub(cached));
         Some(FreeMemory { total, available })
     };
-    let first = directories(&groups, &mounts, Some("memory"));
-    let first = first.iter().filter_map(|dir| {
+    let first = groups.memory_v1.iter().filter_map(|dir| {
         free(
             dir,
             [
@@ -97,8 +94,7 @@ fn free_in_groups(read: impl Fn(&Path) -> Option<String>) -> Option<FreeMemory> 
             ],
         )
     });
-    let second = directories(&groups, &mounts, None);
-    let second = second.iter().flat_map(|dir| {
+    let second = groups.v2.iter().flat_map(|dir| {
         let within = |limit| free(dir, [limit, "memory.current", "inactive_file ", "active_file "]);
         MEMORY_LIMITS.map(within).into_iter().flatten()
     });
@@ -120,23 +116,19 @@ fn free_memory_of(meminfo: &str) -> Option<FreeMemory> {
 impl Quota {
     /// `read` returns the text of a file, or `None` if it does not exist.
     fn find(read: impl Fn(&Path) -> Option<String>) -> Quota {
-        let (Some(groups), Some(mounts)) = (
-            read(Path::new("/proc/self/cgroup")),
-            read(Path::new("/proc/self/mountinfo")),
-        ) else {
+        let Some(groups) = ControlGroups::find(&read) else {
             return Quota::default();
         };
         let file = |dir: &Path, name: &str| read(&dir.join(name));
-        let cpu_first = directories(&groups, &mounts, Some("cpu"));
-        let cpu_first = cpu_first.iter().filter_map(|dir| {
+        let cpu_first = groups.cpu_v1.iter().filter_map(|dir| {
             let quota = file(dir, "cpu.cfs_quota_us")?;
             cores_of(quota.trim(), file(dir, "cpu.cfs_period_us")?.trim())
         });
-        let memory_first = directories(&groups, &mounts, Some("memory"));
-        let memory_first = memory_first
+        let memory_first = groups
+            .memory_v1
             .iter()
             .filter_map(|dir| bytes_of(&file(dir, "memory.limit_in_bytes")?));
-        let second = directories(&groups, &mounts, None);
+        let second = &groups.v2;
         let cpu_second = second.iter().filter_map(|dir| {
             let max = file(dir, "cpu.max")?;
             let (quota, period) = max.trim().split_once(' ')?;
@@ -151,42 +143,6 @@ impl Quota {
             memory_bytes: memory_first.chain(memory_second).min(),
         }
     }
-}
-
-/// The directories of the process's group and its parents, as far as they are visible. `controller` selects a hierarchy
-/// of version 1, `None` the single hierarchy of version 2.
-pub(crate) fn directories(groups: &str, mounts: &str, controller: Option<&str>) -> Vec<PathBuf> {
-    let has = |list: &str| list.split(',').any(|name| Some(name) == controller);
-    let group = groups.lines().find_map(|line| {
-        let mut fields = line.splitn(3, ':').skip(1);
-        let (controllers, path) = (fields.next()?, fields.next()?);
-        let is_it = match controller {
-            Some(_) => has(controllers),
-            None => controllers.is_empty(),
-        };
-        is_it.then_some(path)
-    });
-    // id, parent, device, root, mount point, options, any number of fields, "-", type, source, options of the file system
-    let mount = mounts.lines().find_map(|line| {
-        let (place, kind) = line.split_once(" - ")?;
-        let mut place = place.split(' ').skip(3);
-        let mut kind = kind.split(' ');
-        let (root, point) = (place.next()?, place.next()?);
-        let (kind, options) = (kind.next()?, kind.nth(1)?);
-        let is_it = match controller {
-            Some(_) => kind == "cgroup" && has(options),
-            None => kind == "cgroup2",
-        };
-        is_it.then_some((root, point))
-    });
-    let (Some(group), Some((root, point))) = (group, mount) else {
-        return Vec::new();
-    };
-    // A container may see only its own group, but under the name that it has outside.
-    let below = Path::new(group).strip_prefix(root).unwrap_or(Path::new(""));
-    let below = Path::new(point).join(below);
-    let above = below.ancestors().take_while(|dir| dir.starts_with(point));
-    above.map(Path::to_owned).collect()
 }
 
 /// Returns `None` for `max`, and for -1 in version 1: no quota.
@@ -218,6 +174,10 @@ mod tests {
         }
     }
 
+    fn free_of(files: &[(&str, &str)]) -> Option<FreeMemory> {
+        free_in_groups(&ControlGroups::find(reader(files))?, reader(files))
+    }
+
     fn found(files: &[(&str, &str)]) -> Quota {
         Quota::find(reader(files))
     }
@@ -246,7 +206,7 @@ mod tests {
                 "anon 1\ninactive_file 200000\nactive_file 200000\n",
             ),
         ];
-        let free = free_in_groups(reader(&files));
+        let free = free_of(&files);
         assert_eq!(
             free,
             Some(FreeMemory {
@@ -268,7 +228,7 @@ mod tests {
             ("/sys/fs/cgroup/memory.stat", "anon 1900000\n"),
         ];
         assert_eq!(found(&files).memory_bytes, Some(2_000_000));
-        let free = free_in_groups(reader(&files)).expect("a limit");
+        let free = free_of(&files).expect("a limit");
         assert_eq!((free.total, free.available), (2_000_000, 100_000));
     }
 

@@ -4,8 +4,8 @@
 use std::path::Path;
 use std::time::Duration;
 
+use crate::control_groups::{ControlGroups, read_text};
 use crate::core::is_simulated;
-use crate::quota::directories;
 
 /// Processor time withheld since the machine or container started. Each part is the sum over its processors.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -24,11 +24,11 @@ pub fn withheld_cpu() -> Option<WithheldCpu> {
     if is_simulated() {
         return None;
     }
-    withheld(|path| std::fs::read_to_string(path).ok())
+    withheld(ControlGroups::current().as_deref(), read_text)
 }
 
 /// `read` returns the text of a file, or `None` if it does not exist.
-fn withheld(read: impl Fn(&Path) -> Option<String>) -> Option<WithheldCpu> {
+fn withheld(groups: Option<&ControlGroups>, read: impl Fn(&Path) -> Option<String>) -> Option<WithheldCpu> {
     let stat = read(Path::new("/proc/stat"))?;
     Some(WithheldCpu {
         stolen: stolen(&stat)?,
@@ -37,7 +37,7 @@ fn withheld(read: impl Fn(&Path) -> Option<String>) -> Option<WithheldCpu> {
             .skip(1)
             .take_while(|line| line.starts_with("cpu"))
             .count() as u32,
-        throttled: throttled(read),
+        throttled: groups.and_then(|groups| throttled(groups, read)),
     })
 }
 
@@ -51,14 +51,11 @@ fn stolen(stat: &str) -> Option<Duration> {
 }
 
 /// The longest time of the process's control group and its parents: while a parent is throttled, so are its children.
-fn throttled(read: impl Fn(&Path) -> Option<String>) -> Option<Duration> {
-    let groups = read(Path::new("/proc/self/cgroup"))?;
-    let mounts = read(Path::new("/proc/self/mountinfo"))?;
-    let first = directories(&groups, &mounts, Some("cpu"));
-    let second = directories(&groups, &mounts, None);
-    let times = first
+fn throttled(groups: &ControlGroups, read: impl Fn(&Path) -> Option<String>) -> Option<Duration> {
+    let times = groups
+        .cpu_v1
         .iter()
-        .chain(&second)
+        .chain(&groups.v2)
         .filter_map(|dir| throttled_time(&read(&dir.join("cpu.stat"))?));
     times.max()
 }
@@ -76,10 +73,11 @@ mod tests {
     use super::*;
 
     fn found(files: &[(&str, &str)]) -> Option<WithheldCpu> {
-        withheld(|path| {
+        let read = |path: &Path| {
             let file = files.iter().find(|(name, _)| Path::new(name) == path);
             file.map(|(_, text)| (*text).to_owned())
-        })
+        };
+        withheld(ControlGroups::find(read).as_ref(), read)
     }
 
     #[test]
