@@ -6,7 +6,7 @@ use std::alloc::{Layout, alloc_zeroed, dealloc, handle_alloc_error};
 use std::cell::RefCell;
 use std::collections::VecDeque;
 use std::fmt;
-use std::ops::{Deref, DerefMut};
+use std::ops::{Deref, DerefMut, Range};
 use std::ptr::NonNull;
 use std::sync::Arc;
 
@@ -52,6 +52,7 @@ impl AlignedBuf {
         let memory = Memory {
             start,
             bytes: capacity,
+            zeros: 0..0,
             region: Some(region),
         };
         AlignedBuf {
@@ -66,12 +67,14 @@ impl AlignedBuf {
     }
 
     /// Free bytes.
+    #[inline]
     pub fn room(&self) -> usize {
         self.capacity - self.len
     }
 
     /// # Panics
     /// If they do not fit.
+    #[inline]
     pub fn extend_from_slice(&mut self, bytes: &[u8]) {
         assert!(
             bytes.len() <= self.room(),
@@ -94,9 +97,16 @@ impl AlignedBuf {
             "{count} bytes into room for {}",
             self.room()
         );
-        let start = self.len;
-        self.len += count;
-        self[start..].fill(0);
+        let (start, end) = (self.len, self.len + count);
+        let known = &self.memory.zeros;
+        let unknown_end = if known.end >= end {
+            known.start.clamp(start, end)
+        } else {
+            end
+        };
+        self.len = end;
+        self[start..unknown_end].fill(0);
+        self.memory.zeros = start..end;
     }
 
     /// Appends zeros up to the end of a block.
@@ -119,8 +129,7 @@ impl AlignedBuf {
 
     /// The whole capacity. Bytes after the length are old content.
     pub(crate) fn all_mut(&mut self) -> &mut [u8] {
-        // SAFETY: `capacity` bytes are ours, initialised, and borrowed mutably with `self`.
-        unsafe { std::slice::from_raw_parts_mut(self.memory.start.as_ptr(), self.capacity) }
+        self.memory.front_mut(self.capacity)
     }
 
     /// # Panics
@@ -141,9 +150,9 @@ impl Deref for AlignedBuf {
 }
 
 impl DerefMut for AlignedBuf {
+    #[inline]
     fn deref_mut(&mut self) -> &mut [u8] {
-        let len = self.len;
-        &mut self.all_mut()[..len]
+        self.memory.front_mut(self.len)
     }
 }
 
@@ -175,6 +184,8 @@ impl Drop for AlignedBuf {
 struct Memory {
     start: NonNull<u8>,
     bytes: usize,
+    /// The last padding, as far as nobody could write to it since. A small frame of the journal is mostly padding.
+    zeros: Range<usize>,
     /// The owner of the bytes. `None`: they are an allocation of the heap.
     region: Option<Arc<Region>>,
 }
@@ -188,6 +199,7 @@ impl Memory {
     const NOTHING: Memory = Memory {
         start: NonNull::dangling(),
         bytes: 0,
+        zeros: 0..0,
         region: None,
     };
 
@@ -202,8 +214,18 @@ impl Memory {
         Memory {
             start,
             bytes,
+            zeros: 0..0,
             region: None,
         }
+    }
+
+    /// The only way to change bytes.
+    #[inline]
+    fn front_mut(&mut self, len: usize) -> &mut [u8] {
+        assert!(len <= self.bytes);
+        self.zeros.start = self.zeros.start.max(len);
+        // SAFETY: `len` bytes are ours, initialised, and borrowed mutably with `self`.
+        unsafe { std::slice::from_raw_parts_mut(self.start.as_ptr(), len) }
     }
 
     fn layout(bytes: usize) -> Layout {
@@ -241,7 +263,10 @@ impl Pool {
     fn take(&mut self, capacity: usize) -> Option<Memory> {
         let fits = |memory: &Memory| (capacity..2 * capacity).contains(&memory.bytes);
         let at = self.free.iter().rposition(fits)?;
-        let memory = self.free.remove(at)?;
+        let memory = match at + 1 == self.free.len() {
+            true => self.free.pop_back()?,
+            false => self.free.remove(at)?,
+        };
         self.bytes -= memory.bytes;
         Some(memory)
     }
@@ -297,6 +322,26 @@ mod tests {
         again.extend_with_zeros(8192);
         assert!(again.iter().all(|byte| *byte == 0));
         assert_eq!(AlignedBuf::with_capacity(0).capacity(), BLOCK_BYTES);
+    }
+
+    /// Breaks in production: the padding of a write brings deleted records of an earlier one back to the disk.
+    #[test]
+    fn padding_is_zeros_whatever_the_memory_had() {
+        let lengths = [1, 100, 300, 4095, 4096, 4097, 8000];
+        let changes: [fn(&mut AlignedBuf); 3] = [|_| {}, |buf| buf.fill(9), |buf| buf.all_mut().fill(9)];
+        for change in changes {
+            for len in lengths
+                .iter()
+                .flat_map(|first| lengths.map(|second| [*first, second]))
+                .flatten()
+            {
+                let mut buf = AlignedBuf::with_capacity(8192);
+                buf.extend_from_slice(&vec![7; len]);
+                buf.pad_to_block();
+                assert!(buf[len..].iter().all(|byte| *byte == 0), "after {len} bytes");
+                change(&mut buf);
+            }
+        }
     }
 
     #[test]

@@ -31,6 +31,7 @@ impl Instant {
 impl Add<Duration> for Instant {
     type Output = Instant;
 
+    #[inline]
     fn add(self, duration: Duration) -> Instant {
         let nanos = u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX);
         Instant(self.0.saturating_add(nanos))
@@ -44,7 +45,11 @@ impl AddAssign<Duration> for Instant {
 }
 
 /// The current time of the monotonic clock.
+#[inline]
 pub fn now() -> Instant {
+    if !cfg!(feature = "simulation") {
+        return os_now();
+    }
     core::with(|core| core.driver.now()).unwrap_or_else(os_now)
 }
 
@@ -74,11 +79,7 @@ pub fn fill_with_random(bytes: &mut [u8]) {
 
 pub(crate) fn os_now() -> Instant {
     let (secs, nanos) = os_clock(libc::CLOCK_MONOTONIC);
-    Instant(
-        (secs as u64)
-            .saturating_mul(1_000_000_000)
-            .saturating_add(nanos as u64),
-    )
+    Instant(secs as u64 * 1_000_000_000 + nanos as u64) // it overflows 584 years after the boot
 }
 
 pub(crate) fn os_wall_ms() -> i64 {

@@ -153,7 +153,7 @@ impl DeviceQueue {
 }
 
 fn smoothed(mean: Duration, sample: Duration) -> Duration {
-    (mean * 7 + sample) / 8
+    Duration::from_nanos(((mean.as_nanos() * 7 + sample.as_nanos()) / 8) as u64)
 }
 
 #[cfg(test)]

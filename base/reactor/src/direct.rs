@@ -73,11 +73,12 @@ impl DirectFile {
     /// # Errors
     /// `InvalidInput` if `buf` or `offset` is not in whole blocks. After any other error the content of the blocks is
     /// unknown.
-    pub async fn write_synced(&self, buf: AlignedBuf, offset: u64) -> (AlignedBuf, io::Result<()>) {
-        if let Err(e) = check_blocks(buf.len(), offset) {
-            return (buf, Err(e));
-        }
-        self.write_blocks(buf, offset, Sync::Data).await
+    pub fn write_synced(
+        &self,
+        buf: AlignedBuf,
+        offset: u64,
+    ) -> impl Future<Output = (AlignedBuf, io::Result<()>)> {
+        self.write_blocks(buf, offset, Sync::Data)
     }
 
     /// Like [`DirectFile::write_synced`], but the bytes are on stable storage only after a sync of the file. If `buf` ends
@@ -120,8 +121,16 @@ impl DirectFile {
     }
 
     async fn write_blocks(&self, buf: AlignedBuf, offset: u64, sync: Sync) -> (AlignedBuf, io::Result<()>) {
+        if let Err(e) = check_blocks(buf.len(), offset) {
+            return (buf, Err(e));
+        }
         match &self.kind {
-            Kind::Os(direct) => direct.write(buf, offset, sync).await,
+            Kind::Os(direct) => {
+                let began = crate::now();
+                let written = direct.write_all(buf, offset, sync).await;
+                direct.file.device().note_write(began);
+                written
+            }
             #[cfg(feature = "simulation")]
             Kind::Sim(file) => {
                 let result = file.write_direct(offset, &buf, sync).await;
@@ -216,16 +225,8 @@ impl Direct {
         self.is_direct.load(Ordering::Relaxed)
     }
 
-    async fn write(&self, buf: AlignedBuf, offset: u64, sync: Sync) -> (AlignedBuf, io::Result<()>) {
-        let began = crate::now();
-        let written = self.write_all(buf, offset, sync).await;
-        self.file.device().note_write(began);
-        written
-    }
-
-    async fn write_all(&self, buf: AlignedBuf, offset: u64, sync: Sync) -> (AlignedBuf, io::Result<()>) {
+    async fn write_all(&self, mut buf: AlignedBuf, offset: u64, sync: Sync) -> (AlignedBuf, io::Result<()>) {
         let driver = core::current().driver.clone();
-        let mut buf = buf;
         let mut done = 0;
         while done < buf.len() {
             let was_direct = self.is_direct();
@@ -234,11 +235,14 @@ impl Direct {
             } else {
                 Sync::No
             };
-            let range = done..buf.len();
-            let (back, result) = driver
-                .write_from(&self.file, buf, range, offset + done as u64, sync)
-                .await;
-            buf = back;
+            let (file, range, at) = (&self.file, done..buf.len(), offset + done as u64);
+            let result;
+            (buf, result) = match &driver {
+                Driver::Uring(driver) => driver.write_from(file.clone(), buf, range, at, sync).await,
+                Driver::Epoll(driver) => driver.disk.write_from(file, buf, range, at, sync).await,
+                #[cfg(feature = "simulation")]
+                Driver::Sim(_) => (buf, Err(sim_only(REAL_FILE))),
+            };
             match self.advance_write(result, buf.len() - done, was_direct) {
                 Ok(n) => done += n,
                 Err(e) => return (buf, Err(e)),
@@ -248,7 +252,7 @@ impl Direct {
             return (buf, Ok(()));
         }
         // also if O_DIRECT was rejected half-way: the sync then covers the earlier part again
-        let synced = driver.sync_data(self.file.clone()).await;
+        let synced = Box::pin(driver.sync_data(self.file.clone())).await;
         (buf, synced)
     }
 
@@ -430,6 +434,7 @@ impl Reading {
     }
 }
 
+#[inline]
 fn check_blocks(len: usize, offset: u64) -> io::Result<()> {
     let is_whole = len.is_multiple_of(BLOCK_BYTES) && offset.is_multiple_of(BLOCK_BYTES as u64);
     let fits = offset
@@ -463,24 +468,6 @@ impl Driver {
                 })
                 .await
             }
-        }
-    }
-
-    /// One write from a range of the buffer.
-    pub(crate) async fn write_from(
-        &self,
-        file: &OsFile,
-        buf: AlignedBuf,
-        range: Range<usize>,
-        offset: u64,
-        sync: Sync,
-    ) -> (AlignedBuf, io::Result<usize>) {
-        let file = file.clone();
-        match self {
-            Driver::Uring(driver) => driver.write_from(file, buf, range, offset, sync).await,
-            #[cfg(feature = "simulation")]
-            Driver::Sim(_) => (buf, Err(sim_only(REAL_FILE))),
-            Driver::Epoll(driver) => driver.disk.write_from(file, buf, range, offset, sync).await,
         }
     }
 }

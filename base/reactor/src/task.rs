@@ -39,6 +39,13 @@ impl Header {
         // A swap, because it acquires the waker's release: the poll then sees all writes before the wake.
         self.queued.swap(false, Ordering::AcqRel);
     }
+
+    #[inline(never)] // it would make each local wake save and restore registers
+    fn wake_from_other_thread(&self) {
+        if self.remote.push(self.key) {
+            core::count_wake_sent();
+        }
+    }
 }
 
 impl Wake for Header {
@@ -50,11 +57,8 @@ impl Wake for Header {
         if self.queued.swap(true, Ordering::AcqRel) {
             return;
         }
-        if core::queue_if_here(&self.remote, self.key) {
-            return;
-        }
-        if self.remote.push(self.key) {
-            core::count_wake_sent();
+        if !core::queue_if_here(&self.remote, self.key) {
+            self.wake_from_other_thread();
         }
     }
 }

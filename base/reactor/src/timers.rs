@@ -15,6 +15,8 @@ type TimerKey = (Instant, u64);
 
 pub(crate) struct Timers {
     set: BTreeMap<TimerKey, Waker>,
+    /// The deadline of the first entry, which each turn of the reactor asks for.
+    first: Option<Instant>,
     next: u64,
 }
 
@@ -22,6 +24,7 @@ impl Timers {
     pub(crate) fn new() -> Timers {
         Timers {
             set: BTreeMap::new(),
+            first: None,
             next: 0,
         }
     }
@@ -31,7 +34,7 @@ impl Timers {
     }
 
     pub(crate) fn first(&self) -> Option<Instant> {
-        self.set.first_key_value().map(|(key, _)| key.0)
+        self.first
     }
 
     /// Removes one timer whose deadline has passed.
@@ -39,13 +42,22 @@ impl Timers {
         if self.first()? > now {
             return None;
         }
-        self.set.pop_first().map(|(_, waker)| waker)
+        self.remove(*self.set.first_key_value()?.0)
+    }
+
+    fn remove(&mut self, key: TimerKey) -> Option<Waker> {
+        let waker = self.set.remove(&key)?;
+        if self.first == Some(key.0) {
+            self.first = self.set.first_key_value().map(|(key, _)| key.0);
+        }
+        Some(waker)
     }
 
     fn insert(&mut self, deadline: Instant, waker: Waker) -> TimerKey {
         let key = (deadline, self.next);
         self.next += 1;
         self.set.insert(key, waker);
+        self.first = Some(self.first.map_or(deadline, |first| first.min(deadline)));
         key
     }
 }
@@ -85,7 +97,7 @@ impl Sleep {
     fn unset(&mut self) {
         if let Some(timer) = self.timer.take() {
             // Dropped after the borrow ends, because a waker's drop may drop a task that owns timers.
-            let waker = core::with(|core| core.timers.borrow_mut().set.remove(&timer));
+            let waker = core::with(|core| core.timers.borrow_mut().remove(timer));
             drop(waker);
         }
     }

@@ -8,9 +8,10 @@
 
 use std::cell::RefCell;
 use std::collections::VecDeque;
-use std::future::poll_fn;
 use std::io;
+use std::mem::MaybeUninit;
 use std::ops::Range;
+use std::pin::Pin;
 use std::sync::{Arc, Once};
 use std::task::{Context, Poll, Waker};
 use std::time::Duration;
@@ -84,13 +85,13 @@ impl DiskQueue {
     /// One write from a range of the buffer.
     pub(crate) async fn write_from(
         &self,
-        file: OsFile,
+        file: &OsFile,
         buf: AlignedBuf,
         range: Range<usize>,
         offset: u64,
         sync: Sync,
     ) -> (AlignedBuf, io::Result<usize>) {
-        let command = aio::Command::write(&*file, &buf[range.clone()], offset, sync);
+        let command = aio::Command::write(&**file, &buf[range.clone()], offset, sync);
         // SAFETY: the command names `file` and bytes of `buf`, whose heap memory does not move with it.
         let (outcome, buf) = unsafe { self.run(command, file.clone(), Some(buf)) }.await;
         let buf = buf.expect("an operation gives back its buffer");
@@ -99,10 +100,12 @@ impl DiskQueue {
             Outcome::Ended(Err(e)) if matches!(e.raw_os_error(), Some(libc::EAGAIN | libc::EOPNOTSUPP)) => {}
             Outcome::Ended(result) => return (buf, result),
         }
-        background_disk(move || {
+        let file = file.clone();
+        // boxed: it would double the size of each write's future
+        Box::pin(background_disk(move || {
             let result = sys::file::write_at(&file, &buf[range], offset, sync);
             (buf, result)
-        })
+        }))
         .await
     }
 
@@ -118,30 +121,21 @@ impl DiskQueue {
 
     /// # Safety
     /// `command` names the descriptor of `file` and memory of `buf` only.
-    async unsafe fn run(
-        &self,
-        command: aio::Command,
-        file: OsFile,
-        buf: Option<AlignedBuf>,
-    ) -> (Outcome, Option<AlignedBuf>) {
-        let key = {
-            let mut state = self.state.borrow_mut();
-            if !state.kernel.is_available(&self.remote) {
-                return (Outcome::Refused, buf);
-            }
-            let key = state.operations.insert(Operation {
-                _file: file,
-                buf,
-                waker: None,
-                outcome: None,
-                is_orphan: false,
-            });
+    unsafe fn run(&self, command: aio::Command, file: OsFile, buf: Option<AlignedBuf>) -> Awaited<'_> {
+        let mut state = self.state.borrow_mut();
+        let is_available = state.kernel.is_available(&self.remote);
+        let key = state.operations.insert(Operation {
+            _file: file,
+            buf,
+            waker: None,
+            outcome: (!is_available).then_some(Outcome::Refused),
+            is_orphan: false,
+        });
+        if is_available {
             let command = command.reporting(key.to_word(), self.remote.bell());
             state.queued.push_back(command);
-            key
-        };
-        let awaited = Awaited { queue: self, key };
-        poll_fn(|cx| awaited.poll(cx)).await
+        }
+        Awaited { queue: self, key }
     }
 
     /// Starts the queued commands. Returns true if the kernel has refused one: its task is ready then.
@@ -182,20 +176,20 @@ impl DiskQueue {
         let (Kernel::Ready(context), 1..) = (&state.kernel, state.running) else {
             return Ok(0);
         };
-        let mut events = [aio::Event::default(); EVENTS_MAX];
-        let count = match context.take_events(&mut events, timeout) {
+        let mut room = [const { MaybeUninit::uninit() }; EVENTS_MAX];
+        let events = match context.take_events(&mut room, timeout) {
             // The kernel reports a signal only if it has no event.
-            Err(e) if e.kind() == io::ErrorKind::Interrupted => 0,
+            Err(e) if e.kind() == io::ErrorKind::Interrupted => &[],
             other => other?,
         };
-        state.running -= count;
+        state.running -= events.len();
         drop(state);
-        for event in &events[..count] {
+        for event in events {
             let error = |_| io::Error::from_raw_os_error(-event.result as i32);
             let result = usize::try_from(event.result).map_err(error);
             self.end(event.data, Outcome::Ended(result));
         }
-        Ok(count)
+        Ok(events.len())
     }
 
     fn end(&self, word: u64, outcome: Outcome) {
@@ -268,8 +262,10 @@ struct Awaited<'a> {
     key: Key,
 }
 
-impl Awaited<'_> {
-    fn poll(&self, cx: &mut Context<'_>) -> Poll<(Outcome, Option<AlignedBuf>)> {
+impl Future for Awaited<'_> {
+    type Output = (Outcome, Option<AlignedBuf>);
+
+    fn poll(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Self::Output> {
         let mut state = self.queue.state.borrow_mut();
         let operation = state.operations.get_mut(self.key);
         let operation = operation.expect("an operation stays while its reactor runs");

@@ -164,9 +164,8 @@ impl Driver {
                 if writable { interest.write.take() } else { None },
             )
         };
-        for waker in [read, write].into_iter().flatten() {
-            waker.wake();
-        }
+        read.into_iter().for_each(Waker::wake);
+        write.into_iter().for_each(Waker::wake);
     }
 
     fn wait_once(&self, events: &mut Vec<libc::epoll_event>, timeout: Option<Duration>) -> io::Result<usize> {
@@ -203,7 +202,8 @@ impl Driver {
         }
         // Rounded up. Rounded down, the reactor would spin for the last fraction of a millisecond.
         let ms = timeout.map_or(-1, |timeout| {
-            libc::c_int::try_from(timeout.as_nanos().div_ceil(1_000_000)).unwrap_or(libc::c_int::MAX)
+            let rounded_up = timeout.saturating_add(Duration::from_nanos(999_999));
+            libc::c_int::try_from(rounded_up.as_millis()).unwrap_or(libc::c_int::MAX)
         });
         // SAFETY: `room` has capacity for `max` events.
         check(unsafe { libc::epoll_wait(fd, room, max, ms) }).map(|count| count as usize)

@@ -1,7 +1,7 @@
 //! A notification without a value: the condition may have changed.
 
 use std::cell::{Cell, RefCell};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::VecDeque;
 use std::future::Future;
 use std::pin::Pin;
 use std::task::{Context, Poll, Waker};
@@ -15,9 +15,10 @@ pub struct Notify {
     /// Set by a `notify_one` without a waiter. At most one is kept.
     permit: Cell<bool>,
     next: Cell<u64>,
-    /// Waiters in order of arrival.
-    waiting: RefCell<BTreeMap<u64, Waker>>,
-    granted: RefCell<BTreeSet<u64>>,
+    /// Waiters in order of arrival, so their tickets ascend. Unlike a map, a queue keeps its memory for the next wait.
+    waiting: RefCell<VecDeque<(u64, Waker)>>,
+    /// The tickets that `notify_one` has chosen, until their next poll.
+    granted: RefCell<VecDeque<u64>>,
 }
 
 impl Notify {
@@ -25,6 +26,7 @@ impl Notify {
         Notify::default()
     }
 
+    #[inline]
     pub fn notified(&self) -> Notified<'_> {
         Notified {
             notify: self,
@@ -36,21 +38,46 @@ impl Notify {
     /// Wakes all waiters. Has no effect on later ones.
     pub fn notify_waiters(&self) {
         self.epoch.set(self.epoch.get() + 1);
-        let waiting = std::mem::take(&mut *self.waiting.borrow_mut());
-        for waker in waiting.into_values() {
+        while let Some((_, waker)) = self.pop_first() {
             waker.wake();
         }
     }
 
     /// Wakes the longest waiter. If there is none, the next one does not wait.
     pub fn notify_one(&self) {
-        let first = self.waiting.borrow_mut().pop_first();
-        match first {
+        match self.pop_first() {
             Some((ticket, waker)) => {
-                self.granted.borrow_mut().insert(ticket);
+                self.granted.borrow_mut().push_back(ticket);
                 waker.wake();
             }
             None => self.permit.set(true),
+        }
+    }
+
+    fn pop_first(&self) -> Option<(u64, Waker)> {
+        self.waiting.borrow_mut().pop_front()
+    }
+
+    fn position(&self, ticket: u64) -> Option<usize> {
+        self.waiting
+            .borrow()
+            .binary_search_by_key(&ticket, |(ticket, _)| *ticket)
+            .ok()
+    }
+
+    /// Returns whether `notify_one` had chosen this waiter.
+    fn take_grant(&self, ticket: u64) -> bool {
+        let mut granted = self.granted.borrow_mut();
+        let index = granted.iter().position(|other| *other == ticket);
+        index.and_then(|index| granted.swap_remove_front(index)).is_some()
+    }
+
+    fn leave(&self, ticket: u64) {
+        if let Some(index) = self.position(ticket) {
+            let waiter = self.waiting.borrow_mut().remove(index);
+            drop(waiter);
+        } else if self.take_grant(ticket) {
+            self.notify_one(); // the chosen waiter no longer waits: wake the next one
         }
     }
 }
@@ -71,31 +98,34 @@ impl Future for Notified<'_> {
         if notify.epoch.get() != self.epoch {
             return Poll::Ready(()); // if `notify_one` chose this waiter too, drop passes that on
         }
-        let ticket = match self.ticket {
-            Some(ticket) if notify.granted.borrow_mut().remove(&ticket) => {
+        match self.ticket {
+            Some(ticket) if notify.take_grant(ticket) => {
                 self.ticket = None;
                 return Poll::Ready(());
             }
-            Some(ticket) => ticket,
+            Some(ticket) => {
+                let index = notify.position(ticket).expect("only a notification ends a wait");
+                notify.waiting.borrow_mut()[index].1.clone_from(cx.waker());
+            }
             None if notify.permit.replace(false) => return Poll::Ready(()),
             None => {
-                let ticket = notify.next.get();
-                notify.next.set(ticket + 1);
-                *self.ticket.insert(ticket)
+                let ticket = notify.next.replace(notify.next.get() + 1);
+                self.ticket = Some(ticket);
+                notify
+                    .waiting
+                    .borrow_mut()
+                    .push_back((ticket, cx.waker().clone()));
             }
-        };
-        notify.waiting.borrow_mut().insert(ticket, cx.waker().clone());
+        }
         Poll::Pending
     }
 }
 
 impl Drop for Notified<'_> {
+    #[inline]
     fn drop(&mut self) {
-        let Some(ticket) = self.ticket else { return };
-        let waker = self.notify.waiting.borrow_mut().remove(&ticket);
-        drop(waker);
-        if self.notify.granted.borrow_mut().remove(&ticket) {
-            self.notify.notify_one(); // `notify_one` chose this waiter, which no longer waits: wake the next one
+        if let Some(ticket) = self.ticket {
+            self.notify.leave(ticket);
         }
     }
 }

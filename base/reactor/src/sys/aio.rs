@@ -1,6 +1,7 @@
 //! Linux's own asynchronous I/O (`io_submit`). The default seccomp profiles of Docker and containerd allow it.
 
 use std::io;
+use std::mem::MaybeUninit;
 use std::os::fd::{AsRawFd, RawFd};
 use std::time::Duration;
 
@@ -80,7 +81,6 @@ impl Command {
 
 /// The kernel's `struct io_event`.
 #[repr(C)]
-#[derive(Clone, Copy, Default)]
 pub(crate) struct Event {
     pub(crate) data: u64,
     command: u64,
@@ -132,9 +132,9 @@ impl Context {
     /// context is dropped.
     pub(crate) unsafe fn submit(&self, commands: &mut [Command]) -> io::Result<usize> {
         let count = commands.len().min(SUBMIT_MAX);
-        let mut pointers = [std::ptr::null_mut::<Command>(); SUBMIT_MAX];
+        let mut pointers = [const { MaybeUninit::<*mut Command>::uninit() }; SUBMIT_MAX];
         for (pointer, command) in pointers.iter_mut().zip(commands) {
-            *pointer = command;
+            pointer.write(command);
         }
         // SAFETY: `count` pointers lead to commands, which the kernel accesses only during the call. The rest is the
         // caller's promise.
@@ -143,8 +143,12 @@ impl Context {
         )
     }
 
-    /// Fills `events` from the start, and returns their number. Waits up to `timeout` for the first one.
-    pub(crate) fn take_events(&self, events: &mut [Event], timeout: Duration) -> io::Result<usize> {
+    /// Fills `events` from the start, and returns that part. Waits up to `timeout` for the first one.
+    pub(crate) fn take_events<'e>(
+        &self,
+        events: &'e mut [MaybeUninit<Event>],
+        timeout: Duration,
+    ) -> io::Result<&'e [Event]> {
         let least = usize::from(!timeout.is_zero());
         let time = libc::timespec {
             tv_sec: timeout.as_secs().try_into().unwrap_or(1),
@@ -152,10 +156,11 @@ impl Context {
         };
         let (max, room) = (events.len(), events.as_mut_ptr());
         // SAFETY: writes at most `max` events to `room`; `time` outlives the call.
-        check_len(
-            unsafe { libc::syscall(libc::SYS_io_getevents, self.0, least, max, room, &raw const time) }
-                as isize,
-        )
+        let result =
+            unsafe { libc::syscall(libc::SYS_io_getevents, self.0, least, max, room, &raw const time) };
+        let count = check_len(result as isize)?;
+        // SAFETY: the kernel has written that many events, which stay borrowed.
+        Ok(unsafe { std::slice::from_raw_parts(room.cast(), count) })
     }
 }
 

@@ -38,14 +38,14 @@ impl Driver {
     }
 
     /// One write from a range of the buffer.
-    pub(crate) async fn write_from(
+    pub(crate) fn write_from(
         self: &Rc<Self>,
         file: OsFile,
         buf: AlignedBuf,
         range: Range<usize>,
         offset: u64,
         sync: Sync,
-    ) -> (AlignedBuf, io::Result<usize>) {
+    ) -> impl Future<Output = (AlignedBuf, io::Result<usize>)> {
         let bytes = &buf[range];
         let len = bytes.len().min(TRANSFER_BYTES_MAX) as u32;
         let flags = match sync {
@@ -57,7 +57,7 @@ impl Driver {
             .rw_flags(flags)
             .build();
         // SAFETY: the entry names `len` bytes of `buf`, whose heap memory does not move with it.
-        unsafe { self.transfer(entry, file, buf) }.await
+        unsafe { self.transfer(entry, file, buf) }
     }
 
     /// # Safety
