@@ -1,6 +1,6 @@
 //! A frame is a big-endian i32 length, followed by that many bytes.
 
-use bytes::{Buf, BufMut, Bytes, BytesMut};
+use bytes::{Buf, Bytes, BytesMut};
 use reactor::SendChunk;
 
 /// Why received bytes are not frames. The connection must be closed.
@@ -18,6 +18,7 @@ pub enum FrameError {
 
 /// Splits the next whole frame off `received`, without its length. `None` if bytes are missing; it allocates nothing
 /// for them.
+#[inline]
 pub fn next_frame(received: &mut BytesMut, bytes_max: usize) -> Result<Option<BytesMut>, FrameError> {
     let Some(size) = announced(received, bytes_max)? else {
         return Ok(None);
@@ -52,6 +53,7 @@ pub(crate) fn leave_frame(record_bytes: usize, frame_bytes: usize) -> bool {
     record_bytes < RECORDS_WITH_FRAME_MIN.max(frame_bytes / PART_OF_FRAME_MIN)
 }
 
+#[inline]
 fn announced(received: &BytesMut, bytes_max: usize) -> Result<Option<usize>, FrameError> {
     let Some(prefix) = received.first_chunk::<4>() else {
         return Ok(None);
@@ -69,6 +71,7 @@ fn announced(received: &BytesMut, bytes_max: usize) -> Result<Option<usize>, Fra
 
 /// Recognises other protocols that clients send to a Kafka port by mistake. As a length, their first bytes mean
 /// hundreds of MiB, so only rejected lengths need this check.
+#[cold]
 fn foreign_protocol(prefix: &[u8; 4]) -> Option<FrameError> {
     match prefix {
         [0x16, 0x03, 0x00..=0x04, _] => Some(FrameError::Tls),
@@ -83,7 +86,7 @@ fn foreign_protocol(prefix: &[u8; 4]) -> Option<FrameError> {
 pub(crate) fn start_frame() -> BytesMut {
     // most responses are smaller: measured 20 to 400 bytes, without Produce and Fetch
     let mut frame = BytesMut::with_capacity(512);
-    frame.put_i32(0);
+    frame.extend_from_slice(&[0; 4]);
     frame
 }
 

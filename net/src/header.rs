@@ -43,6 +43,14 @@ impl RequestHeader {
     /// Splits the header off the front of `frame`. It accepts versions that are not served, because an unknown
     /// version of ApiVersions still gets an answer.
     pub fn split_from(frame: &mut BytesMut) -> Result<RequestHeader, HeaderError> {
+        Self::split_next(frame, &mut StrBytes::new())
+    }
+
+    /// The same for a connection, whose requests usually share one client id. Updates `last_client_id`.
+    pub(crate) fn split_next(
+        frame: &mut BytesMut,
+        last_client_id: &mut StrBytes,
+    ) -> Result<RequestHeader, HeaderError> {
         let mut reader = Reader::new(frame, Encoding::Classic);
         let api_key = reader.i16()?;
         let api_version = reader.i16()?;
@@ -52,8 +60,11 @@ impl RequestHeader {
             None => return Err(HeaderError::UnknownApi { api_key, api_version }),
         };
         let correlation_id = reader.i32()?;
-        // a copy of some ten bytes: a slice would keep the frame, and with it the records, from being owned alone
-        let client_id = StrBytes::from_string(reader.classic_nullable_str()?.unwrap_or_default().to_owned());
+        if !reader.skip_classic_str(last_client_id) {
+            // a copy: a slice would keep the frame, and with it the records, from being owned alone
+            *last_client_id =
+                StrBytes::from_string(reader.classic_nullable_str()?.unwrap_or_default().to_owned());
+        }
         let fixed = reader.position();
         let mut rest = Reader::new(frame.get(fixed..).unwrap_or_default(), Encoding::Flexible);
         if is_flexible {
@@ -65,7 +76,7 @@ impl RequestHeader {
             api_key,
             api_version,
             correlation_id,
-            client_id,
+            client_id: last_client_id.clone(),
         })
     }
 
@@ -101,9 +112,9 @@ pub fn response_encoding(api_key: i16, api_version: i16) -> Encoding {
 
 /// Appends a response header.
 pub fn write_response_header(correlation_id: i32, encoding: Encoding, out: &mut BytesMut) {
-    out.put_i32(correlation_id);
+    out.extend_from_slice(&correlation_id.to_be_bytes());
     if encoding.is_flexible() {
-        out.put_u8(0);
+        out.extend_from_slice(&[0]);
     }
 }
 
@@ -186,5 +197,24 @@ mod tests {
         let mut null_client_id = BytesMut::from(&[0, 3, 0, 1, 0, 0, 0, 1, 0xff, 0xff][..]);
         let header = RequestHeader::split_from(&mut null_client_id).unwrap();
         assert_eq!(&*header.client_id, "");
+    }
+
+    /// Breaks in production: a request counts against the quota of the client id before it.
+    #[test]
+    fn each_request_of_a_connection_has_its_own_client_id() {
+        let mut last = StrBytes::new();
+        for id in ["app", "app", "app2", "ap", "op", "", "", "app"] {
+            let header = RequestHeader {
+                api_key: 0,
+                api_version: 7,
+                correlation_id: 1,
+                client_id: StrBytes::from_static_str(id),
+            };
+            let mut frame = BytesMut::new();
+            header.write(Encoding::Classic, &mut frame);
+            frame.put_slice(b"p2");
+            assert_eq!(RequestHeader::split_next(&mut frame, &mut last), Ok(header));
+            assert_eq!(&frame[..], b"p2");
+        }
     }
 }

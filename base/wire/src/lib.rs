@@ -31,7 +31,7 @@ pub use declaration::bounds;
 pub use limits::{ARRAY_ELEMENTS_MAX, STRING_BYTES_MAX, TAGGED_FIELDS_MAX};
 pub use reader::{Reader, Tag, UnknownTags, WireError};
 pub use value::{Plain, Value};
-pub use writer::{Writer, prefix};
+pub use writer::{Output, Writer, prefix};
 
 /// The two encodings of messages.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -277,6 +277,21 @@ impl<'a> Reader<'a> {
         self.str_of_length(length)
     }
 
+    /// Consumes a string in the classic encoding if it equals `expected`. Returns whether it did.
+    #[inline]
+    pub fn skip_classic_str(&mut self, expected: &str) -> bool {
+        let is_expected = self.bytes[self.at..]
+            .split_first_chunk()
+            .is_some_and(|(length, rest)| {
+                usize::try_from(i16::from_be_bytes(*length)) == Ok(expected.len())
+                    && rest.starts_with(expected.as_bytes())
+            });
+        if is_expected {
+            self.at += size_of::<i16>() + expected.len();
+        }
+        is_expected
+    }
+
     #[inline]
     fn string_length(&mut self) -> Result<Option<usize>> {
         let at = self.at;

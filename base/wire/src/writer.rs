@@ -1,9 +1,28 @@
 //! Encodes values.
 
-use bytes::{BufMut, BytesMut};
+use bytes::BytesMut;
 use uuid::Uuid;
 
 use crate::{Encoding, STRING_BYTES_MAX, Value};
+
+/// The buffer of a [`Writer`]. `BufMut` would cost two calls for each number, because `BytesMut` does not inline it.
+pub trait Output {
+    fn put(&mut self, bytes: &[u8]);
+}
+
+impl Output for BytesMut {
+    #[inline]
+    fn put(&mut self, bytes: &[u8]) {
+        self.extend_from_slice(bytes);
+    }
+}
+
+impl Output for Vec<u8> {
+    #[inline]
+    fn put(&mut self, bytes: &[u8]) {
+        self.extend_from_slice(bytes);
+    }
+}
 
 /// Appends values to a buffer in one of the two encodings.
 #[derive(Debug)]
@@ -13,7 +32,7 @@ pub struct Writer<B = BytesMut> {
     string_bytes_max: usize,
 }
 
-impl<B: BufMut> Writer<B> {
+impl<B: Output> Writer<B> {
     /// A writer of a message.
     pub fn new(out: B, encoding: Encoding) -> Writer<B> {
         Writer {
@@ -46,39 +65,40 @@ impl<B: BufMut> Writer<B> {
     }
 
     pub fn i8(&mut self, value: i8) {
-        self.out.put_i8(value);
+        self.raw(&value.to_be_bytes());
     }
 
     pub fn bool(&mut self, value: bool) {
-        self.out.put_u8(u8::from(value));
+        self.raw(&[u8::from(value)]);
     }
 
     pub fn i16(&mut self, value: i16) {
-        self.out.put_i16(value);
+        self.raw(&value.to_be_bytes());
     }
 
     pub fn i32(&mut self, value: i32) {
-        self.out.put_i32(value);
+        self.raw(&value.to_be_bytes());
     }
 
     pub fn i64(&mut self, value: i64) {
-        self.out.put_i64(value);
+        self.raw(&value.to_be_bytes());
     }
 
     pub fn uuid(&mut self, value: Uuid) {
-        self.out.put_slice(value.as_bytes());
+        self.out.put(value.as_bytes());
     }
 
+    #[inline]
     pub fn raw(&mut self, bytes: &[u8]) {
-        self.out.put_slice(bytes);
+        self.out.put(bytes);
     }
 
     pub fn unsigned_varint(&mut self, mut value: u32) {
         while value >= 0x80 {
-            self.out.put_u8(value as u8 | 0x80);
+            self.raw(&[value as u8 | 0x80]);
             value >>= 7;
         }
-        self.out.put_u8(value as u8);
+        self.raw(&[value as u8]);
     }
 
     pub fn varint(&mut self, value: i32) {
@@ -88,10 +108,10 @@ impl<B: BufMut> Writer<B> {
     pub fn varlong(&mut self, value: i64) {
         let mut raw = ((value << 1) ^ (value >> 63)) as u64;
         while raw >= 0x80 {
-            self.out.put_u8(raw as u8 | 0x80);
+            self.raw(&[raw as u8 | 0x80]);
             raw >>= 7;
         }
-        self.out.put_u8(raw as u8);
+        self.raw(&[raw as u8]);
     }
 
     pub fn string(&mut self, value: &str) {
@@ -105,7 +125,9 @@ impl<B: BufMut> Writer<B> {
             Encoding::Classic => self.i16(value.map_or(-1, |text| text.len() as i16)),
             Encoding::Flexible => self.unsigned_varint(value.map_or(0, |text| text.len() as u32 + 1)),
         }
-        self.raw(value.unwrap_or_default().as_bytes());
+        if let Some(text) = value {
+            self.raw(text.as_bytes());
+        }
     }
 
     pub fn bytes(&mut self, value: &[u8]) {
@@ -142,7 +164,9 @@ impl<B: BufMut> Writer<B> {
 
     /// Ends a struct without tagged fields.
     pub fn end_struct(&mut self) {
-        self.tagged_fields(&[]);
+        if self.encoding.is_flexible() {
+            self.raw(&[0]);
+        }
     }
 
     /// Ends a struct with these encoded tagged fields, in the order of their tags. Classic versions have none.

@@ -235,8 +235,9 @@ impl<S: Service> Connection<S> {
                 return pace;
             }
         }
+        let now = now();
         match result {
-            Ok(true) => self.peer.borrow_mut().handle_received(now(), buffer),
+            Ok(true) => self.peer.borrow_mut().handle_received(now, buffer),
             Ok(false) => self.end_of_stream(buffer),
             Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => self.end_of_stream(buffer),
             Err(error) => self
@@ -244,7 +245,7 @@ impl<S: Service> Connection<S> {
                 .borrow_mut()
                 .handle_failure(CloseReason::Io(error.kind())),
         }
-        self.pump();
+        self.pump_at(now);
         pace
     }
 
@@ -389,7 +390,10 @@ impl<S: Service> Connection<S> {
 
     /// Carries out the peer's actions. To be called after every `handle_*`.
     fn pump(self: &Rc<Self>) {
-        let now = now();
+        self.pump_at(now());
+    }
+
+    fn pump_at(self: &Rc<Self>, now: Instant) {
         loop {
             self.count_answers();
             let action = self.peer.borrow_mut().poll_action(now);
@@ -508,11 +512,12 @@ impl<S: Service> Connection<S> {
             let reply = handler.await;
             drop(running);
             let connection = answer.connection.upgrade();
-            answer.give(reply);
+            let now = now();
+            answer.give(reply, now);
             // In the first poll, the pump that has started this handler goes on. A second one would nest for each request.
             if let Some(connection) = connection.filter(|connection| !connection.is_starting.get()) {
                 connection.waiting.borrow_mut().remove(&number);
-                connection.pump();
+                connection.pump_at(now);
             }
         });
         let was_starting = self.is_starting.replace(true);
@@ -586,14 +591,14 @@ struct Answer<S: Service> {
 }
 
 impl<S: Service> Answer<S> {
-    fn give(self, reply: Reply) {
+    fn give(self, reply: Reply, now: Instant) {
         if let Some(connection) = self.connection.upgrade() {
             connection
                 .peer
                 .borrow_mut()
-                .handle_answer(now(), self.number, reply);
+                .handle_answer(now, self.number, reply);
             if let Some(delay) = connection.context.throttle.take() {
-                let until = now() + delay;
+                let until = now + delay;
                 connection.peer.borrow_mut().handle_throttled(until);
                 reactor::spawn(go_on_at(until, self.connection.clone())).detach();
             }

@@ -14,6 +14,7 @@
 use std::collections::VecDeque;
 
 use bytes::BytesMut;
+use kafka_protocol::protocol::StrBytes;
 use reactor::{Instant, SendChunk};
 
 use super::work_memory::Room;
@@ -29,6 +30,10 @@ const SEND_BYTES: usize = 256 * 1024;
 /// its own, or an idle connection would keep the memory of its largest request. This copies at most one receive, and
 /// usually nothing.
 const SHARED_REST_BYTES_MAX: usize = 16 * 1024;
+
+/// A long request is expected again within this number of receives. A producer's last request of a round is often short, and the long
+/// one after it would otherwise be copied once more.
+const LONG_EXPECTED_FOR: u8 = 3;
 
 /// Counts the requests of a connection, from 0 on.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -96,8 +101,9 @@ pub struct Peer {
     ended: bool,
     /// Received bytes that are not split into frames yet.
     buffer: BytesMut,
-    /// The last request was long.
-    expects_long: bool,
+    /// Counts down from the last long request.
+    long_expected_for: u8,
+    last_client_id: StrBytes,
     /// Requests whose answers are not sent yet, in request order. The first has the number `first`.
     slots: VecDeque<Slot>,
     first: u64,
@@ -127,7 +133,8 @@ impl Peer {
             phase: Phase::Open,
             ended: false,
             buffer: BytesMut::new(),
-            expects_long: false,
+            long_expected_for: 0,
+            last_client_id: StrBytes::new(),
             slots: VecDeque::new(),
             first: 0,
             running_pipelined: 0,
@@ -174,7 +181,7 @@ impl Peer {
             Phase::Open if self.is_full() || self.muted_until.is_some() => Reading::Paused,
             Phase::Open => match missing_bytes(&self.buffer, self.limits.request_bytes_max) {
                 Ok(Some(missing)) if missing > 0 => Reading::Exactly(missing),
-                _ if self.expects_long && self.buffer.is_empty() => Reading::Length,
+                _ if self.long_expected_for > 0 && self.buffer.is_empty() => Reading::Length,
                 _ => Reading::Any,
             },
         }
@@ -198,7 +205,7 @@ impl Peer {
     fn cut_frames(&mut self, now: Instant) {
         let before = self.buffer.len();
         let mut longest = 0;
-        while self.phase == Phase::Open && !self.is_full() {
+        while !self.buffer.is_empty() && self.phase == Phase::Open && !self.is_full() {
             match next_frame(&mut self.buffer, self.limits.request_bytes_max) {
                 Ok(Some(frame)) => {
                     longest = longest.max(frame.len());
@@ -208,8 +215,10 @@ impl Peer {
                 Err(error) => self.drain(error.into()),
             }
         }
-        if longest > 0 {
-            self.expects_long = longest > SHARED_REST_BYTES_MAX;
+        if longest > SHARED_REST_BYTES_MAX {
+            self.long_expected_for = LONG_EXPECTED_FOR;
+        } else if longest > 0 {
+            self.long_expected_for = self.long_expected_for.saturating_sub(1);
         }
         let left = self.buffer.len();
         let shrank = left <= SHARED_REST_BYTES_MAX && before > SHARED_REST_BYTES_MAX;
@@ -220,7 +229,7 @@ impl Peer {
 
     fn take_frame(&mut self, now: Instant, mut body: BytesMut) {
         let bytes = body.len() + 4;
-        match RequestHeader::split_from(&mut body) {
+        match RequestHeader::split_next(&mut body, &mut self.last_client_id) {
             Ok(header) => {
                 self.last_progress = now;
                 let frame = Frame {
@@ -360,13 +369,23 @@ impl Peer {
     }
 
     /// The next action. Sends come first, so that clients wait least.
+    #[inline]
     pub fn poll_action(&mut self, now: Instant) -> Option<Action> {
-        self.poll_send()
-            .or_else(|| self.poll_start(now))
-            .or_else(|| self.poll_close())
+        if let Some(Slot::Answered(_)) = self.slots.front()
+            && let Some(pieces) = self.poll_send()
+        {
+            return Some(Action::Send(pieces));
+        }
+        self.lacks_room = None;
+        let may_have_request = !self.buffer.is_empty() || matches!(self.slots.back(), Some(Slot::Waiting(_)));
+        if may_have_request && let Some(start) = self.poll_start(now) {
+            return Some(start);
+        }
+        let is_open = matches!(self.phase, Phase::Open) && !self.ended;
+        if is_open { None } else { self.poll_close() }
     }
 
-    fn poll_send(&mut self) -> Option<Action> {
+    fn poll_send(&mut self) -> Option<Vec<SendChunk>> {
         if self.sending.is_some() || self.phase == Phase::Closed {
             return None;
         }
@@ -376,7 +395,7 @@ impl Peer {
             return None;
         }
         self.sending = Some(sending);
-        Some(Action::Send(gathered))
+        Some(gathered)
     }
 
     /// Adds the answers that have come since an [`Action::Send`] to its chunks, of which none is sent yet. Returns whether
@@ -415,12 +434,13 @@ impl Peer {
     }
 
     fn poll_start(&mut self, now: Instant) -> Option<Action> {
-        self.lacks_room = None;
         let is_held = self.muted_until.is_some() || self.unsent_bytes >= self.limits.unsent_bytes_max;
         if self.phase == Phase::Closed || is_held {
             return None;
         }
-        self.cut_frames(now); // some may have arrived while there was no free slot
+        if !self.buffer.is_empty() {
+            self.cut_frames(now); // some may have arrived while there was no free slot
+        }
         let begun = |slot: &Slot| !matches!(slot, Slot::Waiting(_));
         let index = self.slots.partition_point(begun); // requests begin in order: the waiting ones are the last
         let slot = self.slots.get_mut(index)?;
@@ -498,7 +518,12 @@ mod tests {
         // A cache of recent records would take twice the memory that it may have.
         let now = reactor::now();
         let mut peer = Peer::new(Limits::default(), |_| Conduct::default(), now);
-        for (bytes, next) in [(100_000, Reading::Length), (100, Reading::Any)] {
+        for (bytes, next) in [
+            (100_000, Reading::Length),
+            (100, Reading::Length),
+            (100, Reading::Length),
+            (100, Reading::Any),
+        ] {
             let mut buffer = BytesMut::from(&i32::to_be_bytes(bytes)[..]);
             buffer.extend_from_slice(&[0, 0, 0, 7, 0, 0, 0, 1, 0xff, 0xff]);
             buffer.resize(bytes as usize + 4, 0);

@@ -224,6 +224,7 @@ impl Account {
         self.0.idle_bytes.get().unwrap_or(self.0.entry_bytes.get())
     }
 
+    #[inline]
     pub(super) fn set_answer_bytes(&self, bytes: usize) {
         self.0.set_answer_bytes(bytes);
     }
@@ -271,6 +272,7 @@ impl fmt::Debug for Account {
 }
 
 impl Balance {
+    #[inline]
     fn set_answer_bytes(&self, bytes: usize) {
         let old = self.answer_bytes.replace(bytes);
         if old != bytes {
