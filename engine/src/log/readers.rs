@@ -220,6 +220,10 @@ impl Readers {
         self.intake = Some(Intake { earlier, later, last });
     }
 
+    pub(super) fn has_present(&self, now: Instant) -> bool {
+        self.readers.iter().any(|reader| reader.is_present(now))
+    }
+
     /// Whether anybody reads the log, or is expected to.
     pub(super) fn has_any(&self, now: Instant) -> bool {
         let counts = |reader: &Reader| reader.is_present(now) || reader.is_expected(now);

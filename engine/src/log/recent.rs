@@ -7,6 +7,7 @@ use std::rc::Rc;
 
 use types::Offset;
 
+use super::config::Durability;
 use super::handle::{Inner, Log};
 use super::readers::{AbsentConsumer, Claim, ReaderId};
 use super::record_cache::{CHUNKS_PER_TURN, CacheShare, Kept, RecordCache};
@@ -102,7 +103,10 @@ impl State {
         // What no reader waits for must not grow with the number of shards.
         let (first, now) = (tail.first_offset(), reactor::now());
         let wanted = first.and_then(|first| self.readers.next_wanted(now, first));
-        let unwanted_bytes = match self.readers.is_unread(now) {
+        // A request's memory that is free at once takes the next request while it is still in the processor's cache.
+        let is_in_page_cache =
+            self.config.durability == Durability::PageCache && !self.readers.has_present(now);
+        let unwanted_bytes = match is_in_page_cache || self.readers.is_unread(now) {
             true => 0,
             false => kept_bytes / port.journal.cache().shard_count(),
         };
