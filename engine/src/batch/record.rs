@@ -96,8 +96,8 @@ impl<'a> RawRecord<'a> {
             });
         }
         let bytes = body.0;
-        for _ in 0..count {
-            read_header(&mut body)?;
+        if count > 0 {
+            body = after_headers(body, count)?;
         }
         if !body.0.is_empty() {
             let announced = announced as usize;
@@ -116,11 +116,19 @@ impl<'a> RawRecord<'a> {
     }
 }
 
+#[inline(always)] // a call would move the cursor from registers to memory
 fn nullable<'a>(cursor: &mut Cursor<'a>) -> Result<Option<&'a [u8]>, RecordFault> {
     match cursor.varint()? {
         -1 => Ok(None),
         length => cursor.take(length).map(Some),
     }
+}
+
+fn after_headers(mut cursor: Cursor<'_>, count: i32) -> Result<Cursor<'_>, RecordFault> {
+    for _ in 0..count {
+        read_header(&mut cursor)?;
+    }
+    Ok(cursor)
 }
 
 fn read_header<'a>(cursor: &mut Cursor<'a>) -> Result<RecordHeader<'a>, RecordFault> {

@@ -32,13 +32,9 @@ impl<'a> Cursor<'a> {
 
     /// Reads at most five bytes. Rejects a fifth byte that does not fit 32 bits: Kafka would drop its high bits, other
     /// clients would not.
-    #[inline]
+    #[inline(always)]
     pub(super) fn varint(&mut self) -> Result<i32, RecordFault> {
-        let first = self.byte()?;
-        if first < 0x80 {
-            return Ok(unzigzag(u64::from(first)) as i32);
-        }
-        let value = self.long(first)?;
+        let value = self.unsigned()?;
         if value > u64::from(u32::MAX) {
             Err(RecordFault::Varint)
         } else {
@@ -47,19 +43,28 @@ impl<'a> Cursor<'a> {
     }
 
     /// Reads at most ten bytes.
-    #[inline]
+    #[inline(always)]
     pub(super) fn varlong(&mut self) -> Result<i64, RecordFault> {
-        let first = self.byte()?;
-        if first < 0x80 {
-            Ok(unzigzag(u64::from(first)))
-        } else {
-            Ok(unzigzag(self.long(first)?))
-        }
+        self.unsigned().map(unzigzag)
     }
 
-    fn long(&mut self, first: u8) -> Result<u64, RecordFault> {
-        let mut value = u64::from(first & 0x7f);
-        for shift in (7..=63).step_by(7) {
+    /// Two bytes cover the lengths of records below 8 KiB.
+    #[inline(always)]
+    fn unsigned(&mut self) -> Result<u64, RecordFault> {
+        let value;
+        (value, self.0) = match *self.0 {
+            [low @ ..0x80, ref rest @ ..] => (u64::from(low), rest),
+            [low, high @ ..0x80, ref rest @ ..] => (u64::from(low & 0x7f) | u64::from(high) << 7, rest),
+            _ => self.long()?,
+        };
+        Ok(value)
+    }
+
+    /// Returns a number of any length, and the bytes after it.
+    #[inline(never)]
+    fn long(mut self) -> Result<(u64, &'a [u8]), RecordFault> {
+        let mut value = 0;
+        for shift in (0..=63).step_by(7) {
             let byte = self.byte()?;
             let bits = u64::from(byte & 0x7f);
             if shift == 63 && byte > 1 {
@@ -67,7 +72,7 @@ impl<'a> Cursor<'a> {
             }
             value |= bits << shift;
             if byte < 0x80 {
-                return Ok(value);
+                return Ok((value, self.0));
             }
         }
         Err(RecordFault::Varint)
