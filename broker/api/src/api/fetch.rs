@@ -63,7 +63,8 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
             correlation_id,
             client_id: call.request.header.client_id.clone(),
         };
-        return Ok(replication::answer(shard, follower, request).await);
+        // boxed: consumers must not pay for the size of this future
+        return Ok(Box::pin(replication::answer(shard, follower, request)).await);
     }
     let quota = call.quota(&shard, QuotaKey::ConsumerByteRate);
     let limit = shard.node.config.fetch.answer_max_bytes;
