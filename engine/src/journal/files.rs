@@ -212,8 +212,8 @@ impl Files {
         let is_near_end = self.is_waiting() || is_used && room.sum::<u64>() < self.layout.file_bytes / 2;
         // The small first file does not count: in a ring of two, no checkpoint would end before that file is full.
         let all = self.full.iter().chain(&self.free).chain([&self.current]);
-        let count = all.filter(|file| file.bytes == self.layout.file_bytes).count();
-        if !is_near_end || self.is_making || count >= self.files_max {
+        let count = || all.filter(|file| file.bytes == self.layout.file_bytes).count();
+        if !is_near_end || self.is_making || count() >= self.files_max {
             return None;
         }
         self.is_making = true;

@@ -60,7 +60,7 @@ impl Journal {
         let file_system = FileSystem::open(log_dir)
             .map_err(|source| JournalError::io(log_dir, "open directory", source))?;
         let shared = Rc::new(Shared::new(config, files, file_system));
-        reactor::spawn(writer::run(shared.clone())).detach();
+        writer::start(&shared);
         reactor::spawn(checkpoint::run(shared.clone())).detach();
         reactor::spawn(settle::run(shared.clone())).detach();
         reactor::spawn(erase::run(shared.clone())).detach();

@@ -60,6 +60,8 @@ pub(super) struct State {
     /// Groups to write, oldest first. The last one still takes entries. Bounded by the requests in flight.
     groups: VecDeque<Group>,
     in_flight: VecDeque<InFlight>,
+    /// The emptied list of the last durable group, for the next one.
+    spare_wakers: Vec<Waker>,
     /// When the last write started.
     last_write: Instant,
     /// When the first entry of the oldest waiting group was added.
@@ -76,6 +78,8 @@ pub(super) struct State {
     pub(super) last_filled: u64,
     /// No later write begins before this sequence is durable.
     written_alone: u64,
+    /// The write of a [`Next::Rewind`] is in flight.
+    is_rewinding: bool,
     /// The erasure that follows the running one.
     pub(super) erasure: Option<erase::Request>,
     fault: Option<JournalFault>,
@@ -166,7 +170,8 @@ impl State {
         })
     }
 
-    fn open_group(&mut self, group: Group) {
+    fn open_group(&mut self, mut group: Group) {
+        std::mem::swap(&mut group.wakers, &mut self.spare_wakers);
         if self.groups.is_empty() {
             self.first_append = now();
         }
@@ -227,6 +232,7 @@ impl Shared {
                 files,
                 groups: VecDeque::new(),
                 in_flight: VecDeque::new(),
+                spare_wakers: Vec::new(),
                 last_write: Instant::default(),
                 first_append: Instant::default(),
                 writes_in_company: 0,
@@ -236,6 +242,7 @@ impl Shared {
                 durable_replay_from: 1,
                 last_filled: 0,
                 written_alone: 0,
+                is_rewinding: false,
                 erasure: None,
                 fault: None,
                 dirty: Vec::new(),
@@ -314,7 +321,7 @@ impl Shared {
         let may_overlap = state.in_flight.len() < self.config.writes_in_flight_max
             && state.durable >= state.written_alone
             && !state.is_checkpoint_late;
-        if !(is_alone || is_worth && may_overlap) {
+        if state.is_rewinding || !(is_alone || is_worth && may_overlap) {
             return Next::Wait;
         }
         let interval = Duration::from_micros(self.config.write_interval_us.load(Ordering::Relaxed));
@@ -328,6 +335,7 @@ impl Shared {
         if state.is_stuck()
             && let Some(write) = state.rewind_stuck(self.journal_id)
         {
+            state.is_rewinding = true;
             return Next::Rewind(write);
         }
         let Some((file, position)) = state.files.place(bytes, sequence) else {
@@ -356,12 +364,23 @@ impl Shared {
         if state.bytes_since_checkpoint >= self.config.checkpoint_bytes {
             self.checkpoint.notify_one();
         }
+        if !state.groups.is_empty() {
+            self.work.notify_one(); // another task may write the next group
+        }
         Next::Write(Write {
             sequence,
             buf,
             file,
             position,
         })
+    }
+
+    /// Handles the end of the write of a [`Next::Rewind`].
+    pub(super) fn rewound(&self, result: io::Result<()>) {
+        self.state.borrow_mut().is_rewinding = false;
+        if let Err(error) = result {
+            self.fail("write journal", error);
+        }
     }
 
     /// Handles the end of a write. Wakes the tasks whose records are now durable.
@@ -381,7 +400,7 @@ impl Shared {
             if let Some(write) = state.in_flight.get_mut(at) {
                 write.is_done = true;
                 if planted::is(Bug::JournalAcknowledgedOutOfOrder) {
-                    ready.push(std::mem::take(&mut write.wakers));
+                    ready.append(&mut write.wakers);
                 }
             }
             while state.in_flight.front().is_some_and(|write| write.is_done) {
@@ -389,14 +408,18 @@ impl Shared {
                 if let Some(write) = state.in_flight.pop_front() {
                     state.backlog_bytes = state.backlog_bytes.saturating_sub(write.bytes);
                     state.durable_replay_from = write.replay_from;
-                    ready.push(write.wakers);
+                    match ready.is_empty() {
+                        true => ready = write.wakers,
+                        false => ready.extend(write.wakers),
+                    }
                 }
             }
+            if !state.groups.is_empty() || state.is_closing {
+                self.work.notify_one();
+            }
         }
-        self.work.notify_one();
-        for waker in ready.into_iter().flatten() {
-            waker.wake();
-        }
+        ready.drain(..).for_each(Waker::wake);
+        self.state.borrow_mut().spare_wakers = ready;
     }
 
     /// Marks the journal as failed. The kernel reports a failed write only once, so no later success can be trusted.

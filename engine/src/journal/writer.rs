@@ -9,19 +9,26 @@ use crate::log::fault::is_shortage;
 
 const WRITE_AGAIN_AFTER: Duration = Duration::from_millis(50);
 
+/// Starts one task for each write that may be in flight.
+pub(super) fn start(shared: &Rc<Shared>) {
+    for _ in 0..shared.config.writes_in_flight_max.max(1) {
+        reactor::spawn(run(shared.clone())).detach();
+    }
+}
+
 /// Runs until the journal is closed or fails.
-pub(super) async fn run(shared: Rc<Shared>) {
+async fn run(shared: Rc<Shared>) {
     loop {
         match shared.next_write() {
             Next::Write(write) => {
-                reactor::spawn(write_group(shared.clone(), write)).detach();
                 make_file_if_wanted(&shared);
-                continue;
+                let sequence = write.sequence;
+                let result = write_frame(&shared, write).await;
+                shared.written(sequence, result);
             }
             Next::Rewind(write) => {
-                if let Err(error) = write_frame(&shared, write).await {
-                    shared.fail("write journal", error);
-                }
+                let result = write_frame(&shared, write).await;
+                shared.rewound(result);
                 continue;
             }
             Next::Full => {
@@ -34,16 +41,10 @@ pub(super) async fn run(shared: Rc<Shared>) {
                 continue;
             }
             Next::Wait => {}
-            Next::End => return,
+            Next::End => return shared.work.notify_one(), // the next task ends, too
         }
         shared.work.notified().await;
     }
-}
-
-async fn write_group(shared: Rc<Shared>, write: Write) {
-    let sequence = write.sequence;
-    let result = write_frame(&shared, write).await;
-    shared.written(sequence, result);
 }
 
 /// A write may fail for lack of memory or disk space; file systems that copy on write need space for any block. Such a write is
