@@ -6,6 +6,7 @@ use std::alloc::{Layout, alloc_zeroed, dealloc, handle_alloc_error};
 use std::cell::RefCell;
 use std::collections::VecDeque;
 use std::fmt;
+use std::mem::ManuallyDrop;
 use std::ops::{Deref, DerefMut, Range};
 use std::ptr::NonNull;
 use std::sync::Arc;
@@ -23,9 +24,8 @@ pub const BLOCK_BYTES: usize = 4096;
 /// kept, because the first touch of a page costs more than the disk (0.4-0.8 s per GB, measured). The memory of
 /// a buffer from an [`Arena`](crate::Arena) returns there.
 pub struct AlignedBuf {
-    memory: Memory,
-    capacity: usize,
-    len: usize,
+    /// One pointer, because a write moves its buffer through several futures.
+    memory: ManuallyDrop<Box<Memory>>,
 }
 
 impl AlignedBuf {
@@ -36,10 +36,13 @@ impl AlignedBuf {
             .try_with(|pool| pool.borrow_mut().take(capacity))
             .ok()
             .flatten();
+        AlignedBuf::of(pooled.unwrap_or_else(|| Memory::new(capacity)), capacity)
+    }
+
+    fn of(mut memory: Box<Memory>, capacity: usize) -> AlignedBuf {
+        (memory.len, memory.capacity) = (0, capacity);
         AlignedBuf {
-            memory: pooled.unwrap_or_else(|| Memory::new(capacity)),
-            capacity,
-            len: 0,
+            memory: ManuallyDrop::new(memory),
         }
     }
 
@@ -49,27 +52,17 @@ impl AlignedBuf {
     /// The `capacity` bytes from `start` on are whole, initialised blocks of `region`. Nobody else accesses them while the
     /// region lives.
     pub(crate) unsafe fn in_region(region: Arc<Region>, start: NonNull<u8>, capacity: usize) -> AlignedBuf {
-        let memory = Memory {
-            start,
-            bytes: capacity,
-            zeros: 0..0,
-            region: Some(region),
-        };
-        AlignedBuf {
-            memory,
-            capacity,
-            len: 0,
-        }
+        AlignedBuf::of(Memory::at(start, capacity, Some(region)), capacity)
     }
 
     pub fn capacity(&self) -> usize {
-        self.capacity
+        self.memory.capacity
     }
 
     /// Free bytes.
     #[inline]
     pub fn room(&self) -> usize {
-        self.capacity - self.len
+        self.memory.capacity - self.memory.len
     }
 
     /// # Panics
@@ -82,8 +75,8 @@ impl AlignedBuf {
             bytes.len(),
             self.room()
         );
-        let start = self.len;
-        self.len += bytes.len();
+        let start = self.memory.len;
+        self.memory.len += bytes.len();
         self[start..].copy_from_slice(bytes);
     }
 
@@ -97,29 +90,29 @@ impl AlignedBuf {
             "{count} bytes into room for {}",
             self.room()
         );
-        let (start, end) = (self.len, self.len + count);
+        let (start, end) = (self.memory.len, self.memory.len + count);
         let known = &self.memory.zeros;
         let unknown_end = if known.end >= end {
             known.start.clamp(start, end)
         } else {
             end
         };
-        self.len = end;
+        self.memory.len = end;
         self[start..unknown_end].fill(0);
         self.memory.zeros = start..end;
     }
 
     /// Appends zeros up to the end of a block.
     pub fn pad_to_block(&mut self) {
-        self.extend_with_zeros(self.len.next_multiple_of(BLOCK_BYTES) - self.len);
+        self.extend_with_zeros(self.memory.len.next_multiple_of(BLOCK_BYTES) - self.memory.len);
     }
 
     pub fn clear(&mut self) {
-        self.len = 0;
+        self.memory.len = 0;
     }
 
     pub fn truncate(&mut self, len: usize) {
-        self.len = self.len.min(len);
+        self.memory.len = self.memory.len.min(len);
     }
 
     /// Converts the buffer without a copy. The memory returns to the pool with the last clone.
@@ -129,14 +122,15 @@ impl AlignedBuf {
 
     /// The whole capacity. Bytes after the length are old content.
     pub(crate) fn all_mut(&mut self) -> &mut [u8] {
-        self.memory.front_mut(self.capacity)
+        let capacity = self.memory.capacity;
+        self.memory.front_mut(capacity)
     }
 
     /// # Panics
     /// If `len` is beyond the capacity.
     pub(crate) fn set_len(&mut self, len: usize) {
-        assert!(len <= self.capacity);
-        self.len = len;
+        assert!(len <= self.memory.capacity);
+        self.memory.len = len;
     }
 }
 
@@ -145,14 +139,15 @@ impl Deref for AlignedBuf {
 
     fn deref(&self) -> &[u8] {
         // SAFETY: `len <= capacity` bytes are ours, initialised, and borrowed with `self`.
-        unsafe { std::slice::from_raw_parts(self.memory.start.as_ptr(), self.len) }
+        unsafe { std::slice::from_raw_parts(self.memory.start.as_ptr(), self.memory.len) }
     }
 }
 
 impl DerefMut for AlignedBuf {
     #[inline]
     fn deref_mut(&mut self) -> &mut [u8] {
-        self.memory.front_mut(self.len)
+        let len = self.memory.len;
+        self.memory.front_mut(len)
     }
 }
 
@@ -164,13 +159,18 @@ impl AsRef<[u8]> for AlignedBuf {
 
 impl fmt::Debug for AlignedBuf {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "AlignedBuf({} of {} bytes)", self.len, self.capacity)
+        write!(
+            f,
+            "AlignedBuf({} of {} bytes)",
+            self.memory.len, self.memory.capacity
+        )
     }
 }
 
 impl Drop for AlignedBuf {
     fn drop(&mut self) {
-        let memory = std::mem::replace(&mut self.memory, Memory::NOTHING);
+        // SAFETY: nothing uses the field after this drop.
+        let memory = unsafe { ManuallyDrop::take(&mut self.memory) };
         // a thread that ends has no pool any more, so the memory is freed
         let _ = POOL.try_with(|pool| {
             if let Ok(mut pool) = pool.try_borrow_mut() {
@@ -180,10 +180,12 @@ impl Drop for AlignedBuf {
     }
 }
 
-/// `bytes` initialised bytes, aligned to a block. Empty if `bytes` is 0.
+/// `bytes` initialised bytes, aligned to a block. Its buffer has `len <= capacity <= bytes` of them.
 struct Memory {
     start: NonNull<u8>,
     bytes: usize,
+    capacity: usize,
+    len: usize,
     /// The last padding, as far as nobody could write to it since. A small frame of the journal is mostly padding.
     zeros: Range<usize>,
     /// The owner of the bytes. `None`: they are an allocation of the heap.
@@ -196,27 +198,26 @@ unsafe impl Send for Memory {}
 unsafe impl Sync for Memory {}
 
 impl Memory {
-    const NOTHING: Memory = Memory {
-        start: NonNull::dangling(),
-        bytes: 0,
-        zeros: 0..0,
-        region: None,
-    };
+    fn at(start: NonNull<u8>, bytes: usize, region: Option<Arc<Region>>) -> Box<Memory> {
+        Box::new(Memory {
+            start,
+            bytes,
+            capacity: 0,
+            len: 0,
+            zeros: 0..0,
+            region,
+        })
+    }
 
     /// `bytes` is a positive multiple of a block.
-    fn new(bytes: usize) -> Memory {
+    fn new(bytes: usize) -> Box<Memory> {
         let layout = Memory::layout(bytes);
         // SAFETY: the layout's size is positive.
         let start = unsafe { alloc_zeroed(layout) };
         let Some(start) = NonNull::new(start) else {
             handle_alloc_error(layout)
         };
-        Memory {
-            start,
-            bytes,
-            zeros: 0..0,
-            region: None,
-        }
+        Memory::at(start, bytes, None)
     }
 
     /// The only way to change bytes.
@@ -235,7 +236,7 @@ impl Memory {
 
 impl Drop for Memory {
     fn drop(&mut self) {
-        if self.bytes > 0 && self.region.is_none() {
+        if self.region.is_none() {
             // SAFETY: `new` allocated it with this layout, and it is freed once.
             unsafe { dealloc(self.start.as_ptr(), Memory::layout(self.bytes)) };
         }
@@ -253,27 +254,28 @@ thread_local! {
 
 /// `bytes` is the total size of `free`. The last returned buffer is at the back.
 struct Pool {
-    free: VecDeque<Memory>,
+    free: VecDeque<Box<Memory>>,
     bytes: usize,
 }
 
 impl Pool {
     /// Takes a buffer that fits and wastes less than half of its size. Prefers the last used one, which processor
     /// caches may still hold.
-    fn take(&mut self, capacity: usize) -> Option<Memory> {
+    fn take(&mut self, capacity: usize) -> Option<Box<Memory>> {
         let fits = |memory: &Memory| (capacity..2 * capacity).contains(&memory.bytes);
-        let at = self.free.iter().rposition(fits)?;
-        let memory = match at + 1 == self.free.len() {
+        let memory = match self.free.back().is_some_and(|last| fits(last)) {
             true => self.free.pop_back()?,
-            false => self.free.remove(at)?,
+            false => self
+                .free
+                .remove(self.free.iter().rposition(|other| fits(other))?)?,
         };
         self.bytes -= memory.bytes;
         Some(memory)
     }
 
     /// Returns a buffer to the pool. If the pool is full, frees those that were unused for the longest time.
-    fn put(&mut self, memory: Memory) {
-        if memory.bytes == 0 || memory.bytes > POOL_BYTES_MAX || memory.region.is_some() {
+    fn put(&mut self, memory: Box<Memory>) {
+        if memory.bytes > POOL_BYTES_MAX || memory.region.is_some() {
             return;
         }
         self.bytes += memory.bytes;

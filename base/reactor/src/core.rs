@@ -4,6 +4,7 @@ use std::any::Any;
 use std::cell::{Cell, RefCell};
 use std::collections::VecDeque;
 use std::future::Future;
+use std::mem::ManuallyDrop;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::pin::Pin;
 use std::rc::Rc;
@@ -58,14 +59,13 @@ pub(crate) struct Core {
 }
 
 thread_local! {
-    static CURRENT: RefCell<Option<Rc<Core>>> = const { RefCell::new(None) };
+    /// [`Entered`] empties it. With a destructor, each access would check whether that has run.
+    static CURRENT: ManuallyDrop<RefCell<Option<Rc<Core>>>> = const { ManuallyDrop::new(RefCell::new(None)) };
 }
 
 /// Calls `f` with this thread's reactor, if there is one.
 pub(crate) fn with<R>(f: impl FnOnce(&Rc<Core>) -> R) -> Option<R> {
-    CURRENT
-        .try_with(|current| current.try_borrow().ok()?.as_ref().map(f))
-        .ok()?
+    CURRENT.with(|current| current.try_borrow().ok()?.as_ref().map(f))
 }
 
 /// This thread's reactor. Panics if there is none, which is a bug of the caller.

@@ -141,7 +141,7 @@ impl DiskQueue {
     /// Starts the queued commands. Returns true if the kernel has refused one: its task is ready then.
     pub(super) fn submit(&self) -> bool {
         let mut is_refused = false;
-        loop {
+        while !self.state.borrow().queued.is_empty() {
             let refused = {
                 let state = &mut *self.state.borrow_mut();
                 let count = state.queued.len().min(RUNNING_MAX - state.running);
@@ -152,7 +152,10 @@ impl DiskQueue {
                 // SAFETY: the operation of each command owns its file and buffer. It stays in the slab until it has an
                 // outcome, and the slab outlives the context. `remote` owns the bell.
                 if let Ok(taken @ 1..) = unsafe { context.submit(commands) } {
-                    state.queued.drain(..taken);
+                    match taken == state.queued.len() {
+                        true => state.queued.clear(),
+                        false => drop(state.queued.drain(..taken)),
+                    }
                     state.running += taken;
                     continue;
                 }
@@ -163,6 +166,7 @@ impl DiskQueue {
                 is_refused = true;
             }
         }
+        is_refused
     }
 
     /// Wakes the tasks whose commands have ended. To be called after the bell has rung.

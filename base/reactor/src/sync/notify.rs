@@ -18,7 +18,7 @@ pub struct Notify {
     /// Waiters in order of arrival, so their tickets ascend. Unlike a map, a queue keeps its memory for the next wait.
     waiting: RefCell<VecDeque<(u64, Waker)>>,
     /// The tickets that `notify_one` has chosen, until their next poll.
-    granted: RefCell<VecDeque<u64>>,
+    granted: RefCell<Vec<u64>>,
 }
 
 impl Notify {
@@ -47,7 +47,7 @@ impl Notify {
     pub fn notify_one(&self) {
         match self.pop_first() {
             Some((ticket, waker)) => {
-                self.granted.borrow_mut().push_back(ticket);
+                self.granted.borrow_mut().push(ticket);
                 waker.wake();
             }
             None => self.permit.set(true),
@@ -69,7 +69,7 @@ impl Notify {
     fn take_grant(&self, ticket: u64) -> bool {
         let mut granted = self.granted.borrow_mut();
         let index = granted.iter().position(|other| *other == ticket);
-        index.and_then(|index| granted.swap_remove_front(index)).is_some()
+        index.map(|index| granted.swap_remove(index)).is_some()
     }
 
     fn leave(&self, ticket: u64) {

@@ -174,11 +174,22 @@ pub(crate) fn send(socket: RawFd, slices: &[io::IoSlice<'_>], more: bool) -> io:
     })
 }
 
-/// Like [`send`] for one slice, which spares the kernel the copy of a header and a list.
+/// Like [`send`] for one slice, which spares the kernel the copy of a header and a list. libc's wrapper would make it a
+/// cancellation point, with two atomic operations.
 pub(crate) fn send_one(socket: RawFd, bytes: &[u8]) -> io::Result<usize> {
     let flags = libc::MSG_NOSIGNAL | libc::MSG_DONTWAIT;
     // SAFETY: only reads `bytes`, which are borrowed for the call.
-    check_len(unsafe { libc::send(socket, bytes.as_ptr().cast(), bytes.len(), flags) })
+    check_len(unsafe {
+        libc::syscall(
+            libc::SYS_sendto,
+            socket,
+            bytes.as_ptr(),
+            bytes.len(),
+            flags,
+            0usize,
+            0usize,
+        )
+    } as isize)
 }
 
 fn name_of(
