@@ -76,6 +76,19 @@ impl<'a> RawRecord<'a> {
     /// Reads the next record from `cursor`.
     #[inline(always)] // with two callers in `validate`, the compiler would return each record through memory
     pub(super) fn read(cursor: &mut Cursor<'a>) -> Result<RawRecord<'a>, RecordFault> {
+        // A second pass finds the fault, so that the compiler does not prepare its fields for each valid record.
+        let start = *cursor;
+        Self::parse(cursor).map_err(|_| Self::fault_at(start))
+    }
+
+    #[cold]
+    #[inline(never)]
+    fn fault_at(mut cursor: Cursor<'a>) -> RecordFault {
+        Self::parse(&mut cursor).err().unwrap_or(RecordFault::Truncated)
+    }
+
+    #[inline(always)]
+    fn parse(cursor: &mut Cursor<'a>) -> Result<RawRecord<'a>, RecordFault> {
         let announced = cursor.varint()?;
         let available = cursor.0.len();
         let body = cursor
