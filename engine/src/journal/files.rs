@@ -206,14 +206,17 @@ impl Files {
     /// Number of the file to create if the ring needs one soon and may grow. The caller creates the file and passes it
     /// to [`Files::made`].
     pub(super) fn wants_file(&mut self) -> Option<u32> {
-        let room = self.free.iter().chain([&self.current]).map(RingFile::room);
+        let room = || self.free.iter().map(RingFile::room).sum::<u64>() + self.current.room();
         let is_used = self.current.position() > self.current.bytes / USED_PART_MIN;
         // A large frame may not fit although the file is less than half full.
-        let is_near_end = self.is_waiting() || is_used && room.sum::<u64>() < self.layout.file_bytes / 2;
+        let is_near_end = self.is_waiting() || is_used && room() < self.layout.file_bytes / 2;
+        if !is_near_end || self.is_making {
+            return None;
+        }
         // The small first file does not count: in a ring of two, no checkpoint would end before that file is full.
         let all = self.full.iter().chain(&self.free).chain([&self.current]);
-        let count = || all.filter(|file| file.bytes == self.layout.file_bytes).count();
-        if !is_near_end || self.is_making || count() >= self.files_max {
+        let count = all.filter(|file| file.bytes == self.layout.file_bytes).count();
+        if count >= self.files_max {
             return None;
         }
         self.is_making = true;

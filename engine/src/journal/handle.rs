@@ -110,11 +110,14 @@ impl Journal {
 
     /// The present write load of this journal's logs.
     pub(crate) fn load(&self) -> Load {
-        let state = self.shared.state.borrow();
+        let (state, syncs) = (self.shared.state.borrow(), self.segment_syncs());
+        let waiting_bytes = state.backlog_bytes + syncs.waiting_bytes();
         Load {
             active_logs: state.unsettled.len(),
-            waiting_bytes: state.backlog_bytes + self.segment_syncs().waiting_bytes(),
-            syncs_overlap: self.segment_syncs().overlap(),
+            waiting_bytes,
+            journal_bytes: state.backlog_bytes,
+            syncs_overlap: syncs.overlap(),
+            disk: (waiting_bytes > 0).then(|| syncs.speed.borrow().kind(reactor::now())),
         }
     }
 

@@ -181,6 +181,7 @@ impl State {
 }
 
 struct InFlight {
+    began: Instant,
     is_done: bool,
     replay_from: u64,
     bytes: u64,
@@ -353,6 +354,7 @@ impl Shared {
         let group_bytes = group.len() as u64;
         let (buf, wakers) = group.seal(self.journal_id, sequence, state.replay_from, state.durable);
         state.in_flight.push_back(InFlight {
+            began: now,
             is_done: false,
             replay_from: state.replay_from,
             bytes: group_bytes,
@@ -399,6 +401,8 @@ impl Shared {
             let at = usize::try_from(sequence - first).unwrap_or(usize::MAX);
             if let Some(write) = state.in_flight.get_mut(at) {
                 write.is_done = true;
+                let took = || now().saturating_since(write.began);
+                self.segment_syncs.speed.borrow_mut().note_frame(took);
                 if planted::is(Bug::JournalAcknowledgedOutOfOrder) {
                     ready.append(&mut write.wakers);
                 }

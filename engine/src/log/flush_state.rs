@@ -245,6 +245,10 @@ impl FlushState {
         self.is_directory_dirty || self.is_directory_syncing
     }
 
+    pub(crate) fn are_epochs_dirty(&self) -> bool {
+        self.are_epochs_dirty
+    }
+
     pub(crate) fn derived_written(&mut self, path: PathBuf) {
         self.derived.push(path);
     }

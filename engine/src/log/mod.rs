@@ -17,6 +17,7 @@ pub mod compaction;
 pub mod config;
 mod confirm;
 pub mod damage;
+pub(crate) mod disk_speed;
 pub mod durable_start;
 pub mod epoch_cache;
 pub mod fault;

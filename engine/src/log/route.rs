@@ -4,6 +4,7 @@
 //! operation for each log, so it must cover enough bytes. The batches that wait show which of the two the disk lacks.
 
 use super::config::Durability;
+use super::disk_speed::DiskKind;
 use super::handle::Log;
 use super::segment_syncs::Waiting;
 use super::state::State;
@@ -14,6 +15,10 @@ use crate::journal::{Journal, JournalConfig};
 const FEW_LOGS_MAX: usize = 16;
 /// Four logs with 76 KiB in flight each are as fast without the journal as with it, and the disk gets half of the bytes.
 const BACKLOG_PART_BESIDE_OTHERS: u64 = 4;
+/// Where both routes share a load, the journal has one in so many of the waiting bytes. AWS's default disk then reaches both its limits.
+const JOURNAL_PART: u64 = 5;
+/// They share it from this part of a large batch for each active log.
+const SHARED_FROM_PART: u64 = 4;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Route {
@@ -51,8 +56,12 @@ pub(crate) struct Load {
     pub(crate) active_logs: usize,
     /// Bytes of batches that wait for the journal, or for a write to their segment.
     pub(crate) waiting_bytes: u64,
+    /// The part of them that waits for the journal.
+    pub(crate) journal_bytes: u64,
     /// Syncs of several logs keep the disk busy.
     pub(crate) syncs_overlap: bool,
+    /// `None` while nothing waits.
+    pub(crate) disk: Option<DiskKind>,
 }
 
 /// The state of the batch's own log, as far as it affects the route.
@@ -106,27 +115,33 @@ fn choose(batch_bytes: usize, log: &Facts, load: &Load, config: &JournalConfig) 
         || batch_bytes >= config.direct_bytes
         || load.favours_own_syncs(log.in_flight_bytes, config);
     let is_large = batch_bytes >= config.direct_behind_bytes;
+    let is_worth_a_write = batch_bytes >= config.receipt_bytes;
     let is_disk_behind = load.is_behind(config);
-    // A log's write takes about twice what waits for it on average.
-    let gathers_enough =
-        2 * load.waiting_bytes >= load.active_logs as u64 * config.direct_behind_bytes as u64;
+    let large_for_each_log = load.active_logs as u64 * config.direct_behind_bytes as u64;
+    // Segments alone would use up the disk's operations, and the journal alone its bytes.
+    let is_shared = is_disk_behind
+        && load.disk == Some(DiskKind::Network)
+        && is_worth_a_write
+        && !(is_large || load.has_few_logs() || log.is_in_checkpoint)
+        && (large_for_each_log / SHARED_FROM_PART..large_for_each_log).contains(&load.waiting_bytes);
     let is_written_anyway = log.was_written_directly || !load.has_few_logs();
-    // The first rule that applies decides.
-    let rules = [
-        (is_own_write_due, Route::Segment),
-        (log.is_ending_reuse, Route::Journal),
-        (
-            log.takes_receipts && batch_bytes >= config.receipt_bytes,
-            Route::Segment,
-        ),
+    match () {
+        () if is_own_write_due => Route::Segment,
+        () if log.is_ending_reuse => Route::Journal,
+        () if load.disk == Some(DiskKind::Slow) && !is_large => Route::Journal,
+        () if is_shared && (log.has_gap || JOURNAL_PART * load.journal_bytes > load.waiting_bytes) => {
+            Route::Segment
+        }
+        () if is_shared => Route::Journal,
+        () if log.takes_receipts && is_worth_a_write => Route::Segment,
         // Small batches still go through the journal, so that the next sync closes the gap.
-        (log.has_gap && is_large, Route::Segment),
-        (log.is_in_checkpoint, Route::Journal),
-        (is_large && (is_written_anyway || is_disk_behind), Route::Segment),
-        (is_disk_behind && gathers_enough, Route::Segment),
-    ];
-    let first = rules.into_iter().find(|(applies, _)| *applies);
-    first.map_or(Route::Journal, |(_, route)| route)
+        () if log.has_gap && is_large => Route::Segment,
+        () if log.is_in_checkpoint => Route::Journal,
+        () if is_large && (is_written_anyway || is_disk_behind) => Route::Segment,
+        // A log's write takes about twice what waits for it on average.
+        () if is_disk_behind && 2 * load.waiting_bytes >= large_for_each_log => Route::Segment,
+        () => Route::Journal,
+    }
 }
 
 impl Log {
@@ -181,7 +196,12 @@ mod tests {
         let load = |active_logs, waiting_kib| Load {
             active_logs,
             waiting_bytes: waiting_kib * KIB,
-            syncs_overlap: false,
+            ..Load::default()
+        };
+        let cloud = |waiting_kib, journal_kib| Load {
+            journal_bytes: journal_kib * KIB,
+            disk: Some(DiskKind::Network),
+            ..load(100, waiting_kib)
         };
         let (idle, overlapping) = (
             load(1, 0),
@@ -261,6 +281,29 @@ mod tests {
                 15,
                 plain,
                 load(100, 1_500),
+                Journal,
+            ),
+            ("both are the limit", 15, plain, cloud(1_500, 301), Segment),
+            (
+                "the journal lacks its part",
+                15,
+                plain,
+                cloud(1_500, 300),
+                Journal,
+            ),
+            ("also in a reused segment", 15, reused, cloud(1_500, 300), Journal),
+            ("but not after a gap", 15, gap, cloud(1_500, 300), Segment),
+            ("enough for each log", 15, plain, cloud(3_200, 0), Segment),
+            ("too little for each log", 15, plain, cloud(799, 799), Journal),
+            ("too small for a write", 11, plain, cloud(1_500, 1_500), Journal),
+            (
+                "few operations",
+                15,
+                reused,
+                Load {
+                    disk: Some(DiskKind::Slow),
+                    ..load(100, 4_000)
+                },
                 Journal,
             ),
             ("a thousand logs", 2, plain, load(1_000, 4_000), Journal),

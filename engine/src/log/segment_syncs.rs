@@ -8,22 +8,26 @@
 //! Many logs also wait for each other: only a few write at a time. In the disk's queue a write would wait just as long, but here it
 //! still takes the batches that arrive meanwhile. So a disk that limits its operations gets larger ones.
 
-use std::cell::Cell;
+use std::cell::{Cell, RefCell};
 use std::rc::Rc;
 use std::time::Duration;
 
 use reactor::sync::{Budget, Notify, Reservation};
 use reactor::{Instant, now};
 
+use super::disk_speed::DiskSpeed;
 use super::handle::Inner;
 use super::state::State;
+use crate::journal::Journal;
 
 /// Logs that write and sync their segments at the same time. The disk of docs/reference/performance.md is no faster with 80 than with 20.
 const WRITES_MAX: usize = 24;
 /// A sync of this many bytes gains nothing from more: the disk of docs/reference/performance.md is as fast with 320 KiB.
 const GATHERED_BYTES_MAX: u64 = 512 << 10;
-/// A log waits as long as the last sync took, but at most this time. A guess.
-const WAIT_MAX: Duration = Duration::from_millis(5);
+/// A log waits this part of the time that the last sync took. Its producer may itself be waiting for the next one: with the whole
+/// time, six logs got 12 % less from a cloud disk, and so they did without a wait.
+const WAITED_PART: u32 = 4;
+const WAIT_MAX: Duration = Duration::from_micros(1_250);
 /// After two syncs at the same time, more are expected for this time. A guess.
 const OVERLAP_REMEMBERED: Duration = Duration::from_millis(100);
 
@@ -34,6 +38,7 @@ pub(crate) struct SegmentSyncs {
     waiting_bytes: Rc<Cell<u64>>,
     running: Cell<usize>,
     last_took: Cell<Duration>,
+    pub(crate) speed: RefCell<DiskSpeed>,
     overlapped: Cell<Option<Instant>>,
     /// The last sync has ended, or a log has the batches that it waited for.
     changed: Notify,
@@ -43,6 +48,21 @@ pub(crate) struct SegmentSyncs {
 pub(super) struct Running<'s> {
     syncs: &'s SegmentSyncs,
     began: Instant,
+}
+
+/// A log's right to write and sync. The time until its drop counts for the [`DiskSpeed`].
+pub(super) struct WriteSlot {
+    journal: Journal,
+    timed_bytes: u64,
+    began: Instant,
+    _reservation: Reservation,
+}
+
+impl Drop for WriteSlot {
+    fn drop(&mut self) {
+        let (mut speed, now) = (self.journal.segment_syncs().speed.borrow_mut(), now());
+        speed.note_sync(self.timed_bytes, now.saturating_since(self.began), now);
+    }
 }
 
 /// Bytes of one log that count as [waiting](SegmentSyncs::waiting_bytes) until this is dropped.
@@ -65,6 +85,7 @@ impl SegmentSyncs {
             waiting_bytes: Rc::default(),
             running: Cell::default(),
             last_took: Cell::default(),
+            speed: RefCell::default(),
             overlapped: Cell::default(),
             changed: Notify::new(),
         }
@@ -106,7 +127,8 @@ impl SegmentSyncs {
                 self.changed.notified().await;
             }
         };
-        let _or_too_late = reactor::timeout(self.last_took.get().min(WAIT_MAX), gathered).await;
+        let _or_too_late =
+            reactor::timeout((self.last_took.get() / WAITED_PART).min(WAIT_MAX), gathered).await;
     }
 }
 
@@ -126,13 +148,26 @@ impl Drop for Running<'_> {
 
 impl Inner {
     /// Waits until the log's next write should begin. Keep the result until that write and its sync have ended.
-    pub(super) async fn slot_for_write(&self) -> Option<Reservation> {
+    pub(super) async fn slot_for_write(&self) -> Option<WriteSlot> {
         let port = self.state.borrow().journal.clone()?;
         let syncs = port.journal.segment_syncs();
         if self.state.borrow().active.reused.is_none() && !syncs.slots.has_waiters() {
             syncs.gather(self).await;
         }
-        Some(syncs.slots.reserve(1).await)
+        let reservation = syncs.slots.reserve(1).await;
+        let state = self.state.borrow();
+        // A sync with further files, as in a new log or after a roll, would make the disk look slow.
+        let is_timed = !state.flush.is_directory_dirty() && !state.flush.are_epochs_dirty();
+        Some(WriteSlot {
+            timed_bytes: if is_timed {
+                state.active.tail.unwritten_bytes()
+            } else {
+                0
+            },
+            journal: port.journal,
+            began: now(),
+            _reservation: reservation,
+        })
     }
 }
 
