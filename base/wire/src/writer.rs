@@ -93,7 +93,16 @@ impl<B: Output> Writer<B> {
         self.out.put(bytes);
     }
 
-    pub fn unsigned_varint(&mut self, mut value: u32) {
+    #[inline]
+    pub fn unsigned_varint(&mut self, value: u32) {
+        match value {
+            ..0x80 => self.raw(&[value as u8]),
+            _ => self.long_varint(value.into()),
+        }
+    }
+
+    #[inline(never)]
+    fn long_varint(&mut self, mut value: u64) {
         while value >= 0x80 {
             self.raw(&[value as u8 | 0x80]);
             value >>= 7;
@@ -106,12 +115,7 @@ impl<B: Output> Writer<B> {
     }
 
     pub fn varlong(&mut self, value: i64) {
-        let mut raw = ((value << 1) ^ (value >> 63)) as u64;
-        while raw >= 0x80 {
-            self.raw(&[raw as u8 | 0x80]);
-            raw >>= 7;
-        }
-        self.raw(&[raw as u8]);
+        self.long_varint(((value << 1) ^ (value >> 63)) as u64);
     }
 
     pub fn string(&mut self, value: &str) {

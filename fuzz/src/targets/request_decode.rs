@@ -10,7 +10,7 @@ use net::header::RequestHeader;
 use net::member_proof::{Judged, Keys, MEMBER_PROOF, ProofServer, earlier_secret_of};
 use net::message::decode_request;
 use net::messages::{WithRequest, with_request_type};
-use net::produce::ProduceRequest;
+use net::produce::{ProduceRequest, SingleProduce};
 use net::registry::{ReadRequest, RestRequest, is_registry};
 use net::shape;
 
@@ -37,7 +37,7 @@ pub fn run(data: &[u8]) {
     let checked = shape::check(header.api_key, version, &frame);
     let body: Bytes = frame.clone().freeze();
     let decoded = match header.api_key {
-        0 => ProduceRequest::parse(version, frame).map(drop).is_ok(),
+        0 => decode_produce(version, &frame),
         1 => FetchRequest::parse(version, &body).map(drop).is_ok(),
         key => with_request_type(key, &IsDecoded(version, body)).expect("a header has a known key"),
     };
@@ -45,6 +45,19 @@ pub fn run(data: &[u8]) {
         !decoded || checked.is_ok(),
         "nothing is decoded that the shape check refuses"
     );
+}
+
+/// The general decoder must find the same records as the one for a single partition.
+fn decode_produce(version: i16, body: &BytesMut) -> bool {
+    let general = ProduceRequest::parse(version, body.clone());
+    if let Some(single) = SingleProduce::parse(version, body) {
+        let topic = &general.as_ref().expect("a valid request").topics[0];
+        assert_eq!(
+            topic.partitions[0].records.as_deref(),
+            Some(&body[single.records])
+        );
+    }
+    general.is_ok()
 }
 
 /// Decodes a body of this version.

@@ -446,7 +446,9 @@ impl<S: Service> Connection<S> {
             memory_bytes += bytes.min(ENCRYPTING_BYTES_MAX);
         }
         self.context.memory.set_answer_bytes(memory_bytes);
-        peer.handle_room(self.context.memory.room());
+        if peer.may_have_request() {
+            peer.handle_room(self.context.memory.room());
+        }
     }
 
     /// Begins the next request when the shard's answers and decoded entries leave room for it.

@@ -82,7 +82,8 @@ enum Slot {
     Running {
         is_pipelined: bool,
     },
-    Answered(Reply),
+    /// With the bytes of the answer: all, and those in memory.
+    Answered(Vec<SendChunk>, (usize, usize)),
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -278,15 +279,19 @@ impl Peer {
             return;
         };
         self.last_progress = now;
-        if let Reply::Close(reason) = reply {
-            // neither this request nor a later one gets an answer
-            self.give_up(index);
-            self.drain(reason);
-            return;
-        }
-        self.unsent_bytes += reply.len();
-        self.unsent_memory_bytes += reply.memory_bytes();
-        *slot = Slot::Answered(reply);
+        let (bytes, memory_bytes) = (reply.len(), reply.memory_bytes());
+        let pieces = match reply {
+            Reply::Frame(pieces) => pieces,
+            Reply::None => Vec::new(),
+            Reply::Close(reason) => {
+                // neither this request nor a later one gets an answer
+                self.give_up(index);
+                return self.drain(reason);
+            }
+        };
+        self.unsent_bytes += bytes;
+        self.unsent_memory_bytes += memory_bytes;
+        *slot = Slot::Answered(pieces, (bytes, memory_bytes));
         self.stop_running(is_pipelined);
     }
 
@@ -312,9 +317,9 @@ impl Peer {
             match slot {
                 Slot::Waiting(frame) => self.freed_bytes += frame.bytes,
                 Slot::Running { is_pipelined } => self.stop_running(is_pipelined),
-                Slot::Answered(reply) => {
-                    self.unsent_bytes -= reply.len();
-                    self.unsent_memory_bytes -= reply.memory_bytes();
+                Slot::Answered(_, (bytes, memory_bytes)) => {
+                    self.unsent_bytes -= bytes;
+                    self.unsent_memory_bytes -= memory_bytes;
                 }
             }
         }
@@ -371,18 +376,25 @@ impl Peer {
     /// The next action. Sends come first, so that clients wait least.
     #[inline]
     pub fn poll_action(&mut self, now: Instant) -> Option<Action> {
-        if let Some(Slot::Answered(_)) = self.slots.front()
+        if let Some(Slot::Answered(..)) = self.slots.front()
             && let Some(pieces) = self.poll_send()
         {
             return Some(Action::Send(pieces));
         }
         self.lacks_room = None;
-        let may_have_request = !self.buffer.is_empty() || matches!(self.slots.back(), Some(Slot::Waiting(_)));
-        if may_have_request && let Some(start) = self.poll_start(now) {
+        if self.may_have_request()
+            && let Some(start) = self.poll_start(now)
+        {
             return Some(start);
         }
         let is_open = matches!(self.phase, Phase::Open) && !self.ended;
         if is_open { None } else { self.poll_close() }
+    }
+
+    /// False if no request waits to begin.
+    #[inline]
+    pub(super) fn may_have_request(&self) -> bool {
+        !self.buffer.is_empty() || matches!(self.slots.back(), Some(Slot::Waiting(_)))
     }
 
     fn poll_send(&mut self) -> Option<Vec<SendChunk>> {
@@ -414,19 +426,18 @@ impl Peer {
     }
 
     /// Moves the next answers to the end of a send. Takes and returns the send's bytes: all, and those in memory.
+    #[inline]
     fn gather(&mut self, gathered: &mut Vec<SendChunk>, sending: (usize, usize)) -> (usize, usize) {
         let (mut bytes, mut memory_bytes) = sending;
-        while let Some(Slot::Answered(reply)) = self.slots.front()
-            && bytes < SEND_BYTES
+        while bytes < SEND_BYTES
+            && matches!(self.slots.front(), Some(Slot::Answered(..)))
+            && let Some(Slot::Answered(pieces, added)) = self.slots.pop_front()
         {
-            memory_bytes += reply.memory_bytes();
-            if let Some(Slot::Answered(Reply::Frame(pieces))) = self.slots.pop_front() {
-                bytes += pieces.iter().map(SendChunk::len).sum::<usize>();
-                if gathered.is_empty() {
-                    *gathered = pieces;
-                } else {
-                    gathered.extend(pieces);
-                }
+            (bytes, memory_bytes) = (bytes + added.0, memory_bytes + added.1);
+            if gathered.is_empty() {
+                *gathered = pieces;
+            } else {
+                gathered.extend(pieces);
             }
             self.first += 1;
         }

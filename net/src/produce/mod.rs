@@ -3,10 +3,12 @@
 mod refusals;
 mod request;
 mod response;
+mod single;
 
 pub use refusals::Refusals;
 pub use request::{ProducePartition, ProduceRequest, ProduceTopic};
 pub use response::{BatchIndexError, ProducePartitionResponse, ProduceResponse, ProduceTopicResponse};
+pub use single::{SingleProduce, SingleResponse};
 pub use wire::messages::LeaderIdAndEpoch;
 
 /// The first flexible version.

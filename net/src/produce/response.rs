@@ -77,10 +77,7 @@ impl ProducePartitionResponse {
 impl ProduceResponse {
     /// Encodes the response as a frame.
     pub fn to_frame(&self, version: i16, correlation_id: i32) -> Bytes {
-        let encoding = Encoding::of(version, FLEXIBLE_SINCE);
-        let mut frame = start_frame();
-        write_response_header(correlation_id, encoding, &mut frame);
-        let mut out = Writer::new(frame, encoding);
+        let mut out = begin_frame(version, correlation_id);
         out.array_of(&self.topics, |out, topic| topic.write(version, out));
         if version >= 1 {
             out.i32(self.throttle_time_ms);
@@ -95,20 +92,32 @@ impl ProduceResponse {
     }
 }
 
+#[inline]
+pub(super) fn begin_frame(version: i16, correlation_id: i32) -> Writer {
+    let encoding = Encoding::of(version, FLEXIBLE_SINCE);
+    let mut frame = start_frame();
+    write_response_header(correlation_id, encoding, &mut frame);
+    Writer::new(frame, encoding)
+}
+
+pub(super) fn write_topic_key(version: i16, name: &str, topic_id: Uuid, out: &mut Writer) {
+    if version >= TOPIC_ID_SINCE {
+        out.uuid(topic_id);
+    } else {
+        out.string(name);
+    }
+}
+
 impl ProduceTopicResponse {
     fn write(&self, version: i16, out: &mut Writer<BytesMut>) {
-        if version >= TOPIC_ID_SINCE {
-            out.uuid(self.topic_id);
-        } else {
-            out.string(&self.name);
-        }
+        write_topic_key(version, &self.name, self.topic_id, out);
         out.array_of(&self.partitions, |out, partition| partition.write(version, out));
         out.end_struct();
     }
 }
 
 impl ProducePartitionResponse {
-    fn write(&self, version: i16, out: &mut Writer<BytesMut>) {
+    pub(super) fn write(&self, version: i16, out: &mut Writer<BytesMut>) {
         out.i32(self.index);
         out.i16(self.error.code());
         out.i64(self.base_offset);

@@ -2,6 +2,7 @@
 
 pub mod activity;
 pub mod altered;
+pub mod append;
 pub mod auto_create;
 mod balance;
 pub mod broker_loggers;

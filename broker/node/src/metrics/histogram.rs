@@ -53,7 +53,7 @@ impl Histogram {
 
     pub fn observe(&mut self, took: Duration) {
         let us = u64::try_from(took.as_micros()).unwrap_or(u64::MAX);
-        let bucket = self.bounds_us.partition_point(|bound| *bound < us);
+        let bucket = self.bounds_us.iter().take_while(|bound| **bound < us).count();
         self.counts[bucket] += 1;
         self.sum_us = self.sum_us.saturating_add(us);
     }

@@ -82,6 +82,17 @@ impl Shard {
         Ok(partition)
     }
 
+    /// Like [`Shard::partition`], if that needs no wait and has no error. It overtakes no caller that waits.
+    pub fn partition_now(&self, key: &TopicIdPartition) -> Option<Rc<Partition>> {
+        match self.partitions.slots.borrow().get(key)? {
+            Slot::Open(partition) if self.node.log_dirs.get(partition.dir()).is_online() => {
+                partition.mark_used();
+                Some(partition.clone())
+            }
+            _ => None,
+        }
+    }
+
     /// Like [`Shard::partition`], for a client's read of a leader or a follower. Every such read gets its partition here,
     /// and again after each wait.
     ///

@@ -1,0 +1,202 @@
+//! Appends a producer's records on the shard of their partition, and waits until they may be acknowledged.
+
+use std::rc::Rc;
+use std::time::Duration;
+
+use bytes::BytesMut;
+use engine::batch::{Batch, BatchInfo, BatchProducer};
+use engine::log::Appended;
+use engine::planted::{self, Bug};
+use net::connection::ConnectionId;
+use node::RegistryHandle;
+use shard::Shard;
+use shard::coordinators::confirmation::{self, Claim};
+use shard::partition::{Origin, Partition, ProduceError};
+use types::{Offset, TopicIdPartition};
+
+pub const ACKS_NONE: i16 = 0;
+pub const ACKS_ALL: i16 = -1;
+
+/// The records for one partition.
+pub struct Work {
+    pub records: BytesMut,
+    pub acks: i16,
+    /// How long acks=all may wait for the followers.
+    pub timeout: Duration,
+    /// The transaction to which the records belong.
+    pub claim: Option<Claim>,
+    /// `None` for a broker. Its dead letters and audit events need no schema id, as if it led the partition itself.
+    pub client: Option<ConnectionId>,
+}
+
+/// Records that are in the log, and not acknowledged yet.
+pub struct Pending {
+    partition: Rc<Partition>,
+    appended: Appended,
+    acks: i16,
+    timeout: Duration,
+}
+
+/// Runs on the partition's shard. Appends at once, or in order after the log has opened, then waits for the disk.
+pub async fn append(shard: Rc<Shard>, key: TopicIdPartition, work: Work) -> Result<Appended, ProduceError> {
+    let pending = match ready_partition(&shard, &key, &work) {
+        Some(partition) => append_now(&shard, partition, work)?,
+        // boxed to keep the usual future small: a request can have hundreds of partitions
+        None => Box::pin(append_after_waits(&shard, key, work)).await?,
+    };
+    pending.acknowledged(&shard).await
+}
+
+/// The partition, if this shard has it open, and the records need neither the schema registry nor a coordinator.
+pub fn ready_partition(shard: &Shard, key: &TopicIdPartition, work: &Work) -> Option<Rc<Partition>> {
+    let is_plain = matches!(transactional_producer(&work.records), Ok(None));
+    shard
+        .partition_now(key)
+        .filter(|partition| is_plain && !partition.checks_schema_ids())
+}
+
+/// Appends to the result of [`ready_partition`].
+pub fn append_now(shard: &Shard, partition: Rc<Partition>, work: Work) -> Result<Pending, ProduceError> {
+    check(shard, &partition, &work)?;
+    store(shard, partition, work, None)
+}
+
+#[inline]
+fn check(shard: &Shard, partition: &Partition, work: &Work) -> Result<(), ProduceError> {
+    if work.acks == ACKS_ALL {
+        partition
+            .check_in_sync()
+            .map_err(ProduceError::NotEnoughReplicas)?;
+    }
+    if shard.node.log_dirs.get(partition.dir()).is_full() {
+        return Err(ProduceError::NoRoom);
+    }
+    if work.records.is_empty() {
+        return Err(ProduceError::NoRecords);
+    }
+    Ok(())
+}
+
+#[inline]
+fn store(
+    shard: &Shard,
+    partition: Rc<Partition>,
+    work: Work,
+    validated: Option<&BatchInfo>,
+) -> Result<Pending, ProduceError> {
+    let appended = partition
+        .append_validated(work.records, validated, Origin::Client)
+        .inspect_err(|_| shard.disk_failed(&partition))?;
+    Ok(Pending {
+        partition,
+        appended,
+        acks: work.acks,
+        timeout: work.timeout,
+    })
+}
+
+async fn append_after_waits(
+    shard: &Rc<Shard>,
+    key: TopicIdPartition,
+    work: Work,
+) -> Result<Pending, ProduceError> {
+    let partition = shard.partition(&key).await.map_err(ProduceError::Unavailable)?;
+    check(shard, &partition, &work)?;
+    let records = &work.records;
+    let validated = match work.client {
+        Some(client) if partition.checks_schema_ids() => {
+            partition.check_writable(records)?;
+            Some(check_schema_ids(shard, &partition, records, client).await?)
+        }
+        Some(_) | None => None,
+    };
+    let _turn = match transactional_producer(records)? {
+        None => None,
+        Some(producer) => {
+            let claim = work.claim.as_ref().ok_or(ProduceError::NoTransactionalId)?;
+            partition.check_writable(records)?;
+            let confirmed = confirmation::confirm(shard, &partition, claim, &producer).await;
+            confirmed.map_err(ProduceError::Transaction)?
+        }
+    };
+    store(shard, partition.clone(), work, validated.as_ref())
+}
+
+impl Pending {
+    /// Waits as long as the producer's `acks` demand.
+    pub async fn acknowledged(&self, shard: &Shard) -> Result<Appended, ProduceError> {
+        let (partition, end) = (&self.partition, self.appended.commit_offset());
+        if self.acks == ACKS_NONE {
+            partition.commit_unawaited();
+            if partition.log.is_over_budget() {
+                let committed = partition.commit(end).await;
+                committed.inspect_err(|_| shard.disk_failed(partition))?;
+            }
+        } else {
+            let began = reactor::now();
+            let committed = partition.commit(end).await;
+            if committed.is_err() && !partition.leads() {
+                return Err(ProduceError::Deposed); // the records were truncated, which is no disk failure
+            }
+            committed.inspect_err(|_| shard.disk_failed(partition))?;
+            let now = reactor::now();
+            let took = now.saturating_since(began);
+            shard.metrics.sync_latency.borrow_mut().observe(took);
+            if self.acks == ACKS_ALL {
+                let timeout = self.timeout.saturating_sub(took);
+                // boxed to keep futures that only wait for the disk small: a request can have hundreds of
+                // partitions
+                if !is_replicated(partition, end) {
+                    Box::pin(replicate(partition, end, timeout)).await?;
+                }
+                partition
+                    .check_in_sync()
+                    .map_err(ProduceError::NotEnoughReplicasAfterAppend)?;
+            } else if !shard.node.session.is_live(now) {
+                // Checked after the disk write: another leader may have been elected while this process was
+                // suspended.
+                return Err(ProduceError::Deposed);
+            }
+        }
+        Ok(self.appended)
+    }
+}
+
+/// The producer of a transactional batch.
+fn transactional_producer(records: &[u8]) -> Result<Option<BatchProducer>, ProduceError> {
+    match Batch::split_first(records) {
+        Ok((batch, _)) if batch.attributes().is_transactional() => {
+            batch.producer().map(Some).ok_or(ProduceError::NoTransactionalId)
+        }
+        // the log rejects what is no batch
+        Ok(_) | Err(_) => Ok(None),
+    }
+}
+
+async fn check_schema_ids(
+    shard: &Rc<Shard>,
+    partition: &Partition,
+    records: &[u8],
+    client: ConnectionId,
+) -> Result<BatchInfo, ProduceError> {
+    let asking = shard.clone();
+    let catch_up = async move || match &asking.node.registry {
+        Some(registry) => registry.catch_up().await.is_ok(),
+        None => false,
+    };
+    let ids = shard.node.registry.as_ref().map(RegistryHandle::ids);
+    partition.check_schema_ids(records, client, ids, catch_up).await
+}
+
+fn is_replicated(partition: &Partition, end: Offset) -> bool {
+    partition.log.high_watermark() >= end || planted::is(Bug::AcknowledgedByLeaderAlone)
+}
+
+/// Waits until all in-sync replicas have the records. This depends on no clock: only the metadata defines the
+/// ISR.
+async fn replicate(partition: &Partition, end: Offset, timeout: Duration) -> Result<(), ProduceError> {
+    reactor::timeout(timeout, partition.replicated(end))
+        .await
+        .map_err(|_| ProduceError::TimedOut)??;
+    Ok(())
+}
