@@ -57,6 +57,8 @@ impl Scenario for Transactions {
         })?;
         cluster.run_for(BETWEEN_FAULTS);
         cluster.world.kill(producing);
+        // Its last batch may still be on its way, and would open a transaction behind the reader.
+        cluster.run_for(BETWEEN_FAULTS);
         let found = Found::default();
         let reader = steps::access(cluster);
         let result = found.clone();
