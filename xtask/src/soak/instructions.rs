@@ -20,19 +20,19 @@ const LOADS: [Load; 3] = [
         topic: "single",
         arguments: "produce --in-flight 1 --batch-records 1 --record-bytes 100",
         records: 2_000,
-        budget: 34_000,
+        budget: 16_500,
     },
     Load {
         topic: "batches",
         arguments: "produce --in-flight 1 --batch-records 63 --partitions 6",
         records: 20_000,
-        budget: 3_100,
+        budget: 2_700,
     },
     Load {
         topic: "consumed",
         arguments: "latency --in-flight 1 --batch-records 1 --rate 50",
         records: 300,
-        budget: 68_000,
+        budget: 46_000,
     },
 ];
 
