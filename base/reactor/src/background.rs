@@ -52,7 +52,7 @@ enum Class {
     Idle,
     /// Calls libraries of the system that may wait for other machines. Ordinary jobs, such as syncs, never wait behind it.
     Foreign,
-    /// Writes and syncs of the epoll driver. They never wait behind long jobs.
+    /// Writes and syncs of the epoll driver, and of new partitions. They never wait behind long jobs.
     Disk,
     /// Unlinks files. Retention may delete thousands at once, and no sync must wait behind them.
     Removal,
@@ -231,8 +231,11 @@ pub async fn background_foreign<T: Send + 'static>(f: impl FnOnce() -> T + Send 
     run_on(Class::Foreign, f).await
 }
 
-/// Like [`background`], for one write or sync.
-pub(crate) async fn background_disk<T: Send + 'static>(f: impl FnOnce() -> T + Send + 'static) -> T {
+/// Like [`background`], for a few writes or syncs that a client waits for. Up to 32 run, so a file system can commit them together.
+///
+/// # Panics
+/// With the panic of `f`, in the task that awaits.
+pub async fn background_disk<T: Send + 'static>(f: impl FnOnce() -> T + Send + 'static) -> T {
     run_on(Class::Disk, f).await
 }
 

@@ -490,7 +490,7 @@ async fn open_log(
 /// times.
 async fn name_topic(directory: &Path, topic_id: Uuid) -> Result<(), OpenFailure> {
     let directory = directory.to_owned();
-    Ok(reactor::background(move || write_topic_name(&directory, topic_id)).await?)
+    Ok(reactor::background_disk(move || write_topic_name(&directory, topic_id)).await?)
 }
 
 /// Also syncs the parent directory. Timeline of the loss otherwise: the topic is created, records are synced
