@@ -56,8 +56,8 @@ const TRANSACTIONS_SINCE: Since = Since {
 fn begin(shard: Rc<Shard>, mut call: Call) -> Answer {
     let (header, context) = (&call.request.header, &call.context);
     let has_quota = context.work.is_some() || shard.quotas.limits(QuotaKey::ProducerByteRate);
-    let request = SingleProduce::parse(header.api_version, &call.request.body);
-    let Some(request) = request.filter(|_| !has_quota) else {
+    let request = (!has_quota).then(|| SingleProduce::parse(header.api_version, &call.request.body));
+    let Some(request) = request.flatten() else {
         // Borrowed, because an async function would hold its arguments twice.
         return Box::pin(async move { answer(&shard, &mut call).await });
     };
@@ -170,8 +170,7 @@ async fn answer(shard: &Rc<Shard>, call: &mut Call) -> Outcome {
     let (mut request, _entries) =
         call.parse_counting(shard, API.conduct.order, ProduceRequest::parse_counting)?;
     let to = ReplyTo::of(call, request.acks);
-    let mut items = Vec::with_capacity(request.topics.iter().map(|topic| topic.partitions.len()).sum());
-    let mut response = resolve(shard, &call.context, &mut request, &mut items);
+    let (mut response, items) = resolve(shard, &call.context, &mut request);
     drop(request);
     let results = scatter(shard, items, append).await?;
     fill(shard, &to, &mut response, results);
@@ -205,14 +204,14 @@ fn reply(shard: &Shard, to: &ReplyTo, response: &ProduceResponse) -> Reply {
     Reply::from(response.to_frame(to.version, to.correlation_id))
 }
 
-/// Moves the records of all partitions that this broker leads to `items`, and rejects the others. The response has the order of the
+/// Moves the records of all partitions that this broker leads to items, and rejects the others. The response has the order of the
 /// request. Its partitions without an error are those of the items, and wait for [`fill`].
 fn resolve(
     shard: &Shard,
     context: &RequestContext,
     request: &mut ProduceRequest,
-    items: &mut Vec<(TopicIdPartition, Work)>,
-) -> ProduceResponse {
+) -> (ProduceResponse, Vec<(TopicIdPartition, Work)>) {
+    let mut items = Vec::with_capacity(request.topics.iter().map(|topic| topic.partitions.len()).sum());
     let acks = request.acks;
     let timeout = timeout_of(request.timeout_ms);
     let claim = claim(context, request.transactional_id.as_deref());
@@ -247,11 +246,12 @@ fn resolve(
             topic_id: topic.topic_id,
         });
     }
-    ProduceResponse {
+    let response = ProduceResponse {
         topics,
         throttle_time_ms: 0,
         node_endpoints: Vec::new(),
-    }
+    };
+    (response, items)
 }
 
 /// Completes the response of [`resolve`] with the results of its items.

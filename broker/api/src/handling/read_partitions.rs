@@ -215,13 +215,7 @@ async fn read_once(
             items.push((*key, (*spec, bounds.clone(), waiter.clone())));
         }
     }
-    // A new record usually changes one partition, which needs no join. The join is boxed, because each fetch copies this future.
-    let is_single = matches!(&items[..], [(key, _)] if shard.owner(key) == shard.id());
-    let (single, joined) = match items.pop_if(|_| is_single) {
-        Some((key, ask)) => (Some(read_partition(shard.clone(), key, ask).await), Vec::new()),
-        None => (None, Box::pin(scatter(shard, items, read_partition)).await?),
-    };
-    let mut done = single.into_iter().chain(joined);
+    let mut done = scatter(shard, items, read_partition).await?.into_iter();
     let mut reads = Vec::with_capacity(targets.len());
     for (at, (key, _)) in targets.iter().enumerate() {
         reads.push(match (key, known_at(at)) {

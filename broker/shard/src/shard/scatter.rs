@@ -54,6 +54,25 @@ impl Hasher for KeyHasher {
 /// `work` happens in the order of calls; Produce relies on this. Results are in the order of `items`.
 pub async fn scatter<I, T, W, Fut>(
     shard: &Rc<Shard>,
+    mut items: Vec<(TopicIdPartition, I)>,
+    work: W,
+) -> Result<Vec<T>, ShardGone>
+where
+    I: Send + 'static,
+    T: Send + 'static,
+    W: Fn(Rc<Shard>, TopicIdPartition, I) -> Fut + Copy + Send + 'static,
+    Fut: Future<Output = T> + 'static,
+{
+    // One item needs no join. The join is boxed, because each request copies this future.
+    let is_single = items.len() == 1;
+    match items.pop_if(|_| is_single) {
+        Some((key, item)) => Ok(vec![on_owner(shard, key, item, work).await?]),
+        None => Box::pin(join_all_owners(shard, items, work)).await,
+    }
+}
+
+async fn join_all_owners<I, T, W, Fut>(
+    shard: &Rc<Shard>,
     items: Vec<(TopicIdPartition, I)>,
     work: W,
 ) -> Result<Vec<T>, ShardGone>
