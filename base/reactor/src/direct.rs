@@ -112,9 +112,9 @@ impl DirectFile {
     async fn write_front(&self, buf: AlignedBuf, offset: u64, sync: Sync) -> (AlignedBuf, io::Result<()>) {
         let (len, mut buf) = (buf.len(), buf);
         buf.truncate(len - len % BLOCK_BYTES);
-        let (mut buf, result) = match check_blocks(buf.len(), offset) {
-            Ok(()) if !buf.is_empty() => self.write_blocks(buf, offset, sync).await,
-            checked => (buf, checked),
+        let (mut buf, result) = match buf.is_empty() {
+            true => (buf, check_blocks(0, offset)),
+            false => self.write_blocks(buf, offset, sync).await,
         };
         buf.set_len(len);
         (buf, result)

@@ -117,7 +117,7 @@ impl Journal {
             waiting_bytes,
             journal_bytes: state.backlog_bytes,
             syncs_overlap: syncs.overlap(),
-            disk: (waiting_bytes > 0).then(|| syncs.speed.borrow().kind(reactor::now())),
+            disk: (waiting_bytes > 0).then(|| syncs.speed.borrow().kind(reactor::now)),
         }
     }
 

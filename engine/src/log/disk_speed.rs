@@ -49,11 +49,11 @@ impl DiskSpeed {
         }
     }
 
-    pub(crate) fn kind(&self, now: Instant) -> DiskKind {
-        match (self.is_local, now < self.slow_until) {
-            (true, _) => DiskKind::Local,
-            (false, false) => DiskKind::Network,
-            (false, true) => DiskKind::Slow,
+    pub(crate) fn kind(&self, now: impl FnOnce() -> Instant) -> DiskKind {
+        match self.is_local {
+            true => DiskKind::Local,
+            false if now() < self.slow_until => DiskKind::Slow,
+            false => DiskKind::Network,
         }
     }
 }
@@ -75,10 +75,10 @@ mod tests {
             (100, 30, 60, Slow),
         ] {
             (0..count).for_each(|_| speed.note_sync(kib << 10, Duration::from_millis(ms), now));
-            assert_eq!(speed.kind(now), expected, "after {count} of {ms} ms");
+            assert_eq!(speed.kind(|| now), expected, "after {count} of {ms} ms");
         }
-        assert_eq!(speed.kind(now + SLOW_FOR), Network);
+        assert_eq!(speed.kind(|| now + SLOW_FOR), Network);
         speed.note_frame(|| Duration::from_micros(140));
-        assert_eq!(speed.kind(now), Local);
+        assert_eq!(speed.kind(|| now), Local);
     }
 }
