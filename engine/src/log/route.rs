@@ -138,6 +138,8 @@ fn choose(batch_bytes: usize, log: &Facts, load: &Load, config: &JournalConfig) 
         () if log.has_gap && is_large => Route::Segment,
         () if log.is_in_checkpoint => Route::Journal,
         () if is_large && (is_written_anyway || is_disk_behind) => Route::Segment,
+        // On a local disk, small syncs would only wait behind the large writes of the other logs.
+        () if load.disk == Some(DiskKind::Local) && !load.has_few_logs() => Route::Journal,
         // A log's write takes about twice what waits for it on average.
         () if is_disk_behind && 2 * load.waiting_bytes >= large_for_each_log => Route::Segment,
         () => Route::Journal,
@@ -275,6 +277,16 @@ mod tests {
                 Journal,
             ),
             ("bytes are the limit", 15, plain, load(100, 1_600), Segment),
+            (
+                "but not on a local disk",
+                15,
+                plain,
+                Load {
+                    disk: Some(DiskKind::Local),
+                    ..load(100, 1_600)
+                },
+                Journal,
+            ),
             ("also for small batches", 2, plain, load(100, 4_000), Segment),
             (
                 "operations would be the limit",
