@@ -9,6 +9,7 @@ mod access;
 mod balance;
 mod checkpoint;
 mod cluster;
+mod cut_off;
 mod damage;
 mod faults;
 mod first_requests;
@@ -61,11 +62,12 @@ use reactor::sync::lock;
 use crate::scenario::Entry;
 
 /// The longer ones come last.
-static SCENARIOS: [Entry; 35] = [
+static SCENARIOS: [Entry; 36] = [
     Entry::of::<first_requests::FirstRequests>(),
     Entry::of::<late_fetch::LateFetch>(),
     Entry::of::<predecessor::Predecessor>(),
     Entry::of::<lone_coordinator::LoneCoordinator>(),
+    Entry::of::<cut_off::CutOff>(),
     Entry::of::<checkpoint::Checkpoint>(),
     Entry::of::<same_answers::Clocks>(),
     Entry::of::<same_answers::LastCopy>(),

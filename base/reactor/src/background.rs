@@ -21,6 +21,8 @@ const IDLE_MAX: Duration = Duration::from_secs(10);
 const IDLE_THREADS_MAX: usize = 1;
 /// A few, so that one call that waits for a name server does not hold up all others. A guess.
 const FOREIGN_THREADS_MAX: usize = 4;
+/// Each waits for one answer of a name server. A slow name takes up to five, so the names of 25 dead brokers delay no other name.
+const LOOKUP_THREADS_MAX: usize = 128;
 /// Each waits for one write or sync that a client waits for, and a disk needs many at a time. A guess.
 const DISK_THREADS_MAX: usize = 32;
 /// A disk frees blocks one request after the other, and writes wait behind them. A few, for several disks. A guess.
@@ -52,6 +54,8 @@ enum Class {
     Idle,
     /// Calls libraries of the system that may wait for other machines. Ordinary jobs, such as syncs, never wait behind it.
     Foreign,
+    /// Resolves host names.
+    Lookup,
     /// Writes and syncs of the epoll driver, and of new partitions. They never wait behind long jobs.
     Disk,
     /// Unlinks files. Retention may delete thousands at once, and no sync must wait behind them.
@@ -88,6 +92,7 @@ fn pool(class: Class) -> &'static Pool {
     static LOW_PRIORITY: OnceLock<Pool> = OnceLock::new();
     static IDLE: OnceLock<Pool> = OnceLock::new();
     static FOREIGN: OnceLock<Pool> = OnceLock::new();
+    static LOOKUP: OnceLock<Pool> = OnceLock::new();
     static DISK: OnceLock<Pool> = OnceLock::new();
     static REMOVAL: OnceLock<Pool> = OnceLock::new();
     static OF_LOWERED: OnceLock<Pool> = OnceLock::new();
@@ -97,6 +102,7 @@ fn pool(class: Class) -> &'static Pool {
         Class::LowPriority => &LOW_PRIORITY,
         Class::Idle => &IDLE,
         Class::Foreign => &FOREIGN,
+        Class::Lookup => &LOOKUP,
         Class::Disk => &DISK,
         Class::Removal => &REMOVAL,
         Class::OfLowered => &OF_LOWERED,
@@ -126,6 +132,7 @@ impl Pool {
             Class::LowPriority | Class::OfLowered => ("nice-helper", THREADS_MAX),
             Class::Idle => ("idle-helper", IDLE_THREADS_MAX),
             Class::Foreign => ("library-helper", FOREIGN_THREADS_MAX),
+            Class::Lookup => ("name-helper", LOOKUP_THREADS_MAX),
             Class::Disk => ("disk-helper", DISK_THREADS_MAX),
             Class::Removal => ("removal-helper", REMOVAL_THREADS_MAX),
         };
@@ -156,7 +163,7 @@ impl Pool {
             tracing::warn!(%error, "cannot unpin a helper thread");
         }
         let lowered = match self.class {
-            Class::Ordinary | Class::Foreign | Class::Disk | Class::Removal => Ok(()),
+            Class::Ordinary | Class::Foreign | Class::Lookup | Class::Disk | Class::Removal => Ok(()),
             Class::LowPriority | Class::OfLowered => sys::thread::set_nice(LOW_PRIORITY_NICE),
             Class::Idle => sys::thread::set_idle_priority(),
         };
@@ -249,6 +256,15 @@ pub(crate) fn abandon_to_foreign(f: impl FnOnce() + Send + 'static) {
     if let Err(job) = pool(Class::Foreign).submit(Box::new(f)) {
         job();
     }
+}
+
+/// Runs the lookup of a host name, and nobody waits for it. If the queue is full, `f` is dropped.
+pub(crate) fn start_lookup(f: impl FnOnce() + Send + 'static) {
+    // A simulated machine takes a wait for a real thread for a deadlock.
+    if is_simulated() {
+        return f();
+    }
+    let _rejected = pool(Class::Lookup).submit(Box::new(f));
 }
 
 async fn run_on<T: Send + 'static>(class: Class, f: impl FnOnce() -> T + Send + 'static) -> T {

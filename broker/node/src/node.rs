@@ -12,6 +12,7 @@ use uuid::Uuid;
 use crate::admission::{Admissions, RejectionLog};
 use crate::client_metrics::ClientMetrics;
 use crate::cluster::connector::Connector;
+use crate::cluster::follower_contacts::FollowerContacts;
 use crate::listeners::Listeners;
 use crate::log_dirs::LogDirs;
 use crate::machine::backends::ShardBackends;
@@ -49,6 +50,7 @@ pub struct Node {
     pub connector: Connector,
     /// To the other brokers' control listeners.
     pub control_connector: Connector,
+    pub follower_contacts: FollowerContacts,
     pub withheld_cpu: WithheldCpu,
     pub memory: MemoryPlan,
     pub cache_limit: CacheLimit,

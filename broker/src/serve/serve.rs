@@ -28,6 +28,7 @@ use node::audit;
 use node::client_metrics::ClientMetrics;
 use node::cluster::connector::Connector;
 use node::cluster::control_channel::{self, Protection};
+use node::cluster::follower_contacts::FollowerContacts;
 use node::cluster::quorum_wire::{Meeting, QuorumApis};
 use node::cluster::reachability::Reachability;
 use node::cluster::store::{self, StoreConfigError};
@@ -218,6 +219,7 @@ async fn run_under<G>(
     let transition = Transition::resume(&config, locked.first(), log_dirs::was_member(locked.first()));
     let reachability = Reachability::new(Duration::from_millis(config.cluster.session_timeout_ms));
     let connector = Connector::to_brokers(&config, secret.clone())?.sharing(&transition, &reachability);
+    reactor::spawn(connector.names().clone().refresh()).detach();
     let control_connector =
         Connector::to_control_threads(&config, secret.clone())?.sharing(&transition, &reachability);
     let store = match store {
@@ -308,6 +310,7 @@ async fn run_under<G>(
         listeners: Listeners::default(),
         backend: ShardBackends::default(),
         admissions: admission::admissions(&config),
+        follower_contacts: FollowerContacts::default(),
         rejection_log: RejectionLog::default(),
         certificates,
         authorizer: authorizer(&config),

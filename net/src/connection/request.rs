@@ -118,6 +118,8 @@ pub struct ConnectionContext {
     /// Another broker may prove that it belongs to the cluster.
     pub member_proof: ProofServer,
     pub produce_refusals: Refusals,
+    /// The number of answers that named no leader because this broker was cut off from the others.
+    pub cut_off_answers: Cell<u8>,
 }
 
 impl ConnectionContext {

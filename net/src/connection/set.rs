@@ -137,6 +137,7 @@ impl<S: Service> Connections<S> {
             session: Default::default(),
             member_proof: Default::default(),
             produce_refusals: Default::default(),
+            cut_off_answers: 0.into(),
         };
         identify(&context);
         let connection = Rc::new(Connection::new(

@@ -42,6 +42,7 @@ const ROUND: &[(&str, u64)] = &[
     ("late-fetch", 10),
     ("predecessor", 5),
     ("lone-coordinator", 3),
+    ("cut-off", 4),
     ("clocks", 3),
     ("absence", 3),
     ("last-copy", 3),

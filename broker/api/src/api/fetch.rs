@@ -24,7 +24,7 @@ use shard::fetch::session::{
     FetchKey, FetchSpec, LastSent, Plan, PlanKind, SessionError, SessionRequest, TopicRef,
 };
 use shard::replication::{self, FollowerCall};
-use types::{AclOperation, ErrorCode, ResourceType, TopicIdPartition};
+use types::{AclOperation, BrokerId, ErrorCode, ResourceType, TopicIdPartition};
 use uuid::Uuid;
 
 use super::Api;
@@ -57,6 +57,10 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
             tracing::debug!(replica = request.replica_id, ?code, "an unauthorized follower");
             let response = refuse_all(&request, ErrorCode::TopicAuthorizationFailed);
             return Ok(Reply::Frame(response.into_pieces(version, correlation_id)));
+        }
+        let (now, replica) = (reactor::now(), BrokerId(request.replica_id));
+        if !shard.node.session.is_live(now) && shard.image().broker(replica).is_some() {
+            shard.node.follower_contacts.note_fetch(now, replica);
         }
         let follower = FollowerCall {
             version,

@@ -7,12 +7,13 @@ use coordinator::partition_for;
 use kafka_protocol::messages::find_coordinator_response::Coordinator;
 use kafka_protocol::messages::{BrokerId, FindCoordinatorRequest, FindCoordinatorResponse};
 use metadata::controller::{InternalTopic, all_serve_transactions};
+use node::cluster::follower_contacts::SessionLapse;
 use shard::{Endpoint, Shard};
 use types::{AclOperation, CLUSTER_NAME, ErrorCode, ResourceType};
 
 use super::Api;
 use crate::handling::reply::text;
-use crate::handling::{auto_create, locate};
+use crate::handling::{auto_create, cut_off, locate};
 use crate::request::{Call, Outcome};
 
 pub static API: Api = Api::new(10, "FindCoordinator", (0, 6), |shard, call| {
@@ -29,6 +30,18 @@ const KEY_TRANSACTION: i8 = 1;
 /// `group:topic id:partition`, from version 6. Asked by brokers.
 const KEY_SHARE: i8 = 2;
 
+/// An error code and its message.
+type Refusal = (ErrorCode, &'static str);
+
+const NOT_READY: Refusal = (
+    ErrorCode::CoordinatorNotAvailable,
+    "the coordinators' topic is not ready",
+);
+const CUT_OFF: Refusal = (
+    ErrorCode::CoordinatorNotAvailable,
+    "this broker is cut off from the others",
+);
+
 async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
     let request: FindCoordinatorRequest = call.decode()?;
     let batched = call.version() >= 4;
@@ -38,6 +51,7 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
         vec![request.key]
     };
     let mut coordinators = Vec::with_capacity(keys.len());
+    let mut is_cut_off = false;
     for key in keys {
         let found = match request.key_type {
             KEY_GROUP => {
@@ -56,6 +70,7 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
                 "this broker coordinates groups and transactions only",
             )),
         };
+        is_cut_off |= found.as_ref().err() == Some(&CUT_OFF);
         let answer = Coordinator::default().with_key(key);
         coordinators.push(match found {
             Ok(broker) => answer
@@ -68,6 +83,9 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
                 .with_error_code(code.code())
                 .with_error_message(Some(text(message))),
         });
+    }
+    if is_cut_off && let Some(close) = cut_off::count_answer(&call.context.connection) {
+        return Ok(close);
     }
     let response = match coordinators.pop() {
         Some(one) if !batched => FindCoordinatorResponse::default()
@@ -89,7 +107,7 @@ async fn coordinator(
     call: &Call,
     (resource, topic): (ResourceType, &str),
     key: &str,
-) -> Result<Endpoint, (ErrorCode, &'static str)> {
+) -> Result<Endpoint, Refusal> {
     let denied = |code| (code, "the client may not use it");
     let name = match resource {
         ResourceType::Cluster => CLUSTER_NAME,
@@ -103,19 +121,19 @@ async fn coordinator(
     if shard.image().topic_by_name(topic).is_none() {
         auto_create::create(shard, call, vec![topic.to_owned()]).await;
     }
-    let unavailable = (
-        ErrorCode::CoordinatorNotAvailable,
-        "the coordinators' topic is not ready",
-    );
-    partition_leader(shard, call, topic, key).ok_or(unavailable)
+    partition_leader(shard, call, topic, key)
 }
 
 /// The leader of the partition of an internal topic to which `key` belongs.
-fn partition_leader(shard: &Shard, call: &Call, topic: &str, key: &str) -> Option<Endpoint> {
+fn partition_leader(shard: &Shard, call: &Call, topic: &str, key: &str) -> Result<Endpoint, Refusal> {
     let image = shard.image();
-    let topic = image.topic_by_name(topic)?;
+    let topic = image.topic_by_name(topic).ok_or(NOT_READY)?;
     let index = partition_for(key, topic.partition_count() as i32);
-    let leader = locate::partition(topic, index)?.leader?;
+    let partition = locate::partition(topic, index).ok_or(NOT_READY)?;
+    if SessionLapse::of(&shard.node).is_some_and(|lapse| lapse.cuts_off(partition)) {
+        return Err(CUT_OFF);
+    }
+    let leader = partition.leader.ok_or(NOT_READY)?;
     let mut brokers = shard.cluster.endpoints(call.listener()).into_iter();
-    brokers.find(|broker| broker.id == leader.0)
+    brokers.find(|broker| broker.id == leader.0).ok_or(NOT_READY)
 }

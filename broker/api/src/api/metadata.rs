@@ -1,5 +1,6 @@
 //! Metadata: brokers, topics, partitions and their leaders. Creates missing topics if this is allowed.
 
+use std::cell::Cell;
 use std::collections::{HashMap, HashSet};
 use std::rc::Rc;
 
@@ -15,9 +16,9 @@ use uuid::Uuid;
 
 use super::Api;
 use super::describe_cluster::{OPERATIONS_NOT_ASKED, controller};
-use crate::handling::auto_create;
 use crate::handling::reachable_brokers::ReachableBrokers;
 use crate::handling::reply::{broker_ids, text, topic_name};
+use crate::handling::{auto_create, cut_off};
 use crate::request::{Call, EncodedList, Outcome};
 
 pub static API: Api = Api::new(3, "Metadata", (0, 13), |shard, call| {
@@ -52,7 +53,7 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
         topics.push(&topic)
     };
     let mut slice = TimeSlice::begin();
-    match asked {
+    let is_cut_off = match asked {
         Asked::All => {
             let image = shard.image();
             let view = View::new(&shard, &image, &call);
@@ -62,6 +63,7 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
                     add(view.describe(topic))?;
                 }
             }
+            view.is_cut_off.get()
         }
         Asked::Some(asked) => {
             let mut refused = denied(&shard.image(), &call, &asked);
@@ -76,7 +78,11 @@ async fn answer(shard: Rc<Shard>, mut call: Call) -> Outcome {
                 slice.pause_if_over().await;
                 add(describe_asked(&view, name, id, &refused))?;
             }
+            view.is_cut_off.get()
         }
+    };
+    if is_cut_off && let Some(close) = cut_off::count_answer(&call.context.connection) {
+        return Ok(close);
     }
     let controller = controller(&shard.cluster.endpoints(call.listener()), shard.node.id);
     let brokers = shard.cluster.live_and_recent_endpoints(call.listener());
@@ -186,6 +192,8 @@ struct View<'a> {
     image: &'a ClusterImage,
     reach: ReachableBrokers<'a>,
     version: i16,
+    /// Whether a described partition has no leader because this broker is cut off.
+    is_cut_off: Cell<bool>,
 }
 
 const NULL_NAME_SINCE: i16 = 12;
@@ -200,6 +208,7 @@ impl<'a> View<'a> {
             image,
             reach: ReachableBrokers::new(shard, image, call.listener()),
             version: call.version(),
+            is_cut_off: Cell::new(false),
         }
     }
 
@@ -223,6 +232,9 @@ impl<'a> View<'a> {
         } else {
             (broker_ids(&partition.replicas), broker_ids(&partition.isr))
         };
+        if self.reach.is_cut_off(partition) {
+            self.is_cut_off.set(true);
+        }
         let are_missing = replicas.len() < partition.replicas.len() || isr.len() < partition.isr.len();
         let (leader, code) = match self.reach.leader(partition) {
             Ok(leader) if are_missing => (leader.0, ErrorCode::ReplicaNotAvailable),

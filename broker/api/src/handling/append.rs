@@ -1,5 +1,6 @@
 //! Appends a producer's records on the shard of their partition, and waits until they may be acknowledged.
 
+use std::pin::pin;
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -9,6 +10,7 @@ use engine::log::Appended;
 use engine::planted::{self, Bug};
 use net::connection::ConnectionId;
 use node::RegistryHandle;
+use node::cluster::follower_contacts::SessionLapse;
 use shard::Shard;
 use shard::coordinators::confirmation::{self, Claim};
 use shard::partition::{Origin, Partition, ProduceError};
@@ -16,6 +18,9 @@ use types::{Offset, TopicIdPartition};
 
 pub const ACKS_NONE: i16 = 0;
 pub const ACKS_ALL: i16 = -1;
+
+/// Records that wait for followers check so often whether this broker is cut off. A guess.
+const CUT_OFF_CHECK_INTERVAL: Duration = Duration::from_millis(500);
 
 /// The records for one partition.
 pub struct Work {
@@ -147,7 +152,7 @@ impl Pending {
                 // boxed to keep futures that only wait for the disk small: a request can have hundreds of
                 // partitions
                 if !is_replicated(partition, end) {
-                    Box::pin(replicate(partition, end, timeout)).await?;
+                    Box::pin(replicate(shard, partition, end, timeout)).await?;
                 }
                 partition
                     .check_in_sync()
@@ -194,9 +199,31 @@ fn is_replicated(partition: &Partition, end: Offset) -> bool {
 
 /// Waits until all in-sync replicas have the records. This depends on no clock: only the metadata defines the
 /// ISR.
-async fn replicate(partition: &Partition, end: Offset, timeout: Duration) -> Result<(), ProduceError> {
-    reactor::timeout(timeout, partition.replicated(end))
-        .await
-        .map_err(|_| ProduceError::TimedOut)??;
-    Ok(())
+///
+/// A broker that is cut off never learns of its successor. The producer would not look for that before its timeout, 30 s by default.
+async fn replicate(
+    shard: &Shard,
+    partition: &Partition,
+    end: Offset,
+    mut timeout: Duration,
+) -> Result<(), ProduceError> {
+    let mut replicated = pin!(partition.replicated(end));
+    loop {
+        let wait = timeout.min(CUT_OFF_CHECK_INTERVAL);
+        if let Ok(outcome) = reactor::timeout(wait, replicated.as_mut()).await {
+            return Ok(outcome?);
+        }
+        timeout -= wait;
+        if timeout.is_zero() {
+            return Err(ProduceError::TimedOut);
+        }
+        if let Some(lapse) = SessionLapse::of(&shard.node)
+            && let Some(found) = shard
+                .image()
+                .partition(partition.id.topic_id, partition.id.partition)
+            && lapse.cuts_off(found)
+        {
+            return Err(ProduceError::Deposed);
+        }
+    }
 }

@@ -15,8 +15,7 @@ use node::access::RequestContext;
 use node::cluster::connection_pool::{Purpose, QUORUM_TIMEOUT};
 use node::metrics::{Backlog, GroupBacklog};
 use reactor::join_all;
-use shard::coordinators::share_states::ask_broker;
-use shard::{Router, Shard, ShardGone, ShardId, TimeSlice};
+use shard::{RemoteLeader, Router, Shard, ShardGone, ShardId, TimeSlice};
 use types::{AclOperation, BrokerId, CLUSTER_NAME, LeanCollect, PartitionId, ResourceType};
 
 const INTERVAL: Duration = Duration::from_secs(10);
@@ -216,8 +215,10 @@ async fn ask_leader(shard: Rc<Shard>, leader: BrokerId, cursors: Vec<Cursor>) ->
     let request = DescribeClusterRequest::default()
         .with_endpoint_type(1)
         .with_unknown_tagged_field(TAG, activity::encode(&Question::Unread { cursors, lookup }));
-    let asked = reactor::timeout(LEADER_TIMEOUT, ask_broker(&shard, leader, Purpose::Lag, &request));
-    activity::decode(asked.await.ok()?.ok()?.unknown_tagged_fields.get(&TAG)?)
+    // The timeout is short, and one partition that moves must not cost the samples of all others.
+    let leader = RemoteLeader::new(leader, &[]);
+    let asked = reactor::timeout(LEADER_TIMEOUT, leader.ask(&shard, Purpose::Lag, &request));
+    activity::decode(asked.await.ok()??.unknown_tagged_fields.get(&TAG)?)
 }
 
 /// An answer for each cursor. A topic without DESCRIBE looks like one that does not exist.

@@ -14,6 +14,7 @@ pub mod committed_offsets;
 pub mod config_permission;
 pub mod control_error;
 pub mod cordon;
+pub mod cut_off;
 mod damage;
 pub mod group_explanation;
 pub mod known_users;

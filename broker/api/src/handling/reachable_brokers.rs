@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use metadata::image::{BrokerImage, ClusterImage, PartitionImage};
+use node::cluster::follower_contacts::SessionLapse;
 use shard::Shard;
 use types::{BrokerId, DirectoryId, ErrorCode, LeanCollect};
 
@@ -10,6 +11,7 @@ use types::{BrokerId, DirectoryId, ErrorCode, LeanCollect};
 /// partition.
 pub struct ReachableBrokers<'a> {
     brokers: BTreeMap<BrokerId, Seen<'a>>,
+    lapse: Option<SessionLapse>,
 }
 
 struct Seen<'a> {
@@ -19,7 +21,10 @@ struct Seen<'a> {
 
 impl<'a> ReachableBrokers<'a> {
     pub fn new(shard: &Shard, image: &'a ClusterImage, listener: &str) -> ReachableBrokers<'a> {
-        ReachableBrokers::of(image, shard.node.id, listener)
+        ReachableBrokers {
+            lapse: SessionLapse::of(&shard.node),
+            ..ReachableBrokers::of(image, shard.node.id, listener)
+        }
     }
 
     /// The client can always reach `own`, whatever its listener is called.
@@ -31,6 +36,7 @@ impl<'a> ReachableBrokers<'a> {
         let brokers = image.brokers().iter();
         ReachableBrokers {
             brokers: brokers.map(|(id, broker)| (*id, seen(broker))).lean_collect(),
+            lapse: None,
         }
     }
 
@@ -39,9 +45,15 @@ impl<'a> ReachableBrokers<'a> {
         let leader = partition.leader.ok_or(ErrorCode::LeaderNotAvailable)?;
         match self.brokers.get(&leader) {
             None => Err(ErrorCode::LeaderNotAvailable),
+            Some(_) if self.is_cut_off(partition) => Err(ErrorCode::LeaderNotAvailable),
             Some(seen) if !seen.has_endpoint => Err(ErrorCode::ListenerNotFound),
             Some(_) => Ok(leader),
         }
+    }
+
+    /// Whether this broker led the partition when it lost the others. They may have elected another leader.
+    pub fn is_cut_off(&self, partition: &PartitionImage) -> bool {
+        self.lapse.as_ref().is_some_and(|lapse| lapse.cuts_off(partition))
     }
 
     /// Replicas on brokers that are gone or fenced, or in directories that are offline.

@@ -239,6 +239,15 @@ async fn read_partition(
     key: TopicIdPartition,
     (spec, bounds, waiter): Ask,
 ) -> PartitionRead {
+    if bounds.rack.is_some()
+        && let Some(leader) = leader_of_stale_follower(&shard, &key)
+    {
+        // An error would not do: librdkafka stays with its replica as long as the metadata names the same leader.
+        return PartitionRead {
+            preferred_replica: Some(leader),
+            ..PartitionRead::refused(ErrorCode::None)
+        };
+    }
     let mut tries = 0;
     loop {
         let partition = match shard.replica_to_read(&key).await {
@@ -270,6 +279,15 @@ async fn read_partition(
         }
         tries += 1;
     }
+}
+
+/// The partition's leader, if this broker follows it and is out of sync. Without a session, it cannot know that it is in sync.
+fn leader_of_stale_follower(shard: &Shard, key: &TopicIdPartition) -> Option<i32> {
+    let (image, own) = (shard.image(), shard.node.id);
+    let partition = image.partition(key.topic_id, key.partition)?;
+    let leader = partition.leader.filter(|leader| *leader != own)?;
+    let is_in_sync = partition.isr.contains(&own) && shard.node.session.is_live(reactor::now());
+    (!is_in_sync).then_some(leader.0)
 }
 
 /// The replica from which a client in `rack` should read, if not the leader: an in-sync replica in that rack

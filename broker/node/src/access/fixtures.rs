@@ -34,6 +34,7 @@ pub fn connection() -> Rc<ConnectionContext> {
         session: Default::default(),
         member_proof: Default::default(),
         produce_refusals: Default::default(),
+        cut_off_answers: 0.into(),
     })
 }
 

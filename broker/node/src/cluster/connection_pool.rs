@@ -11,10 +11,11 @@ use std::time::Duration;
 
 use config::Endpoint;
 use futures_util::FutureExt;
-use futures_util::future::{LocalBoxFuture, Shared, WeakShared};
+use futures_util::future::{Either, LocalBoxFuture, Shared, WeakShared, select};
 use kafka_protocol::protocol::Request;
 use net::client::{Client, ClientError, ClientOptions};
 use reactor::{Instant, now};
+use uuid::Uuid;
 
 use crate::cluster::connector::Connector;
 
@@ -111,9 +112,20 @@ struct Key {
     host: String,
     port: u16,
     purpose: Purpose,
+    /// The broker's process, if the caller knows it. A connection to its predecessor may lead to a machine that has vanished.
+    incarnation_id: Option<Uuid>,
 }
 
 impl Key {
+    fn new(to: &Endpoint, purpose: Purpose, incarnation_id: Option<Uuid>) -> Key {
+        Key {
+            host: to.host.clone(),
+            port: to.port,
+            purpose,
+            incarnation_id,
+        }
+    }
+
     fn endpoint(&self) -> Endpoint {
         Endpoint {
             host: self.host.clone(),
@@ -132,6 +144,8 @@ enum Connection {
         client: Rc<Client>,
         opened: Instant,
         last_used: Instant,
+        /// The timeout of an abandoned request. The connection may be dead, and no caller waits to find that out.
+        expires: Option<Instant>,
     },
 }
 
@@ -157,16 +171,37 @@ impl ConnectionPool {
         purpose: Purpose,
         request: &R,
     ) -> Result<R::Response, ClientError> {
-        let key = Key {
-            host: to.host.clone(),
-            port: to.port,
-            purpose,
-        };
-        let client = self.client(&key).await?;
+        self.call(&Key::new(to, purpose, None), request).await
+    }
+
+    /// Like [`ConnectionPool::ask`], for one process of a broker. Abandons the request and returns `None` when `obsolete` resolves.
+    ///
+    /// The connection stays, so that the broker answers a retry after the abandoned request. Timeline otherwise: the retry of a marker
+    /// overtakes the original, the producer begins its next transaction, and the original ends that one.
+    pub async fn ask_until<R: Request>(
+        &self,
+        to: &Endpoint,
+        incarnation_id: Uuid,
+        purpose: Purpose,
+        request: &R,
+        obsolete: impl Future<Output = ()>,
+    ) -> Option<Result<R::Response, ClientError>> {
+        let (key, began) = (Key::new(to, purpose, Some(incarnation_id)), now());
+        if let Either::Left((answer, _)) = select(pin!(self.call(&key, request)), pin!(obsolete)).await {
+            return Some(answer);
+        }
+        if let Some(Connection::Open { expires, .. }) = self.0.by_key.borrow_mut().get_mut(&key) {
+            *expires = (*expires).max(Some(began + options(purpose).timeout));
+        }
+        None
+    }
+
+    async fn call<R: Request>(&self, key: &Key, request: &R) -> Result<R::Response, ClientError> {
+        let client = self.client(key).await?;
         let answer = client.call(request).await;
         // A machine that has lost its power does not close its connections.
         if let Err(ClientError::Timeout(_)) = &answer {
-            self.0.forget(&key, &Rc::downgrade(&client));
+            self.0.forget(key, &Rc::downgrade(&client));
         }
         answer
     }
@@ -185,8 +220,11 @@ impl ConnectionPool {
     async fn client(&self, key: &Key) -> Result<Rc<Client>, ClientError> {
         let attempt = match self.0.by_key.borrow_mut().get_mut(key) {
             Some(Connection::Open {
-                client, last_used, ..
-            }) if !client.is_lost() => {
+                client,
+                last_used,
+                expires,
+                ..
+            }) if !client.is_lost() && expires.is_none_or(|at| now() < at) => {
                 *last_used = now();
                 return Ok(client.clone());
             }
@@ -235,6 +273,7 @@ impl Connections {
             client: client.clone(),
             opened: now(),
             last_used: now(),
+            expires: None,
         };
         self.by_key.borrow_mut().insert(key.clone(), open);
         let closing = close(Rc::downgrade(self), key, Rc::downgrade(client), client.lost());

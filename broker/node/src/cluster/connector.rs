@@ -12,9 +12,9 @@ use net::transport::Transport;
 use types::BrokerId;
 
 use crate::cluster::identities::Identities;
+use crate::cluster::member_names::MemberNames;
 use crate::cluster::reachability::Reachability;
 use crate::cluster::transition::Transition;
-use crate::machine::address;
 use crate::tls::BrokerTls;
 
 const CLOSED: &str = "it closes the connection: has it the same settings of TLS and ringlog.cluster.secret?";
@@ -28,6 +28,7 @@ pub struct Connector {
     transition: Transition,
     reachability: Reachability,
     identities: Identities,
+    names: MemberNames,
 }
 
 impl Connector {
@@ -37,6 +38,7 @@ impl Connector {
         Ok(Connector {
             secret,
             tls,
+            names: MemberNames::new(config),
             ..Connector::default()
         })
     }
@@ -71,6 +73,10 @@ impl Connector {
         &self.reachability
     }
 
+    pub fn names(&self) -> &MemberNames {
+        &self.names
+    }
+
     pub fn transition(&self) -> &Transition {
         &self.transition
     }
@@ -79,6 +85,7 @@ impl Connector {
     pub fn follow(&self, image: &ClusterImage, own: BrokerId) {
         self.transition.follow(image, own);
         self.identities.follow(image);
+        self.names.follow(image);
         self.reachability.follow(reactor::now(), image, own);
     }
 
@@ -117,8 +124,10 @@ impl Connector {
     /// Connects as any client does, without the proof.
     #[reactor::boxed(?Send)]
     pub async fn connect_unproven(&self, endpoint: &Endpoint) -> io::Result<Transport> {
-        let addresses = address::resolve(endpoint).await?;
-        reactor::connect_to_any(&addresses, |address| self.open(address, endpoint)).await
+        reactor::connect_to_host(&endpoint.host, endpoint.port, |address| {
+            self.open(address, endpoint)
+        })
+        .await
     }
 
     async fn open_checked(&self, endpoint: &Endpoint) -> io::Result<Transport> {
@@ -128,9 +137,8 @@ impl Connector {
     }
 
     async fn open_and_prove(&self, endpoint: &Endpoint) -> io::Result<Transport> {
-        let (addresses, secret) = (address::resolve(endpoint).await?, &self.secret);
-        let transport = reactor::connect_to_any(&addresses, |address| self.open(address, endpoint)).await?;
-        let address = transport.peer_addr();
+        let transport = self.connect_unproven(endpoint).await?;
+        let (address, secret) = (transport.peer_addr(), &self.secret);
         let Some(current) = secret.bytes() else {
             return Ok(transport);
         };

@@ -4,7 +4,9 @@
 pub mod connection_pool;
 pub mod connector;
 pub mod control_channel;
+pub mod follower_contacts;
 mod identities;
+pub mod member_names;
 pub mod quorum_wire;
 pub mod reachability;
 pub mod store;

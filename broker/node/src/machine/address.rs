@@ -1,7 +1,7 @@
 //! Resolves names of machines, and listens on them.
 
 use std::io;
-use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
+use std::net::{Ipv4Addr, Ipv6Addr};
 use std::time::Duration;
 
 use config::{BrokerConfig, ClientListeners, Endpoint};
@@ -13,14 +13,6 @@ use net::listener::Listener;
 pub struct ListenError {
     pub address: String,
     pub source: io::Error,
-}
-
-/// The addresses of the host, the preferred one first.
-pub async fn resolve(endpoint: &Endpoint) -> io::Result<Vec<SocketAddr>> {
-    // `ConnectionRefused` says that a process has ended; no error of a name server may look like it.
-    reactor::resolve(&endpoint.host, endpoint.port)
-        .await
-        .map_err(|error| io::Error::new(io::ErrorKind::AddrNotAvailable, error))
 }
 
 pub async fn listen_admin(config: &BrokerConfig) -> Result<Option<Listener>, ListenError> {
@@ -44,7 +36,9 @@ pub async fn bind(endpoint: &Endpoint) -> Result<Listener, ListenError> {
     let address = match endpoint.host.is_empty() {
         true => None,
         false => {
-            let first = resolve(endpoint).await.map_err(failed)?.first().copied();
+            let found = reactor::resolve(&endpoint.host, endpoint.port).await;
+            let unknown = |error| failed(io::Error::new(io::ErrorKind::AddrNotAvailable, error));
+            let first = found.map_err(unknown)?.first().copied();
             Some(first.ok_or_else(|| failed(io::ErrorKind::AddrNotAvailable.into()))?)
         }
     };

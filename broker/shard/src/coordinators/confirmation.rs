@@ -14,11 +14,11 @@ use kafka_protocol::messages::add_partitions_to_txn_request::{
 use kafka_protocol::messages::{AddPartitionsToTxnRequest, TopicName, TransactionalId};
 use kafka_protocol::protocol::StrBytes;
 use node::cluster::connection_pool::Purpose;
-use types::{BrokerId, ErrorCode, Sequence};
+use types::{ErrorCode, Sequence};
 
 use super::{ask, transactions};
 use crate::partition::{AppendTicket, Partition};
-use crate::shard::Shard;
+use crate::shard::{RemoteLeader, Shard};
 
 /// The transaction that a producer names with its records.
 #[derive(Clone, Debug)]
@@ -130,7 +130,7 @@ async fn ask_coordinator(shard: &Rc<Shard>, request: &AddPartitions) -> Result<P
     let leader = partition.and_then(|partition| partition.leader);
     let leader = leader.ok_or(ErrorCode::CoordinatorNotAvailable)?;
     if leader != shard.node.id {
-        return ask_there(shard, leader, request).await;
+        return ask_there(shard, RemoteLeader::new(leader, &[key]), request).await;
     }
     transactions::add_partitions_as_broker(shard, coordinator::RequestContext::default(), request.clone())
         .await
@@ -138,11 +138,9 @@ async fn ask_coordinator(shard: &Rc<Shard>, request: &AddPartitions) -> Result<P
 
 async fn ask_there(
     shard: &Rc<Shard>,
-    leader: BrokerId,
+    leader: RemoteLeader<'_>,
     request: &AddPartitions,
 ) -> Result<Partitions, ErrorCode> {
-    let address = shard.cluster.inter_broker_endpoint(leader);
-    let address = address.ok_or(ErrorCode::CoordinatorNotAvailable)?;
     let topics = request.partitions.iter().map(|(topic, partitions)| {
         AddPartitionsToTxnTopic::default()
             .with_name(TopicName(StrBytes::from_string(topic.clone())))
@@ -157,14 +155,8 @@ async fn ask_there(
         .with_verify_only(request.mode == AddMode::Verify)
         .with_topics(topics.collect());
     let message = AddPartitionsToTxnRequest::default().with_transactions(vec![transaction]);
-    let connections = &shard.coordinators.connections;
-    let response = connections
-        .ask(&address, Purpose::Transactions, &message)
-        .await
-        .map_err(|error| {
-            tracing::debug!(%leader, %error, "the coordinator of a transaction did not answer");
-            ErrorCode::NetworkException
-        })?;
+    let response = leader.ask(shard, Purpose::Transactions, &message).await;
+    let response = response.ok_or(ErrorCode::NetworkException)?;
     if response.error_code != 0 {
         return Err(ErrorCode::from_code(response.error_code));
     }

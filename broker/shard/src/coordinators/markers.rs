@@ -15,7 +15,7 @@ use reactor::join_all;
 use types::{BrokerId, ErrorCode, PartitionId, TopicIdPartition};
 
 use crate::partition::Marker;
-use crate::shard::{Shard, scatter};
+use crate::shard::{RemoteLeader, Shard, partition_keys, scatter};
 
 /// Pause before the leaders that did not write their markers are asked again. It doubles up to the maximum.
 const RETRY_AFTER: Duration = Duration::from_millis(10);
@@ -182,9 +182,10 @@ async fn write_there(
     marker: Marker,
     partitions: Partitions,
 ) -> Vec<(String, i32, ErrorCode)> {
-    let Some(address) = shard.cluster.inter_broker_endpoint(leader) else {
-        return Vec::new();
-    };
+    let keys = partitions
+        .iter()
+        .flat_map(|(topic, indexes)| partition_keys(&shard.image(), topic, indexes));
+    let keys: Vec<_> = keys.collect();
     let topics = partitions
         .into_iter()
         .map(|(topic, partitions)| WritableTxnMarkerTopic {
@@ -201,25 +202,20 @@ async fn write_there(
             transaction_version: if marker.has_own_epoch { 2 } else { 1 },
         }],
     };
-    let connections = &shard.coordinators.connections;
-    match connections.ask(&address, Purpose::Markers, &request).await {
-        Ok(response) => {
-            let topics = response.0.markers.into_iter().flat_map(|marker| marker.topics);
-            topics
-                .flat_map(|topic| {
-                    let name = topic.name.to_string();
-                    topic.partitions.into_iter().map(move |partition| {
-                        let code = ErrorCode::from_code(partition.error_code);
-                        (name.clone(), partition.partition_index, code)
-                    })
-                })
-                .collect()
-        }
-        Err(error) => {
-            tracing::debug!(%leader, %error, "markers were not sent");
-            Vec::new()
-        }
-    }
+    let leader = RemoteLeader::new(leader, &keys);
+    let Some(response) = leader.ask(shard, Purpose::Markers, &request).await else {
+        return Vec::new();
+    };
+    let topics = response.0.markers.into_iter().flat_map(|marker| marker.topics);
+    topics
+        .flat_map(|topic| {
+            let name = topic.name.to_string();
+            topic.partitions.into_iter().map(move |partition| {
+                let code = ErrorCode::from_code(partition.error_code);
+                (name.clone(), partition.partition_index, code)
+            })
+        })
+        .collect()
 }
 
 fn flat(partitions: Partitions) -> impl Iterator<Item = (String, i32)> {

@@ -25,8 +25,6 @@ use coordinator::share::ShareCoordinator;
 use coordinator::transaction::TransactionCoordinator;
 use hosts::{AnyHosts, Hosts};
 use metadata::image::{ClusterImage, Delta};
-use node::cluster::connection_pool::ConnectionPool;
-use node::cluster::connector::Connector;
 use types::{ErrorCode, PartitionId};
 
 use crate::partition::{Marker, Partition};
@@ -36,24 +34,14 @@ use crate::shard::Shard;
 const LOAD_AGAIN_AFTER: Duration = Duration::from_secs(5);
 
 /// The coordinators of a shard. There is a field for each internal topic that stores coordinators' state.
+#[derive(Default)]
 pub struct Coordinators {
     pub groups: Hosts<GroupCoordinator>,
     pub transactions: Hosts<TransactionCoordinator>,
     pub share_states: Hosts<ShareCoordinator>,
-    /// Connections to other brokers, for markers and questions about transactions.
-    connections: ConnectionPool,
 }
 
 impl Coordinators {
-    pub fn new(connector: &Connector) -> Coordinators {
-        Coordinators {
-            groups: Hosts::default(),
-            transactions: Hosts::default(),
-            share_states: Hosts::default(),
-            connections: ConnectionPool::new(connector.clone()),
-        }
-    }
-
     fn all(&self) -> [&dyn AnyHosts; 3] {
         [&self.groups, &self.transactions, &self.share_states]
     }

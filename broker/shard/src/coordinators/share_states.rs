@@ -19,12 +19,12 @@ use net::messages::{
     WriteShareGroupStateRequest, WriteShareGroupStateTopic,
 };
 use node::cluster::connection_pool::Purpose;
-use types::{BrokerId, ErrorCode, RequestOf};
+use types::{BrokerId, ErrorCode, RequestOf, TopicIdPartition};
 
 use super::Coordinators;
 use super::ask;
 use super::hosts::{Hosted, Hosts};
-use crate::shard::Shard;
+use crate::shard::{RemoteLeader, Shard};
 
 impl Hosted for ShareCoordinator {
     fn new(_: &Shard) -> ShareCoordinator {
@@ -73,7 +73,7 @@ pub async fn ask(shard: &Rc<Shard>, request: Request) -> Result<Option<Progress>
     if leader == shard.node.id {
         ask_here(shard, &key, request).await
     } else {
-        ask_there(shard, leader, request).await
+        ask_there(shard, leader, partition, request).await
     }
 }
 
@@ -109,7 +109,9 @@ async fn group_epoch(shard: &Rc<Shard>, key: &ShareKey) -> Result<i32, ErrorCode
             group_ids: vec![key.group.to_string()],
             include_authorized_operations: false,
         };
-        let groups = send(shard, leader, &describe).await?.groups;
+        let groups = send(shard, RemoteLeader::new(leader, &[partition]), &describe)
+            .await?
+            .groups;
         let group = groups
             .into_iter()
             .next()
@@ -135,8 +137,10 @@ pub async fn ask_here(shard: &Rc<Shard>, key: &str, request: Request) -> Result<
 async fn ask_there(
     shard: &Rc<Shard>,
     leader: BrokerId,
+    partition: TopicIdPartition,
     request: Request,
 ) -> Result<Option<Progress>, ErrorCode> {
+    let leader = RemoteLeader::new(leader, std::slice::from_ref(&partition));
     let group = |key: &ShareKey| StrBytes::from_string(key.group.to_string());
     match request {
         Request::Initialize {
@@ -245,30 +249,13 @@ async fn ask_there(
     }
 }
 
-/// Asks another broker, as the coordinator of a share group's progress or as the leader of its partition.
-pub async fn send<R: protocol::Request>(
-    shard: &Rc<Shard>,
-    leader: BrokerId,
+async fn send<R: protocol::Request>(
+    shard: &Shard,
+    leader: RemoteLeader<'_>,
     message: &R,
 ) -> Result<R::Response, ErrorCode> {
-    ask_broker(shard, leader, Purpose::ShareStates, message).await
-}
-
-/// Asks another broker on a connection for this purpose.
-pub async fn ask_broker<R: protocol::Request>(
-    shard: &Rc<Shard>,
-    leader: BrokerId,
-    purpose: Purpose,
-    message: &R,
-) -> Result<R::Response, ErrorCode> {
-    let address = shard.cluster.inter_broker_endpoint(leader);
-    let address = address.ok_or(ErrorCode::CoordinatorNotAvailable)?;
-    let connections = &shard.coordinators.connections;
-    let answer = connections.ask(&address, purpose, message).await;
-    answer.map_err(|error| {
-        tracing::debug!(%leader, %error, "a broker did not answer a request of this one");
-        ErrorCode::CoordinatorNotAvailable
-    })
+    let answer = leader.ask(shard, Purpose::ShareStates, message).await;
+    answer.ok_or(ErrorCode::CoordinatorNotAvailable)
 }
 
 fn check(code: i16) -> Result<(), ErrorCode> {

@@ -14,9 +14,8 @@ use node::audit::{self, Audit};
 use node::cluster::connection_pool::Purpose;
 use types::{BrokerId, ErrorCode, TopicIdPartition};
 
-use crate::coordinators::share_states;
 use crate::partition::Origin;
-use crate::shard::{Shard, scatter, topic_config};
+use crate::shard::{RemoteLeader, Shard, scatter, topic_config};
 
 /// Kafka's default of `request.timeout.ms`.
 const TIMEOUT: Duration = Duration::from_secs(30);
@@ -68,8 +67,9 @@ impl Destination {
             .with_acks(ACKS_ALL)
             .with_timeout_ms(i32::try_from(TIMEOUT.as_millis()).unwrap_or(i32::MAX))
             .with_topic_data(vec![topic]);
-        let answer = share_states::ask_broker(shard, self.leader, purpose, &request);
-        let answer = answer.await.map_err(|_| ErrorCode::NetworkException)?;
+        let leader = RemoteLeader::new(self.leader, std::slice::from_ref(&self.partition));
+        let answer = leader.ask(shard, purpose, &request).await;
+        let answer = answer.ok_or(ErrorCode::NetworkException)?;
         let mut partitions = answer
             .responses
             .iter()

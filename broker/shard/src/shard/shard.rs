@@ -17,6 +17,7 @@ use metadata::service::{CallError, ControllerHandle};
 use node::Node;
 use node::access::{ShardAuthorizer, TokenCredentialCache};
 use node::admission::{self};
+use node::cluster::connection_pool::ConnectionPool;
 use node::log_dirs::{DirIndex, reserved_bytes};
 use node::metrics::ShardMetrics;
 use node::quotas::Quotas;
@@ -61,6 +62,8 @@ pub struct Shard {
     pub(super) image_changed: Notify,
     directories: OutlinedDrop<Vec<LogDirectory>>,
     pub cache: RecordCache,
+    /// To leaders on other brokers, for all requests but the fetches of followers.
+    pub(super) connections: OutlinedDrop<ConnectionPool>,
     pub coordinators: OutlinedDrop<Coordinators>,
     pub fetch_sessions: OutlinedDrop<RefCell<FetchSessions>>,
     pub share_partitions: OutlinedDrop<SharePartitions>,
@@ -114,7 +117,8 @@ impl Shard {
             image_changed: Notify::new(),
             cache,
             directories: directories.into(),
-            coordinators: Coordinators::new(&node.connector).into(),
+            connections: ConnectionPool::new(node.connector.clone()).into(),
+            coordinators: Coordinators::default().into(),
             fetch_sessions: RefCell::new(FetchSessions::new(slots, node.memory.fetch_session_bytes)).into(),
             share_partitions: SharePartitions::default().into(),
             share_sessions: RefCell::new(ShareSessions::new(share_slots)).into(),

@@ -20,11 +20,11 @@ use kafka_protocol::messages::offset_for_leader_epoch_request::{
 use kafka_protocol::messages::{OffsetForLeaderEpochRequest, TopicName};
 use kafka_protocol::protocol::StrBytes;
 use metadata::image::{ClusterImage, LeaderRecovery, PartitionImage};
-use node::cluster::connection_pool::{ConnectionPool, Purpose};
+use node::cluster::connection_pool::Purpose;
 use node::log_dirs::DirIndex;
-use types::BrokerId;
+use types::{BrokerId, TopicIdPartition};
 
-use super::{Shard, topic_config};
+use super::{RemoteLeader, Shard, topic_config};
 
 /// Pause after each look at the strays. Images may come much more often.
 const PAUSE: Duration = Duration::from_secs(1);
@@ -50,12 +50,11 @@ pub(super) async fn delete_former_replicas(shard: Rc<Shard>) {
             .unwrap_or_default();
         strays.extend(found.into_iter().map(|stray| (index, stray)));
     }
-    let pool = ConnectionPool::new(shard.node.connector.clone());
     while !strays.is_empty() && !shard.partitions.is_stopping() {
         let image_changed = shard.image_changed.notified();
         let mut asks_again = false;
         for (dir, stray) in std::mem::take(&mut strays) {
-            match judge(&shard, &pool, dir, &stray).await {
+            match judge(&shard, dir, &stray).await {
                 Verdict::Keep => {}
                 Verdict::Delete => delete(stray).await,
                 verdict @ (Verdict::AwaitImage | Verdict::AskAgain) => {
@@ -72,7 +71,7 @@ pub(super) async fn delete_former_replicas(shard: Rc<Shard>) {
     }
 }
 
-async fn judge(shard: &Shard, pool: &ConnectionPool, dir: DirIndex, stray: &Stray) -> Verdict {
+async fn judge(shard: &Shard, dir: DirIndex, stray: &Stray) -> Verdict {
     let (image, own) = (shard.image(), shard.node.id);
     // Before this process is active, the image may be an old one.
     let epoch = shard.node.session.broker_epoch();
@@ -94,7 +93,7 @@ async fn judge(shard: &Shard, pool: &ConnectionPool, dir: DirIndex, stray: &Stra
     if !is_replaced(own, partition) {
         return Verdict::AwaitImage;
     }
-    match leader_has_records(shard, pool, &image, partition, stray).await {
+    match leader_has_records(shard, &image, partition, stray).await {
         Some(true) => Verdict::Delete,
         Some(false) => {
             tracing::warn!(stray = %stray.path.display(), "keeping a former replica: it has records that the partition's leader lacks");
@@ -118,7 +117,6 @@ fn is_replaced(own: BrokerId, partition: &PartitionImage) -> bool {
 /// Whether the leader's log has had the stray's late batch. `None`: the leader has not answered.
 async fn leader_has_records(
     shard: &Shard,
-    pool: &ConnectionPool,
     image: &ClusterImage,
     partition: &PartitionImage,
     stray: &Stray,
@@ -135,8 +133,9 @@ async fn leader_has_records(
         .with_topic(TopicName(StrBytes::from_string(name.clone())))
         .with_partitions(vec![asked]);
     let request = OffsetForLeaderEpochRequest::default().with_topics(vec![topic]);
-    let leader = shard.cluster.inter_broker_endpoint(partition.leader?)?;
-    let response = pool.ask(&leader, Purpose::Lag, &request).await.ok()?;
+    let keys = [TopicIdPartition::new(stray.topic_id, stray.partition.partition)];
+    let leader = RemoteLeader::new(partition.leader?, &keys);
+    let response = leader.ask(shard, Purpose::Lag, &request).await?;
     let end = response
         .topics
         .first()?

@@ -7,10 +7,10 @@ use kafka_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListO
 use kafka_protocol::messages::{ListOffsetsRequest as CrateRequest, TopicName};
 use net::messages::ListOffsetsRequest;
 use net::text;
+use node::cluster::connection_pool::Purpose;
 use types::{BrokerId, TopicIdPartition};
 
-use crate::coordinators::share_states;
-use crate::shard::{Shard, scatter};
+use crate::shard::{RemoteLeader, Shard, partition_keys, scatter};
 
 /// Timestamps of ListOffsets requests for the end, and for the first offset.
 const LATEST: i64 = -1;
@@ -76,7 +76,15 @@ async fn list_offsets(
     let request = CrateRequest::default()
         .with_replica_id((-1).into())
         .with_topics(topics.collect());
-    let Ok(answer) = share_states::send(shard, leader, &ListOffsetsRequest(request)).await else {
+    let keys = wanted
+        .iter()
+        .flat_map(|(topic, indexes)| partition_keys(&shard.image(), topic, indexes));
+    let keys: Vec<_> = keys.collect();
+    let leader = RemoteLeader::new(leader, &keys);
+    let Some(answer) = leader
+        .ask(shard, Purpose::ShareStates, &ListOffsetsRequest(request))
+        .await
+    else {
         return BTreeMap::new();
     };
     let mut ends = BTreeMap::new();

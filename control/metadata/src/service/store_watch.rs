@@ -137,6 +137,5 @@ async fn failed_connections(endpoints: &[Endpoint]) -> String {
 
 /// Without a `net::transport`: no byte is sent, and etcd and ZooKeeper have security protocols of their own.
 async fn connect(endpoint: &Endpoint) -> io::Result<Socket> {
-    let addresses = reactor::resolve(&endpoint.host, endpoint.port).await?;
-    reactor::connect_to_any(&addresses, Socket::connect).await
+    reactor::connect_to_host(&endpoint.host, endpoint.port, Socket::connect).await
 }

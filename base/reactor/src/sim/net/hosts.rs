@@ -2,6 +2,7 @@
 
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::time::Duration;
 
 use super::{HostId, Net, ProcessId, State};
 
@@ -10,6 +11,10 @@ const EPHEMERAL_PORT: u16 = 32_768;
 
 pub(super) struct NetHost {
     pub(super) name: String,
+    /// The time that each lookup of the name takes.
+    pub(super) name_delay: Duration,
+    /// The host whose address the name has.
+    name_target: HostId,
     pub(super) is_up: bool,
     /// Rejects every connect.
     pub(super) refuses: bool,
@@ -29,6 +34,8 @@ impl Net {
         self.with(|state| {
             state.hosts.push(NetHost {
                 name: name.to_owned(),
+                name_delay: Duration::ZERO,
+                name_target: HostId(state.hosts.len()),
                 is_up: true,
                 refuses: false,
                 next_port: EPHEMERAL_PORT,
@@ -70,6 +77,22 @@ impl Net {
         self.with(|state| state.hosts[host.0].name.clone())
     }
 
+    pub(in super::super) fn set_name_delay(&self, host: HostId, delay: Duration) {
+        self.with(|state| state.hosts[host.0].name_delay = delay);
+    }
+
+    pub(in super::super) fn move_name(&self, host: HostId, target: HostId) {
+        self.with(|state| state.hosts[host.0].name_target = target);
+    }
+
+    pub(crate) fn name_delay(&self, name: &str) -> Duration {
+        self.with(|state| {
+            state
+                .host_named(name)
+                .map_or(Duration::ZERO, |host| host.name_delay)
+        })
+    }
+
     /// Resolves a host name.
     pub(crate) fn resolve(&self, name: &str, port: u16) -> io::Result<Vec<SocketAddr>> {
         if let Ok(ip) = name.parse::<IpAddr>() {
@@ -78,9 +101,9 @@ impl Net {
         if name == "localhost" {
             return Ok(vec![SocketAddr::new(Ipv4Addr::LOCALHOST.into(), port)]);
         }
-        let found = self.with(|state| state.hosts.iter().position(|host| host.name == name));
+        let found = self.with(|state| state.host_named(name).map(|host| host.name_target));
         match found {
-            Some(index) => Ok(vec![SocketAddr::new(HostId(index).ip(), port)]),
+            Some(host) => Ok(vec![SocketAddr::new(host.ip(), port)]),
             None => Err(io::Error::new(
                 io::ErrorKind::NotFound,
                 "no host of this world has that name",
@@ -90,6 +113,10 @@ impl Net {
 }
 
 impl State {
+    fn host_named(&self, name: &str) -> Option<&NetHost> {
+        self.hosts.iter().find(|host| host.name == name)
+    }
+
     /// The host with an address, as `here` resolves it.
     pub(super) fn host_of(&self, here: HostId, ip: IpAddr) -> Option<HostId> {
         if ip.is_loopback() || ip.is_unspecified() {

@@ -36,6 +36,7 @@ impl Net {
             state.links.clear();
             for host in &mut state.hosts {
                 host.refuses = false;
+                host.name_delay = Duration::ZERO;
             }
             state.paths_changed();
         });

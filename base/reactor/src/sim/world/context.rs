@@ -6,6 +6,7 @@ use std::rc::Rc;
 use std::task::{Poll, Waker};
 
 use super::thread::Thread;
+use crate::name_cache::NameCache;
 use crate::signal::Signal;
 use crate::sim::net::{HostId, Net, ProcessId};
 
@@ -19,6 +20,7 @@ pub(crate) struct ProcessContext {
     /// Threads that the process has started, but that the world does not schedule yet.
     pub(super) started_threads: Rc<RefCell<Vec<Rc<Thread>>>>,
     pub(crate) bell: Rc<SignalBell>,
+    pub(crate) names: NameCache,
 }
 
 /// The signal that asks the process to end.

@@ -71,6 +71,18 @@ impl World {
         self.net.set_refuses(host, refuses);
     }
 
+    /// Each lookup of this host's name takes `delay`, on all hosts, until [`World::heal`].
+    pub fn set_name_delay(&self, host: HostId, delay: Duration) {
+        self.note(&format!("the name of {} takes {delay:?}", host.0));
+        self.net.set_name_delay(host, delay);
+    }
+
+    /// Gives the name of `host` the address of `target`.
+    pub fn move_name(&self, host: HostId, target: HostId) {
+        self.note(&format!("the name of {} leads to {}", host.0, target.0));
+        self.net.move_name(host, target);
+    }
+
     /// Resets all connections between two hosts.
     pub fn reset_connections(&self, a: HostId, b: HostId) {
         self.net.break_between(a, b);

@@ -7,6 +7,7 @@ use std::rc::Rc;
 use super::World;
 use super::context::{ProcessContext, SignalBell};
 use super::thread::Thread;
+use crate::name_cache::NameCache;
 use crate::signal::Signal;
 use crate::sim::config::{Halt, SimConfig};
 use crate::sim::net::{HostId, ProcessId};
@@ -48,6 +49,7 @@ impl World {
             name: name.into(),
             started_threads: Rc::default(),
             bell: Rc::default(),
+            names: NameCache::default(),
         };
         let (seed, boot) = (self.random_u64(), self.begin(host));
         let thread = Thread::new(self.disk(host), seed, context.clone(), "main", main, None);

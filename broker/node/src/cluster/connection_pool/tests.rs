@@ -152,3 +152,35 @@ fn a_doubted_connection_is_replaced_unless_it_is_new() {
         }
     });
 }
+
+/// Breaks in production: a retry overtakes an abandoned marker, or markers wait on a connection to a machine that has vanished.
+#[test]
+fn the_connection_of_an_abandoned_request_stays_until_its_timeout() {
+    run(async |world, [broker, client], to, accepted| {
+        let (pool, request) = (ConnectionPool::default(), ApiVersionsRequest::default());
+        let is_answered = async |process| {
+            let obsolete = reactor::sleep(MARKERS_TIMEOUT / 8);
+            let asked = pool.ask_until(
+                &to,
+                Uuid::from_u128(process),
+                Purpose::Markers,
+                &request,
+                obsolete,
+            );
+            asked.await.map(Result::unwrap).is_some()
+        };
+        assert!(is_answered(1).await);
+        world.partition(broker, client);
+        assert!(!is_answered(1).await);
+        world.heal();
+        for (pause, process, count) in [
+            (Duration::ZERO, 1, 1),
+            (MARKERS_TIMEOUT, 1, 2),
+            (Duration::ZERO, 2, 3),
+        ] {
+            reactor::sleep(pause).await;
+            assert!(is_answered(process).await);
+            assert_eq!(accepted.count.get(), count);
+        }
+    });
+}

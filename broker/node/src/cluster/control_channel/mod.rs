@@ -66,12 +66,9 @@ impl Protection {
 
 /// Leaves out hosts whose names do not resolve.
 async fn addresses_of(hosts: &[String]) -> Vec<IpAddr> {
-    let mut addresses = Vec::new();
-    for host in hosts {
-        let resolved = reactor::resolve(host, 0).await.unwrap_or_default();
-        addresses.extend(resolved.iter().map(|address| address.ip().to_canonical()));
-    }
-    addresses
+    let resolved = reactor::join_all(hosts.iter().map(|host| reactor::resolve(host, 0))).await;
+    let addresses = resolved.into_iter().flat_map(Result::unwrap_or_default);
+    addresses.map(|address| address.ip().to_canonical()).collect()
 }
 
 /// Opens the listener at `listen` when the control thread wants it. Other members connect to `advertised_host` if

@@ -18,6 +18,8 @@
 
 #[cfg(feature = "etcd")]
 pub mod etcd;
+#[cfg(any(feature = "etcd", feature = "zookeeper"))]
+mod fallback;
 #[cfg(feature = "simulation")]
 pub mod memory;
 #[cfg(any(feature = "etcd", feature = "zookeeper"))]

@@ -9,11 +9,11 @@ use std::io;
 use std::sync::{Mutex, MutexGuard};
 use std::time::Duration;
 
-use etcd_client::{Client, ConnectOptions, Error, KvClient, LeaseClient, WatchClient};
+use etcd_client::{Client, ConnectOptions, Error, KvClient, LeaseClient, TlsOptions, WatchClient};
 
 use super::EtcdConfig;
 use super::certificates::{Certificates, Pem};
-use crate::store::kv::{CALL_MAX, StoreError};
+use crate::store::kv::{CALL_MAX, StoreError, fallback};
 
 /// gRPC's status codes as numbers, because tonic is not a direct dependency.
 pub(super) const INVALID_ARGUMENT: i32 = 3;
@@ -293,8 +293,15 @@ impl Connection {
             return Err(Failure::Etcd(Error::InvalidArgs("no endpoint".to_owned())));
         };
         let scheme = if pem.is_some() { "https" } else { "http" };
-        let url = format!("{scheme}://{endpoint}");
-        let options = options(pem);
+        let mut url = format!("{scheme}://{endpoint}");
+        let mut tls = pem.map(Pem::options);
+        let addresses = fallback::addresses(endpoint).await;
+        // Each round through the members tries their next address.
+        if let Some(index) = (turn / endpoints.len()).checked_rem(addresses.len()) {
+            url = format!("{scheme}://{}", addresses[index]);
+            tls = tls.map(|tls| tls.domain_name(&endpoint.host));
+        }
+        let options = options(tls);
         if let Some((name, password)) = &self.config.user {
             let known = options
                 .clone()
@@ -324,14 +331,14 @@ impl Connection {
     }
 }
 
-fn options(pem: Option<&Pem>) -> ConnectOptions {
+fn options(tls: Option<TlsOptions>) -> ConnectOptions {
     let options = ConnectOptions::new()
         .with_connect_timeout(CALL_MAX)
         .with_keep_alive(PING_INTERVAL, PING_TIMEOUT)
         .with_keep_alive_while_idle(true)
         .with_require_leader(true);
-    match pem {
-        Some(pem) => options.with_tls(pem.options()),
+    match tls {
+        Some(tls) => options.with_tls(tls),
         None => options,
     }
 }

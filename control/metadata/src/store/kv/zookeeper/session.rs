@@ -3,10 +3,11 @@
 use std::sync::{Mutex, MutexGuard};
 use std::time::Duration;
 
+use futures_util::future::join_all;
 use zookeeper_client::{Acls, Client, CreateMode, CreateOptions};
 
 use super::{ZooKeeperConfig, lease_of, store_error};
-use crate::store::kv::{LeaseId, StoreError};
+use crate::store::kv::{LeaseId, StoreError, fallback};
 
 /// For all servers together.
 const CONNECT_MAX: Duration = Duration::from_secs(5);
@@ -52,14 +53,27 @@ impl Session {
         if let Some((name, password)) = &self.config.user {
             connector = connector.with_auth("digest", format!("{name}:{password}").as_bytes());
         }
-        let servers: Vec<String> = self.config.endpoints.iter().map(ToString::to_string).collect();
-        let servers = servers.join(",");
+        let servers = self.servers().await;
         let connecting = connector.connect(&servers);
         let connected = tokio::time::timeout(CONNECT_MAX, Box::pin(connecting)).await;
         let late = |_| StoreError::Unavailable("no session in time".to_owned());
         let client = connected.map_err(late)?.map_err(store_error)?;
         *self.lock() = Some(client.clone());
         Ok(client)
+    }
+
+    /// The connection string.
+    async fn servers(&self) -> String {
+        let endpoints = &self.config.endpoints;
+        let fallbacks = join_all(endpoints.iter().map(fallback::addresses)).await;
+        let mut servers = Vec::new();
+        for (endpoint, addresses) in endpoints.iter().zip(fallbacks) {
+            if addresses.is_empty() {
+                servers.push(endpoint.to_string());
+            }
+            servers.extend(addresses.iter().map(ToString::to_string));
+        }
+        servers.join(",")
     }
 
     pub(super) fn close(&self, lease: LeaseId) {
