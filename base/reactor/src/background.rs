@@ -281,13 +281,8 @@ async fn run_on<T: Send + 'static>(class: Class, f: impl FnOnce() -> T + Send + 
 /// Not generic, so that all types of jobs share its code.
 async fn submit(class: Class, mut job: Job) {
     #[cfg(feature = "simulation")]
-    if let Some(delay) = sim::helper_delay() {
-        // a separate task, so that the job runs even if the caller stops waiting
-        let delayed = async move {
-            sleep(delay).await;
-            job();
-        };
-        return crate::spawn(delayed).detach();
+    if let Some(disk) = sim::current_disk() {
+        return disk.submit_to_helper(job).await;
     }
     while let Err(refused) = pool(class).submit(job) {
         job = refused;

@@ -10,7 +10,7 @@ use super::directory::NodeId;
 use super::file::SimFile;
 use super::machine::{FILE_BYTES_MAX, Fallible, Machine, bad_disk};
 use crate::direct::Sync;
-use crate::{oneshot, sleep, spawn};
+use crate::{oneshot, spawn};
 
 /// A direct write that the disk has not completed.
 #[derive(Clone, Debug)]
@@ -120,7 +120,7 @@ impl SimFile {
         let (sender, receiver) = oneshot::channel();
         let file = self.clone();
         spawn(async move {
-            sleep(std::time::Duration::from_nanos(latency)).await;
+            file.disk.wait_for_device(latency).await;
             let finished = file.with(|machine, file| {
                 let finished = machine.finish_direct(number);
                 machine.trace(

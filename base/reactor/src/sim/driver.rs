@@ -3,7 +3,6 @@
 use std::cell::RefCell;
 use std::collections::VecDeque;
 use std::rc::Rc;
-use std::time::Duration;
 
 use super::config::Halt;
 use super::disk::SimDisk;
@@ -53,12 +52,6 @@ pub fn trace_line(line: &str) {
     if let Some((net, name)) = named.flatten() {
         net.line(|| format!("{name}: {line}"));
     }
-}
-
-/// On a simulated machine: the delay before a helper thread runs a job.
-pub(crate) fn helper_delay() -> Option<Duration> {
-    let latency_ns = current_disk()?.machine().take_latency_ns();
-    Some(Duration::from_nanos(latency_ns))
 }
 
 impl Driver {

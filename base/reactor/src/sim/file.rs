@@ -2,14 +2,12 @@
 
 use std::io;
 use std::sync::Arc;
-use std::time::Duration;
 
 use bytes::Bytes;
 
 use super::directory::NodeId;
 use super::disk::SimDisk;
 use super::machine::{FILE_BYTES_MAX, Fallible, Machine};
-use crate::sleep;
 
 #[derive(Clone, Debug)]
 pub(crate) struct SimFile {
@@ -157,14 +155,13 @@ impl SimFile {
             let mark = machine.file(file.node)?.mark();
             Ok((mark, machine.take_latency_ns()))
         })?;
-        sleep(Duration::from_nanos(latency)).await;
+        self.disk.wait_for_device(latency).await;
         self.finish_sync(mark)
     }
 
     pub(crate) fn sync_data_blocking(&self) -> io::Result<()> {
         let mark = self.with(|machine, file| {
-            let latency = machine.take_latency_ns();
-            machine.advance_to(machine.now_ns() + latency);
+            machine.spend_sync();
             Ok(machine.file(file.node)?.mark())
         })?;
         self.finish_sync(mark)
@@ -183,6 +180,7 @@ impl SimFile {
     /// See [`crate::File::wait_writeback_blocking`]: makes nothing durable, and reports a failure only once.
     pub(crate) fn wait_writeback(&self) -> io::Result<()> {
         self.with(|machine, file| {
+            machine.note_blocking_request();
             let written = machine
                 .begin_operation()
                 .and_then(|()| machine.write_back(file.node));
@@ -209,7 +207,7 @@ impl SimFile {
     /// Waits for the duration of one disk operation.
     async fn wait(&self) -> io::Result<()> {
         let latency = self.with(|machine, _| Ok(machine.take_latency_ns()))?;
-        sleep(Duration::from_nanos(latency)).await;
+        self.disk.wait_for_device(latency).await;
         Ok(())
     }
 }

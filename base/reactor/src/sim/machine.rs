@@ -69,6 +69,10 @@ pub(super) struct Machine {
     pub(super) chance: Chance,
     pub(super) faults: Faults,
     latency: Latency,
+    /// See [`super::SimDisk::set_device_delay`].
+    pub(super) device_delay_ns: u64,
+    /// Blocking requests of the current poll whose delay has yet to pass.
+    pub(super) blocking_request_count: u64,
     now_ns: u64,
     wall_offset_ms: i64,
     limit_bytes: Option<u64>,
@@ -101,6 +105,8 @@ impl Machine {
             chance: Chance::new(0),
             faults: Faults::default(),
             latency: Latency::default(),
+            device_delay_ns: 0,
+            blocking_request_count: 0,
             now_ns: 0,
             wall_offset_ms: 0,
             limit_bytes: None,
@@ -142,6 +148,7 @@ impl Machine {
     /// Switches to the process with that boot number.
     pub(super) fn enter(&mut self, boot: u64, now_ns: u64) {
         self.boot = boot;
+        self.blocking_request_count = 0;
         self.advance_to(now_ns);
     }
 
@@ -290,6 +297,12 @@ impl Machine {
     pub(super) fn spend(&mut self) {
         // the page cache is a hundred times as fast as the disk
         self.now_ns += self.take_latency_ns() / 100;
+    }
+
+    /// Advances the clock by the duration of a blocking sync.
+    pub(super) fn spend_sync(&mut self) {
+        self.now_ns += self.take_latency_ns();
+        self.note_blocking_request();
     }
 
     /// Advances the clock by processor time.

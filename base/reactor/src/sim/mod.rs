@@ -36,13 +36,15 @@
 //! **Kill** of the process (`kill -9`): all written data survives. A running direct write may or may not have happened.
 //!
 //! **Faults**: failing reads, writes and syncs, each with a probability in [`Faults`]. Also a full disk
-//! ([`SimDisk::set_limit`], [`SimDisk::fill`]), bit rot ([`SimDisk::flip_bit`]) and a slow disk ([`Latency`]).
+//! ([`SimDisk::set_limit`], [`SimDisk::fill`]), bit rot ([`SimDisk::flip_bit`]), a slow disk ([`Latency`]), and a
+//! disk that hangs while its host runs ([`SimDisk::set_device_delay`]).
 //!
 //! A halt happens between two operations. Only operations that change something or sync are counted. After the halt
 //! every operation fails without effect, no other task is polled, and all tasks are dropped.
 
 mod config;
 mod content;
+mod device_delay;
 mod direct;
 mod directory;
 mod disk;
@@ -69,7 +71,7 @@ pub use run::{Outcome, run};
 pub use world::{Ended, Stuck, World, WorldConfig};
 
 pub(crate) use driver::{
-    Driver, current_context, current_disk, current_host_name, current_net, current_process, helper_delay,
+    Driver, current_context, current_disk, current_host_name, current_net, current_process,
 };
 pub(crate) use file::SimFile;
 pub(crate) use namespace::SimLock;

@@ -170,8 +170,7 @@ impl Machine {
         let node = self.find(path)?;
         self.directory(node)?;
         self.begin_operation()?;
-        let latency = self.take_latency_ns();
-        self.advance_to(self.now_ns() + latency);
+        self.spend_sync();
         let mut chance = self.chance.clone();
         let failed = self.may_fail(Fallible::Sync);
         let directory = self.directory(node)?;
@@ -184,8 +183,7 @@ impl Machine {
 
     fn sync_everything(&mut self) -> io::Result<()> {
         self.begin_operation()?;
-        let latency = self.take_latency_ns();
-        self.advance_to(self.now_ns() + latency);
+        self.spend_sync();
         let files: Vec<NodeId> = self.nodes.keys().copied().collect();
         let mut result = Ok(());
         for node in files {

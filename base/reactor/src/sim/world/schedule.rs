@@ -109,7 +109,10 @@ impl World {
                     None => continue,
                 }
             };
-            let possible_ns = wanted_ns.max(hosts[context.host.0].busy_until_ns);
+            let host = &hosts[context.host.0];
+            let blocked_by = thread.blocked_by.get();
+            let unblocked_ns = blocked_by.map_or(0, |requests| host.disk.machine().completion_ns(requests));
+            let possible_ns = wanted_ns.max(host.busy_until_ns).max(unblocked_ns);
             if possible_ns <= now_ns {
                 look.runnable.push(index);
             } else {
@@ -129,6 +132,7 @@ impl World {
             let mut machine = disk.machine();
             machine.spend_ns(polls * self.config.poll_ns);
             self.hosts.borrow_mut()[host.0].busy_until_ns = machine.now_ns();
+            thread.blocked_by.set(machine.take_blocking_requests());
             machine.halted
         };
         self.polls.set(self.polls.get() + polls);
@@ -185,7 +189,8 @@ fn poll_some(thread: &Thread) -> (u64, bool) {
             break;
         }
         polls += 1;
-        if is_done || driver.halted().is_some() {
+        let is_blocked = driver.disk().machine().blocking_request_count > 0;
+        if is_done || is_blocked || driver.halted().is_some() {
             break;
         }
     }

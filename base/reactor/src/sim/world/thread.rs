@@ -15,6 +15,7 @@ use crate::driver::Driver as AnyDriver;
 use crate::oneshot;
 use crate::remote::Remote;
 use crate::sim::Driver;
+use crate::sim::device_delay::DeviceRequests;
 use crate::sim::disk::SimDisk;
 use crate::slab::Key;
 use crate::sync::Budget;
@@ -27,6 +28,8 @@ pub(crate) struct Thread {
     pub(super) core: Rc<Core>,
     /// The first thread of its process. The process ends with it.
     pub(super) is_first: bool,
+    /// The thread does not run until the disk has completed these.
+    pub(super) blocked_by: Cell<Option<DeviceRequests>>,
     main: RefCell<Option<Main>>,
     header: Arc<Header>,
     waker: Waker,
@@ -99,6 +102,7 @@ impl Thread {
             context,
             core,
             is_first,
+            blocked_by: Cell::new(None),
             main: RefCell::new(Some(Box::pin(main))),
             header,
             waker,
