@@ -144,7 +144,7 @@ impl Cluster {
                 cluster: self.store.clone(),
                 shared: SharedConfig {
                     prefix: "/ringlog".to_owned(),
-                    lease: Duration::from_secs(5),
+                    lease: self.plan.store_lease,
                     dir: Some("/data".into()),
                 },
             }),
@@ -177,16 +177,21 @@ impl Cluster {
     pub fn isolate(&self, minority: &[usize], ways: Ways) {
         for index in minority {
             for other in (0..self.brokers.len()).filter(|other| !minority.contains(other)) {
-                let (one, other) = (self.brokers[*index].host, self.brokers[other].host);
-                if ways != Ways::In {
-                    self.world.block(one, other);
-                }
-                if ways != Ways::Out {
-                    self.world.block(other, one);
-                }
+                self.cut(*index, other, ways);
             }
             let id = *index as i32 + 1;
             self.at_store(move |store| store.set_partitioned(id, true));
+        }
+    }
+
+    /// Blocks the link between two brokers. The directions are those of the first one.
+    pub fn cut(&self, one: usize, other: usize, ways: Ways) {
+        let (one, other) = (self.brokers[one].host, self.brokers[other].host);
+        if ways != Ways::In {
+            self.world.block(one, other);
+        }
+        if ways != Ways::Out {
+            self.world.block(other, one);
         }
     }
 

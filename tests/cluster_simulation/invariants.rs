@@ -35,6 +35,13 @@ pub const SERVES: &str = "leaders serve while the store is full";
 pub const FULL_DISK: &str = "a broker on a full disk starts and deletes";
 /// Within ten seconds after the last fault ends, every partition accepts writes.
 pub const LIVENESS: &str = "every partition has a leader within ten seconds";
+/// If the controller and `min.insync.replicas` in-sync replicas are healthy and reach each other, a lasting fault of other brokers stalls
+/// a partition at most once, and for a limited time.
+pub const WRITES_RESUME: &str = "a healthy majority takes writes";
+/// When all disks are equally slow, a hand-over would gain nothing. The leaders stay, and continue to take writes.
+pub const EQUALLY_SLOW: &str = "equally slow brokers keep their partitions";
+/// After the end of its fault, a broker returns without an operator.
+pub const REJOINS: &str = "a recovered broker rejoins the ISR";
 /// A transaction is visible in all its partitions or in none, as its producer was told.
 pub const ALL_OR_NOTHING: &str = "transactions are committed as a whole or not at all";
 /// No two members of a consumer group have the same partition, and members share all partitions in the end.

@@ -21,6 +21,7 @@ mod identity;
 mod invariants;
 mod isolation;
 mod late_fetch;
+mod liveness;
 mod logs;
 mod lone_coordinator;
 mod metadata;
@@ -62,7 +63,7 @@ use reactor::sync::lock;
 use crate::scenario::Entry;
 
 /// The longer ones come last.
-static SCENARIOS: [Entry; 36] = [
+static SCENARIOS: [Entry; 37] = [
     Entry::of::<first_requests::FirstRequests>(),
     Entry::of::<late_fetch::LateFetch>(),
     Entry::of::<predecessor::Predecessor>(),
@@ -90,6 +91,7 @@ static SCENARIOS: [Entry; 36] = [
     Entry::of::<schema_registry::Registry>(),
     Entry::of::<full_store::FullStore>(),
     Entry::of::<full_disk::FullDisk>(),
+    Entry::of::<liveness::Liveness>(),
     Entry::of::<tiering::LongOutage>(),
     Entry::of::<tiering::Tiered>(),
     Entry::of::<restore::Restore>(),

@@ -19,10 +19,14 @@ pub enum StoreKind {
 
 /// Kafka's default.
 const FETCH_WAIT: Duration = Duration::from_millis(500);
+/// Half of the default, so that leases expire within a short seed.
+const STORE_LEASE: Duration = Duration::from_secs(5);
 
 #[derive(Clone, Debug)]
 pub struct Plan {
     pub store: StoreKind,
+    /// `ringlog.store.lease.ms`.
+    pub store_lease: Duration,
     pub brokers: usize,
     /// So many of the last brokers are absent at first.
     pub spare_brokers: usize,
@@ -59,6 +63,7 @@ impl Plan {
     pub fn quiet(brokers: usize, partitions: usize) -> Plan {
         Plan {
             store: StoreKind::Memory,
+            store_lease: STORE_LEASE,
             brokers,
             spare_brokers: 0,
             racks: 0,
@@ -102,6 +107,7 @@ impl Plan {
             .collect();
         Plan {
             store,
+            store_lease: STORE_LEASE,
             brokers,
             spare_brokers: 0,
             racks: 0,

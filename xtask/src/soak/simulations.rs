@@ -39,6 +39,7 @@ const ROUND: &[(&str, u64)] = &[
     ("restarts", 5),
     ("full-store", 10),
     ("full-disk", 40),
+    ("liveness", 20),
     ("late-fetch", 10),
     ("predecessor", 5),
     ("lone-coordinator", 3),
