@@ -1,5 +1,6 @@
 """Shared by the storage suites: shows a broker's directories through Java's Admin client and the file system."""
 
+import contextlib
 import json
 import os
 import re
@@ -80,6 +81,20 @@ def fill(path, leave):
     ballast = path / "ballast"
     with open(ballast, "wb") as file:
         os.posix_fallocate(file.fileno(), 0, max(free_bytes(path) - leave, 1))
+    return ballast
+
+
+def fill_completely(path):
+    """Takes the last block, as another program would."""
+    return take_the_rest(fill(path, 4 << 20))
+
+
+def take_the_rest(ballast):
+    with open(ballast, "ab", buffering=0) as file:
+        for size in [1 << 16, 1 << 10]:
+            with contextlib.suppress(OSError):
+                while True:
+                    os.posix_fallocate(file.fileno(), os.fstat(file.fileno()).st_size, size)
     return ballast
 
 

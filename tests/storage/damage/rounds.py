@@ -47,15 +47,16 @@ class Rounds:
         self.transactional = f"transactional{number}"
         self.topics = {self.drill.topic: drills.PARTITIONS, self.transactional: TRANSACTION_PARTITIONS}
         self.older = cluster[1].home / "older"
+        self.topic_configs, self.intervals_us = SEGMENTS, INTERVALS_US
 
     def play(self, numbers):
         """Returns whether all cases have passed. After a failure no replica is known to be intact."""
         failures = len(self.t.failures)
-        self.cluster.create_topic(self.transactional, TRANSACTION_PARTITIONS, **SEGMENTS)
+        self.cluster.create_topic(self.transactional, TRANSACTION_PARTITIONS, **self.topic_configs)
         program = [CACHE / "python-drills/bin/python", HERE / "transactions.py", self.cluster.bootstrap, self.transactional,
                    TRANSACTION_PARTITIONS]
         with Client(self.cluster[1].home, "transactional-producer", program) as self.producer:
-            self.drill.begin(INTERVALS_US, **SEGMENTS)
+            self.drill.begin(self.intervals_us, **self.topic_configs)
             self.await_repair()
             for number in numbers:
                 self.round(number)
@@ -160,13 +161,14 @@ class Rounds:
         return wait_until(read, f"transaction {last} in partition {partition}")
 
 
-def run(t, cluster):
-    count = int(os.environ.get("RINGLOG_TEST_ROUNDS", ROUNDS[t.pace]))
+def run(t, cluster, make_rounds=Rounds, counts=ROUNDS):
+    """The suite `liveness` passes rounds with other faults, and their number for each pace."""
+    count = int(os.environ.get("RINGLOG_TEST_ROUNDS", counts[t.pace]))
     chance, topics = random.Random(SEED), [COORDINATOR]
     loads = [Load(kind, cluster[1].home / "load") for kind in ["java", "librdkafka"]]
     try:
         for first in range(0, count, ROUNDS_PER_TOPIC):
-            rounds = Rounds(t, cluster, loads, first // ROUNDS_PER_TOPIC, chance)
+            rounds = make_rounds(t, cluster, loads, first // ROUNDS_PER_TOPIC, chance)
             topics += rounds.topics
             if not rounds.play(range(count)[first:first + ROUNDS_PER_TOPIC]):
                 return

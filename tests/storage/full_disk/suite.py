@@ -1,13 +1,12 @@
 """A full disk: the broker rejects producers before the disk is full, serves all other clients, and accepts producers again once there
 is space. Followers do the same. A broker starts and deletes topics even if another program has taken the last block."""
 
-import contextlib
 import math
 import os
 
 from broker import RINGLOG, TARGET
 from cluster import STEADY, Cluster
-from storage import SmallDisk, admin, consume, delete_records, fill, free_bytes, metric, produce, tool
+from storage import SmallDisk, admin, consume, delete_records, fill, fill_completely, free_bytes, metric, produce, take_the_rest, tool
 from suite import Skip, command, wait_until
 from wire import CREATE_TOPICS, Wire, batch, int8, int16, int32, record, string
 
@@ -16,20 +15,6 @@ DISK_MIB = 160
 SETTINGS = {"ringlog.journal.file.bytes": str(4 << 20), "ringlog.journal.file.count": "2", "log.segment.bytes": str(1 << 20),
             "log.segment.delete.delay.ms": "0", "log.retention.check.interval.ms": "500"}
 LINES = [f"{i} " + "x" * 1000 for i in range(1000)]
-
-
-def fill_completely(path):
-    """Takes the last block, as another program would."""
-    return take_the_rest(fill(path, 4 << 20))
-
-
-def take_the_rest(ballast):
-    with open(ballast, "ab", buffering=0) as file:
-        for size in [1 << 16, 1 << 10]:
-            with contextlib.suppress(OSError):
-                while True:
-                    os.posix_fallocate(file.fileno(), os.fstat(file.fileno()).st_size, size)
-    return ballast
 
 
 def delete_topic(broker, topic):
