@@ -38,7 +38,8 @@ pub struct Appended {
     /// `NONE` unless the topic has `message.timestamp.type=LogAppendTime`.
     pub log_append_time: Timestamp,
     pub log_start_offset: Offset,
-    /// The log already had the batch. The offsets are those of the first append.
+    /// The log already had the batch. The offsets are those of the first append. If these are forgotten, the base offset is `NONE`,
+    /// and the last offset may be a later one.
     pub duplicate: bool,
 }
 
@@ -133,18 +134,7 @@ impl State {
             (_, TimestampType::LogAppendTime) => self.config.clock.latest(context.now),
         };
         if let Some(duplicate) = self.check_producer(info, context.origin, base_offset)? {
-            let log_append_time = if log_append_time.is_some() {
-                duplicate.timestamp
-            } else {
-                Timestamp::NONE
-            };
-            return Ok(Appended {
-                base_offset: duplicate.first_offset(),
-                last_offset: duplicate.last_offset,
-                log_append_time,
-                log_start_offset: self.log_start,
-                duplicate: true,
-            });
+            return Ok(duplicate);
         }
         // Followers accept every batch that the leader accepted, even if `segment.bytes` was lowered since.
         if size_bytes > u64::from(self.config.segment_bytes) && context.origin != Origin::Replication {
@@ -249,26 +239,53 @@ impl State {
         }
     }
 
+    /// Returns the answer for a duplicate.
     fn check_producer(
         &self,
         info: &BatchInfo,
         origin: Origin,
         offset: Offset,
-    ) -> Result<Option<producer_state::WrittenBatch>, AppendError> {
+    ) -> Result<Option<Appended>, AppendError> {
         let Some(producer) = &info.producer else {
             return Ok(None);
+        };
+        let duplicate = |base_offset, last_offset, timestamp| Appended {
+            base_offset,
+            last_offset,
+            log_append_time: match self.config.message_timestamp_type {
+                TimestampType::CreateTime => Timestamp::NONE,
+                TimestampType::LogAppendTime => timestamp,
+            },
+            log_start_offset: self.log_start,
+            duplicate: true,
         };
         match self
             .producers
             .check(producer, info.is_transactional, info.is_control, origin)
         {
             Ok(Verdict::Append) => Ok(None),
-            Ok(Verdict::Duplicate(batch)) => Ok(Some(batch)),
-            Err(source) => Err(AppendError::Producer {
-                partition: self.partition.clone(),
-                offset,
-                source,
-            }),
+            Ok(Verdict::Duplicate(batch)) => Ok(Some(duplicate(
+                batch.first_offset(),
+                batch.last_offset,
+                batch.timestamp,
+            ))),
+            Err(source) => {
+                match self
+                    .producers
+                    .stored_before(producer, info.is_transactional, info.max_timestamp)
+                {
+                    Some(end) if origin == Origin::Client => Ok(Some(duplicate(
+                        Offset::NONE,
+                        end.saturating_add(-1),
+                        Timestamp::NONE,
+                    ))),
+                    Some(_) | None => Err(AppendError::Producer {
+                        partition: self.partition.clone(),
+                        offset,
+                        source,
+                    }),
+                }
+            }
         }
     }
 

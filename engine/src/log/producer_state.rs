@@ -7,6 +7,7 @@
 //!   otherwise, with librdkafka 2.16 and no epoch for each transaction: A leader stores a batch and dies before it
 //!   answers. The client gives the batch up and aborts. Its next transaction uses the same sequences for other records,
 //!   which get the answer of the aborted ones, and are committed without being stored.
+//! - Unlike in Kafka, an older batch can be a duplicate, too: see [`ProducerStates::stored_before`].
 //! - A batch with a smaller epoch than the last one seen is rejected.
 //! - A new epoch starts at sequence 0. Within an epoch, sequences have no gap.
 //! - An unknown producer may start at any sequence: its state expired, or retention removed its records.
@@ -25,6 +26,8 @@ use types::{Offset, ProducerEpoch, ProducerId, Sequence, Timestamp};
 
 /// Batches kept per producer: an idempotent client may have at most this many in flight.
 pub const BATCHES_KEPT: usize = 5;
+/// Half of all sequences. They wrap around, and one after a gap must not look like an earlier one.
+const EARLIER_SEQUENCES_MAX: i32 = 1 << 30;
 /// Producers remembered per log. A guess: at some 200 bytes each, a log needs at most 50 MiB. Beyond this number, the
 /// producers that were silent longest expire early.
 pub const PRODUCERS_MAX: usize = 1 << 18;
@@ -67,6 +70,8 @@ pub struct ProducerEntry {
     /// Oldest first. Only the first `batch_count` are valid.
     batches: [WrittenBatch; BATCHES_KEPT],
     batch_count: u8,
+    /// So many sequences before `batches` are known to be in the log, without a gap. Snapshots lack this number.
+    earlier_sequences: i32,
 }
 
 impl ProducerEntry {
@@ -79,6 +84,7 @@ impl ProducerEntry {
             current_transaction_start: None,
             batches: [WrittenBatch::default(); BATCHES_KEPT],
             batch_count: 0,
+            earlier_sequences: 0,
         }
     }
 
@@ -105,7 +111,16 @@ impl ProducerEntry {
 
     /// Adds a batch. If there are [`BATCHES_KEPT`] already, removes the oldest.
     pub fn push(&mut self, batch: WrittenBatch) {
-        if usize::from(self.batch_count) == BATCHES_KEPT {
+        if self.batch_count == 0 {
+            self.earlier_sequences = 0;
+        } else if usize::from(self.batch_count) == BATCHES_KEPT {
+            let oldest = &self.batches[0];
+            self.earlier_sequences = match self.current_transaction_start {
+                Some(_) if !self.is_in_transaction(oldest) => 0,
+                Some(_) | None => (self.earlier_sequences + 1)
+                    .saturating_add(oldest.offset_delta)
+                    .min(EARLIER_SEQUENCES_MAX),
+            };
             self.batches.rotate_left(1);
             self.batch_count -= 1;
         }
@@ -397,6 +412,34 @@ impl ProducerStates {
         }
     }
 
+    /// For the retry of a batch that is older than the last five: an offset before which the log has it.
+    ///
+    /// Java's producer allows five requests for each connection. While a former leader holds one, it sends any number to the new leader.
+    /// It would then retry the old batch until its delivery timeout, and send nothing else (KAFKA-9199).
+    ///
+    /// A faulty client may use old sequences for new records, which must not pass for stored. So the timestamp must be old, too.
+    pub fn stored_before(
+        &self,
+        producer: &BatchProducer,
+        is_transactional: bool,
+        max_timestamp: Timestamp,
+    ) -> Option<Offset> {
+        let entry = self
+            .producers
+            .get(&producer.id)
+            .filter(|entry| entry.epoch == producer.epoch)?;
+        let oldest = entry.batches().first()?;
+        let is_known = |sequence: Sequence| {
+            let distance = oldest.first_sequence().0.wrapping_sub(sequence.0) & i32::MAX;
+            (1..=entry.earlier_sequences).contains(&distance)
+        };
+        let is_stored = is_known(producer.base_sequence)
+            && is_known(producer.last_sequence)
+            && is_transactional == entry.is_in_transaction(oldest)
+            && max_timestamp < entry.last_timestamp;
+        is_stored.then(|| oldest.first_offset())
+    }
+
     /// Records a batch that was appended, or that recovery found in the log.
     pub fn record(&mut self, batch: &Appended) {
         let producer = &batch.producer;
@@ -654,6 +697,60 @@ mod tests {
             states.get(ProducerId(7)).map(|entry| entry.coordinator_epoch),
             Some(9)
         );
+    }
+
+    /// Breaks in production: Java's producer hangs after a hand-over, or a batch is acknowledged although it was never stored.
+    #[test]
+    fn an_older_batch_is_a_duplicate_only_if_the_log_is_known_to_have_it() {
+        let mut states = ProducerStates::new(Offset(0));
+        for i in 1..8 {
+            write(&mut states, batch(0, i * 10, 10)).unwrap();
+        }
+        let stored = |retry, ms| states.stored_before(&retry, false, Timestamp(ms));
+        assert_eq!(stored(batch(0, 10, 10), 999), Some(Offset(20)));
+        assert_eq!(stored(batch(0, 20, 10), 999), Some(Offset(20)));
+        assert_eq!(stored(batch(0, 20, 10), 1000), None);
+        for other in [
+            batch(0, 9, 10),
+            batch(0, 20, 11),
+            batch(0, 90, 1),
+            batch(1, 10, 10),
+        ] {
+            assert_eq!(stored(other, 999), None, "{other:?}");
+        }
+    }
+
+    #[test]
+    fn an_older_batch_is_a_duplicate_only_within_its_transaction() {
+        let mut states = ProducerStates::new(Offset(0));
+        for sequence in 0..14 {
+            let offset = Offset(2 * i64::from(sequence));
+            let written = Appended {
+                producer: batch(0, sequence, 1),
+                base_offset: offset,
+                last_offset: offset,
+                max_timestamp: Timestamp(1),
+                now: Timestamp(1),
+                is_transactional: true,
+                marker: None,
+            };
+            states.record(&written);
+            if sequence == 6 {
+                states.record(&Appended {
+                    marker: Some(Some(0)),
+                    base_offset: offset.next(),
+                    last_offset: offset.next(),
+                    ..written
+                });
+            }
+            let stored = (0..14).filter(|old| {
+                states
+                    .stored_before(&batch(0, *old, 1), true, Timestamp(0))
+                    .is_some()
+            });
+            let first = if sequence < 6 { 0 } else { 7 };
+            assert_eq!(Vec::from_iter(stored), Vec::from_iter(first..sequence - 4));
+        }
     }
 
     /// Breaks in production: records of a transaction are committed, but never stored.

@@ -26,7 +26,7 @@ use shard::coordinators::confirmation::{Claim, Since};
 use shard::partition::ProduceError;
 use shard::{Shard, on_owner, scatter};
 use types::TopicIdPartition;
-use types::{AclOperation, ErrorCode, ResourceType};
+use types::{AclOperation, ErrorCode, Offset, ResourceType};
 use uuid::Uuid;
 
 use super::{Answer, Api};
@@ -286,6 +286,10 @@ fn fill(
 }
 
 fn acknowledgement(index: i32, appended: &Appended) -> ProducePartitionResponse {
+    if appended.base_offset == Offset::NONE {
+        // Clients take this for a success without an offset.
+        return ProducePartitionResponse::refused(index, ErrorCode::DuplicateSequenceNumber);
+    }
     ProducePartitionResponse::appended(
         index,
         appended.base_offset.0,
