@@ -132,6 +132,20 @@ impl History {
         false
     }
 
+    /// For how long `holds` was true in all, since it was last false for `gap`.
+    pub fn time_held(&self, gap: Duration, holds: impl Fn(&ClusterImage) -> bool) -> Duration {
+        let (mut held, mut failed, mut until) = (Duration::ZERO, Duration::ZERO, self.written_at());
+        for (written_at, image) in self.images.iter().rev().skip(1) {
+            let lasted = std::mem::replace(&mut until, *written_at).saturating_since(*written_at);
+            match holds(image) {
+                true => (held, failed) = (held + lasted, Duration::ZERO),
+                false if failed + lasted >= gap => break,
+                false => failed += lasted,
+            }
+        }
+        held
+    }
+
     pub fn images_since(&self, time: Instant) -> impl Iterator<Item = &ClusterImage> {
         let later = self.images.iter().filter(move |(at, _)| *at > time);
         later.map(|(_, image)| &**image)

@@ -214,13 +214,14 @@ fn check_place(image: &ClusterImage, (broker, directory): (BrokerId, DirectoryId
     require(!is_ordered, CORDON, &expected)
 }
 
-/// A new controller counts an absence from its own start.
+/// A new controller counts an absence from its own start. Absences add up between brief returns.
 fn check_healing(history: &History, old: &PartitionImage) -> Verdict {
     let epoch = history.image().position().epoch;
     let is_dead = |broker: &BrokerId| {
-        history.has_held(DEAD - STALENESS, STALENESS, |image| {
-            image.position().epoch == epoch && is_impaired(image, *broker)
-        })
+        let is_down = |image: &ClusterImage| image.position().epoch == epoch && is_impaired(image, *broker);
+        // The balancer may see both the start and the end of the absence late.
+        !history.has_held(STALENESS, Duration::ZERO, |image| !is_down(image))
+            && history.time_held(DEAD / 6 + STALENESS, is_down) >= DEAD - 2 * STALENESS
     };
     let expected = format!("a replica that this controller has seen down for {DEAD:?}");
     require(old.replicas.iter().any(is_dead), STORM, &expected)?;

@@ -210,7 +210,10 @@ impl Cluster {
     pub fn kill(&mut self, id: i32) {
         if self.is_up(id) {
             self.broker(id).is_fenced = true;
-            self.witness.changed_at.insert(id, self.now);
+            let started = self.witness.changed_at.insert(id, self.now);
+            if started.is_some_and(|at| self.now - at >= self.facts.settings.dead / 6) {
+                self.witness.absences.remove(&id);
+            }
             self.elect_leaders();
             self.turns();
         }
@@ -223,7 +226,9 @@ impl Cluster {
             for replica in self.logs.values_mut().filter_map(|log| log.replicas.get_mut(&id)) {
                 (replica.bytes_in, replica.bytes_out) = (0, 0);
             }
-            self.witness.changed_at.insert(id, self.now);
+            let killed = self.witness.changed_at.insert(id, self.now);
+            let absence = killed.map_or(Duration::ZERO, |at| self.age(at));
+            *self.witness.absences.entry(id).or_default() += absence;
             self.turns();
         }
     }

@@ -15,6 +15,8 @@ use crate::Step;
 pub(super) struct Witness {
     /// When each broker was last fenced or unfenced.
     pub changed_at: BTreeMap<i32, Duration>,
+    /// The sum of each broker's earlier absences, between which it has returned only briefly.
+    pub absences: BTreeMap<i32, Duration>,
     pub failed_at: BTreeMap<DirectoryId, Duration>,
     pub assigned_at: BTreeMap<At, Duration>,
     pub moved_at: BTreeMap<At, Duration>,
@@ -56,7 +58,7 @@ impl Cluster {
     }
 
     /// The time for which this balancer can know of an event.
-    fn age(&self, at: Duration) -> Duration {
+    pub(super) fn age(&self, at: Duration) -> Duration {
         self.now - at.max(self.born)
     }
 
@@ -98,7 +100,8 @@ impl Cluster {
             for broker in &self.facts.brokers {
                 let age = self.age(self.witness.changed_at[&broker.id]);
                 let is_gone = self.facts.is_leaving(broker.id)
-                    || (age >= settings.dead && self.replica_count(broker.id) == 0);
+                    || (age + self.earlier_absences(broker.id) >= settings.dead
+                        && self.replica_count(broker.id) == 0);
                 let is_calm = if broker.is_fenced {
                     is_gone
                 } else {
@@ -221,6 +224,11 @@ impl Cluster {
         }
     }
 
+    fn earlier_absences(&self, id: i32) -> Duration {
+        let absences = self.witness.absences.get(&id).filter(|_| !self.is_up(id));
+        absences.copied().unwrap_or_default()
+    }
+
     fn check_healing(&self, step: &Step) {
         let mut places = self.partition(at_of(step)).places();
         let is_dead = places.any(|(id, directory)| {
@@ -230,7 +238,10 @@ impl Cluster {
                 self.witness.changed_at.get(&id)
             };
             let is_replaced = !step.status.to.contains(&id) || step.status.directory.is_some();
-            is_replaced && since.is_some_and(|since| self.age(*since) >= self.facts.settings.dead)
+            is_replaced
+                && since.is_some_and(|since| {
+                    self.age(*since) + self.earlier_absences(id) >= self.facts.settings.dead
+                })
         });
         assert!(is_dead, "STORM: no replica is dead: {step:?}");
         let counts =

@@ -119,6 +119,23 @@ fn nothing_heals_while_a_rack_or_half_of_the_brokers_is_down() {
     }
 }
 
+/// Breaks in production: a broker that crashes soon after each start is never replaced.
+#[test]
+fn a_brief_return_does_not_restart_the_time_until_healing() {
+    for (up, expected_minutes) in [(MINUTE, 10), (6 * MINUTE, 30)] {
+        let mut cluster = even_cluster(BalanceMode::Heal, &[""; 4], 4);
+        cluster.kill(4);
+        cluster.run(20 * MINUTE);
+        cluster.start(4);
+        cluster.run(up);
+        cluster.kill(4);
+        assert_eq!(
+            cluster.run_until(2 * DEAD, Cluster::is_moving).as_secs() / 60,
+            expected_minutes
+        );
+    }
+}
+
 /// Breaks in production: a new controller takes a broker for dead that has just been fenced.
 #[test]
 fn a_new_controller_counts_absence_from_its_own_start() {

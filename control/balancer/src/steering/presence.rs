@@ -8,6 +8,9 @@ use types::DirectoryId;
 use super::census::Census;
 use crate::facts::Facts;
 
+/// A return is brief below this part of `ringlog.balance.dead.ms`: five minutes by default.
+const BRIEF_RETURN_PART: u32 = 6;
+
 #[derive(Default)]
 pub(super) struct Presence {
     brokers: BTreeMap<i32, Life>,
@@ -22,6 +25,8 @@ struct Life {
     is_down: bool,
     /// When it was fenced or unfenced. A broker that crashes at each start stays down, although its epoch changes.
     since: Duration,
+    /// The sum of its earlier absences, as long as it only returns briefly.
+    absences: Duration,
 }
 
 impl Presence {
@@ -44,11 +49,18 @@ impl Presence {
                 registered_at: now,
                 is_down,
                 since: now,
+                absences: Duration::ZERO,
             });
             if life.epoch != epoch {
                 (life.epoch, life.registered_at) = (epoch, now);
             }
             if life.is_down != is_down {
+                let lasted = now.saturating_sub(life.since);
+                if life.is_down {
+                    life.absences += lasted;
+                } else if lasted >= facts.settings.dead / BRIEF_RETURN_PART {
+                    life.absences = Duration::ZERO;
+                }
                 (life.is_down, life.since) = (is_down, now);
             }
         }
@@ -58,10 +70,12 @@ impl Presence {
         }
     }
 
-    /// Zero if the broker is up.
+    /// Zero if the broker is up. Brief returns do not restart this time, or a broker that flaps would never be replaced.
     pub fn down_for(&self, now: Duration, broker: i32) -> Duration {
         let life = self.brokers.get(&broker).filter(|life| life.is_down);
-        life.map_or(Duration::ZERO, |life| now.saturating_sub(life.since))
+        life.map_or(Duration::ZERO, |life| {
+            life.absences + now.saturating_sub(life.since)
+        })
     }
 
     /// The time since the broker was fenced or unfenced, or has registered.
