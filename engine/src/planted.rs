@@ -292,6 +292,13 @@ types::planted_bugs! {
         UnreadDeposalIgnored,
     }
 
+    /// The scenario `liveness` of clusters finds these.
+    OF_LIVENESS {
+        /// An impaired broker loses its leaderships, but stays in the ISR.
+        ImpairedStaysInSync,
+        /// With an external store, a broker replaces a controller that only it cannot reach.
+        CampaignsAlone,
+    }
     /// The scenario `blind-broker` of clusters is a schedule for these.
     OF_BLIND_BROKER {
         /// A broker keeps a partition although it never learns that it is the leader.

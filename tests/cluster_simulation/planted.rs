@@ -21,6 +21,7 @@ use crate::identity::{
     BlindBroker, BlindLeader, ControllerCopy, LateWitness, OutdatedCopy, SecondProcess, WrongAddress,
 };
 use crate::late_fetch::LateFetch;
+use crate::liveness::Liveness;
 use crate::lone_coordinator::LoneCoordinator;
 use crate::mirror::Mirror;
 use crate::predecessor::Predecessor;
@@ -196,6 +197,7 @@ fn hunts() -> Vec<Hunt> {
         long_schedule::<MoveRate>(broker::Bug::OF_MOVE_RATE),
         long_schedule::<RepairRetry>(broker::Bug::OF_REPAIR_RETRY),
         long_schedule::<DamagedOffsets>(broker::Bug::OF_DAMAGED_OFFSETS),
+        Hunt::of::<Liveness>(&[broker::Bug::OF_LIVENESS], &[]),
         Hunt::of::<Damage>(&[broker::Bug::OF_DAMAGE], &[]),
         Hunt::of::<Tiered>(&[broker::Bug::OF_TIERED], &[]).and(remote::Bug::OF_TIERED),
         Hunt::of::<LongOutage>(&[], &[]).and(remote::Bug::OF_OUTAGE),

@@ -1,6 +1,7 @@
 //! The life of the broker's process, from start to stop, and the tasks of its main thread.
 
 mod accept;
+mod disk_health;
 mod listeners;
 mod offline_directories;
 mod publish;

@@ -59,7 +59,7 @@ use super::listeners::OpenListeners;
 use super::publish::ShardPublisher;
 use super::service_manager::ServiceManager;
 use super::shards::Shards;
-use super::{offline_directories, registration, superseded};
+use super::{disk_health, offline_directories, registration, superseded};
 use crate::admin::{self, Life, Running, Stage};
 use crate::watchdog::Guard;
 
@@ -125,7 +125,7 @@ pub fn serve(
     let timeout = watchdog_timeout(&config);
     let served = |serving: &Serving| {
         announce(serving);
-        timeout.map(|timeout| Guard::start(timeout, serving.listeners.clone()))
+        timeout.map(|timeout| Guard::start(timeout, serving.listeners.clone(), serving.session.clone()))
     };
     let manager = ServiceManager::of_process(&config);
     let life = run_under(manager, commit, config, backend, None, None, served);
@@ -146,6 +146,7 @@ pub struct Serving {
     pub announcement: String,
     /// The bound addresses of the client listeners.
     pub listeners: Vec<SocketAddr>,
+    session: Arc<Session>,
 }
 
 pub(super) fn reactor_config(backend: BackendChoice, name: String, core: Option<usize>) -> reactor::Config {
@@ -352,6 +353,9 @@ async fn run_under<G>(
     let mut shards = Shards::start(setups, &cores, backend, last_run).await?;
     node.backend.set(shards.backends());
     let checkpoints = start_upkeep(&node, &directories, &main);
+    if is_cluster {
+        disk_health::start(&node, &main);
+    }
     main.everywhere(audit::start).await;
     let mut started_services = services.start(&Broker {
         node: &node,
@@ -398,6 +402,7 @@ async fn run_under<G>(
                 .concat()
                 .join(", "),
             listeners: bound,
+            session: node.session.clone(),
         });
         std::future::pending::<Result<(), ServeError>>().await
     };

@@ -5,10 +5,12 @@ use std::io::{self, Write};
 use std::net::SocketAddr;
 use std::os::unix::process::CommandExt;
 use std::process::{Child, ChildStdin, Command, ExitStatus, Stdio};
+use std::sync::Arc;
 use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
+use metadata::service::Session;
 use rustix::process::{PTracer, Pid, set_ptracer};
 
 use super::interval;
@@ -17,7 +19,7 @@ use super::interval;
 const RESTART_AFTER: Duration = Duration::from_secs(1);
 
 /// Keeps a watchdog running until it is dropped. The watchdog disconnects clients while the broker is
-/// suspended.
+/// suspended or out of service.
 #[derive(Debug)]
 pub struct Guard {
     /// Dropping it ends the heartbeats and the watchdog.
@@ -27,11 +29,11 @@ pub struct Guard {
 
 impl Guard {
     /// Starts the watchdog. If that fails, logs it and continues without one.
-    pub fn start(timeout: Duration, listeners: Vec<SocketAddr>) -> Guard {
+    pub fn start(timeout: Duration, listeners: Vec<SocketAddr>, session: Arc<Session>) -> Guard {
         let (held, end) = channel();
         let thread = std::thread::Builder::new()
             .name("watchdog".to_owned())
-            .spawn(move || keep(timeout, &listeners, &end));
+            .spawn(move || keep(timeout, &listeners, &session, &end));
         if let Err(error) = &thread {
             tracing::warn!(%error, "cannot start the watchdog's thread");
         }
@@ -54,13 +56,13 @@ impl Drop for Guard {
 }
 
 /// Keeps a watchdog running until the sender of `end` is dropped.
-fn keep(timeout: Duration, listeners: &[SocketAddr], end: &Receiver<Infallible>) {
+fn keep(timeout: Duration, listeners: &[SocketAddr], session: &Session, end: &Receiver<Infallible>) {
     let mut is_logged = false; // log it once: the reasons (no /proc, process limit) persist
     loop {
         match Watchdog::start(timeout, listeners) {
             Ok(mut watchdog) => {
                 is_logged = false;
-                match watchdog.beat(interval(timeout), end) {
+                match watchdog.beat(interval(timeout), session, end) {
                     None => return,
                     // The watchdog has logged the reason, and would fail again.
                     Some(status) if status.code().is_some() => return,
@@ -110,11 +112,18 @@ impl Watchdog {
     }
 
     /// Sends heartbeats until `end` is dropped (`None`), or until the watchdog has ended.
-    fn beat(&mut self, interval: Duration, end: &Receiver<Infallible>) -> Option<ExitStatus> {
+    fn beat(
+        &mut self,
+        interval: Duration,
+        session: &Session,
+        end: &Receiver<Infallible>,
+    ) -> Option<ExitStatus> {
         loop {
-            // If the pipe is full, it has enough heartbeats. Whether the watchdog still runs is checked
-            // below.
-            let _beaten = self.beats.as_mut().map(|beats| beats.write(b"."));
+            // A hung disk may block the shards, and then only the watchdog can close their connections.
+            if !session.is_out_of_service(reactor::now()) {
+                // If the pipe is full, it has enough heartbeats. Whether the watchdog still runs is checked below.
+                let _beaten = self.beats.as_mut().map(|beats| beats.write(b"."));
+            }
             if let Ok(Some(status)) = self.process.try_wait() {
                 return Some(status);
             }

@@ -60,7 +60,7 @@ pub fn run(timeout: Duration, addresses: Vec<SocketAddr>) -> Result<(), Watchdog
                     tracing::warn!(
                         connections = done.connections,
                         ?timeout,
-                        "the broker is suspended: closed its clients' connections, rejecting new ones"
+                        "the broker is suspended, or its disk hangs: closed its clients' connections, rejecting new ones"
                     );
                 }
                 Err(error) => {

@@ -25,6 +25,7 @@ pub enum Bounds {
     EachOf(&'static [&'static str]),
     /// `*`, or a list of `partition:broker`.
     ThrottledReplicas,
+    BrokerIds,
     /// Start position of a share group.
     OffsetReset,
     /// `auto`, or core numbers and ranges such as `0,2-3`.
@@ -82,6 +83,7 @@ impl Bounds {
                     None => Ok(()),
                 }
             }
+(Bounds::BrokerIds, Value::List(v)) if !v.iter().all(|id| id.parse().is_ok_and(|id: i32| id >= 0)) => Err((format!("[{}]", v.join(", ")), format!("{name} must be a list of node ids"))),
             (Bounds::ThrottledReplicas, Value::List(v)) if !throttled_replicas(v) => Err((
                 format!("[{}]", v.join(", ")),
                 format!(
@@ -122,6 +124,7 @@ impl fmt::Display for Bounds {
             Bounds::OneOf(names) | Bounds::EachOf(names) => write!(f, "[{}]", names.join(", ")),
             Bounds::OneOfAnyCase(names) => write!(f, "(case insensitive) [{}]", names.join(", ")),
             Bounds::ThrottledReplicas => f.write_str("[partitionId]:[brokerId],[partitionId]:[brokerId],..."),
+            Bounds::BrokerIds => f.write_str("node ids"),
             Bounds::OffsetReset => f.write_str("[latest, earliest, by_duration:PnDTnHnMn.nS]"),
             Bounds::Cores => f.write_str("auto or a list such as 0,2-3"),
             Bounds::EndpointOrNone => f.write_str("host:port or none"),

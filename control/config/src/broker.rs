@@ -178,6 +178,8 @@ pub struct ClusterTiming {
     pub unclean_election_interval_ms: u64,
     /// How long an election waits for an absent in-sync replica, if the other logs may be incomplete.
     pub election_wait_ms: u64,
+    /// How long a disk or a leader may take to answer. 0: no broker counts as impaired.
+    pub handover_timeout_ms: u64,
     /// Interval at which expired delegation tokens are removed.
     pub token_check_interval_ms: u64,
 }
@@ -541,6 +543,7 @@ pub(super) fn read(settings: Settings) -> BrokerConfig {
             },
             unclean_election_interval_ms: reader.amount("unclean.leader.election.interval.ms"),
             election_wait_ms: reader.amount("ringlog.election.wait.ms"),
+            handover_timeout_ms: reader.amount("ringlog.handover.timeout.ms"),
             token_check_interval_ms: reader.amount("delegation.token.expiry.check.interval.ms"),
         },
         quorum: QuorumTiming {

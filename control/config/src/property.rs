@@ -273,6 +273,10 @@ impl Property {
         self.bounds(Bounds::ThrottledReplicas)
     }
 
+    pub(super) const fn broker_ids(self) -> Property {
+        self.bounds(Bounds::BrokerIds)
+    }
+
     pub(super) const fn offset_reset(self) -> Property {
         self.bounds(Bounds::OffsetReset)
     }

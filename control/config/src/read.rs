@@ -271,6 +271,7 @@ pub(super) mod tests {
         view.topic(&none);
         view.election(&none);
         view.cordoned_log_dirs();
+        view.demoted_brokers();
         view.group(&none);
         view.dynamic();
         view.metrics_subscription(&none).unwrap();

@@ -83,6 +83,11 @@ impl<'a> ConfigView<'a> {
         reader.list("ringlog.leader.racks").unwrap_or_default()
     }
 
+    pub fn demoted_brokers(&self) -> Vec<i32> {
+        let ids = Reader::broker(self.layers).list("ringlog.demoted.brokers");
+        ids.iter().flatten().filter_map(|id| id.parse().ok()).collect()
+    }
+
     pub fn dynamic(&self) -> BrokerDynamic {
         BrokerDynamic::read(&Reader::broker(self.layers))
     }

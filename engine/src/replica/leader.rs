@@ -36,6 +36,8 @@ pub struct Replica {
     pub broker_epoch: Option<BrokerEpoch>,
     /// Neither fenced nor shutting down.
     pub is_active: bool,
+    /// It would delay the producers, so it joins the ISR only if that is too small without it.
+    pub is_impaired: bool,
 }
 
 /// The partition, as the metadata describes it.
@@ -154,7 +156,7 @@ struct Follower {
     fetched: Option<FollowerFetch>,
     /// When the follower last had all records of our log.
     caught_up_at: Option<Instant>,
-    /// Time of the follower's last fetch, and the end of our log at that time.
+    /// Time of the follower's last fetch, and the end of our log at that time. `None` also if it has left the ISR since.
     last_fetch: Option<(Instant, Offset)>,
 }
 
@@ -360,6 +362,11 @@ impl Leader {
                 follower.caught_up_at = Some(now);
             }
         }
+        for follower in &mut self.followers {
+            if self.state.isr.contains(&follower.broker.id) && !state.isr.contains(&follower.broker.id) {
+                follower.last_fetch = None;
+            }
+        }
         self.state = state;
     }
 
@@ -549,8 +556,16 @@ impl Leader {
     /// leader alone in the ISR would always be one disk write ahead, and no follower could ever join.
     fn is_joining(&self, now: Instant, follower: &Follower) -> bool {
         !planted::is(Bug::PendingMembersNotCounted)
-            && follower.is_eligible()
+            && self.is_welcome(follower)
             && follower.is_caught_up(now, self.log.end, self.lag_max)
+    }
+
+    /// A follower that has left the ISR and lacks records must fetch again. Its old position may still equal the high watermark, because
+    /// that has waited for it.
+    fn is_welcome(&self, follower: &Follower) -> bool {
+        follower.is_eligible()
+            && (follower.last_fetch.is_some() || follower.offset() >= self.log.end)
+            && (!follower.broker.is_impaired || self.state.is_under_min_isr())
     }
 
     fn expand(&mut self, now: Instant) {
@@ -560,7 +575,7 @@ impl Leader {
         let from = self.high_watermark.max(self.epoch_start);
         let may_join = |follower: &&Follower| {
             !self.state.isr.contains(&follower.broker.id)
-                && follower.is_eligible()
+                && self.is_welcome(follower)
                 && follower.offset() >= from
         };
         let joining: Vec<BrokerId> = self

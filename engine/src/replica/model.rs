@@ -150,6 +150,7 @@ impl World {
                     id,
                     broker_epoch: Some(BrokerEpoch(i64::from(id.0))),
                     is_active: true,
+                    is_impaired: false,
                 })
                 .collect(),
             isr: ids.collect(),

@@ -177,6 +177,13 @@ impl<S: Service> Connections<S> {
         self.close(&open, timeout).await;
     }
 
+    /// Closes all connections at once, without their responses. New ones are accepted.
+    pub fn disconnect_all(&self) {
+        for connection in self.all() {
+            connection.fail(CloseReason::Shutdown);
+        }
+    }
+
     /// Ends the selected sessions: their connections serve no further request, and are closed a moment later.
     pub fn revoke_sessions(&self, why: &'static str, is_revoked: impl Fn(&Session) -> bool) {
         let mut revoked = Vec::new();

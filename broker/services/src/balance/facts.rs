@@ -53,7 +53,9 @@ fn broker(broker: &BrokerImage) -> BrokerFacts {
         epoch: broker.epoch.0,
         rack: broker.rack.clone(),
         is_fenced: broker.fenced,
-        is_stopping: broker.in_controlled_shutdown,
+        // An impaired broker joins no ISR either, so a move to it would not end. The balancer itself relieves a full disk.
+        is_stopping: broker.in_controlled_shutdown
+            || broker.impairment.is_some() && broker.full_log_dirs.is_empty(),
         knows_balancer: knows_balancer(broker),
         directories: broker.log_dirs.clone(),
         cordoned: broker.cordoned_log_dirs.clone().unwrap_or_default(),

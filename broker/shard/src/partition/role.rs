@@ -50,6 +50,7 @@ impl RoleFacts {
                 id: *id,
                 broker_epoch: broker.map(|broker| broker.epoch),
                 is_active: broker.is_some_and(|broker| partition.may_join_isr(broker)),
+                is_impaired: broker.is_some_and(|broker| partition.is_impaired_on(broker)),
             }
         };
         let min_insync_max = partition.min_insync_limit();
@@ -86,6 +87,7 @@ impl RoleFacts {
                     id: own,
                     broker_epoch: None,
                     is_active: true,
+                    is_impaired: false,
                 }],
                 isr: vec![own],
                 min_insync: 1,

@@ -25,6 +25,7 @@ use super::bootstrap::Bootstrap;
 use super::fetchers::Fetcher;
 use super::follower_throttle::{self, ResponseSize};
 use super::leader_session::{FetchError, LeaderLink, Purpose, registration_of};
+use super::link_watch::LinkWatch;
 use super::log_start::sync_and_report;
 use super::repair::repair;
 use super::room;
@@ -49,18 +50,20 @@ const BACKLOG_BYTES_MIN_SIMULATED: u64 = 1 << 10;
 /// Runs as long as the shard.
 pub(super) async fn run(shard: Rc<Shard>, fetcher: Rc<Fetcher>) {
     let mut pause = RETRY_AFTER;
+    let mut watch = LinkWatch::new(&shard, fetcher.leader);
     while !fetcher.is_stopped() {
-        if fetcher.is_empty() {
+        if fetcher.is_empty() && !watch.needs_probe() {
             fetcher.wake.notified().await;
             continue;
         }
         let began = reactor::now();
-        match follow_leader(&shard, &fetcher).await {
+        match follow_leader(&shard, &fetcher, &mut watch).await {
             Ok(()) => pause = RETRY_AFTER,
             // The registration will follow soon.
             Err(FetchError::NotRegistered) => reactor::sleep(RETRY_AFTER).await,
             Err(error) => {
                 tracing::debug!(leader = %fetcher.leader, %error, "fetching from the leader was interrupted");
+                watch.failed();
                 if reactor::now().saturating_since(began) > RETRY_AFTER_MAX {
                     pause = RETRY_AFTER; // the session worked for a while
                 }
@@ -72,8 +75,13 @@ pub(super) async fn run(shard: Rc<Shard>, fetcher: Rc<Fetcher>) {
 }
 
 /// Runs one connection. Returns `Ok` when no partition is left to follow.
-async fn follow_leader(shard: &Rc<Shard>, fetcher: &Rc<Fetcher>) -> Result<(), FetchError> {
+async fn follow_leader(
+    shard: &Rc<Shard>,
+    fetcher: &Rc<Fetcher>,
+    watch: &mut LinkWatch<'_>,
+) -> Result<(), FetchError> {
     let mut session = LeaderSession::begin(shard, fetcher).await?;
+    watch.connected();
     fetcher.begin_session();
     let own_shard = (shard.id().0, shard.router.shard_count());
     // The leader's listener assigns connections to its shards in turn. One of the next connections reaches
@@ -101,7 +109,7 @@ async fn follow_leader(shard: &Rc<Shard>, fetcher: &Rc<Fetcher>) -> Result<(), F
             shard.replication.fetchers.hand_over(shard, fetcher);
         }
         session.send_if_due().await?;
-        match session.next_event().await? {
+        match session.next_event(watch).await? {
             Event::Changed => {}
             Event::Answer(answer) => handle_response(shard, fetcher, answer).await,
         }
@@ -160,11 +168,11 @@ impl<'a> LeaderSession<'a> {
     }
 
     /// Waits for a response, or for a change to report to the leader.
-    async fn next_event(&mut self) -> Result<Event, FetchError> {
-        let now = reactor::now();
+    async fn next_event(&mut self, watch: &mut LinkWatch<'_>) -> Result<Event, FetchError> {
+        let (now, timeout) = (reactor::now(), watch.timeout());
         let silence_ends = match self.leader.in_flight {
-            Some(_) => self.leader.sent + self.leader.timeout,
-            None => now + self.leader.timeout,
+            Some(_) => self.leader.sent + timeout,
+            None => now + timeout,
         };
         let deadline = self
             .fetcher
@@ -181,7 +189,8 @@ impl<'a> LeaderSession<'a> {
             match select(receive, changed).await {
                 Either::Left((frame, _)) => Some(frame?),
                 Either::Right((Err(_), _)) if reactor::now() >= silence_ends => {
-                    return Err(FetchError::TimedOut(self.leader.timeout));
+                    watch.waited(timeout);
+                    return Err(FetchError::TimedOut(timeout));
                 }
                 Either::Right(_) => None,
             }
@@ -189,6 +198,7 @@ impl<'a> LeaderSession<'a> {
         let Some(frame) = event else {
             return Ok(Event::Changed);
         };
+        watch.waited(reactor::now().saturating_since(self.leader.sent));
         Ok(Event::Answer(self.leader.accept(in_flight, frame)?))
     }
 }

@@ -68,7 +68,6 @@ pub(super) struct LeaderLink {
     /// Correlation id of the fetch in flight.
     pub(super) in_flight: Option<i32>,
     pub(super) sent: Instant,
-    pub(super) timeout: Duration,
 }
 
 impl LeaderLink {
@@ -116,8 +115,6 @@ impl LeaderLink {
             },
             in_flight: None,
             sent: reactor::now(),
-            timeout: Duration::from_millis(rules.socket_timeout_ms.into())
-                + Duration::from_millis(rules.fetch_wait_max_ms.into()),
         })
     }
 

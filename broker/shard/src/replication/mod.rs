@@ -23,6 +23,7 @@ mod last_copy;
 mod leader_session;
 mod leader_throttle;
 mod link;
+mod link_watch;
 mod log_reports;
 mod log_start;
 mod loss;

@@ -39,6 +39,8 @@ pub trait Clients {
     /// Closes the connections of a listener, as [`drain`](Self::drain) does with all.
     fn close_listener<'a>(&'a self, listener: &'a str, timeout: Duration) -> LocalBoxFuture<'a, ()>;
 
+    fn disconnect_all(&self);
+
     /// Closes the connections of users and delegation tokens that `image` does not have.
     fn revoke_sessions(&self, image: &ClusterImage);
 
@@ -46,6 +48,15 @@ pub trait Clients {
 
     /// Memory in use: for the bytes of requests, and for unsent responses and decoded entries.
     fn memory_bytes(&self) -> (usize, usize);
+}
+
+impl Shard {
+    /// Ends the requests that wait for a stalled disk. Their clients then look for the new leaders, and not only after their timeouts.
+    pub fn disconnect_clients(&self) {
+        if let Some(clients) = self.clients() {
+            clients.disconnect_all();
+        }
+    }
 }
 
 impl<S: Service> Clients for Connections<S> {
@@ -77,6 +88,10 @@ impl<S: Service> Clients for Connections<S> {
 
     fn close_listener<'a>(&'a self, listener: &'a str, timeout: Duration) -> LocalBoxFuture<'a, ()> {
         Box::pin(Connections::close_listener(self, listener, timeout))
+    }
+
+    fn disconnect_all(&self) {
+        Connections::disconnect_all(self);
     }
 
     fn revoke_sessions(&self, image: &ClusterImage) {

@@ -9,8 +9,8 @@ use std::sync::Arc;
 use engine::directory::closed_log;
 use futures_util::StreamExt;
 use futures_util::stream;
-use metadata::controller::{InternalTopic, all_report_logs};
-use metadata::image::{ClusterImage, Delta, PartitionImage, TopicImage};
+use metadata::controller::{InternalTopic, LeadershipChange, all_report_logs};
+use metadata::image::{ClusterImage, Delta, Impairment, PartitionImage, TopicImage};
 use node::admission;
 use node::log_dirs::Assigned;
 use node::log_dirs::ClosedPartition;
@@ -155,6 +155,14 @@ pub async fn apply(shard: &Rc<Shard>, image: Arc<ClusterImage>, delta: &Delta) {
     }
     if !delta.brokers.is_empty() {
         brokers_changed(shard, &image, delta);
+    }
+    let own = shard.node.id;
+    if image
+        .broker(own)
+        .is_some_and(|broker| broker.impairment == Some(Impairment::DiskStalled))
+        && LeadershipChange::between(&before, &image, delta).contains(&(own, LeadershipChange::Deposed))
+    {
+        shard.disconnect_clients();
     }
     if image.brokers().len() > before.brokers().len() {
         warn_of_short_topics(shard, &image);
@@ -443,7 +451,7 @@ fn open_for_returning_follower(
         !partition.isr.contains(replica)
             && image
                 .broker(*replica)
-                .is_some_and(|broker| partition.may_join_isr(broker))
+                .is_some_and(|broker| partition.may_join_isr(broker) && !partition.is_impaired_on(broker))
     };
     if partition.leader == Some(shard.node.id)
         && partition.replicas.iter().any(may_join)

@@ -46,6 +46,10 @@ pub(super) const SECTION: Section = Section {
             .between(10, 98)
             .cluster_only()
             .doc("No move of the balancer fills a file system beyond this percentage. With heal or on, a fuller one is relieved."),
+        list("ringlog.demoted.brokers").default("").broker_ids().cluster_only().doc(
+            "Brokers that lead a partition only if no other healthy replica is in sync. Their leaderships move at once, in every \
+             mode, and their replicas stay.",
+        ),
         list("ringlog.leader.racks").default("").cluster_only().doc(
             "Racks whose replicas are preferred as leaders, the best first, for topics without a value of their own. It has an effect \
              in every mode.",

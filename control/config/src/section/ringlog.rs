@@ -144,6 +144,10 @@ pub(super) const SECTION: Section = Section {
              the broker is suspended (SIGSTOP, a debugger) for longer than broker.session.timeout.ms. \
              Clients then find the new leaders at once, not after their own request timeouts.",
         ),
+        long("ringlog.handover.timeout.ms").default("2000").between_or(2000, 3_600_000, 0).ms().doc(
+            "How long a disk or another broker may take to answer. A broker whose disk or links fail for longer \
+             hands its partitions over to healthy replicas. 0 on any broker turns hand-overs off.",
+        ),
         long("ringlog.election.wait.ms").default("300000").at_least(3000).ms().doc(
             "After a crash of all replicas: how long a partition waits for an absent in-sync replica, if \
              only one is back, or if each has a torn write. Then the best log leads, and the election \

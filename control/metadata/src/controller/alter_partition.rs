@@ -59,6 +59,15 @@ fn alter(
     change.isr = item.new_isr.iter().map(|(member, _)| *member).collect();
     change.recovery = item.leader_recovery;
     let before = found.2;
+    let joins_impaired = |id: &BrokerId| {
+        !before.isr.contains(id)
+            && image
+                .broker(*id)
+                .is_some_and(|broker| before.is_impaired_on(broker))
+    };
+    if before.isr.len() >= change.required() && change.isr.iter().any(joins_impaired) {
+        return Err(ApiError::of(ErrorCode::IneligibleReplica));
+    }
     let Some(record) = elections::build(change, image, found, Candidates::default()) else {
         return Ok(state(before));
     };

@@ -9,7 +9,7 @@ use super::features;
 use super::producer_ids::check_broker_epoch;
 use super::request::{PreviousShutdown, RegisterBroker, UnfenceBroker, UnregisterBroker};
 use super::response::{RegisteredBroker, Response};
-use crate::image::{BrokerImage, ClusterImage};
+use crate::image::{BrokerImage, ClusterImage, Impairment};
 use crate::record::{BrokerRegistrationChangeRecord, Record, RegisterBrokerRecord, UnregisterBrokerRecord};
 use types::{BrokerEpoch, BrokerId, DirectoryId, ErrorCode, LeanCollect, UuidText};
 
@@ -71,6 +71,10 @@ impl Controller {
                 Some(broker) => broker.cordoned_log_dirs.clone(),
                 None => Some(request.cordoned_log_dirs).filter(|cordoned| !cordoned.is_empty()),
             },
+            impairment: amended
+                .and_then(|broker| broker.impairment)
+                .map_or(0, Impairment::code),
+            full_log_dirs: amended.map_or_else(Vec::new, |broker| broker.full_log_dirs.clone()),
             ..RegisterBrokerRecord::default()
         })];
         if amended.is_none() {

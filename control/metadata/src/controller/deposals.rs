@@ -8,7 +8,7 @@
 //! |---|---|---|
 //! | an election deposes it | applied it | at once, because another broker leads |
 //! | a partition that it leads is deleted | received it | at once |
-//! | it becomes the leader of a partition | received it | after [`APPOINTMENT_TIMEOUT`] |
+//! | it gets a replica, or one of its partitions changes otherwise | received it | after [`APPOINTMENT_TIMEOUT`] |
 //!
 //! A broker may take long to apply a large change, so it only has to receive the last two. Other unread records cost it nothing.
 
@@ -31,6 +31,7 @@ const UNREAD_MAX: usize = 64;
 pub enum LeadershipChange {
     Deposed,
     Deleted,
+    /// It has a new task as a leader or a follower.
     Appointed,
 }
 
@@ -40,10 +41,14 @@ impl LeadershipChange {
         let mut changes = BTreeSet::new();
         for (topic_id, topic) in &delta.topics {
             for id in topic.partitions_changed.iter().chain(&topic.partitions_added) {
+                let replicas = after
+                    .partition(*topic_id, *id)
+                    .into_iter()
+                    .flat_map(|partition| &partition.replicas);
+                changes.extend(replicas.map(|broker| (*broker, Self::Appointed)));
                 let [old, new] = [before, after].map(|image| image.partition(*topic_id, *id)?.leader);
                 if old != new {
                     changes.extend(old.map(|broker| (broker, Self::Deposed)));
-                    changes.extend(new.map(|broker| (broker, Self::Appointed)));
                 }
             }
         }
@@ -59,7 +64,8 @@ impl LeadershipChange {
 #[derive(Clone, Debug, Default)]
 pub(super) struct UnreadChanges {
     unapplied: Deadlines,
-    unreceived: Deadlines,
+    deletions: Deadlines,
+    appointments: Deadlines,
 }
 
 impl UnreadChanges {
@@ -69,8 +75,8 @@ impl UnreadChanges {
             LeadershipChange::Deleted if planted::is(Bug::UnreadDeletionIgnored) => {}
             LeadershipChange::Appointed if planted::is(Bug::UnreadAppointmentIgnored) => {}
             LeadershipChange::Deposed => self.unapplied.push(offset, now),
-            LeadershipChange::Deleted => self.unreceived.push(offset, now),
-            LeadershipChange::Appointed => self.unreceived.push(offset, now + APPOINTMENT_TIMEOUT),
+            LeadershipChange::Deleted => self.deletions.push(offset, now),
+            LeadershipChange::Appointed => self.appointments.push(offset, now + APPOINTMENT_TIMEOUT),
         }
     }
 
@@ -79,12 +85,26 @@ impl UnreadChanges {
     }
 
     pub(super) fn received_up_to(&mut self, offset: Offset) {
-        self.unreceived.remove_up_to(offset);
+        self.deletions.remove_up_to(offset);
+        self.appointments.remove_up_to(offset);
+    }
+
+    /// The age of the oldest appointment that the broker has not received.
+    pub(super) fn unreceived_for(&self, now: Instant) -> Duration {
+        let oldest = self.appointments.0.front();
+        oldest.map_or(Duration::ZERO, |(_, deadline)| {
+            (now + APPOINTMENT_TIMEOUT).saturating_since(*deadline)
+        })
     }
 
     /// The time since the earliest deadline. `None` if no deadline has passed.
     pub(super) fn overdue_for(&self, now: Instant) -> Option<Duration> {
-        let all = self.unapplied.0.iter().chain(&self.unreceived.0);
+        let all = self
+            .unapplied
+            .0
+            .iter()
+            .chain(&self.deletions.0)
+            .chain(&self.appointments.0);
         let earliest = all.map(|(_, deadline)| *deadline).min()?;
         (earliest <= now).then(|| now.saturating_since(earliest))
     }

@@ -99,9 +99,18 @@ impl<'a> ElectionConfigs<'a> {
         config
     }
 
+    pub(super) fn is_demoted(&mut self, broker: BrokerId) -> bool {
+        self.default_racks().is_demoted(broker)
+    }
+
+    fn default_racks(&mut self) -> &LeaderRacks {
+        self.default_racks
+            .get_or_insert_with(|| LeaderRacks::read(&self.view, &Overrides::new()))
+    }
+
     fn leader_racks(&mut self, topic: &TopicImage) -> LeaderRacks {
         if !self.has_racks {
-            return LeaderRacks::default();
+            return self.default_racks().clone();
         }
         if let Some((id, racks)) = &self.last_racks
             && *id == topic.id
@@ -110,10 +119,7 @@ impl<'a> ElectionConfigs<'a> {
         }
         let racks = match self.image.config(&ConfigResource::topic(&topic.name)) {
             Some(overrides) => LeaderRacks::read(&self.view, overrides),
-            None => self
-                .default_racks
-                .get_or_insert_with(|| LeaderRacks::read(&self.view, &Overrides::new()))
-                .clone(),
+            None => self.default_racks().clone(),
         };
         self.last_racks = Some((topic.id, racks.clone()));
         racks

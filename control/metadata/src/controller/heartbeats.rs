@@ -15,7 +15,7 @@ use super::error::ApiError;
 use super::producer_ids::check_broker_epoch;
 use super::request::BrokerHeartbeat;
 use super::response::{BrokerStatus, Response};
-use crate::image::{ApplyError, BrokerImage, ClusterImage};
+use crate::image::{ApplyError, BrokerImage, ClusterImage, Impairment};
 use crate::record::{BrokerRegistrationChangeRecord, Record};
 use types::{DirectoryId, ErrorCode, Offset};
 
@@ -44,6 +44,9 @@ impl Controller {
         context
             .liveness
             .heartbeat(now, broker.id, request.metadata_offset);
+        context
+            .liveness
+            .health_reported(now, broker, request.health.as_ref());
         // The epoch may be slightly larger than the offset of the registration. Do not require an offset
         // beyond the log's end.
         let registered_at = broker.epoch.0.min(image.position().offset.0);
@@ -83,6 +86,7 @@ impl Controller {
                 majority_silence_ms: u64::try_from(deducted.as_millis()).unwrap_or(u64::MAX),
                 compares_clocks: true,
                 majority_clock_ms: context.majority_clock.map(|time| time.0),
+                impairment: broker.impairment.map_or(0, Impairment::code),
             }),
             records,
         })

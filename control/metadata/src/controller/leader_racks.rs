@@ -1,6 +1,7 @@
 //! `ringlog.leader.racks`: the racks in which the partitions of a topic should be led.
 //!
-//! The racks only order the replicas that may lead anyway. So any in-sync replica beats no leader.
+//! The racks only order the replicas that may lead anyway. So any in-sync replica beats no leader. Demoted brokers come after all
+//! racks, and impaired ones last.
 
 use std::sync::Arc;
 
@@ -9,23 +10,43 @@ use types::BrokerId;
 
 use crate::image::ClusterImage;
 
-/// The best rack first. `None`: all racks are equally good.
 #[derive(Clone, Default)]
-pub(super) struct LeaderRacks(Option<Arc<[String]>>);
+pub(super) struct LeaderRacks {
+    /// The best rack first.
+    racks: Arc<[String]>,
+    /// `ringlog.demoted.brokers`
+    demoted: Arc<[i32]>,
+}
 
 impl LeaderRacks {
     /// `overrides` are the topic's.
     pub(super) fn read(view: &ConfigView<'_>, overrides: &Overrides) -> LeaderRacks {
-        let racks = view.leader_racks(overrides);
-        LeaderRacks((!racks.is_empty()).then(|| racks.into()))
+        LeaderRacks {
+            racks: view.leader_racks(overrides).into(),
+            demoted: view.demoted_brokers().into(),
+        }
     }
 
-    /// 0 for a broker of the best rack. The brokers of all racks that are not listed share the last rank.
-    pub(super) fn rank(&self, image: &ClusterImage, broker: BrokerId) -> usize {
-        let Some(racks) = &self.0 else { return 0 };
-        let rack = image.broker(broker).and_then(|broker| broker.rack.as_ref());
-        let position = racks.iter().position(|listed| Some(listed) == rack);
-        position.unwrap_or(racks.len())
+    pub(super) fn is_demoted(&self, broker: BrokerId) -> bool {
+        self.demoted.contains(&broker.0)
+    }
+
+    /// 0 for a broker of the best rack. The brokers of all racks that are not listed share one rank.
+    pub(super) fn rank(&self, image: &ClusterImage, id: BrokerId) -> usize {
+        let (broker, unlisted) = (image.broker(id), self.racks.len());
+        // A broker with one full directory of several still leads the partitions of the others.
+        let impaired = broker.filter(|broker| broker.impairment.is_some());
+        if impaired.is_some_and(|broker| !(1..broker.log_dirs.len()).contains(&broker.full_log_dirs.len())) {
+            return unlisted + 2;
+        }
+        if self.is_demoted(id) {
+            return unlisted + 1;
+        }
+        let rack = broker.and_then(|broker| broker.rack.as_ref());
+        self.racks
+            .iter()
+            .position(|listed| Some(listed) == rack)
+            .unwrap_or(unlisted)
     }
 
     /// The preferred leader: the first replica in the best rack that has one. It is none that a reassignment is `removing`.

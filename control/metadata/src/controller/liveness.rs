@@ -11,7 +11,7 @@
 //! |---|---|---|
 //! | no heartbeat | it hangs, or is unreachable | after `broker.session.timeout.ms` |
 //! | its process is gone | it crashed | at once |
-//! | heartbeats, but it does not read a change of its leaderships | it has lost the store | after [`UNREAD_SESSIONS`] and one more |
+//! | heartbeats, but it does not read a change of its partitions | it has lost the store | after [`UNREAD_SESSIONS`] and one more |
 //! | many brokers silent at the same time | the network or the store has failed | one session later |
 //! | no event for half a session | the controller was suspended; heartbeats are unread | half a session later |
 //! | a third fence within a minute | it flaps | and stays fenced for 1 s, then 2, 4 .. 60 s |
@@ -26,8 +26,10 @@ use types::{BrokerId, LeanCollect, Offset};
 
 use super::deposals::{LeadershipChange, UnreadChanges};
 use super::features::all_report_logs;
+use super::impairments::Impairments;
 use super::log_comparison::LogReports;
-use crate::image::ClusterImage;
+use super::request::HealthReport;
+use crate::image::{BrokerImage, ClusterImage};
 use config::ClusterTiming;
 
 /// A broker flaps if it is fenced this often within [`FLAP_WINDOW`].
@@ -41,6 +43,7 @@ const SILENCE_BEFORE_TAKEOVER: Duration = Duration::from_millis(500);
 /// The heartbeats of a broker count for so many sessions after the deadline of an unread change. It stops serving after the
 /// first. The second spares a slow broker the failover of all its partitions.
 const UNREAD_SESSIONS: u32 = 2;
+const HANDOVER_EVERY_MS: u64 = 250;
 /// Delay before the rest of the work that did not fit one tick.
 const CONTINUE_AFTER: Duration = Duration::from_millis(50);
 
@@ -144,6 +147,11 @@ pub struct Liveness {
     /// The brokers that may have crashed together. Empty once one of them is heard.
     outage: BTreeSet<BrokerId>,
     log_reports: LogReports,
+    impairments: Impairments,
+    /// Runs from the first heartbeat on.
+    handover: Timer,
+    /// The offset of an image in which nothing is left to hand over to these brokers.
+    pub(super) handed_over_at: Option<(Offset, BTreeSet<BrokerId>)>,
 }
 
 impl Liveness {
@@ -163,6 +171,9 @@ impl Liveness {
             last_event: None,
             outage: BTreeSet::new(),
             log_reports: LogReports::default(),
+            impairments: Impairments::new(timing),
+            handover: Timer::every(Some(HANDOVER_EVERY_MS)),
+            handed_over_at: None,
         }
     }
 
@@ -176,6 +187,7 @@ impl Liveness {
         predecessor: Option<(BrokerId, Instant)>,
     ) {
         self.brokers.clear();
+        self.impairments.forget();
         self.outage.clear();
         self.log_reports = LogReports::default();
         self.last_event = Some(now);
@@ -246,6 +258,42 @@ impl Liveness {
         }
     }
 
+    /// Call it after [`Liveness::received`].
+    pub(super) fn health_reported(
+        &mut self,
+        now: Instant,
+        broker: &BrokerImage,
+        report: Option<&HealthReport>,
+    ) {
+        let metadata_wait = self
+            .brokers
+            .entry(broker.id)
+            .or_default()
+            .unread
+            .unreceived_for(now);
+        self.impairments.reported(now, broker, report, metadata_wait);
+        self.handover.start(now);
+    }
+
+    /// Whether the controller's own disk is much slower than the others, and a successor can be elected without it.
+    pub fn should_resign(&self, now: Instant, own: &BrokerImage, voters: &[BrokerId]) -> bool {
+        self.impairments.has_stalled_disk(now, own) && {
+            let responsive = self.impairments.responsive(now);
+            let electors = voters
+                .iter()
+                .filter(|id| **id != own.id && responsive.contains(id));
+            voters.is_empty() || electors.count() * 2 > voters.len()
+        }
+    }
+
+    pub(super) fn impairments(&mut self) -> &mut Impairments {
+        &mut self.impairments
+    }
+
+    pub(super) fn handover(&mut self) -> &mut Timer {
+        &mut self.handover
+    }
+
     /// The broker has received the metadata log up to `offset`, and may still be applying it.
     pub(super) fn received(&mut self, broker: BrokerId, offset: Offset) {
         let state = self.brokers.entry(broker).or_default();
@@ -296,6 +344,7 @@ impl Liveness {
             self.unclean_elections.due,
             self.leader_balance.due,
             self.token_check.due,
+            self.handover.due,
         ];
         ends.chain(pulse).chain(timers.into_iter().flatten()).min()
     }

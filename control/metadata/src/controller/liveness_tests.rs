@@ -30,6 +30,7 @@ impl Stage {
             session_timeout_ms: SESSION_MS,
             leader_balance_interval_ms: None,
             unclean_election_interval_ms: 300_000,
+            handover_timeout_ms: 2_000,
             election_wait_ms: 300_000,
             token_check_interval_ms: 3_600_000,
         });

@@ -24,7 +24,9 @@ mod elect_leaders;
 mod elections;
 mod error;
 mod features;
+mod handover;
 mod heartbeats;
+mod impairments;
 mod internal_topics;
 mod leader_racks;
 mod liveness;
@@ -74,10 +76,11 @@ pub use request::{
     AlterPartitionItem, AlterPartitionReassignments, AlterUserScramCredentials, AssignDirectories,
     AutoCreateTopics, BrokerHeartbeat, CreateAcls, CreateDelegationToken, CreatePartitions, CreateTopics,
     DamagedReplica, DeleteAcls, DeleteTopics, ElectLeaders, ElectionType, ExpireDelegationToken,
-    FeatureUpdate, IncrementalAlterConfigs, IncrementalAlterConfigsResource, IncrementalOperation, LogTail,
-    NewPartitions, NewTopic, PreviousShutdown, QuotaAlteration, RegisterBroker, RenewDelegationToken,
-    ReplicaDamage, ReportDamage, ReportLogs, ReportedLog, Request, ScramCredentialChange, TopicReassignments,
-    TopicSelector, UnfenceBroker, UnregisterBroker, UpdateFeatures,
+    FeatureUpdate, HealthReport, IncrementalAlterConfigs, IncrementalAlterConfigsResource,
+    IncrementalOperation, LogTail, NewPartitions, NewTopic, PreviousShutdown, QuotaAlteration,
+    RegisterBroker, RenewDelegationToken, ReplicaDamage, ReportDamage, ReportLogs, ReportedLog, Request,
+    ScramCredentialChange, TopicReassignments, TopicSelector, UnfenceBroker, UnregisterBroker,
+    UpdateFeatures,
 };
 pub use response::{
     AlteredPartition, AlteredResource, BrokerStatus, CreatedTopic, DelegationTokenState, DeletedTopic,

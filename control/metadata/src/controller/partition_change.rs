@@ -225,7 +225,7 @@ impl<'a> PartitionChange<'a> {
     ///
     /// The leader must never need fewer ([`PartitionImage::min_insync_limit`]). It gets the ISR and the added replicas in one record, so
     /// both judge each state alike, however late the leader sees it.
-    fn required(&self) -> usize {
+    pub(super) fn required(&self) -> usize {
         let original = self.replicas.iter().filter(|id| !self.adding.contains(id));
         self.min_insync_replicas.min(original.count().max(1))
     }

@@ -213,6 +213,20 @@ pub struct BrokerHeartbeat {
     #[serde(default)]
     pub clock_ms: Option<i64>,
     pub offline_log_dirs: Vec<DirectoryId>,
+    /// Earlier releases send none, and neither does a broker with `ringlog.handover.timeout.ms=0`.
+    #[serde(default)]
+    pub health: Option<HealthReport>,
+}
+
+/// A broker's measurements of its own disks and links.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct HealthReport {
+    /// The duration of an fsync in its slowest log directory.
+    pub disk_wait_ms: u32,
+    pub full_log_dirs: Vec<DirectoryId>,
+    /// The brokers from which it tries to fetch in vain.
+    pub unreachable: Vec<BrokerId>,
 }
 
 /// A leader asks to change the ISR of its partitions: a compare-and-set on the partition epoch (KIP-497).

@@ -146,6 +146,9 @@ pub struct BrokerStatus {
     /// The time of day that most brokers have reached. `None` if the controller has heard too few.
     #[serde(default)]
     pub majority_clock_ms: Option<i64>,
+    /// The code of its [`Impairment`](crate::image::Impairment), or 0. An impaired broker may be unable to read it in the metadata.
+    #[serde(default)]
+    pub impairment: i8,
 }
 
 /// The state of a partition after AlterPartition, or why it was not changed.

@@ -8,7 +8,7 @@ use crate::record::Record;
 use types::{BrokerId, LeanCollect};
 
 impl Controller {
-    /// Fences silent brokers, elects unclean leaders where a topic allows it, returns leaderships to preferred
+    /// Fences silent brokers, relieves impaired ones, elects unclean leaders where a topic allows it, returns leaderships to preferred
     /// replicas, and removes expired delegation tokens. The records are one change. [`super::Liveness::next_deadline`] says when to call
     /// this next.
     pub fn tick(&self, context: &mut Context<'_>, image: &ClusterImage) -> Vec<Record> {
@@ -25,7 +25,11 @@ impl Controller {
             // The rest is decided at the next tick, against the image with these records.
             return records;
         }
-        if context.liveness.unclean_elections().is_due(now) {
+        if context.liveness.handover().is_due(now) {
+            context.liveness.handover().done(now);
+            records = self.hand_over(context, image);
+        }
+        if records.is_empty() && context.liveness.unclean_elections().is_due(now) {
             context.liveness.log_reports().remove_outdated(image);
             let (elections, is_all) = self.elect_unclean_leaders(image);
             records.extend(elections);

@@ -2,6 +2,7 @@
 
 use uuid::Uuid;
 
+use super::impairment::Impairment;
 use crate::record::{BrokerEndpoint, BrokerRegistrationChangeRecord, FeatureRange, RegisterBrokerRecord};
 use types::{BrokerEpoch, BrokerId, DirectoryId};
 
@@ -20,6 +21,9 @@ pub struct BrokerImage {
     pub log_dirs: Vec<DirectoryId>,
     /// Directories that take no new partitions; `None` if the broker has named none.
     pub cordoned_log_dirs: Option<Vec<DirectoryId>>,
+    pub impairment: Option<Impairment>,
+    /// Empty without [`Impairment::DiskFull`].
+    pub full_log_dirs: Vec<DirectoryId>,
 }
 
 impl BrokerImage {
@@ -52,6 +56,8 @@ impl BrokerImage {
             in_controlled_shutdown: record.in_controlled_shutdown,
             log_dirs: record.log_dirs.clone(),
             cordoned_log_dirs: record.cordoned_log_dirs.clone(),
+            impairment: Impairment::from_code(record.impairment),
+            full_log_dirs: record.full_log_dirs.clone(),
         }
     }
 
@@ -68,6 +74,8 @@ impl BrokerImage {
             in_controlled_shutdown: self.in_controlled_shutdown,
             log_dirs: self.log_dirs.clone(),
             cordoned_log_dirs: self.cordoned_log_dirs.clone(),
+            impairment: self.impairment.map_or(0, Impairment::code),
+            full_log_dirs: self.full_log_dirs.clone(),
             unknown_tags: Vec::new(),
         }
     }
@@ -85,6 +93,10 @@ impl BrokerImage {
         }
         if change.cordoned_log_dirs.is_some() {
             next.cordoned_log_dirs.clone_from(&change.cordoned_log_dirs);
+        }
+        if change.impairment != 0 {
+            next.impairment = Impairment::from_code(change.impairment);
+            next.full_log_dirs.clone_from(&change.full_log_dirs);
         }
         next
     }

@@ -216,6 +216,14 @@ impl PartitionImage {
         }
     }
 
+    /// Whether the broker has an impairment that affects its replica.
+    pub fn is_impaired_on(&self, broker: &BrokerImage) -> bool {
+        let full = &broker.full_log_dirs;
+        let may_be_full = |directory: DirectoryId| directory.is_reserved() || full.contains(&directory);
+        broker.impairment.is_some()
+            && (full.is_empty() || self.directory_of(broker.id).is_some_and(may_be_full))
+    }
+
     /// Whether the broker's replica may be added to the ISR. The leader still knows the last position of a follower whose directory has
     /// failed since, and on an idle partition that position stays the end of the log.
     pub fn may_join_isr(&self, broker: &BrokerImage) -> bool {

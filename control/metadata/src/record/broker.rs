@@ -41,6 +41,9 @@ messages! {
     tagged {
         0 log_dirs: Vec<DirectoryId> [since 3],
         1 cordoned_log_dirs: Option<Vec<DirectoryId>> [since 4],
+        /// The code of an [`Impairment`](crate::image::Impairment), or 0. Kafka and earlier releases skip these tags.
+        10000 impairment: i8,
+        10001 full_log_dirs: Vec<DirectoryId>,
     }
 
     /// A broker is unregistered.
@@ -59,6 +62,9 @@ messages! {
         1 in_controlled_shutdown: i8 [since 1],
         2 log_dirs: Vec<DirectoryId> [since 2],
         3 cordoned_log_dirs: Option<Vec<DirectoryId>> [since 3],
+        /// As in the registration, but -1 ends it, and 0 leaves both fields unchanged.
+        10000 impairment: i8,
+        10001 full_log_dirs: Vec<DirectoryId>,
     }
 
     /// The older record for fencing a broker, replaced by [`BrokerRegistrationChangeRecord`].

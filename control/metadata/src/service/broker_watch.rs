@@ -3,6 +3,7 @@
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeSet;
 use std::rc::Rc;
+use std::sync::Arc;
 use std::time::Duration;
 
 use engine::clock::{BrokerClocks, Clock};
@@ -12,16 +13,19 @@ use types::{Offset, Timestamp};
 
 use super::heartbeat_times::HeartbeatTimes;
 use super::runner::Predecessor;
+use super::session::Session;
 use super::shared_state::SharedState;
 use crate::controller::{
     ApiError, BrokerHeartbeat, BrokerStatus, Context, Controller, Decision, LeadershipChange, Liveness,
     MutationQuota, Request, Response,
 };
 use crate::delegation_token::TokenIndex;
-use crate::image::ClusterImage;
+use crate::image::{BrokerImage, ClusterImage, Impairment};
 use crate::record::Record;
 use config::ClusterTiming;
 use types::BrokerId;
+
+const STALL_CHECK_EVERY: Duration = Duration::from_millis(100);
 
 pub(super) struct BrokerWatch {
     state: Rc<SharedState>,
@@ -173,6 +177,37 @@ impl BrokerWatch {
                 self.confirmed.set(asked);
             }
         }
+    }
+
+    /// Resigns when this broker's disk stalls. A controller waits for its own metadata log and its own shards, so it could not hand
+    /// its partitions over. That wait also stops the runner, which is why this is a task of its own.
+    pub(super) async fn resign_if_stalled(self: Rc<Self>, session: Arc<Session>) {
+        loop {
+            reactor::sleep(STALL_CHECK_EVERY).await;
+            if let Some(epoch) = self.state.leading()
+                && let Some(own) = self.state.image().broker(self.state.me.id)
+                && self.should_resign(own)
+                && self.state.controller().is_some_and(|known| known.epoch == epoch)
+            {
+                tracing::warn!(
+                    epoch = epoch.0,
+                    "this broker's disk stalls; resigning as the controller"
+                );
+                // A voter stores its resignation. That may block this thread, which then hears no verdict.
+                session.health().set_impairment(Some(Impairment::DiskStalled));
+                self.state.log.resign(epoch).await;
+            }
+        }
+    }
+
+    fn should_resign(&self, own: &BrokerImage) -> bool {
+        self.liveness
+            .borrow()
+            .should_resign(reactor::now(), own, &self.state.log.voters())
+    }
+
+    pub(super) fn session_timeout(&self) -> Duration {
+        self.session
     }
 
     /// The process of `broker` is dead.

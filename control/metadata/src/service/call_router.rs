@@ -262,7 +262,9 @@ impl CallRouter {
                 let error = ApiError::new(ErrorCode::UnsupportedVersion, message);
                 Some(Err(CallError::Refused(error)))
             }
-            Ok(other @ (Reply::Pong | Reply::Process { .. } | Reply::Misunderstood(_))) => {
+            Ok(
+                other @ (Reply::Pong | Reply::Suspects(_) | Reply::Process { .. } | Reply::Misunderstood(_)),
+            ) => {
                 tracing::error!(reply = ?other, "the controller's answer");
                 Some(Err(CallError::NoController))
             }

@@ -21,7 +21,7 @@ use crate::controller::{
     BrokerHeartbeat, BrokerStatus, CONTROL_LISTENER, PreviousShutdown, RegisterBroker, Request, Response,
     UnfenceBroker,
 };
-use crate::image::BrokerImage;
+use crate::image::{BrokerImage, Impairment};
 use crate::record::{BrokerEndpoint, FeatureRange};
 
 /// A process registers this feature if all its log directories have its incarnation id. Kafka, releases up to 0.4.0 and a process
@@ -368,6 +368,9 @@ impl Membership {
                 self.heard.set(reactor::now());
                 if let Response::BrokerHeartbeat(status) = decided.response {
                     self.compare_clocks(sent, status);
+                    self.session
+                        .health()
+                        .set_impairment(Impairment::from_code(status.impairment));
                     self.apply_status(sent, status, decided.offset).await;
                     self.heard.set(reactor::now()); // it was not the controller that took so long
                 }
@@ -403,11 +406,25 @@ impl Membership {
             broker_epoch: self.session.broker_epoch()?,
             metadata_offset: self.state.offset(),
             received_offset: Some(self.state.log.end_offset().0 - 1),
-            want_fence: false,
+            want_fence: self.is_useless(),
             want_shutdown: self.leaving.get(),
             clock_ms: Some(reactor::wall_ms()),
             offline_log_dirs: self.session.offline(),
+            health: self.session.health().report(),
         })
+    }
+
+    /// A broker whose disk hangs asks to be fenced when it has handed everything over. Its shards may block in any system call, so
+    /// clients should not even ask it for metadata.
+    fn is_useless(&self) -> bool {
+        let (health, own) = (self.session.health(), self.state.me.id);
+        health.impairment() == Some(Impairment::DiskStalled)
+            && health.disks().is_hung
+            && self
+                .state
+                .image()
+                .partitions_of(own)
+                .all(|(_, _, partition)| partition.leader.is_some() && !partition.isr.contains(&own))
     }
 
     /// Extends the session by its length, counted from `asked` or from when a majority last heard the

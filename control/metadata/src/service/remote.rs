@@ -83,6 +83,9 @@ impl RemoteConnection {
     pub async fn answer(&self, question: &[u8]) -> Vec<u8> {
         let reply = match Question::decode(question) {
             Ok(Question::Ping) => Reply::Pong,
+            Ok(Question::Suspects(epoch)) => {
+                Reply::Suspects(self.calls.state.suspicion().is_some_and(|own| own.epoch == epoch))
+            }
             Ok(Question::Identify) => Reply::Process {
                 broker_id: self.calls.state.me.id,
                 incarnation_id: self.calls.state.me.incarnation_id,

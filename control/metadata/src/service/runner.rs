@@ -20,8 +20,10 @@ use super::broker_watch::BrokerWatch;
 use super::call_router::CallRouter;
 use super::peers::Peers;
 use super::port::ServiceFault;
+use super::pre_vote;
 use super::queue::Queue;
 use super::replay::Replayed;
+use super::session::Session;
 use super::shared_state::{SharedState, Suspicion};
 use super::snapshots::Snapshots;
 use crate::image::{ClusterImage, Delta};
@@ -39,6 +41,7 @@ pub trait Publish: Send + 'static {
 pub(super) struct Runner {
     pub(super) state: Rc<SharedState>,
     pub(super) router: Rc<CallRouter>,
+    pub(super) session: Arc<Session>,
     pub(super) queue: Rc<Queue>,
     pub(super) watch: Rc<BrokerWatch>,
     /// `None` in a cluster of one broker.
@@ -70,6 +73,8 @@ type Campaign = Pin<Box<dyn Future<Output = Result<ControllerEpoch, LeadError>>>
 /// Random delay before a campaign, so that members that miss the controller at the same moment do not all ask
 /// the store at once.
 const HOLD_OFF_MAX: Duration = Duration::from_millis(40);
+/// A broker with a stalled disk lets the others campaign first.
+const STALLED_HOLD_OFF: Duration = Duration::from_millis(300);
 /// Pause between two campaigns of this member. It doubles while the member leads only shortly: otherwise two
 /// members that cannot reach each other would depose each other in turn.
 const CAMPAIGN_AGAIN_AFTER: Duration = Duration::from_millis(250);
@@ -231,11 +236,21 @@ impl Runner {
     }
 
     fn campaign(&self, predecessor: Option<ControllerEpoch>) -> Campaign {
-        let log = self.state.log.clone();
-        let hold_off = HOLD_OFF_MAX.mul_f64((reactor::random_u64() % 1000) as f64 / 1000.0);
+        let (state, session) = (self.state.clone(), self.watch.session_timeout());
+        let peers = self.peers.clone().filter(|_| !state.log.is_local());
+        let mut hold_off = HOLD_OFF_MAX.mul_f64((reactor::random_u64() % 1000) as f64 / 1000.0);
+        if peers.is_some() && self.session.health().disks().stalled.is_some() {
+            hold_off += STALLED_HOLD_OFF;
+        }
         Box::pin(async move {
             reactor::sleep(hold_off).await;
-            log.lead(predecessor).await
+            if let Some(peers) = peers
+                && !pre_vote::may_campaign(&state, &*peers, session).await
+                && let Some(controller) = state.controller()
+            {
+                return Err(LeadError::Taken(controller));
+            }
+            state.log.lead(predecessor).await
         })
     }
 }

@@ -6,6 +6,7 @@ use std::sync::{Mutex, PoisonError};
 use engine::clock::Clock;
 use reactor::Instant;
 
+use super::health::Health;
 use types::{BrokerEpoch, DirectoryId};
 
 /// Shared by all threads of the broker; written by the control thread. A read costs one load.
@@ -20,6 +21,7 @@ pub struct Session {
     /// Log directories that cannot be used. Every heartbeat reports them.
     offline: Mutex<Vec<DirectoryId>>,
     clock: Clock,
+    health: Health,
 }
 
 impl Default for Session {
@@ -30,6 +32,7 @@ impl Default for Session {
             fenced: AtomicBool::new(true),
             offline: Mutex::default(),
             clock: Clock::unconfirmed(),
+            health: Health::default(),
         }
     }
 }
@@ -55,6 +58,15 @@ impl Session {
     /// This broker's clock, which each heartbeat compares with those of the others.
     pub fn clock(&self) -> &Clock {
         &self.clock
+    }
+
+    pub fn health(&self) -> &Health {
+        &self.health
+    }
+
+    /// Whether clients are better off without this broker: its disk hangs, and others may lead its partitions.
+    pub fn is_out_of_service(&self, now: Instant) -> bool {
+        !self.is_live(now) && self.health.disks().is_hung
     }
 
     /// Reports unusable directories with every heartbeat. The controller then moves the leaderships of their

@@ -243,6 +243,7 @@ pub(super) async fn prepare(
     state.set_image(Arc::new(seen.image.clone()));
     let mut runner = Runner {
         state,
+        session: membership.session.clone(),
         router,
         queue,
         watch,
@@ -283,6 +284,7 @@ pub(super) async fn serve(
     if !is_alone {
         let state = runner.state.clone();
         reactor::spawn(async move { state.follow_controller().await }).detach();
+        reactor::spawn(runner.watch.clone().resign_if_stalled(runner.session.clone())).detach();
         if !runner.state.log.is_local() {
             reactor::spawn(runner.watch.clone().ask_store()).detach();
         }

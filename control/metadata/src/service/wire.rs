@@ -14,6 +14,8 @@ pub(super) enum Question {
     Ping,
     /// Asks which process answers. Releases up to 0.4.0 do not understand it.
     Identify,
+    /// Asks whether the member misses the controller of this epoch, too. Releases up to 0.4.0 do not understand it.
+    Suspects(ControllerEpoch),
     /// A request to the active controller.
     Decide(Box<Request>),
 }
@@ -21,6 +23,7 @@ pub(super) enum Question {
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) enum Reply {
     Pong,
+    Suspects(bool),
     /// The answer to [`Question::Identify`].
     Process {
         broker_id: BrokerId,

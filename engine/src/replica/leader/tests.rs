@@ -25,6 +25,7 @@ fn state(partition_epoch: i32, isr: &[i32]) -> PartitionState {
                 id: BrokerId(id),
                 broker_epoch: Some(BrokerEpoch(100 + i64::from(id))),
                 is_active: true,
+                is_impaired: false,
             })
             .collect(),
         isr: isr.iter().copied().map(BrokerId).collect(),
@@ -337,4 +338,37 @@ fn positions_from_before_a_start_over_do_not_count() {
     assert_eq!(leader.high_watermark(), Offset(100));
     leader.handle_fetch(at(60_002), log(100, 120), fetch(2, 120));
     assert_eq!(actions(&mut leader), "hw 120\n");
+}
+
+/// Breaks in production: the ISR looks full although the leader reaches no follower.
+#[test]
+fn a_follower_that_has_left_the_isr_must_fetch_again() {
+    let mut leader = leader(&[1, 2]);
+    leader.handle_fetch(at(1), ends(0, 0), fetch(2, 0));
+    leader.handle_append(at(2), ends(0, 5));
+    leader.handle_state(
+        at(3),
+        ends(5, 5),
+        PartitionState {
+            min_insync: 2,
+            ..state(1, &[1])
+        },
+    );
+    assert_eq!(actions(&mut leader), "");
+    leader.handle_fetch(at(4), ends(5, 5), fetch(2, 0));
+    assert_eq!(actions(&mut leader), "alter 1 1@101 2@102\n");
+}
+
+/// Breaks in production: a slow disk outside the ISR sets the latency of producers.
+#[test]
+fn an_impaired_follower_counts_only_if_it_is_needed() {
+    let (mut leader, mut impaired) = (leader(&[1]), state(0, &[1]));
+    impaired.replicas[1].is_impaired = true;
+    leader.handle_state(at(1), ends(0, 0), impaired);
+    leader.handle_fetch(at(2), ends(0, 0), fetch(2, 0));
+    leader.handle_durable(at(3), ends(5, 5));
+    leader.handle_fetch(at(4), ends(5, 5), fetch(2, 5));
+    assert_eq!(actions(&mut leader), "hw 5\n");
+    leader.handle_min_insync(at(5), ends(5, 5), 2);
+    assert_eq!(actions(&mut leader), "alter 0 1@101 2@102\n");
 }

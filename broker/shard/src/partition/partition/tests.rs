@@ -79,6 +79,7 @@ fn facts(leader_epoch: i32, leads: bool, isr: &[i32]) -> RoleFacts {
         id: BrokerId(id),
         broker_epoch: Some(BrokerEpoch(i64::from(id))),
         is_active: true,
+        is_impaired: false,
     };
     RoleFacts {
         own: BrokerId(1),

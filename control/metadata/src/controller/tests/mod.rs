@@ -25,6 +25,7 @@ mod delegation_tokens;
 mod directories;
 mod elections;
 mod features;
+mod handover;
 mod heartbeats;
 mod leader_racks;
 mod log_comparison;
@@ -121,6 +122,7 @@ impl Cluster {
             want_shutdown: false,
             clock_ms: None,
             offline_log_dirs: Vec::new(),
+            health: Some(HealthReport::default()),
         }
     }
 

@@ -1,0 +1,126 @@
+//! Measures the log directories of a cluster's broker for its health reports, and disconnects its clients while it is out of service.
+//!
+//! Each directory gets a small write and an fsync every 0.4 s. Unlike the writes of producers, these are the same on all brokers, and
+//! they also reveal the hung disk of an idle broker or of a blocked shard.
+
+use std::cell::Cell;
+use std::io;
+use std::pin::pin;
+use std::rc::Rc;
+use std::sync::Arc;
+use std::time::Duration;
+
+use engine::log::is_disk_failure;
+use metadata::image::Impairment;
+use metadata::service::DiskHealth;
+use node::Node;
+use node::log_dirs::{DirIndex, LogDir, reserved_bytes};
+use reactor::{File, OpenMode};
+use shard::{Router, Shard, ShardId};
+
+const PROBE_FILE: &str = "ringlog-probe";
+/// Less than a quarter of the shortest `ringlog.handover.timeout.ms`. So if all disks stall at once, no broker's wait stands out.
+const PROBE_EVERY: Duration = Duration::from_millis(400);
+/// Waits are counted in these steps, so that a suspension of the process does not count.
+const STEP: Duration = Duration::from_millis(100);
+const DISCONNECT_EVERY: Duration = Duration::from_secs(1);
+
+struct Disks {
+    node: Arc<Node>,
+    timeout: Duration,
+    /// With less free space, a follower has no room for a response.
+    free_bytes_min: u64,
+    /// For each directory, the longer one of its last and its running probe.
+    waits: Vec<Cell<Duration>>,
+}
+
+pub fn start(node: &Arc<Node>, main: &Rc<Router>) {
+    let timeout = Duration::from_millis(node.config.cluster.handover_timeout_ms);
+    if timeout.is_zero() {
+        return;
+    }
+    let disks = Rc::new(Disks {
+        node: node.clone(),
+        timeout,
+        free_bytes_min: reserved_bytes(main.shard_count())
+            + u64::from(node.config.replication.fetch_max_bytes),
+        waits: vec![Cell::default(); node.log_dirs.count()],
+    });
+    disks.publish();
+    for (index, _) in node.log_dirs.online() {
+        reactor::spawn(disks.clone().measure(index)).detach();
+    }
+    // One task for each shard, because a blocked one does not answer.
+    for shard in (0..main.shard_count()).map(ShardId) {
+        reactor::spawn(disconnect_clients(node.clone(), main.clone(), shard)).detach();
+    }
+}
+
+impl Disks {
+    async fn measure(self: Rc<Self>, index: DirIndex) {
+        let (dir, wait) = (self.node.log_dirs.get(index), &self.waits[index.index()]);
+        let mut file = None;
+        while dir.is_online() {
+            let (mut probing, mut waited) = (pin!(probe(dir, &mut file)), Duration::ZERO);
+            let result = loop {
+                if let Ok(result) = reactor::timeout(STEP, &mut probing).await {
+                    break result;
+                }
+                waited += STEP;
+                wait.set(wait.get().max(waited));
+                self.publish();
+            };
+            if let Some(error) = result.err().filter(is_disk_failure) {
+                dir.fail(&error);
+            }
+            if waited >= self.timeout {
+                tracing::warn!(dir = %dir.path().display(), ms = waited.as_millis(), "an fsync was very slow");
+            }
+            wait.set(waited);
+            self.publish();
+            reactor::sleep(PROBE_EVERY).await;
+        }
+    }
+
+    fn publish(&self) {
+        let dirs = || self.node.log_dirs.online();
+        let slowest = dirs()
+            .map(|(index, dir)| (self.waits[index.index()].get(), dir.path()))
+            .max();
+        let wait = slowest.map_or(Duration::ZERO, |(wait, _)| wait);
+        let full =
+            dirs().filter(|(_, dir)| dir.space().is_some_and(|space| space.free < self.free_bytes_min));
+        // Without a verdict, all disks may be equally slow. But the disk may also have blocked the control thread.
+        let health = self.node.session.health();
+        let has_verdict = health.impairment() == Some(Impairment::DiskStalled);
+        health.set_disks(DiskHealth {
+            wait,
+            stalled: slowest
+                .filter(|_| wait >= self.timeout)
+                .map(|(_, path)| path.display().to_string()),
+            is_hung: wait >= self.timeout * if has_verdict { 2 } else { 4 },
+            full: full.filter_map(|(_, dir)| dir.id()).collect(),
+        });
+    }
+}
+
+/// The file stays open, so that no probe writes into the empty mount point of a disk that was unmounted.
+async fn probe(dir: &LogDir, file: &mut Option<File>) -> io::Result<()> {
+    let (path, open) = (dir.path().join(PROBE_FILE), file.clone());
+    let written = reactor::background_disk(move || {
+        let file = open.map_or_else(|| File::open(&path, OpenMode::Create), Ok)?;
+        file.write_all_at(b"\n", 0).map(|()| file)
+    });
+    file.insert(written.await?).sync_data().await
+}
+
+async fn disconnect_clients(node: Arc<Node>, main: Rc<Router>, shard: ShardId) {
+    loop {
+        reactor::sleep(DISCONNECT_EVERY).await;
+        if node.session.is_out_of_service(reactor::now()) {
+            let _may_have_ended = main
+                .send(shard, async |shard: Rc<Shard>| shard.disconnect_clients())
+                .await;
+        }
+    }
+}
