@@ -182,6 +182,13 @@ groups:
     annotations:
       summary: "Partitions on {{ $labels.instance }} that have lost records for good: {{ $value }}"
       runbook: docs/operate/runbooks.md#ringlogrecordslost
+  - alert: RinglogBrokerImpaired
+    expr: ringlog_broker_impaired > 0
+    for: 1m
+    labels: {severity: warning}
+    annotations:
+      summary: "{{ $labels.instance }} is impaired, and hands its partitions over: {{ $labels.cause }}"
+      runbook: docs/operate/runbooks.md#ringlogbrokerimpaired
   - alert: RinglogClockSkew
     expr: ringlog_clock_skew_seconds > 0
     for: 5m

@@ -39,6 +39,8 @@ pub enum Question {
     Damage,
     /// Gets the milliseconds by which the broker's clock is ahead of most brokers, or 0 if they agree. Needs DESCRIBE on the cluster.
     Clock,
+    /// Gets the id of each impaired broker, with the cause as text. Needs DESCRIBE on the cluster.
+    Impairments,
     /// Gets an [`Unread`](crate::lag::Unread) for each cursor, or `null` if the broker does not lead the partition. Topics without
     /// DESCRIBE get `null`, too.
     Unread { cursors: Vec<Cursor>, lookup: Lookup },

@@ -37,6 +37,7 @@ FAULTS = {
     "RinglogDamagedRecords": {"ringlog_scrub_bad_ranges_found_total": (ONE, RISING)},
     "RinglogReplicaDamaged": {"ringlog_damaged_replicas": (ZERO, ZERO), "ringlog_replica_repairs_total": (ONE, RISING)},
     "RinglogRecordsLost": {"ringlog_partitions_with_lost_records": (ZERO, ONE)},
+    "RinglogBrokerImpaired": {'ringlog_broker_impaired{cause="disk_stalled"}': (ZERO, ONE)},
     "RinglogClockSkew": {"ringlog_clock_skew_seconds": (ZERO, "6x30")},
     "RinglogFewDescriptors": {"process_open_fds": ("79x30", "81x30"), "process_max_fds": ("100x30", "100x30"), "ringlog_ready": (ONE, ONE)},
     "RinglogSlowProduce": {'ringlog_request_seconds_bucket{api="Produce",le="1.0"}': (RISING, ZERO),

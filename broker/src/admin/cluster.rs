@@ -1,7 +1,7 @@
 //! Metrics of the cluster image and the control thread.
 
 use metadata::controller::InternalTopic;
-use metadata::image::ClusterImage;
+use metadata::image::{ClusterImage, Impairment};
 use metadata::service::Elections;
 use node::metrics::Snapshot;
 use shard::Shard;
@@ -23,6 +23,21 @@ pub fn control(life: &Life, out: &mut Snapshot) {
         "Difference between this broker's clock and that of most brokers; 0 up to five seconds.",
         &[],
         life.session().clock().skew_ms().unsigned_abs() as f64 / 1_000.0,
+    );
+    let health = life.session().health();
+    for cause in Impairment::ALL {
+        out.gauge(
+            "broker_impaired",
+            "1 while this broker hands its partitions over for this cause.",
+            &[("cause", cause.name())],
+            flag(health.impairment() == Some(cause)),
+        );
+    }
+    out.gauge(
+        "disk_probe_seconds",
+        "Duration of a small fsync in the slowest log directory, in steps of 0.1 s. Only measured in a cluster.",
+        &[],
+        health.disks().wait.as_secs_f64(),
     );
     out.counter(
         "metadata_appends",

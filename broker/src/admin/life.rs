@@ -5,7 +5,8 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
-use metadata::service::{ControlMetrics, Session};
+use metadata::image::Impairment;
+use metadata::service::{ControlMetrics, DiskHealth, Session};
 use node::Node;
 use node::log_dirs::ReplayProgress;
 use services::Services;
@@ -139,6 +140,8 @@ impl Life {
             isolation: self
                 .running()
                 .and_then(|running| running.node.connector.reachability().isolation(now)),
+            impairment: self.session.health().impairment(),
+            disks: self.session.health().disks(),
             failed_directories: failed.unwrap_or_default(),
             log_refusal: refusal.map(|refusal| (refusal.reason, now.saturating_since(refusal.since))),
         })
@@ -151,6 +154,8 @@ struct Facts {
     has_session: bool,
     /// The other live brokers, if none of them can be reached.
     isolation: Option<String>,
+    impairment: Option<Impairment>,
+    disks: DiskHealth,
     failed_directories: Vec<String>,
     /// Why the metadata log cannot be written, and since how long.
     log_refusal: Option<(String, Duration)>,
@@ -172,9 +177,21 @@ fn judge(facts: &Facts) -> Readiness {
     if let Some(others) = facts.isolation.as_ref().filter(|_| facts.log_refusal.is_none()) {
         reasons.push(format!("cannot connect to any other broker: {others}"));
     }
-    let is_ready = reasons.is_empty();
+    // A full disk still serves reads and deletions.
+    let is_ready = reasons.is_empty() && matches!(facts.impairment, None | Some(Impairment::DiskFull));
     if is_ready {
         reasons.push("ready".to_owned());
+    }
+    reasons.extend(
+        facts
+            .impairment
+            .map(|cause| format!("this broker is impaired: {}", cause.description())),
+    );
+    if let Some(path) = &facts.disks.stalled {
+        reasons.push(format!(
+            "an fsync in {path} takes {} s",
+            facts.disks.wait.as_secs()
+        ));
     }
     let failed = facts.failed_directories.iter();
     reasons.extend(failed.map(|directory| format!("a log directory has failed: {directory}")));
@@ -200,6 +217,8 @@ mod tests {
             is_fenced: false,
             has_session: true,
             isolation: None,
+            impairment: None,
+            disks: DiskHealth::default(),
             failed_directories: Vec::new(),
             log_refusal: None,
         }
@@ -247,6 +266,20 @@ mod tests {
         };
         let alone = "cannot connect to any other broker: broker 2 at h:1: no answer\n";
         assert_eq!(said(&isolated), (false, alone.to_owned()));
+        let stalled = Facts {
+            impairment: Some(Impairment::DiskStalled),
+            disks: DiskHealth {
+                wait: Duration::from_secs(7),
+                stalled: Some("/d".to_owned()),
+                ..DiskHealth::default()
+            },
+            ..well()
+        };
+        let cause = "this broker is impaired: its disk hangs, or is much slower than those of the others";
+        assert_eq!(
+            said(&stalled),
+            (false, format!("{cause}\nan fsync in /d takes 7 s\n"))
+        );
         let one_disk_less = Facts {
             failed_directories: vec!["/d2: input/output error".to_owned()],
             ..well()

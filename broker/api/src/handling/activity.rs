@@ -70,6 +70,14 @@ pub async fn answer(
         Some(Question::Clock) => context
             .require_on_cluster(AclOperation::Describe)
             .map(|()| activity::encode(&shard.node.session.clock().skew_ms())),
+        Some(Question::Impairments) => context.require_on_cluster(AclOperation::Describe).map(|()| {
+            let image = shard.image();
+            let impaired = image
+                .brokers()
+                .values()
+                .filter_map(|broker| Some((broker.id.0, broker.impairment?.description())));
+            activity::encode(&Vec::from_iter(impaired))
+        }),
         Some(Question::Bucket) => context
             .require_on_cluster(AclOperation::Describe)
             .map(|()| activity::encode(&tiers::bucket(&shard.node, context))),

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use futures_util::future::{join, join4};
+use futures_util::future::{join, join5};
 use kafka_protocol::messages::describe_configs_request::DescribeConfigsResource;
 use kafka_protocol::messages::describe_quorum_request::{PartitionData, TopicData};
 use kafka_protocol::messages::{
@@ -51,6 +51,8 @@ pub struct Observation {
     pub missing_offsets: Vec<(i32, MissingOffsets)>,
     /// By how much each broker's clock is ahead of most brokers.
     pub clock_skews_ms: Vec<(i32, i64)>,
+    /// With the cause.
+    pub impaired_brokers: Vec<(i32, String)>,
     /// Empty also while a broker does not answer.
     pub links: Vec<LinkStatus>,
     pub topics: Vec<Topic>,
@@ -164,8 +166,8 @@ impl Observation {
         }
     }
 
-    /// Asks about buckets, damaged replicas, clocks and mirrors. Asks only brokers that have just described their directories, so that a
-    /// broker that hangs costs no second timeout.
+    /// Asks about buckets, damaged replicas, clocks, mirrors and impairments. Asks only brokers that have just described their
+    /// directories, so that a broker that hangs costs no second timeout.
     async fn ask_ringlog(&mut self, cluster: &Cluster) {
         let mut brokers: Vec<i32> = self.directories.iter().map(|dir| dir.broker).collect();
         brokers.dedup();
@@ -195,13 +197,25 @@ impl Observation {
                 .and_then(link_statuses)
                 .ok()
         };
-        let (buckets, damage, clocks, links) = join4(
+        // An impaired broker may lack the newest metadata.
+        let impaired = async {
+            let controller = self.controller.filter(|id| brokers.contains(id))?;
+            activity::decode(
+                &cluster
+                    .ask_privately(controller, &Question::Impairments)
+                    .await
+                    .ok()??,
+            )
+        };
+        let (buckets, damage, clocks, links, impaired) = join5(
             join_all(brokers.iter().copied().map(bucket)),
             join_all(brokers.iter().copied().map(damage)),
             join_all(brokers.iter().copied().map(clock)),
             links,
+            impaired,
         )
         .await;
+        self.impaired_brokers = impaired.unwrap_or_default();
         self.clock_skews_ms = clocks.into_iter().flatten().collect();
         self.links = links.unwrap_or_default();
         self.buckets = buckets.into_iter().flatten().collect();

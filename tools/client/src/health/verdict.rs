@@ -148,7 +148,7 @@ fn obstacle_to_decommission(seen: &Observation) -> Option<&'static str> {
 }
 
 /// The worst first, and within a status causes before their effects.
-const RULES: [Rule; 24] = [
+const RULES: [Rule; 25] = [
     Rule {
         code: "no_controller",
         status: Status::Unavailable,
@@ -211,6 +211,19 @@ const RULES: [Rule; 24] = [
                 .iter()
                 .filter(|(id, _)| !seen.is_retired(*id))
                 .map(|(id, error)| format!("{id} ({error})")))
+        },
+    },
+    Rule {
+        code: "brokers_impaired",
+        status: Status::Degraded,
+        problem: "brokers that are impaired, and hand their partitions over to healthy replicas",
+        action: "repair the disk or the network; the brokers rejoin by themselves",
+        find: |seen| {
+            let impaired = seen
+                .impaired_brokers
+                .iter()
+                .filter(|(id, _)| !seen.is_retired(*id));
+            any(impaired.map(|(id, cause)| format!("{id} ({cause})")))
         },
     },
     Rule {
@@ -759,5 +772,11 @@ mod tests {
     fn a_skewed_clock_is_named() {
         let found = verdict(|seen| seen.clock_skews_ms = vec![(1, 0), (2, -90_000)]);
         assert_eq!(found, "degraded clocks_differ[2 (-90 s)]");
+    }
+
+    #[test]
+    fn an_impaired_broker_is_named_with_its_cause() {
+        let found = verdict(|seen| seen.impaired_brokers = vec![(2, "full".to_owned())]);
+        assert_eq!(found, "degraded brokers_impaired[2 (full)]");
     }
 }
