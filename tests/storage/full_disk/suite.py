@@ -3,7 +3,12 @@ is space. Followers do the same. A broker starts and deletes topics even if anot
 
 import math
 import os
+import sys
+from pathlib import Path
 
+sys.path.append(str(Path(__file__).resolve().parent))  # after the harness, which also has a suite.py
+
+import handover
 from broker import RINGLOG, TARGET
 from cluster import STEADY, Cluster
 from storage import SmallDisk, admin, consume, delete_records, fill, fill_completely, free_bytes, metric, produce, take_the_rest, tool
@@ -250,6 +255,7 @@ def run(t):
             disks.append((cluster[2], small))
             cluster[2].settings["log.dirs"] = str(small.mount / "data")
             cluster.start()
+            handover.run(t, cluster, small)
             full_member(cluster, small)
     finally:
         for broker, small in disks:
