@@ -106,8 +106,9 @@ class SickRounds(rounds.Rounds):
         cluster, name = self.cluster, self.faults[number % len(self.faults)]
         leaders = [cluster.leader_of(self.drill.topic, partition) for partition in range(drills.PARTITIONS)]
         controller = cluster.controller()
-        # Earlier victims lead nothing, so a choice among all brokers would seldom hit a leader.
-        victim = self.chance.choice([self.chance.choice(leaders), self.chance.choice(cluster.others()), controller])
+        # Earlier victims lead nothing, so a choice among all brokers would seldom hit a leader. Each fault meets the roles in turn.
+        roles = [leaders, cluster.others(*leaders) or cluster.others(), [controller]]
+        victim = self.chance.choice(roles[number // len(self.faults) % len(roles)])
         peer = self.chance.choice(cluster.others(victim))
         with self.t.case(f"{cluster.kind}, round {number + 1}: broker {victim} has {name} (peer {peer}, controller {controller})"):
             from_us = drills.now_us()
