@@ -83,7 +83,10 @@ impl Bounds {
                     None => Ok(()),
                 }
             }
-(Bounds::BrokerIds, Value::List(v)) if !v.iter().all(|id| id.parse().is_ok_and(|id: i32| id >= 0)) => Err((format!("[{}]", v.join(", ")), format!("{name} must be a list of node ids"))),
+            (Bounds::BrokerIds, Value::List(v)) if !v.iter().all(|id| is_node_id(id)) => Err((
+                format!("[{}]", v.join(", ")),
+                format!("{name} must be a list of node ids"),
+            )),
             (Bounds::ThrottledReplicas, Value::List(v)) if !throttled_replicas(v) => Err((
                 format!("[{}]", v.join(", ")),
                 format!(
@@ -156,6 +159,10 @@ fn offset_reset(text: &str) -> bool {
         Some(_) => false,
         None => text == "latest" || text == "earliest",
     }
+}
+
+fn is_node_id(text: &str) -> bool {
+    text.parse().is_ok_and(|id: i32| id >= 0)
 }
 
 #[cfg(test)]
