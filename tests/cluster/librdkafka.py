@@ -12,7 +12,7 @@ READ_S = 300
 # errors while the leader changes. The last one is librdkafka's own: while it refreshes metadata, it reports partitions as unknown
 # (confluent-kafka-python, issue 1043).
 CHANGING = {KafkaError.NOT_LEADER_FOR_PARTITION, KafkaError.LEADER_NOT_AVAILABLE, KafkaError.FENCED_LEADER_EPOCH,
-            KafkaError._UNKNOWN_PARTITION}
+            KafkaError.OFFSET_NOT_AVAILABLE, KafkaError._UNKNOWN_PARTITION}
 
 
 class Load:
