@@ -224,6 +224,10 @@ impl Files {
         Some(self.next_number - 1)
     }
 
+    pub(super) fn is_making(&self) -> bool {
+        self.is_making
+    }
+
     /// Whether the writer waits for a free file.
     pub(super) fn is_waiting(&self) -> bool {
         self.is_in_need && self.free.is_empty()

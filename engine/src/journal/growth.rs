@@ -37,7 +37,7 @@ pub(super) fn make_file_if_wanted(shared: &Rc<Shared>) {
 async fn grow(shared: Rc<Shared>, layout: Layout, number: u32) {
     let made = make_file(&shared, layout, number).await;
     if shared.state.borrow().is_closing {
-        return;
+        return shared.state.borrow_mut().files.made(None);
     }
     if let Err(error) = &made {
         // There is no space for a larger ring, so producers wait for checkpoints instead.

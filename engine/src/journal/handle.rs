@@ -296,6 +296,10 @@ impl Journal {
         if !is_whole {
             return Ok(()); // a log could not be synced: its entries stay here for the next start
         }
+        // A file that is half made is removed now, and must not vanish between the listing and its opening.
+        while self.shared.state.borrow().files.is_making() {
+            reactor::sleep(Duration::from_millis(1)).await;
+        }
         reactor::background(move || super::replay::retire_all(&layout.dir)).await
     }
 }
