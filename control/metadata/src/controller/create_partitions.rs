@@ -6,7 +6,7 @@ use super::create_topics::{all_fenced, check_total, new_manual_partition};
 use super::decider::{Context, Controller, Decision};
 use super::directories::DirectoryChoice;
 use super::error::ApiError;
-use super::leader_racks::LeaderRacks;
+use super::leader_ranking::LeaderRanking;
 use super::placement::{self, Placement};
 use super::request::{CreatePartitions, NewPartitions};
 use super::response::{NamedResult, Response};
@@ -100,7 +100,7 @@ pub(super) fn add_partitions(
     let none = Overrides::new();
     let configs = image.config(&ConfigResource::topic(&topic.name));
     let configs = configs.map_or(&none, |configs| &**configs);
-    let racks = controller.with_config_view(image, |view| LeaderRacks::read(&view, configs));
+    let ranking = controller.with_config_view(image, |view| LeaderRanking::read(&view, configs));
     let mut partitions: Vec<PartitionImage> = match &request.assignments {
         Some(assignments) if assignments.len() != additional => {
             return Err(ApiError::new(
@@ -116,14 +116,14 @@ pub(super) fn add_partitions(
             .zip(assignments)
             .map(|(number, replicas)| {
                 placement::check_manual(image, replicas, &[], Some(replication_factor))?;
-                new_manual_partition(image, number, replicas, &racks, choice)
+                new_manual_partition(image, number, replicas, &ranking, choice)
             })
             .collect::<Result<_, _>>()?,
         None => {
             let mut placement = Placement::new(
                 image,
                 &topic.name,
-                &racks,
+                &ranking,
                 (context.random)(),
                 controller.shard_count,
             );
@@ -133,7 +133,7 @@ pub(super) fn add_partitions(
                     placement::new_partition(
                         image,
                         placement.replicas(number, replication_factor),
-                        &racks,
+                        &ranking,
                         choice,
                     )
                     .ok_or_else(|| all_fenced(replication_factor))

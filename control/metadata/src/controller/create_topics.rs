@@ -6,7 +6,7 @@ use super::decider::{Context, Controller, Decision, PARTITIONS_PER_REQUEST_MAX};
 use super::directories::DirectoryChoice;
 use super::error::ApiError;
 use super::internal_topics::InternalTopic;
-use super::leader_racks::LeaderRacks;
+use super::leader_ranking::LeaderRanking;
 use super::mirrors::ReservedNames;
 use super::placement::{self, Placement};
 use super::request::{AutoCreateTopics, CreateTopics, NewTopic};
@@ -168,11 +168,11 @@ impl Controller {
         if let Some(restored) = &restored {
             tiering::check_folder(restored, image, records)?;
         }
-        let racks = self.with_config_view(image, |view| LeaderRacks::read(&view, &configs));
+        let ranking = self.with_config_view(image, |view| LeaderRanking::read(&view, &configs));
         let mut partitions = if topic.assignments.is_empty() {
-            self.place(context, topic, &racks, image, &mut taken.directories)?
+            self.place(context, topic, &ranking, image, &mut taken.directories)?
         } else {
-            place_manually(topic, &racks, image, &mut taken.directories)?
+            place_manually(topic, &ranking, image, &mut taken.directories)?
         };
         if let Some(restored) = &restored {
             for partition in &mut partitions {
@@ -224,7 +224,7 @@ impl Controller {
         &self,
         context: &mut Context<'_>,
         topic: &NewTopic,
-        racks: &LeaderRacks,
+        ranking: &LeaderRanking,
         image: &ClusterImage,
         choice: &mut DirectoryChoice,
     ) -> Result<Vec<PartitionImage>, ApiError> {
@@ -248,14 +248,14 @@ impl Controller {
                 ));
             }
         };
-        let mut placement = Placement::new(image, &topic.name, racks, (context.random)(), self.shard_count);
+        let mut placement = Placement::new(image, &topic.name, ranking, (context.random)(), self.shard_count);
         placement.check(replication_factor)?;
         (0..count)
             .map(|number| {
                 placement::new_partition(
                     image,
                     placement.replicas(number, replication_factor),
-                    racks,
+                    ranking,
                     choice,
                 )
                 .ok_or_else(|| all_fenced(replication_factor))
@@ -295,7 +295,7 @@ fn existing(name: &str, image: &ClusterImage) -> Option<CreatedTopic> {
 
 fn place_manually(
     topic: &NewTopic,
-    racks: &LeaderRacks,
+    ranking: &LeaderRanking,
     image: &ClusterImage,
     choice: &mut DirectoryChoice,
 ) -> Result<Vec<PartitionImage>, ApiError> {
@@ -328,7 +328,7 @@ fn place_manually(
                 "partitions should be a consecutive 0-based integer sequence",
             ));
         }
-        partitions.push(new_manual_partition(image, number, replicas, racks, choice)?);
+        partitions.push(new_manual_partition(image, number, replicas, ranking, choice)?);
     }
     Ok(partitions)
 }
@@ -338,10 +338,10 @@ pub(super) fn new_manual_partition(
     image: &ClusterImage,
     number: PartitionId,
     replicas: &[BrokerId],
-    racks: &LeaderRacks,
+    ranking: &LeaderRanking,
     choice: &mut DirectoryChoice,
 ) -> Result<PartitionImage, ApiError> {
-    placement::new_partition(image, replicas.to_vec(), racks, choice).ok_or_else(|| {
+    placement::new_partition(image, replicas.to_vec(), ranking, choice).ok_or_else(|| {
         ApiError::new(
             ErrorCode::InvalidReplicaAssignment,
             format!(

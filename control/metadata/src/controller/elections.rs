@@ -8,7 +8,7 @@ use uuid::Uuid;
 use super::decider::Controller;
 use super::directories::DirectoryChoice;
 use super::features::all_report_logs;
-use super::leader_racks::LeaderRacks;
+use super::leader_ranking::LeaderRanking;
 use super::partition_change::{Election, Loss, PartitionChange};
 use super::request::PreviousShutdown;
 use crate::image::{ClusterImage, ConfigResource, LeaderRecovery, PartitionImage, TopicImage};
@@ -75,10 +75,10 @@ pub(super) struct ElectionConfigs<'a> {
     default: Option<ElectionConfig>,
     last: Option<(Uuid, ElectionConfig)>,
     compares_logs: bool,
-    /// Otherwise no topic's [`LeaderRacks`] need to be read.
+    /// Otherwise no topic's [`LeaderRanking`] needs to be read.
     has_racks: bool,
-    default_racks: Option<LeaderRacks>,
-    last_racks: Option<(Uuid, LeaderRacks)>,
+    default_ranking: Option<LeaderRanking>,
+    last_ranking: Option<(Uuid, LeaderRanking)>,
 }
 
 impl<'a> ElectionConfigs<'a> {
@@ -100,34 +100,34 @@ impl<'a> ElectionConfigs<'a> {
     }
 
     pub(super) fn is_demoted(&mut self, broker: BrokerId) -> bool {
-        self.default_racks().is_demoted(broker)
+        self.default_ranking().is_demoted(broker)
     }
 
-    fn default_racks(&mut self) -> &LeaderRacks {
-        self.default_racks
-            .get_or_insert_with(|| LeaderRacks::read(&self.view, &Overrides::new()))
+    fn default_ranking(&mut self) -> &LeaderRanking {
+        self.default_ranking
+            .get_or_insert_with(|| LeaderRanking::read(&self.view, &Overrides::new()))
     }
 
-    fn leader_racks(&mut self, topic: &TopicImage) -> LeaderRacks {
+    fn ranking(&mut self, topic: &TopicImage) -> LeaderRanking {
         if !self.has_racks {
-            return self.default_racks().clone();
+            return self.default_ranking().clone();
         }
-        if let Some((id, racks)) = &self.last_racks
+        if let Some((id, racks)) = &self.last_ranking
             && *id == topic.id
         {
             return racks.clone();
         }
         let racks = match self.image.config(&ConfigResource::topic(&topic.name)) {
-            Some(overrides) => LeaderRacks::read(&self.view, overrides),
-            None => self.default_racks().clone(),
+            Some(overrides) => LeaderRanking::read(&self.view, overrides),
+            None => self.default_ranking().clone(),
         };
-        self.last_racks = Some((topic.id, racks.clone()));
+        self.last_ranking = Some((topic.id, racks.clone()));
         racks
     }
 
     /// The first replica in the best of the topic's racks that has one. Without such racks, it is the first replica.
     pub(super) fn preferred_leader(&mut self, (topic, _, partition): Found<'_>) -> Option<BrokerId> {
-        let racks = self.leader_racks(topic);
+        let racks = self.ranking(topic);
         racks.preferred(self.image, &partition.replicas, &partition.removing_replicas)
     }
 
@@ -138,7 +138,7 @@ impl<'a> ElectionConfigs<'a> {
         let Some(leader) = partition.leader.filter(|leader| Some(*leader) != preferred) else {
             return false;
         };
-        let racks = self.leader_racks(topic);
+        let racks = self.ranking(topic);
         let rank = |id: BrokerId| racks.rank(self.image, id);
         let mut in_sync = partition.isr.iter().copied();
         in_sync.any(|id| Some(id) == preferred || rank(id) < rank(leader))
@@ -148,7 +148,7 @@ impl<'a> ElectionConfigs<'a> {
         let config = self.of(topic);
         let mut change = PartitionChange::new(topic.id, id, partition, config.min_insync_replicas);
         change.election = Election::of_topic(config.unclean_election);
-        change.leader_racks = self.leader_racks(topic);
+        change.ranking = self.ranking(topic);
         change.is_in_bucket = config.is_in_bucket;
         change.compares_logs = self.compares_logs && partition.replicas.len() > 1;
         change
@@ -170,8 +170,8 @@ impl Controller {
                 last: None,
                 compares_logs: all_report_logs(image),
                 has_racks: image.brokers().values().any(|broker| broker.rack.is_some()),
-                default_racks: None,
-                last_racks: None,
+                default_ranking: None,
+                last_ranking: None,
             })
         })
     }

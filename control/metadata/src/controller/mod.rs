@@ -28,7 +28,7 @@ mod handover;
 mod heartbeats;
 mod impairments;
 mod internal_topics;
-mod leader_racks;
+mod leader_ranking;
 mod liveness;
 mod log_comparison;
 mod mirrors;

@@ -9,7 +9,7 @@
 //! 3. The new leader is the first available one of: the current leader, the ISR in replica order, the
 //!    eligible replicas, the replica with the best log (`log_comparison`), and, only if asked for, any live
 //!    replica. An election that may lose records makes the ISR the new leader alone, which has to recover
-//!    before others join it. Among replicas of one kind, those in the topic's [`LeaderRacks`] come first.
+//!    before others join it. Among replicas of one kind, those in the topic's [`LeaderRanking`] come first.
 //! 4. An election starts a new leader epoch. So does the removal of a replica, so that its fetches are
 //!    rejected.
 //! 5. A replica that crashes while it is in sync or eligible moves to `last_known_elr`, for as long as it would
@@ -23,7 +23,7 @@ use engine::planted::{self, Bug};
 use uuid::Uuid;
 
 use super::directories::DirectoryChoice;
-use super::leader_racks::LeaderRacks;
+use super::leader_ranking::LeaderRanking;
 use crate::image::{ClusterImage, LeaderRecovery, PartitionImage};
 use crate::record::{LEADER_UNCHANGED, NO_LEADER, PartitionChangeRecord, RECOVERY_STATE_UNCHANGED};
 use types::{BrokerId, DirectoryId, PartitionId};
@@ -68,7 +68,7 @@ pub(super) struct PartitionChange<'a> {
     /// `min.insync.replicas` of the topic.
     min_insync_replicas: usize,
     pub(super) election: Election,
-    pub(super) leader_racks: LeaderRacks,
+    pub(super) ranking: LeaderRanking,
     pub(super) isr: Vec<BrokerId>,
     pub(super) replicas: Vec<BrokerId>,
     pub(super) removing: Vec<BrokerId>,
@@ -106,7 +106,7 @@ impl<'a> PartitionChange<'a> {
             before,
             min_insync_replicas,
             election: Election::Online,
-            leader_racks: LeaderRacks::default(),
+            ranking: LeaderRanking::default(),
             isr: before.isr.clone(),
             replicas: before.replicas.clone(),
             removing: before.removing_replicas.clone(),
@@ -292,7 +292,7 @@ impl<'a> PartitionChange<'a> {
             leader: Some(leader),
             may_lose_records: false,
         };
-        let (racks, replicas) = (&self.leader_racks, self.replicas.iter().copied());
+        let (racks, replicas) = (&self.ranking, self.replicas.iter().copied());
         let best = racks.best(image, replicas.clone().filter(is_fit), &self.removing);
         let is_better = |best: &BrokerId, leader: BrokerId| {
             Some(*best) == racks.preferred(image, &self.replicas, &self.removing)

@@ -11,7 +11,7 @@
 //! share, if all brokers have as many shards as the controller's. The rotation is the digit sum of the cycle's number, which
 //! spreads the leaders of brokers with more shards, too.
 //!
-//! With [`LeaderRacks`], that list has only the brokers of the best rack that has an active one. Cordoned brokers get no replicas,
+//! With [`LeaderRanking`], that list has only the brokers of the best rack that has an active one. Cordoned brokers get no replicas,
 //! unless an internal topic could not be created without them.
 
 use std::collections::BTreeMap;
@@ -20,7 +20,7 @@ use super::balance::{is_cordoned, is_decommissioned};
 use super::directories::DirectoryChoice;
 use super::error::ApiError;
 use super::internal_topics::InternalTopic;
-use super::leader_racks::LeaderRacks;
+use super::leader_ranking::LeaderRanking;
 use crate::image::{BrokerImage, ClusterImage, PartitionImage};
 use types::{BrokerId, ErrorCode, LeaderEpoch, PartitionEpoch};
 
@@ -29,7 +29,7 @@ struct Seat {
     id: BrokerId,
     /// Number of its rack.
     rack: usize,
-    /// See [`LeaderRacks::rank`].
+    /// See [`LeaderRanking::rank`].
     rank: usize,
     cordon: Cordon,
     is_active: bool,
@@ -72,7 +72,7 @@ impl Placement {
     pub(super) fn new(
         image: &ClusterImage,
         topic: &str,
-        leader_racks: &LeaderRacks,
+        ranking: &LeaderRanking,
         start: u64,
         shard_count: usize,
     ) -> Self {
@@ -91,7 +91,7 @@ impl Placement {
         let seat = |broker: &BrokerImage| Seat {
             id: broker.id,
             rack: racks.get(&broker.rack).copied().unwrap_or(0),
-            rank: leader_racks.rank(image, broker.id),
+            rank: ranking.rank(image, broker.id),
             cordon: Cordon::of(image, broker),
             is_active: !broker.fenced,
             follower_count: 0,
@@ -239,12 +239,12 @@ fn alternate_racks<'a>(brokers: impl Iterator<Item = &'a BrokerImage>) -> Vec<&'
 pub(super) fn new_partition(
     image: &ClusterImage,
     replicas: Vec<BrokerId>,
-    leader_racks: &LeaderRacks,
+    ranking: &LeaderRanking,
     choice: &mut DirectoryChoice,
 ) -> Option<PartitionImage> {
     let is_active = |id: &BrokerId| image.broker(*id).is_some_and(|broker| broker.is_active());
     let isr: Vec<_> = replicas.iter().copied().filter(|id| is_active(id)).collect();
-    let leader = leader_racks.preferred(image, &isr, &[])?;
+    let leader = ranking.preferred(image, &isr, &[])?;
     let directories = replicas.iter().map(|id| choice.choose(image, *id)).collect();
     Some(PartitionImage {
         replicas,

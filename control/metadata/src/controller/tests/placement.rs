@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use types::ErrorCode;
 
-use super::super::leader_racks::LeaderRacks;
+use super::super::leader_ranking::LeaderRanking;
 use super::super::placement::Placement;
 use super::*;
 
@@ -60,7 +60,7 @@ fn no_shard_leads_more_than_its_even_share() {
     for brokers in 1..=12 {
         let cluster = Cluster::new(brokers, "");
         for shards in 1..=32 {
-            let mut placement = Placement::new(&cluster.image, "t", &LeaderRacks::default(), 5, shards);
+            let mut placement = Placement::new(&cluster.image, "t", &LeaderRanking::default(), 5, shards);
             let cores = brokers as usize * shards;
             let mut counts = BTreeMap::new();
             for number in 0..3 * cores {

@@ -1,4 +1,4 @@
-//! `ringlog.leader.racks`: the racks in which the partitions of a topic should be led.
+//! Ranks the brokers that could lead a partition, by `ringlog.leader.racks`, demotions and impairments.
 //!
 //! The racks only order the replicas that may lead anyway. So any in-sync replica beats no leader. Demoted brokers come after all
 //! racks, and impaired ones last.
@@ -11,17 +11,17 @@ use types::BrokerId;
 use crate::image::ClusterImage;
 
 #[derive(Clone, Default)]
-pub(super) struct LeaderRacks {
+pub(super) struct LeaderRanking {
     /// The best rack first.
     racks: Arc<[String]>,
     /// `ringlog.demoted.brokers`
     demoted: Arc<[i32]>,
 }
 
-impl LeaderRacks {
+impl LeaderRanking {
     /// `overrides` are the topic's.
-    pub(super) fn read(view: &ConfigView<'_>, overrides: &Overrides) -> LeaderRacks {
-        LeaderRacks {
+    pub(super) fn read(view: &ConfigView<'_>, overrides: &Overrides) -> LeaderRanking {
+        LeaderRanking {
             racks: view.leader_racks(overrides).into(),
             demoted: view.demoted_brokers().into(),
         }
