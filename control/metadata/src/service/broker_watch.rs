@@ -183,6 +183,9 @@ impl BrokerWatch {
     /// its partitions over. That wait also stops the runner, which is why this is a task of its own.
     pub(super) async fn resign_if_stalled(self: Rc<Self>, session: Arc<Session>) {
         loop {
+            while self.state.leading().is_none() {
+                self.state.changed().notified().await;
+            }
             reactor::sleep(STALL_CHECK_EVERY).await;
             if let Some(epoch) = self.state.leading()
                 && let Some(own) = self.state.image().broker(self.state.me.id)

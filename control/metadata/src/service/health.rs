@@ -1,7 +1,7 @@
 //! This broker's measurements of its disks and links, which its heartbeats report, and the controller's verdict on them.
 
 use std::collections::BTreeMap;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Mutex, MutexGuard};
 use std::time::Duration;
 
 use types::{BrokerId, DirectoryId};
@@ -69,7 +69,7 @@ impl Health {
     }
 
     fn lock(&self) -> MutexGuard<'_, State> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        reactor::sync::lock(&self.0)
     }
 }
 
