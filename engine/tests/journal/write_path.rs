@@ -152,6 +152,38 @@ fn more_than_a_file_takes_is_appended_before_anybody_waits() {
 }
 
 #[test]
+fn a_close_outlasts_the_growth_of_the_ring() {
+    // A close listed a file that was half made, and failed when the growth removed it.
+    run(async {
+        let directory = Directory::new();
+        let large = JournalConfig {
+            file_bytes: 256 << 20,
+            direct_bytes: 1 << 20,
+            direct_behind_bytes: 1 << 20,
+            ..lazy_journal()
+        };
+        let journal = directory.journal_with(large).await;
+        let log = directory.log("t", LogConfig::default(), &journal).await;
+        let sizes = || -> Vec<u64> {
+            let files = std::fs::read_dir(engine::journal::shard_dir(directory.path(), 0)).unwrap();
+            files
+                .map(|file| file.unwrap().metadata().unwrap().len())
+                .collect()
+        };
+        let before = sizes();
+        while sizes().len() == before.len() {
+            produce(&log, batch(1, 9_000, None)).await;
+        }
+        journal.close().await.expect("a close");
+        assert!(
+            sizes()
+                .iter()
+                .all(|size| before.contains(size) || *size == 256 << 20)
+        );
+    });
+}
+
+#[test]
 fn one_write_makes_many_logs_durable() {
     // The journal exists to save one disk flush per partition.
     run(async {
