@@ -479,6 +479,10 @@ fn add_new(shard: &Rc<Shard>, topic: &TopicImage, index: PartitionId) {
         Assigned::Unknown => None,
     };
     add(shard, key, dir.map(ClosedPartition::new));
+    // Otherwise the first produce would wait for the zeros of the journal's first file: 35 ms on a cloud disk.
+    if let Some(dir) = dir.filter(|dir| shard.directory(*dir).expects_first_log()) {
+        reactor::spawn(super::maintenance::open_journal(shard.clone(), dir)).detach();
+    }
     shard.replication.role_changes.note(key);
     follow_leader(shard, key, partition);
 }

@@ -43,7 +43,7 @@ impl LogDirectory {
         }
     }
 
-    /// The journal, opened for the first log. `None` if the disk is too full or descriptors are short. Logs
+    /// The journal, opened at its first use. `None` if the disk is too full or descriptors are short. Logs
     /// opened then sync their own segments, so that consumers can still read. Also `None` if the directory
     /// has just failed, which the caller notices anyway.
     pub async fn journal(&self) -> Option<Journal> {
@@ -79,6 +79,13 @@ impl LogDirectory {
         self.is_opening.set(false);
         self.opened.notify_waiters();
         journal
+    }
+
+    /// Whether nobody has asked for the journal yet, and the disk has space for it.
+    pub fn expects_first_log(&self) -> bool {
+        let dir = self.dirs.get(self.index);
+        let is_unused = !self.was_missed.get() && !self.is_opening.get() && self.journal.borrow().is_none();
+        is_unused && dir.is_online() && !dir.is_full()
     }
 
     /// Whether to call [`LogDirectory::journal`] again, for logs that were opened without one.

@@ -90,7 +90,7 @@ async fn upkeep(shard: Rc<Shard>) {
 }
 
 /// In a task of its own, because filling a journal's file takes a while.
-async fn open_journal(shard: Rc<Shard>, dir: DirIndex) {
+pub(super) async fn open_journal(shard: Rc<Shard>, dir: DirIndex) {
     if !shard.partitions.is_stopping() {
         shard.directory(dir).journal().await;
     }
